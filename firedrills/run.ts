@@ -5,18 +5,22 @@ import { fileURLToPath } from 'node:url';
 import { CannotRun } from './support/cannot-run.ts';
 import { UsageError } from './support/options.ts';
 import { Scratch } from './support/processes.ts';
-import { type Row, Story } from './support/story.ts';
+import { Reporter, type SummaryRow } from './support/reporter.ts';
 import { nowMs } from './support/wait.ts';
 
 /** The function that each drill.ts exports. */
-export type Drill = (scratch: Scratch, story: Story, words: readonly string[]) => Promise<void>;
+export type Drill = (
+  scratch: Scratch,
+  reporter: Reporter,
+  argv: readonly string[],
+) => Promise<void>;
 
-type Ending = 'ok' | 'failed' | 'skipped';
+type DrillResult = 'ok' | 'failed' | 'skipped';
 
 /** A drill that exceeds its requested duration by this much is considered hung. */
 const drillMsMax = 10 * 60_000;
 /** The time that a hung drill gets to stop its processes. */
-const tidyMsMax = 30_000;
+const cleanupMsMax = 30_000;
 /**
  * The time allowed per round for drills that take `--rounds`, including all variants of the round.
  */
@@ -24,10 +28,10 @@ const roundMsMax = 180_000;
 /** The time allowed per kill for drills that take `--kills`. */
 const killMsMax = 10_000;
 /** The exit status for a drill that cannot run here. GNU test runners use 77 for a skipped test. */
-const leftOutStatus = 77;
+const skippedStatus = 77;
 
-const folder = new URL('.', import.meta.url);
-const names = readdirSync(folder, { withFileTypes: true })
+const directory = new URL('.', import.meta.url);
+const names = readdirSync(directory, { withFileTypes: true })
   .filter((entry) => entry.isDirectory() && entry.name !== 'support')
   .map((entry) => entry.name)
   .sort();
@@ -47,56 +51,56 @@ const onlyByName: ReadonlySet<string> = new Set([
   'sizes',
 ]);
 /** Drills mostly wait, so `all` runs this many concurrently. */
-const together = 2;
+const concurrency = 2;
 /** The longest drill of `all`, which starts first. */
 const longest = 'node-failure';
 /**
  * These measure tenths of a second or need the CPUs, so they run after the others have finished.
  */
-const alone = ['certificates', 'leader-failure'];
-const rows: Row[] = [];
+const exclusive = ['certificates', 'leader-failure'];
+const rows: SummaryRow[] = [];
 /**
  * True in a child process that reports to a parent: a drill of `all`, or one that runs in a
  * namespace.
  */
-const isInner = process.send !== undefined;
+const isChild = process.send !== undefined;
 
 const messageOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
 
-function patienceMs(words: readonly string[]): number {
+function drillTimeoutMs(argv: readonly string[]): number {
   const given = (name: string): number => {
-    const at = words.indexOf(name);
-    const value = at < 0 ? 0 : Number(words[at + 1]);
+    const at = argv.indexOf(name);
+    const value = at < 0 ? 0 : Number(argv[at + 1]);
     return value >= 1 ? value : 0;
   };
   const own = given('--rounds') * roundMsMax + given('--kills') * killMsMax;
   return drillMsMax + given('--seconds') * 2000 + own;
 }
 
-async function runDrill(name: string, words: readonly string[]): Promise<Ending> {
-  if (!isInner) process.stdout.write(`\n# ${name}\n`);
+async function runDrill(name: string, argv: readonly string[]): Promise<DrillResult> {
+  if (!isChild) process.stdout.write(`\n# ${name}\n`);
   const scratch = new Scratch();
-  const story = new Story();
+  const reporter = new Reporter();
   let keep = false;
   let stopping = false;
   // Ctrl-C arrives twice, from the terminal and from npm.
   const stop = () => {
-    if (!stopping) void scratch.tidy().finally(() => process.exit(130));
+    if (!stopping) void scratch.cleanUp().finally(() => process.exit(130));
     stopping = true;
   };
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
   for (const signal of signals) process.on(signal, stop);
-  if (isInner) process.on('disconnect', stop);
+  if (isChild) process.on('disconnect', stop);
   const hung = setTimeout(() => {
     process.stdout.write(`not ok: ${name} hangs; its directory is ${scratch.folder}\n`);
-    void scratch.tidy(true).finally(() => process.exit(1));
-  }, patienceMs(words));
+    void scratch.cleanUp(true).finally(() => process.exit(1));
+  }, drillTimeoutMs(argv));
   try {
-    const module: { drill: Drill } = await import(new URL(`${name}/drill.js`, folder).href);
-    await module.drill(scratch, story, words);
-    for (const figure of story.figures) process.stdout.write(`${name}: ${figure}\n`);
-    if (!isInner) process.stdout.write(`ok: ${name}\n`);
+    const module: { drill: Drill } = await import(new URL(`${name}/drill.js`, directory).href);
+    await module.drill(scratch, reporter, argv);
+    for (const figure of reporter.results) process.stdout.write(`${name}: ${figure}\n`);
+    if (!isChild) process.stdout.write(`ok: ${name}\n`);
     return 'ok';
   } catch (error) {
     if (stopping) return await new Promise<never>(() => {});
@@ -106,7 +110,7 @@ async function runDrill(name: string, words: readonly string[]): Promise<Ending>
       return 'skipped';
     }
     keep = true;
-    const again = story.seed === null ? '' : ` (--seed ${story.seed})`;
+    const again = reporter.seed === null ? '' : ` (--seed ${reporter.seed})`;
     process.stdout.write(`not ok: ${name}: ${messageOf(error)}${again}\n`);
     for (const node of scratch.nodes.slice(-10)) {
       process.stdout.write(`--- the log of ${node.address} (pid ${node.pid})\n${node.tail()}\n`);
@@ -117,10 +121,10 @@ async function runDrill(name: string, words: readonly string[]): Promise<Ending>
     clearTimeout(hung);
     for (const signal of signals) process.off(signal, stop);
     process.off('disconnect', stop);
-    await scratch.tidy(keep);
-    if (story.row !== null) {
-      rows.push(story.row);
-      process.send?.(story.row);
+    await scratch.cleanUp(keep);
+    if (reporter.row !== null) {
+      rows.push(reporter.row);
+      process.send?.(reporter.row);
     }
   }
 }
@@ -129,23 +133,23 @@ async function runDrill(name: string, words: readonly string[]): Promise<Ending>
  * Runs a drill in a child process and prints its output when it exits. A drill that fails to exit
  * is killed with its process group.
  */
-async function runApart(name: string, words: readonly string[]): Promise<Ending> {
-  const child = fork(fileURLToPath(import.meta.url), [name, ...words], {
+async function runInChild(name: string, argv: readonly string[]): Promise<DrillResult> {
+  const child = fork(fileURLToPath(import.meta.url), [name, ...argv], {
     stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
     detached: true,
   });
   const hung = setTimeout(() => {
     process.stdout.write(`not ok: ${name} hangs and is being killed\n`);
     if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
-  }, patienceMs(words) + tidyMsMax);
-  child.on('message', (row: Row) => rows.push(row));
+  }, drillTimeoutMs(argv) + cleanupMsMax);
+  child.on('message', (row: SummaryRow) => rows.push(row));
   const ended = new Promise<number | null>((resolve) => child.on('exit', resolve));
   const output = child.stdout === null ? '' : await text(child.stdout);
   const status = await ended;
   clearTimeout(hung);
-  const ending = status === 0 ? 'ok' : status === leftOutStatus ? 'skipped' : 'failed';
-  process.stdout.write(`\n# ${name}\n${output}${ending === 'ok' ? `ok: ${name}\n` : ''}`);
-  return ending;
+  const result = status === 0 ? 'ok' : status === skippedStatus ? 'skipped' : 'failed';
+  process.stdout.write(`\n# ${name}\n${output}${result === 'ok' ? `ok: ${name}\n` : ''}`);
+  return result;
 }
 
 function printTable(): void {
@@ -165,29 +169,29 @@ function printTable(): void {
   }
 }
 
-async function main(wanted: string, words: readonly string[]): Promise<number> {
+async function main(selected: string, argv: readonly string[]): Promise<number> {
   const startMs = nowMs();
-  const endings: Record<Ending, number> = { ok: 0, failed: 0, skipped: 0 };
-  if (wanted === 'all') {
-    const apart = new Set([...onlyByName, longest, ...alone]);
+  const results: Record<DrillResult, number> = { ok: 0, failed: 0, skipped: 0 };
+  if (selected === 'all') {
+    const apart = new Set([...onlyByName, longest, ...exclusive]);
     const left = [longest, ...names.filter((name) => !apart.has(name))];
     const oneByOne = async () => {
       for (let name = left.shift(); name !== undefined; name = left.shift()) {
-        endings[await runApart(name, words)]++;
+        results[await runInChild(name, argv)]++;
       }
     };
-    await Promise.all(Array.from({ length: together }, oneByOne));
-    for (const name of alone) endings[await runApart(name, words)]++;
+    await Promise.all(Array.from({ length: concurrency }, oneByOne));
+    for (const name of exclusive) results[await runInChild(name, argv)]++;
   } else {
-    endings[await runDrill(wanted, words)]++;
+    results[await runDrill(selected, argv)]++;
   }
-  const { ok, failed, skipped } = endings;
-  if (!isInner) {
+  const { ok, failed, skipped } = results;
+  if (!isChild) {
     if (rows.length > 0) printTable();
     const seconds = Math.round((nowMs() - startMs) / 1000);
     process.stdout.write(`\n${ok} passed, ${failed} failed, ${skipped} skipped, in ${seconds} s\n`);
   }
-  return failed > 0 ? 1 : skipped > 0 ? leftOutStatus : 0;
+  return failed > 0 ? 1 : skipped > 0 ? skippedStatus : 0;
 }
 
 const [wanted = '', ...words] = process.argv.slice(2);

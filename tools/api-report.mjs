@@ -14,7 +14,7 @@ import { top } from './files.mjs';
 const columns = 100;
 
 /** Returns the expected content of each page, keyed by file name. Reads `dist/`. */
-function reports() {
+function renderPages() {
   const fileOf = ({ entry }) => join(top, entry);
   const program = ts.createProgram({
     rootNames: pages.map(fileOf),
@@ -25,19 +25,19 @@ function reports() {
     symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
   /** Symbols listed on this page or an earlier one. */
   const seen = new Set();
-  return new Map(pages.map((page) => [page.name, report(page)]));
+  return new Map(pages.map((page) => [page.name, renderPage(page)]));
 
-  function report(page) {
+  function renderPage(page) {
     const entryModule = checker.getSymbolAtLocation(program.getSourceFile(fileOf(page)));
-    const offered = checker.getExportsOfModule(entryModule).map((symbol) => ({
+    const exported = checker.getExportsOfModule(entryModule).map((symbol) => ({
       name: symbol.name,
       typeOnly: symbol.declarations.some(ts.isTypeOnlyExportDeclaration),
       symbol: unalias(symbol),
     }));
-    for (const { symbol } of offered) seen.add(symbol);
+    for (const { symbol } of exported) seen.add(symbol);
     const named = [];
-    for (const queue = [...offered]; queue.length > 0; ) {
-      for (const symbol of namedBy(queue.shift())) {
+    for (const queue = [...exported]; queue.length > 0; ) {
+      for (const symbol of findReferencedSymbols(queue.shift())) {
         if (seen.has(symbol)) continue;
         seen.add(symbol);
         const found = { name: symbol.name, typeOnly: true, symbol };
@@ -45,19 +45,20 @@ function reports() {
         queue.push(found);
       }
     }
-    const rest = named.length > 0 ? [between, ...sections(named)] : [];
-    return [page.head, ...sections(offered), ...rest].join('\n');
+    const rest = named.length > 0 ? [referencedTypesHeading, ...sections(named)] : [];
+    return [page.head, ...sections(exported), ...rest].join('\n');
   }
 
   /** Returns the project symbols that the public part of a declaration refers to. */
-  function namedBy({ symbol, typeOnly }) {
+  function findReferencedSymbols({ symbol, typeOnly }) {
     const found = [];
     const visit = (node) => {
       if (isHidden(node, typeOnly)) return;
       if (ts.isIdentifier(node)) {
         const at = checker.getSymbolAtLocation(node);
         const to = at && unalias(at);
-        if (to?.declarations?.some((declaration) => isOurs(declaration))) found.push(to);
+        if (to?.declarations?.some((declaration) => isProjectDeclaration(declaration)))
+          found.push(to);
       }
       ts.forEachChild(node, visit);
     };
@@ -67,7 +68,7 @@ function reports() {
 }
 
 /** Returns true for a top-level declaration in a project file. */
-function isOurs(declaration) {
+function isProjectDeclaration(declaration) {
   const source = declaration.getSourceFile();
   const statement = ts.isVariableDeclaration(declaration) ? declaration.parent.parent : declaration;
   return statement.parent === source && !source.fileName.includes('/node_modules/');
@@ -86,14 +87,16 @@ function sections(entries) {
   return entries
     .toSorted((a, b) => (key(a) < key(b) ? -1 : 1))
     .map(({ name, symbol, typeOnly }) => {
-      const texts = symbol.declarations.map((declaration) => declared(declaration, typeOnly));
+      const texts = symbol.declarations.map((declaration) =>
+        formatDeclaration(declaration, typeOnly),
+      );
       const kind = typeOnly && ts.isClassDeclaration(symbol.declarations[0]) ? ' (type only)' : '';
       return `### ${name}${kind}\n\n\`\`\`ts\n${texts.join('\n')}\n\`\`\`\n`;
     });
 }
 
 /** Formats a declaration, omitting hidden members and shortening each comment to its summary. */
-function declared(declaration, typeOnly) {
+function formatDeclaration(declaration, typeOnly) {
   const statement = ts.isVariableDeclaration(declaration) ? declaration.parent.parent : declaration;
   const source = statement.getSourceFile();
   const cuts = [];
@@ -116,7 +119,7 @@ function declared(declaration, typeOnly) {
     if (cuts.some((cut) => cut.from <= at && at < cut.to)) continue;
     const column = at - (source.text.lastIndexOf('\n', at) + 1);
     const indent = /^\s*$/.test(source.text.slice(at - column, at)) ? column : 0;
-    cuts.push({ from: at, to: at + comment.length, text: summary(comment, indent) });
+    cuts.push({ from: at, to: at + comment.length, text: summariseComment(comment, indent) });
   }
   let text = source.text.slice(from, statement.end);
   for (const cut of cuts.sort((a, b) => b.from - a.from)) {
@@ -139,7 +142,7 @@ function onOneLine(whole, open, fields, close) {
 }
 
 /** Returns the first paragraph of a doc comment and its `@throws` tags. */
-function summary(comment, indent) {
+function summariseComment(comment, indent) {
   const lines = comment
     .slice(3, -2)
     .split('\n')
@@ -190,21 +193,21 @@ Generated from the build by \`npm run api\`; do not edit. See [embedding.md](../
   },
 ];
 
-const between = `## Referenced types
+const referencedTypesHeading = `## Referenced types
 
 These types cannot be imported by name, but their shapes are part of the public API.
 `;
 
 /** Returns a line diff between the committed pages and the build. */
 export function differences() {
-  return [...reports()].flatMap(([name, text]) => {
+  return [...renderPages()].flatMap(([name, text]) => {
     const file = join(top, name);
-    const is = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
-    const should = text.split('\n');
-    if (is.join('\n') === should.join('\n')) return [];
+    const actual = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
+    const expected = text.split('\n');
+    if (actual.join('\n') === expected.join('\n')) return [];
     const lines = [
-      ...is.filter((line) => !should.includes(line)).map((line) => `- ${line}`),
-      ...should.filter((line) => !is.includes(line)).map((line) => `+ ${line}`),
+      ...actual.filter((line) => !expected.includes(line)).map((line) => `- ${line}`),
+      ...expected.filter((line) => !actual.includes(line)).map((line) => `+ ${line}`),
     ];
     return [`  ${name}`, ...(lines.length > 0 ? lines : ['  same lines in a different order'])];
   });
@@ -214,7 +217,7 @@ if (import.meta.url === pathToFileURL(process.argv[1]).href) {
   const build = [join(top, 'tools', 'build.mjs')];
   const built = spawnSync(process.execPath, build, { stdio: 'inherit' });
   if (built.status !== 0) process.exit(built.status ?? 1);
-  for (const [name, text] of reports()) {
+  for (const [name, text] of renderPages()) {
     writeFileSync(join(top, name), text);
     console.log(`wrote ${name}`);
   }

@@ -15,19 +15,20 @@ const outputs = ['.js', '.js.map', '.d.ts'];
 const web = 'src/server/api/web/ui';
 const webEndings = ['.html', '.css', '.js', '.svg', '.ico', '.png'];
 
-const wanted = new Set();
+const expectedFiles = new Set();
 for (const folder of compiled) {
   for (const file of filesUnder(folder, '.ts')) {
     if (file.endsWith('.d.ts')) continue;
-    for (const ending of outputs) wanted.add(`dist/${file.slice(0, -'.ts'.length)}${ending}`);
+    for (const ending of outputs)
+      expectedFiles.add(`dist/${file.slice(0, -'.ts'.length)}${ending}`);
   }
 }
 // Data files that the code reads at run time keep their relative paths in dist.
-const beside = ['package.json', ...filesUnder(web, ...webEndings)];
-for (const file of beside) wanted.add(`dist/${file}`);
+const dataFiles = ['package.json', ...filesUnder(web, ...webEndings)];
+for (const file of dataFiles) expectedFiles.add(`dist/${file}`);
 
 // The incremental build info does not notice deleted output files.
-if ([...wanted].some((file) => !existsSync(join(top, file)))) {
+if ([...expectedFiles].some((file) => !existsSync(join(top, file)))) {
   rmSync(join(top, 'dist', '.tsbuildinfo'), { force: true });
 }
 
@@ -51,13 +52,13 @@ if (status !== 0) process.exit(status ?? 1);
 
 // `filesUnder` skips nested directories named dist, but accepts one in its argument.
 for (const file of compiled.flatMap((folder) => filesUnder(`dist/${folder}`, ''))) {
-  if (!wanted.has(file)) rmSync(join(top, file));
+  if (!expectedFiles.has(file)) rmSync(join(top, file));
 }
 
-await packaged();
+await writePackage();
 
 /** Writes dist/lib. Unchanged files are left alone, because programs may be starting from them. */
-async function packaged() {
+async function writePackage() {
   const { build } = await import('esbuild');
   const from = (name) => join(top, 'dist', 'src', name, 'index.js');
   const { outputFiles } = await build({
@@ -79,12 +80,12 @@ async function packaged() {
     packages: 'external',
   });
   const files = new Map(outputFiles.map(({ path, contents }) => [relative(top, path), contents]));
-  for (const file of beside) files.set(`dist/${file}`, readFileSync(join(top, file)));
+  for (const file of dataFiles) files.set(`dist/${file}`, readFileSync(join(top, file)));
   const copy = (file, to) => files.set(`dist/lib/${to}`, readFileSync(join(top, file)));
   for (const file of filesUnder(web, ...webEndings)) copy(file, `ui${file.slice(web.length)}`);
   const types = new Set();
   for (const name of ['client/connect', 'server/embed'])
-    typesOf(`dist/src/${name}/index.d.ts`, types);
+    collectDeclarations(`dist/src/${name}/index.d.ts`, types);
   for (const file of types) copy(file, `types${file.slice('dist/src'.length)}`);
   for (const [file, bytes] of files) {
     const path = join(top, file);
@@ -96,12 +97,12 @@ async function packaged() {
 }
 
 /** Collects `file` and the declaration files that it imports, transitively. */
-function typesOf(file, found = new Set()) {
+function collectDeclarations(file, found = new Set()) {
   if (found.has(file)) return found;
   found.add(file);
   const text = readFileSync(join(top, file), 'utf8');
   for (const [, name] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)['"]/g)) {
-    typesOf(join(dirname(file), name.replace(/\.[jt]s$/, '.d.ts')), found);
+    collectDeclarations(join(dirname(file), name.replace(/\.[jt]s$/, '.d.ts')), found);
   }
   return found;
 }

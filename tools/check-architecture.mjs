@@ -31,7 +31,7 @@ const unread = sources.filter(
 );
 
 const { violations } = output.summary;
-const faults = [...tableFaults(), ...sources.flatMap(formFaults)];
+const faults = [...checkTable(), ...sources.flatMap(checkFileContents)];
 for (const fault of faults) console.error(fault);
 if (unread.length > 0) {
   console.error('dependency-cruiser did not read all files');
@@ -52,52 +52,52 @@ if (unread.length > 0) {
 process.exitCode = unread.length + violations.length + faults.length > 0 ? 1 : 0;
 
 /** Checks the rules on file contents that no linter covers. */
-function formFaults(file) {
+function checkFileContents(file) {
   const kind = modules[moduleOf(file)]?.kind;
   const text = readFileSync(join(top, file), 'utf8').replaceAll(
     /\/\*[\s\S]*?\*\/|^\s*\/\/.*$/gm,
     '',
   );
-  const found = [];
+  const problems = [];
   const isList = /^(?:\s*export (?:type )?\{[^}]*\} from '[^']+';)*\s*$/;
   if (entryPoints.some((name) => file === `src/${name}/index.ts`) && !isList.test(text))
-    found.push(`${file}: an index.ts may only contain named re-exports`);
+    problems.push(`${file}: an index.ts may only contain named re-exports`);
   if (kind === 'types' && /^(?!(?:import|export)? ?(?:type|interface) )\w/m.test(text))
-    found.push(`${file}: this module may only contain types`);
+    problems.push(`${file}: this module may only contain types`);
   if (kind === 'pure' && /\bfor \((?:const|let) \w+ in /.test(text))
-    found.push(`${file}: do not rely on the order of object keys; iterate an array or a Map`);
-  return found;
+    problems.push(`${file}: do not rely on the order of object keys; iterate an array or a Map`);
+  return problems;
 }
 
 /** Checks that the table agrees with the directories, package.json and tsconfig.pure.json. */
-function tableFaults() {
-  const found = [];
+function checkTable() {
+  const problems = [];
   const names = Object.keys(modules);
   names.forEach((name, i) => {
     for (const other of modules[name].may) {
       const [from, to] = [name, other].map((module) => module.split('/')[0]);
       if (from !== to && !areas[from].includes(to))
-        found.push(`the area ${from} may not import ${to}: ${name} -> ${other}`);
+        problems.push(`the area ${from} may not import ${to}: ${name} -> ${other}`);
       if (!names.slice(0, i).includes(other))
-        found.push(`${name} may only import rows above: ${other}`);
+        problems.push(`${name} may only import rows above: ${other}`);
     }
   });
   for (const file of sources.filter((name) => name.startsWith('src/'))) {
     if (moduleOf(file) === undefined)
-      found.push(`${file} is in no module of tools/architecture.mjs`);
+      problems.push(`${file} is in no module of tools/architecture.mjs`);
   }
   for (const folder of entryPoints) {
-    if (!files.includes(`src/${folder}/index.ts`)) found.push(`src/${folder} has no index.ts`);
+    if (!files.includes(`src/${folder}/index.ts`)) problems.push(`src/${folder} has no index.ts`);
   }
   const { dependencies = {} } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
   const used = Object.values(modules).flatMap(({ npm }) => npm);
   for (const name of Object.keys(dependencies)) {
-    if (!used.includes(name)) found.push(`no module is allowed to use the dependency "${name}"`);
+    if (!used.includes(name)) problems.push(`no module is allowed to use the dependency "${name}"`);
   }
   const { include } = JSON.parse(readFileSync(join(top, 'tsconfig.pure.json'), 'utf8'));
   const expected = modulesOfKind('pure')
     .map((name) => `src/${name}`)
     .join(', ');
-  if (include.join(', ') !== expected) found.push(`tsconfig.pure.json must include ${expected}`);
-  return found;
+  if (include.join(', ') !== expected) problems.push(`tsconfig.pure.json must include ${expected}`);
+  return problems;
 }

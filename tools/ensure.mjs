@@ -5,10 +5,10 @@ import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { top } from './files.mjs';
 
-const oldest = [20, 19];
+const nodeVersionMin = [20, 19];
 export const compiler = join(top, 'node_modules', 'typescript-7', 'bin', 'tsc');
 /** npm writes the lock file and its own copy in node_modules within this time of each other. */
-const slackMillis = 2_000;
+const slackMs = 2_000;
 
 /**
  * Runs a command in the project root with inherited stdio, forwards signals, and resolves with its
@@ -17,11 +17,11 @@ const slackMillis = 2_000;
 export function run(command, args) {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { cwd: top, stdio: 'inherit' });
-    const handOn = (signal) => child.kill(signal);
+    const forward = (signal) => child.kill(signal);
     const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
-    for (const signal of signals) process.on(signal, handOn);
+    for (const signal of signals) process.on(signal, forward);
     const settle = (end) => {
-      for (const signal of signals) process.off(signal, handOn);
+      for (const signal of signals) process.off(signal, forward);
       end();
     };
     child.on('error', (error) => settle(() => reject(error)));
@@ -37,8 +37,10 @@ export function runNode(...args) {
 /** Runs `npm ci` if node_modules is missing or older than package-lock.json. */
 export async function ensureInstalled() {
   const [major, minor] = process.versions.node.split('.').map(Number);
-  if (major < oldest[0] || (major === oldest[0] && minor < oldest[1])) {
-    console.error(`doozer needs Node ${oldest.join('.')} or later; this is ${process.version}`);
+  if (major < nodeVersionMin[0] || (major === nodeVersionMin[0] && minor < nodeVersionMin[1])) {
+    console.error(
+      `doozer needs Node ${nodeVersionMin.join('.')} or later; this is ${process.version}`,
+    );
     process.exit(1);
   }
   const lock = join(top, 'package-lock.json');
@@ -46,16 +48,16 @@ export async function ensureInstalled() {
   if (
     existsSync(compiler) &&
     existsSync(installed) &&
-    statSync(lock).mtimeMs <= statSync(installed).mtimeMs + slackMillis
+    statSync(lock).mtimeMs <= statSync(installed).mtimeMs + slackMs
   ) {
     return;
   }
   console.log('installing dependencies (npm ci); this takes a minute the first time');
   // Skip `prepare`, because the build runs next with visible output.
-  const words = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
+  const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
   // A calling npm exports its own options, and these would skip the compiler.
   const local = ['--global=false', '--location=project', '--include=dev', `--prefix=${top}`];
-  const code = await run('npm', [...words, ...local]);
+  const code = await run('npm', [...args, ...local]);
   if (code !== 0) process.exit(code);
 }
 

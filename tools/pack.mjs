@@ -8,8 +8,8 @@ import { top } from './files.mjs';
 /** Writes the archive to `folder` and returns its path. */
 export function pack(folder) {
   const args = ['pack', '--ignore-scripts', '--json', '--pack-destination', folder];
-  const said = execFileSync('npm', args, { cwd: top, encoding: 'utf8', stdio: 'pipe' });
-  const [{ filename }] = JSON.parse(said);
+  const stdout = execFileSync('npm', args, { cwd: top, encoding: 'utf8', stdio: 'pipe' });
+  const [{ filename }] = JSON.parse(stdout);
   return join(folder, filename);
 }
 

@@ -56,14 +56,14 @@ if (options.list) {
 }
 
 /** `also` holds edits to other files, which disable mechanisms that would mask the bug. */
-const patchesOf = ({ file, edits, also = [] }) => [{ file, edits }, ...also];
+const getPatches = ({ file, edits, also = [] }) => [{ file, edits }, ...also];
 
 /**
  * Returns the mutated files. Each edit must match exactly once; otherwise the mutant is out of
  * date.
  */
-function mutated(mutant) {
-  return patchesOf(mutant).map(({ file, edits }) => {
+function applyMutant(mutant) {
+  return getPatches(mutant).map(({ file, edits }) => {
     let text = readFileSync(join(top, dist, file), 'utf8');
     if (edits.length === 0) throw new Error(`${mutant.id} changes nothing`);
     for (const [find, replace] of edits) {
@@ -110,8 +110,8 @@ const unmutated = await load(dist);
 const isClean = async (seed, wanted) =>
   (await runSeed(unmutated, seed, { wanted })).violation === null;
 
-async function hunt(mutant) {
-  const folder = copyWith(mutant, mutated(mutant));
+async function runMutant(mutant) {
+  const folder = copyWith(mutant, applyMutant(mutant));
   const from = Number(options.from);
   const end = from + Number(options.seeds);
   const { wanted } = mutant;
@@ -140,23 +140,23 @@ async function hunt(mutant) {
   };
 }
 
-let misfits = 0;
+let staleCount = 0;
 for (const mutant of chosen) {
   try {
-    mutated(mutant);
+    applyMutant(mutant);
   } catch (error) {
-    misfits++;
+    staleCount++;
     console.error(error.message);
   }
 }
-if (options.check || misfits > 0) {
-  console.log(`${chosen.length} mutants, ${misfits} do not apply`);
-  process.exit(misfits === 0 ? 0 : 1);
+if (options.check || staleCount > 0) {
+  console.log(`${chosen.length} mutants, ${staleCount} do not apply`);
+  process.exit(staleCount === 0 ? 0 : 1);
 }
 
 const table = [];
 for (const mutant of chosen) {
-  const result = await hunt(mutant);
+  const result = await runMutant(mutant);
   table.push(result);
   const how =
     result.seeds === null

@@ -26,7 +26,7 @@ const usage = `usage: npm run sim -- [options]
   --dist FOLDER  use another build (default dist)`;
 
 /** The maximum number of runs for shrinking. */
-const triesMax = 400;
+const shrinkRunsMax = 400;
 
 const { values: options } = parseArgs({
   options: {
@@ -59,49 +59,52 @@ const wanted = {
   backup: options.backup,
   replicas: options.replicas,
 };
-process.exitCode = options.seed === undefined ? await many() : await one(whole('seed'));
+process.exitCode =
+  options.seed === undefined ? await runMany() : await runOne(parseInteger('seed'));
 
-function whole(name) {
+function parseInteger(name) {
   const number = Number(options[name]);
   if (Number.isSafeInteger(number) && number >= 0) return number;
   console.error(`--${name} is "${options[name]}"; it must be a non-negative integer`);
   process.exit(2);
 }
 
-async function one(seed) {
-  const rooms = await load(dist);
+async function runOne(seed) {
+  const build = await load(dist);
   const listener = options.quiet || options.shrink ? undefined : (line) => console.log(line);
-  const outcome = await runSeed(rooms, seed, { listener, wanted });
-  if (outcome.violation !== null && options.shrink) return shrunk(rooms, seed, outcome.violation);
-  tell(outcome);
+  const outcome = await runSeed(build, seed, { listener, wanted });
+  if (outcome.violation !== null && options.shrink)
+    return shrinkFailure(build, seed, outcome.violation);
+  printOutcome(outcome);
   return outcome.violation === null ? 0 : 1;
 }
 
-function tell({ seed, violation, actions, madeUpMs, fingerprint }) {
+function printOutcome({ seed, violation, actions, madeUpMs, fingerprint }) {
   const how = violation === null ? 'clean' : `FAILED ${violation.message}`;
   const size = `${actions} actions, ${(madeUpMs / 1000).toFixed(1)} simulated s, ${fingerprint}`;
   console.log(`seed ${seed}: ${how}\n${size}`);
 }
 
-async function shrunk(rooms, seed, { checker }) {
-  const plan = rooms.sim.drawPlan(seed, wanted);
+async function shrinkFailure(build, seed, { checker }) {
+  const plan = build.sim.drawPlan(seed, wanted);
   const fails = async (left) =>
-    (await runSeed(rooms, seed, { left, wanted })).violation?.checker === checker;
-  const left = await rooms.sim.shrink(plan, fails, triesMax);
-  const outcome = await runSeed(rooms, seed, {
+    (await runSeed(build, seed, { left, wanted })).violation?.checker === checker;
+  const left = await build.sim.shrink(plan, fails, shrinkRunsMax);
+  const outcome = await runSeed(build, seed, {
     left,
     wanted,
     listener: (line) => console.log(line),
   });
-  tell(outcome);
+  printOutcome(outcome);
   console.log(`${JSON.stringify(plan.shape)}`);
   for (const at of left.steps) console.log(`step ${at}: ${JSON.stringify(plan.steps[at])}`);
   console.log(`tasks: ${[...left.tasks].join(' ') || 'none'}`);
   return 1;
 }
 
-function fresh() {
-  const from = options.from === 'random' ? Math.floor(Math.random() * 2 ** 31) : whole('from');
+function createState() {
+  const from =
+    options.from === 'random' ? Math.floor(Math.random() * 2 ** 31) : parseInteger('from');
   return {
     from,
     next: from,
@@ -114,35 +117,37 @@ function fresh() {
   };
 }
 
-function kept(file) {
-  return options.resume && existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : fresh();
+function loadState(file) {
+  return options.resume && existsSync(file)
+    ? JSON.parse(readFileSync(file, 'utf8'))
+    : createState();
 }
 
-function keep(file, state) {
+function saveState(file, state) {
   if (!options.resume) return;
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(`${file}.part`, JSON.stringify(state));
   renameSync(`${file}.part`, file);
 }
 
-async function many() {
+async function runMany() {
   const file = join(top, 'tmp', 'sim.json');
   const { sim } = await load(dist);
-  const state = kept(file);
+  const state = loadState(file);
   const before = state.seconds;
   const began = performance.now();
   const seconds = () => (performance.now() - began) / 1000;
   const endSeconds = options.minutes === undefined ? Infinity : Number(options.minutes) * 60;
   const end =
     options.minutes === undefined
-      ? state.next + (options.runs === undefined ? 200 : whole('runs'))
+      ? state.next + (options.runs === undefined ? 200 : parseInteger('runs'))
       : Infinity;
-  let saidAt = 0;
+  let reportedAt = 0;
   await batch({
     dist,
     wanted,
     from: state.next,
-    ...(options.workers !== undefined && { workers: whole('workers') }),
+    ...(options.workers !== undefined && { workers: parseInteger('workers') }),
     mayGoOn: (next) => (seconds() < endSeconds ? end - next : 0),
     told: ({ from, runs, counts, failures, actions, madeUpMs }) => {
       state.next = Math.max(state.next, from + runs);
@@ -155,16 +160,16 @@ async function many() {
         state.failures.push(failure);
         console.log(`seed ${failure.seed}: FAILED ${failure.message}`);
       }
-      if (seconds() - saidAt < 15) return;
-      saidAt = seconds();
-      keep(file, state);
+      if (seconds() - reportedAt < 15) return;
+      reportedAt = seconds();
+      saveState(file, state);
       if (!options.json)
         console.log(
           `${state.runs} runs, ${state.failures.length} failed, ${(state.runs / state.seconds).toFixed(1)} per second`,
         );
     },
   });
-  keep(file, state);
+  saveState(file, state);
   return report(sim, state);
 }
 

@@ -34,17 +34,17 @@ const interrupted = new Error('interrupted');
 
 /** Runs the cluster until it is stopped, and returns the exit code. */
 async function runCluster() {
-  let claims;
+  let reservations;
   try {
     // Reserve the ports during the install and build, so that a second `npm start` fails
     // immediately.
-    claims = await claim(nodes.flatMap(({ listen, web }) => [listen, web]));
+    reservations = await reservePorts(nodes.flatMap(({ listen, web }) => [listen, web]));
   } catch (error) {
     console.error(error.message);
     return 1;
   }
   await ensureBuilt();
-  const cluster = new Cluster(claims);
+  const cluster = new DemoCluster(reservations);
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => cluster.stop());
   whenOrphaned(() => cluster.stop());
   try {
@@ -72,37 +72,37 @@ function whenOrphaned(then) {
 }
 
 /** Binds the addresses and resolves with a release function for each. */
-async function claim(addresses) {
-  const claims = new Map();
+async function reservePorts(addresses) {
+  const reservations = new Map();
   for (const address of addresses) {
     const [host, port] = address.split(':');
     const server = createServer((socket) => socket.destroy());
     server.unref();
     await new Promise((resolve, reject) => {
       server.once('listening', resolve).once('error', (error) => {
-        const why = error.code === 'EADDRINUSE' ? 'the port is in use' : error.message;
-        reject(new Error(`Cannot start a node at ${address}: ${why}`));
+        const reason = error.code === 'EADDRINUSE' ? 'the port is in use' : error.message;
+        reject(new Error(`Cannot start a node at ${address}: ${reason}`));
       });
       server.listen(Number(port), host);
     });
-    claims.set(address, () => new Promise((resolve) => server.close(resolve)));
+    reservations.set(address, () => new Promise((resolve) => server.close(resolve)));
   }
-  return claims;
+  return reservations;
 }
 
-class Cluster {
+class DemoCluster {
   stopping = false;
   failed = false;
-  #claims;
+  #reservations;
   #running = new Set();
-  #asking = new Set();
+  #cliProcesses = new Set();
   #resolve;
   ended = new Promise((resolve) => {
     this.#resolve = resolve;
   });
 
-  constructor(claims) {
-    this.#claims = claims;
+  constructor(reservations) {
+    this.#reservations = reservations;
   }
 
   async start() {
@@ -112,15 +112,15 @@ class Cluster {
     for (const [i, node] of nodes.entries()) {
       await this.#spawn(i, node);
       // Start the nodes one at a time, so that slots follow the order of the addresses.
-      if (isNew) await this.#answers(node.listen);
+      if (isNew) await this.#waitUntilServing(node.listen);
     }
-    for (const { listen } of nodes) await this.#answers(listen);
-    const { stdout } = await this.#ask('find', '/ctl/cal');
+    for (const { listen } of nodes) await this.#waitUntilServing(listen);
+    const { stdout } = await this.#runCli('find', '/ctl/cal');
     const made = stdout.split('\n');
     for (const slot of slots) {
-      if (!made.includes(`/ctl/cal/${slot}`)) await this.#fill(slot, isNew);
+      if (!made.includes(`/ctl/cal/${slot}`)) await this.#fillSlot(slot, isNew);
     }
-    await this.#welcome();
+    await this.#printWelcome();
   }
 
   /** Sends SIGTERM to every node, and SIGKILL to any that outlast the timeout. */
@@ -129,7 +129,7 @@ class Cluster {
     this.stopping = true;
     if (this.#running.size > 0) console.log('\nstopping');
     for (const child of this.#running) child.kill('SIGTERM');
-    for (const child of this.#asking) child.kill('SIGKILL');
+    for (const child of this.#cliProcesses) child.kill('SIGKILL');
     const force = setTimeout(() => {
       for (const child of this.#running) child.kill('SIGKILL');
     }, stopMsMax);
@@ -142,7 +142,7 @@ class Cluster {
     const data = join(folder, String(i));
     const args = ['-l', listen, '-w', web, '-data', data];
     if (i > 0) args.push('-a', nodes[0].listen);
-    for (const address of [listen, web]) await this.#claims.get(address)();
+    for (const address of [listen, web]) await this.#reservations.get(address)();
     if (this.stopping) throw interrupted;
     const log = join(top, `${data}.log`);
     const fd = openSync(log, 'a');
@@ -163,15 +163,15 @@ class Cluster {
         resolve();
         if (this.stopping) return;
         console.error(`the node at ${listen} exited with ${signal ?? `status ${status}`}`);
-        const said = readFileSync(log).subarray(logged).toString().trim().split('\n');
-        for (const line of said.filter((each) => !each.startsWith('{'))) console.error(line);
-        this.#lost(`node bin/doozerd.js ${args.join(' ')}`);
+        const logLines = readFileSync(log).subarray(logged).toString().trim().split('\n');
+        for (const line of logLines.filter((each) => !each.startsWith('{'))) console.error(line);
+        this.#onNodeExit(`node bin/doozerd.js ${args.join(' ')}`);
       });
     });
   }
 
   /** Handles a node's exit. Once the cluster is ready, the remaining nodes keep running. */
-  #lost(command) {
+  #onNodeExit(command) {
     if (this.ready && this.#running.size > 0) {
       console.error(`start it again with:\n  ${command}`);
       return;
@@ -181,24 +181,24 @@ class Cluster {
   }
 
   async #isHeld(slot) {
-    return (await this.#ask('get', `/ctl/cal/${slot}`)).stdout !== '';
+    return (await this.#runCli('get', `/ctl/cal/${slot}`)).stdout !== '';
   }
 
   /** Runs `doozer ARGS` with empty stdin. An `-a` in `args` overrides the cluster URI. */
-  #ask(...args) {
+  #runCli(...args) {
     if (this.stopping) throw interrupted;
     const child = spawn(process.execPath, [doozer, '-a', uri + secret, ...args], {
       env,
       stdio: ['ignore', 'pipe', 'ignore'],
     });
-    this.#asking.add(child);
+    this.#cliProcesses.add(child);
     let stdout = '';
     child.stdout.on('data', (chunk) => {
       stdout += chunk;
     });
     return new Promise((resolve, reject) => {
       child.once('close', (status) => {
-        this.#asking.delete(child);
+        this.#cliProcesses.delete(child);
         if (this.stopping) reject(interrupted);
         else resolve({ status, stdout });
       });
@@ -216,20 +216,21 @@ class Cluster {
     return false;
   }
 
-  async #answers(listen) {
+  async #waitUntilServing(listen) {
     const rev = ['-a', `doozer:?ca=${listen}${secret}`, 'rev'];
-    if (await this.#until(readyMsMax, async () => (await this.#ask(...rev)).status === 0)) return;
+    if (await this.#until(readyMsMax, async () => (await this.#runCli(...rev)).status === 0))
+      return;
     throw new Error(`The node at ${listen} did not respond within ${readyMsMax / 1000} s`);
   }
 
   /** Creates a slot and waits until a node holds it. */
-  async #fill(slot, isNew) {
-    await this.#ask('add', `/ctl/cal/${slot}`);
+  async #fillSlot(slot, isNew) {
+    await this.#runCli('add', `/ctl/cal/${slot}`);
     if (await this.#until(slotMsMax, () => this.#isHeld(slot))) return;
     if (isNew) throw new Error(`No node took slot ${slot} within ${slotMsMax / 1000} s`);
   }
 
-  async #welcome() {
+  async #printWelcome() {
     let voters = 0;
     for (const slot of slots) if (await this.#isHeld(slot)) voters++;
     this.ready = true;

@@ -4,8 +4,8 @@ import { mkdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
-import { answers, connectTo, freePort, pause, startNode } from './bench/nodes.mjs';
-import { endAll, endOnSignals, scratchFolder } from './bench/processes.mjs';
+import { connectTo, freePort, pause, startNode, waitUntilServing } from './bench/nodes.mjs';
+import { cleanUp, cleanUpOnSignals, createScratchDirectory } from './bench/processes.mjs';
 import { top } from './files.mjs';
 
 const folder = process.argv[2] ?? join(top, 'docs/operations/web-view');
@@ -16,8 +16,8 @@ const loadMs = 100_000;
 const settledMs = 1500;
 
 mkdirSync(folder, { recursive: true });
-endOnSignals();
-const scratch = scratchFolder();
+cleanUpOnSignals();
+const scratch = createScratchDirectory();
 const nodes = [];
 const browser = await chromium.launch({
   executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
@@ -33,33 +33,33 @@ try {
   // Connect to the first node, so that it has request latencies to show.
   const client = await connectTo(nodes[0].address);
   for (const slot of [1, 2]) await client.set(`/ctl/cal/${slot}`, '', 0);
-  await furnish(client);
-  await services(client);
+  await writeSampleTree(client);
+  await captureServices(client);
   const load = startLoad(client);
-  await tree(client);
-  await cluster();
-  await drill();
+  await captureTree(client);
+  await captureCluster();
+  await captureDrill();
   await load.stop();
-  await banner();
+  await captureBanner();
   await client.close();
 } finally {
   await browser.close();
-  await endAll();
+  await cleanUp();
 }
 
 /** Starts a node on the README's ports, or on free ports if those are in use. */
 async function start(listen, web) {
-  const address = `127.0.0.1:${await portNear(listen)}`;
-  const webAddress = `127.0.0.1:${await portNear(web)}`;
+  const address = `127.0.0.1:${await preferPort(listen)}`;
+  const webAddress = `127.0.0.1:${await preferPort(web)}`;
   const attach = nodes.length === 0 ? [] : ['-a', nodes[0].address];
   const args = ['-w', webAddress, '-timeout', '5', ...attach];
   const data = join(scratch, String(nodes.length));
   const node = { address, web: webAddress, ...startNode({ folder: scratch, address, data, args }) };
   nodes.push(node);
-  await answers(node, address);
+  await waitUntilServing(node, address);
 }
 
-function portNear(wanted) {
+function preferPort(wanted) {
   return new Promise((resolve) => {
     const server = createServer();
     server.once('error', () => resolve(freePort()));
@@ -68,7 +68,7 @@ function portNear(wanted) {
 }
 
 /** Writes a realistic sample tree. */
-async function furnish(client) {
+async function writeSampleTree(client) {
   const files = {
     '/config/web/limits': '{"requests":200,"burst":50,"per":"second","exempt":["10.0.0.0/8"]}',
     '/config/web/theme': 'plain',
@@ -111,7 +111,7 @@ async function open(node, path, { viewport = wide, ...options } = {}) {
   return page;
 }
 
-function shoot(page, name) {
+function screenshot(page, name) {
   return page.screenshot({ path: join(folder, `${name}.png`) });
 }
 
@@ -119,7 +119,7 @@ function shoot(page, name) {
  * Captures the tree with a highlighted change and a just-deleted file, in light, dark and narrow
  * layouts.
  */
-async function tree(client) {
+async function captureTree(client) {
   for (const [name, options] of [
     ['tree', {}],
     ['dark', { colorScheme: 'dark' }],
@@ -144,7 +144,7 @@ async function tree(client) {
     await pause(250);
     await client.set('/svc/web/2', '10.0.0.12:80', -1);
     await page.waitForSelector('[data-path="/svc/web/2"].lit');
-    await shoot(page, name);
+    await screenshot(page, name);
     await page.context().close();
   }
 }
@@ -153,7 +153,7 @@ async function tree(client) {
  * Captures the services page with passing, failing and drained instances, and a service with no
  * passing instance.
  */
-async function services(client) {
+async function captureServices(client) {
   const instance = (address, more) => JSON.stringify({ address, static: true, ...more });
   const failing = { state: 'failing', reason: 'GET /health: 503' };
   const files = {
@@ -168,14 +168,14 @@ async function services(client) {
   const page = await open(nodes[0], '/$services/web/blue-2/');
   await page.waitForSelector('.body');
   await pause(settledMs);
-  await shoot(page, 'services');
+  await screenshot(page, 'services');
   await page.context().close();
 }
 
-async function cluster() {
+async function captureCluster() {
   const page = await open(nodes[0], '/$cluster', { viewport: { ...wide, height: 760 } });
   await pause(Math.max(0, loadMs - performance.now()));
-  await shoot(page, 'cluster');
+  await screenshot(page, 'cluster');
   await page.context().close();
 }
 
@@ -183,30 +183,30 @@ async function cluster() {
  * Suspends a voter and captures it becoming unresponsive, its slot being emptied, and a new node
  * taking the slot.
  */
-async function drill() {
+async function captureDrill() {
   const page = await open(nodes[0], '/$cluster', { viewport: { ...wide, height: 560 } });
   await page.waitForSelector('[data-member]');
   nodes[1].signal('SIGSTOP');
   await page.waitForSelector('tr.silent >> text=/^[34]\\.\\d s ago$/');
-  await shoot(page, 'drill-silent');
+  await screenshot(page, 'drill-silent');
   await page.waitForSelector('tr.empty', { timeout: 60_000 });
   await page.waitForSelector('tr.ghost');
-  await shoot(page, 'drill-empty');
+  await screenshot(page, 'drill-empty');
   await start(8049, 8003);
   await page.waitForSelector('tr.empty', { state: 'detached', timeout: 60_000 });
   await pause(settledMs);
-  await shoot(page, 'drill-filled');
+  await screenshot(page, 'drill-filled');
   await page.context().close();
 }
 
 /** Captures the banner shown after the page's node is killed. */
-async function banner() {
+async function captureBanner() {
   const page = await open(nodes[2], '/svc/');
   await page.waitForSelector('[data-path="/svc/web"]');
   await pause(settledMs);
   await nodes[2].kill();
   await page.waitForSelector('.banner.bad');
   await pause(3 * settledMs);
-  await shoot(page, 'banner');
+  await screenshot(page, 'banner');
   await page.context().close();
 }

@@ -1,27 +1,31 @@
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import type { Scratch } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { pause } from '../support/wait.ts';
 
-export function drill(scratch: Scratch, story: Story, words: readonly string[]): Promise<void> {
-  return runChecked(scratch, story, words, { name: 'blackout', voters: 3, faults });
+export function drill(
+  scratch: Scratch,
+  reporter: Reporter,
+  argv: readonly string[],
+): Promise<void> {
+  return runChecked(scratch, reporter, argv, { name: 'blackout', voters: 3, faults });
 }
 
 async function faults(campaign: Campaign): Promise<void> {
-  const places = campaign.places;
+  const nodeIndexes = campaign.nodeIndexes;
   while (!campaign.isOver) {
-    await campaign.rest(200, 1500);
-    await Promise.all(places.map((place) => campaign.kill(place)));
-    campaign.fault('blackout', 'killed all nodes');
+    await campaign.sleep(200, 1500);
+    await Promise.all(nodeIndexes.map((nodeIndex) => campaign.kill(nodeIndex)));
+    campaign.recordFault('blackout', 'killed all nodes');
     await pause(campaign.between(0, 300));
     // Power returns to one machine at a time.
-    const first = campaign.random.below(places.length);
-    for (const place of places) {
-      campaign.start((first + place) % places.length);
+    const first = campaign.random.below(nodeIndexes.length);
+    for (const nodeIndex of nodeIndexes) {
+      campaign.start((first + nodeIndex) % nodeIndexes.length);
       if (campaign.random.below(3) === 0) await pause(campaign.between(0, 400));
     }
-    const tookMs = await campaign.progress();
-    campaign.story.tell(`requests succeed again ${tookMs} ms after the last node started`);
+    const tookMs = await campaign.waitForProgress();
+    campaign.story.log(`requests succeed again ${tookMs} ms after the last node started`);
   }
 }

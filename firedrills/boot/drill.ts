@@ -1,15 +1,15 @@
 import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { type Prng, prng } from '../../src/base/index.ts';
+import { createPrng, type Prng } from '../../src/base/index.ts';
 import { type Client, connect } from '../../src/client/connect/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { UsageError } from '../support/options.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { expect, median, nowMs, pause, until } from '../support/wait.ts';
 
 /** How the nodes of a round find each other. */
-type Way = 'seed' | 'b';
+type DiscoveryMode = 'seed' | 'b';
 
 const roundsByDefault = 2;
 const nodesMin = 3;
@@ -21,21 +21,28 @@ const killedWithinMs = 2500;
 const againWithinMs = 400;
 const withinMs = 90_000;
 
-export async function drill(scratch: Scratch, story: Story, words: readonly string[]) {
-  const { rounds, seed, ways } = optionsOf(words);
-  story.seed = seed;
-  const chance = prng(seed);
+export async function drill(scratch: Scratch, reporter: Reporter, argv: readonly string[]) {
+  const { rounds, seed, ways } = parseOptions(argv);
+  reporter.seed = seed;
+  const random = createPrng(seed);
   const bootPlan = await DrillCluster.plan(scratch, 1, '-c', 'names', '-data', 'none');
   bootPlan.start(0);
-  await bootPlan.ready(0);
+  await bootPlan.waitUntilReady(0);
   for (const way of ways) {
     const formedMs: number[] = [];
     for (let round = 0; round < rounds; round++) {
-      const told = new Round(scratch, story, chance, way, `${way}${round}`, bootPlan.address(0));
-      formedMs.push(await told.run());
+      const attempt = new Round(
+        scratch,
+        reporter,
+        random,
+        way,
+        `${way}${round}`,
+        bootPlan.address(0),
+      );
+      formedMs.push(await attempt.run());
     }
     const [typical, longest] = [median(formedMs), Math.max(...formedMs)];
-    story.figure(
+    reporter.result(
       `-${way}: ${rounds} of ${rounds} rounds formed one cluster; all nodes were voters ${typical} ms after the last start (median), ${longest} ms at most`,
     );
   }
@@ -44,9 +51,9 @@ export async function drill(scratch: Scratch, story: Story, words: readonly stri
 /** Bootstraps one cluster and writes through each of its nodes. */
 class Round {
   readonly #scratch: Scratch;
-  readonly #story: Story;
-  readonly #chance: Prng;
-  readonly #way: Way;
+  readonly #reporter: Reporter;
+  readonly #random: Prng;
+  readonly #way: DiscoveryMode;
   readonly #name: string;
   readonly #bootAddress: string;
   readonly #count: number;
@@ -55,50 +62,52 @@ class Round {
 
   constructor(
     scratch: Scratch,
-    story: Story,
-    chance: Prng,
-    way: Way,
+    reporter: Reporter,
+    random: Prng,
+    way: DiscoveryMode,
     name: string,
     bootAddress: string,
   ) {
     this.#scratch = scratch;
-    this.#story = story;
-    this.#chance = chance;
+    this.#reporter = reporter;
+    this.#random = random;
     this.#way = way;
     this.#name = name;
     this.#bootAddress = bootAddress;
-    this.#count = nodesMin + chance.below(nodesMax - nodesMin + 1);
+    this.#count = nodesMin + random.below(nodesMax - nodesMin + 1);
   }
 
   /** Returns the time from the last start until all nodes were voters. */
   async run(): Promise<number> {
     const cluster = await this.#plan();
-    const places = this.#shuffled();
-    const atOnce = this.#chance.below(3) === 0;
-    const killed = new Set(this.#chance.below(2) === 0 ? places.slice(this.#chance.below(2)) : []);
-    const starts = places.map((place, i) => {
-      const afterMs = atOnce || i === 0 ? 0 : this.#chance.below(betweenMsMax);
-      const kill = killed.has(place)
+    const nodeIndexes = this.#shuffled();
+    const atOnce = this.#random.below(3) === 0;
+    const killed = new Set(
+      this.#random.below(2) === 0 ? nodeIndexes.slice(this.#random.below(2)) : [],
+    );
+    const starts = nodeIndexes.map((nodeIndex, i) => {
+      const afterMs = atOnce || i === 0 ? 0 : this.#random.below(betweenMsMax);
+      const kill = killed.has(nodeIndex)
         ? {
-            afterMs: this.#chance.below(killedWithinMs),
-            againMs: this.#chance.below(againWithinMs),
+            afterMs: this.#random.below(killedWithinMs),
+            againMs: this.#random.below(againWithinMs),
           }
         : null;
-      return { place, afterMs, kill };
+      return { place: nodeIndex, afterMs, kill };
     });
-    const fates: Promise<void>[] = [];
-    for (const { place, afterMs, kill } of starts) {
+    const startups: Promise<void>[] = [];
+    for (const { place: nodeIndex, afterMs, kill } of starts) {
       await pause(afterMs);
-      fates.push(this.#start(cluster, place, kill));
+      startups.push(this.#start(cluster, nodeIndex, kill));
     }
-    await Promise.all(fates);
+    await Promise.all(startups);
     const startMs = nowMs();
-    const id = await this.#oneCluster(cluster);
+    const id = await this.#verifySingleCluster(cluster);
     const tookMs = Math.round(nowMs() - startMs);
-    const again = this.#chance.below(3) === 0;
-    if (again) await this.#allDieAndComeBack(cluster, id);
-    await this.#end();
-    this.#story.tell(
+    const again = this.#random.below(3) === 0;
+    if (again) await this.#killAndRestartAll(cluster, id);
+    await this.#killAll();
+    this.#reporter.log(
       `${this.#name}: ${this.#count} nodes started ${atOnce ? 'at once' : 'one by one'}, ${this.#kills} killed during startup: one cluster, all voters after ${tookMs} ms${again ? '; unchanged after killing all nodes' : ''}`,
     );
     return tookMs;
@@ -106,46 +115,48 @@ class Round {
 
   async #plan(): Promise<DrillCluster> {
     const { addresses } = await DrillCluster.plan(this.#scratch, this.#count);
-    const words =
+    const argv =
       this.#way === 'b'
         ? ['-b', `doozer:?ca=${this.#bootAddress}`]
         : [
             '-seed',
             this.#shuffled()
-              .map((place) => addresses[place])
+              .map((nodeIndex) => addresses[nodeIndex])
               .join(),
           ];
-    return DrillCluster.at(this.#scratch, addresses, '-c', this.#name, ...words);
+    return DrillCluster.at(this.#scratch, addresses, '-c', this.#name, ...argv);
   }
 
   #shuffled(): number[] {
-    const left = Array.from({ length: this.#count }, (_, place) => place);
+    const left = Array.from({ length: this.#count }, (_, nodeIndex) => nodeIndex);
     const order: number[] = [];
-    while (left.length > 0) order.push(...left.splice(this.#chance.below(left.length), 1));
+    while (left.length > 0) order.push(...left.splice(this.#random.below(left.length), 1));
     return order;
   }
 
   /** Starts a node. If `kill` is given, resolves after the node has been killed and restarted. */
   async #start(
     cluster: DrillCluster,
-    place: number,
+    nodeIndex: number,
     kill: { readonly afterMs: number; readonly againMs: number } | null,
   ): Promise<void> {
-    this.#nodes[place] = cluster.start(place);
+    this.#nodes[nodeIndex] = cluster.start(nodeIndex);
     if (kill === null) return;
     await pause(kill.afterMs);
-    await this.#nodes[place]?.kill();
+    await this.#nodes[nodeIndex]?.kill();
     this.#kills++;
     await pause(kill.againMs);
-    this.#nodes[place] = cluster.start(place);
+    this.#nodes[nodeIndex] = cluster.start(nodeIndex);
   }
 
   /**
    * Verifies that all nodes vote in one cluster, that each accepts a write, and that no other
    * cluster was ever bootstrapped. Returns the cluster id.
    */
-  async #oneCluster(cluster: DrillCluster): Promise<string> {
-    const clients = await Promise.all(cluster.addresses.map((address) => inCluster(address)));
+  async #verifySingleCluster(cluster: DrillCluster): Promise<string> {
+    const clients = await Promise.all(
+      cluster.addresses.map((address) => connectWhenJoined(address)),
+    );
     try {
       const [first] = clients;
       if (first === undefined) throw new Error('the cluster has no nodes');
@@ -154,7 +165,7 @@ class Round {
         for (let slot = 1; slot < this.#count; slot++) await ensureSlot(first, `/ctl/cal/${slot}`);
       }
       const ids = new Set<string>();
-      for (const client of clients) ids.add(await this.#allVote(client, cluster));
+      for (const client of clients) ids.add(await this.#waitForVoters(client, cluster));
       expect(ids.size === 1, `one cluster id, not ${[...ids].join()}`);
       for (const [i, client] of clients.entries()) {
         const path = `/from/${i}`;
@@ -166,10 +177,12 @@ class Round {
           );
         }
       }
-      const founded = new Set(cluster.addresses.flatMap((_, place) => this.#foundedBy(place)));
+      const bootstrapped = new Set(
+        cluster.addresses.flatMap((_, nodeIndex) => this.#bootstrappedBy(nodeIndex)),
+      );
       expect(
-        founded.size === 1,
-        `exactly one cluster was bootstrapped, not ${[...founded].join()}`,
+        bootstrapped.size === 1,
+        `exactly one cluster was bootstrapped, not ${[...bootstrapped].join()}`,
       );
       return [...ids].join();
     } finally {
@@ -177,7 +190,7 @@ class Round {
     }
   }
 
-  async #allVote(client: Client, cluster: DrillCluster): Promise<string> {
+  async #waitForVoters(client: Client, cluster: DrillCluster): Promise<string> {
     const { value } = await until(
       `${this.#count} voters of "${this.#name}"`,
       withinMs,
@@ -203,28 +216,28 @@ class Round {
   }
 
   /** Returns the ids of the clusters that this node bootstrapped, according to its log. */
-  #foundedBy(place: number): string[] {
-    const log = readFileSync(this.#nodes[place]?.logFile ?? '', 'utf8');
+  #bootstrappedBy(nodeIndex: number): string[] {
+    const log = readFileSync(this.#nodes[nodeIndex]?.logFile ?? '', 'utf8');
     return log
       .split('\n')
       .filter((line) => line.includes('"cluster bootstrapped"'))
       .map((line) => String(JSON.parse(line).clusterId));
   }
 
-  async #allDieAndComeBack(cluster: DrillCluster, id: string): Promise<void> {
-    await this.#end();
-    for (const place of this.#shuffled()) this.#nodes[place] = cluster.start(place);
-    const after = await this.#oneCluster(cluster);
+  async #killAndRestartAll(cluster: DrillCluster, id: string): Promise<void> {
+    await this.#killAll();
+    for (const nodeIndex of this.#shuffled()) this.#nodes[nodeIndex] = cluster.start(nodeIndex);
+    const after = await this.#verifySingleCluster(cluster);
     expect(after === id, `the cluster id is still ${id} after killing all nodes, not ${after}`);
   }
 
-  async #end(): Promise<void> {
+  async #killAll(): Promise<void> {
     await Promise.all(this.#nodes.map((node) => node.kill()));
   }
 }
 
 /** Returns a client of the node at `address` once that node belongs to a cluster. */
-async function inCluster(address: string): Promise<Client> {
+async function connectWhenJoined(address: string): Promise<Client> {
   const { value } = await until(`${address} to be in a cluster`, withinMs, async () => {
     const client = await connect({ addresses: [address], openTimeoutMs: 2000 });
     const { belongs } = await client.home();
@@ -242,16 +255,16 @@ async function ensureSlot(client: Client, path: string): Promise<void> {
   });
 }
 
-function optionsOf(words: readonly string[]): {
+function parseOptions(argv: readonly string[]): {
   readonly rounds: number;
   readonly seed: number;
-  readonly ways: readonly Way[];
+  readonly ways: readonly DiscoveryMode[];
 } {
   const given: Record<string, number> = {};
-  let ways: readonly Way[] = ['seed', 'b'];
-  for (let i = 0; i < words.length; i += 2) {
-    const [name = '', value] = [words[i], Number(words[i + 1])];
-    const way = ways.find((each) => each === words[i + 1]);
+  let ways: readonly DiscoveryMode[] = ['seed', 'b'];
+  for (let i = 0; i < argv.length; i += 2) {
+    const [name = '', value] = [argv[i], Number(argv[i + 1])];
+    const way = ways.find((each) => each === argv[i + 1]);
     if (name === '--way' && way !== undefined) {
       ways = [way];
       continue;
@@ -259,7 +272,7 @@ function optionsOf(words: readonly string[]): {
     const isKnown = name === '--rounds' || name === '--seed';
     if (!isKnown || !Number.isInteger(value) || value < 0) {
       throw new UsageError(
-        `invalid option "${name} ${words[i + 1] ?? ''}": use --rounds N, --seed N or --way seed|b`,
+        `invalid option "${name} ${argv[i + 1] ?? ''}": use --rounds N, --seed N or --way seed|b`,
       );
     }
     given[name] = value;

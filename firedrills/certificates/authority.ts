@@ -7,7 +7,7 @@ import { run } from '../support/root.ts';
 const ecKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
 
 /** @throws CannotRun if openssl is not installed. */
-export function needOpenssl(): void {
+export function requireOpenssl(): void {
   if (spawnSync('openssl', ['version']).status !== 0) throw new CannotRun('needs openssl');
 }
 
@@ -19,9 +19,9 @@ export class Authority {
   readonly #key: string;
   #issued = 0;
 
-  constructor(folder: string, name: string) {
-    this.file = join(folder, `${name}.pem`);
-    this.#key = join(folder, `${name}-key.pem`);
+  constructor(directory: string, name: string) {
+    this.file = join(directory, `${name}.pem`);
+    this.#key = join(directory, `${name}-key.pem`);
     const subject = ['-subj', `/CN=${name}`, '-days', '3650'];
     run('openssl', 'req', '-x509', ...ecKey, ...subject, '-keyout', this.#key, '-out', this.file);
   }

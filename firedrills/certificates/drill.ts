@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import { freePorts } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, until } from '../support/wait.ts';
-import { Authority, needOpenssl } from './authority.ts';
+import { Authority, requireOpenssl } from './authority.ts';
 import { TlsLoad } from './load.ts';
 
 const rounds = 4;
@@ -13,7 +13,7 @@ const freshClients = 4;
 /** Enough requests to expose a failure, and few enough for a busy machine. */
 const requestsMin = 500;
 
-type Place = {
+type TlsNode = {
   readonly address: string;
   readonly caFile: string;
   readonly certFile: string;
@@ -21,59 +21,59 @@ type Place = {
   node: Doozerd;
 };
 
-export async function drill(scratch: Scratch, story: Story): Promise<void> {
-  needOpenssl();
+export async function drill(scratch: Scratch, reporter: Reporter): Promise<void> {
+  requireOpenssl();
   const file = (name: string) => join(scratch.folder, name);
   const first = new Authority(scratch.folder, 'ca0');
   const clientCa = file('client-ca.pem');
   first.copyTo(clientCa);
-  const places = await startThree(scratch, story, first, clientCa);
+  const members = await startThree(scratch, reporter, first, clientCa);
 
-  const uri = uriOf(places, clientCa);
+  const uri = formatUri(members, clientCa);
   const load = new TlsLoad(uri);
-  await load.start(steadyClients, freshClients, places[1]?.address ?? '', clientCa);
+  await load.start(steadyClients, freshClients, members[1]?.address ?? '', clientCa);
   let current = first;
   const startMs = nowMs();
   for (let round = 1; round <= rounds; round++) {
-    current = await replaceAll(scratch, places, clientCa, current, round);
-    story.tell(
+    current = await replaceAll(scratch, members, clientCa, current, round);
+    reporter.log(
       `round ${round}: replaced the CA and all certificates; ${load.requests} requests so far`,
     );
   }
   const tookMs = Math.round(nowMs() - startMs);
   await load.stop();
   const { requests, connections, oldRequests, failures } = load;
-  story.figure(
+  reporter.result(
     `${rounds} CAs and ${3 * rounds} certificates replaced in ${tookMs} ms during ${requests} requests on ${connections} connections: ${failures.length} failed`,
   );
-  story.figure(`${oldRequests} of the requests used one legacy connection that stayed open`);
+  reporter.result(`${oldRequests} of the requests used one legacy connection that stayed open`);
   expect(failures.length === 0, `no request fails (${failures.slice(0, 3).join('; ')})`);
   expect(requests > requestsMin && oldRequests > 20, 'the clients made enough requests');
 
-  await restartAll(scratch, story, places, uri);
-  const { status, stderr } = await scratch.doozer(uriOf(places, first.file), ['rev']);
+  await restartAll(scratch, reporter, members, uri);
+  const { status, stderr } = await scratch.doozer(formatUri(members, first.file), ['rev']);
   expect(
     status !== 0 && stderr.includes('not signed by a trusted CA'),
     `the first CA is no longer in use: ${stderr}`,
   );
-  story.tell(`a client that trusts only the first CA gets: ${stderr.trim()}`);
+  reporter.log(`a client that trusts only the first CA gets: ${stderr.trim()}`);
 }
 
-const uriOf = (places: readonly Place[], caFile: string): string =>
-  `doozers:?${places.map(({ address }) => `ca=${address}`).join('&')}&tlsca=${caFile}`;
+const formatUri = (members: readonly TlsNode[], caFile: string): string =>
+  `doozers:?${members.map(({ address }) => `ca=${address}`).join('&')}&tlsca=${caFile}`;
 
-const wordsOf = ({ address, caFile, certFile, keyFile }: Omit<Place, 'node'>) => [
+const nodeArgs = ({ address, caFile, certFile, keyFile }: Omit<TlsNode, 'node'>) => [
   ...['-l', address, '-w', 'false'],
   ...['-tlscert', certFile, '-tlskey', keyFile, '-tlsca', caFile],
 ];
 
 async function startThree(
   scratch: Scratch,
-  story: Story,
+  reporter: Reporter,
   authority: Authority,
   clientCa: string,
-): Promise<Place[]> {
-  const places: Place[] = [];
+): Promise<TlsNode[]> {
+  const members: TlsNode[] = [];
   for (const port of await freePorts(3)) {
     const file = (name: string) => join(scratch.folder, `${port}-${name}.pem`);
     const where = {
@@ -84,15 +84,15 @@ async function startThree(
     };
     authority.copyTo(where.caFile);
     authority.issue(where.certFile, where.keyFile);
-    const through = places[0] === undefined ? [] : ['-a', places[0].address];
-    const node = scratch.doozerd(where.address, [...wordsOf(where), ...through]);
-    places.push({ ...where, node });
-    const uri = uriOf(places.slice(-1), clientCa);
+    const through = members[0] === undefined ? [] : ['-a', members[0].address];
+    const node = scratch.doozerd(where.address, [...nodeArgs(where), ...through]);
+    members.push({ ...where, node });
+    const uri = formatUri(members.slice(-1), clientCa);
     await until(`the node at ${where.address} to respond`, 10_000, async () =>
       (await scratch.doozer(uri, ['rev'])).status === 0 ? true : null,
     );
   }
-  const uri = uriOf(places, clientCa);
+  const uri = formatUri(members, clientCa);
   for (const name of ['1', '2']) {
     const { status, stderr } = await scratch.doozer(uri, ['add', `/ctl/cal/${name}`]);
     expect(status === 0, `slot ${name} is added (${stderr.trim()})`);
@@ -100,8 +100,8 @@ async function startThree(
       (await scratch.doozer(uri, ['get', `/ctl/cal/${name}`])).stdout === '' ? null : true,
     );
   }
-  story.tell('three voters with mutual TLS');
-  return places;
+  reporter.log('three voters with mutual TLS');
+  return members;
 }
 
 /**
@@ -109,38 +109,38 @@ async function startThree(
  */
 async function replaceAll(
   scratch: Scratch,
-  places: readonly Place[],
+  members: readonly TlsNode[],
   clientCa: string,
   old: Authority,
   round: number,
 ): Promise<Authority> {
   const fresh = new Authority(scratch.folder, `ca${round}`);
-  const byHand = round % 2 === 0;
+  const sendsSighup = round % 2 === 0;
   Authority.bundle(clientCa, [old, fresh]);
-  await onEach(places, byHand, ({ caFile }) => Authority.bundle(caFile, [old, fresh]));
-  await onEach(places, byHand, ({ certFile, keyFile }) => fresh.issue(certFile, keyFile));
+  await onEach(members, sendsSighup, ({ caFile }) => Authority.bundle(caFile, [old, fresh]));
+  await onEach(members, sendsSighup, ({ certFile, keyFile }) => fresh.issue(certFile, keyFile));
   Authority.bundle(clientCa, [fresh]);
-  await onEach(places, byHand, ({ caFile }) => Authority.bundle(caFile, [fresh]));
+  await onEach(members, sendsSighup, ({ caFile }) => Authority.bundle(caFile, [fresh]));
   return fresh;
 }
 
 /** Runs `work` for each node and waits until every node logs that it loaded the new files. */
 async function onEach(
-  places: readonly Place[],
-  byHand: boolean,
-  work: (place: Place) => void,
+  members: readonly TlsNode[],
+  sendsSighup: boolean,
+  work: (member: TlsNode) => void,
 ): Promise<void> {
-  const before = places.map(replacements);
-  for (const place of places) {
-    work(place);
-    if (byHand) process.kill(place.node.pid, 'SIGHUP');
+  const before = members.map(countReloads);
+  for (const member of members) {
+    work(member);
+    if (sendsSighup) process.kill(member.node.pid, 'SIGHUP');
   }
   await until('all nodes to load the new files', 15_000, () =>
-    places.every((place, i) => replacements(place) > (before[i] ?? 0)) ? true : null,
+    members.every((member, i) => countReloads(member) > (before[i] ?? 0)) ? true : null,
   );
 }
 
-const replacements = ({ node }: Place): number =>
+const countReloads = ({ node }: TlsNode): number =>
   readFileSync(node.logFile, 'utf8').split('"certificate replaced"').length - 1;
 
 /**
@@ -149,20 +149,20 @@ const replacements = ({ node }: Place): number =>
  */
 async function restartAll(
   scratch: Scratch,
-  story: Story,
-  places: readonly Place[],
+  reporter: Reporter,
+  members: readonly TlsNode[],
   uri: string,
 ): Promise<void> {
-  for (const place of places) {
-    place.node.signal('SIGTERM');
-    await place.node.ended;
-    place.node = scratch.doozerd(place.address, wordsOf(place));
-    const own = uri.replace(/ca=[0-9.:&ca=]+&tlsca/, `ca=${place.address}&tlsca`);
-    await until(`the restarted node at ${place.address} to respond`, 15_000, async () =>
+  for (const member of members) {
+    member.node.signal('SIGTERM');
+    await member.node.ended;
+    member.node = scratch.doozerd(member.address, nodeArgs(member));
+    const own = uri.replace(/ca=[0-9.:&ca=]+&tlsca/, `ca=${member.address}&tlsca`);
+    await until(`the restarted node at ${member.address} to respond`, 15_000, async () =>
       (await scratch.doozer(own, ['rev'])).status === 0 ? true : null,
     );
   }
   const { status, stderr } = await scratch.doozer(uri, ['set', '/load/after', '-1'], 'x');
   expect(status === 0, `writes succeed after all restarts (${stderr.trim()})`);
-  story.tell('restarted all three nodes one at a time with the new certificates; writes succeed');
+  reporter.log('restarted all three nodes one at a time with the new certificates; writes succeed');
 }

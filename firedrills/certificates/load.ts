@@ -28,16 +28,17 @@ export class TlsLoad {
     const clients = await Promise.all(Array.from({ length: steady }, () => this.#connect()));
     this.connections += steady;
     clients.forEach((client, i) => {
-      this.#running.push(this.#steady(client, `/load/steady${i}`));
+      this.#running.push(this.#runSteadyClient(client, `/load/steady${i}`));
     });
-    for (let i = 0; i < fresh; i++) this.#running.push(this.#fresh(`/load/fresh${i}`));
+    for (let i = 0; i < fresh; i++)
+      this.#running.push(this.#runReconnectingClient(`/load/fresh${i}`));
     const [host = '', port] = oldAddress.split(':');
     const socket = connectTls({ host, port: Number(port), ca: readFileSync(caFile) });
     await new Promise((resolve, reject) => {
       socket.once('secureConnect', resolve);
       socket.once('error', reject);
     });
-    this.#running.push(this.#old(new DoozerClient(socket)));
+    this.#running.push(this.#runLegacyClient(new DoozerClient(socket)));
   }
 
   async stop(): Promise<void> {
@@ -49,18 +50,20 @@ export class TlsLoad {
     return connect({ uri: this.#uri, openTimeoutMs });
   }
 
-  async #repeat(who: string, ask: () => Promise<void>): Promise<void> {
+  async #repeat(clientName: string, send: () => Promise<void>): Promise<void> {
     while (!this.#stopping) {
       try {
-        await ask();
+        await send();
         this.requests++;
       } catch (error) {
-        this.failures.push(`${who}: ${error instanceof Error ? error.message : String(error)}`);
+        this.failures.push(
+          `${clientName}: ${error instanceof Error ? error.message : String(error)}`,
+        );
       }
     }
   }
 
-  async #steady(client: Client, path: string): Promise<void> {
+  async #runSteadyClient(client: Client, path: string): Promise<void> {
     let n = 0;
     await this.#repeat(path, async () => {
       const body = String(++n);
@@ -73,7 +76,7 @@ export class TlsLoad {
     await client.close();
   }
 
-  #fresh(path: string): Promise<void> {
+  #runReconnectingClient(path: string): Promise<void> {
     return this.#repeat(path, async () => {
       const client = await this.#connect();
       this.connections++;
@@ -85,10 +88,10 @@ export class TlsLoad {
     });
   }
 
-  async #old(client: DoozerClient): Promise<void> {
+  async #runLegacyClient(client: DoozerClient): Promise<void> {
     await this.#repeat('legacy client', async () => {
       const request = { verb: verbs.set, path: '/load/old', value: Buffer.from('x'), rev: -1 };
-      const { errCode, errDetail } = await client.ask(request);
+      const { errCode, errDetail } = await client.request(request);
       if (errCode !== null) throw new Error(`error ${errCode} ${errDetail}`);
       this.oldRequests++;
     });

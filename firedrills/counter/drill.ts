@@ -1,15 +1,15 @@
 import { ClusterError, connect } from '../../src/client/connect/index.ts';
 import { Campaign } from '../support/campaign.ts';
-import { faultsOf, killLeaders } from '../support/leader-kills.ts';
+import { countFaults, killLeaders } from '../support/leader-kills.ts';
 import type { Scratch } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { nowMs, until } from '../support/wait.ts';
 
 const clients = 20;
 const path = '/drill/counter';
 
 /** The results that the clients received. */
-class Tally {
+class CounterTally {
   readonly sums: number[] = [];
   /** Requests that definitely had no effect. */
   refused = 0;
@@ -33,11 +33,11 @@ class Tally {
 
 export async function drill(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
-  const campaign = await Campaign.found(scratch, story, words, { voters: 3 });
-  const tally = new Tally();
+  const campaign = await Campaign.bootstrap(scratch, reporter, argv, { voters: 3 });
+  const tally = new CounterTally();
   const stop = new AbortController();
   const counting = Array.from({ length: clients }, () => count(campaign, tally, stop.signal));
   campaign.startClock();
@@ -47,10 +47,10 @@ export async function drill(
     stop.abort();
   }
   await Promise.all(counting);
-  judge(story, campaign, tally, await finalCount(campaign.addresses));
+  verify(reporter, campaign, tally, await finalCount(campaign.addresses));
 }
 
-async function count(campaign: Campaign, tally: Tally, stop: AbortSignal): Promise<void> {
+async function count(campaign: Campaign, tally: CounterTally, stop: AbortSignal): Promise<void> {
   const client = await connect({ addresses: campaign.addresses, openTimeoutMs: 30_000 });
   try {
     while (!stop.aborted) {
@@ -75,9 +75,9 @@ async function finalCount(addresses: readonly string[]): Promise<number> {
   }
 }
 
-function judge(story: Story, campaign: Campaign, tally: Tally, final: number): void {
+function verify(reporter: Reporter, campaign: Campaign, tally: CounterTally, final: number): void {
   const { refused, sums, unknown } = tally;
-  const twice = sums.length - new Set(sums).size;
+  const duplicates = sums.length - new Set(sums).size;
   const violations: string[] = [];
   if (final < sums.length)
     violations.push(`${sums.length - final} acknowledged increments are missing`);
@@ -86,17 +86,17 @@ function judge(story: Story, campaign: Campaign, tally: Tally, final: number): v
       `the counter is ${final - sums.length - unknown} higher than the requests can explain`,
     );
   }
-  if (twice > 0) violations.push(`${twice} values were returned twice`);
-  story.row = {
+  if (duplicates > 0) violations.push(`${duplicates} values were returned twice`);
+  reporter.row = {
     drill: 'counter',
     operations: sums.length + refused + unknown,
-    faults: faultsOf(campaign),
+    faults: countFaults(campaign),
     unknown,
     violations: violations.length,
     longestSilenceMs: Math.round(tally.longestSilenceMs),
   };
-  story.figure(
-    `${clients} clients, ${faultsOf(campaign)} leaders killed: ${sums.length} succeeded, ${refused} rejected, ` +
+  reporter.result(
+    `${clients} clients, ${countFaults(campaign)} leaders killed: ${sums.length} succeeded, ${refused} rejected, ` +
       `${unknown} unknown; the counter is ${final}`,
   );
   if (violations.length > 0) throw new Error(violations.join('; '));

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect } from '../../src/client/connect/index.ts';
 import { freePorts, type Scratch } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { expect, pause, until } from '../support/wait.ts';
-import type { FromProgram, Seen, ToProgram } from './messages.ts';
+import type { FromProgram, ProgramStats, ToProgram } from './messages.ts';
 
 const blockMs = 5000;
 /** How long the load continues after a program is killed. */
@@ -33,42 +33,42 @@ class Program {
   }
 
   async ready(): Promise<void> {
-    const { id } = await this.#heard('ready');
+    const { id } = await this.#receive('ready');
     this.id = id;
   }
 
   async block(): Promise<void> {
-    const over = this.#heard('blocked');
-    this.say({ kind: 'block', ms: blockMs });
+    const over = this.#receive('blocked');
+    this.send({ kind: 'block', ms: blockMs });
     await over;
   }
 
-  async seen(): Promise<Seen> {
-    const answer = this.#heard('seen');
-    this.say({ kind: 'tell' });
+  async stats(): Promise<ProgramStats> {
+    const answer = this.#receive('seen');
+    this.send({ kind: 'tell' });
     return (await answer).seen;
   }
 
-  say(message: ToProgram): void {
+  send(message: ToProgram): void {
     this.process.send(message);
   }
 
-  #heard<K extends FromProgram['kind']>(kind: K): Promise<Extract<FromProgram, { kind: K }>> {
+  #receive<K extends FromProgram['kind']>(kind: K): Promise<Extract<FromProgram, { kind: K }>> {
     return new Promise((resolve, reject) => {
-      const hear = (message: FromProgram) => {
+      const onMessage = (message: FromProgram) => {
         if (message.kind !== kind) return;
-        this.process.off('message', hear);
+        this.process.off('message', onMessage);
         this.process.off('exit', fail);
         resolve(message as Extract<FromProgram, { kind: K }>);
       };
       const fail = () => reject(new Error(`the program at ${this.address} exited`));
-      this.process.on('message', hear);
+      this.process.on('message', onMessage);
       this.process.once('exit', fail);
     });
   }
 }
 
-export async function drill(scratch: Scratch, story: Story): Promise<void> {
+export async function drill(scratch: Scratch, reporter: Reporter): Promise<void> {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   const programs = addresses.map(
     (address) =>
@@ -79,11 +79,11 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
       ),
   );
   await Promise.all(programs.map((program) => program.ready()));
-  story.tell('three programs are running, each with an embedded node');
+  reporter.log('three programs are running, each with an embedded node');
   const observer = await connect({ addresses });
   scratch.atEnd(() => observer.close());
   /** Returns the current leader and term. */
-  const leading = async () => {
+  const getLeader = async () => {
     const { value } = await until('a leader', 10_000, async () => {
       const { leader, term } = await observer.status();
       return leader === null ? null : { leader, term };
@@ -94,22 +94,22 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
     const { membership } = await observer.members();
     return membership.voters.length === 3 ? true : null;
   });
-  const leaderOf = (id: string): Program => {
+  const findProgram = (id: string): Program => {
     const found = programs.find((program) => program.id === id);
     if (found === undefined) throw new Error(`no program has the node ${id}`);
     return found;
   };
-  await Promise.all(programs.map((program) => program.seen()));
+  await Promise.all(programs.map((program) => program.stats()));
 
-  const before = await leading();
-  const blocked = leaderOf(before.leader);
-  story.tell(`the leader's program, ${blocked.address}, blocks its event loop for ${blockMs} ms`);
+  const before = await getLeader();
+  const blocked = findProgram(before.leader);
+  reporter.log(`the leader's program, ${blocked.address}, blocks its event loop for ${blockMs} ms`);
   await blocked.block();
-  const after = await leading();
-  const seen = await Promise.all(programs.map((program) => program.seen()));
-  const free = seen.filter((_, i) => programs[i] !== blocked);
-  story.figure(
-    `a program blocked for ${blockMs} ms: term ${before.term} before and ${after.term} after; the other two had ${told(free)}`,
+  const after = await getLeader();
+  const seen = await Promise.all(programs.map((program) => program.stats()));
+  const unblocked = seen.filter((_, i) => programs[i] !== blocked);
+  reporter.result(
+    `a program blocked for ${blockMs} ms: term ${before.term} before and ${after.term} after; the other two had ${formatStats(unblocked)}`,
   );
   expect(after.term === before.term, "no election occurs while the leader's program is blocked");
   expect(!seen.some(({ isLeaseLost }) => isLeaseLost), 'no lease is lost');
@@ -118,26 +118,26 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
     'no request fails',
   );
 
-  const killed = leaderOf(after.leader);
+  const killed = findProgram(after.leader);
   const rest = programs.filter((program) => program !== killed);
-  story.tell(`kill -9 of the leader's program, ${killed.address}`);
+  reporter.log(`kill -9 of the leader's program, ${killed.address}`);
   killed.process.kill('SIGKILL');
   await pause(afterMs);
-  const left = await Promise.all(rest.map((program) => program.seen()));
-  story.figure(`kill -9 of one of three programs: the other two had ${told(left)}`);
+  const left = await Promise.all(rest.map((program) => program.stats()));
+  reporter.result(`kill -9 of one of three programs: the other two had ${formatStats(left)}`);
   expect(
     left.every(({ failed }) => failed.length === 0),
     'no request fails in the other two',
   );
   expect(!left.some(({ isLeaseLost }) => isLeaseLost), 'no lease is lost');
-  for (const program of rest) program.say({ kind: 'stop' });
+  for (const program of rest) program.send({ kind: 'stop' });
   expect(
     (await Promise.all(rest.map(({ ended }) => ended))).every((status) => status === 0),
     'both programs exit cleanly',
   );
 }
 
-function told(all: readonly Seen[]): string {
+function formatStats(all: readonly ProgramStats[]): string {
   const done = all.reduce((sum, each) => sum + each.done, 0);
   const failed = all.flatMap((each) => each.failed);
   const longestMs = Math.round(Math.max(...all.map((each) => each.longestMs)));

@@ -5,7 +5,7 @@ export type ToProgram =
   | { readonly kind: 'stop' };
 
 /** The results of a program's requests since the previous report. */
-export type Seen = {
+export type ProgramStats = {
   readonly done: number;
   /** The error codes of the failed requests. */
   readonly failed: readonly string[];
@@ -16,4 +16,4 @@ export type Seen = {
 export type FromProgram =
   | { readonly kind: 'ready'; readonly id: string }
   | { readonly kind: 'blocked' }
-  | { readonly kind: 'seen'; readonly seen: Seen };
+  | { readonly kind: 'seen'; readonly seen: ProgramStats };

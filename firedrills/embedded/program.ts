@@ -6,11 +6,11 @@ import { nowMs } from '../support/wait.ts';
 import type { FromProgram, ToProgram } from './messages.ts';
 
 const [data = '', listen = '', ...others] = process.argv.slice(2);
-const atOnce = 4;
+const concurrency = 4;
 /** Three times the longest block, as docs/guides/embedding.md advises. */
 const leaseMs = 15_000;
 
-const tell = (message: FromProgram): void => {
+const send = (message: FromProgram): void => {
   process.send?.(message);
 };
 process.on('disconnect', () => process.exit());
@@ -28,11 +28,11 @@ process.on('message', (message: ToProgram) => {
     case 'block': {
       const untilMs = nowMs() + message.ms;
       while (nowMs() < untilMs);
-      tell({ kind: 'blocked' });
+      send({ kind: 'blocked' });
       break;
     }
     case 'tell':
-      tell({ kind: 'seen', seen: { done, failed, longestMs, isLeaseLost: lease.lost.aborted } });
+      send({ kind: 'seen', seen: { done, failed, longestMs, isLeaseLost: lease.lost.aborted } });
       done = 0;
       longestMs = 0;
       failed = [];
@@ -58,8 +58,8 @@ async function work(name: string): Promise<void> {
   }
 }
 
-tell({ kind: 'ready', id: node.id });
-await Promise.all(Array.from({ length: atOnce }, (_, i) => work(`${node.id}-${i}`)));
+send({ kind: 'ready', id: node.id });
+await Promise.all(Array.from({ length: concurrency }, (_, i) => work(`${node.id}-${i}`)));
 await client.close();
 await node.stop();
 process.disconnect();

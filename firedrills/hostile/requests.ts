@@ -6,18 +6,18 @@ const paths = ['/', '/a', '/a/b', '/**', '/*', '/ctl/name', '', 'x', '/a b', '//
 const numbers = [0, 1, -1, -2, -3, 7, 100_000, 2 ** 31 - 1, -(2 ** 31), 2 ** 53 - 1];
 
 /** If `damaged` is true, the frame may have a wrong length or fail to decode. */
-export type Hostile = { readonly bytes: Uint8Array; readonly damaged: boolean };
+export type HostileRequest = { readonly bytes: Uint8Array; readonly damaged: boolean };
 
 /** Returns a well-formed request with arbitrary fields, or a malformed one. */
-export function hostileRequest(random: Prng): Hostile {
-  const one = <T>(of: readonly T[]): T => of[random.below(of.length)] as T;
+export function hostileRequest(random: Prng): HostileRequest {
+  const pick = <T>(choices: readonly T[]): T => choices[random.below(choices.length)] as T;
   const maybe = <T>(value: T): T | null => (random.below(3) === 0 ? null : value);
-  const number = () => (random.below(2) === 0 ? one(numbers) : random.below(2 ** 31));
+  const number = () => (random.below(2) === 0 ? pick(numbers) : random.below(2 ** 31));
   if (random.below(8) === 0) return { bytes: noise(random), damaged: true };
   const frame = encodeDoozerRequest({
     tag: maybe(number() | 0),
-    verb: maybe(one(verbs)),
-    path: maybe(one(paths)),
+    verb: maybe(pick(verbs)),
+    path: maybe(pick(paths)),
     value: maybe(noise(random)),
     offset: maybe(number() | 0),
     rev: maybe(number()),

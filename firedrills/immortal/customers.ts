@@ -4,7 +4,7 @@ import { pause } from '../support/wait.ts';
 
 const customers = 4;
 const betweenMs = 20;
-const patienceMs = 15_000;
+const timeoutMs = 15_000;
 
 /** Identifies the shop process that responded: its lock token, machine name and pid. */
 export type Shop = { readonly token: number; readonly server: string; readonly pid: number };
@@ -39,7 +39,7 @@ export class Customers {
 
   /** Returns all orders that the shop has stored. */
   async orders(): Promise<ReadonlySet<string>> {
-    return new Set((await this.#ask('GET', '')).split('\n'));
+    return new Set((await this.#request('GET', '')).split('\n'));
   }
 
   async #order(customer: number): Promise<void> {
@@ -48,7 +48,7 @@ export class Customers {
       const startMs = Date.now();
       this.requests++;
       try {
-        const [token, server = '', pid] = (await this.#ask('PUT', order)).split(' ');
+        const [token, server = '', pid] = (await this.#request('PUT', order)).split(' ');
         const atMs = Date.now();
         this.confirmed.set(order, atMs);
         if (Number(token) >= (this.last?.token ?? 0)) {
@@ -62,20 +62,20 @@ export class Customers {
     }
   }
 
-  #ask(method: string, path: string): Promise<string> {
+  #request(method: string, path: string): Promise<string> {
     const [host, port] = this.#gateway.split(':');
     return new Promise((resolve, reject) => {
       const sent = request({
         ...{ host, port, method, path: `/${path}`, agent: this.#agent },
         headers: { host: 'shop.localhost' },
-        signal: AbortSignal.timeout(patienceMs),
+        signal: AbortSignal.timeout(timeoutMs),
       });
       sent.once('error', reject);
-      sent.once('response', (answer) => {
-        const { statusCode } = answer;
+      sent.once('response', (response) => {
+        const { statusCode } = response;
         const done = (body: string) =>
           statusCode === 200 ? resolve(body) : reject(new Error(`status ${statusCode}`));
-        text(answer).then(done, reject);
+        text(response).then(done, reject);
       });
       sent.end();
     });

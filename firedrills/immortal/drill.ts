@@ -1,9 +1,9 @@
-import { numbersGiven } from '../support/options.ts';
+import { parseIntegerOptions } from '../support/options.ts';
 import type { Scratch } from '../support/processes.ts';
-import { endWithOuter, runInside } from '../support/run-inside.ts';
-import type { Story } from '../support/story.ts';
-import { layCables, ownNetwork } from './servers.ts';
-import { Town } from './town.ts';
+import type { Reporter } from '../support/reporter.ts';
+import { exitWithParent, runInside } from '../support/run-inside.ts';
+import { createBridge, probeNetworkNamespace } from './servers.ts';
+import { ShopDeployment } from './shop-deployment.ts';
 
 /** Set in the process that runs inside the drill's network namespace. */
 const insideVariable = 'DOOZER_DRILL_NETWORK';
@@ -14,28 +14,28 @@ const insideVariable = 'DOOZER_DRILL_NETWORK';
  */
 export async function drill(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
-  const { rounds, seconds } = numbersGiven(words, { rounds: 5, seconds: 70 });
+  const { rounds, seconds } = parseIntegerOptions(argv, { rounds: 5, seconds: 70 });
   const isInside = process.env[insideVariable] !== undefined;
-  const via = isInside ? null : ownNetwork();
+  const via = isInside ? null : probeNetworkNamespace();
   if (Array.isArray(via)) {
-    return runInside(scratch, story, via, ['immortal', ...words], { [insideVariable]: '1' });
+    return runInside(scratch, reporter, via, ['immortal', ...argv], { [insideVariable]: '1' });
   }
   if (isInside) {
-    endWithOuter();
-    layCables();
+    exitWithParent();
+    createBridge();
   } else {
-    story.tell(
+    reporter.log(
       `network namespaces are unavailable, so each machine is a group of processes that are killed together: ${via}`,
     );
   }
-  const town = await Town.open(scratch, story, isInside);
-  if (seconds > 0) await town.loseProcesses(seconds);
+  const town = await ShopDeployment.open(scratch, reporter, isInside);
+  if (seconds > 0) await town.killProcesses(seconds);
   for (let round = 1; round <= rounds; round++) {
     if (round % 5 === 0) await town.loseServer(true);
-    else if (round % 5 === 4) await town.loseBystander();
+    else if (round % 5 === 4) await town.loseStandby();
     else await town.loseServer(false);
   }
   await town.close();

@@ -17,15 +17,15 @@ export type Server = {
 
 const bridge = 'br0';
 const subnet = '10.77.0';
-export const hostOf = (place: number): string => `${subnet}.${place + 1}`;
+export const hostAddress = (nodeIndex: number): string => `${subnet}.${nodeIndex + 1}`;
 
 /**
  * Returns the command prefix that runs the drill in a network namespace, with or without root, or
  * the reason why that is impossible.
  */
-export function ownNetwork(): readonly string[] | string {
-  const rights = process.getuid?.() === 0 ? [] : ['--user', '--map-root-user'];
-  const via = ['unshare', ...rights, '--net'];
+export function probeNetworkNamespace(): readonly string[] | string {
+  const userFlags = process.getuid?.() === 0 ? [] : ['--user', '--map-root-user'];
+  const via = ['unshare', ...userFlags, '--net'];
   // Try every operation that the drill will need.
   const machine = ['--uts', '--net', '--pid', '--mount-proc', '--fork'];
   const test = ['unshare', ...machine, 'ip', 'link', 'add', bridge, 'type', 'bridge'];
@@ -41,7 +41,7 @@ export function ownNetwork(): readonly string[] | string {
 /**
  * Creates the bridge that connects the servers. Call it once inside the drill's network namespace.
  */
-export function layCables(): void {
+export function createBridge(): void {
   run('ip', 'link', 'set', 'lo', 'up');
   run('ip', 'link', 'add', bridge, 'type', 'bridge');
   run('ip', 'address', 'add', `${subnet}.254/24`, 'dev', bridge);
@@ -49,22 +49,26 @@ export function layCables(): void {
 }
 
 /** Creates a server with its own network and pid namespaces. */
-export async function realServer(scratch: Scratch, place: number, disk: string): Promise<Server> {
+export async function createNamespacedServer(
+  scratch: Scratch,
+  nodeIndex: number,
+  disk: string,
+): Promise<Server> {
   const machine = await Machine.make(scratch, basename(disk));
-  const cable = `v${place}`;
+  const veth = `v${nodeIndex}`;
   // A replacement reuses the MAC address, so that the others can reach it immediately.
-  const mac = `02:00:00:00:00:0${place + 1}`;
+  const mac = `02:00:00:00:00:0${nodeIndex + 1}`;
   const end = ['name', 'eth0', 'address', mac, 'netns', String(machine.firstPid)];
-  run('ip', 'link', 'add', cable, 'type', 'veth', 'peer', ...end);
-  run('ip', 'link', 'set', cable, 'master', bridge, 'up');
+  run('ip', 'link', 'add', veth, 'type', 'veth', 'peer', ...end);
+  run('ip', 'link', 'set', veth, 'master', bridge, 'up');
   const [command = '', ...words] = machine.enter('-n');
-  run(command, ...words, 'ip', 'address', 'add', `${hostOf(place)}/24`, 'dev', 'eth0');
+  run(command, ...words, 'ip', 'address', 'add', `${hostAddress(nodeIndex)}/24`, 'dev', 'eth0');
   run(command, ...words, 'ip', 'link', 'set', 'eth0', 'up');
   return {
     via: machine.enter('-p', '-m', '-u', '-n', `--wd=${disk}`),
     lose: async () => {
       // Cut the network first, or the others would see the connections close.
-      run('ip', 'link', 'delete', cable);
+      run('ip', 'link', 'delete', veth);
       await machine.kill();
       rmSync(disk, { recursive: true });
     },
@@ -72,10 +76,10 @@ export async function realServer(scratch: Scratch, place: number, disk: string):
 }
 
 /** The fallback without namespaces: a group of processes that are killed together. */
-export function poorServer(scratch: Scratch, disk: string): Server {
+export function createFallbackServer(scratch: Scratch, disk: string): Server {
   const mark = `DOOZER_DRILL_SERVER=${disk}`;
   const kill = (): void => {
-    for (let all = bearersOf(mark); all.length > 0; all = bearersOf(mark)) {
+    for (let all = findMarkedProcesses(mark); all.length > 0; all = findMarkedProcesses(mark)) {
       for (const pid of all) process.kill(pid, 'SIGKILL');
     }
   };
@@ -90,7 +94,7 @@ export function poorServer(scratch: Scratch, disk: string): Server {
 }
 
 /** Returns the processes that have `mark` in their environment. */
-const bearersOf = (mark: string): number[] =>
+const findMarkedProcesses = (mark: string): number[] =>
   readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
     .filter((pid) => {

@@ -1,18 +1,18 @@
 import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Prng, prng } from '../../src/base/index.ts';
+import { createPrng, type Prng } from '../../src/base/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
-import { drillOptions } from '../support/options.ts';
+import { parseDrillOptions } from '../support/options.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, pause } from '../support/wait.ts';
 import { KeyRanges } from './ranges.ts';
-import { type Tally, takeSets } from './taker.ts';
+import { type KeyTally, takeSets } from './taker.ts';
 
 const clients = 8;
 /** These clients stay with the old cluster after its successor starts. */
 const clientsLeft = 2;
-const [oldPlaces, newPlaces] = [[0, 1, 2] as const, [3, 4, 5] as const];
+const [oldNodes, newNodes] = [[0, 1, 2] as const, [3, 4, 5] as const];
 
 /**
  * Takes keys under faults, restores an old state while the old cluster keeps running, and checks
@@ -20,81 +20,81 @@ const [oldPlaces, newPlaces] = [[0, 1, 2] as const, [3, 4, 5] as const];
  */
 export async function drill(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
-  const { seconds, seed } = drillOptions(words);
-  story.seed = seed;
-  const chance = prng(seed);
-  const { cluster, store, link } = await planned(scratch);
-  const nodes: Doozerd[] = await cluster.three(story);
-  const tally: Tally = {
+  const { seconds, seed } = parseDrillOptions(argv);
+  reporter.seed = seed;
+  const random = createPrng(seed);
+  const { cluster, store, link } = await planCluster(scratch);
+  const nodes: Doozerd[] = await cluster.startThreeVoters(reporter);
+  const tally: KeyTally = {
     ...{ ranges: new KeyRanges(), sets: 0, failed: 0 },
     ...{ lastSuccessMs: nowMs(), longestSilenceMs: 0 },
   };
-  const takers = new Takers(cluster, tally, seed);
-  takers.start(oldPlaces, clientsLeft);
+  const keyClients = new KeyClients(cluster, tally, seed);
+  keyClients.start(oldNodes, clientsLeft);
   const moving = new AbortController();
-  takers.start(oldPlaces, clients - clientsLeft, moving.signal);
+  keyClients.start(oldNodes, clients - clientsLeft, moving.signal);
 
   const partMs = (seconds * 1000) / 4;
-  let faults = await breakNodes(cluster, nodes, oldPlaces, chance, nowMs() + partMs);
-  const revision = await cluster.ask(oldPlaces, (client) => client.rev());
+  let faults = await injectFaults(cluster, nodes, oldNodes, random, nowMs() + partMs);
+  const revision = await cluster.withClient(oldNodes, (client) => client.rev());
   const oldMs = nowMs();
-  faults += await breakNodes(cluster, nodes, oldPlaces, chance, nowMs() + partMs);
+  faults += await injectFaults(cluster, nodes, oldNodes, random, nowMs() + partMs);
 
   rmSync(link);
   moving.abort();
-  story.tell('the old cluster has lost access to the store and keeps running');
+  reporter.log('the old cluster has lost access to the store and keeps running');
   await restore(scratch, cluster, store, revision);
   const ageS = ((nowMs() - oldMs) / 1000).toFixed(1);
-  story.tell(`revision ${revision}, ${ageS} s old, was restored`);
+  reporter.log(`revision ${revision}, ${ageS} s old, was restored`);
   nodes[3] = cluster.start(3);
-  await cluster.ready(3);
-  for (const place of newPlaces.slice(1)) nodes[place] = cluster.start(place, 3);
-  for (const name of ['0', '1', '2']) await cluster.slot([3], name, 30_000);
-  const left = await setsOf(cluster, oldPlaces);
-  takers.start(newPlaces, clients - clientsLeft);
-  faults += await breakNodes(cluster, nodes, newPlaces, chance, nowMs() + 2 * partMs);
-  const since = (await setsOf(cluster, oldPlaces)) - left;
-  await takers.end();
+  await cluster.waitUntilReady(3);
+  for (const nodeIndex of newNodes.slice(1)) nodes[nodeIndex] = cluster.start(nodeIndex, 3);
+  for (const name of ['0', '1', '2']) await cluster.waitForSlot([3], name, 30_000);
+  const left = await countSets(cluster, oldNodes);
+  keyClients.start(newNodes, clients - clientsLeft);
+  faults += await injectFaults(cluster, nodes, newNodes, random, nowMs() + 2 * partMs);
+  const since = (await countSets(cluster, oldNodes)) - left;
+  await keyClients.end();
   expect(since > 0, 'the old cluster issues keys until the end');
-  story.figure(`the old cluster issued ${since} sets while its successor was running`);
-  judge(story, tally, faults);
+  reporter.result(`the old cluster issued ${since} sets while its successor was running`);
+  verify(reporter, tally, faults);
 }
 
-async function planned(scratch: Scratch) {
+async function planCluster(scratch: Scratch) {
   const store = join(scratch.folder, 'store');
   // The old nodes reach the store through a symbolic link, which the drill can remove.
   const link = join(scratch.folder, 'store-of-old');
   mkdirSync(store);
   symlinkSync(store, link);
   const cluster = await DrillCluster.plan(scratch, 6, '-c', 'prod');
-  for (const place of oldPlaces) cluster.argsAt.set(place, ['-backup', link]);
-  for (const place of newPlaces) cluster.argsAt.set(place, ['-backup', store]);
+  for (const nodeIndex of oldNodes) cluster.argsAt.set(nodeIndex, ['-backup', link]);
+  for (const nodeIndex of newNodes) cluster.argsAt.set(nodeIndex, ['-backup', store]);
   const { status, stderr } = await cluster.doozer([0], ['backup', 'init', store]);
   expect(status === 0, `the store is initialised (${stderr})`);
   return { cluster, store, link };
 }
 
-class Takers {
+class KeyClients {
   readonly #cluster: DrillCluster;
-  readonly #tally: Tally;
+  readonly #tally: KeyTally;
   readonly #seed: number;
   readonly #stop = new AbortController();
   readonly #running: Promise<void>[] = [];
 
-  constructor(cluster: DrillCluster, tally: Tally, seed: number) {
+  constructor(cluster: DrillCluster, tally: KeyTally, seed: number) {
     this.#cluster = cluster;
     this.#tally = tally;
     this.#seed = seed;
   }
 
-  start(places: readonly number[], count: number, signal = this.#stop.signal): void {
-    const addresses = places.map((place) => this.#cluster.address(place));
+  start(nodeIndexes: readonly number[], count: number, signal = this.#stop.signal): void {
+    const addresses = nodeIndexes.map((nodeIndex) => this.#cluster.address(nodeIndex));
     for (let i = 0; i < count; i++) {
       const n = this.#running.length;
-      const how = { tally: this.#tally, chance: prng(this.#seed + n), isHttp: n % 2 === 0 };
+      const how = { tally: this.#tally, prng: createPrng(this.#seed + n), isHttp: n % 2 === 0 };
       const running = takeSets(addresses, how, AbortSignal.any([signal, this.#stop.signal]));
       // `end` rethrows the error.
       running.catch(() => {});
@@ -109,17 +109,17 @@ class Takers {
 }
 
 /** Kills or pauses one node at a time until `endMs`. All nodes are running when it returns. */
-async function breakNodes(
+async function injectFaults(
   cluster: DrillCluster,
   nodes: Doozerd[],
-  places: readonly number[],
+  nodeIndexes: readonly number[],
   { below }: Prng,
   endMs: number,
 ): Promise<number> {
   let faults = 0;
   for (; nowMs() < endMs; faults++) {
-    const place = places[below(places.length)] as number;
-    const node = nodes[place] as Doozerd;
+    const nodeIndex = nodeIndexes[below(nodeIndexes.length)] as number;
+    const node = nodes[nodeIndex] as Doozerd;
     if (below(3) === 0) {
       node.signal('SIGSTOP');
       await pause(200 + below(2000));
@@ -127,9 +127,9 @@ async function breakNodes(
     } else {
       await node.kill();
       await pause(below(500));
-      nodes[place] = cluster.start(place);
+      nodes[nodeIndex] = cluster.start(nodeIndex);
     }
-    await cluster.ready(place);
+    await cluster.waitUntilReady(nodeIndex);
     await pause(300 + below(1000));
   }
   return faults;
@@ -142,34 +142,34 @@ async function restore(
   revision: number,
 ): Promise<void> {
   const address = cluster.address(3);
-  const folder = join(scratch.folder, 'prod.doozer', address.replace(':', '-'));
-  const words = ['restore', folder, '-from', store, '-c', 'prod', '-at', String(revision)];
-  const command = scratch.doozerd('restore', [...words, '-replace', '-force', '-l', address]);
+  const directory = join(scratch.folder, 'prod.doozer', address.replace(':', '-'));
+  const argv = ['restore', directory, '-from', store, '-c', 'prod', '-at', String(revision)];
+  const command = scratch.doozerd('restore', [...argv, '-replace', '-force', '-l', address]);
   const status = await command.ended;
   expect(status === 0, `the restore succeeds (${readFileSync(command.logFile, 'utf8')})`);
 }
 
 /** Returns the number of sets that the cluster of these nodes has issued. */
-async function setsOf(cluster: DrillCluster, places: readonly number[]): Promise<number> {
-  const spaces = [...(await cluster.files(places, '/ctl/keys')).values()];
+async function countSets(cluster: DrillCluster, nodeIndexes: readonly number[]): Promise<number> {
+  const spaces = [...(await cluster.files(nodeIndexes, '/ctl/keys')).values()];
   return spaces.reduce((sum, space) => sum + Number(JSON.parse(space).sets), 0);
 }
 
-function judge(story: Story, { ranges, ...tally }: Tally, faults: number): void {
-  const twice = ranges.twice();
-  story.row = {
+function verify(reporter: Reporter, { ranges, ...tally }: KeyTally, faults: number): void {
+  const duplicates = ranges.duplicates();
+  reporter.row = {
     drill: 'keys',
     operations: tally.sets + tally.failed,
     faults,
     unknown: tally.failed,
-    violations: twice.length,
+    violations: duplicates.length,
     longestSilenceMs: Math.round(tally.longestSilenceMs),
   };
-  story.figure(
-    `${clients} clients took ${tally.sets} sets with ${ranges.keys} keys; ${twice.length} ranges were duplicated; ${tally.failed} requests failed`,
+  reporter.result(
+    `${clients} clients took ${tally.sets} sets with ${ranges.keys} keys; ${duplicates.length} ranges were duplicated; ${tally.failed} requests failed`,
   );
   expect(
-    twice.length === 0,
-    `no key is issued twice, but these were: ${twice.slice(0, 5).join('; ')}`,
+    duplicates.length === 0,
+    `no key is issued twice, but these were: ${duplicates.slice(0, 5).join('; ')}`,
   );
 }

@@ -5,11 +5,11 @@ import type { KeyForm } from '../../src/client/connect/index.ts';
 type Range = { readonly head: string; readonly first: number; readonly last: number };
 
 /** The number of trailing UUID digits that give a key's position in its set. */
-const placeDigits = 5;
+const positionDigits = 5;
 
-const partsOf = (form: KeyForm, key: string): readonly [head: string, place: number] =>
+const splitKey = (form: KeyForm, key: string): readonly [head: string, place: number] =>
   form === 'uuid'
-    ? [key.slice(0, -placeDigits), Number.parseInt(key.slice(-placeDigits), 16)]
+    ? [key.slice(0, -positionDigits), Number.parseInt(key.slice(-positionDigits), 16)]
     : [form, Number(key)];
 
 export class KeyRanges {
@@ -25,18 +25,18 @@ export class KeyRanges {
       if (last >= first) this.#ranges.push({ head, first, last });
     };
     for (const key of keys) {
-      const [of, place] = partsOf(form, String(key));
-      if (of !== head || place !== last + 1) {
+      const [prefix, position] = splitKey(form, String(key));
+      if (prefix !== head || position !== last + 1) {
         put();
-        [head, first] = [of, place];
+        [head, first] = [prefix, position];
       }
-      last = place;
+      last = position;
     }
     put();
   }
 
   /** Returns the overlaps between ranges, which are keys that were issued twice. */
-  twice(): string[] {
+  duplicates(): string[] {
     const order = ({ head, first }: Range, other: Range): number =>
       head === other.head ? first - other.first : head < other.head ? -1 : 1;
     const found: string[] = [];

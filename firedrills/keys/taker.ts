@@ -10,12 +10,12 @@ const setMax = 1000;
  * The old cluster keeps running unnoticed, and issues fewer keys than this before the drill ends.
  */
 const skip = 1e12;
-const askWithinMs = 8000;
+const requestTimeoutMs = 8000;
 const retryMs = 50;
 /** The number of concurrent requests per client. */
-const together = 4;
+const concurrency = 4;
 
-export type Tally = {
+export type KeyTally = {
   readonly ranges: KeyRanges;
   sets: number;
   /**
@@ -35,24 +35,24 @@ type Take = (form: KeyForm, count: number) => Promise<readonly (string | number)
  */
 export async function takeSets(
   addresses: readonly string[],
-  { tally, chance, isHttp }: { tally: Tally; chance: Prng; isHttp: boolean },
+  { tally, prng: random, isHttp }: { tally: KeyTally; prng: Prng; isHttp: boolean },
   signal: AbortSignal,
 ): Promise<void> {
   const { take, end } = isHttp ? overHttp(addresses) : await withLibrary(addresses);
-  const takeOn = () => takeOneByOne(take, { tally, chance }, signal);
-  await Promise.all(Array.from({ length: together }, takeOn));
+  const takeOn = () => takeOneByOne(take, { tally, prng: random }, signal);
+  await Promise.all(Array.from({ length: concurrency }, takeOn));
   await end();
 }
 
 async function takeOneByOne(
   take: Take,
-  { tally, chance }: { tally: Tally; chance: Prng },
+  { tally, prng: random }: { tally: KeyTally; prng: Prng },
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
-    const form = forms[chance.below(forms.length)] as KeyForm;
+    const form = forms[random.below(forms.length)] as KeyForm;
     try {
-      const keys = await take(form, 1 + chance.below(setMax));
+      const keys = await take(form, 1 + random.below(setMax));
       const now = nowMs();
       tally.longestSilenceMs = Math.max(tally.longestSilenceMs, now - tally.lastSuccessMs);
       tally.lastSuccessMs = now;
@@ -80,10 +80,13 @@ function overHttp(addresses: readonly string[]) {
     const more = form === 'short' ? `&skip=${skip}` : '';
     const url = `http://${addresses[at]}/v1/keys/${form}?n=${count}&form=${form}${more}`;
     try {
-      const answer = await fetch(url, { method: 'POST', signal: AbortSignal.timeout(askWithinMs) });
-      const text = await answer.text();
-      if (answer.status === 400) throw new ClusterError('ERR_BAD_ARGUMENT', text);
-      if (!answer.ok) throw new Error(text);
+      const response = await fetch(url, {
+        method: 'POST',
+        signal: AbortSignal.timeout(requestTimeoutMs),
+      });
+      const text = await response.text();
+      if (response.status === 400) throw new ClusterError('ERR_BAD_ARGUMENT', text);
+      if (!response.ok) throw new Error(text);
       const keys = text.trimEnd().split('\n');
       if (keys.length === count) return keys;
       throw new ClusterError(

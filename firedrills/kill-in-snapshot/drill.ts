@@ -5,9 +5,9 @@ import { promisify } from 'node:util';
 import { must } from '../../src/base/index.ts';
 import { connect } from '../../src/client/connect/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import { numbersGiven } from '../support/options.ts';
+import { parseIntegerOptions } from '../support/options.ts';
 import { type Doozerd, freePorts, type Scratch, top } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { expect, pause, until } from '../support/wait.ts';
 
 const writerCount = 32;
@@ -15,7 +15,7 @@ const valueBytes = 100;
 /** The layout of the files that make-folder.mjs writes. */
 const filesPerDirectory = 1000;
 const killDelayMsMax = 1500;
-const makeFolder = join(top, 'tools', 'bench', 'programs', 'make-folder.mjs');
+const makeDirectory = join(top, 'tools', 'bench', 'programs', 'make-folder.mjs');
 
 /** Each writer sets one file to increasing numbers. */
 type Writer = { readonly path: string; sent: number; acknowledged: number };
@@ -24,17 +24,17 @@ const connectTo = (address: string) => connect({ addresses: [address], openTimeo
 
 export async function drill(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
   const defaults = { kills: 10, files: 300_000, every: 4_000_000 };
-  const { kills, files, every } = numbersGiven(words, defaults);
+  const { kills, files, every } = parseIntegerOptions(argv, defaults);
   const [port] = await freePorts(1);
   const address = `127.0.0.1:${port}`;
   const data = join(scratch.folder, 'data');
   const draft = join(data, 'snapshots', 'next.part');
   const plan = { folder: data, address, files, valueBytes, tail: 1000, snapshot: true };
-  await promisify(execFile)(process.execPath, [makeFolder, JSON.stringify(plan)]);
+  await promisify(execFile)(process.execPath, [makeDirectory, JSON.stringify(plan)]);
   const writers = Array.from({ length: writerCount }, (_, n) => ({
     path: `/written/by-${n}`,
     sent: 0,
@@ -65,11 +65,11 @@ export async function drill(
     await Promise.all([killDuringSnapshot(), ...writing]);
     const isInterrupted = existsSync(draft);
     if (isInterrupted) interrupted++;
-    story.tell(`kill ${kill}: the snapshot was ${isInterrupted ? 'incomplete' : 'complete'}`);
+    reporter.log(`kill ${kill}: the snapshot was ${isInterrupted ? 'incomplete' : 'complete'}`);
     node = await restart();
   }
   const writes = writers.reduce((sum, writer) => sum + writer.acknowledged, 0);
-  story.figure(
+  reporter.result(
     `${interrupted} of ${kills} kills interrupted a snapshot; none of ${writes} writes was lost`,
   );
 }

@@ -1,11 +1,11 @@
-import type { Turn } from './messages.ts';
+import type { Acquisition } from './messages.ts';
 
 /** Returns the violations of mutual exclusion and of token order in these lock acquisitions. */
-export function violationsOf(turns: readonly Turn[]): string[] {
+export function findLockViolations(turns: readonly Acquisition[]): string[] {
   const violations: string[] = [];
-  const inTime = [...turns].sort((a, b) => a.fromMs - b.fromMs);
-  for (const [i, next] of inTime.entries()) {
-    const last = inTime[i - 1];
+  const sorted = [...turns].sort((a, b) => a.fromMs - b.fromMs);
+  for (const [i, next] of sorted.entries()) {
+    const last = sorted[i - 1];
     if (last === undefined) continue;
     if (next.token <= last.token) violations.push(`token ${next.token} came after ${last.token}`);
     if (next.fromMs < last.untilMs) {

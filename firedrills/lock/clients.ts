@@ -8,32 +8,32 @@ import {
   put,
 } from '../../src/client/connect/index.ts';
 import { pause } from '../support/wait.ts';
-import type { FromClients, ToClients, Turn } from './messages.ts';
+import type { Acquisition, FromClients, ToClients } from './messages.ts';
 
 const [clients = 0, lengthMs = 0] = process.argv.slice(2, 4).map(Number);
 const addresses = process.argv.slice(4);
-const folder = '/drill/lock';
+const lockPath = '/drill/lock';
 /** The delay after a failure. */
-const restMs = 20;
+const retryDelayMs = 20;
 
 const stop = new AbortController();
-const going = new Map<number, () => void>();
+const resumers = new Map<number, () => void>();
 
-const tell = (message: FromClients): void => {
+const send = (message: FromClients): void => {
   process.send?.(message);
 };
 /**
  * A monotonic clock that all processes of a machine share, and that advances while a process is
  * paused.
  */
-const steadyMs = (): number => Number(process.hrtime.bigint()) / 1e6;
+const monotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 process.on('message', (message: ToClients) => {
   if (message.kind === 'stop') {
     stop.abort();
-    for (const go of going.values()) go();
+    for (const go of resumers.values()) go();
   } else {
-    going.get(message.token)?.();
+    resumers.get(message.token)?.();
   }
 });
 // Exit when the drill does.
@@ -43,39 +43,39 @@ async function run(): Promise<void> {
   const client = await connect({ addresses, openTimeoutMs: 30_000 });
   while (!stop.signal.aborted) {
     try {
-      const lock = await client.lock(folder, { lengthMs, signal: stop.signal });
+      const lock = await client.lock(lockPath, { lengthMs, signal: stop.signal });
       try {
-        tell({ kind: 'turn', turn: await turn(client, lock) });
+        send({ kind: 'turn', turn: await turn(client, lock) });
       } finally {
         await lock.release();
       }
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       if (stop.signal.aborted) break;
-      tell({ kind: 'failed', code: error.code });
-      await pause(restMs);
+      send({ kind: 'failed', code: error.code });
+      await pause(retryDelayMs);
     }
   }
   await client.close();
 }
 
-async function turn(client: Client, lock: Lock): Promise<Turn> {
+async function turn(client: Client, lock: Lock): Promise<Acquisition> {
   const { token } = lock;
-  const fromMs = steadyMs();
+  const fromMs = monotonicMs();
   let untilMs = fromMs;
-  const certain = (): void => {
+  const recordStillHeld = (): void => {
     // Read the clock first: if the lock is still held afterwards, it was held at that time.
-    const now = steadyMs();
+    const now = monotonicMs();
     if (!lock.isLost) untilMs = now;
   };
   await new Promise<void>((go) => {
-    going.set(token, go);
-    tell({ kind: 'took', token });
+    resumers.set(token, go);
+    send({ kind: 'took', token });
     if (stop.signal.aborted) go();
   });
-  going.delete(token);
-  certain();
-  let write: Turn['write'] = 'failed';
+  resumers.delete(token);
+  recordStillHeld();
+  let write: Acquisition['write'] = 'failed';
   let wroteAt: number | null = null;
   try {
     const ifTrue = [put('/drill/last', String(token))] as const;
@@ -85,10 +85,10 @@ async function turn(client: Client, lock: Lock): Promise<Turn> {
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
   }
-  certain();
+  recordStillHeld();
   return { token, fromMs, untilMs, write, wroteAt };
 }
 
 await Promise.all(Array.from({ length: clients }, run));
-tell({ kind: 'stopped' });
+send({ kind: 'stopped' });
 process.disconnect();

@@ -1,7 +1,7 @@
 // The IPC messages between the drill and its client processes.
 
 /** One acquisition of the lock. Times are in milliseconds of the machine's monotonic clock. */
-export type Turn = {
+export type Acquisition = {
   readonly token: number;
   /** When the client learned that it held the lock. */
   readonly fromMs: number;
@@ -15,7 +15,7 @@ export type Turn = {
 export type FromClients =
   /** The client holds the lock and waits for a `go` message. */
   | { readonly kind: 'took'; readonly token: number }
-  | { readonly kind: 'turn'; readonly turn: Turn }
+  | { readonly kind: 'turn'; readonly turn: Acquisition }
   /** The client lost its position in the queue, or a request failed. */
   | { readonly kind: 'failed'; readonly code: string }
   | { readonly kind: 'stopped' };

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
-import { bytesText, ClusterError } from '../../src/base/index.ts';
+import { ClusterError, formatByteSize } from '../../src/base/index.ts';
 import { type Client, connect } from '../../src/client/connect/index.ts';
 import { CannotRun } from '../support/cannot-run.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
 
 type Scenario = {
@@ -32,24 +32,24 @@ const scenarios = (): readonly Scenario[] => [
 
 const voters = [0, 1, 2];
 const replica = 3;
-const patienceMs = 60_000;
+const waitMaxMs = 60_000;
 const leaseMs = 15_000;
 
 /** Fills clusters with little memory until they reject writes, then restarts and empties them. */
-export async function drill(scratch: Scratch, story: Story): Promise<void> {
+export async function drill(scratch: Scratch, reporter: Reporter): Promise<void> {
   if (process.platform !== 'linux') throw new CannotRun('it reads memory limits from /proc');
   for (const scenario of scenarios()) {
-    story.tell(`three voters and a replica with ${scenario.name}`);
-    await run(scratch, story, scenario);
+    reporter.log(`three voters and a replica with ${scenario.name}`);
+    await run(scratch, reporter, scenario);
   }
 }
 
-async function run(scratch: Scratch, story: Story, scenario: Scenario): Promise<void> {
+async function run(scratch: Scratch, reporter: Reporter, scenario: Scenario): Promise<void> {
   const cluster = await DrillCluster.plan(scratch, 4);
-  for (const place of [...voters, replica]) cluster.viaAt.set(place, scenario.via);
+  for (const nodeIndex of [...voters, replica]) cluster.viaAt.set(nodeIndex, scenario.via);
   cluster.argsAt.set(replica, ['-replica']);
   const first = scratch.nodes.length;
-  const [a, b, c] = await cluster.three(story);
+  const [a, b, c] = await cluster.startThreeVoters(reporter);
   const follower = cluster.start(replica, 0);
   const client = await connect({ addresses: [cluster.address(0), cluster.address(1)] });
   scratch.atEnd(() => client.close());
@@ -58,7 +58,7 @@ async function run(scratch: Scratch, story: Story, scenario: Scenario): Promise<
 
   const names = await fill(client, scenario);
   const count = names.length;
-  story.figure(`${scenario.name}: ${count} files, then ERR_QUOTA_EXCEEDED`);
+  reporter.result(`${scenario.name}: ${count} files, then ERR_QUOTA_EXCEEDED`);
   await expectAlarm(cluster);
 
   await c.kill();
@@ -67,23 +67,23 @@ async function run(scratch: Scratch, story: Story, scenario: Scenario): Promise<
   await caughtUp(cluster, await client.rev());
   const isBySnapshot = readFileSync(restarted.logFile, 'utf8').includes('snapshot installed');
   expect(isBySnapshot, 'the restarted voter received a snapshot beside its own full tree');
-  story.tell('at the quota: every file was overwritten twice, and a voter caught up by snapshot');
+  reporter.log('at the quota: every file was overwritten twice, and a voter caught up by snapshot');
   expect(!lease.isLost, 'the lease is kept alive at the quota');
 
   const running = [a, b, restarted, follower];
-  story.figure(`${scenario.name}: peak resident memory ${peaks(running)}`);
+  reporter.result(`${scenario.name}: peak resident memory ${peaks(running)}`);
   await Promise.all(running.map((node) => node.kill()));
-  const again = [...voters.map((place) => cluster.start(place)), cluster.start(replica, 0)];
-  for (const place of voters) await cluster.ready(place, patienceMs);
-  const { length: files } = await cluster.ask([0], namesIn);
+  const again = [...voters.map((nodeIndex) => cluster.start(nodeIndex)), cluster.start(replica, 0)];
+  for (const nodeIndex of voters) await cluster.waitUntilReady(nodeIndex, waitMaxMs);
+  const { length: files } = await cluster.withClient([0], namesIn);
   expect(files === count, `all ${count} files survive a restart, not ${files}`);
 
   const deleted = await cluster.doozer(voters, ['del', '-recursive', '-yes', '/data']);
   expect(deleted.status === 0, `del -recursive succeeds (${deleted.stderr.trim()})`);
   await caughtUp(cluster, await client.set('/after', 'there is room again'));
-  story.tell('after a restart of all nodes and del -recursive, writes succeed again');
+  reporter.log('after a restart of all nodes and del -recursive, writes succeed again');
   for (const node of scratch.nodes.slice(first)) {
-    expect(!node.endedByItself, `${node.address} did not crash:\n${node.tail()}`);
+    expect(!node.exitedUnexpectedly, `${node.address} did not crash:\n${node.tail()}`);
   }
   await client.close();
   await Promise.all(again.map((node) => node.kill()));
@@ -121,7 +121,7 @@ async function write(
   let stopped = 0;
   const writer = async (): Promise<void> => {
     try {
-      while (next < total) await client.set(pathOf(next++), value, { timeoutMs: patienceMs });
+      while (next < total) await client.set(pathOf(next++), value, { timeoutMs: waitMaxMs });
     } catch (error) {
       if (!(error instanceof ClusterError) || error.code !== expected) throw error;
       stopped++;
@@ -139,12 +139,12 @@ async function expectAlarm(cluster: DrillCluster): Promise<void> {
 }
 
 async function caughtUp(cluster: DrillCluster, revision: number): Promise<void> {
-  for (const place of [...voters, replica]) {
+  for (const nodeIndex of [...voters, replica]) {
     await until(
-      `${cluster.address(place)} to reach revision ${revision}`,
-      patienceMs,
+      `${cluster.address(nodeIndex)} to reach revision ${revision}`,
+      waitMaxMs,
       async () => {
-        const status = await cluster.ask([place], (client) => client.status());
+        const status = await cluster.withClient([nodeIndex], (client) => client.status());
         return status.revision >= revision ? true : null;
       },
       200,
@@ -162,4 +162,4 @@ const reservedKib = (): number =>
   statusKib(process.pid, 'VmData') - statusKib(process.pid, 'RssAnon');
 
 const peaks = (nodes: readonly Doozerd[]): string =>
-  nodes.map(({ pid }) => bytesText(statusKib(pid, 'VmHWM') * 1024)).join(', ');
+  nodes.map(({ pid }) => formatByteSize(statusKib(pid, 'VmHWM') * 1024)).join(', ');

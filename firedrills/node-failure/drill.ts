@@ -2,15 +2,15 @@ import { readFileSync } from 'node:fs';
 import { DrillCluster } from '../support/cluster.ts';
 import { DoozerClient, verbs } from '../support/doozer-client.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, until } from '../support/wait.ts';
 
 /** `-timeout 5`, as in drill.md. */
-const silenceSeconds = 5;
+const timeoutSeconds = 5;
 /** The last heartbeat may have been sent up to a second before the stop. */
 const removedMsMin = 4000;
 /** Generous, for busy machines. The drill prints the actual times. */
-const patienceMs = 30_000;
+const timeoutMs = 30_000;
 
 type Case = {
   readonly title: string;
@@ -28,15 +28,15 @@ const cases: readonly Case[] = [
 /** Runs the steps of drill.md for each of the four cases. */
 export async function drill(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
-  const victims = words.filter((word) => cases.some(({ victim }) => victim === word));
-  const wanted = cases.filter(({ victim }) => victims.length === 0 || victims.includes(victim));
-  const left = [...wanted];
+  const victims = argv.filter((word) => cases.some(({ victim }) => victim === word));
+  const selected = cases.filter(({ victim }) => victims.length === 0 || victims.includes(victim));
+  const left = [...selected];
   const oneByOne = async (): Promise<void> => {
-    for (let one = left.shift(); one !== undefined; one = left.shift()) {
-      const nodes = await run(scratch, story, one);
+    for (let scenario = left.shift(); scenario !== undefined; scenario = left.shift()) {
+      const nodes = await run(scratch, reporter, scenario);
       await Promise.all(nodes.map((node) => node.kill()));
     }
   };
@@ -44,115 +44,131 @@ export async function drill(
   await Promise.all([oneByOne(), oneByOne()]);
 }
 
-async function run(scratch: Scratch, story: Story, one: Case): Promise<readonly Doozerd[]> {
-  const cluster = await DrillCluster.plan(scratch, 5, '-timeout', String(silenceSeconds));
-  const nodes: Doozerd[] = await cluster.three(story);
+async function run(
+  scratch: Scratch,
+  reporter: Reporter,
+  scenario: Case,
+): Promise<readonly Doozerd[]> {
+  const cluster = await DrillCluster.plan(scratch, 5, '-timeout', String(timeoutSeconds));
+  const nodes: Doozerd[] = await cluster.startThreeVoters(reporter);
   expect(nodes.every(showsInPs), 'ps shows the arguments, and the name is doozerd');
-  if (one.spare) {
+  if (scenario.spare) {
     nodes.push(cluster.start(4, 0));
-    await cluster.ready(4);
+    await cluster.waitUntilReady(4);
   }
   const victim =
-    one.victim === 'second' ? 1 : one.victim === 'first' ? 0 : await cluster.leader([0, 1, 2]);
-  const others = [0, 1, 2].filter((place) => place !== victim);
-  const [asked = 0] = others;
+    scenario.victim === 'second'
+      ? 1
+      : scenario.victim === 'first'
+        ? 0
+        : await cluster.leader([0, 1, 2]);
+  const others = [0, 1, 2].filter((nodeIndex) => nodeIndex !== victim);
+  const [liveNode = 0] = others;
   const oldId = await cluster.id(victim);
-  const slot = await cluster.slotOf([asked], oldId);
+  const slot = await cluster.findSlot([liveNode], oldId);
 
-  const seen = watchAll(cluster, victim === 0 ? 0 : asked);
-  await until('the watch to print', patienceMs, () => (seen.records() > 0 ? true : null));
+  const watcher = watchAll(cluster, victim === 0 ? 0 : liveNode);
+  await until('the watch to print', timeoutMs, () => (watcher.records() > 0 ? true : null));
 
-  story.tell(`${one.title}: stop ${cluster.address(victim)} (kill -STOP ${nodes[victim]?.pid})`);
+  reporter.log(
+    `${scenario.title}: stop ${cluster.address(victim)} (kill -STOP ${nodes[victim]?.pid})`,
+  );
   nodes[victim]?.signal('SIGSTOP');
   const stoppedMs = nowMs();
-  const recordsBefore = seen.records();
-  const writes = writeOn(cluster.address(asked));
+  const recordsBefore = watcher.records();
+  const writes = startWriters(cluster.address(liveNode));
 
-  await slotChanges(cluster, story, one, { asked, slot, oldId, stoppedMs });
-  await until("the node's files in /ctl/node to be deleted", patienceMs, async () =>
-    (await cluster.files([asked], `/ctl/node/${oldId}`)).size === 0 ? true : null,
+  await verifySlotChange(cluster, reporter, scenario, { asked: liveNode, slot, oldId, stoppedMs });
+  await until("the node's files in /ctl/node to be deleted", timeoutMs, async () =>
+    (await cluster.files([liveNode], `/ctl/node/${oldId}`)).size === 0 ? true : null,
   );
   const { succeeded, failed, longestMs } = await writes.stop();
-  story.figure(
-    `${one.title}: meanwhile ${succeeded} writes through another node succeeded, ${failed} failed, longest wait ${longestMs} ms`,
+  reporter.result(
+    `${scenario.title}: meanwhile ${succeeded} writes through another node succeeded, ${failed} failed, longest wait ${longestMs} ms`,
   );
   expect(failed === 0 || victim !== 1, 'no write through a live node fails');
-  await until('the watch to continue', patienceMs, () =>
-    seen.records() > recordsBefore ? true : null,
+  await until('the watch to continue', timeoutMs, () =>
+    watcher.records() > recordsBefore ? true : null,
   );
 
-  if (!one.spare) {
-    nodes.push(cluster.start(3, asked));
-    const { tookMs, value } = await cluster.slot([asked], slot, patienceMs);
+  if (!scenario.spare) {
+    nodes.push(cluster.start(3, liveNode));
+    const { tookMs, value } = await cluster.waitForSlot([liveNode], slot, timeoutMs);
     expect(value === (await cluster.id(3)), 'the fourth node took the slot');
-    story.figure(`${one.title}: a new fourth node holds the slot ${tookMs} ms after its start`);
+    reporter.result(
+      `${scenario.title}: a new fourth node holds the slot ${tookMs} ms after its start`,
+    );
   }
-  await wake(cluster, story, one, nodes[victim], victim, asked, oldId);
-  seen.stop();
+  await resumeNode(cluster, reporter, scenario, nodes[victim], victim, liveNode, oldId);
+  watcher.stop();
   return nodes;
 }
 
-async function slotChanges(
+async function verifySlotChange(
   cluster: DrillCluster,
-  story: Story,
-  one: Case,
+  reporter: Reporter,
+  scenario: Case,
   at: { asked: number; slot: string; oldId: string; stoppedMs: number },
 ): Promise<void> {
-  const { value } = await until('the slot to be released', patienceMs, async () => {
+  const { value } = await until('the slot to be released', timeoutMs, async () => {
     const body = await cluster.get([at.asked], `/ctl/cal/${at.slot}`);
     return body === at.oldId ? null : { body };
   });
   const tookMs = Math.round(nowMs() - at.stoppedMs);
   const what = value.body === '' ? 'is empty' : `went to ${value.body} in one step`;
-  story.figure(`${one.title}: slot ${at.slot} ${what} ${tookMs} ms after the stop`);
+  reporter.result(`${scenario.title}: slot ${at.slot} ${what} ${tookMs} ms after the stop`);
   expect(
-    (value.body !== '') === one.spare,
+    (value.body !== '') === scenario.spare,
     'a spare fills the slot immediately; without a spare the slot is empty',
   );
   expect(tookMs >= removedMsMin, 'the node is not removed before -timeout has passed');
 }
 
-async function wake(
+async function resumeNode(
   cluster: DrillCluster,
-  story: Story,
-  one: Case,
+  reporter: Reporter,
+  scenario: Case,
   node: Doozerd | undefined,
-  place: number,
-  asked: number,
+  nodeIndex: number,
+  liveNode: number,
   oldId: string,
 ): Promise<void> {
-  const slotsBefore = await cluster.slots([asked]);
-  story.tell(`${one.title}: resume ${cluster.address(place)} (kill -CONT)`);
+  const slotsBefore = await cluster.slots([liveNode]);
+  reporter.log(`${scenario.title}: resume ${cluster.address(nodeIndex)} (kill -CONT)`);
   node?.signal('SIGCONT');
   const { value, tookMs } = await until(
     'the resumed node to rejoin as a spare',
-    patienceMs,
+    timeoutMs,
     async () => {
-      const id = await cluster.id(place);
+      const id = await cluster.id(nodeIndex);
       if (id === oldId) return null;
-      const address = (await cluster.files([asked], `/ctl/node/${id}`)).get(`/ctl/node/${id}/addr`);
-      return address === cluster.address(place) ? id : null;
+      const address = (await cluster.files([liveNode], `/ctl/node/${id}`)).get(
+        `/ctl/node/${id}/addr`,
+      );
+      return address === cluster.address(nodeIndex) ? id : null;
     },
   );
-  story.figure(`${one.title}: the resumed node is a spare under a new id after ${tookMs} ms`);
-  expect((await cluster.slots([asked])) === slotsBefore, 'the resumed node changed no slot');
-  const { status } = await cluster.doozer([asked], ['add', '/ctl/cal/9']);
+  reporter.result(
+    `${scenario.title}: the resumed node is a spare under a new id after ${tookMs} ms`,
+  );
+  expect((await cluster.slots([liveNode])) === slotsBefore, 'the resumed node changed no slot');
+  const { status } = await cluster.doozer([liveNode], ['add', '/ctl/cal/9']);
   expect(status === 0, 'a slot is added for the resumed node');
-  const taken = await cluster.slot([asked], '9', patienceMs, value);
-  story.figure(
-    `${one.title}: the resumed node filled a slot ${taken.tookMs} ms after it was added`,
+  const taken = await cluster.waitForSlot([liveNode], '9', timeoutMs, value);
+  reporter.result(
+    `${scenario.title}: the resumed node filled a slot ${taken.tookMs} ms after it was added`,
   );
 }
 
 const showsInPs = (node: Doozerd): boolean => {
   const comm = readFileSync(`/proc/${node.pid}/comm`, 'utf8').trim();
-  const words = readFileSync(`/proc/${node.pid}/cmdline`, 'utf8').split('\0');
-  return comm === 'doozerd' && words.includes('-l') && words.includes(node.address);
+  const argv = readFileSync(`/proc/${node.pid}/cmdline`, 'utf8').split('\0');
+  return comm === 'doozerd' && argv.includes('-l') && argv.includes(node.address);
 };
 
 /** Runs `doozer watch '/**'` and counts the records that it prints. */
-function watchAll(cluster: DrillCluster, place: number) {
-  const child = cluster.watch(place, '/**');
+function watchAll(cluster: DrillCluster, nodeIndex: number) {
+  const child = cluster.watch(nodeIndex, '/**');
   let records = 0;
   child.stdout?.on('data', (chunk: Buffer) => {
     records += chunk.toString().match(/^\S+ \d+ \w* \d+$/gm)?.length ?? 0;
@@ -167,7 +183,7 @@ function watchAll(cluster: DrillCluster, place: number) {
 const writers = 8;
 
 /** Writes through one node until stopped. */
-function writeOn(address: string) {
+function startWriters(address: string) {
   let stopped = false;
   let succeeded = 0;
   let failed = 0;
@@ -177,8 +193,8 @@ function writeOn(address: string) {
     for (let n = 0; !stopped; n++) {
       const startMs = nowMs();
       const value = Buffer.from(String(n));
-      const ask = { verb: verbs.set, path, value, rev: -1 };
-      const response = await client.ask(ask, 10_000).catch(() => null);
+      const request = { verb: verbs.set, path, value, rev: -1 };
+      const response = await client.request(request, 10_000).catch(() => null);
       if (response !== null && response.errCode === null) succeeded++;
       else failed++;
       longestMs = Math.max(longestMs, Math.round(nowMs() - startMs));

@@ -3,39 +3,44 @@ import { join } from 'node:path';
 import { type Client, connect } from '../../src/client/connect/index.ts';
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
-import { allVote } from '../support/members.ts';
+import { waitForVoters } from '../support/members.ts';
 import type { Scratch } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { until } from '../support/wait.ts';
 
 const voters = 3;
 const withinMs = 60_000;
 
-export function drill(scratch: Scratch, story: Story, words: readonly string[]): Promise<void> {
-  return runChecked(scratch, story, words, {
+export function drill(
+  scratch: Scratch,
+  reporter: Reporter,
+  argv: readonly string[],
+): Promise<void> {
+  return runChecked(scratch, reporter, argv, {
     name: 'old-copy',
     voters,
     prepare: (cluster) => {
-      for (const place of cluster.addresses.keys()) {
-        cluster.argsAt.set(place, ['-data', folderOf(scratch, place)]);
+      for (const nodeIndex of cluster.addresses.keys()) {
+        cluster.argsAt.set(nodeIndex, ['-data', dataDirectory(scratch, nodeIndex)]);
       }
     },
     faults,
   });
 }
 
-const folderOf = (scratch: Scratch, place: number): string => join(scratch.folder, `data-${place}`);
+const dataDirectory = (scratch: Scratch, nodeIndex: number): string =>
+  join(scratch.folder, `data-${nodeIndex}`);
 
 async function faults(campaign: Campaign): Promise<void> {
   const client = await connect({ addresses: campaign.addresses });
   try {
     for (
-      let place = campaign.random.below(voters);
+      let nodeIndex = campaign.random.below(voters);
       !campaign.isOver;
-      place = (place + 1) % voters
+      nodeIndex = (nodeIndex + 1) % voters
     ) {
-      await putBack(campaign, client, place);
-      await loseAnother(campaign, client, place);
+      await rollBack(campaign, client, nodeIndex);
+      await killAnother(campaign, client, nodeIndex);
     }
   } finally {
     await client.close();
@@ -43,41 +48,41 @@ async function faults(campaign: Campaign): Promise<void> {
 }
 
 /** Copies a node's data directory, lets the node run on, and then restarts it from the copy. */
-async function putBack(campaign: Campaign, client: Client, place: number): Promise<void> {
-  const { cluster, scratch, story } = campaign;
-  const folder = folderOf(scratch, place);
-  const copy = `${folder}-copy`;
-  await campaign.kill(place);
+async function rollBack(campaign: Campaign, client: Client, nodeIndex: number): Promise<void> {
+  const { cluster, scratch, story: reporter } = campaign;
+  const directory = dataDirectory(scratch, nodeIndex);
+  const copy = `${directory}-copy`;
+  await campaign.kill(nodeIndex);
   rmSync(copy, { recursive: true, force: true });
-  cpSync(folder, copy, { recursive: true });
-  campaign.start(place);
-  await campaign.answers(place);
-  await campaign.progress();
-  await campaign.kill(place);
-  rmSync(folder, { recursive: true });
-  cpSync(copy, folder, { recursive: true });
-  campaign.start(place);
-  campaign.fault(
+  cpSync(directory, copy, { recursive: true });
+  campaign.start(nodeIndex);
+  await campaign.waitUntilServing(nodeIndex);
+  await campaign.waitForProgress();
+  await campaign.kill(nodeIndex);
+  rmSync(directory, { recursive: true });
+  cpSync(copy, directory, { recursive: true });
+  campaign.start(nodeIndex);
+  campaign.recordFault(
     'old copy',
-    `restarted ${cluster.address(place)} from an older copy of its data directory`,
+    `restarted ${cluster.address(nodeIndex)} from an older copy of its data directory`,
   );
   const aside = await until('the copy to be set aside', withinMs, () =>
-    existsSync(join(folder, 'aside', '1')) ? true : null,
+    existsSync(join(directory, 'aside', '1')) ? true : null,
   );
-  const votingMs = await allVote(campaign, client, voters);
-  story.tell(
+  const votingMs = await waitForVoters(campaign, client, voters);
+  reporter.log(
     `the copy was set aside after ${aside.tookMs} ms, and the node was a voter again ${votingMs} ms later`,
   );
 }
 
 /** Kills one of the other two nodes, so that the quorum depends on the node that rejoined. */
-async function loseAnother(campaign: Campaign, client: Client, place: number): Promise<void> {
-  const other = campaign.pick(campaign.places.filter((each) => each !== place));
+async function killAnother(campaign: Campaign, client: Client, nodeIndex: number): Promise<void> {
+  const other = campaign.pick(campaign.nodeIndexes.filter((each) => each !== nodeIndex));
   await campaign.kill(other);
-  campaign.fault('kill', `killed ${campaign.cluster.address(other)}`);
-  const tookMs = await campaign.progress();
-  campaign.story.tell(`writes succeed again after ${tookMs} ms`);
+  campaign.recordFault('kill', `killed ${campaign.cluster.address(other)}`);
+  const tookMs = await campaign.waitForProgress();
+  campaign.story.log(`writes succeed again after ${tookMs} ms`);
   campaign.start(other);
-  await campaign.answers(other);
-  await allVote(campaign, client, voters);
+  await campaign.waitUntilServing(other);
+  await waitForVoters(campaign, client, voters);
 }

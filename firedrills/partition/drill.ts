@@ -1,11 +1,11 @@
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
-import { drillOptions } from '../support/options.ts';
+import { parseDrillOptions } from '../support/options.ts';
 import type { Scratch } from '../support/processes.ts';
-import { endWithOuter, runInside } from '../support/run-inside.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
+import { exitWithParent, runInside } from '../support/run-inside.ts';
 import { pause } from '../support/wait.ts';
-import { Network, type Reach } from './network.ts';
+import { Network, type Reachability } from './network.ts';
 
 /** Holds the name of the network in which this process was started. */
 const insideVariable = 'DOOZER_DRILL_NETWORK';
@@ -18,70 +18,77 @@ const longestMs = 5000;
  */
 export async function drill(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
-  const options = drillOptions(words);
+  const options = parseDrillOptions(argv);
   // Three voters give the simplest partitions. A split of two against three needs five.
   const voters = options.seed % 2 === 0 ? 3 : 5;
   const inside = process.env[insideVariable];
   if (inside === undefined) {
     const given = ['--seconds', String(options.seconds), '--seed', String(options.seed)];
-    await outside(scratch, story, given, voters);
+    await runOuter(scratch, reporter, given, voters);
     return;
   }
-  endWithOuter();
+  exitWithParent();
   const network = new Network(inside, voters);
-  await runChecked(scratch, story, words, {
+  await runChecked(scratch, reporter, argv, {
     name: 'partition',
     voters,
     addresses: network.addresses,
     prepare: (cluster) => {
-      for (let place = 0; place < voters; place++) cluster.viaAt.set(place, network.via(place));
+      for (let nodeIndex = 0; nodeIndex < voters; nodeIndex++)
+        cluster.viaAt.set(nodeIndex, network.via(nodeIndex));
     },
     faults: (campaign) => faults(campaign, network),
   });
 }
 
-async function outside(
+async function runOuter(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
   voters: number,
 ): Promise<void> {
   const network = Network.make(voters);
   scratch.atEnd(async () => network.remove());
   const via = ['ip', 'netns', 'exec', network.hub];
-  await runInside(scratch, story, via, ['partition', ...words], { [insideVariable]: network.name });
+  await runInside(scratch, reporter, via, ['partition', ...argv], {
+    [insideVariable]: network.name,
+  });
 }
 
-type Cut = { readonly kind: string; readonly reach: Reach };
+type Partition = { readonly kind: string; readonly reach: Reachability };
 
 async function faults(campaign: Campaign, network: Network): Promise<void> {
   const doublings = Math.log2(longestMs / shortestMs);
   while (!campaign.isOver) {
-    const { kind, reach } = await cut(campaign);
+    const { kind, reach } = await choosePartition(campaign);
     const ms = Math.round(shortestMs * 2 ** ((campaign.random.below(1000) / 1000) * doublings));
     network.set(reach);
-    campaign.fault(kind, `${kind}, ${ms} ms: ${describe(campaign.places, reach)}`);
+    campaign.recordFault(kind, `${kind}, ${ms} ms: ${describe(campaign.nodeIndexes, reach)}`);
     await pause(ms);
     // Sometimes the next partition follows without healing the network first.
     if (campaign.random.below(4) === 0) continue;
     network.set(() => true);
-    await campaign.rest(100, 1500);
+    await campaign.sleep(100, 1500);
   }
   network.set(() => true);
 }
 
-async function cut(campaign: Campaign): Promise<Cut> {
-  const { places, random } = campaign;
-  const one = campaign.pick(places);
-  const other = campaign.pick(places.filter((place) => place !== one));
-  const middle = campaign.pick(places.filter((place) => place !== one && place !== other));
+async function choosePartition(campaign: Campaign): Promise<Partition> {
+  const { nodeIndexes, random } = campaign;
+  const one = campaign.pick(nodeIndexes);
+  const other = campaign.pick(nodeIndexes.filter((nodeIndex) => nodeIndex !== one));
+  const middle = campaign.pick(
+    nodeIndexes.filter((nodeIndex) => nodeIndex !== one && nodeIndex !== other),
+  );
   // Neither side is empty.
-  const side = places.map((place) => (place === one ? 1 : place === other ? 0 : random.below(2)));
-  const isIn = (place: number) => side[place] === 1;
-  const cuts: (() => Cut | Promise<Cut>)[] = [
+  const side = nodeIndexes.map((nodeIndex) =>
+    nodeIndex === one ? 1 : nodeIndex === other ? 0 : random.below(2),
+  );
+  const isIn = (nodeIndex: number) => side[nodeIndex] === 1;
+  const partitions: (() => Partition | Promise<Partition>)[] = [
     async () => {
       const leader = (await campaign.leader()) ?? one;
       return { kind: 'leader isolated', reach: (a, b) => a !== leader && b !== leader };
@@ -107,12 +114,12 @@ async function cut(campaign: Campaign): Promise<Cut> {
     () => ({ kind: 'one link, one way', reach: (a, b) => !(a === one && b === other) }),
     () => ({ kind: 'all isolated', reach: () => false }),
   ];
-  return campaign.pick(cuts)();
+  return campaign.pick(partitions)();
 }
 
-const describe = (places: readonly number[], reach: Reach): string => {
-  const lost = places.flatMap((a) =>
-    places.filter((b) => a !== b && !reach(a, b)).map((b) => `${a}>${b}`),
+const describe = (nodeIndexes: readonly number[], reach: Reachability): string => {
+  const lost = nodeIndexes.flatMap((a) =>
+    nodeIndexes.filter((b) => a !== b && !reach(a, b)).map((b) => `${a}>${b}`),
   );
   return lost.length === 0 ? 'no link is cut' : `cut ${lost.join(' ')}`;
 };

@@ -1,21 +1,21 @@
 import { readdirSync } from 'node:fs';
 import { CannotRun } from '../support/cannot-run.ts';
-import { isGone, needRoot, run } from '../support/root.ts';
+import { hasExited, requireRoot, run } from '../support/root.ts';
 
 const prefix = 'doozer-drill-';
 const namespaceFolder = '/run/netns';
 /** No interface has this MAC address, so packets sent to it are silently dropped. */
-const nowhere = '02:00:00:00:ff:ff';
+const blackholeMac = '02:00:00:00:ff:ff';
 const port = 8046;
 
-const ipOf = (place: number): string => `10.77.0.${place + 1}`;
-const macOf = (place: number): string =>
-  `02:00:00:00:00:${(place + 1).toString(16).padStart(2, '0')}`;
+const ipAddress = (nodeIndex: number): string => `10.77.0.${nodeIndex + 1}`;
+const macAddress = (nodeIndex: number): string =>
+  `02:00:00:00:00:${(nodeIndex + 1).toString(16).padStart(2, '0')}`;
 const hubIp = '10.77.0.254';
 const hubMac = '02:00:00:00:00:fe';
 
 /** Returns true if packets from `from` reach `to`. */
-export type Reach = (from: number, to: number) => boolean;
+export type Reachability = (from: number, to: number) => boolean;
 
 /**
  * One network namespace per node, plus one for the clients that holds the bridge between them all.
@@ -26,22 +26,22 @@ export class Network {
   readonly places: number;
   readonly hub: string;
 
-  constructor(name: string, places: number) {
+  constructor(name: string, nodeCount: number) {
     this.name = name;
-    this.places = places;
+    this.places = nodeCount;
     this.hub = `${name}-hub`;
   }
 
   /** @throws CannotRun without root, iproute2 or kernel support. */
-  static make(places: number): Network {
-    needRoot('it creates network namespaces');
+  static make(nodeCount: number): Network {
+    requireRoot('it creates network namespaces');
     try {
       run('ip', '-V');
     } catch {
       throw new CannotRun('needs "ip" of iproute2 (apt-get install iproute2)');
     }
-    removeForgotten();
-    const network = new Network(`${prefix}${process.pid}`, places);
+    removeLeftovers();
+    const network = new Network(`${prefix}${process.pid}`, nodeCount);
     try {
       network.#build();
     } catch (error) {
@@ -53,22 +53,22 @@ export class Network {
   }
 
   get addresses(): string[] {
-    return Array.from({ length: this.places }, (_, place) => `${ipOf(place)}:${port}`);
+    return Array.from({ length: this.places }, (_, nodeIndex) => `${ipAddress(nodeIndex)}:${port}`);
   }
 
   /** Returns the command prefix that runs a program in a node's namespace. */
-  via(place: number): string[] {
-    return ['ip', 'netns', 'exec', this.#namespace(place)];
+  via(nodeIndex: number): string[] {
+    return ['ip', 'netns', 'exec', this.#namespace(nodeIndex)];
   }
 
   /**
    * Drops traffic between the nodes for which `reach` is false, and allows all other traffic.
    * Clients can always reach every node.
    */
-  set(reach: Reach): void {
+  set(reach: Reachability): void {
     for (let from = 0; from < this.places; from++) {
       for (let to = 0; to < this.places; to++) {
-        if (from !== to) this.#neighbour(from, to, reach(from, to) ? macOf(to) : nowhere);
+        if (from !== to) this.#neighbour(from, to, reach(from, to) ? macAddress(to) : blackholeMac);
       }
     }
   }
@@ -86,8 +86,8 @@ export class Network {
     }
   }
 
-  #namespace(place: number): string {
-    return `${this.name}-n${place}`;
+  #namespace(nodeIndex: number): string {
+    return `${this.name}-n${nodeIndex}`;
   }
 
   #build(): void {
@@ -97,15 +97,15 @@ export class Network {
     run('ip', '-n', hub, 'link', 'add', 'br0', 'address', hubMac, 'type', 'bridge');
     run('ip', '-n', hub, 'address', 'add', `${hubIp}/24`, 'dev', 'br0');
     run('ip', '-n', hub, 'link', 'set', 'br0', 'up');
-    for (let place = 0; place < this.places; place++) {
-      const own = this.#namespace(place);
-      const wire = `v${place}`;
+    for (let nodeIndex = 0; nodeIndex < this.places; nodeIndex++) {
+      const own = this.#namespace(nodeIndex);
+      const wire = `v${nodeIndex}`;
       run('ip', 'netns', 'add', own);
       run('ip', '-n', own, 'link', 'set', 'lo', 'up');
-      const peer = ['peer', 'name', 'eth0', 'address', macOf(place), 'netns', own];
+      const peer = ['peer', 'name', 'eth0', 'address', macAddress(nodeIndex), 'netns', own];
       run('ip', '-n', hub, 'link', 'add', wire, 'type', 'veth', ...peer);
       run('ip', '-n', hub, 'link', 'set', wire, 'master', 'br0', 'up');
-      run('ip', '-n', own, 'address', 'add', `${ipOf(place)}/24`, 'dev', 'eth0');
+      run('ip', '-n', own, 'address', 'add', `${ipAddress(nodeIndex)}/24`, 'dev', 'eth0');
       run('ip', '-n', own, 'link', 'set', 'eth0', 'up');
     }
     this.set(() => true);
@@ -113,8 +113,8 @@ export class Network {
 
   /** Sets a static neighbour entry. A wrong MAC address cuts the link in one direction. */
   #neighbour(from: number, to: number, mac: string): void {
-    const words = ['replace', ipOf(to), 'lladdr', mac, 'nud', 'permanent', 'dev', 'eth0'];
-    run('ip', '-n', this.#namespace(from), 'neighbour', ...words);
+    const argv = ['replace', ipAddress(to), 'lladdr', mac, 'nud', 'permanent', 'dev', 'eth0'];
+    run('ip', '-n', this.#namespace(from), 'neighbour', ...argv);
   }
 }
 
@@ -127,10 +127,10 @@ function namespaces(): string[] {
 }
 
 /** Removes the namespaces left behind by drills that were killed. */
-function removeForgotten(): void {
+function removeLeftovers(): void {
   const names = namespaces().filter((name) => name.startsWith(prefix));
   const pids = names.map((name) => Number(name.slice(prefix.length).split('-')[0]));
   for (const pid of new Set(pids)) {
-    if (isGone(pid)) new Network(`${prefix}${pid}`, 0).remove();
+    if (hasExited(pid)) new Network(`${prefix}${pid}`, 0).remove();
   }
 }

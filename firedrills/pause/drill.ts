@@ -1,31 +1,38 @@
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import type { Scratch } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { pause } from '../support/wait.ts';
 
 /** Well above the longest election timeout, which is one second. */
 const longestMs = 3000;
 const shortestMs = 50;
-const twoEvery = 5;
+const majorityEvery = 5;
 
-export function drill(scratch: Scratch, story: Story, words: readonly string[]): Promise<void> {
-  return runChecked(scratch, story, words, { name: 'pause', voters: 3, faults });
+export function drill(
+  scratch: Scratch,
+  reporter: Reporter,
+  argv: readonly string[],
+): Promise<void> {
+  return runChecked(scratch, reporter, argv, { name: 'pause', voters: 3, faults });
 }
 
 async function faults(campaign: Campaign): Promise<void> {
   while (!campaign.isOver) {
-    const first = await campaign.victim();
+    const first = await campaign.pickVictim();
     const second = (first + 1 + campaign.random.below(2)) % 3;
-    const victims = campaign.random.below(twoEvery) === 0 ? [first, second] : [first];
+    const victims = campaign.random.below(majorityEvery) === 0 ? [first, second] : [first];
     // The duration is log-uniform, so that short pauses are as frequent as long ones.
     const doublings = Math.log2(longestMs / shortestMs);
     const ms = Math.round(shortestMs * 2 ** ((campaign.random.below(1000) / 1000) * doublings));
-    for (const place of victims) campaign.node(place).signal('SIGSTOP');
-    const who = victims.map((place) => campaign.cluster.address(place)).join(' and ');
-    campaign.fault(victims.length === 1 ? 'pause' : 'pause of a majority', `${ms} ms: ${who}`);
+    for (const nodeIndex of victims) campaign.node(nodeIndex).signal('SIGSTOP');
+    const addresses = victims.map((nodeIndex) => campaign.cluster.address(nodeIndex)).join(' and ');
+    campaign.recordFault(
+      victims.length === 1 ? 'pause' : 'pause of a majority',
+      `${ms} ms: ${addresses}`,
+    );
     await pause(ms);
-    for (const place of victims) campaign.node(place).signal('SIGCONT');
-    await campaign.rest(50, 800);
+    for (const nodeIndex of victims) campaign.node(nodeIndex).signal('SIGCONT');
+    await campaign.sleep(50, 800);
   }
 }

@@ -1,13 +1,13 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DrillCluster } from '../support/cluster.ts';
-import { numbersGiven } from '../support/options.ts';
+import { parseIntegerOptions } from '../support/options.ts';
 import { type Doozerd, freePorts, type Scratch } from '../support/processes.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { Backend } from '../support/services/backend.ts';
+import { DnsLoad } from '../support/services/dns-load.ts';
 import { DrillGateway } from '../support/services/gateway.ts';
-import { Questions } from '../support/services/questions.ts';
-import { Requests } from '../support/services/requests.ts';
-import type { Story } from '../support/story.ts';
+import { HttpLoad } from '../support/services/http-load.ts';
 import { expect, nowMs, pause, until } from '../support/wait.ts';
 
 const clients = 20;
@@ -24,32 +24,32 @@ const length = '4s';
  */
 export async function drill(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
-  const { kills, seconds } = numbersGiven(words, { seconds: 6, kills: 0 });
+  const { kills, seconds } = parseIntegerOptions(argv, { seconds: 6, kills: 0 });
   // If no leader is killed, a single node is enough and starts faster.
-  const registry = await Registry.open(scratch, story, kills === 0 ? 1 : 3);
-  const requests = new Requests(
+  const registry = await Registry.open(scratch, reporter, kills === 0 ? 1 : 3);
+  const requests = new HttpLoad(
     registry.gateways.map(({ http }) => http),
     'web',
     clients,
   );
-  const questions = new Questions(
+  const queries = new DnsLoad(
     registry.gateways.map(({ dnsPort }) => dnsPort),
     'web.service.doozer',
   );
-  await registry.goesDown(seconds);
-  for (let n = 0; n < kills; n++) await registry.losesLeader(n);
-  await registry.isFoundedAnew();
-  await Promise.all([requests.end(), questions.end()]);
+  await registry.takeDown(seconds);
+  for (let n = 0; n < kills; n++) await registry.killLeader(n);
+  await registry.bootstrapAgain();
+  await Promise.all([requests.end(), queries.end()]);
   const { count, failures, longestMs } = requests;
-  story.figure(
+  reporter.result(
     `HTTP: ${failures.length} of ${count} requests failed, the longest took ${longestMs} ms`,
   );
-  const { negative, unanswered } = questions;
-  story.figure(
-    `DNS: of ${questions.count} queries, ${unanswered} were unanswered by both gateways and ${negative} got "no such name"`,
+  const { negative, unanswered } = queries;
+  reporter.result(
+    `DNS: of ${queries.count} queries, ${unanswered} were unanswered by both gateways and ${negative} got "no such name"`,
   );
   expect(failures.length === 0, `no request fails: ${failures.slice(0, 5).join('; ')}`);
   expect(unanswered + negative === 0, 'every DNS query is answered');
@@ -59,16 +59,16 @@ export async function drill(
 class Registry {
   readonly gateways: readonly DrillGateway[];
   readonly #scratch: Scratch;
-  readonly #story: Story;
+  readonly #reporter: Reporter;
   readonly #cluster: DrillCluster;
-  readonly #places: readonly number[];
+  readonly #nodeIndexes: readonly number[];
   readonly #uri: string;
   #nodes: Doozerd[];
   readonly #backends: Backend[];
 
   private constructor(
     scratch: Scratch,
-    story: Story,
+    reporter: Reporter,
     parts: {
       readonly cluster: DrillCluster;
       readonly uri: string;
@@ -78,30 +78,30 @@ class Registry {
     },
   ) {
     this.#scratch = scratch;
-    this.#story = story;
+    this.#reporter = reporter;
     this.#cluster = parts.cluster;
-    this.#places = [...parts.nodes.keys()];
+    this.#nodeIndexes = [...parts.nodes.keys()];
     this.#uri = parts.uri;
     this.#nodes = parts.nodes;
     this.gateways = parts.gateways;
     this.#backends = parts.backends;
   }
 
-  static async open(scratch: Scratch, story: Story, count: number): Promise<Registry> {
+  static async open(scratch: Scratch, reporter: Reporter, count: number): Promise<Registry> {
     const { addresses } = await DrillCluster.plan(scratch, count);
     const cluster = DrillCluster.at(scratch, addresses, '-c', 'prod', '-seed', addresses.join());
-    const nodes = addresses.map((_, place) => cluster.start(place));
+    const nodes = addresses.map((_, nodeIndex) => cluster.start(nodeIndex));
     const uri = `doozer:?${addresses.map((address) => `ca=${address}`).join('&')}`;
     const backends = (await freePorts(3)).map((port) => new Backend(port));
-    await cluster.ready(0);
+    await cluster.waitUntilReady(0);
     for (const backend of backends) {
       await backend.start();
       backend.register(scratch, uri, 'web', length);
     }
     const opened = [DrillGateway.open(scratch, uri), DrillGateway.open(scratch, uri)];
     const gateways = await Promise.all(opened);
-    const registry = new Registry(scratch, story, { cluster, uri, nodes, gateways, backends });
-    await registry.#isKnown();
+    const registry = new Registry(scratch, reporter, { cluster, uri, nodes, gateways, backends });
+    await registry.#waitForGateways();
     return registry;
   }
 
@@ -109,79 +109,81 @@ class Registry {
    * Kills all nodes. While they are down, restarts the gateways and one server, and replaces
    * another server.
    */
-  async goesDown(seconds: number): Promise<void> {
+  async takeDown(seconds: number): Promise<void> {
     const startMs = nowMs();
     await Promise.all(this.#nodes.map((node) => node.kill()));
-    this.#story.tell('all nodes were killed');
+    this.#reporter.log('all nodes were killed');
     for (const n of this.gateways.keys()) await this.#restartGateway(n);
     const [old, other] = this.#backends;
     if (old === undefined || other === undefined) throw new Error('expected three servers');
     await other.kill();
     await other.start();
-    await old.leave();
+    await old.deregister();
     await old.kill();
     const [port = 0] = await freePorts(1);
     const fresh = new Backend(port);
     await fresh.start();
     fresh.register(this.#scratch, this.#uri, 'web', length);
     this.#backends[0] = fresh;
-    this.#story.tell(`${old.address} was replaced by ${fresh.address}`);
+    this.#reporter.log(`${old.address} was replaced by ${fresh.address}`);
     await pause(seconds * 1000 - (nowMs() - startMs));
-    const ages = await Promise.all(this.gateways.map((gateway) => gateway.told()));
+    const ages = await Promise.all(this.gateways.map((gateway) => gateway.getServices()));
     const seen = ages.map(({ ageMs }) => Math.round((ageMs ?? 0) / 1000)).join(' and ');
-    this.#story.figure(
+    this.#reporter.result(
       `the cluster was down for ${Math.round((nowMs() - startMs) / 1000)} s; the gateways' tables are ${seen} s old`,
     );
     await this.#startNodes();
-    await this.#isKnown();
+    await this.#waitForGateways();
   }
 
   /** Kills and restarts the leader and one gateway. */
-  async losesLeader(n: number): Promise<void> {
-    const place = await this.#cluster.leader(this.#places);
-    await this.#nodes[place]?.kill();
-    this.#story.tell(`the leader was killed: ${this.#cluster.address(place)}`);
+  async killLeader(n: number): Promise<void> {
+    const nodeIndex = await this.#cluster.leader(this.#nodeIndexes);
+    await this.#nodes[nodeIndex]?.kill();
+    this.#reporter.log(`the leader was killed: ${this.#cluster.address(nodeIndex)}`);
     await this.#restartGateway(n % this.gateways.length);
-    this.#nodes[place] = this.#cluster.start(place);
-    await this.#cluster.ready(place);
-    this.#story.tell('the node is back');
+    this.#nodes[nodeIndex] = this.#cluster.start(nodeIndex);
+    await this.#cluster.waitUntilReady(nodeIndex);
+    this.#reporter.log('the node is back');
   }
 
   /**
    * Deletes all data directories and bootstraps a new cluster, without any services, at the same
    * addresses.
    */
-  async isFoundedAnew(): Promise<void> {
+  async bootstrapAgain(): Promise<void> {
     await Promise.all(this.#nodes.map((node) => node.kill()));
     rmSync(join(this.#scratch.folder, 'prod.doozer'), { recursive: true });
     await this.#startNodes();
     const { tookMs } = await until('the servers to register again', withinMs, async () => {
-      const files = await this.#cluster.files(this.#places, '/service/web');
+      const files = await this.#cluster.files(this.#nodeIndexes, '/service/web');
       return files.size === this.#backends.length ? true : null;
     });
-    this.#story.figure(`new cluster: all servers registered again within ${tookMs} ms`);
-    await this.#isKnown();
+    this.#reporter.result(`new cluster: all servers registered again within ${tookMs} ms`);
+    await this.#waitForGateways();
   }
 
   async #startNodes(): Promise<void> {
-    this.#nodes = this.#places.map((place) => this.#cluster.start(place));
+    this.#nodes = this.#nodeIndexes.map((nodeIndex) => this.#cluster.start(nodeIndex));
     const { tookMs } = await until('the cluster to respond', withinMs, () =>
-      this.#cluster.ask(this.#places, (client) => client.rev()),
+      this.#cluster.withClient(this.#nodeIndexes, (client) => client.rev()),
     );
-    this.#story.tell(`all nodes were started, and respond after ${tookMs} ms`);
+    this.#reporter.log(`all nodes were started, and respond after ${tookMs} ms`);
   }
 
   async #restartGateway(n: number): Promise<void> {
     await this.gateways[n]?.kill();
     const tookMs = await this.gateways[n]?.start();
-    this.#story.tell(`gateway ${n + 1} was killed, and is ready again after ${tookMs} ms`);
+    this.#reporter.log(`gateway ${n + 1} was killed, and is ready again after ${tookMs} ms`);
   }
 
   /** Waits until both gateways list exactly the current servers. */
-  async #isKnown(): Promise<void> {
+  async #waitForGateways(): Promise<void> {
     const addresses = this.#backends.map(({ address }) => address);
-    const known = this.gateways.map((gateway) => gateway.knows('web', addresses, withinMs));
+    const known = this.gateways.map((gateway) =>
+      gateway.waitForInstances('web', addresses, withinMs),
+    );
     await Promise.all(known);
-    this.#story.tell('both gateways list the current servers');
+    this.#reporter.log('both gateways list the current servers');
   }
 }

@@ -1,11 +1,11 @@
 import { createHash, randomInt } from 'node:crypto';
 import type { Client } from '../../src/client/connect/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
-import { numbersGiven } from '../support/options.ts';
+import { parseIntegerOptions } from '../support/options.ts';
 import type { Scratch } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { expect, pause, until } from '../support/wait.ts';
-import { Counting } from './counting.ts';
+import { CounterLoad } from './counter-load.ts';
 
 const voters = [0, 1, 2];
 /** The first replica follows a member. The others follow the first replica or a member. */
@@ -17,34 +17,35 @@ const startMsMax = 600;
 
 export async function drill(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
-  const { kills, seed } = numbersGiven(words, { kills: 60, seed: randomInt(1_000_000) });
-  story.seed = seed;
+  const { kills, seed } = parseIntegerOptions(argv, { kills: 60, seed: randomInt(1_000_000) });
+  reporter.seed = seed;
   const cluster = await DrillCluster.plan(scratch, voters.length + replicas.length);
-  await cluster.three(story);
-  const addressesOf = (places: readonly number[]) => places.map((place) => cluster.address(place));
-  for (const place of replicas) {
-    const sources = place === replicas[0] ? [1, 2] : [3, 0];
-    cluster.argsAt.set(place, ['-replica', '-a', addressesOf(sources).join()]);
+  await cluster.startThreeVoters(reporter);
+  const toAddresses = (nodeIndexes: readonly number[]) =>
+    nodeIndexes.map((nodeIndex) => cluster.address(nodeIndex));
+  for (const nodeIndex of replicas) {
+    const sources = nodeIndex === replicas[0] ? [1, 2] : [3, 0];
+    cluster.argsAt.set(nodeIndex, ['-replica', '-a', toAddresses(sources).join()]);
   }
-  const counting = new Counting(seed, addressesOf(voters), addressesOf(replicas));
+  const counting = new CounterLoad(seed, toAddresses(voters), toAddresses(replicas));
   scratch.atEnd(() => counting.stop());
   counting.start();
   let left = kills;
-  const turns = replicas.map(async (place) => {
+  const killLoops = replicas.map(async (nodeIndex) => {
     for (let n = 0; left > 0; n++) {
       left--;
-      await killOnce(cluster, place, counting, n % earlyEvery === 0);
+      await killOnce(cluster, nodeIndex, counting, n % earlyEvery === 0);
     }
-    cluster.start(place);
-    await isSame(cluster, place);
+    cluster.start(nodeIndex);
+    await verifyReplica(cluster, nodeIndex);
   });
-  await Promise.all(turns);
+  await Promise.all(killLoops);
   await counting.stop();
-  const { acknowledged, unknown, total } = await counting.judge();
-  story.figure(
+  const { acknowledged, unknown, total } = await counting.verify();
+  reporter.result(
     `${kills} kills of ${replicas.length} replicas, which matched the cluster after each restart; ` +
       `${acknowledged} increments succeeded, ${unknown} have an unknown outcome, and the counters total ${total}`,
   );
@@ -52,14 +53,14 @@ export async function drill(
 
 async function killOnce(
   cluster: DrillCluster,
-  place: number,
-  { random }: Counting,
+  nodeIndex: number,
+  { random }: CounterLoad,
   isEarly: boolean,
 ): Promise<void> {
-  const node = cluster.start(place);
+  const node = cluster.start(nodeIndex);
   if (isEarly) await pause(random.below(startMsMax));
   else {
-    await isSame(cluster, place);
+    await verifyReplica(cluster, nodeIndex);
     await pause(random.below(restMsMax));
   }
   expect(node.isRunning, `the replica at ${node.address} runs until it is killed`);
@@ -67,16 +68,20 @@ async function killOnce(
 }
 
 /** Verifies that a replica and a member have the same files at the replica's latest revision. */
-async function isSame(cluster: DrillCluster, place: number): Promise<void> {
-  const { value: revision } = await until(`the replica at ${cluster.address(place)}`, 30_000, () =>
-    cluster.ask([place], (client) => client.rev()),
+async function verifyReplica(cluster: DrillCluster, nodeIndex: number): Promise<void> {
+  const { value: revision } = await until(
+    `the replica at ${cluster.address(nodeIndex)}`,
+    30_000,
+    () => cluster.withClient([nodeIndex], (client) => client.rev()),
   );
   const [own, theirs] = await Promise.all(
-    [place, 0].map((each) => cluster.ask([each], (client) => digestAt(client, revision))),
+    [nodeIndex, 0].map((each) =>
+      cluster.withClient([each], (client) => digestAt(client, revision)),
+    ),
   );
   expect(
     own === theirs,
-    `${cluster.address(place)} has the same files as the cluster at revision ${revision}`,
+    `${cluster.address(nodeIndex)} has the same files as the cluster at revision ${revision}`,
   );
 }
 

@@ -1,10 +1,10 @@
 import { DrillCluster } from '../support/cluster.ts';
-import { numbersGiven } from '../support/options.ts';
+import { parseIntegerOptions } from '../support/options.ts';
 import { freePorts, type Scratch } from '../support/processes.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { Backend } from '../support/services/backend.ts';
 import { DrillGateway } from '../support/services/gateway.ts';
-import { Requests } from '../support/services/requests.ts';
-import type { Story } from '../support/story.ts';
+import { HttpLoad } from '../support/services/http-load.ts';
 import { expect, pause } from '../support/wait.ts';
 
 const clients = 20;
@@ -16,13 +16,13 @@ const knownWithinMs = 20_000;
  */
 export async function drill(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
-  const { seconds } = numbersGiven(words, { seconds: 1 });
+  const { seconds } = parseIntegerOptions(argv, { seconds: 1 });
   const cluster = await DrillCluster.plan(scratch, 1);
   cluster.start(0);
-  await cluster.ready(0);
+  await cluster.waitUntilReady(0);
   const uri = `doozer:?ca=${cluster.address(0)}`;
   const backends = (await freePorts(3)).map((port) => new Backend(port));
   for (const backend of backends) {
@@ -31,29 +31,29 @@ export async function drill(
   }
   const all = backends.map(({ address }) => address);
   const gateway = await DrillGateway.open(scratch, uri);
-  await gateway.knows('web', all, knownWithinMs);
+  await gateway.waitForInstances('web', all, knownWithinMs);
 
-  const requests = new Requests([gateway.http], 'web', clients);
+  const requests = new HttpLoad([gateway.http], 'web', clients);
   for (const backend of backends) {
-    await backend.leave();
+    await backend.deregister();
     await backend.stop();
-    story.tell(`${backend.address} deregistered and finished its requests`);
+    reporter.log(`${backend.address} deregistered and finished its requests`);
     await pause(seconds * 1000);
     await backend.start();
     backend.register(scratch, uri, 'web', '10s');
-    await gateway.knows('web', all, knownWithinMs);
+    await gateway.waitForInstances('web', all, knownWithinMs);
   }
   for (const backend of backends) {
     await backend.kill();
-    story.tell(`${backend.address} was killed`);
+    reporter.log(`${backend.address} was killed`);
     await pause(seconds * 1000);
     await backend.start();
     // Kill the next server only after this one receives traffic again.
-    await backend.isAsked();
+    await backend.waitForRequest();
   }
   await requests.end();
   const { count, failures, longestMs } = requests;
-  story.figure(
+  reporter.result(
     `each of 3 servers restarted twice: ${failures.length} of ${count} requests failed, the longest took ${longestMs} ms`,
   );
   expect(failures.length === 0, `no request fails: ${failures.slice(0, 5).join('; ')}`);

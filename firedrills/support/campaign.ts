@@ -1,16 +1,16 @@
-import { type Prng, prng } from '../../src/base/index.ts';
+import { createPrng, type Prng } from '../../src/base/index.ts';
 import { connect } from '../../src/client/connect/index.ts';
 import { DrillCluster } from './cluster.ts';
 import { DoozerClient, verbs } from './doozer-client.ts';
 import { CheckedLoad } from './history/load.ts';
 import { Recorder } from './history/recorder.ts';
-import { type DrillOptions, drillOptions } from './options.ts';
+import { type DrillOptions, parseDrillOptions } from './options.ts';
 import type { Doozerd, Scratch } from './processes.ts';
-import type { Story } from './story.ts';
+import type { Reporter } from './reporter.ts';
 import { nowMs, pause, until } from './wait.ts';
 
 /** The configuration of a drill's cluster and load. */
-export type Setting = {
+export type CampaignConfig = {
   readonly voters: number;
   /** The number of extra addresses to reserve for nodes that start later. */
   readonly spares?: number;
@@ -24,14 +24,14 @@ export type Setting = {
 };
 
 /** Retains the whole history, so that all of it can be checked. */
-const wholeHistory = ['-hist', '1000000'];
+const fullHistoryArgs = ['-hist', '1000000'];
 const clientsByDefault = 9;
 const thinkMsMax = 12;
 
 /** A cluster of real processes, its recorded load, and the faults injected into it. */
 export class Campaign {
   readonly scratch: Scratch;
-  readonly story: Story;
+  readonly story: Reporter;
   readonly options: DrillOptions;
   readonly cluster: DrillCluster;
   readonly random: Prng;
@@ -50,38 +50,38 @@ export class Campaign {
 
   private constructor(
     scratch: Scratch,
-    story: Story,
+    reporter: Reporter,
     options: DrillOptions,
     cluster: DrillCluster,
   ) {
     this.scratch = scratch;
-    this.story = story;
+    this.story = reporter;
     this.options = options;
     this.cluster = cluster;
-    this.random = prng(options.seed);
+    this.random = createPrng(options.seed);
   }
 
   /**
    * Bootstraps the cluster and waits for all its voters. `argv` holds the command-line options.
    * @throws UsageError
    */
-  static async found(
+  static async bootstrap(
     scratch: Scratch,
-    story: Story,
-    words: readonly string[],
-    setting: Setting,
+    reporter: Reporter,
+    argv: readonly string[],
+    config: CampaignConfig,
   ): Promise<Campaign> {
-    const options = drillOptions(words);
-    story.seed = options.seed;
-    const args = [...wholeHistory, ...(setting.args ?? [])];
-    const places = setting.voters + (setting.spares ?? 0);
+    const options = parseDrillOptions(argv);
+    reporter.seed = options.seed;
+    const args = [...fullHistoryArgs, ...(config.args ?? [])];
+    const nodeIndexes = config.voters + (config.spares ?? 0);
     const cluster =
-      setting.addresses === undefined
-        ? await DrillCluster.plan(scratch, places, ...args)
-        : DrillCluster.at(scratch, setting.addresses, ...args);
-    setting.prepare?.(cluster);
-    const campaign = new Campaign(scratch, story, options, cluster);
-    await campaign.#begin(setting.voters);
+      config.addresses === undefined
+        ? await DrillCluster.plan(scratch, nodeIndexes, ...args)
+        : DrillCluster.at(scratch, config.addresses, ...args);
+    config.prepare?.(cluster);
+    const campaign = new Campaign(scratch, reporter, options, cluster);
+    await campaign.#startVoters(config.voters);
     return campaign;
   }
 
@@ -94,8 +94,8 @@ export class Campaign {
     return nowMs() >= this.#deadlineMs;
   }
 
-  get places(): number[] {
-    return this.nodes.flatMap((node, place) => (node === null ? [] : [place]));
+  get nodeIndexes(): number[] {
+    return this.nodes.flatMap((node, nodeIndex) => (node === null ? [] : [nodeIndex]));
   }
 
   async startLoad(clients = clientsByDefault): Promise<void> {
@@ -123,69 +123,69 @@ export class Campaign {
   }
 
   /** Counts a fault and prints `text`. */
-  fault(kind: string, text: string): void {
+  recordFault(kind: string, text: string): void {
     this.faults[kind] = (this.faults[kind] ?? 0) + 1;
-    this.story.tell(text);
+    this.story.log(text);
   }
 
-  pick<T>(of: readonly T[]): T {
-    const one = of[this.random.below(of.length)];
-    if (one === undefined) throw new Error('nothing to pick from');
-    return one;
+  pick<T>(choices: readonly T[]): T {
+    const choice = choices[this.random.below(choices.length)];
+    if (choice === undefined) throw new Error('nothing to pick from');
+    return choice;
   }
 
-  between(least: number, most: number): number {
-    return least + this.random.below(Math.max(1, most - least));
+  between(min: number, max: number): number {
+    return min + this.random.below(Math.max(1, max - min));
   }
 
   /** Sleeps for a random time, or until the fault period ends. */
-  async rest(leastMs: number, mostMs: number): Promise<void> {
-    const endMs = nowMs() + this.between(leastMs, mostMs);
+  async sleep(minMs: number, maxMs: number): Promise<void> {
+    const endMs = nowMs() + this.between(minMs, maxMs);
     while (nowMs() < endMs && !this.isOver) await pause(Math.min(20, endMs - nowMs()));
   }
 
   /**
    * Picks a random node. One time in three it picks the leader, if that can be determined quickly.
    */
-  async victim(): Promise<number> {
+  async pickVictim(): Promise<number> {
     const wantsLeader = this.random.below(3) === 0;
-    const other = this.pick(this.places);
+    const other = this.pick(this.nodeIndexes);
     return wantsLeader ? ((await this.leader()) ?? other) : other;
   }
 
   /** Returns the index of the leader, or `null` if no node reports one in time. */
   async leader(withinMs = 1500): Promise<number | null> {
     const slow = pause(withinMs).then(() => null);
-    const asked = this.cluster.leader(this.places).catch(() => null);
+    const asked = this.cluster.leader(this.nodeIndexes).catch(() => null);
     return Promise.race([asked, slow]);
   }
 
-  node(place: number): Doozerd {
-    const node = this.nodes[place];
-    if (node === undefined || node === null) throw new Error(`node ${place} is not running`);
+  node(nodeIndex: number): Doozerd {
+    const node = this.nodes[nodeIndex];
+    if (node === undefined || node === null) throw new Error(`node ${nodeIndex} is not running`);
     return node;
   }
 
-  async kill(place: number): Promise<void> {
-    await this.node(place).kill();
+  async kill(nodeIndex: number): Promise<void> {
+    await this.node(nodeIndex).kill();
   }
 
   /** Starts a node with its existing data directory. */
-  start(place: number, attach?: number): void {
-    this.nodes[place] = this.cluster.start(place, attach);
+  start(nodeIndex: number, attach?: number): void {
+    this.nodes[nodeIndex] = this.cluster.start(nodeIndex, attach);
   }
 
   /** Waits until the node serves a linearizable read, and returns the elapsed time. */
-  async answers(place: number, withinMs = 30_000): Promise<number> {
-    const address = this.cluster.address(place);
+  async waitUntilServing(nodeIndex: number, withinMs = 30_000): Promise<number> {
+    const address = this.cluster.address(nodeIndex);
     const { tookMs } = await until(`the node at ${address} to respond`, withinMs, async () => {
-      const node = this.nodes[place];
-      if (node?.endedByItself === true && !this.mayEnd.has(node)) {
+      const node = this.nodes[nodeIndex];
+      if (node?.exitedUnexpectedly === true && !this.mayEnd.has(node)) {
         throw new Error(`the process exited unexpectedly`);
       }
       const client = await DoozerClient.connect(address);
       try {
-        const response = await client.ask({ verb: verbs.get, path: '/ctl/name' }, 6000);
+        const response = await client.request({ verb: verbs.get, path: '/ctl/name' }, 6000);
         return response.errCode === null ? true : null;
       } finally {
         client.close();
@@ -195,7 +195,7 @@ export class Campaign {
   }
 
   /** Waits for the next successful operation that needs a quorum, and returns the elapsed time. */
-  async progress(withinMs = 30_000): Promise<number> {
+  async waitForProgress(withinMs = 30_000): Promise<number> {
     const sinceMs = nowMs();
     const { tookMs } = await until('an operation to succeed again', withinMs, () =>
       this.recorder.lastSuccessMs > sinceMs ? true : null,
@@ -218,13 +218,13 @@ export class Campaign {
       for (let n = 0; last === 0; n++) {
         const body = `lib-end.${n}`;
         const asked = { kind: 'set', path, body, guard: -1 } as const;
-        const told = await this.recorder.ask('lib-end', asked, async () => {
+        const told = await this.recorder.record('lib-end', asked, async () => {
           return { kind: 'wrote', revision: await client.set(path, body, -1) };
         });
         if (told.kind === 'wrote') last = told.revision ?? 0;
         else if (n >= 10) throw new Error('the final write never succeeded');
       }
-      await this.#drained(last);
+      await this.#waitForWatches(last);
       return last;
     } finally {
       await client.close();
@@ -232,7 +232,7 @@ export class Campaign {
     }
   }
 
-  async #drained(revision: number): Promise<void> {
+  async #waitForWatches(revision: number): Promise<void> {
     const behind = () =>
       this.recorder.watches.flatMap(({ workload, notes }) => {
         const last = notes.at(-1);
@@ -246,14 +246,14 @@ export class Campaign {
       );
     } catch {
       // The checker reports the missing events.
-      this.story.tell(`watches stalled before revision ${revision}: ${behind().join(', ')}`);
+      this.story.log(`watches stalled before revision ${revision}: ${behind().join(', ')}`);
     }
   }
 
-  async #begin(voters: number): Promise<void> {
+  async #startVoters(voters: number): Promise<void> {
     this.start(0);
-    await this.answers(0);
-    for (let place = 1; place < voters; place++) this.start(place, 0);
+    await this.waitUntilServing(0);
+    for (let nodeIndex = 1; nodeIndex < voters; nodeIndex++) this.start(nodeIndex, 0);
     const client = await connect({ addresses: [this.cluster.address(0)] });
     try {
       for (let slot = 1; slot < voters; slot++) await client.set(`/ctl/cal/${slot}`, '', 0);
@@ -264,8 +264,8 @@ export class Campaign {
     } finally {
       await client.close();
     }
-    for (let place = 0; place < voters; place++) await this.answers(place);
+    for (let nodeIndex = 0; nodeIndex < voters; nodeIndex++) await this.waitUntilServing(nodeIndex);
     this.addresses.push(...this.cluster.addresses.slice(0, voters));
-    this.story.tell(`${voters} voters at ${this.addresses.join(', ')}; seed ${this.options.seed}`);
+    this.story.log(`${voters} voters at ${this.addresses.join(', ')}; seed ${this.options.seed}`);
   }
 }

@@ -1,15 +1,15 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Violation } from '../../src/sim/index.ts';
-import { Campaign, type Setting } from './campaign.ts';
-import { check, localRevMs, type Recorded } from './history/check.ts';
-import { readFinal } from './history/read-finals.ts';
-import { isAgreed, type Recorder } from './history/recorder.ts';
+import { Campaign, type CampaignConfig } from './campaign.ts';
+import { check, localRevMs, type RecordedRun } from './history/check.ts';
+import { readFinalState } from './history/read-finals.ts';
+import { isQuorumSuccess, type Recorder } from './history/recorder.ts';
 import type { Scratch } from './processes.ts';
-import type { Story } from './story.ts';
+import type { Reporter } from './reporter.ts';
 
 /** A drill that injects faults into a cluster under a recorded load. */
-export type CheckedDrill = Setting & {
+export type CheckedDrill = CampaignConfig & {
   readonly name: string;
   /** Runs before the load starts. */
   readonly before?: (campaign: Campaign) => Promise<void>;
@@ -24,36 +24,36 @@ export type CheckedDrill = Setting & {
 /** Runs a drill, checks its history and prints the results. @throws on a violation. */
 export async function runChecked(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
   drill: CheckedDrill,
 ): Promise<void> {
-  const campaign = await Campaign.found(scratch, story, words, drill);
+  const campaign = await Campaign.bootstrap(scratch, reporter, argv, drill);
   await drill.before?.(campaign);
   await campaign.startLoad(drill.clients);
   await drill.faults(campaign);
-  for (const place of campaign.places) await campaign.answers(place);
+  for (const nodeIndex of campaign.nodeIndexes) await campaign.waitUntilServing(nodeIndex);
   const { recorder, baseline } = campaign;
   const newest = await campaign.finish();
-  const places = drill.finals?.(campaign) ?? campaign.places;
+  const nodeIndexes = drill.finals?.(campaign) ?? campaign.nodeIndexes;
   const finals = [];
-  for (const place of places) {
-    finals.push(await readFinal(campaign.cluster.address(place), baseline, newest));
+  for (const nodeIndex of nodeIndexes) {
+    finals.push(await readFinalState(campaign.cluster.address(nodeIndex), baseline, newest));
   }
   const recorded = { history: recorder, finals, baseline, newest };
-  const violations = [...violationOf(recorded), ...endedByThemselves(campaign)];
-  const kept = join(scratch.folder, 'history.json');
+  const violations = [...findViolations(recorded), ...findUnexpectedExits(campaign)];
+  const historyFile = join(scratch.folder, 'history.json');
   if (violations.length > 0) {
     const { operations, watches } = recorder;
-    writeFileSync(kept, JSON.stringify({ operations, watches, finals, violations }));
+    writeFileSync(historyFile, JSON.stringify({ operations, watches, finals, violations }));
   }
-  tell(story, drill.name, campaign, violations);
+  printReport(reporter, drill.name, campaign, violations);
   if (violations.length > 0) {
-    throw new Error(`${violations.length} violations; the whole history is in ${kept}`);
+    throw new Error(`${violations.length} violations; the whole history is in ${historyFile}`);
   }
 }
 
-function violationOf(recorded: Recorded): string[] {
+function findViolations(recorded: RecordedRun): string[] {
   try {
     check(recorded);
     return [];
@@ -63,19 +63,24 @@ function violationOf(recorded: Recorded): string[] {
   }
 }
 
-const endedByThemselves = ({ scratch, mayEnd }: Campaign): string[] =>
+const findUnexpectedExits = ({ scratch, mayEnd }: Campaign): string[] =>
   scratch.nodes
-    .filter((node) => node.endedByItself && !mayEnd.has(node))
+    .filter((node) => node.exitedUnexpectedly && !mayEnd.has(node))
     .map((node) => `${node.address}, pid ${node.pid} exited unexpectedly: ${node.tail(5)}`);
 
-function tell(story: Story, name: string, campaign: Campaign, violations: readonly string[]): void {
+function printReport(
+  reporter: Reporter,
+  name: string,
+  campaign: Campaign,
+  violations: readonly string[],
+): void {
   const { recorder } = campaign;
-  const report = figuresOf(recorder);
+  const report = summarise(recorder);
   const { operations, unknown, longestSilenceMs } = report;
   const faults = Object.values(campaign.faults).reduce((sum, count) => sum + count, 0);
   const row = { drill: name, operations, faults, unknown, longestSilenceMs };
-  story.row = { ...row, violations: violations.length };
-  for (const violation of violations) story.tell(`VIOLATION: ${violation}`);
+  reporter.row = { ...row, violations: violations.length };
+  for (const violation of violations) reporter.log(`VIOLATION: ${violation}`);
   const kinds = Object.entries(campaign.faults).map(([kind, count]) => `${count} ${kind}`);
   const lines: [string, string | number][] = [
     ['operations', report.operations],
@@ -94,7 +99,7 @@ function tell(story: Story, name: string, campaign: Campaign, violations: readon
   process.stdout.write(`${JSON.stringify(line)}\n`);
 }
 
-function figuresOf({ operations, watches }: Recorder) {
+function summarise({ operations, watches }: Recorder) {
   const figures = { done: 0, mismatches: 0, notDone: 0, unknown: 0 };
   const times: number[] = [];
   for (const { asked, told, beganMs, tookMs } of operations) {
@@ -103,16 +108,16 @@ function figuresOf({ operations, watches }: Recorder) {
     else if (told.code === 'ERR_REV_MISMATCH') figures.mismatches++;
     else figures.notDone++;
     const isByMajority =
-      isAgreed(asked, told) || (told?.kind === 'revision' && tookMs < localRevMs);
+      isQuorumSuccess(asked, told) || (told?.kind === 'revision' && tookMs < localRevMs);
     if (isByMajority) times.push(beganMs + tookMs);
   }
   times.sort((a, b) => a - b);
-  const silences = times.map((at, i) => at - (times[i - 1] ?? at));
+  const gaps = times.map((at, i) => at - (times[i - 1] ?? at));
   return {
     operations: operations.length,
     ...figures,
     events: watches.flatMap(({ notes }) => notes).filter(({ kind }) => kind === 'event').length,
     /** The longest period in which no operation that needs a quorum succeeded. */
-    longestSilenceMs: Math.round(silences.reduce((most, ms) => Math.max(most, ms), 0)),
+    longestSilenceMs: Math.round(gaps.reduce((most, ms) => Math.max(most, ms), 0)),
   };
 }

@@ -1,9 +1,9 @@
 import { type Client, connect } from '../../src/client/connect/index.ts';
 import { type Doozerd, freePorts, type Scratch } from './processes.ts';
-import type { Story } from './story.ts';
+import type { Reporter } from './reporter.ts';
 import { expect, until } from './wait.ts';
 
-const uriOf = (...addresses: readonly string[]): string =>
+const formatUri = (...addresses: readonly string[]): string =>
   `doozer:?${addresses.map((a) => `ca=${a}`).join('&')}`;
 
 /** Allows for retries while a node is starting or paused. */
@@ -36,10 +36,10 @@ export class DrillCluster {
   /** Reserves free addresses for all the nodes that the drill will start. */
   static async plan(
     scratch: Scratch,
-    places: number,
+    nodeIndexes: number,
     ...extraArgs: string[]
   ): Promise<DrillCluster> {
-    const ports = await freePorts(places);
+    const ports = await freePorts(nodeIndexes);
     return DrillCluster.at(
       scratch,
       ports.map((port) => `127.0.0.1:${port}`),
@@ -52,34 +52,41 @@ export class DrillCluster {
     return new DrillCluster(scratch, addresses, extraArgs);
   }
 
-  address(place: number): string {
-    const address = this.addresses[place];
-    if (address === undefined) throw new Error(`no address was reserved for node ${place}`);
+  address(nodeIndex: number): string {
+    const address = this.addresses[nodeIndex];
+    if (address === undefined) throw new Error(`no address was reserved for node ${nodeIndex}`);
     return address;
   }
 
   /** Starts a node. If `attach` is given, the node joins through that node. */
-  start(place: number, attach?: number): Doozerd {
-    const address = this.address(place);
-    const own = this.argsAt.get(place) ?? [];
-    const words = ['-l', address, '-w', 'false', ...this.extraArgs, ...own];
-    if (attach !== undefined) words.push('-a', this.address(attach));
-    const via = this.viaAt.get(place) ?? [];
-    return this.#scratch.doozerd(address, words, via, this.releaseAt.get(place));
+  start(nodeIndex: number, attach?: number): Doozerd {
+    const address = this.address(nodeIndex);
+    const own = this.argsAt.get(nodeIndex) ?? [];
+    const argv = ['-l', address, '-w', 'false', ...this.extraArgs, ...own];
+    if (attach !== undefined) argv.push('-a', this.address(attach));
+    const via = this.viaAt.get(nodeIndex) ?? [];
+    return this.#scratch.doozerd(address, argv, via, this.releaseAt.get(nodeIndex));
   }
 
   /** Runs `doozer ARGS` against the given nodes. */
-  doozer(places: readonly number[], args: readonly string[], stdin: string | Uint8Array = '') {
-    return this.#scratch.doozer(uriOf(...places.map((place) => this.address(place))), args, stdin);
+  doozer(nodeIndexes: readonly number[], args: readonly string[], stdin: string | Uint8Array = '') {
+    return this.#scratch.doozer(
+      formatUri(...nodeIndexes.map((nodeIndex) => this.address(nodeIndex))),
+      args,
+      stdin,
+    );
   }
 
-  watch(place: number, glob: string) {
-    return this.#scratch.client(uriOf(this.address(place)), ['watch', glob]);
+  watch(nodeIndex: number, glob: string) {
+    return this.#scratch.client(formatUri(this.address(nodeIndex)), ['watch', glob]);
   }
 
   /** Calls `action` with a client that connects only to the given nodes. */
-  async ask<T>(places: readonly number[], question: (client: Client) => Promise<T>): Promise<T> {
-    const addresses = places.map((place) => this.address(place));
+  async withClient<T>(
+    nodeIndexes: readonly number[],
+    action: (client: Client) => Promise<T>,
+  ): Promise<T> {
+    const addresses = nodeIndexes.map((nodeIndex) => this.address(nodeIndex));
     const client = await connect({
       addresses,
       onlyThese: true,
@@ -87,21 +94,21 @@ export class DrillCluster {
       openTimeoutMs,
     });
     try {
-      return await question(client);
+      return await action(client);
     } finally {
       await client.close();
     }
   }
 
-  async get(places: readonly number[], path: string): Promise<string> {
-    const file = await this.ask(places, (client) => client.get(path));
+  async get(nodeIndexes: readonly number[], path: string): Promise<string> {
+    const file = await this.withClient(nodeIndexes, (client) => client.get(path));
     if (file === null) throw new Error(`${path} does not exist`);
     return Buffer.from(file.body).toString();
   }
 
   /** Returns all files below a directory, with their contents. */
-  files(places: readonly number[], path: string): Promise<ReadonlyMap<string, string>> {
-    return this.ask(places, async (client) => {
+  files(nodeIndexes: readonly number[], path: string): Promise<ReadonlyMap<string, string>> {
+    return this.withClient(nodeIndexes, async (client) => {
       const found = new Map<string, string>();
       for await (const { path: file, body } of client.walk(`${path}/**`)) {
         found.set(file, Buffer.from(body).toString());
@@ -111,66 +118,70 @@ export class DrillCluster {
   }
 
   /** Waits until the node serves a linearizable read. */
-  async ready(place: number, withinMs = 30_000): Promise<void> {
-    await until(`the node at ${this.address(place)} to respond`, withinMs, () =>
-      this.ask([place], (client) => client.rev()),
+  async waitUntilReady(nodeIndex: number, withinMs = 30_000): Promise<void> {
+    await until(`the node at ${this.address(nodeIndex)} to respond`, withinMs, () =>
+      this.withClient([nodeIndex], (client) => client.rev()),
     );
   }
 
-  id(place: number): Promise<string> {
-    return this.ask([place], (client) => client.self());
+  id(nodeIndex: number): Promise<string> {
+    return this.withClient([nodeIndex], (client) => client.self());
   }
 
   /**
    * Waits until slot `name` is filled, by `holder` if given. Returns the holder and the elapsed
    * time.
    */
-  slot(places: readonly number[], name: string, withinMs: number, holder?: string) {
+  waitForSlot(nodeIndexes: readonly number[], name: string, withinMs: number, holder?: string) {
     return until(`slot ${name} to hold ${holder ?? 'a member'}`, withinMs, async () => {
-      const body = await this.get(places, `/ctl/cal/${name}`);
+      const body = await this.get(nodeIndexes, `/ctl/cal/${name}`);
       if (holder === undefined) return body === '' ? null : body;
       return body === holder ? body : null;
     });
   }
 
   /** Starts three voters, following the steps in node-failure/drill.md. */
-  async three(story: Story): Promise<[Doozerd, Doozerd, Doozerd]> {
+  async startThreeVoters(reporter: Reporter): Promise<[Doozerd, Doozerd, Doozerd]> {
     const first = this.start(0);
-    await this.ready(0);
+    await this.waitUntilReady(0);
     const second = this.start(1, 0);
     const third = this.start(2, 0);
     for (const name of ['1', '2']) {
       const { status, stderr } = await this.doozer([0], ['add', `/ctl/cal/${name}`]);
       expect(status === 0, `doozer add /ctl/cal/${name} succeeds (${stderr.trim()})`);
-      const { tookMs, value } = await this.slot([0], name, 30_000);
-      story.tell(`slot ${name} went to ${value} after ${tookMs} ms`);
+      const { tookMs, value } = await this.waitForSlot([0], name, 30_000);
+      reporter.log(`slot ${name} went to ${value} after ${tookMs} ms`);
     }
     return [first, second, third];
   }
 
   /** Returns every slot and its holder on one line. */
-  async slots(places: readonly number[]): Promise<string> {
-    const slots = await this.files(places, '/ctl/cal');
+  async slots(nodeIndexes: readonly number[]): Promise<string> {
+    const slots = await this.files(nodeIndexes, '/ctl/cal');
     return [...slots].map(([path, holder]) => `${path}=${holder}`).join(' ');
   }
 
   /** Returns the name of the slot that holds `id`. */
-  async slotOf(places: readonly number[], id: string): Promise<string> {
-    const found = (await this.slots(places)).split(' ').find((slot) => slot.endsWith(`=${id}`));
+  async findSlot(nodeIndexes: readonly number[], id: string): Promise<string> {
+    const found = (await this.slots(nodeIndexes))
+      .split(' ')
+      .find((slot) => slot.endsWith(`=${id}`));
     if (found === undefined) throw new Error(`no slot holds ${id}`);
     return found.slice('/ctl/cal/'.length, found.indexOf('='));
   }
 
   /** Returns the index of the leader. */
-  async leader(places: readonly number[]): Promise<number> {
-    const client = await connect({ addresses: places.map((place) => this.address(place)) });
+  async leader(nodeIndexes: readonly number[]): Promise<number> {
+    const client = await connect({
+      addresses: nodeIndexes.map((nodeIndex) => this.address(nodeIndex)),
+    });
     try {
       const { value } = await until('a leader', 30_000, async () => {
         const { leader } = await client.status();
         const { membership } = await client.members();
         const address = leader === null ? undefined : membership.addresses.get(leader);
-        const place = this.addresses.indexOf(address ?? '');
-        return place < 0 ? null : place;
+        const nodeIndex = this.addresses.indexOf(address ?? '');
+        return nodeIndex < 0 ? null : nodeIndex;
       });
       return value;
     } finally {

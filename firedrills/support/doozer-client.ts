@@ -19,17 +19,17 @@ export const verbs = {
   self: 20,
 } as const;
 
-type Asked = {
+type PendingRequest = {
   readonly resolve: (response: DoozerResponse) => void;
   readonly reject: (error: Error) => void;
 };
 
-export type Ask = Partial<Omit<DoozerRequest, 'tag'>> & { readonly verb: number };
+export type DrillRequest = Partial<Omit<DoozerRequest, 'tag'>> & { readonly verb: number };
 
 /** A minimal client of the legacy protocol: one TCP connection, tagged requests and no failover. */
 export class DoozerClient {
   readonly #socket: Socket;
-  readonly #asked = new Map<number, Asked>();
+  readonly #pending = new Map<number, PendingRequest>();
   readonly #framer = new DoozerFramer();
   #tag = 0;
   #closed: Error | null = null;
@@ -38,7 +38,7 @@ export class DoozerClient {
     this.#socket = socket;
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => {
-      for (const frame of this.#framer.push(chunk)) this.#answer(frame);
+      for (const frame of this.#framer.push(chunk)) this.#onFrame(frame);
     });
     socket.on('error', () => {});
     socket.on('close', () => this.#end(new Error('connection closed')));
@@ -67,7 +67,7 @@ export class DoozerClient {
    * Sends a request. Rejects if the connection closes or the request times out, in which case the
    * outcome is unknown.
    */
-  ask(request: Ask, patienceMs = 5000): Promise<DoozerResponse> {
+  request(request: DrillRequest, requestTimeoutMs = 5000): Promise<DoozerResponse> {
     const closed = this.#closed;
     // Reject on the next loop iteration, so that a caller who retries in a loop cannot starve
     // timers and signals.
@@ -78,16 +78,16 @@ export class DoozerClient {
     this.#socket.write(encodeDoozerRequest({ tag, verb, path, value, rev, offset }));
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        this.#asked.delete(tag);
-        reject(new Error(`no response within ${patienceMs} ms`));
-      }, patienceMs);
+        this.#pending.delete(tag);
+        reject(new Error(`no response within ${requestTimeoutMs} ms`));
+      }, requestTimeoutMs);
       const settle =
         <T>(then: (value: T) => void) =>
         (value: T) => {
           clearTimeout(timer);
           then(value);
         };
-      this.#asked.set(tag, { resolve: settle(resolve), reject: settle(reject) });
+      this.#pending.set(tag, { resolve: settle(resolve), reject: settle(reject) });
     });
   }
 
@@ -95,37 +95,41 @@ export class DoozerClient {
     this.#socket.destroy();
   }
 
-  #answer(frame: Uint8Array): void {
+  #onFrame(frame: Uint8Array): void {
     const response = decodeDoozerResponse(frame);
     if (response === null || response.tag === null) return;
-    const asked = this.#asked.get(response.tag);
-    this.#asked.delete(response.tag);
-    asked?.resolve(response);
+    const pending = this.#pending.get(response.tag);
+    this.#pending.delete(response.tag);
+    pending?.resolve(response);
   }
 
   #end(error: Error): void {
     this.#closed = error;
-    for (const { reject } of this.#asked.values()) reject(error);
-    this.#asked.clear();
+    for (const { reject } of this.#pending.values()) reject(error);
+    this.#pending.clear();
   }
 }
 
-export type Acknowledged = { readonly path: string; readonly value: string; readonly rev: number };
+export type AcknowledgedWrite = {
+  readonly path: string;
+  readonly value: string;
+  readonly rev: number;
+};
 
 /**
  * Clients that write continuously until stopped, and move to the next address after a failure.
  * Records the acknowledged writes and their times.
  */
-export class Load {
-  readonly acknowledged: Acknowledged[] = [];
+export class WriteLoad {
+  readonly acknowledged: AcknowledgedWrite[] = [];
   readonly successMs: number[] = [];
   unknown = 0;
   #stopped = false;
   readonly #running: Promise<void>[];
 
-  constructor(addresses: readonly string[], clients: number, patienceMs = 300) {
+  constructor(addresses: readonly string[], clients: number, requestTimeoutMs = 300) {
     this.#running = Array.from({ length: clients }, (_, i) =>
-      this.#client(addresses, i, patienceMs),
+      this.#client(addresses, i, requestTimeoutMs),
     );
   }
 
@@ -160,7 +164,7 @@ export class Load {
     return Math.max(longest, toMs - last);
   }
 
-  async #client(addresses: readonly string[], i: number, patienceMs: number): Promise<void> {
+  async #client(addresses: readonly string[], i: number, requestTimeoutMs: number): Promise<void> {
     let client: DoozerClient | null = null;
     let at = i;
     for (let n = 0; !this.#stopped; n++) {
@@ -168,9 +172,9 @@ export class Load {
         client ??= await DoozerClient.connect(addresses[at % addresses.length] ?? '');
         const path = `/load/c${i}/n${n}`;
         const value = `${i}.${n}`;
-        const response = await client.ask(
+        const response = await client.request(
           { verb: verbs.set, path, value: Buffer.from(value), rev: -1 },
-          patienceMs,
+          requestTimeoutMs,
         );
         if (response.errCode === null) {
           this.acknowledged.push({ path, value, rev: response.rev ?? 0 });

@@ -8,18 +8,20 @@ const mib = 1024 * 1024;
 const rounds = 300;
 
 /** Measures the latency of sequential write and read pairs on one connection. */
-export async function answerTimes(address: string): Promise<{ medianMs: number; maxMs: number }> {
+export async function measureResponseTimes(
+  address: string,
+): Promise<{ medianMs: number; maxMs: number }> {
   const client = await DoozerClient.connect(address, 10_000);
   const times: number[] = [];
   for (let n = 0; n < rounds; n++) {
     const startMs = nowMs();
     const value = Buffer.alloc(1000, n);
-    const wrote = await client.ask(
+    const wrote = await client.request(
       { verb: verbs.set, path: '/health/file', value, rev: -1 },
       10_000,
     );
     expect(wrote.errCode === null, `a write succeeds (${wrote.errDetail})`);
-    const read = await client.ask({ verb: verbs.get, path: '/health/file' }, 10_000);
+    const read = await client.request({ verb: verbs.get, path: '/health/file' }, 10_000);
     expect(read.value?.[0] === n % 256, 'a read returns the value written');
     times.push(nowMs() - startMs);
   }
@@ -37,15 +39,18 @@ export function residentBytes(node: Doozerd): number {
   }
 }
 
-export const inMib = (bytes: number): string => `${Math.round(bytes / mib)} MiB`;
+export const formatMib = (bytes: number): string => `${Math.round(bytes / mib)} MiB`;
 
 /** Reads a large file repeatedly. The responses become garbage, which makes the node collect. */
-async function stir(address: string): Promise<void> {
+async function generateGarbage(address: string): Promise<void> {
   const client = await DoozerClient.connect(address, 10_000);
   const value = Buffer.alloc(256 * 1024, 1);
-  await client.ask({ verb: verbs.set, path: '/health/large', value, rev: 0 }, 10_000);
+  await client.request({ verb: verbs.set, path: '/health/large', value, rev: 0 }, 10_000);
   for (let n = 0; n < rounds; n++) {
-    const { value: read } = await client.ask({ verb: verbs.get, path: '/health/large' }, 10_000);
+    const { value: read } = await client.request(
+      { verb: verbs.get, path: '/health/large' },
+      10_000,
+    );
     expect(read?.length === value.length, 'a large file is read completely');
   }
   client.close();
@@ -55,14 +60,14 @@ async function stir(address: string): Promise<void> {
  * Waits until a node's memory is below `bytesMax`, and returns it. Keeps reading from the node,
  * because an idle process does not collect garbage.
  */
-export async function memoryIsBack(node: Doozerd, bytesMax: number): Promise<number> {
+export async function waitForMemoryBelow(node: Doozerd, bytesMax: number): Promise<number> {
   const { value } = await until(
-    `the memory of ${node.address} to fall below ${inMib(bytesMax)}`,
+    `the memory of ${node.address} to fall below ${formatMib(bytesMax)}`,
     60_000,
     async () => {
-      await stir(node.address);
+      await generateGarbage(node.address);
       const bytes = residentBytes(node);
-      if (bytes > bytesMax) throw new Error(inMib(bytes));
+      if (bytes > bytesMax) throw new Error(formatMib(bytes));
       return bytes;
     },
     500,
@@ -71,7 +76,7 @@ export async function memoryIsBack(node: Doozerd, bytesMax: number): Promise<num
 }
 
 /** Verifies that the node is still running and that its log contains no internal error. */
-export function isUnharmed(node: Doozerd): void {
+export function expectHealthy(node: Doozerd): void {
   expect(node.isRunning, `${node.address} is running`);
   const log = readFileSync(node.logFile, 'utf8');
   const trace = log

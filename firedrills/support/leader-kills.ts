@@ -11,16 +11,16 @@ const everyMs = 2000;
 export async function killLeaders(campaign: Campaign): Promise<void> {
   while (!campaign.isOver) {
     const sinceMs = nowMs();
-    const place = (await campaign.leader()) ?? campaign.pick(campaign.places);
-    await campaign.kill(place);
-    campaign.fault('kill of the leader', `killed ${campaign.cluster.address(place)}`);
-    await campaign.rest(50, 500);
-    campaign.start(place);
-    await campaign.answers(place);
+    const nodeIndex = (await campaign.leader()) ?? campaign.pick(campaign.nodeIndexes);
+    await campaign.kill(nodeIndex);
+    campaign.recordFault('kill of the leader', `killed ${campaign.cluster.address(nodeIndex)}`);
+    await campaign.sleep(50, 500);
+    campaign.start(nodeIndex);
+    await campaign.waitUntilServing(nodeIndex);
     const spareMs = everyMs - (nowMs() - sinceMs);
-    if (spareMs > 0) await campaign.rest(spareMs, spareMs + 1);
+    if (spareMs > 0) await campaign.sleep(spareMs, spareMs + 1);
   }
 }
 
-export const faultsOf = (campaign: Campaign): number =>
+export const countFaults = (campaign: Campaign): number =>
   Object.values(campaign.faults).reduce((sum, count) => sum + count, 0);

@@ -7,10 +7,13 @@ import { until } from './wait.ts';
 const withinMs = 60_000;
 
 /** Addresses of members. */
-export type Members = { readonly voters: readonly string[]; readonly learners: readonly string[] };
+export type MemberAddresses = {
+  readonly voters: readonly string[];
+  readonly learners: readonly string[];
+};
 
 /** Returns the addresses of the voters and learners. @throws during a membership change. */
-export async function membersOf(client: Client): Promise<Members> {
+export async function getMemberAddresses(client: Client): Promise<MemberAddresses> {
   const { membership } = await client.members();
   if (membership.outgoing !== null) throw new Error('a membership change is in progress');
   const addressOf = (id: (typeof membership.voters)[number]) => membership.addresses.get(id) ?? '';
@@ -24,23 +27,27 @@ export async function membersOf(client: Client): Promise<Members> {
  * Waits until there are exactly `voters` voters, each with the current id of a running node.
  * Returns the elapsed time.
  */
-export async function allVote(campaign: Campaign, client: Client, voters: number): Promise<number> {
+export async function waitForVoters(
+  campaign: Campaign,
+  client: Client,
+  voters: number,
+): Promise<number> {
   const { tookMs } = await until(`${voters} running nodes to be voters`, withinMs, async () => {
     const { voters: now } = (await client.members()).membership;
     if (now.length !== voters) return null;
     // A node that lost its data returns at the same address with a new id, while its old id is
     // still a voter.
-    const addresses = campaign.places.map((place) => campaign.cluster.address(place));
-    const live = await Promise.all(addresses.map(idAt));
+    const addresses = campaign.nodeIndexes.map((nodeIndex) => campaign.cluster.address(nodeIndex));
+    const live = await Promise.all(addresses.map(getNodeId));
     return now.every((id) => live.includes(id)) ? true : null;
   });
   return tookMs;
 }
 
-async function idAt(address: string): Promise<string> {
+async function getNodeId(address: string): Promise<string> {
   const client = await DoozerClient.connect(address);
   try {
-    const { value } = await client.ask({ verb: verbs.self }, 2000);
+    const { value } = await client.request({ verb: verbs.self }, 2000);
     return Buffer.from(value ?? []).toString();
   } finally {
     client.close();
@@ -48,23 +55,23 @@ async function idAt(address: string): Promise<string> {
 }
 
 /** Starts an empty node and waits until it is a member. */
-export async function attachFresh(
+export async function attachEmptyNode(
   campaign: Campaign,
   client: Client,
-  place: number,
+  nodeIndex: number,
 ): Promise<void> {
-  const address = campaign.cluster.address(place);
-  campaign.start(place, campaign.pick(campaign.places));
-  campaign.story.tell(`attached a new node: ${address}`);
+  const address = campaign.cluster.address(nodeIndex);
+  campaign.start(nodeIndex, campaign.pick(campaign.nodeIndexes));
+  campaign.story.log(`attached a new node: ${address}`);
   await until('the new node to become a member', withinMs, async () => {
-    const { voters, learners } = await membersOf(client);
+    const { voters, learners } = await getMemberAddresses(client);
     return voters.includes(address) || learners.includes(address) ? true : null;
   });
   campaign.addresses.push(address);
 }
 
 /** Marks a node as permanently gone and removes its address from the clients' list. */
-export function giveUp(campaign: Campaign, place: number): void {
-  campaign.nodes[place] = null;
-  campaign.addresses.splice(campaign.addresses.indexOf(campaign.cluster.address(place)), 1);
+export function retireNode(campaign: Campaign, nodeIndex: number): void {
+  campaign.nodes[nodeIndex] = null;
+  campaign.addresses.splice(campaign.addresses.indexOf(campaign.cluster.address(nodeIndex)), 1);
 }

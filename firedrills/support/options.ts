@@ -18,21 +18,21 @@ export class UsageError extends Error {}
  * Parses integer options of the form `--NAME N`. `options` gives their names and defaults. @throws
  * UsageError
  */
-export function numbersGiven<T extends Readonly<Record<string, number>>>(
-  words: readonly string[],
+export function parseIntegerOptions<T extends Readonly<Record<string, number>>>(
+  argv: readonly string[],
   options: T,
 ): T {
   const given: Record<string, number> = { ...options };
-  for (let i = 0; i < words.length; i += 2) {
-    const [word = '', text = ''] = words.slice(i, i + 2);
-    const name = word.replace(/^--/, '');
-    if (!word.startsWith('--') || !Object.hasOwn(options, name)) {
+  for (let i = 0; i < argv.length; i += 2) {
+    const [flag = '', text = ''] = argv.slice(i, i + 2);
+    const name = flag.replace(/^--/, '');
+    if (!flag.startsWith('--') || !Object.hasOwn(options, name)) {
       const known = Object.keys(options).map((each) => `--${each} N`);
-      throw new UsageError(`unknown option "${word}"; the options are ${known.join(' and ')}`);
+      throw new UsageError(`unknown option "${flag}"; the options are ${known.join(' and ')}`);
     }
     const value = Number(text);
     if (text === '' || !Number.isInteger(value) || value < 0 || value > 2 ** 31) {
-      throw new UsageError(`${word} ${text}: must be a whole number`);
+      throw new UsageError(`${flag} ${text}: must be a whole number`);
     }
     given[name] = value;
   }
@@ -40,8 +40,8 @@ export function numbersGiven<T extends Readonly<Record<string, number>>>(
 }
 
 /** @throws UsageError */
-export function drillOptions(words: readonly string[]): DrillOptions {
-  const { seconds, seed } = numbersGiven(words, {
+export function parseDrillOptions(argv: readonly string[]): DrillOptions {
+  const { seconds, seed } = parseIntegerOptions(argv, {
     seconds: secondsByDefault,
     seed: randomInt(1_000_000),
   });

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 export const top = fileURLToPath(new URL('../../..', import.meta.url));
 const doozerFile = join(top, 'bin', 'doozer.js');
 
-export type Finished = {
+export type CommandResult = {
   readonly status: number | null;
   readonly stdout: string;
   readonly stderr: string;
@@ -23,14 +23,14 @@ export class Doozerd {
   readonly logFile: string;
   readonly process: ChildProcess;
   readonly ended: Promise<number | null>;
-  #wasEnded = false;
+  #wasStopped = false;
 
   /**
    * `via` is a command prefix that executes the node under the same pid, such as `ip netns exec
    * NAME`. `release` is the directory of the package to run.
    */
   constructor(
-    folder: string,
+    directory: string,
     address: string,
     args: readonly string[],
     via: readonly string[] = [],
@@ -38,12 +38,12 @@ export class Doozerd {
   ) {
     this.address = address;
     this.args = args;
-    this.logFile = join(folder, `${address.replace(':', '-')}.log`);
+    this.logFile = join(directory, `${address.replace(':', '-')}.log`);
     const log = openSync(this.logFile, 'a');
     const program = join(release, 'bin', 'doozerd.js');
-    const [command = process.execPath, ...words] = [...via, process.execPath, program, ...args];
-    this.process = spawn(command, words, {
-      cwd: folder,
+    const [command = process.execPath, ...argv] = [...via, process.execPath, program, ...args];
+    this.process = spawn(command, argv, {
+      cwd: directory,
       stdio: ['ignore', log, log],
     });
     closeSync(log);
@@ -60,13 +60,13 @@ export class Doozerd {
   }
 
   /** True if the process exited without the drill stopping it. */
-  get endedByItself(): boolean {
-    return !this.isRunning && !this.#wasEnded;
+  get exitedUnexpectedly(): boolean {
+    return !this.isRunning && !this.#wasStopped;
   }
 
   signal(name: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL' | 'SIGTERM'): void {
     if (!this.isRunning) return;
-    if (name === 'SIGKILL' || name === 'SIGTERM') this.#wasEnded = true;
+    if (name === 'SIGKILL' || name === 'SIGTERM') this.#wasStopped = true;
     process.kill(this.pid, name);
   }
 
@@ -90,7 +90,7 @@ export class Scratch {
   readonly folder = mkdtempSync(join(tmpdir(), 'doozer-drill-'));
   readonly nodes: Doozerd[] = [];
   readonly #clients: ChildProcess[] = [];
-  readonly #chores: ((keep: boolean) => Promise<void>)[] = [];
+  readonly #cleanups: ((keep: boolean) => Promise<void>)[] = [];
 
   doozerd(
     address: string,
@@ -107,12 +107,16 @@ export class Scratch {
    * Registers a cleanup to run after all processes have exited, in reverse order. It is passed
    * whether the directory is kept.
    */
-  atEnd(chore: (keep: boolean) => Promise<void>): void {
-    this.#chores.unshift(chore);
+  atEnd(cleanup: (keep: boolean) => Promise<void>): void {
+    this.#cleanups.unshift(cleanup);
   }
 
   /** Runs `doozer ARGS` to completion. */
-  doozer(uri: string, args: readonly string[], stdin: string | Uint8Array = ''): Promise<Finished> {
+  doozer(
+    uri: string,
+    args: readonly string[],
+    stdin: string | Uint8Array = '',
+  ): Promise<CommandResult> {
     const child = this.client(uri, args);
     const out: Buffer[] = [];
     const err: Buffer[] = [];
@@ -133,8 +137,8 @@ export class Scratch {
 
   /** Starts `doozer ARGS` and leaves it running, as `watch` needs. See `Doozerd` for `via`. */
   client(uri: string, args: readonly string[], via: readonly string[] = []): ChildProcess {
-    const [command = '', ...words] = [...via, process.execPath, doozerFile, ...args];
-    const child = spawn(command, words, {
+    const [command = '', ...argv] = [...via, process.execPath, doozerFile, ...args];
+    const child = spawn(command, argv, {
       cwd: this.folder,
       env: { ...process.env, DOOZER_URI: uri },
       stdio: ['pipe', 'pipe', 'pipe'],
@@ -144,10 +148,10 @@ export class Scratch {
   }
 
   /** With `keep`, the logs and data are left in place for debugging. */
-  async tidy(keep = false): Promise<void> {
+  async cleanUp(keep = false): Promise<void> {
     for (const client of this.#clients) client.kill('SIGKILL');
     await Promise.all(this.nodes.map((node) => node.kill()));
-    for (const chore of this.#chores.splice(0)) await chore(keep);
+    for (const cleanup of this.#cleanups.splice(0)) await cleanup(keep);
     const isEmpty = readdirSync(this.folder).length === 0;
     if (!keep || isEmpty) rmSync(this.folder, { recursive: true, force: true });
   }
@@ -165,7 +169,7 @@ const portsEach = 1000;
 const firstPort = lowestPort + portsEach * (process.pid % 22);
 
 /** The ports already handed out, so that concurrent clusters in this process never share one. */
-const given = new Set<number>();
+const allocated = new Set<number>();
 
 /** Returns ports on 127.0.0.1 that were just free. No port is returned twice. */
 export async function freePorts(count: number): Promise<number[]> {
@@ -173,8 +177,8 @@ export async function freePorts(count: number): Promise<number[]> {
   for (let tries = 0; ports.length < count; tries++) {
     if (tries > 100 * count) throw new Error('found no free ports');
     const port = randomInt(firstPort, firstPort + portsEach);
-    if (given.has(port)) continue;
-    given.add(port);
+    if (allocated.has(port)) continue;
+    allocated.add(port);
     if (await isFree(port)) ports.push(port);
   }
   return ports;

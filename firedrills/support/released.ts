@@ -19,12 +19,16 @@ export const releases: readonly Release[] = [
 ];
 
 /**
- * Installs the package of `release` as a dependency of the project in `folder` and returns its path. It uses the
+ * Installs the package of `release` as a dependency of the project in `directory` and returns its path. It uses the
  * dependencies installed in `top`, this repository, so no registry is needed.
  */
-export function installRelease(top: string, folder: string, { commit, version }: Release): string {
+export function installRelease(
+  top: string,
+  directory: string,
+  { commit, version }: Release,
+): string {
   const archive = join(top, 'test', 'released', commit, `doozer-${version}.tgz`);
-  const installed = join(folder, 'node_modules', 'doozer');
+  const installed = join(directory, 'node_modules', 'doozer');
   mkdirSync(installed, { recursive: true });
   execFileSync('tar', ['-xzf', archive, '--strip-components=1', '-C', installed]);
   symlinkSync(join(top, 'node_modules'), join(installed, 'node_modules'));

@@ -12,14 +12,14 @@ export function run(command: string, ...args: string[]): string {
 }
 
 /** @throws CannotRun unless the process runs as root. */
-export function needRoot(why: string): void {
-  if (process.getuid?.() !== 0) throw new CannotRun(`needs root: ${why}`);
+export function requireRoot(reason: string): void {
+  if (process.getuid?.() !== 0) throw new CannotRun(`needs root: ${reason}`);
 }
 
 /**
  * Returns true if the process no longer exists. Used to find leftovers that are named after a pid.
  */
-export function isGone(pid: number): boolean {
+export function hasExited(pid: number): boolean {
   try {
     process.kill(pid, 0);
     return false;

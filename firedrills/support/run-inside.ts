@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { Scratch } from './processes.ts';
-import type { Row, Story } from './story.ts';
+import type { Reporter, SummaryRow } from './reporter.ts';
 import { pause } from './wait.ts';
 
 const runFile = fileURLToPath(new URL('../run.js', import.meta.url));
@@ -12,13 +12,13 @@ const runFile = fileURLToPath(new URL('../run.js', import.meta.url));
  */
 export async function runInside(
   scratch: Scratch,
-  story: Story,
+  reporter: Reporter,
   via: readonly string[],
-  words: readonly string[],
+  argv: readonly string[],
   env: Readonly<Record<string, string>>,
 ): Promise<void> {
   const [command = '', ...first] = via;
-  const child = spawn(command, [...first, process.execPath, runFile, ...words], {
+  const child = spawn(command, [...first, process.execPath, runFile, ...argv], {
     env: { ...process.env, ...env },
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
   });
@@ -28,14 +28,14 @@ export async function runInside(
     await Promise.race([ended, pause(5000)]);
     child.kill('SIGKILL');
   });
-  child.on('message', (row: Row) => {
-    story.row = row;
+  child.on('message', (row: SummaryRow) => {
+    reporter.row = row;
   });
   const status = await ended;
   if (status !== 0) throw new Error(`the inner drill exited with ${status}; see above`);
 }
 
 /** Terminates the inner process when the outer one exits, so that nothing is left running. */
-export function endWithOuter(): void {
+export function exitWithParent(): void {
   process.once('disconnect', () => process.kill(process.pid, 'SIGTERM'));
 }

@@ -4,7 +4,7 @@ export const nowMs = (): number => performance.now();
 export const pause = (ms: number): Promise<void> => new Promise((r) => setTimeout(r, ms));
 
 /** Timeouts are multiplied by this factor to allow for a busy machine. */
-export const busyTimes = 3;
+export const slowMachineFactor = 3;
 
 /**
  * Calls `poll` until it returns a value other than `null`. Returns that value and the elapsed time.
@@ -15,22 +15,22 @@ export const busyTimes = 3;
 export async function until<T>(
   what: string,
   withinMs: number,
-  look: () => Promise<T | null> | T | null,
+  poll: () => Promise<T | null> | T | null,
   everyMs = 20,
 ): Promise<{ value: T; tookMs: number }> {
   const startMs = nowMs();
-  const patienceMs = busyTimes * withinMs;
+  const timeoutMs = slowMachineFactor * withinMs;
   let last: unknown = null;
   for (;;) {
     try {
-      const value = await look();
+      const value = await poll();
       if (value !== null) return { value, tookMs: Math.round(nowMs() - startMs) };
     } catch (error) {
       last = error;
     }
-    if (nowMs() - startMs > patienceMs) {
+    if (nowMs() - startMs > timeoutMs) {
       const seen = last instanceof Error ? ` (last: ${last.message})` : '';
-      throw new Error(`Timed out after ${patienceMs} ms waiting for ${what}${seen}`);
+      throw new Error(`Timed out after ${timeoutMs} ms waiting for ${what}${seen}`);
     }
     await pause(everyMs);
   }

@@ -4,38 +4,38 @@ import { type Client, connect } from '../../src/client/connect/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { UsageError } from '../support/options.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
-import type { Story } from '../support/story.ts';
-import { busyTimes, expect, nowMs, pause, until } from '../support/wait.ts';
+import type { Reporter } from '../support/reporter.ts';
+import { expect, nowMs, pause, slowMachineFactor, until } from '../support/wait.ts';
 
-const places = [0, 1, 2];
+const nodeIndexes = [0, 1, 2];
 const writesEachSecond = 500;
-const patienceMs = 30_000;
-const filledTogether = 200;
+const timeoutMs = 30_000;
+const fillConcurrency = 200;
 /** An acknowledged write must be in the backup after 1.5 s, or longer on a busy machine. */
-const lossMsMax = 1500 * busyTimes;
+const lossMsMax = 1500 * slowMachineFactor;
 
 /** Loses every machine at once, and restores the cluster by running the same commands again. */
 export async function drill(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
-  const { store, files, seconds } = optionsOf(words);
-  const cluster = await planned(scratch, store);
-  let nodes = places.map((place) => cluster.start(place));
-  await cluster.ready(0);
+  const { store, files, seconds } = parseOptions(argv);
+  const cluster = await planCluster(scratch, store);
+  let nodes = nodeIndexes.map((nodeIndex) => cluster.start(nodeIndex));
+  await cluster.waitUntilReady(0);
   const fillMs = await fill(cluster, files);
-  story.tell(`${files} files were written in ${fillMs} ms`);
+  reporter.log(`${files} files were written in ${fillMs} ms`);
 
   const killed = await underLoad(cluster, seconds, async () => {
-    const copiers = nodes.flatMap(childrenOf);
+    const copiers = nodes.flatMap(getChildPids);
     for (const pid of [...nodes.map(({ pid }) => pid), ...copiers]) killNow(pid);
     await Promise.all(nodes.map((node) => node.ended));
   });
-  nodes = await comeBack(scratch, cluster, story, files);
-  const lost = await missing(cluster, killed);
+  nodes = await restartEmpty(scratch, cluster, reporter, files);
+  const lost = await findLostWrites(cluster, killed);
   const oldestMs = Math.round(Math.max(0, ...lost.map((atMs) => killed.endMs - atMs)));
-  story.figure(
+  reporter.result(
     `kill -9 at ${Math.round(killed.acknowledged.size / seconds)} writes/s: ${lost.length} acknowledged writes are missing, the oldest ${oldestMs} ms old`,
   );
   expect(oldestMs <= lossMsMax, `nothing older than ${lossMsMax} ms is missing`);
@@ -44,15 +44,15 @@ export async function drill(
     for (const node of nodes) node.signal('SIGTERM');
     await Promise.all(nodes.map((node) => node.ended));
   });
-  nodes = await comeBack(scratch, cluster, story, files);
-  const lostByStop = await missing(cluster, stopped);
+  nodes = await restartEmpty(scratch, cluster, reporter, files);
+  const lostByStop = await findLostWrites(cluster, stopped);
   expect(lostByStop.length === 0, `after SIGTERM nothing is missing, not ${lostByStop.length}`);
-  story.figure(`SIGTERM: all ${stopped.acknowledged.size} acknowledged writes are present`);
+  reporter.result(`SIGTERM: all ${stopped.acknowledged.size} acknowledged writes are present`);
 }
 
-async function planned(scratch: Scratch, given: string | null): Promise<DrillCluster> {
+async function planCluster(scratch: Scratch, given: string | null): Promise<DrillCluster> {
   const store = given ?? join(scratch.folder, 'store');
-  const seeds = (await DrillCluster.plan(scratch, places.length)).addresses;
+  const seeds = (await DrillCluster.plan(scratch, nodeIndexes.length)).addresses;
   const more = ['-c', 'prod', '-seed', seeds.join(), '-backup', store];
   const cluster = DrillCluster.at(scratch, seeds, ...more);
   if (given === null) mkdirSync(store);
@@ -64,9 +64,9 @@ async function planned(scratch: Scratch, given: string | null): Promise<DrillClu
 type Options = { readonly store: string | null; readonly files: number; readonly seconds: number };
 
 /** @throws UsageError */
-function optionsOf(words: readonly string[]): Options {
+function parseOptions(argv: readonly string[]): Options {
   const given: Record<string, string> = {};
-  for (let i = 0; i < words.length; i += 2) given[words[i] ?? ''] = words[i + 1] ?? '';
+  for (let i = 0; i < argv.length; i += 2) given[argv[i] ?? ''] = argv[i + 1] ?? '';
   const { '--store': store = null, '--files': files = '2000', '--seconds': seconds = '3' } = given;
   const options = { store, files: Number(files), seconds: Number(seconds) };
   const isKnown = Object.keys(given).every((name) =>
@@ -83,8 +83,8 @@ const open = (
   connect({
     ...more,
     addresses: cluster.addresses,
-    openTimeoutMs: patienceMs,
-    requestTimeoutMs: patienceMs,
+    openTimeoutMs: timeoutMs,
+    requestTimeoutMs: timeoutMs,
   });
 
 /** Writes `files` files of 100 bytes, and returns the elapsed time. */
@@ -92,15 +92,15 @@ async function fill(cluster: DrillCluster, files: number): Promise<number> {
   const client = await open(cluster, { sessionLengthMs: null });
   const startMs = nowMs();
   const body = 'x'.repeat(100);
-  for (let at = 0; at < files; at += filledTogether) {
-    const some = Array.from({ length: Math.min(filledTogether, files - at) }, (_, i) => at + i);
-    await Promise.all(some.map((n) => client.set(`/fill/${n % 100}/${n}`, body, -1)));
+  for (let at = 0; at < files; at += fillConcurrency) {
+    const batch = Array.from({ length: Math.min(fillConcurrency, files - at) }, (_, i) => at + i);
+    await Promise.all(batch.map((n) => client.set(`/fill/${n % 100}/${n}`, body, -1)));
   }
   await client.close();
   return Math.round(nowMs() - startMs);
 }
 
-type Load = {
+type LoadResult = {
   /** When each write was acknowledged. */
   readonly acknowledged: ReadonlyMap<string, number>;
   /** When the shutdown started. */
@@ -112,7 +112,7 @@ async function underLoad(
   cluster: DrillCluster,
   seconds: number,
   end: () => Promise<void>,
-): Promise<Load> {
+): Promise<LoadResult> {
   const client = await open(cluster);
   const acknowledged = new Map<string, number>();
   const run = Math.random().toString(36).slice(2);
@@ -141,38 +141,41 @@ async function underLoad(
 }
 
 /** Deletes all data directories and starts the nodes with the same commands and addresses. */
-async function comeBack(
+async function restartEmpty(
   scratch: Scratch,
   cluster: DrillCluster,
-  story: Story,
+  reporter: Reporter,
   files: number,
 ): Promise<Doozerd[]> {
   rmSync(join(scratch.folder, 'prod.doozer'), { recursive: true });
   const startMs = nowMs();
-  const nodes = places.map((place) => cluster.start(place));
+  const nodes = nodeIndexes.map((nodeIndex) => cluster.start(nodeIndex));
   // Any node may be the first to serve. The others join it.
-  await until('the cluster to respond', patienceMs, () =>
-    cluster.ask(places, (client) => client.rev()),
+  await until('the cluster to respond', timeoutMs, () =>
+    cluster.withClient(nodeIndexes, (client) => client.rev()),
   );
   const took = Math.round(nowMs() - startMs);
-  story.figure(`all data directories lost: restored ${files} files ${took} ms after the start`);
+  reporter.result(`all data directories lost: restored ${files} files ${took} ms after the start`);
   await until('one cluster of three', 30_000, () =>
-    cluster.ask([0], async (client) => {
+    cluster.withClient([0], async (client) => {
       const { membership } = await client.members();
-      return membership.addresses.size === places.length ? true : null;
+      return membership.addresses.size === nodeIndexes.length ? true : null;
     }),
   );
   return nodes;
 }
 
 /** Returns the acknowledgement times of the writes that were lost. */
-async function missing(cluster: DrillCluster, { acknowledged }: Load): Promise<number[]> {
+async function findLostWrites(
+  cluster: DrillCluster,
+  { acknowledged }: LoadResult,
+): Promise<number[]> {
   const found = await cluster.files([0], '/load');
   return [...acknowledged].filter(([path]) => !found.has(path)).map(([, atMs]) => atMs);
 }
 
 /** Returns the pids of a node's child processes. */
-function childrenOf({ pid }: Doozerd): number[] {
+function getChildPids({ pid }: Doozerd): number[] {
   const tasks = readdirSync(`/proc/${pid}/task`);
   return tasks.flatMap((task) =>
     readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8')

@@ -4,17 +4,17 @@ import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import { type Scratch, top } from '../support/processes.ts';
 import { installRelease, type Release, releasedLibrary, releases } from '../support/released.ts';
-import type { Story } from '../support/story.ts';
+import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
 
 export async function drill(
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
   for (const release of releases) {
-    story.tell(`upgrading from ${release.version}`);
-    await upgradeFrom(release, scratch, story, words);
+    reporter.log(`upgrading from ${release.version}`);
+    await upgradeFrom(release, scratch, reporter, argv);
     await Promise.all(scratch.nodes.map((node) => node.kill()));
   }
 }
@@ -22,23 +22,23 @@ export async function drill(
 async function upgradeFrom(
   release: Release,
   scratch: Scratch,
-  story: Story,
-  words: readonly string[],
+  reporter: Reporter,
+  argv: readonly string[],
 ): Promise<void> {
   const released = installRelease(top, join(scratch.folder, release.version), release);
-  await runChecked(scratch, story, words, {
+  await runChecked(scratch, reporter, argv, {
     name: 'upgrade',
     voters: 3,
     prepare: ({ releaseAt }) => {
-      for (const place of [0, 1, 2]) releaseAt.set(place, released);
+      for (const nodeIndex of [0, 1, 2]) releaseAt.set(nodeIndex, released);
     },
     faults: async (campaign) => {
       const program = await startProgram(released, campaign.addresses);
-      await roll(campaign, released);
+      await rollingUpgrade(campaign, released);
       await finish(campaign, release);
       const count = await program.stop();
-      story.figure(`${count} requests of the released library, none failed`);
-      noneFailed(campaign);
+      reporter.result(`${count} requests of the released library, none failed`);
+      expectNoFailures(campaign);
     },
   });
 }
@@ -47,7 +47,7 @@ async function upgradeFrom(
  * Upgrades one node at a time, the leader last, as docs/operations/upgrade.md describes. One node
  * is rolled back in between.
  */
-async function roll(campaign: Campaign, released: string): Promise<void> {
+async function rollingUpgrade(campaign: Campaign, released: string): Promise<void> {
   await restart(campaign, 1, null);
   await restart(campaign, 2, null);
   await restart(campaign, 1, released);
@@ -60,7 +60,7 @@ async function roll(campaign: Campaign, released: string): Promise<void> {
  * version are rejected.
  */
 async function finish(campaign: Campaign, release: Release): Promise<void> {
-  const doozer = (...words: string[]) => campaign.cluster.doozer(campaign.places, words);
+  const doozer = (...argv: string[]) => campaign.cluster.doozer(campaign.nodeIndexes, argv);
   await until('doozer status to report whether the upgrade must be finished', 10_000, async () => {
     const { stdout } = await doozer('-json', 'status');
     return JSON.parse(stdout).upgradeWaits === release.behaviourVersion < newestVersion
@@ -69,24 +69,28 @@ async function finish(campaign: Campaign, release: Release): Promise<void> {
   });
   const { status, stderr } = await doozer('finish-upgrade');
   expect(status === 0, `doozer finish-upgrade succeeds (${stderr.trim()})`);
-  campaign.fault('finish', 'the upgrade is finished');
+  campaign.recordFault('finish', 'the upgrade is finished');
 }
 
 /** Restarts a node on `release`, or on the current build if it is `null`. */
-async function restart(campaign: Campaign, place: number, release: string | null): Promise<void> {
+async function restart(
+  campaign: Campaign,
+  nodeIndex: number,
+  release: string | null,
+): Promise<void> {
   const { cluster } = campaign;
-  const node = campaign.node(place);
+  const node = campaign.node(nodeIndex);
   node.signal('SIGTERM');
   await node.ended;
-  if (release === null) cluster.releaseAt.delete(place);
-  else cluster.releaseAt.set(place, release);
-  campaign.start(place);
+  if (release === null) cluster.releaseAt.delete(nodeIndex);
+  else cluster.releaseAt.set(nodeIndex, release);
+  campaign.start(nodeIndex);
   const { tookMs } = await until('doozer status to report healthy', 120_000, async () =>
-    (await cluster.doozer(campaign.places, ['status'])).status === 0 ? true : null,
+    (await cluster.doozer(campaign.nodeIndexes, ['status'])).status === 0 ? true : null,
   );
   const [kind, which] = release === null ? ['upgrade', 'new'] : ['rollback', 'old'];
-  const text = `${cluster.address(place)} runs the ${which} release, healthy after ${tookMs} ms`;
-  campaign.fault(kind, text);
+  const text = `${cluster.address(nodeIndex)} runs the ${which} release, healthy after ${tookMs} ms`;
+  campaign.recordFault(kind, text);
 }
 
 /** Starts a program that uses the released library. `stop` throws if any of its requests failed. */
@@ -118,12 +122,12 @@ async function startProgram(released: string, addresses: readonly string[]) {
  * Ignores legacy clients, which lose their connection when a node stops, and clients with a
  * one-second timeout.
  */
-function noneFailed({ recorder, story }: Campaign): void {
+function expectNoFailures({ recorder, story: reporter }: Campaign): void {
   const asked = recorder.operations.filter(({ workload }) => /^lib-\d/.test(workload));
   const failed = asked.filter(
     ({ told }) =>
       told?.kind === 'unknown' || (told?.kind === 'refused' && told.code !== 'ERR_REV_MISMATCH'),
   );
-  story.figure(`${asked.length} requests of the current library, ${failed.length} failed`);
+  reporter.result(`${asked.length} requests of the current library, ${failed.length} failed`);
   expect(failed.length === 0, `no request fails: ${JSON.stringify(failed.slice(0, 3))}`);
 }

@@ -11,39 +11,40 @@ const latin1Slice = typeof Buffer === 'undefined' ? undefined : Buffer.prototype
  * Below this length, V8 copies concatenated strings instead of building a rope, and they are cheap
  * to create.
  */
-const partsMin = 13;
+const ropeLengthMin = 13;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8');
 
 export const noBytes = new Uint8Array(0);
 export const utf8 = (text: string): Uint8Array => encoder.encode(text);
-export const textOf = (bytes: Uint8Array): string => decoder.decode(bytes);
+export const decodeUtf8 = (bytes: Uint8Array): string => decoder.decode(bytes);
 
 /** Decodes bytes that are known to be ASCII. */
-export function asciiAt(bytes: Uint8Array, from: number, length: number): string {
+export function decodeAsciiRange(bytes: Uint8Array, from: number, length: number): string {
   const end = from + length;
   // A string built by concatenation takes twice as long to look up in a map.
-  if (length >= partsMin && latin1Slice !== undefined) return latin1Slice.call(bytes, from, end);
+  if (length >= ropeLengthMin && latin1Slice !== undefined)
+    return latin1Slice.call(bytes, from, end);
   let text = '';
   for (let at = from; at < end; at++) text += String.fromCharCode(bytes[at] ?? 0);
   return text;
 }
 
 /** Decodes UTF-8, with a fast path for short ASCII strings. */
-export function textAt(bytes: Uint8Array, from: number, length: number): string {
-  if (length > 64) return textOf(bytes.subarray(from, from + length));
+export function decodeUtf8Range(bytes: Uint8Array, from: number, length: number): string {
+  if (length > 64) return decodeUtf8(bytes.subarray(from, from + length));
   for (let i = from; i < from + length; i++) {
-    if ((bytes[i] ?? 0) > 0x7f) return textOf(bytes.subarray(from, from + length));
+    if ((bytes[i] ?? 0) > 0x7f) return decodeUtf8(bytes.subarray(from, from + length));
   }
-  return asciiAt(bytes, from, length);
+  return decodeAsciiRange(bytes, from, length);
 }
 
 /**
  * Reads an unsigned 32-bit little-endian integer. Bytes past the end read as zero, so callers must
  * check the bounds.
  */
-export function wordAt(bytes: Uint8Array, at: number): number {
+export function readUint32LE(bytes: Uint8Array, at: number): number {
   const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16);
   return (low | ((bytes[at + 3] ?? 0) << 24)) >>> 0;
 }
@@ -54,12 +55,12 @@ export function copyBytes(
   at: number,
   end: number,
   into: Uint8Array,
-  place: number,
+  offset: number,
 ): void {
   // For a few bytes, creating a view costs more than a loop.
-  if (end - at <= 32) for (let i = at; i < end; i++) into[place + i - at] = from[i] ?? 0;
-  else if (at === 0 && end === from.length) into.set(from, place);
-  else into.set(new Uint8Array(from.buffer, from.byteOffset + at, end - at), place);
+  if (end - at <= 32) for (let i = at; i < end; i++) into[offset + i - at] = from[i] ?? 0;
+  else if (at === 0 && end === from.length) into.set(from, offset);
+  else into.set(new Uint8Array(from.buffer, from.byteOffset + at, end - at), offset);
 }
 
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
@@ -68,7 +69,7 @@ export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   return true;
 }
 
-export function joined(parts: readonly Uint8Array[]): Uint8Array {
+export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
   let at = 0;
   for (const part of parts) {
@@ -84,35 +85,35 @@ export const compareText = (a: string, b: string): number => (a < b ? -1 : a > b
 const base32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 
 /** Encodes bytes as unpadded RFC 4648 base32. An id of 10 bytes becomes 16 characters. */
-export function base32Of(bytes: Uint8Array): string {
+export function encodeBase32(bytes: Uint8Array): string {
   let text = '';
   let bits = 0;
-  let held = 0;
+  let pending = 0;
   for (const byte of bytes) {
-    held = (held << 8) | byte;
+    pending = (pending << 8) | byte;
     bits += 8;
     while (bits >= 5) {
       bits -= 5;
-      text += base32[(held >>> bits) & 31];
+      text += base32[(pending >>> bits) & 31];
     }
-    held &= (1 << bits) - 1;
+    pending &= (1 << bits) - 1;
   }
   return text;
 }
 
 /** Decodes unpadded RFC 4648 base32. */
-export function bytesOfBase32(text: string): Uint8Array {
+export function decodeBase32(text: string): Uint8Array {
   const bytes = new Uint8Array((text.length * 5) >>> 3);
   let bits = 0;
-  let held = 0;
+  let pending = 0;
   let at = 0;
   for (let i = 0; i < text.length; i++) {
-    held = (held << 5) | base32.indexOf(text.charAt(i));
+    pending = (pending << 5) | base32.indexOf(text.charAt(i));
     bits += 5;
     if (bits >= 8) {
       bits -= 8;
-      bytes[at++] = (held >>> bits) & 255;
-      held &= (1 << bits) - 1;
+      bytes[at++] = (pending >>> bits) & 255;
+      pending &= (1 << bits) - 1;
     }
   }
   return bytes;

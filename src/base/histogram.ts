@@ -28,7 +28,7 @@ export class Histogram implements HistogramView {
     this.counts = new Array<number>(bounds.length + 1).fill(0);
   }
 
-  note(value: number): void {
+  observe(value: number): void {
     let i = 0;
     while (i < this.bounds.length && value > (this.bounds[i] ?? 0)) i++;
     this.counts[i] = (this.counts[i] ?? 0) + 1;

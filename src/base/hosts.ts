@@ -3,7 +3,7 @@
  * single-label name, or a local domain. This guards against DNS rebinding, in which an attacker
  * points their own domain at this machine so that their page becomes same-origin.
  */
-export function isOwnHost(host: string): boolean {
+export function isLocalHostName(host: string): boolean {
   const name = host
     .toLowerCase()
     .replace(/:[0-9]*$/, '')

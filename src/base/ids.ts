@@ -37,34 +37,36 @@ export type Lineage = {
   readonly epochId: string;
 };
 
-function whole(n: number, what: string): number {
+function checkWholeNumber(n: number, what: string): number {
   // Avoid `assert`, which would build the message on every call on this hot path.
   if (Number.isSafeInteger(n) && n >= 0) return n;
   throw new AssertionError(`a ${what} is a safe whole number, not ${n}`);
 }
-export const logIndex = (n: number): LogIndex => whole(n, 'log index') as LogIndex;
-export const term = (n: number): Term => whole(n, 'term') as Term;
-export const revision = (n: number): Revision => whole(n, 'revision') as Revision;
-export const clusterTime = (n: number): ClusterTime => whole(n, 'cluster time') as ClusterTime;
-export const bootNumber = (n: number): BootNumber => whole(n, 'boot number') as BootNumber;
-export const leaseId = (n: number): LeaseId => whole(n, 'lease id') as LeaseId;
-export const sessionId = (n: number): SessionId => whole(n, 'session id') as SessionId;
+export const logIndex = (n: number): LogIndex => checkWholeNumber(n, 'log index') as LogIndex;
+export const term = (n: number): Term => checkWholeNumber(n, 'term') as Term;
+export const revision = (n: number): Revision => checkWholeNumber(n, 'revision') as Revision;
+export const clusterTime = (n: number): ClusterTime =>
+  checkWholeNumber(n, 'cluster time') as ClusterTime;
+export const bootNumber = (n: number): BootNumber =>
+  checkWholeNumber(n, 'boot number') as BootNumber;
+export const leaseId = (n: number): LeaseId => checkWholeNumber(n, 'lease id') as LeaseId;
+export const sessionId = (n: number): SessionId => checkWholeNumber(n, 'session id') as SessionId;
 
-const idForm = /^[A-Z2-7]{16}$/;
+const idPattern = /^[A-Z2-7]{16}$/;
 
 /** Returns `text` as a node id, or `null` unless it is 16 characters of A-Z2-7. */
 export const parseNodeId = (text: string): NodeId | null =>
-  idForm.test(text) ? (text as NodeId) : null;
+  idPattern.test(text) ? (text as NodeId) : null;
 /** Like `parseNodeId`, but asserts that the id is valid. */
 export function nodeId(text: string): NodeId {
-  assert(idForm.test(text), `a node id is 16 characters of A-Z2-7, not "${text}"`);
+  assert(idPattern.test(text), `a node id is 16 characters of A-Z2-7, not "${text}"`);
   return text as NodeId;
 }
 /** Returns `text` as a cluster id, or `null` unless it is 16 characters of A-Z2-7. */
 export const parseClusterId = (text: string): ClusterId | null =>
-  idForm.test(text) ? (text as ClusterId) : null;
+  idPattern.test(text) ? (text as ClusterId) : null;
 export function clusterId(text: string): ClusterId {
-  assert(idForm.test(text), `a cluster id is 16 characters of A-Z2-7, not "${text}"`);
+  assert(idPattern.test(text), `a cluster id is 16 characters of A-Z2-7, not "${text}"`);
   return text as ClusterId;
 }
 
@@ -86,7 +88,7 @@ export const noSession = 0 as SessionId;
 export const fileLeaseWindow = 1;
 
 /** Formats an epoch for display, with its id if it has one. */
-export const epochText = ({ epoch, epochId }: Pick<Lineage, 'epoch' | 'epochId'>): string =>
+export const formatEpoch = ({ epoch, epochId }: Pick<Lineage, 'epoch' | 'epochId'>): string =>
   epochId === '' ? `${epoch}` : `${epoch} (${epochId})`;
 
 export const sameLineage = (a: Lineage, b: Lineage): boolean =>

@@ -4,30 +4,30 @@
 // The texts in `refusal-details.ts` must never change.
 export { isAbortSignal } from './abort-signal.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';
+export { AuthThrottle, plainAddress } from './auth-throttle.ts';
 export { backoffMs } from './backoff.ts';
 export type { Brand } from './brand.ts';
 export {
-  asciiAt,
-  base32Of,
-  bytesOfBase32,
   compareText,
+  concatBytes,
   copyBytes,
-  joined,
+  decodeAsciiRange,
+  decodeBase32,
+  decodeUtf8,
+  decodeUtf8Range,
+  encodeBase32,
   noBytes,
+  readUint32LE,
   sameBytes,
-  textAt,
-  textOf,
   utf8,
-  wordAt,
 } from './bytes.ts';
 export { parseDuration } from './durations.ts';
 export { editDistance } from './edit-distance.ts';
 export type { Effect, ErrorCode, Retry } from './errors.ts';
 export { ClusterError, errorCodes, isDiskFull, isErrorCode } from './errors.ts';
-export { Guesses, plainAddress } from './guesses.ts';
 export type { HistogramView } from './histogram.ts';
 export { Histogram, secondsBounds } from './histogram.ts';
-export { isOwnHost } from './hosts.ts';
+export { isLocalHostName } from './hosts.ts';
 export type {
   BootNumber,
   ClusterId,
@@ -45,8 +45,8 @@ export {
   bootNumber,
   clusterId,
   clusterTime,
-  epochText,
   fileLeaseWindow,
+  formatEpoch,
   leaseId,
   logIndex,
   nextIndex,
@@ -70,7 +70,7 @@ export type { ErrorBoundary, ErrorSource } from './internal-errors.ts';
 export { InternalErrors, internalError, passTo } from './internal-errors.ts';
 export { isRecord, isTooDeep, parseRecord, tooDeep } from './json.ts';
 export type { KeyForm, KeySet } from './keys.ts';
-export { keyForms, keyRandomBits, keysIn } from './keys.ts';
+export { createKeyGetter, keyForms, keyRandomBits } from './keys.ts';
 export { limits } from './limits.ts';
 export { appended } from './lists.ts';
 export type { LogLevel } from './log-level.ts';
@@ -78,23 +78,23 @@ export { logLevels, parseLogLevel } from './log-level.ts';
 export type { Membership } from './membership.ts';
 export {
   emptyMembership,
-  finalOf,
   firstMembership,
   isJoint,
   isLearner,
   isMember,
   isVoter,
+  listMembers,
+  listVoters,
   majority,
-  membersOf,
   sameMembership,
   soleMembership,
-  votersOf,
+  toFinalMembership,
 } from './membership.ts';
 export type { MemoryBudget, MemoryLimits } from './memory-budget.ts';
 export { memoryBudget, unlimitedBudget } from './memory-budget.ts';
 export { intendedOption, optionHint } from './option-names.ts';
 export type { Prng } from './prng.ts';
-export { prng } from './prng.ts';
+export { createPrng } from './prng.ts';
 export {
   formatMembershipRefusal,
   formatRevisionMismatch,
@@ -103,18 +103,18 @@ export {
 } from './refusal-details.ts';
 export { Ring } from './ring.ts';
 export { lineForShell, quoteForShell } from './shell-line.ts';
-export { bytesText } from './sizes.ts';
+export { formatByteSize } from './sizes.ts';
+export { createSuspendAwareClock } from './suspend-aware-clock.ts';
 export {
   blanks,
   decodeText,
+  diagnoseSecret,
   escapeControls,
-  oddityOf,
   programName,
-  shown,
-  trimmed,
+  trimBlanks,
+  truncateForMessage,
 } from './text.ts';
 export { errorCodeOf, errorMessage } from './thrown.ts';
 export type { Direction } from './transfer-meter.ts';
 export { slowTransferMs, TransferMeter } from './transfer-meter.ts';
-export { wakefulNow } from './wakeful-now.ts';
 export { observeProgress } from './web-socket-progress.ts';

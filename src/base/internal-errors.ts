@@ -17,7 +17,7 @@ export type ErrorSource =
 /** Receives an exception thrown on behalf of one request, and fails that request. */
 export type ErrorBoundary = { readonly threw?: (error: unknown) => void };
 
-export type InternalErrorsParts = {
+export type InternalErrorsDeps = {
   readonly clock: { readonly now: () => number };
   readonly logger: {
     readonly error: (fields: Readonly<Record<string, string | number>>, message: string) => void;
@@ -36,11 +36,11 @@ const replicatedInvariant = /^[RDTSCK][0-9]+: /;
  * process. A broken invariant of the replicated state is always rethrown (ADR 8).
  */
 export class InternalErrors {
-  readonly #parts: InternalErrorsParts;
+  readonly #deps: InternalErrorsDeps;
   readonly #tallies = new Map<ErrorSource, Tally>();
 
-  constructor(parts: InternalErrorsParts) {
-    this.#parts = parts;
+  constructor(deps: InternalErrorsDeps) {
+    this.#deps = deps;
   }
 
   get counts(): readonly (readonly [ErrorSource, number])[] {
@@ -49,7 +49,7 @@ export class InternalErrors {
 
   /** Counts `error` and logs it, at most once per source in `limits.internalErrorLogMs`. */
   report(source: ErrorSource, error: unknown, what: string): void {
-    const { clock, logger, rethrows } = this.#parts;
+    const { clock, logger, rethrows } = this.#deps;
     if (rethrows === true) throw error;
     if (error instanceof AssertionError && replicatedInvariant.test(error.message)) throw error;
     const nowMs = clock.now();

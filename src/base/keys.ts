@@ -20,22 +20,26 @@ export type KeySet = {
  * the set.
  */
 export const keyRandomBits = 49;
-const placeDigits = 5;
+const positionDigits = 5;
 
 /** Returns a function that maps a zero-based position to the key at that position in the set. */
-export function keysIn({ first, form, random }: KeySet): (place: number) => string | number {
-  if (form !== 'uuid') return (place) => first + place;
+export function createKeyGetter({
+  first,
+  form,
+  random,
+}: KeySet): (position: number) => string | number {
+  if (form !== 'uuid') return (position) => first + position;
   const head = uuidHead(first, random);
   // Only the last three digits change within 4096 keys, so each key costs one concatenation.
   let stem = '';
   let stemAt = -1;
-  return (place) => {
-    const at = place >>> 12;
+  return (position) => {
+    const at = position >>> 12;
     if (at !== stemAt) {
-      stem = `${head}${hex(at, placeDigits - 3)}`;
+      stem = `${head}${hex(at, positionDigits - 3)}`;
       stemAt = at;
     }
-    return stem + endings()[place & 0xfff];
+    return stem + getSuffixes()[position & 0xfff];
   };
 }
 
@@ -54,9 +58,9 @@ function uuidHead(revision: number, random: number): string {
 
 const hex = (n: number, digits: number): string => n.toString(16).padStart(digits, '0');
 
-let madeEndings: readonly string[] | null = null;
+let cachedSuffixes: readonly string[] | null = null;
 
-function endings(): readonly string[] {
-  madeEndings ??= Array.from({ length: 0x1000 }, (_, n) => hex(n, 3));
-  return madeEndings;
+function getSuffixes(): readonly string[] {
+  cachedSuffixes ??= Array.from({ length: 0x1000 }, (_, n) => hex(n, 3));
+  return cachedSuffixes;
 }

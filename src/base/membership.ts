@@ -31,7 +31,7 @@ export type Membership = {
 };
 
 /** Returns all members without duplicates: voters, outgoing voters, then learners. */
-export function membersOf(m: Membership): NodeId[] {
+export function listMembers(m: Membership): NodeId[] {
   return [...new Set([...m.voters, ...(m.outgoing ?? []), ...m.learners, ...m.learnersNext])];
 }
 
@@ -40,7 +40,7 @@ export const isVoter = (m: Membership, id: NodeId): boolean =>
   m.voters.includes(id) || (m.outgoing?.includes(id) ?? false);
 
 /** Returns the current and outgoing voters without duplicates. */
-export const votersOf = (m: Pick<Membership, 'voters' | 'outgoing'>): NodeId[] => [
+export const listVoters = (m: Pick<Membership, 'voters' | 'outgoing'>): NodeId[] => [
   ...new Set([...m.voters, ...(m.outgoing ?? [])]),
 ];
 
@@ -75,7 +75,7 @@ export const emptyMembership: Membership = {
 };
 
 /** Returns the final membership that follows the joint membership `m`. */
-export function finalOf(m: Membership): Membership {
+export function toFinalMembership(m: Membership): Membership {
   assert(m.outgoing !== null, 'only a joint membership can be finalised');
   const learners = [...m.learners, ...m.learnersNext];
   const stays = new Set([...m.voters, ...learners]);

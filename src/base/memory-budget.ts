@@ -63,8 +63,8 @@ export function memoryBudget(
   // A node holds two trees while it receives a snapshot. At most three quarters of a tree's estimate is heap.
   const defaultQuota = roundDown(Math.min(0.4 * heap, buffers / (isDiskless ? 6 : 4)));
   const quota = quotaBytes ?? defaultQuota;
-  const share = (bytes: number, most: number, least = 0): number =>
-    Math.floor(Math.min(most, Math.max(least, bytes)));
+  const share = (bytes: number, max: number, min = 0): number =>
+    Math.floor(Math.min(max, Math.max(min, bytes)));
   const writeBytes = 4 * limits.valueBytesMax;
   return {
     quotaBytes: quota,

@@ -5,7 +5,7 @@ export type Prng = {
 };
 
 /** xoshiro128** seeded through splitmix32 (Blackman and Vigna, "Scrambled linear generators", 2018). */
-export function prng(seed: number): Prng {
+export function createPrng(seed: number): Prng {
   let mix = seed >>> 0;
   const word = () => {
     mix = (mix + 0x9e3779b9) >>> 0;

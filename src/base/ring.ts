@@ -1,16 +1,16 @@
 import { assert } from './assert.ts';
 
 /** The number of items per chunk. */
-const pieceLength = 1024;
+const chunkLength = 1024;
 
 /**
  * Avoids `new Array(chunkLength)`, because V8 would reserve those eight kilobytes on every push,
  * not only when a chunk is needed.
  */
-function newPiece<T>(): (T | null)[] {
-  const piece: (T | null)[] = [];
-  piece.length = pieceLength;
-  return piece;
+function createChunk<T>(): (T | null)[] {
+  const chunk: (T | null)[] = [];
+  chunk.length = chunkLength;
+  return chunk;
 }
 
 /**
@@ -22,11 +22,11 @@ function newPiece<T>(): (T | null)[] {
  * added afterwards is retained for much longer than necessary.
  */
 export class Ring<T> {
-  readonly #pieces: (T | null)[][] = [];
+  readonly #chunks: (T | null)[][] = [];
   /** The offset of the oldest item in the first chunk. */
   #from = 0;
   /** The offset of the next free slot in the last chunk. */
-  #to = pieceLength;
+  #to = chunkLength;
   #first: number;
   #end: number;
 
@@ -47,11 +47,11 @@ export class Ring<T> {
   }
 
   push(item: T | null): void {
-    if (this.#to === pieceLength) {
-      this.#pieces.push(newPiece());
+    if (this.#to === chunkLength) {
+      this.#chunks.push(createChunk());
       this.#to = 0;
     }
-    const last = this.#pieces[this.#pieces.length - 1];
+    const last = this.#chunks[this.#chunks.length - 1];
     assert(last !== undefined, 'the ring must have a chunk to write to');
     last[this.#to++] = item;
     this.#end++;
@@ -60,28 +60,28 @@ export class Ring<T> {
   /** Returns the item with this number, or `null` if it was evicted or never set. */
   at(number: number): T | null {
     if (number < this.#first) return null;
-    const place = this.#from + number - this.#first;
-    const piece = this.#pieces[Math.floor(place / pieceLength)];
-    return piece?.[place % pieceLength] ?? null;
+    const position = this.#from + number - this.#first;
+    const chunk = this.#chunks[Math.floor(position / chunkLength)];
+    return chunk?.[position % chunkLength] ?? null;
   }
 
   /** Replaces an item with `null` before it reaches the front of the queue. */
   clear(number: number): void {
     assert(number >= this.#first && number < this.#end, 'cannot clear an item outside the ring');
-    const place = this.#from + number - this.#first;
-    const piece = this.#pieces[Math.floor(place / pieceLength)];
-    if (piece !== undefined) piece[place % pieceLength] = null;
+    const position = this.#from + number - this.#first;
+    const chunk = this.#chunks[Math.floor(position / chunkLength)];
+    if (chunk !== undefined) chunk[position % chunkLength] = null;
   }
 
   /** Removes and returns the oldest item. */
   shift(): T | null {
-    const piece = this.#pieces[0];
-    assert(piece !== undefined && this.#first < this.#end, 'cannot shift an empty ring');
-    const oldest = piece[this.#from] ?? null;
-    piece[this.#from++] = null;
+    const chunk = this.#chunks[0];
+    assert(chunk !== undefined && this.#first < this.#end, 'cannot shift an empty ring');
+    const oldest = chunk[this.#from] ?? null;
+    chunk[this.#from++] = null;
     this.#first++;
-    if (this.#from === pieceLength) {
-      this.#pieces.shift();
+    if (this.#from === chunkLength) {
+      this.#chunks.shift();
       this.#from = 0;
     }
     return oldest;

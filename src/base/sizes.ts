@@ -1,7 +1,7 @@
 const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const;
 
 /** Formats a size with three digits and a unit; an unknown size is `-`. */
-export function bytesText(bytes: number | null): string {
+export function formatByteSize(bytes: number | null): string {
   if (bytes === null) return '-';
   let value = bytes;
   let unit = 0;

@@ -19,7 +19,7 @@ const blank = new RegExp(`[${blanks}]`);
  * Trims whitespace and invisible characters. A regular expression ending in `+$` would take
  * quadratic time.
  */
-export function trimmed(text: string): string {
+export function trimBlanks(text: string): string {
   let [start, end] = [0, text.length];
   while (start < end && blank.test(text.charAt(start))) start++;
   while (start < end && blank.test(text.charAt(end - 1))) end--;
@@ -27,7 +27,7 @@ export function trimmed(text: string): string {
 }
 
 /** Truncates client-supplied text for use in a message. */
-export const shown = (text: string): string =>
+export const truncateForMessage = (text: string): string =>
   text.length <= 80 ? text : `${text.slice(0, 80)}...`;
 
 /** Reused, because creating a decoder costs as much as decoding a short string. */
@@ -54,8 +54,8 @@ export function decodeText(bytes: Uint8Array): string | null {
 }
 
 /** Describes a likely copy-and-paste mistake in `secret`, or returns `null` if there is none. */
-export function oddityOf(secret: string): string | null {
-  if (secret !== trimmed(secret)) return 'it starts or ends with whitespace or a line break';
+export function diagnoseSecret(secret: string): string | null {
+  if (secret !== trimBlanks(secret)) return 'it starts or ends with whitespace or a line break';
   if (/^(["']).+\1$/.test(secret)) return 'it is enclosed in quotes, which count as part of it';
   return secret.includes('\ufffd') ? 'it is not valid UTF-8' : null;
 }
@@ -65,8 +65,8 @@ export function oddityOf(secret: string): string | null {
  * characters. The result is a copy, because a substring would retain the whole original in memory.
  */
 export const programName = (text: string): string =>
-  Array.from(text.slice(0, limits.programNameMax), (one) =>
-    /[\p{C}\p{Zl}\p{Zp}]/u.test(one) ? '?' : one,
+  Array.from(text.slice(0, limits.programNameMax), (char) =>
+    /[\p{C}\p{Zl}\p{Zp}]/u.test(char) ? '?' : char,
   ).join('');
 
 /** Control characters, line and paragraph separators, and the characters that reorder text. */
@@ -77,6 +77,6 @@ const controls = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
  * `JSON.stringify` stays valid JSON with the same value.
  */
 export const escapeControls = (text: string, kept = ''): string =>
-  text.replace(controls, (one) =>
-    kept.includes(one) ? one : `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  text.replace(controls, (char) =>
+    kept.includes(char) ? char : `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );

@@ -1,7 +1,7 @@
 import { type StdioOptions, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:os';
-import { Complaint, status } from './complaint.ts';
+import { CliError, status } from './cli-error.ts';
 
 /** A child program and its descendants. */
 export type Child = {
@@ -50,11 +50,11 @@ export async function startChild(
       const isMissing = error.code === 'ENOENT';
       const reason = isMissing ? 'no such program' : (error.code ?? error.message);
       const line = `doozer: cannot start "${program}": ${reason}`;
-      failed(new Complaint(line, isMissing ? status.notFound : status.cannotRun));
+      failed(new CliError(line, isMissing ? status.notFound : status.cannotRun));
     });
-    const ended = new Promise<number>((over) => {
+    const ended = new Promise<number>((resolveEnded) => {
       child.once('exit', (code, signal) => {
-        over(signal === null ? (code ?? status.failed) : statusOfSignal(signal));
+        resolveEnded(signal === null ? (code ?? status.failed) : statusOfSignal(signal));
       });
     });
     child.once('spawn', () => {

@@ -1,13 +1,13 @@
 import { Command } from 'commander';
-import { type Flag, optionOf } from './flag-table.ts';
+import { type Flag, toCommanderOption } from './flag-table.ts';
 import { globalFlags } from './shared-flags.ts';
-import { argumentForm, argumentsOf, type Verb } from './verb.ts';
+import { formatArgument, formatArguments, type Subcommand } from './subcommand.ts';
 
 /**
  * Every flag of `doozer`, each with the commands that declare it. All of them are accepted before and after any
  * command. If two commands declare the same name, the table holds the first declaration.
  */
-export function flagTableOf(verbs: readonly Verb[]): readonly Flag[] {
+export function createFlagTable(verbs: readonly Subcommand[]): readonly Flag[] {
   const table = new Map<string, Flag>();
   for (const verb of verbs) {
     for (const flag of verb.flags ?? []) {
@@ -41,13 +41,13 @@ const termMax = 30;
  * Creates the commander program, which only renders the help and counts arguments. Flags are parsed
  * separately.
  */
-export function doozerProgram(verbs: readonly Verb[]): Command {
-  const termOf = (name: string): string => {
+export function createDoozerProgram(verbs: readonly Subcommand[]): Command {
+  const formatTerm = (name: string): string => {
     const verb = verbs.find((known) => known.name === name);
     if (verb === undefined) return name;
-    const shown = argumentsOf(verb);
+    const shown = formatArguments(verb);
     // One long entry would widen the column for all commands.
-    const words = shown.length > termMax ? verb.args.map(argumentForm).join(' ') : shown;
+    const words = shown.length > termMax ? verb.args.map(formatArgument).join(' ') : shown;
     return `${name} ${words}`.trimEnd();
   };
   const program = new Command('doozer')
@@ -55,17 +55,17 @@ export function doozerProgram(verbs: readonly Verb[]): Command {
     .description('Reads and writes a doozer cluster. Run "doozer help COMMAND" for details.')
     .helpOption(false)
     .helpCommand(false)
-    .configureHelp({ subcommandTerm: (command) => termOf(command.name()) });
-  for (const flag of globalFlags) program.addOption(optionOf(flag));
+    .configureHelp({ subcommandTerm: (command) => formatTerm(command.name()) });
+  for (const flag of globalFlags) program.addOption(toCommanderOption(flag));
   for (const verb of verbs) {
     const command = program
       .command(verb.name)
-      .usage(`[options] ${argumentsOf(verb)}`.trimEnd())
+      .usage(`[options] ${formatArguments(verb)}`.trimEnd())
       .summary(verb.summary)
       .description(verb.summary)
       .helpOption(false)
       .allowExcessArguments(false);
-    for (const name of verb.args) command.argument(argumentForm(name));
+    for (const name of verb.args) command.argument(formatArgument(name));
   }
   return program;
 }
@@ -74,18 +74,18 @@ export function doozerProgram(verbs: readonly Verb[]): Command {
 export const usageText = (program: Command): string => program.helpInformation() + doozerNotes;
 
 /** Returns the output of `doozer help NAME`, which for an unknown command is only a usage line. */
-export function verbHelp(verbs: readonly Verb[], name: string): string {
-  if (name === '') return usageText(doozerProgram(verbs));
+export function subcommandHelp(verbs: readonly Subcommand[], name: string): string {
+  if (name === '') return usageText(createDoozerProgram(verbs));
   const verb = verbs.find((known) => known.name === name);
-  const args = verb === undefined ? '' : argumentsOf(verb);
+  const args = verb === undefined ? '' : formatArguments(verb);
   const usage = `${`Usage: doozer [options] ${name} [options] ${args}`.trimEnd()}\n\n`;
-  return verb === undefined ? usage : `${usage}${verb.help}\n${ownOptions(verb)}`;
+  return verb === undefined ? usage : `${usage}${verb.help}\n${formatOwnOptions(verb)}`;
 }
 
 /** The help text for the flags that a command declares. */
-function ownOptions({ flags = [] }: Verb): string {
+function formatOwnOptions({ flags = [] }: Subcommand): string {
   const command = new Command().helpOption(false);
-  for (const flag of flags) command.addOption(optionOf(flag));
+  for (const flag of flags) command.addOption(toCommanderOption(flag));
   const text = command.helpInformation();
   return command.options.length === 0 ? '' : text.slice(text.indexOf('\nOptions:\n'));
 }

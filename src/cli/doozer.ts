@@ -1,29 +1,34 @@
 import type { ConnectOptions, TlsFiles } from '../client/connect/index.ts';
-import { cleanUri, uriAt } from '../client/discovery/index.ts';
+import { cleanUri, uriWithAddress } from '../client/discovery/index.ts';
 import type { Client } from '../client/index.ts';
-import { Complaint, status, withHelp } from './complaint.ts';
+import { CliError, formatUsageError, status } from './cli-error.ts';
 import { ignoreDebugSignal } from './debug-signal.ts';
-import { doozerProgram, takesArguments, usageText, verbHelp } from './doozer-help.ts';
-import { errorJson, errorText, lineOf, statusAfter } from './errors.ts';
+import { createDoozerProgram, subcommandHelp, takesArguments, usageText } from './doozer-help.ts';
+import { errorJson, errorText, exitStatusFor, formatErrorLine } from './errors.ts';
 import { escaping } from './escaping.ts';
-import { kindsOf } from './flag-table.ts';
+import { toFlagKinds } from './flag-table.ts';
 import { isOn, lastGiven, type ParsedFlags, parseGoFlags } from './go-flags.ts';
-import { nearest } from './nearest.ts';
-import { numberOf } from './numbers.ts';
+import { getNumberFlag } from './numbers.ts';
 import { jsonLine } from './output.ts';
 import { hideSecrets, nameProcess } from './process-name.ts';
 import { defaultUri } from './shared-flags.ts';
 import { processSignals } from './signals.ts';
+import {
+  type CommandContext,
+  formatArguments,
+  getFlagParser,
+  type Subcommand,
+} from './subcommand.ts';
+import { doozerFlagTable, verbs } from './subcommands.ts';
+import { suggestName } from './suggest-name.ts';
 import { ClosedOutput, orInterrupted, processTerminal, type Terminal } from './terminal.ts';
-import { tlsVariables, variable } from './variables.ts';
-import { argumentsOf, flagParserOf, type Verb, type VerbContext } from './verb.ts';
-import { doozerFlagTable, verbs } from './verbs.ts';
+import { readEnvVariable, tlsVariables } from './variables.ts';
 import { releaseVersion } from './version.ts';
 
 /** How long a command tries to connect, which allows for a cluster that is just starting. */
 const openTimeoutMs = 4000;
 
-const doozerFlags = kindsOf(doozerFlagTable);
+const doozerFlags = toFlagKinds(doozerFlagTable);
 
 /** Runs `doozer` with the given arguments and sets `process.exitCode`. */
 export async function runDoozer(argv: readonly string[]): Promise<void> {
@@ -45,21 +50,21 @@ export async function doozer(argv: readonly string[], raw: Terminal): Promise<nu
   } catch (error) {
     if (error instanceof ClosedOutput) return status.done;
     if (terminal.interrupted.aborted) return status.interrupted;
-    if (asksForJson(argv)) terminal.complain(JSON.stringify(errorJson(error)));
+    if (asksForJson(argv)) terminal.printError(JSON.stringify(errorJson(error)));
     else {
-      const explanation = error instanceof Complaint ? error.explanation : null;
-      const line = lineOf(error, terminal.showLine !== undefined);
-      terminal.complain(explanation === null ? line : `${line}\n${explanation}`);
+      const explanation = error instanceof CliError ? error.explanation : null;
+      const line = formatErrorLine(error, terminal.showLine !== undefined);
+      terminal.printError(explanation === null ? line : `${line}\n${explanation}`);
     }
-    return statusAfter(error);
+    return exitStatusFor(error);
   }
 }
 
 async function dispatch(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const program = doozerProgram(verbs);
+  const program = createDoozerProgram(verbs);
   const before = readFlags(argv);
   if (isOn(before, 'h')) {
-    terminal.complain(usageText(program).trimEnd());
+    terminal.printError(usageText(program).trimEnd());
     return status.done;
   }
   if (isOn(before, 'v')) {
@@ -74,29 +79,29 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
   if (name === undefined) {
     // A user who gives no arguments probably wants the help.
     const explanation = usageText(program).trimEnd();
-    throw new Complaint('doozer: missing command', status.usage, { explanation });
+    throw new CliError('doozer: missing command', status.usage, { explanation });
   }
   if (verb === undefined || command === undefined) {
-    const near = othersWords[name] ?? nearest(name, verbNames);
+    const near = foreignCommandNames[name] ?? suggestName(name, verbNames);
     const hint = near === null ? '' : `; did you mean "${near}"?`;
     const line = `doozer: unknown command "${name}"${hint} (see "doozer -h")`;
-    throw new Complaint(line, status.usage);
+    throw new CliError(line, status.usage);
   }
   const after = readFlags(words, verb);
   const flags = { ...after, given: [...before.given, ...after.given] };
   if (isOn(flags, 'h')) {
-    await terminal.write(verbHelp(verbs, name));
+    await terminal.write(subcommandHelp(verbs, name));
     return status.done;
   }
   if (!(await takesArguments(command, after.rest))) {
-    const use = `doozer ${name} [options] ${argumentsOf(verb)}`.trimEnd();
-    const isLate = after.rest.some((word) => /^--?[a-z]/i.test(word));
-    const hint = isLate ? '; options must come before the first argument' : '';
-    throw new Complaint(`doozer: wrong number of arguments; use: ${use}${hint}`, status.usage);
+    const use = `doozer ${name} [options] ${formatArguments(verb)}`.trimEnd();
+    const hasMisplacedOption = after.rest.some((word) => /^--?[a-z]/i.test(word));
+    const hint = hasMisplacedOption ? '; options must come before the first argument' : '';
+    throw new CliError(`doozer: wrong number of arguments; use: ${use}${hint}`, status.usage);
   }
   return withClient(`doozer ${name}`, flags, terminal, async (context) => {
-    for (const idle of idleFlags(flags, name)) {
-      context.note(`doozer: -${idle} has no effect on ${name}`);
+    for (const unused of unusedFlags(flags, name)) {
+      context.note(`doozer: -${unused} has no effect on ${name}`);
     }
     return (await verb.run(context, after.rest)) ?? status.done;
   });
@@ -105,16 +110,16 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
 const verbNames = verbs.map(({ name }) => name);
 
 /** Maps command names from other tools to ours, for suggestions. */
-const othersWords: Readonly<Record<string, string | undefined>> = Object.assign(
+const foreignCommandNames: Readonly<Record<string, string | undefined>> = Object.assign(
   Object.create(null),
   { cat: 'get', create: 'add', delete: 'del', health: 'status', ls: 'find', put: 'set', rm: 'del' },
 );
 
 /** Returns the given flags that the command does not use. They are accepted for compatibility. */
-function idleFlags({ given }: Pick<ParsedFlags, 'given'>, verb: string): Iterable<string> {
-  const isIdle = (name: string) =>
+function unusedFlags({ given }: Pick<ParsedFlags, 'given'>, verb: string): Iterable<string> {
+  const isUnused = (name: string) =>
     doozerFlagTable.find((flag) => flag.name === name)?.verbs?.includes(verb) === false;
-  return new Set(given.map(([name]) => name).filter(isIdle));
+  return new Set(given.map(([name]) => name).filter(isUnused));
 }
 
 /**
@@ -131,15 +136,15 @@ function asksForJson(argv: readonly string[]): boolean {
   return isOn({ given: [...before.given, ...after.given] }, 'json');
 }
 
-const parseFlags = (words: readonly string[], verb: Verb | undefined) =>
-  flagParserOf(verb)(words, doozerFlags);
+const parseFlags = (words: readonly string[], verb: Subcommand | undefined) =>
+  getFlagParser(verb)(words, doozerFlags);
 
 /**
  * Parses and validates the flags before any request is sent. @throws CliError for an invalid value.
  */
-function readFlags(words: readonly string[], verb?: Verb): ParsedFlags {
+function readFlags(words: readonly string[], verb?: Subcommand): ParsedFlags {
   const flags = parseFlags(words, verb);
-  if (flags.kind === 'bad') throw new Complaint(withHelp('doozer', flags.reason));
+  if (flags.kind === 'bad') throw new CliError(formatUsageError('doozer', flags.reason));
   const command = verb ?? verbs.find(({ name }) => name === flags.rest[0]);
   for (const flag of doozerFlagTable) {
     const own = command?.flags?.find(({ name }) => name === flag.name);
@@ -156,37 +161,40 @@ async function withClient(
   program: string,
   flags: ParsedFlags,
   terminal: Terminal,
-  work: (context: VerbContext) => Promise<number>,
+  work: (context: CommandContext) => Promise<number>,
 ): Promise<number> {
   let client: Client | null = null;
-  const revision = numberOf(flags, 'r') ?? -1;
+  const revision = getNumberFlag(flags, 'r') ?? -1;
   const isJson = isOn(flags, 'json');
-  const context: VerbContext = {
+  const context: CommandContext = {
     terminal,
     isJson,
     isForced: isOn(flags, 'force'),
     print: (plain, value) => terminal.write(isJson ? jsonLine(value) : plain),
     note: (what) => {
       const isLine = typeof what === 'string';
-      if (isJson) terminal.complain(JSON.stringify(isLine ? { message: what } : errorJson(what)));
-      else terminal.complain(isLine ? what : errorText(what, terminal.showLine !== undefined));
+      if (isJson) terminal.printError(JSON.stringify(isLine ? { message: what } : errorJson(what)));
+      else terminal.printError(isLine ? what : errorText(what, terminal.showLine !== undefined));
     },
     connect: async (signal = terminal.interrupted, where = flags) => {
       client ??= await open(program, where, terminal, signal);
       return client;
     },
-    connectOptions: async () => ({ ...(await whereOf(flags, terminal)), client: program }),
+    connectOptions: async () => ({
+      ...(await createConnectOptions(flags, terminal)),
+      client: program,
+    }),
     connectTo: (address, timeoutMs) => openAt(address, { timeoutMs, program }, flags, terminal),
     flags,
     // As everywhere in doozer, a revision below 1 counts as 1.
     revision: revision === -1 ? null : Math.max(1, revision),
-    timeoutMs: Math.max(0, numberOf(flags, 't') ?? 0),
-    uri: uriOf(flags, terminal),
-    bootUri: bootUriOf(flags, terminal),
-    lengthMs: numberOf(flags, 'length'),
-    graceMs: numberOf(flags, 'grace'),
+    timeoutMs: Math.max(0, getNumberFlag(flags, 't') ?? 0),
+    uri: getUri(flags, terminal),
+    bootUri: getBootUri(flags, terminal),
+    lengthMs: getNumberFlag(flags, 'length'),
+    graceMs: getNumberFlag(flags, 'grace'),
     verbs,
-    helpOf: (name) => verbHelp(verbs, name),
+    helpOf: (name) => subcommandHelp(verbs, name),
   };
   try {
     return (await orInterrupted(terminal, work(context))) ?? status.interrupted;
@@ -199,12 +207,12 @@ async function withClient(
  * Returns the cluster URI in full form, because child programs inherit it and older libraries
  * reject a bare address.
  */
-const uriOf = (flags: ParsedFlags, { env }: Pick<Terminal, 'env'>): string =>
-  cleanUri(lastGiven(flags, 'a') ?? variable(env, 'DOOZER_URI') ?? defaultUri);
+const getUri = (flags: ParsedFlags, { env }: Pick<Terminal, 'env'>): string =>
+  cleanUri(lastGiven(flags, 'a') ?? readEnvVariable(env, 'DOOZER_URI') ?? defaultUri);
 
 /** Returns the boot cluster's URI in full form, or an empty string if there is none. */
-const bootUriOf = (flags: ParsedFlags, { env }: Terminal): string =>
-  cleanUri(lastGiven(flags, 'b') ?? variable(env, 'DOOZER_BOOT_URI') ?? '');
+const getBootUri = (flags: ParsedFlags, { env }: Terminal): string =>
+  cleanUri(lastGiven(flags, 'b') ?? readEnvVariable(env, 'DOOZER_BOOT_URI') ?? '');
 
 /** Returns the TLS files named in the URI, with defaults from the environment. */
 function tlsFiles(ofUri: TlsFiles, { env }: Terminal): TlsFiles {
@@ -219,29 +227,32 @@ async function open(
   terminal: Terminal,
   signal: AbortSignal,
 ): Promise<Client> {
-  const options = await whereOf(flags, terminal);
+  const options = await createConnectOptions(flags, terminal);
   const { connect } = await import('../client/connect/index.ts');
   return connect({ ...options, client: program, signal, openTimeoutMs });
 }
 
 /** Builds the connection options from the flags and the environment. */
-async function whereOf(flags: ParsedFlags, terminal: Terminal): Promise<ConnectOptions> {
-  const uriText = uriOf(flags, terminal);
-  const bootText = bootUriOf(flags, terminal);
+async function createConnectOptions(
+  flags: ParsedFlags,
+  terminal: Terminal,
+): Promise<ConnectOptions> {
+  const uriText = getUri(flags, terminal);
+  const bootText = getBootUri(flags, terminal);
   // Imported lazily, so that help and usage errors do not load the networking code.
   const { parseUri } = await import('../client/connect/index.ts');
   const uri = parseUri(uriText);
-  if (uri.kind === 'invalid') throw new Complaint(`Error: invalid uri: ${uri.reason}`);
+  if (uri.kind === 'invalid') throw new CliError(`Error: invalid uri: ${uri.reason}`);
   const options = {
     uri: uriText,
     ...(uri.tls !== null && { tls: tlsFiles(uri.tls, terminal) }),
   };
   if (bootText === '') {
     if (uri.addresses.length > 0) return options;
-    throw new Complaint('Error: invalid uri: "cn" without "ca" needs -b or DOOZER_BOOT_URI');
+    throw new CliError('Error: invalid uri: "cn" without "ca" needs -b or DOOZER_BOOT_URI');
   }
   const boot = parseUri(bootText);
-  if (boot.kind === 'invalid') throw new Complaint(`Error: invalid uri: ${boot.reason}`);
+  if (boot.kind === 'invalid') throw new CliError(`Error: invalid uri: ${boot.reason}`);
   const isTls = (uri.clusterName !== null && boot.tls !== null) || uri.tls !== null;
   const tls = isTls && { tls: tlsFiles(uri.tls ?? {}, terminal) };
   return { ...options, ...tls, bootUri: bootText };
@@ -255,7 +266,7 @@ async function openAt(
   terminal: Terminal,
 ): Promise<Client> {
   const { connect, parseUri } = await import('../client/connect/index.ts');
-  const uri = uriAt(uriOf(flags, terminal), address);
+  const uri = uriWithAddress(getUri(flags, terminal), address);
   const parsed = parseUri(uri);
   return connect({
     uri,

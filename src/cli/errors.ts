@@ -1,10 +1,10 @@
 import { ClusterError, type ErrorCode, parseRevisionMismatch } from '../base/index.ts';
 import { oldestRevision } from '../client/index.ts';
-import { Complaint, status } from './complaint.ts';
+import { CliError, status } from './cli-error.ts';
 import type { Json } from './output.ts';
 
 /** The legacy protocol's name for an error. */
-type DoozerName =
+type LegacyErrorName =
   | 'OTHER'
   | 'UNKNOWN_VERB'
   | 'TOO_LATE'
@@ -17,7 +17,7 @@ type DoozerName =
   /** Client-side errors have no legacy name and are printed as a message only. */
   | null;
 
-const doozerNames = {
+const legacyErrorNames = {
   ERR_NOT_LEADER: 'OTHER',
   ERR_NO_LEADER: 'OTHER',
   ERR_OVERLOADED: 'OTHER',
@@ -59,14 +59,14 @@ const doozerNames = {
   ERR_STORE_REFUSED: 'OTHER',
   ERR_BACKUP_CORRUPT: 'OTHER',
   ERR_ADDRESS_IN_USE: 'OTHER',
-} as const satisfies Record<ErrorCode, DoozerName>;
+} as const satisfies Record<ErrorCode, LegacyErrorName>;
 
 /** Attaches the path to an error, for commands that take several paths. */
-export function errorAt(path: string, error: unknown): unknown {
+export function withErrorPath(path: string, error: unknown): unknown {
   return error instanceof ClusterError ? Object.assign(error, { path }) : error;
 }
 
-const pathOf = (error: ClusterError): string | null =>
+const getErrorPath = (error: ClusterError): string | null =>
   (error as ClusterError & { readonly path?: string }).path ?? null;
 
 /** Advice that is appended to messages that do not say what to do. */
@@ -87,45 +87,45 @@ const advice: Partial<Record<ErrorCode, string>> = {
  * name, and by our code if that name is `OTHER` or missing. In a file or pipe the name comes first,
  * because scripts match the start of the line.
  */
-export function errorText(error: ClusterError, isSeen: boolean): string {
+export function errorText(error: ClusterError, isTerminal: boolean): string {
   const { code } = error;
-  if (!isSeen) return plainText(error);
-  const name = doozerNames[code];
+  if (!isTerminal) return formatForPipe(error);
+  const name = legacyErrorNames[code];
   const names = name === null ? code : name === 'OTHER' ? `${name}, ${code}` : name;
-  return `${sentenceOf(error)} (${names})`;
+  return `${describeError(error)} (${names})`;
 }
 
 /**
  * Strips any prefix before "permission denied", which is the exact text that legacy servers send
  * and users search for.
  */
-const refusalIn = (message: string): string =>
+const extractDenial = (message: string): string =>
   /permission denied.*/s.exec(message)?.[0] ?? 'permission denied';
 
 /**
  * Errors in the caller's path, which get a description in the legacy form `NAME: detail`. The other names stay bare,
  * because scripts branch on them and may compare the whole line.
  */
-const explainedNames: ReadonlySet<DoozerName> = new Set(['BAD_PATH', 'ISDIR', 'NOTDIR']);
+const explainedNames: ReadonlySet<LegacyErrorName> = new Set(['BAD_PATH', 'ISDIR', 'NOTDIR']);
 
-function plainText(error: ClusterError): string {
-  const name = doozerNames[error.code];
+function formatForPipe(error: ClusterError): string {
+  const name = legacyErrorNames[error.code];
   if (name === null) return error.message;
-  if (error.code === 'ERR_ACCESS_DENIED') return `OTHER: ${refusalIn(error.message)}`;
+  if (error.code === 'ERR_ACCESS_DENIED') return `OTHER: ${extractDenial(error.message)}`;
   if (name === 'OTHER') return `OTHER: ${error.message}`;
-  const path = pathOf(error);
+  const path = getErrorPath(error);
   if (path !== null) return `${name}: ${path}`;
-  return explainedNames.has(name) ? `${name}: ${sentenceOf(error)}` : name;
+  return explainedNames.has(name) ? `${name}: ${describeError(error)}` : name;
 }
 
-function sentenceOf({ code, message: given }: ClusterError): string {
+function describeError({ code, message: given }: ClusterError): string {
   // Remove the bare code, which ends the message when the node gave no details.
   const message = given.replace(
     new RegExp(`: ${code}$`),
     code === 'ERR_COMPACTED' ? ': it has been compacted' : '',
   );
   if (code === 'ERR_ACCESS_DENIED') {
-    const reason = refusalIn(message);
+    const reason = extractDenial(message);
     return reason === 'permission denied'
       ? `${reason}: add the secret to -a or DOOZER_URI as "&sk=SECRET"`
       : reason;
@@ -143,30 +143,30 @@ function sentenceOf({ code, message: given }: ClusterError): string {
  * A revision mismatch has its own status, so that scripts can distinguish it from a cluster
  * failure.
  */
-const statusOf = (error: ClusterError): number =>
+const clusterErrorStatus = (error: ClusterError): number =>
   error.code === 'ERR_REV_MISMATCH' ? status.mismatch : status.failed;
 
 /** Returns the exit status for an error. */
-export function statusAfter(error: unknown): number {
-  if (error instanceof Complaint) return error.status;
-  return error instanceof ClusterError ? statusOf(error) : status.failed;
+export function exitStatusFor(error: unknown): number {
+  if (error instanceof CliError) return error.status;
+  return error instanceof ClusterError ? clusterErrorStatus(error) : status.failed;
 }
 
 /**
  * Converts an error for -json. `effect` says whether the operation may have taken effect anyway.
  */
 export function errorJson(error: unknown): Json {
-  const exit = statusAfter(error);
+  const exit = exitStatusFor(error);
   if (error instanceof ClusterError) {
     const { code, effect, message, retry } = error;
     const more = {
-      ...optional('path', pathOf(error)),
+      ...optional('path', getErrorPath(error)),
       ...optional('oldestRevision', oldestRevision(error)),
     };
-    return { error: doozerNames[code], code, message, ...more, effect, retry, status: exit };
+    return { error: legacyErrorNames[code], code, message, ...more, effect, retry, status: exit };
   }
   const message = String((error as Error)?.message).replace(/^(?:Error|doozerd?): /, '');
-  const effect = error instanceof Complaint ? error.effect : 'unknown';
+  const effect = error instanceof CliError ? error.effect : 'unknown';
   return { error: null, code: null, message, effect, status: exit };
 }
 
@@ -174,10 +174,12 @@ const optional = (name: string, value: string | number | null): { readonly [key:
   value === null ? {} : { [name]: value };
 
 /** Formats any thrown value as one line, without a stack trace. */
-export function lineOf(error: unknown, isSeen: boolean): string {
-  if (error instanceof Complaint) return error.message;
+export function formatErrorLine(error: unknown, isTerminal: boolean): string {
+  if (error instanceof CliError) return error.message;
   const text =
-    error instanceof ClusterError ? errorText(error, isSeen) : String((error as Error)?.message);
+    error instanceof ClusterError
+      ? errorText(error, isTerminal)
+      : String((error as Error)?.message);
   return `Error: ${oneLine(text)}`;
 }
 

@@ -16,7 +16,7 @@ export function escaping(terminal: Terminal): Terminal {
       const text = new TextDecoder().decode(output).replaceAll('\r\n', '\n');
       return terminal.write(escapeControls(text, layout));
     },
-    complain: (line) => terminal.complain(escapeControls(line, layout)),
+    printError: (line) => terminal.printError(escapeControls(line, layout)),
     showLine: showLine && ((line) => showLine(line && escapeControls(line))),
   };
   return { ...terminal, interrupted: terminal.interrupted, ...overrides };

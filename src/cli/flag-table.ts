@@ -25,11 +25,11 @@ export type Flag = {
 };
 
 /** Returns for each flag whether it is a switch or takes a value. */
-export const kindsOf = (flags: readonly Flag[]): FlagKinds =>
+export const toFlagKinds = (flags: readonly Flag[]): FlagKinds =>
   Object.fromEntries(flags.map(({ name, value }) => [name, value === null ? 'switch' : 'value']));
 
 /** Converts a flag to a commander option. Names of more than one letter get two dashes. */
-export function optionOf({ byDefault, name, text, value, verbs }: Flag): Option {
+export function toCommanderOption({ byDefault, name, text, value, verbs }: Flag): Option {
   const dashes = name.length === 1 ? '-' : '--';
   const words = value === null ? '' : ` <${value}>`;
   const users = verbs === undefined ? '' : `${verbs.join(', ')}: `;

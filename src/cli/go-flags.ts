@@ -7,7 +7,7 @@
  * @see https://pkg.go.dev/flag
  */
 
-import { nearest } from './nearest.ts';
+import { suggestName } from './suggest-name.ts';
 
 /** Long aliases of short flags. */
 const longNames: ReadonlyMap<string, string> = new Map([
@@ -33,14 +33,14 @@ export type BadFlag = {
   /** The name of the last flag if its value is missing, or `null` for any other error. */
   readonly wants: string | null;
 };
-type Given = Pick<ParsedFlags, 'given'>;
+type GivenFlags = Pick<ParsedFlags, 'given'>;
 
-const truths = ['1', 't', 'T', 'true', 'TRUE', 'True'];
-const untruths = ['0', 'f', 'F', 'false', 'FALSE', 'False'];
+const trueWords = ['1', 't', 'T', 'true', 'TRUE', 'True'];
+const falseWords = ['0', 'f', 'F', 'false', 'FALSE', 'False'];
 
 /** Parses a boolean like Go's strconv.ParseBool. */
 export const parseGoBoolean = (text: string): boolean | null =>
-  truths.includes(text) ? true : untruths.includes(text) ? false : null;
+  trueWords.includes(text) ? true : falseWords.includes(text) ? false : null;
 
 export function parseGoFlags(words: readonly string[], kinds: FlagKinds): ParsedFlags | BadFlag {
   const given: (readonly [string, string])[] = [];
@@ -58,7 +58,7 @@ export function parseGoFlags(words: readonly string[], kinds: FlagKinds): Parsed
     const name = short !== undefined && Object.hasOwn(kinds, short) ? short : flag.name;
     const kind = Object.hasOwn(kinds, name) ? kinds[name] : undefined;
     if (kind === undefined) {
-      const near = nearest(flag.name, Object.keys(kinds));
+      const near = suggestName(flag.name, Object.keys(kinds));
       const hint = near === null ? '' : `: did you mean -${near}?`;
       return bad(`flag provided but not defined: -${flag.name}${hint}`);
     }
@@ -82,18 +82,18 @@ export function parseGoFlags(words: readonly string[], kinds: FlagKinds): Parsed
 /**
  * Like `parseGoFlags`, but allows flags between the arguments. No argument may start with a dash.
  */
-export function parseSpreadFlags(
+export function parseInterspersedFlags(
   words: readonly string[],
   kinds: FlagKinds,
 ): ParsedFlags | BadFlag {
   const given: (readonly [string, string])[] = [];
   const rest: string[] = [];
   for (let left = words; left.length > 0; ) {
-    const found = parseGoFlags(left, kinds);
-    given.push(...found.given);
-    if (found.kind === 'bad') return { ...found, given };
-    rest.push(...found.rest.slice(0, 1));
-    left = found.rest.slice(1);
+    const parsed = parseGoFlags(left, kinds);
+    given.push(...parsed.given);
+    if (parsed.kind === 'bad') return { ...parsed, given };
+    rest.push(...parsed.rest.slice(0, 1));
+    left = parsed.rest.slice(1);
   }
   return { kind: 'parsed', given, rest };
 }
@@ -102,7 +102,7 @@ export function parseSpreadFlags(
  * Like `parseGoFlags`, but also allows flags after the first argument. `--` and the program after
  * it are kept in `rest`.
  */
-export function parseFlagsOfProgram(
+export function parseFlagsBeforeProgram(
   words: readonly string[],
   kinds: FlagKinds,
 ): ParsedFlags | BadFlag {
@@ -126,12 +126,12 @@ function splitFlag(word: string): { name: string; value: string | null } | null 
 }
 
 /** Returns the last value given for `name`, or `null`. */
-export const lastGiven = (flags: Given, name: string): string | null =>
+export const lastGiven = (flags: GivenFlags, name: string): string | null =>
   flags.given.findLast(([key]) => key === name)?.[1] ?? null;
 
 /** Returns all values given for `name`, in order. */
-export const allGiven = (flags: Given, name: string): string[] =>
+export const allGiven = (flags: GivenFlags, name: string): string[] =>
   flags.given.flatMap(([key, value]) => (key === name ? [value] : []));
 
 /** Returns true if the switch `name` is on. */
-export const isOn = (flags: Given, name: string): boolean => lastGiven(flags, name) === 'true';
+export const isOn = (flags: GivenFlags, name: string): boolean => lastGiven(flags, name) === 'true';

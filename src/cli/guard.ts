@@ -13,7 +13,7 @@ export type Guard = {
 /**
  * The fraction of the grace period that the program gets. The rest is a margin for a busy machine.
  */
-const used = 0.7;
+const graceFraction = 0.7;
 
 /**
  * The guard script. It blocks on its input until this process dies; any line that it reads cancels
@@ -35,7 +35,7 @@ kill -STOP "-$group" 2>/dev/null && { wait; kill -KILL "-$group"; }`;
 
 /** Starts the guard: a shell in its own session, which needs far less memory than a second Node. */
 export function startGuard({ group, id }: NonNullable<Child['identity']>, graceMs: number): Guard {
-  const tenths = String(Math.floor((graceMs * used) / 100));
+  const tenths = String(Math.floor((graceMs * graceFraction) / 100));
   const main = fileURLToPath(new URL('./guard-main.js', import.meta.url));
   const args = [String(group), tenths, process.execPath, main, String(group), id];
   const shell = spawn('/bin/sh', ['-c', script, 'doozer: guard', ...args], {

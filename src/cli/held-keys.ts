@@ -4,7 +4,7 @@ const namesMax = 5;
  * Returns the line that tells the operator how to resume the held key spaces, or no line if there
  * are none.
  */
-export function heldLines(spaces: readonly string[]): string[] {
+export function describeHeldSpaces(spaces: readonly string[]): string[] {
   if (spaces.length === 0) return [];
   const more = spaces.length > namesMax ? ` and ${spaces.length - namesMax} more` : '';
   const names = `${spaces.slice(0, namesMax).join(', ')}${more}`;

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lock } from '../client/index.ts';
 import type { Child } from './child.ts';
-import { status } from './complaint.ts';
+import { status } from './cli-error.ts';
 import { durationText } from './durations.ts';
 import type { Guard } from './guard.ts';
 
@@ -10,16 +10,16 @@ import type { Guard } from './guard.ts';
  * The fraction of the grace period that the program gets when the lease is at risk. The rest is a
  * margin for a busy machine.
  */
-const graceUsed = 0.7;
+const graceFraction = 0.7;
 /** Processes that survive SIGKILL for this long are reported. */
-const killedMs = 5000;
+const killTimeoutMs = 5000;
 const pollMsMax = 100;
 
 /** The properties of a lock or leadership that are needed to run a program under it. */
-export type Held = Pick<Lock, 'path' | 'token' | 'lease' | 'lost' | 'isLost'>;
+export type Hold = Pick<Lock, 'path' | 'token' | 'lease' | 'lost' | 'isLost'>;
 
 /** A program that runs under a hold. */
-type Running = {
+type HeldProgram = {
   readonly child: Child;
   /** The program's name, for messages. */
   readonly program: string;
@@ -28,7 +28,7 @@ type Running = {
 };
 
 /** The signals that doozer has passed on to the program. */
-type Received = {
+type ReceivedSignals = {
   /** Aborted at the first signal of any kind. */
   readonly any: AbortSignal;
   /** Aborted at the first SIGTERM or SIGINT. Many programs handle SIGHUP or SIGQUIT and continue. */
@@ -37,14 +37,14 @@ type Received = {
 
 /** Resolves with the exit status once the hold may be released. */
 export async function untilEnd(
-  running: Running,
-  received: Received,
-  held: Held,
+  running: HeldProgram,
+  received: ReceivedSignals,
+  held: Hold,
   guard: Guard | null,
 ): Promise<number> {
   const over = new AbortController();
-  const danger = inDanger(held, running.graceMs, over.signal);
-  const end = await Promise.race([untilFinished(running, received, over.signal), danger]);
+  const atRisk = untilLeaseAtRisk(held, running.graceMs, over.signal);
+  const end = await Promise.race([untilFinished(running, received, over.signal), atRisk]);
   over.abort();
   if (end !== null) return end;
   guard?.hurry();
@@ -54,8 +54,8 @@ export async function untilEnd(
 
 /** Resolves with the program's status. After a signal it first waits for all descendants, and kills them after the grace. */
 async function untilFinished(
-  running: Running,
-  received: Received,
+  running: HeldProgram,
+  received: ReceivedSignals,
   cancelled: AbortSignal,
 ): Promise<number> {
   const { child, graceMs, note, program } = running;
@@ -71,15 +71,15 @@ async function untilFinished(
 }
 
 /** Sends SIGTERM, and SIGKILL before the lease expires. If the hold is already lost, SIGKILL follows at once. */
-async function endBeforeLease(running: Running, held: Held): Promise<void> {
+async function endBeforeLease(running: HeldProgram, held: Hold): Promise<void> {
   const { child, graceMs, note, program } = running;
   const leftMs = held.isLost ? 0 : Math.min(graceMs, held.lease.leftMs());
-  const why = held.isLost
-    ? `was lost: ${reasonOf(held)}`
+  const reason = held.isLost
+    ? `was lost: ${getLossReason(held)}`
     : `expires in ${durationText(Math.round(leftMs))} because the cluster does not respond`;
-  note(`${why}; terminating "${program}"`);
+  note(`${reason}; terminating "${program}"`);
   // Listing processes takes time, which must not postpone SIGKILL.
-  const isGone = await withTimeout(leftMs * graceUsed, held.lost, (signal) => {
+  const isGone = await withTimeout(leftMs * graceFraction, held.lost, (signal) => {
     child.signal('SIGTERM');
     // A stopped process cannot handle SIGTERM until it is resumed.
     child.signal('SIGCONT');
@@ -90,22 +90,22 @@ async function endBeforeLease(running: Running, held: Held): Promise<void> {
 }
 
 /** Kills all processes of the program. Resolves with `false`, and reports them, if some survive. */
-async function kill({ child, note }: Running, cancelled: AbortSignal): Promise<boolean> {
-  if (await withTimeout(killedMs, cancelled, (signal) => killAll(child, signal))) return true;
+async function kill({ child, note }: HeldProgram, cancelled: AbortSignal): Promise<boolean> {
+  if (await withTimeout(killTimeoutMs, cancelled, (signal) => killAll(child, signal))) return true;
   if (cancelled.aborted) return false;
   const cause = 'it is stuck in the kernel or belongs to another user';
   note(`is not released while process ${child.running().join(', ')} survives SIGKILL: ${cause}`);
   return false;
 }
 
-const reasonOf = ({ lost }: Held): string =>
+const getLossReason = ({ lost }: Hold): string =>
   lost.reason instanceof Error ? lost.reason.message : 'it was released';
 
 /**
  * Resolves with `null` when the hold is lost or less than `graceMs` of its lease remains. Never
  * settles once `over` has aborted.
  */
-async function inDanger(held: Held, graceMs: number, over: AbortSignal): Promise<null> {
+async function untilLeaseAtRisk(held: Hold, graceMs: number, over: AbortSignal): Promise<null> {
   const signal = AbortSignal.any([held.lost, over]);
   while (!held.isLost && held.lease.leftMs() > graceMs) {
     const spareMs = Math.ceil(held.lease.leftMs() - graceMs);

@@ -3,15 +3,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { errorMessage, limits } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
 import { type Child, statusOfSignal } from './child.ts';
-import { Complaint, status } from './complaint.ts';
+import { CliError, status } from './cli-error.ts';
 import { durationText, signalAfter } from './durations.ts';
 import { type Guard, startGuard } from './guard.ts';
-import { type Held, untilEnd } from './hold-end.ts';
-import type { EndingSignal } from './signals.ts';
-import type { VerbContext } from './verb.ts';
+import { type Hold, untilEnd } from './hold-end.ts';
+import type { TerminatingSignal } from './signals.ts';
+import type { CommandContext } from './subcommand.ts';
 
 /** Describes how to acquire and release a lock or leadership. */
-type Plan<H extends Held> = {
+type HoldPlan<H extends Hold> = {
   readonly verb: 'lock' | 'elect';
   /** The description used in messages, such as `lock "/lock/a"`. */
   readonly name: string;
@@ -23,14 +23,14 @@ type Plan<H extends Held> = {
   ) => Promise<H>;
   readonly release: (held: H) => Promise<void>;
 };
-type Times = { readonly lengthMs: number; readonly graceMs: number };
+type HoldTimes = { readonly lengthMs: number; readonly graceMs: number };
 
-const lengthMsByDefault = 15_000;
+const defaultLengthMs = 15_000;
 /**
  * How long to wait for the release after the program exits. If it takes longer, the lease expires
  * instead.
  */
-const releaseMs = 2000;
+const releaseTimeoutMs = 2000;
 
 /** The help text that `lock` and `elect` share. */
 export const holdHelp = `SIGINT, SIGTERM, SIGHUP and SIGQUIT are forwarded to the program and all its descendants. doozer then releases only
@@ -50,57 +50,57 @@ exist, 126 if it cannot be run, 123 if it was terminated because the lease was l
 failed or -t expired before the program started.`;
 
 /** Returns an absolute path unchanged, and resolves a bare name against the directory `home`. */
-export const folderOf = (name: string, home: string): string =>
+export const resolveHoldDirectory = (name: string, home: string): string =>
   name.startsWith('/') ? name : `${home}/${name}`;
 
 /** Returns the host name and process id, which identify this process in its lock file. */
-export const whoAmI = (): string => `${hostname()} ${process.pid}`;
+export const describeThisProcess = (): string => `${hostname()} ${process.pid}`;
 
 /** Returns `-length` and `-grace`, or their defaults. */
-function timesOf({ graceMs, lengthMs }: VerbContext): Times {
-  const length = checkedLength(lengthMs ?? lengthMsByDefault);
+function parseHoldTimes({ graceMs, lengthMs }: CommandContext): HoldTimes {
+  const length = validateLeaseLength(lengthMs ?? defaultLengthMs);
   const grace = Math.ceil(graceMs ?? length / 3);
   if (grace >= 0 && grace < length) return { lengthMs: length, graceMs: grace };
   const bound = `must be less than -length, ${durationText(length)}`;
-  throw new Complaint(`Error: -grace ${durationText(grace)}: ${bound}`);
+  throw new CliError(`Error: -grace ${durationText(grace)}: ${bound}`);
 }
 
 /** Validates `-length` and rounds it up to whole milliseconds. @throws CliError */
-export function checkedLength(lengthMs: number): number {
+export function validateLeaseLength(lengthMs: number): number {
   const length = Math.ceil(lengthMs);
   const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
   if (length >= min && length <= max) return length;
   const bounds = `must be from ${durationText(min)} to ${durationText(max)}`;
-  throw new Complaint(`Error: -length ${durationText(length)}: ${bounds}`);
+  throw new CliError(`Error: -length ${durationText(length)}: ${bounds}`);
 }
 
 /** Returns the program and its arguments after `--`. */
-function commandAfter(verb: string, [separator, ...command]: readonly string[]): readonly string[] {
+function parseProgram(verb: string, [separator, ...command]: readonly string[]): readonly string[] {
   if (separator === '--' && command.length > 0) return command;
   const use = `doozer ${verb} NAME -- PROGRAM`;
   const line = `doozer: ${verb} needs "--" and a program after the name, as in: ${use}`;
   const isOption = /^--?[a-z]/i.test(separator ?? '');
-  throw new Complaint(isOption ? `${line}; options must come before the name` : line, status.usage);
+  throw new CliError(isOption ? `${line}; options must come before the name` : line, status.usage);
 }
 
 /**
  * Acquires the hold, runs the program while forwarding signals to it, and releases the hold.
  * Resolves with the exit status.
  */
-export async function runUnder<H extends Held>(
-  context: VerbContext,
+export async function runWithHold<H extends Hold>(
+  context: CommandContext,
   words: readonly string[],
-  plan: Plan<H>,
+  plan: HoldPlan<H>,
 ): Promise<number> {
   const { bootUri, terminal, uri } = context;
-  const times = timesOf(context);
-  const command = commandAfter(plan.verb, words);
+  const times = parseHoldTimes(context);
+  const command = parseProgram(plan.verb, words);
   const waiting = new AbortController();
   const [any, stop] = [new AbortController(), new AbortController()];
-  let signalled: EndingSignal | null = null;
+  let signalled: TerminatingSignal | null = null;
   let child: Child | null = null;
   let guard: Guard | null = null;
-  const untake = terminal.takeSignals((signal) => {
+  const releaseSignals = terminal.takeSignals((signal) => {
     signalled = signal;
     if (child === null) waiting.abort();
     else child.signal(signal);
@@ -108,7 +108,7 @@ export async function runUnder<H extends Held>(
     if (signal === 'SIGTERM' || signal === 'SIGINT') stop.abort();
   });
   try {
-    const held = await taken(context, plan, times.lengthMs, waiting.signal);
+    const held = await acquire(context, plan, times.lengthMs, waiting.signal);
     try {
       if (waiting.signal.aborted) throw waiting.signal.reason;
       child = await terminal.start(command, {
@@ -130,14 +130,14 @@ export async function runUnder<H extends Held>(
     if (signalled !== null && child === null) return statusOfSignal(signalled);
     throw error;
   } finally {
-    untake();
+    releaseSignals();
   }
 }
 
 /** Acquires the hold, giving up after `-t`. */
-async function taken<H extends Held>(
-  { connect, timeoutMs }: VerbContext,
-  { name, take }: Plan<H>,
+async function acquire<H extends Hold>(
+  { connect, timeoutMs }: CommandContext,
+  { name, take }: HoldPlan<H>,
   lengthMs: number,
   stopped: AbortSignal,
 ): Promise<H> {
@@ -147,26 +147,26 @@ async function taken<H extends Held>(
     return await take(await connect(signal), { lengthMs, signal });
   } catch (error) {
     if (deadline?.aborted !== true) throw error;
-    throw new Complaint(
+    throw new CliError(
       `Error: ${name} timeout: not acquired within ${durationText(timeoutMs)}; another process holds it, or the cluster does not respond`,
     );
   }
 }
 
 /** Releases the hold. If the cluster does not respond, the hold ends when its lease expires. */
-async function release<H extends Held>(
-  { note }: VerbContext,
-  plan: Plan<H>,
+async function release<H extends Hold>(
+  { note }: CommandContext,
+  plan: HoldPlan<H>,
   lengthMs: number,
   held: H,
 ): Promise<void> {
   const done = new AbortController();
-  const late = sleep(releaseMs, 'no response', { signal: done.signal }).catch(() => null);
+  const late = sleep(releaseTimeoutMs, 'no response', { signal: done.signal }).catch(() => null);
   const released = plan.release(held).then(() => null, errorMessage);
-  const why = await Promise.race([released, late]);
+  const failure = await Promise.race([released, late]);
   done.abort();
-  if (why === null) return;
+  if (failure === null) return;
   note(
-    `doozer: ${plan.name} could not be released (${why}); it will expire within ${durationText(lengthMs)}`,
+    `doozer: ${plan.name} could not be released (${failure}); it will expire within ${durationText(lengthMs)}`,
   );
 }

@@ -1,50 +1,56 @@
-import { limits, shown } from '../base/index.ts';
-import { checkedInstance } from '../client/index.ts';
-import { nameLike } from '../core/services/index.ts';
-import { Complaint } from './complaint.ts';
+import { limits, truncateForMessage } from '../base/index.ts';
+import { validateInstance } from '../client/index.ts';
+import { toServiceName } from '../core/services/index.ts';
+import { CliError } from './cli-error.ts';
 import { allGiven, lastGiven } from './go-flags.ts';
-import { checkedLength } from './hold.ts';
-import type { VerbContext } from './verb.ts';
+import { validateLeaseLength } from './hold.ts';
+import type { CommandContext } from './subcommand.ts';
 
 /** Runs `work`, and reports its TypeError or RangeError as a command-line error. */
-export async function complaining<T>(work: () => Promise<T>): Promise<T> {
+export async function withUsageErrors<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
     if (!(error instanceof TypeError || error instanceof RangeError)) throw error;
-    throw new Complaint(`Error: ${error.message}`);
+    throw new CliError(`Error: ${error.message}`);
   }
 }
 
 /** Builds a service instance from the flags. @throws TypeError, CliError */
-export function instanceOf(
-  { flags, lengthMs }: VerbContext,
+export function parseInstanceFlags(
+  { flags, lengthMs }: CommandContext,
   service: string,
   advertised: string,
   ports: readonly string[],
 ) {
   const instance = {
-    id: lastGiven(flags, 'id') ?? nameLike(advertised),
-    lengthMs: checkedLength(lengthMs ?? limits.serviceLengthMs),
+    id: lastGiven(flags, 'id') ?? toServiceName(advertised),
+    lengthMs: validateLeaseLength(lengthMs ?? limits.serviceLengthMs),
     tags: allGiven(flags, 'tag'),
-    ports: Object.fromEntries(pairs('port', ports).map(([name, text]) => [name, portIn(text)])),
-    meta: Object.fromEntries(pairs('meta', allGiven(flags, 'meta'))),
+    ports: Object.fromEntries(
+      parsePairs('port', ports).map(([name, text]) => [name, parsePort(text)]),
+    ),
+    meta: Object.fromEntries(parsePairs('meta', allGiven(flags, 'meta'))),
   };
   // Validate locally, since the cluster may be unreachable. The address is a placeholder, because a
   // host name is not resolved yet.
-  checkedInstance(service, { ...instance, address: '127.0.0.1:1' });
+  validateInstance(service, { ...instance, address: '127.0.0.1:1' });
   return instance;
 }
 
-const pairs = (flag: string, given: readonly string[]): (readonly [string, string])[] =>
+const parsePairs = (flag: string, given: readonly string[]): (readonly [string, string])[] =>
   given.map((text) => {
     const [, name, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
     if (name !== undefined && value !== undefined) return [name, value];
-    throw new TypeError(`-${flag} expects NAME=VALUE, not ${JSON.stringify(shown(text))}`);
+    throw new TypeError(
+      `-${flag} expects NAME=VALUE, not ${JSON.stringify(truncateForMessage(text))}`,
+    );
   });
 
-function portIn(text: string): number {
+function parsePort(text: string): number {
   const port = /^[0-9]{1,5}$/.test(text) ? Number(text) : 0;
   if (port > 0 && port <= 65_535) return port;
-  throw new TypeError(`invalid port ${JSON.stringify(shown(text))}: expected 1 to 65535`);
+  throw new TypeError(
+    `invalid port ${JSON.stringify(truncateForMessage(text))}: expected 1 to 65535`,
+  );
 }

@@ -1,6 +1,6 @@
 // Parses numeric arguments and flag values.
 import { parseDuration } from '../base/index.ts';
-import { Complaint } from './complaint.ts';
+import { CliError } from './cli-error.ts';
 import { lastGiven, type ParsedFlags } from './go-flags.ts';
 
 /** Parses a decimal integer with an optional sign. */
@@ -17,24 +17,22 @@ const parseWhole = (text: string): number | null =>
 export const parseLease = (text: string): number | null => parseWhole(text) || null;
 
 /** Parses a revision argument. @throws CliError */
-export function revisionArgument(text: string): number {
+export function parseRevisionArgument(text: string): number {
   const revision = parseRevision(text);
   if (revision !== null) return revision;
   if (/^--?[a-z]/i.test(text)) {
-    throw new Complaint(
+    throw new CliError(
       `Error: invalid revision "${text}"; options must come before the first argument`,
     );
   }
-  throw new Complaint(
-    `Error: invalid revision "${text}": expected an integer, such as 41, 0 or -1`,
-  );
+  throw new CliError(`Error: invalid revision "${text}": expected an integer, such as 41, 0 or -1`);
 }
 
 const duration = { parse: parseDuration, wanted: 'expected a duration, such as 300ms or 1m30s' };
 const whole = { parse: parseWhole, wanted: 'expected a whole number, such as 1000' };
 
 /** The parser and error hint of each numeric flag. */
-const numbers = {
+const numericFlags = {
   r: { parse: parseRevision, wanted: 'expected an integer' },
   t: duration,
   length: duration,
@@ -47,21 +45,21 @@ const numbers = {
 } as const;
 
 /** Returns the `validate` function of a numeric flag. */
-export function numberValidator(name: keyof typeof numbers) {
-  return (flags: Pick<ParsedFlags, 'given'>): void => void numberOf(flags, name);
+export function numberValidator(name: keyof typeof numericFlags) {
+  return (flags: Pick<ParsedFlags, 'given'>): void => void getNumberFlag(flags, name);
 }
 
 /**
  * Returns the value of a numeric flag, with durations in ms, or `null` if it was not given. @throws
  * CliError
  */
-export function numberOf(
+export function getNumberFlag(
   flags: Pick<ParsedFlags, 'given'>,
-  name: keyof typeof numbers,
+  name: keyof typeof numericFlags,
 ): number | null {
   const text = lastGiven(flags, name);
-  const { parse, wanted } = numbers[name];
+  const { parse, wanted } = numericFlags[name];
   const number = text === null ? null : parse(text);
   if (text === null || number !== null) return number;
-  throw new Complaint(`doozer: invalid value "${text}" for flag -${name}: ${wanted}`);
+  throw new CliError(`doozer: invalid value "${text}" for flag -${name}: ${wanted}`);
 }

@@ -17,8 +17,7 @@ export function nameProcess(name: 'doozer' | 'doozerd'): void {
  * Masks the `sk=` values in any URIs in `text`. Use it for everything that a user or another
  * process can see.
  */
-export const withoutSecrets = (text: string): string =>
-  text.replaceAll(/(sk=)[^&;\s"']+/gi, '$1***');
+export const maskSecrets = (text: string): string => text.replaceAll(/(sk=)[^&;\s"']+/gi, '$1***');
 
 /**
  * Masks secrets in the arguments that other users see in `ps`. They are still visible from the
@@ -26,7 +25,7 @@ export const withoutSecrets = (text: string): string =>
  */
 export function hideSecrets(): void {
   const shown = [...process.execArgv, ...process.argv.slice(1)];
-  if (shown.every((word) => withoutSecrets(word) === word)) return;
+  if (shown.every((word) => maskSecrets(word) === word)) return;
   // A title longer than the original arguments is truncated, and a shorter one wipes the remainder.
-  process.title = [process.argv0, ...shown.map(withoutSecrets)].join(' ');
+  process.title = [process.argv0, ...shown.map(maskSecrets)].join(' ');
 }

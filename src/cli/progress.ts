@@ -1,22 +1,22 @@
 import type { Terminal } from './terminal.ts';
 
 /** No progress is shown for work that finishes sooner than this. */
-const quietMs = 1000;
-const everyMs = 200;
+const initialDelayMs = 1000;
+const refreshIntervalMs = 200;
 
 /** Runs `work` with a progress line, which is shown only on a terminal and is erased at the end. */
-export async function showing<T>(
+export async function withProgress<T>(
   { showLine }: Pick<Terminal, 'showLine'>,
   work: (show: (line: () => string) => void) => Promise<T>,
 ): Promise<T> {
-  let nextMs = performance.now() + quietMs;
+  let nextMs = performance.now() + initialDelayMs;
   let isShown = false;
   try {
     return await work((line) => {
       if (showLine === undefined || performance.now() < nextMs) return;
       showLine(line());
       isShown = true;
-      nextMs = performance.now() + everyMs;
+      nextMs = performance.now() + refreshIntervalMs;
     });
   } finally {
     if (isShown) showLine?.(null);

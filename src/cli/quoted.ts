@@ -6,8 +6,14 @@ import { exactText } from './output.ts';
  * bytes. `unquote` reverses `quote`.
  */
 
-const named: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '"': '"', '\\': '\\' };
-const names: Readonly<Record<string, string>> = {
+const unescapes: Readonly<Record<string, string>> = {
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  '"': '"',
+  '\\': '\\',
+};
+const escapes: Readonly<Record<string, string>> = {
   '\n': '\\n',
   '\r': '\\r',
   '\t': '\\t',
@@ -55,7 +61,7 @@ export function unquote(line: string, start: number): Unquoted {
     }
     const [text, hex, name = ''] = escaped;
     bytes[length++] =
-      hex === undefined ? (named[name] ?? '').charCodeAt(0) : Number.parseInt(hex, 16);
+      hex === undefined ? (unescapes[name] ?? '').charCodeAt(0) : Number.parseInt(hex, 16);
     at += 1 + text.length;
     plainFrom = at;
   }
@@ -65,17 +71,19 @@ export function unquote(line: string, start: number): Unquoted {
 /** Quotes bytes. If they are not valid UTF-8, every non-ASCII byte is escaped. */
 export function quote(bytes: Uint8Array): string {
   const text = exactText(bytes);
-  const escaped = (one: string): string => {
-    if (text === null) return hexOf(one.charCodeAt(0));
-    return escapeControls(one) === one ? one : Array.from(utf8(one), hexOf).join('');
+  const escaped = (character: string): string => {
+    if (text === null) return hexEscape(character.charCodeAt(0));
+    return escapeControls(character) === character
+      ? character
+      : Array.from(utf8(character), hexEscape).join('');
   };
-  const cache = new Map(Object.entries(names));
-  const cached = (one: string): string => {
-    if (!cache.has(one)) cache.set(one, escaped(one));
-    return cache.get(one) ?? one;
+  const cache = new Map(Object.entries(escapes));
+  const cached = (character: string): string => {
+    if (!cache.has(character)) cache.set(character, escaped(character));
+    return cache.get(character) ?? character;
   };
   const plain = text ?? Buffer.from(bytes).toString('latin1');
   return `"${plain.replaceAll(/["\\]|[^ -~]/g, cached)}"`;
 }
 
-const hexOf = (byte: number): string => `\\x${byte.toString(16).padStart(2, '0')}`;
+const hexEscape = (byte: number): string => `\\x${byte.toString(16).padStart(2, '0')}`;

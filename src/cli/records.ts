@@ -12,7 +12,7 @@ const words = { set: 'set', delete: 'del', nop: '' } as const satisfies Record<
  * The body may contain newlines, so readers must use LEN. WORD is empty for a nop, which leaves two
  * spaces.
  */
-export function recordOf(event: Event): Uint8Array {
+export function formatRecord(event: Event): Uint8Array {
   const { path, revision, body } = event;
   const head = `${path} ${revision} ${words[event.kind]} ${body.length}\n`;
   return Buffer.concat([Buffer.from(head), body, Buffer.from('\n')]);

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 
 /** Signals that terminate a process by default. */
-const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
-export type EndingSignal = (typeof endingSignals)[number];
+const terminatingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
+export type TerminatingSignal = (typeof terminatingSignals)[number];
 
 /** The signals that a command receives. */
 export type Signals = {
@@ -16,7 +16,7 @@ export type Signals = {
    * Sends all terminating signals to the handler, and returns a function that removes it. Only one
    * handler is active at a time.
    */
-  readonly take: (taker: (signal: EndingSignal) => void) => () => void;
+  readonly take: (handler: (signal: TerminatingSignal) => void) => () => void;
 };
 
 /** For a program that handles signals itself. */
@@ -28,26 +28,26 @@ export const noSignals: Signals = {
 /** Installs the signal handlers of this process. */
 export function processSignals(): Signals {
   const controller = new AbortController();
-  let taker: ((signal: EndingSignal) => void) | null = null;
-  if (process.pid === 1) exitLikeOtherProcesses(() => taker !== null);
+  let handler: ((signal: TerminatingSignal) => void) | null = null;
+  if (process.pid === 1) exitLikeOtherProcesses(() => handler !== null);
   process.on('SIGINT', () => {
-    if (taker !== null) return taker('SIGINT');
+    if (handler !== null) return handler('SIGINT');
     if (controller.signal.aborted) process.exit(130);
     controller.abort();
   });
-  const others = endingSignals.filter((name) => name !== 'SIGINT');
-  const pass = (signal: NodeJS.Signals): void => taker?.(signal as EndingSignal);
+  const others = terminatingSignals.filter((name) => name !== 'SIGINT');
+  const pass = (signal: NodeJS.Signals): void => handler?.(signal as TerminatingSignal);
   // Ignore Ctrl-Z: if this process were suspended, the lock would expire while the program kept
   // running.
   const ignore = (): void => undefined;
   return {
     interrupted: controller.signal,
     take: (next) => {
-      taker = next;
+      handler = next;
       for (const name of others) process.on(name, pass);
       process.on('SIGTSTP', ignore);
       return () => {
-        taker = null;
+        handler = null;
         for (const name of others) process.off(name, pass);
         process.off('SIGTSTP', ignore);
       };

@@ -3,9 +3,9 @@ import { fstatSync, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { ClusterError, errorMessage } from '../base/index.ts';
 import { type Child, startChild } from './child.ts';
-import { Complaint, status } from './complaint.ts';
-import { withoutSecrets } from './process-name.ts';
-import type { EndingSignal, Signals } from './signals.ts';
+import { CliError, status } from './cli-error.ts';
+import { maskSecrets } from './process-name.ts';
+import type { Signals, TerminatingSignal } from './signals.ts';
 
 /**
  * A command's access to its process: streams, environment, signals and child programs. Tests pass a
@@ -39,11 +39,11 @@ export type Terminal = {
    */
   readonly ask?: ((question: string) => Promise<string>) | undefined;
   /** Writes a line to standard error. */
-  readonly complain: (line: string) => void;
+  readonly printError: (line: string) => void;
   /** Aborted when the user presses Ctrl-C, unless `takeSignals` is active. */
   readonly interrupted: AbortSignal;
   /** Sends terminating signals to the handler instead, and returns a function that removes it. */
-  readonly takeSignals: (taker: (signal: EndingSignal) => void) => () => void;
+  readonly takeSignals: (handler: (signal: TerminatingSignal) => void) => () => void;
   /**
    * Starts a program with this process's standard streams, and with `env` added to the environment.
    *
@@ -62,43 +62,43 @@ export class ClosedOutput extends Error {
 
 /** Creates the terminal of this process. */
 export function processTerminal({ interrupted, take }: Signals): Terminal {
-  const isSeen = isatty(2);
+  const isStderrTty = isatty(2);
   let isShown = false;
   let failure: Error | null = null;
   process.stdout.on('error', (error) => {
-    failure ??= unwritten(error);
+    failure ??= toWriteError(error);
   });
   return {
     env: process.env,
     isForPeople: process.stdout.isTTY === true,
     readInput: (bytesMax) => {
-      if (isSeen && isatty(0)) writeSync(2, inputPrompt);
-      return inputOf(process.stdin, bytesMax);
+      if (isStderrTty && isatty(0)) writeSync(2, inputPrompt);
+      return readAll(process.stdin, bytesMax);
     },
     write: async (output) => {
       if (failure !== null) throw failure;
       await new Promise<void>((done, failed) => {
         process.stdout.write(output, (error) => {
-          if (error) failed(unwritten(error));
+          if (error) failed(toWriteError(error));
           else done();
         });
       });
     },
-    complain: (line) => {
+    printError: (line) => {
       try {
-        writeSync(2, `${isShown ? emptyLine : ''}${withoutSecrets(line)}\n`);
+        writeSync(2, `${isShown ? eraseLine : ''}${maskSecrets(line)}\n`);
         isShown = false;
       } catch {
         // Standard error is closed.
       }
     },
-    showLine: isSeen
+    showLine: isStderrTty
       ? (line) => {
-          writeSync(2, `${emptyLine}${line ?? ''}`);
+          writeSync(2, `${eraseLine}${line ?? ''}`);
           isShown = line !== null;
         }
       : undefined,
-    ask: isSeen && isatty(0) ? answerTo : undefined,
+    ask: isStderrTty && isatty(0) ? prompt : undefined,
     interrupted,
     takeSignals: take,
     start: (words, env) => startChild(words, { ...process.env, ...env }, 'inherit'),
@@ -108,16 +108,16 @@ export function processTerminal({ interrupted, take }: Signals): Terminal {
 const inputPrompt = 'doozer: reading standard input; end it with Ctrl-D, or cancel with Ctrl-C\n';
 
 /** The escape sequence that erases the current line. */
-const emptyLine = '\r\u001b[K';
+const eraseLine = '\r\u001b[K';
 
-async function answerTo(question: string): Promise<string> {
+async function prompt(question: string): Promise<string> {
   writeSync(2, question);
   // A terminal delivers input one line at a time.
   for await (const line of process.stdin) return String(line);
   return '';
 }
 
-async function inputOf(stream: AsyncIterable<unknown>, bytesMax: number): Promise<Uint8Array> {
+async function readAll(stream: AsyncIterable<unknown>, bytesMax: number): Promise<Uint8Array> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   try {
@@ -129,7 +129,7 @@ async function inputOf(stream: AsyncIterable<unknown>, bytesMax: number): Promis
       if (bytes > bytesMax) break;
     }
   } catch (error) {
-    throw new Complaint(`Error: Cannot read standard input: ${errorMessage(error)}`);
+    throw new CliError(`Error: Cannot read standard input: ${errorMessage(error)}`);
   }
   if (bytes <= bytesMax) return Buffer.concat(chunks);
   throw new ClusterError(
@@ -141,10 +141,10 @@ async function inputOf(stream: AsyncIterable<unknown>, bytesMax: number): Promis
 /**
  * Classifies a write error. A closed pipe is normal, but a full disk must not look like success.
  */
-const unwritten = (error: NodeJS.ErrnoException): Error =>
+const toWriteError = (error: NodeJS.ErrnoException): Error =>
   error.code === 'EPIPE'
     ? new ClosedOutput()
-    : new Complaint(
+    : new CliError(
         `Error: Cannot write to standard output: ${error.message}`,
         status.failed,
         // The operation whose result was being printed may have taken effect.

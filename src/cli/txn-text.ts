@@ -1,12 +1,12 @@
 import { blanks } from '../base/index.ts';
 import type * as library from '../client/connect/index.ts';
 import type { Compare, Operation, Relation } from '../client/index.ts';
-import { Complaint } from './complaint.ts';
+import { CliError } from './cli-error.ts';
 import { parseRevision } from './numbers.ts';
 import { typographicQuotes, unquote } from './quoted.ts';
 
 /** A token and its 1-based column. */
-type Word =
+type Token =
   | { readonly kind: 'plain'; readonly text: string; readonly column: number }
   | { readonly kind: 'quoted'; readonly bytes: Uint8Array; readonly column: number };
 
@@ -14,10 +14,13 @@ type Word =
  * The client library's builders for comparisons and operations. They are passed in because the
  * library is imported lazily.
  */
-export type Makers = Pick<typeof library, 'count' | 'create' | 'del' | 'get' | 'put' | 'when'>;
+export type TransactionBuilders = Pick<
+  typeof library,
+  'count' | 'create' | 'del' | 'get' | 'put' | 'when'
+>;
 
 /** A parsed transaction. */
-export type TransactionText = {
+export type ParsedTransaction = {
   readonly compares: readonly Compare[];
   readonly ifTrue: readonly Operation[];
   readonly ifFalse: readonly Operation[];
@@ -28,9 +31,9 @@ const plainWord = new RegExp(`[^${blanks}"#]+`, 'y');
 const typographicQuote = new RegExp(`[${typographicQuotes}]`);
 
 /** Reads the tokens of one line from left to right. */
-class Line {
+class LineReader {
   readonly #number: number;
-  readonly #words: readonly Word[];
+  readonly #words: readonly Token[];
   /** The 1-based column after the last character. */
   readonly #endColumn: number;
   #next = 0;
@@ -38,7 +41,7 @@ class Line {
   constructor(text: string, number: number) {
     this.#number = number;
     this.#endColumn = text.length + 1;
-    this.#words = this.#split(text);
+    this.#words = this.#tokenise(text);
   }
 
   get isEmpty(): boolean {
@@ -50,75 +53,75 @@ class Line {
   }
 
   /** Reads an unquoted token. */
-  plain(wanted: string): string {
-    const word = this.#take(wanted);
-    return word.kind === 'plain' ? word.text : this.#wrongAt(word.column, `expected ${wanted}`);
+  plain(expected: string): string {
+    const word = this.#take(expected);
+    return word.kind === 'plain' ? word.text : this.#failAt(word.column, `expected ${expected}`);
   }
 
   body(): Uint8Array {
     const word = this.#take('a quoted string');
     if (word.kind === 'quoted') return word.bytes;
-    return this.#wrongAt(word.column, `expected a quoted string, not ${word.text}`);
+    return this.#failAt(word.column, `expected a quoted string, not ${word.text}`);
   }
 
   path(): string {
     const path = this.plain('a path');
     return path.startsWith('/')
       ? path
-      : this.wrong(`invalid path ${path}: paths begin with a slash`);
+      : this.fail(`invalid path ${path}: paths begin with a slash`);
   }
 
-  whole(wanted: string): number {
-    const text = this.plain(wanted);
-    return parseRevision(text) ?? this.wrong(`${wanted} must be an integer, not ${text}`);
+  integer(expected: string): number {
+    const text = this.plain(expected);
+    return parseRevision(text) ?? this.fail(`${expected} must be an integer, not ${text}`);
   }
 
   relation(): Relation {
     const text = this.plain('a relation');
     if (text === '=' || text === '!=' || text === '<' || text === '>') return text;
-    return this.wrong(`expected one of = != < >, not ${text}`);
+    return this.fail(`expected one of = != < >, not ${text}`);
   }
 
   /** Reads an optional revision guard, which defaults to -1. */
   guard(): number {
     const word = this.#words[this.#next];
-    return word?.kind === 'plain' && word.text !== 'lease' ? this.whole('a guard') : -1;
+    return word?.kind === 'plain' && word.text !== 'lease' ? this.integer('a guard') : -1;
   }
 
   /** Reads an optional `lease ID` at the end of the line. */
   optionalLease(): { lease: number } | Record<never, never> {
     if (!this.hasMore) return {};
     if (this.plain('"lease" or the end of the line') !== 'lease')
-      return this.wrong('only "lease ID" may follow');
-    const lease = this.whole('a lease');
-    return lease > 0 ? { lease } : this.wrong('a lease must be positive');
+      return this.fail('only "lease ID" may follow');
+    const lease = this.integer('a lease');
+    return lease > 0 ? { lease } : this.fail('a lease must be positive');
   }
 
   end(): void {
     const word = this.#words[this.#next];
-    if (word !== undefined) this.#wrongAt(word.column, 'expected the end of the line');
+    if (word !== undefined) this.#failAt(word.column, 'expected the end of the line');
   }
 
   /** Throws a syntax error at the last token that was read. */
-  wrong(reason: string): never {
-    return this.#wrongAt(this.#words[this.#next - 1]?.column ?? 1, reason);
+  fail(reason: string): never {
+    return this.#failAt(this.#words[this.#next - 1]?.column ?? 1, reason);
   }
 
-  #take(wanted: string): Word {
+  #take(expected: string): Token {
     const word = this.#words[this.#next];
-    if (word === undefined) return this.#wrongAt(this.#endColumn, `expected ${wanted}`);
+    if (word === undefined) return this.#failAt(this.#endColumn, `expected ${expected}`);
     this.#next += 1;
     return word;
   }
 
-  #split(text: string): Word[] {
-    const words: Word[] = [];
+  #tokenise(text: string): Token[] {
+    const words: Token[] = [];
     let at = 0;
     while (at < text.length) {
       plainWord.lastIndex = at;
       const word = plainWord.exec(text)?.[0];
       if (word !== undefined) {
-        this.#refuseTypographic(word, at);
+        this.#rejectTypographicQuotes(word, at);
         words.push({ kind: 'plain', text: word, column: at + 1 });
         at += word.length;
       } else if (text.charAt(at) === '#') break;
@@ -126,8 +129,8 @@ class Line {
         const quoted = unquote(text, at);
         if (quoted.kind === 'wrong') {
           // The user may have closed the string with a typographic quote.
-          if (quoted.at === text.length) this.#refuseTypographic(text.slice(at), at);
-          return this.#wrongAt(quoted.at + 1, quoted.reason);
+          if (quoted.at === text.length) this.#rejectTypographicQuotes(text.slice(at), at);
+          return this.#failAt(quoted.at + 1, quoted.reason);
         }
         words.push({ kind: 'quoted', bytes: quoted.bytes, column: at + 1 });
         at = quoted.end;
@@ -136,14 +139,14 @@ class Line {
     return words;
   }
 
-  #refuseTypographic(text: string, start: number): void {
+  #rejectTypographicQuotes(text: string, start: number): void {
     const at = text.search(typographicQuote);
     if (at < 0) return;
-    this.#wrongAt(start + at + 1, `${text.charAt(at)} is a typographic quote; use "`);
+    this.#failAt(start + at + 1, `${text.charAt(at)} is a typographic quote; use "`);
   }
 
-  #wrongAt(column: number, reason: string): never {
-    throw new Complaint(`Error: line ${this.#number}, column ${column}: ${reason}`);
+  #failAt(column: number, reason: string): never {
+    throw new CliError(`Error: line ${this.#number}, column ${column}: ${reason}`);
   }
 }
 
@@ -151,7 +154,7 @@ class Line {
  * @throws CliError with the line and column of a syntax error; ClusterError for an argument that
  * `make` rejects.
  */
-export function parseTransaction(text: string, make: Makers): TransactionText {
+export function parseTransaction(text: string, make: TransactionBuilders): ParsedTransaction {
   const compares: Compare[] = [];
   const ifTrue: Operation[] = [];
   const ifFalse: Operation[] = [];
@@ -160,51 +163,51 @@ export function parseTransaction(text: string, make: Makers): TransactionText {
   // Old editors end lines with a carriage return alone.
   for (const content of text.split(text.includes('\n') ? '\n' : '\r')) {
     number += 1;
-    const line = new Line(content, number);
+    const line = new LineReader(content, number);
     if (line.isEmpty) continue;
     const word = line.plain('a word');
     if (word === 'then' && part === 'if') part = 'then';
     else if (word === 'else' && part === 'then') part = 'else';
-    else if (word === 'then' || word === 'else') line.wrong(`unexpected "${word}"`);
+    else if (word === 'then' || word === 'else') line.fail(`unexpected "${word}"`);
     else if (part === 'if') compares.push(readCompare(word, line, make));
     else (part === 'then' ? ifTrue : ifFalse).push(readOperation(word, line, make));
     line.end();
   }
   if (part === 'if') {
-    throw new Complaint(`Error: line ${number}, column 1: missing "then" line`);
+    throw new CliError(`Error: line ${number}, column 1: missing "then" line`);
   }
   return { compares, ifTrue, ifFalse };
 }
 
-function readCompare(word: string, line: Line, { when }: Makers): Compare {
+function readCompare(word: string, line: LineReader, { when }: TransactionBuilders): Compare {
   switch (word) {
     case 'exists':
       return when.exists(line.path());
     case 'absent':
       return when.absent(line.path());
     case 'created':
-      return when.created(line.path(), line.relation(), line.whole('a revision'));
+      return when.created(line.path(), line.relation(), line.integer('a revision'));
     case 'changed':
-      return when.changed(line.path(), line.relation(), line.whole('a revision'));
+      return when.changed(line.path(), line.relation(), line.integer('a revision'));
     case 'value':
       return when.value(line.path(), line.relation(), line.body());
     case 'lease': {
       const path = line.path();
       const relation = line.relation();
       if (relation !== '=' && relation !== '!=')
-        return line.wrong('leases can only be compared with = or !=');
-      const lease = line.whole('a lease (0 for none)');
-      if (lease < 0) return line.wrong('a lease cannot be negative');
+        return line.fail('leases can only be compared with = or !=');
+      const lease = line.integer('a lease (0 for none)');
+      if (lease < 0) return line.fail('a lease cannot be negative');
       return when.lease(path, relation, lease === 0 ? null : lease);
     }
     default:
-      return line.wrong(
+      return line.fail(
         `unknown comparison "${word}": expected absent, changed, created, exists, lease, value, or "then"`,
       );
   }
 }
 
-function readOperation(word: string, line: Line, make: Makers): Operation {
+function readOperation(word: string, line: LineReader, make: TransactionBuilders): Operation {
   switch (word) {
     case 'set': {
       const path = line.path();
@@ -220,8 +223,8 @@ function readOperation(word: string, line: Line, make: Makers): Operation {
       return make.create(prefix, line.body(), line.optionalLease());
     }
     case 'count':
-      return make.count(line.path(), line.whole('a difference'));
+      return make.count(line.path(), line.integer('a difference'));
     default:
-      return line.wrong(`unknown operation "${word}": expected count, create, del, get or set`);
+      return line.fail(`unknown operation "${word}": expected count, create, del, get or set`);
   }
 }

@@ -1,4 +1,4 @@
-import { parseMoment } from './backup/moments.ts';
+import { parseTimestamp } from './backup/timestamp.ts';
 import { parseSpan } from './durations.ts';
 
 /**
@@ -7,7 +7,8 @@ import { parseSpan } from './durations.ts';
  */
 export function parseWhen(text: string): number | null {
   const span = parseSpan(text);
-  return span === null ? (parseMoment(text)?.ms ?? null) : Date.now() - span;
+  return span === null ? (parseTimestamp(text)?.ms ?? null) : Date.now() - span;
 }
 
-export const whenWanted = 'a time ago such as 1h or 2d, or a timestamp such as "2026-12-01 10:00"';
+export const expectedTimeFormats =
+  'a time ago such as 1h or 2d, or a timestamp such as "2026-12-01 10:00"';

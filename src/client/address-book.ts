@@ -6,25 +6,25 @@ import { limits, type Prng } from '../base/index.ts';
  * address can therefore outlive that node.
  */
 export class AddressBook {
-  readonly #given: readonly string[];
+  readonly #configured: readonly string[];
   /** Preferred addresses. They are tried first, unless their last attempt failed. */
   readonly near: readonly string[];
   readonly #prng: Prng;
-  #learnt: readonly string[] = [];
+  #members: readonly string[] = [];
   /** The members listed by the last node. They may be outdated if that node lags. */
-  #heard: readonly string[] = [];
+  #hints: readonly string[] = [];
   /**
    * The leader's address, as reported by a node. It is tried first until the attempt succeeds or
    * fails.
    */
-  #preferred: string | null = null;
+  #leaderAddress: string | null = null;
   /** The sequence number (from 1) of each address's last failure. Contains only known addresses. */
   readonly #failedAt = new Map<string, number>();
   #failures = 0;
 
-  constructor(given: readonly string[], prng: Prng, near: readonly string[] = []) {
+  constructor(configured: readonly string[], prng: Prng, near: readonly string[] = []) {
     this.near = [...new Set(near)];
-    this.#given = [...new Set([...near, ...given])];
+    this.#configured = [...new Set([...near, ...configured])];
     this.#prng = prng;
   }
 
@@ -33,59 +33,63 @@ export class AddressBook {
    * oldest failure.
    */
   inOrder(): string[] {
-    const all = this.#shuffled([...new Set([...this.#given, ...this.#learnt, ...this.#heard])]);
+    const all = this.#shuffled([
+      ...new Set([...this.#configured, ...this.#members, ...this.#hints]),
+    ]);
     const failedAt = (address: string) => this.#failedAt.get(address) ?? 0;
     // The sort is stable, so addresses that compare equal stay shuffled.
     all.sort((a, b) => failedAt(a) - failedAt(b));
     const near = all.filter((address) => this.near.includes(address) && failedAt(address) === 0);
-    return [...new Set([...(this.#preferred === null ? [] : [this.#preferred]), ...near, ...all])];
+    return [
+      ...new Set([...(this.#leaderAddress === null ? [] : [this.#leaderAddress]), ...near, ...all]),
+    ];
   }
 
   prefer(address: string): void {
-    this.#preferred = address;
+    this.#leaderAddress = address;
   }
 
   /**
    * Stores the cluster's member list, which replaces the last node's hints. An empty list, from a
    * node that knows no members, is ignored.
    */
-  learn(addresses: readonly string[]): void {
+  setMembers(addresses: readonly string[]): void {
     if (addresses.length === 0) return;
-    this.#learnt = bounded(addresses);
-    this.#heard = [];
-    this.#forgetFailures();
+    this.#members = uniqueAndCapped(addresses);
+    this.#hints = [];
+    this.#pruneFailures();
   }
 
   /** Stores the members that a node listed, replacing the previous node's hints. */
-  hear(addresses: readonly string[]): void {
-    this.#heard = bounded(addresses);
-    this.#forgetFailures();
+  setHints(addresses: readonly string[]): void {
+    this.#hints = uniqueAndCapped(addresses);
+    this.#pruneFailures();
   }
 
   /** Drops a discovered address because it now belongs to another cluster. */
   forget(address: string): void {
-    this.#learnt = this.#learnt.filter((known) => known !== address);
-    this.#heard = this.#heard.filter((known) => known !== address);
+    this.#members = this.#members.filter((known) => known !== address);
+    this.#hints = this.#hints.filter((known) => known !== address);
   }
 
-  failed(address: string): void {
-    if (this.#preferred === address) this.#preferred = null;
-    if (!this.#knows(address)) return;
+  recordFailure(address: string): void {
+    if (this.#leaderAddress === address) this.#leaderAddress = null;
+    if (!this.#isKnown(address)) return;
     this.#failedAt.set(address, ++this.#failures);
   }
 
-  worked(address: string): void {
-    if (this.#preferred === address) this.#preferred = null;
+  recordSuccess(address: string): void {
+    if (this.#leaderAddress === address) this.#leaderAddress = null;
     this.#failedAt.delete(address);
   }
 
-  #knows(address: string): boolean {
-    return [this.#given, this.#learnt, this.#heard].some((list) => list.includes(address));
+  #isKnown(address: string): boolean {
+    return [this.#configured, this.#members, this.#hints].some((list) => list.includes(address));
   }
 
-  #forgetFailures(): void {
+  #pruneFailures(): void {
     for (const address of this.#failedAt.keys()) {
-      if (!this.#knows(address)) this.#failedAt.delete(address);
+      if (!this.#isKnown(address)) this.#failedAt.delete(address);
     }
   }
 
@@ -98,5 +102,5 @@ export class AddressBook {
   }
 }
 
-const bounded = (addresses: readonly string[]): string[] =>
+const uniqueAndCapped = (addresses: readonly string[]): string[] =>
   [...new Set(addresses)].slice(0, limits.membersMax);

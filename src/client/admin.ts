@@ -6,13 +6,13 @@ import type {
   NodeHome,
   NodeReport,
 } from '../protocol/native/index.ts';
-import { aBody } from './arguments.ts';
+import { copyBody } from './arguments.ts';
 import { bindMethods } from './bind-methods.ts';
 import { callRules, disconnectRules, entriesRules, loopRules } from './option-rules.ts';
 import { captureOptions } from './options.ts';
 import type { Requests } from './requests.ts';
-import type { Question, ReplyTo } from './retry.ts';
-import { StateReader } from './state-reader.ts';
+import type { ReplyTo, RequestFields } from './retry.ts';
+import { SnapshotDownload } from './snapshot-download.ts';
 import type {
   CallOptions,
   EntriesOptions,
@@ -36,7 +36,7 @@ export class Admin {
 
   /** Returns the status of the connected node. */
   async status(options: CallOptions = {}): Promise<NodeReport> {
-    return (await this.#ask('Cannot get the node status', { kind: 'status' }, options)).report;
+    return (await this.#send('Cannot get the node status', { kind: 'status' }, options)).report;
   }
 
   /**
@@ -45,14 +45,14 @@ export class Admin {
    * @throws ERR_ACCESS_DENIED without read permission.
    */
   async health(options: CallOptions = {}): Promise<Health> {
-    const reply = await this.#ask('Cannot get the node health', { kind: 'health' }, options);
+    const reply = await this.#send('Cannot get the node health', { kind: 'health' }, options);
     return { ...reply.report, ...reply.health };
   }
 
   /** Sets the log level of the connected node and returns it. Pass `null` to read it unchanged. */
   async logLevel(level: LogLevel | null, options: CallOptions = {}): Promise<LogLevel> {
     const request = { kind: 'logLevel', level } as const;
-    return (await this.#ask('Cannot change the log level', request, options)).level;
+    return (await this.#send('Cannot change the log level', request, options)).level;
   }
 
   /**
@@ -63,7 +63,7 @@ export class Admin {
    */
   async connections(options: CallOptions = {}): Promise<readonly ConnectionReport[]> {
     const action = 'Cannot list connections';
-    return (await this.#ask(action, { kind: 'connections' }, options)).connections;
+    return (await this.#send(action, { kind: 'connections' }, options)).connections;
   }
 
   /**
@@ -77,9 +77,9 @@ export class Admin {
     address: string,
     options: CallOptions & { readonly port?: number } = {},
   ): Promise<readonly ConnectionReport[]> {
-    const { port = null, ...bounds } = captureOptions(options, disconnectRules);
+    const { port = null, ...callOptions } = captureOptions(options, disconnectRules);
     const request = { kind: 'disconnect', address, port } as const;
-    return (await this.#ask('Cannot close connections', request, bounds)).connections;
+    return (await this.#send('Cannot close connections', request, callOptions)).connections;
   }
 
   /**
@@ -90,7 +90,7 @@ export class Admin {
    * ERR_OUTCOME_UNKNOWN.
    */
   async transferLeadership(to: NodeId | null, options: CallOptions = {}): Promise<Members> {
-    return this.#members('Cannot transfer leadership', { kind: 'transfer', to }, options);
+    return this.#requestMembers('Cannot transfer leadership', { kind: 'transfer', to }, options);
   }
 
   /**
@@ -101,7 +101,7 @@ export class Admin {
    * node is too old.
    */
   async finishUpgrade(options: CallOptions = {}): Promise<void> {
-    await this.#members('Cannot finish the upgrade', { kind: 'finishUpgrade' }, options);
+    await this.#requestMembers('Cannot finish the upgrade', { kind: 'finishUpgrade' }, options);
   }
 
   /**
@@ -113,13 +113,13 @@ export class Admin {
    */
   async home(options: CallOptions = {}): Promise<NodeHome> {
     const action = 'Cannot determine which cluster the node belongs to';
-    const { belongs, nodeId, seeds } = await this.#ask(action, { kind: 'home' }, options);
+    const { belongs, nodeId, seeds } = await this.#send(action, { kind: 'home' }, options);
     return { nodeId, belongs, seeds };
   }
 
   /** Returns the cluster's members, as known to the connected node. */
   async members(options: CallOptions = {}): Promise<Members> {
-    return this.#members('Cannot list the members', { kind: 'members' }, options);
+    return this.#requestMembers('Cannot list the members', { kind: 'members' }, options);
   }
 
   /**
@@ -133,7 +133,7 @@ export class Admin {
     const { address, clusterName, lineage, nodeId, seenAt: membershipIndexSeen } = node;
     const joiner = { address, clusterName, lineage: lineage && { ...lineage }, nodeId };
     const request = { kind: 'join', ...joiner, membershipIndexSeen } as const;
-    return this.#members(`Cannot attach ${node.nodeId}`, request, options);
+    return this.#requestMembers(`Cannot attach ${node.nodeId}`, request, options);
   }
 
   /**
@@ -153,7 +153,7 @@ export class Admin {
       change: { ...change },
       ifMembershipAt: ifAt && { ...ifAt },
     } as const;
-    return this.#members(`Cannot ${verb} a member`, request, options);
+    return this.#requestMembers(`Cannot ${verb} a member`, request, options);
   }
 
   /**
@@ -170,15 +170,15 @@ export class Admin {
       waitMs = 0,
       bytesMax = limits.feedBytesMax,
       replica = null,
-      ...bounds
+      ...callOptions
     } = captureOptions(options, entriesRules);
-    const place = { epochId, after: { index, term } as LogPosition };
+    const position = { epochId, after: { index, term } as LogPosition };
     const defaultTimeoutMs = this.#requests.timeoutMs + Math.min(waitMs, limits.feedWaitMsMax);
-    const request = { kind: 'entries', ...place, waitMs, bytesMax, replica } as const;
+    const request = { kind: 'entries', ...position, waitMs, bytesMax, replica } as const;
     const action = `Cannot read the log after ${index}`;
-    const reply = await this.#ask(action, request, bounds, { defaultTimeoutMs });
-    const { kind: _kind, tag: _tag, ...found } = reply;
-    return found;
+    const reply = await this.#send(action, request, callOptions, { defaultTimeoutMs });
+    const { kind: _kind, tag: _tag, ...result } = reply;
+    return result;
   }
 
   /**
@@ -188,8 +188,8 @@ export class Admin {
    * number of snapshot readers.
    */
   async state(options: EventOptions = {}): Promise<LogState> {
-    return new StateReader({
-      ...this.#requests.parts,
+    return new SnapshotDownload({
+      ...this.#requests.deps,
       timeoutMs: this.#requests.timeoutMs,
       signal: captureOptions(options, loopRules).signal,
     }).open();
@@ -203,9 +203,9 @@ export class Admin {
    * too old.
    */
   async relay(command: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
-    const request = { kind: 'relay', command: aBody(command) } as const;
+    const request = { kind: 'relay', command: copyBody(command) } as const;
     const size = request.command.length;
-    return (await this.#ask('', request, options, { size })).reply;
+    return (await this.#send('', request, options, { size })).reply;
   }
 
   /**
@@ -222,20 +222,20 @@ export class Admin {
       leases: leases.slice() as readonly number[] as readonly LeaseId[],
       renew,
     } as const;
-    return (await this.#ask('', request, options)).leftMs;
+    return (await this.#send('', request, options)).leftMs;
   }
 
-  readonly #ask: Requests['ask'] = (action, request, options, more) =>
+  readonly #send: Requests['ask'] = (action, request, options, more) =>
     this.#requests.ask(action, request, captureOptions(options, callRules), more);
 
-  async #members<Kind extends 'members' | 'join' | 'change' | 'transfer' | 'finishUpgrade'>(
+  async #requestMembers<Kind extends 'members' | 'join' | 'change' | 'transfer' | 'finishUpgrade'>(
     action: string,
-    request: Question<Kind>,
+    request: RequestFields<Kind>,
     options: CallOptions,
   ): Promise<Members> {
-    const reply = (await this.#ask(action, request, options)) as ReplyTo<'members'>;
+    const reply = (await this.#send(action, request, options)) as ReplyTo<'members'>;
     const { clusterName, lineage, membership, membershipAt } = reply;
-    this.#requests.parts.connections.learn([...membership.addresses.values()]);
+    this.#requests.deps.connections.learn([...membership.addresses.values()]);
     return { clusterName, lineage, membership, membershipAt };
   }
 }

@@ -11,7 +11,7 @@ import { sessionless } from './session.ts';
 export const frameOverheadBytes = 1024;
 
 /** Longer than any valid path, yet short enough that a full batch fits in one message. */
-const textMax = 5000;
+const stringLengthMax = 5000;
 
 /**
  * Validates a string argument and returns it quoted, for use in error messages.
@@ -19,32 +19,32 @@ const textMax = 5000;
  * @throws ERR_TOO_LARGE if it is too long. Every node would close the connection, which other
  * requests share.
  */
-export function aText(text: string, name: string, max = textMax): string {
+export function checkString(text: string, name: string, max = stringLengthMax): string {
   if (typeof text !== 'string')
     throw new TypeError(`The ${name} must be a string, not ${typeof text}`);
   if (text.length <= max) return JSON.stringify(text);
   throw tooLarge(`The ${name} is too long`, `it has ${text.length} characters`);
 }
 
-export function aWhole(n: unknown, name: string): number {
+export function checkInteger(n: unknown, name: string): number {
   if (Number.isSafeInteger(n)) return n as number;
   throw new RangeError(`The ${name} must be a safe integer, not ${String(n)}`);
 }
 
 /** The longest delay that a timer supports, about 24 days. */
-const longestMs = 2 ** 31 - 1;
+const timerMsMax = 2 ** 31 - 1;
 
 /** Returns `ms` if it is a valid timer delay. @throws RangeError. */
-export function aTime(ms: number, name: string): number {
-  if (typeof ms === 'number' && ms > 0 && ms <= longestMs) return ms;
-  throw new RangeError(`The ${name} must be above 0 and at most ${longestMs}, not ${String(ms)}`);
+export function checkDuration(ms: number, name: string): number {
+  if (typeof ms === 'number' && ms > 0 && ms <= timerMsMax) return ms;
+  throw new RangeError(`The ${name} must be above 0 and at most ${timerMsMax}, not ${String(ms)}`);
 }
 
 /**
  * Checks that a node can decode `request`, which contains values supplied by the caller. Otherwise
  * every node would close the connection, which other requests share.
  */
-export function checkReadable(action: string, request: object): void {
+export function checkDecodable(action: string, request: object): void {
   try {
     decodeRequests(encodeRequests([{ ...request, ...sessionless, tag: 1 } as NativeRequest]));
   } catch (error) {
@@ -53,7 +53,7 @@ export function checkReadable(action: string, request: object): void {
 }
 
 /** Returns a copy of `body` as bytes. A request is encoded later, and again for each retry. */
-export function aBody(body: Uint8Array | string): Uint8Array {
+export function copyBody(body: Uint8Array | string): Uint8Array {
   if (typeof body === 'string') return utf8(body);
   if (!(body instanceof Uint8Array))
     throw new TypeError('The body must be a Uint8Array or a string');
@@ -64,9 +64,9 @@ export const tooLarge = (action: string, reason: string): ClusterError =>
   new ClusterError('ERR_TOO_LARGE', `${action}: ${reason}`);
 
 /** Validates the length of a lease or session: the time that it lasts without a keep-alive. */
-export function aLeaseLength(lengthMs: number, name: string): number {
+export function checkLeaseLength(lengthMs: number, name: string): number {
   const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
-  if (aWhole(lengthMs, name) >= min && lengthMs <= max) return lengthMs;
+  if (checkInteger(lengthMs, name) >= min && lengthMs <= max) return lengthMs;
   throw new RangeError(`The ${name} must be from ${min} to ${max}, not ${lengthMs}`);
 }
 
@@ -74,7 +74,7 @@ export function aLeaseLength(lengthMs: number, name: string): number {
  * Estimates the encoded size of a write in bytes. @throws ERR_TOO_LARGE if it does not fit in a
  * message.
  */
-export function sizeOf(action: string, path: string, body: Uint8Array): number {
+export function estimateWriteSize(action: string, path: string, body: Uint8Array): number {
   const size = body.length + path.length * 3 + frameOverheadBytes;
   if (size <= limits.frameBytesMax / 2) return size;
   throw tooLarge(action, `a body of ${body.length} bytes does not fit in a message`);

@@ -48,7 +48,7 @@ export const WithBody: abstract new () => Added<Omit<BodyReader, 'body'>> = Body
  * message. Each result therefore gets a copy. The classes assign every field, because spreading
  * into an object with another prototype takes three times as long.
  */
-const own = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);
+const copyBytes = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);
 
 /** The content and metadata of a file. */
 export class FileContent extends WithBody {
@@ -67,7 +67,7 @@ export class FileContent extends WithBody {
 
   constructor(file: Omit<NativeFile, 'path'>) {
     super();
-    this.body = own(file.body);
+    this.body = copyBytes(file.body);
     this.revision = file.revision;
     this.created = file.created;
     this.lease = file.lease;
@@ -110,14 +110,14 @@ export class Event extends WithBody {
    */
   declare readonly lease?: LeaseId;
 
-  constructor(event: NativeEvent, tellsLeases: boolean) {
+  constructor(event: NativeEvent, reportsLeases: boolean) {
     super();
     this.kind = event.kind;
     this.path = event.path;
-    this.body = own(event.body);
+    this.body = copyBytes(event.body);
     this.revision = event.revision;
-    this.previous = event.previous === null ? null : own(event.previous);
+    this.previous = event.previous === null ? null : copyBytes(event.previous);
     if (event.by !== undefined) this.by = event.by;
-    if (tellsLeases && event.lease !== undefined) this.lease = event.lease;
+    if (reportsLeases && event.lease !== undefined) this.lease = event.lease;
   }
 }

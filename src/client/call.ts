@@ -10,27 +10,32 @@ import {
 import { offAbort, onAbort } from '../io/async/index.ts';
 import type { Clock, Timer } from '../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../protocol/native/index.ts';
-import { errorOf, isDecided } from './answer-errors.ts';
-import { pauseMs } from './back-off.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
 import { deadline } from './deadline.ts';
+import { isDecided, toClusterError } from './reply-errors.ts';
 import {
+  type CallRejection,
+  decideRetry,
   type Freshness,
-  type Question,
-  type Refusal,
   type ReplyTo,
+  type RequestFields,
   type RequestKind,
   type RetryRule,
-  retryAfter,
-  rules,
+  requestRules,
 } from './retry.ts';
-import { type Numbers, type RequestNumber, sessionless, type Waiter } from './session.ts';
+import { retryDelayMs } from './retry-delay.ts';
+import {
+  type NumberWaiter,
+  type RequestNumber,
+  type RequestNumbering,
+  sessionless,
+} from './session.ts';
 
 export type CallPlan<Kind extends RequestKind> = {
   /** The prefix of error messages, such as `Cannot set "/x"`. May be empty. */
   readonly action: string;
-  readonly request: Question<Kind>;
+  readonly request: RequestFields<Kind>;
   /** Evaluated for each attempt, because the client may have seen a later revision by then. */
   readonly freshness?: () => Freshness;
   /** Defaults to the rule for the request's kind. */
@@ -53,19 +58,19 @@ export type CallPlan<Kind extends RequestKind> = {
 /** When the last and the first attempt were sent, on the client's clock. */
 type SentAt = { readonly lastMs: number; readonly firstMs: number };
 
-export type CallParts = {
+export type CallDeps = {
   readonly connections: ConnectionManager;
   readonly clock: Clock;
   readonly prng: Prng;
   /** Assigns request numbers. If absent, calls are sent without a session. */
-  readonly numbers?: Numbers;
+  readonly numbers?: RequestNumbering;
 };
 
 /**
  * Rejections that another node may not repeat: this node is stopping, partitioned, lagging,
  * diverged or not the leader.
  */
-const elsewhere: ReadonlySet<ErrorCode> = new Set([
+const nodeLocalCodes: ReadonlySet<ErrorCode> = new Set([
   'ERR_NO_LEADER',
   'ERR_NOT_LEADER',
   'ERR_STOPPED',
@@ -75,10 +80,13 @@ const elsewhere: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** Callers take ERR_STOPPED for a closed client and stop retrying, so a stopping node is reported as unreachable. */
-const forCaller = (why: ClusterError): ClusterError =>
-  why.code === 'ERR_STOPPED'
-    ? new ClusterError('ERR_UNREACHABLE', why.message, { cause: why, effect: why.effect })
-    : why;
+const toCallerError = (failure: ClusterError): ClusterError =>
+  failure.code === 'ERR_STOPPED'
+    ? new ClusterError('ERR_UNREACHABLE', failure.message, {
+        cause: failure,
+        effect: failure.effect,
+      })
+    : failure;
 
 /**
  * The client switches nodes after this long without a response. A shorter caller timeout does not
@@ -90,7 +98,7 @@ const slowMs = 250;
 const recheckMs = 250;
 
 /** Codes that explain by themselves why the effect is unknown. */
-const explainsItself: ReadonlySet<ErrorCode> = new Set([
+const selfExplanatoryCodes: ReadonlySet<ErrorCode> = new Set([
   'ERR_OUTCOME_UNKNOWN',
   'ERR_CANCELLED',
   'ERR_SESSION_LOST',
@@ -106,34 +114,34 @@ type Stage = 'numbering' | 'waiting' | 'sent' | 'pausing' | 'settled';
 /**
  * One request from start to completion, retried over as many connections and sessions as necessary.
  */
-export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
+export class Call<Kind extends RequestKind> implements PendingRequest, NumberWaiter {
   readonly prompt: boolean;
   readonly size: number;
-  readonly #parts: CallParts;
+  readonly #deps: CallDeps;
   readonly #plan: CallPlan<Kind>;
   readonly #retry: RetryRule;
   readonly #promise: Promise<ReplyTo<Kind>>;
   #resolve: (reply: ReplyTo<Kind>) => void = () => undefined;
-  #reject: (why: Error) => void = () => undefined;
+  #reject: (failure: Error) => void = () => undefined;
   #stage: Stage = 'waiting';
   /** The request number, or `null` if none is assigned yet or the call has no session. */
   #number: RequestNumber | null = null;
   /** The connection and tag of the attempt in flight. */
-  #sentAs: { readonly connection: Connection; readonly tag: number } | null = null;
+  #inFlight: { readonly connection: Connection; readonly tag: number } | null = null;
   /** An attempt with the current number was sent, and its effect is unknown. */
   #mayHaveRun = false;
-  #pauses = 0;
+  #retries = 0;
   #startedAtMs = 0;
   #sentAt: SentAt | null = null;
   #deadline: Timer | null = null;
-  #pause: Timer | null = null;
+  #retryTimer: Timer | null = null;
   #lastRefusal: ClusterError | null = null;
 
-  constructor(parts: CallParts, plan: CallPlan<Kind>) {
-    this.#parts = parts;
+  constructor(deps: CallDeps, plan: CallPlan<Kind>) {
+    this.#deps = deps;
     this.#plan = plan;
-    this.#retry = plan.retry ?? rules[plan.request.kind].retry;
-    this.prompt = !(plan.isPatient || rules[plan.request.kind].isPatient);
+    this.#retry = plan.retry ?? requestRules[plan.request.kind].retry;
+    this.prompt = !(plan.isPatient || requestRules[plan.request.kind].isPatient);
     this.size = plan.size ?? 0;
     this.#promise = new Promise((resolve, reject) => {
       this.#resolve = resolve;
@@ -157,10 +165,10 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     if (signal?.aborted === true) this.#fail(this.#cancelled());
     else {
       onAbort(signal, this.#abort);
-      const { clock } = this.#parts;
+      const { clock } = this.#deps;
       this.#startedAtMs = clock.now();
       this.#deadline = deadline(clock, timeoutMs, () => this.#checkDeadline());
-      this.#begin();
+      this.#acquireNumber();
     }
     return this.#promise;
   }
@@ -174,8 +182,8 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
   request(tag: number, connection: Connection): NativeRequest {
     assert(this.#stage === 'waiting', 'a call is sent over one connection at a time');
     this.#stage = 'sent';
-    this.#sentAs = { connection, tag };
-    const lastMs = this.#parts.clock.now();
+    this.#inFlight = { connection, tag };
+    const lastMs = this.#deps.clock.now();
     this.#sentAt = { lastMs, firstMs: this.#sentAt?.firstMs ?? lastMs };
     const { freshness, request } = this.#plan;
     const { ackedBelow, seq, session } =
@@ -186,14 +194,17 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
   }
 
   reply(reply: NativeReply): 'done' {
-    const connection = this.#sentAs?.connection ?? null;
-    this.#sentAs = null;
+    const connection = this.#inFlight?.connection ?? null;
+    this.#inFlight = null;
     if (this.#stage === 'settled') return 'done';
     if (reply.kind === 'error') {
       if (reply.revision !== null) this.#plan.seen?.(reply.revision);
-      const why = errorOf(reply, this.#plan.action);
-      this.#refusedBy({ why, decided: isDecided(reply), mayHaveRun: this.#mayHaveRun }, connection);
-    } else if (reply.kind === rules[this.#plan.request.kind].reply) {
+      const failure = toClusterError(reply, this.#plan.action);
+      this.#onRejection(
+        { error: failure, decided: isDecided(reply), mayHaveRun: this.#mayHaveRun },
+        connection,
+      );
+    } else if (reply.kind === requestRules[this.#plan.request.kind].reply) {
       this.#settle();
       this.#resolve(reply as ReplyTo<Kind>);
     } else {
@@ -203,21 +214,23 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     return 'done';
   }
 
-  lost(why: ClusterError, taken: 'maybe' | 'no'): void {
-    this.#sentAs = null;
+  lost(failure: ClusterError, taken: 'maybe' | 'no'): void {
+    this.#inFlight = null;
     if (this.#stage !== 'sent') return;
     if (this.#isWrite && taken === 'maybe') {
       this.#mayHaveRun = true;
       if (this.#number === null) {
-        this.#fail(this.#unknown(`${why.message}; it may have taken effect`, why));
+        this.#fail(this.#outcomeUnknown(`${failure.message}; it may have taken effect`, failure));
         return;
       }
     }
     this.#submit();
   }
 
-  refused(why: ClusterError): void {
-    this.#fail(this.#error(why.code, why.message, { cause: why, effect: why.effect }));
+  refused(failure: ClusterError): void {
+    this.#fail(
+      this.#error(failure.code, failure.message, { cause: failure, effect: failure.effect }),
+    );
   }
 
   get #isWrite(): boolean {
@@ -225,8 +238,8 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
   }
 
   /** Waits for a request number, if the call needs one, and then for a connection. */
-  #begin(): void {
-    const { numbers } = this.#parts;
+  #acquireNumber(): void {
+    const { numbers } = this.#deps;
     this.#mayHaveRun = false;
     if (this.#retry !== 'session' || numbers === undefined) return this.#submit();
     this.#stage = 'numbering';
@@ -235,50 +248,50 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
 
   #submit(): void {
     this.#stage = 'waiting';
-    this.#parts.connections.submit(this);
+    this.#deps.connections.submit(this);
   }
 
   /** Handles a rejection. Temporary errors are retried until the timeout. */
-  #refusedBy(refusal: Refusal, connection: Connection | null): void {
-    const { decided, why } = refusal;
+  #onRejection(refusal: CallRejection, connection: Connection | null): void {
+    const { decided, error: failure } = refusal;
     const number = this.#number;
     // The session cached this response, so it applies to every attempt with this number.
-    if (decided && !explainsItself.has(why.code)) this.#mayHaveRun = false;
-    if (why.effect === 'unknown' && this.#isWrite) this.#mayHaveRun = true;
-    this.#lastRefusal = forCaller(why);
-    const decision = retryAfter(refusal, number !== null);
-    if (why.code === 'ERR_SESSION_LOST' && number !== null)
-      this.#parts.numbers?.lost(number.session);
+    if (decided && !selfExplanatoryCodes.has(failure.code)) this.#mayHaveRun = false;
+    if (failure.effect === 'unknown' && this.#isWrite) this.#mayHaveRun = true;
+    this.#lastRefusal = toCallerError(failure);
+    const decision = decideRetry(refusal, number !== null);
+    if (failure.code === 'ERR_SESSION_LOST' && number !== null)
+      this.#deps.numbers?.lost(number.session);
     if (decision === 'newSession') {
-      this.#giveUpNumber();
-      return this.#begin();
+      this.#releaseNumber();
+      return this.#acquireNumber();
     }
-    if (decision === 'fail') return this.#fail(why);
+    if (decision === 'fail') return this.#fail(failure);
     if (!this.#mayHaveRun && this.#isTooLate) {
       this.#fail(this.#lastRefusal);
       // Otherwise every later request would wait just as long at a partitioned node.
-      if (elsewhere.has(why.code)) connection?.avoid();
+      if (nodeLocalCodes.has(failure.code)) connection?.avoid();
       return;
     }
-    const leader = why.leaderAddress;
-    if (why.code === 'ERR_NOT_LEADER' && leader !== undefined)
-      this.#parts.connections.prefer(leader);
-    this.#pauseBefore(decision === 'renumber' ? () => this.#begin() : () => this.#submit());
-    if (decision === 'renumber') this.#giveUpNumber();
+    const leader = failure.leaderAddress;
+    if (failure.code === 'ERR_NOT_LEADER' && leader !== undefined)
+      this.#deps.connections.prefer(leader);
+    this.#backOffThen(decision === 'renumber' ? () => this.#acquireNumber() : () => this.#submit());
+    if (decision === 'renumber') this.#releaseNumber();
     // This comes last because it may close the connection, which calls `lost` on this call.
-    if (elsewhere.has(why.code)) connection?.avoid();
+    if (nodeLocalCodes.has(failure.code)) connection?.avoid();
   }
 
-  #pauseBefore(next: () => void): void {
-    const { clock, prng } = this.#parts;
+  #backOffThen(next: () => void): void {
+    const { clock, prng } = this.#deps;
     this.#stage = 'pausing';
-    this.#pause = clock.after(pauseMs(this.#pauses++, prng), next);
+    this.#retryTimer = clock.after(retryDelayMs(this.#retries++, prng), next);
   }
 
-  #giveUpNumber(isInDoubt = false): void {
+  #releaseNumber(isInDoubt = false): void {
     const number = this.#number;
     this.#number = null;
-    this.#parts.numbers?.leave(this, number, isInDoubt);
+    this.#deps.numbers?.leave(this, number, isInDoubt);
   }
 
   /**
@@ -287,13 +300,13 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
    * "no effect" into "unknown effect".
    */
   get #isTooLate(): boolean {
-    const nowMs = this.#parts.clock.now();
+    const nowMs = this.#deps.clock.now();
     const tryMs = nowMs - (this.#sentAt?.lastMs ?? nowMs);
     return nowMs - this.#startedAtMs + tryMs > this.#plan.timeoutMs;
   }
 
   #checkDeadline(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const leftMs = this.#plan.isExtensible ? this.#extendedDeadlineMs() - clock.now() : 0;
     if (leftMs < 1) return this.#expire();
     this.#deadline = deadline(clock, Math.min(leftMs, recheckMs), () => this.#checkDeadline());
@@ -302,7 +315,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
   /** The timeout restarts with each progress of a slow message, up to `limits.transferMsMax`. */
   #extendedDeadlineMs(): number {
     const { timeoutMs } = this.#plan;
-    const { progressAtMs } = this.#sentAs?.connection ?? this.#parts.connections;
+    const { progressAtMs } = this.#inFlight?.connection ?? this.#deps.connections;
     const sinceMs = Math.max(this.#startedAtMs, progressAtMs) + this.#replicationMs;
     return Math.min(sinceMs, this.#startedAtMs + limits.transferMsMax) + timeoutMs;
   }
@@ -313,24 +326,24 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
    */
   get #replicationMs(): number {
     const isLarge = this.#isWrite && this.size >= limits.progressBytesMin;
-    const isFirstCopy = this.#stage === 'sent' && this.#sentAt?.firstMs === this.#sentAt?.lastMs;
+    const isFirstAttempt = this.#stage === 'sent' && this.#sentAt?.firstMs === this.#sentAt?.lastMs;
     const outlastsNode = this.#plan.timeoutMs > limits.requestTimeoutMs;
-    return isLarge && isFirstCopy && outlastsNode ? 2 * slowTransferMs(this.size) : 0;
+    return isLarge && isFirstAttempt && outlastsNode ? 2 * slowTransferMs(this.size) : 0;
   }
 
   #expire(): void {
-    const { connections, numbers } = this.#parts;
+    const { connections, numbers } = this.#deps;
     const ms = this.#plan.timeoutMs;
     const isSent = this.#stage === 'sent';
     if (isSent && this.#isWrite) this.#mayHaveRun = true;
     // The node responds to pings, or the connection would be closed. If it had enough time, it is
     // failing to serve requests.
-    const nowMs = this.#parts.clock.now();
+    const nowMs = this.#deps.clock.now();
     const waitedMs = nowMs - (this.#sentAt?.firstMs ?? nowMs);
-    if (!this.#plan.isPatient) this.#sentAs?.connection.late(waitedMs >= slowMs);
+    if (!this.#plan.isPatient) this.#inFlight?.connection.recordTimeout(waitedMs >= slowMs);
     if (this.#mayHaveRun) {
       const reason = `no response within ${ms} ms; it may have taken effect`;
-      this.#fail(this.#unknown(reason, this.#lastRefusal));
+      this.#fail(this.#outcomeUnknown(reason, this.#lastRefusal));
     } else if (isSent) {
       const effect = this.#retry === 'repeat' ? 'unknown' : 'none';
       this.#fail(this.#error('ERR_TIMEOUT', `no response within ${ms} ms`, { effect }));
@@ -342,8 +355,9 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
         noSession?.code === 'ERR_UNREACHABLE'
           ? [connections.lastFailure, noSession]
           : [noSession, connections.lastFailure];
-      const why = first ?? second;
-      if (why !== null) return this.#fail(this.#error(why.code, why.message, { cause: why }));
+      const failure = first ?? second;
+      if (failure !== null)
+        return this.#fail(this.#error(failure.code, failure.message, { cause: failure }));
       const [code, reason] = connections.isConnected
         ? (['ERR_TIMEOUT', 'too many earlier requests are in flight, so it was not sent'] as const)
         : (['ERR_UNREACHABLE', 'no connection'] as const);
@@ -364,8 +378,8 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     return this.#error('ERR_CANCELLED', reason, { cause, effect });
   }
 
-  #unknown(reason: string, why: ClusterError | null): ClusterError {
-    return this.#error('ERR_OUTCOME_UNKNOWN', reason, why === null ? {} : { cause: why });
+  #outcomeUnknown(reason: string, failure: ClusterError | null): ClusterError {
+    return this.#error('ERR_OUTCOME_UNKNOWN', reason, failure === null ? {} : { cause: failure });
   }
 
   #error(
@@ -377,9 +391,10 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     return new ClusterError(code, action === '' ? reason : `${action}: ${reason}`, options);
   }
 
-  #fail(why: ClusterError): void {
+  #fail(failure: ClusterError): void {
     if (this.#stage === 'settled') return;
-    const error = this.#mayHaveRun && why.effect === 'none' ? this.#unsure(why) : why;
+    const error =
+      this.#mayHaveRun && failure.effect === 'none' ? this.#withUnknownEffect(failure) : failure;
     this.#settle(error.effect === 'unknown');
     this.#reject(error);
   }
@@ -387,20 +402,20 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
   /**
    * Marks the effect as unknown: an earlier attempt may have been applied, however this one failed.
    */
-  #unsure(why: ClusterError): ClusterError {
-    const code = explainsItself.has(why.code) ? why.code : 'ERR_OUTCOME_UNKNOWN';
-    const message = `${why.message}; it may have taken effect`;
-    return new ClusterError(code, message, { cause: why, effect: 'unknown' });
+  #withUnknownEffect(failure: ClusterError): ClusterError {
+    const code = selfExplanatoryCodes.has(failure.code) ? failure.code : 'ERR_OUTCOME_UNKNOWN';
+    const message = `${failure.message}; it may have taken effect`;
+    return new ClusterError(code, message, { cause: failure, effect: 'unknown' });
   }
 
   #settle(isInDoubt = false): void {
     this.#stage = 'settled';
     this.#deadline?.cancel();
-    this.#pause?.cancel();
+    this.#retryTimer?.cancel();
     offAbort(this.#plan.signal, this.#abort);
-    this.#parts.connections.withdraw(this);
-    this.#sentAs?.connection.forget(this.#sentAs.tag);
-    this.#sentAs = null;
-    if (this.#retry === 'session') this.#giveUpNumber(isInDoubt);
+    this.#deps.connections.withdraw(this);
+    this.#inFlight?.connection.forget(this.#inFlight.tag);
+    this.#inFlight = null;
+    if (this.#retry === 'session') this.#releaseNumber(isInDoubt);
   }
 }

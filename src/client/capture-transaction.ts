@@ -1,5 +1,5 @@
 // Validates the arguments of `transact`, and copies them so that the caller may reuse its arrays and buffers.
-import { isRecord, limits, noLease, shown } from '../base/index.ts';
+import { isRecord, limits, noLease, truncateForMessage } from '../base/index.ts';
 import { transactionBytes } from '../protocol/native/index.ts';
 import { frameOverheadBytes, tooLarge } from './arguments.ts';
 import { asksForExpiry, callRules, isCondition, useCompare } from './option-rules.ts';
@@ -48,11 +48,11 @@ export function captureTransaction(
   const parts = [...compares, ...ifTrue, ...ifFalse];
   const options = captureOptions(givenOptions, optionRulesFor(parts));
   checkNothingIsIgnored(transaction, parts, options);
-  const size = sizeOf(action, parts);
+  const size = estimateTransactionSize(action, parts);
   const branches = {
-    compares: compares.map(copyOf),
-    ifTrue: ifTrue.map(copyOf),
-    ifFalse: ifFalse.map(copyOf),
+    compares: compares.map(copyPart),
+    ifTrue: ifTrue.map(copyPart),
+    ifFalse: ifFalse.map(copyPart),
   };
   return { branches, size, bounds: options };
 }
@@ -95,25 +95,25 @@ function checkNothingIsIgnored(
       advice = 'pass it in the second argument';
     } else if (name === 'ifRevision' || name === 'ifAbsent') advice = useCompare;
     if (advice !== undefined)
-      throw new TypeError(`A transaction has no "${shown(name)}"; ${advice}`);
+      throw new TypeError(`A transaction has no "${truncateForMessage(name)}"; ${advice}`);
   }
 }
 
-function sizeOf(action: string, parts: readonly Part[]): number {
+function estimateTransactionSize(action: string, parts: readonly Part[]): number {
   const { transactionBytesMax, transactionOperationsMax } = limits;
   if (parts.length > transactionOperationsMax) {
-    const most = `a transaction may have at most ${transactionOperationsMax} compares and operations`;
-    throw tooLarge(action, `${most}, but this one has ${parts.length}`);
+    const limitText = `a transaction may have at most ${transactionOperationsMax} compares and operations`;
+    throw tooLarge(action, `${limitText}, but this one has ${parts.length}`);
   }
   const bytes = transactionBytes(parts);
   if (bytes > transactionBytesMax) {
-    const most = `the paths and bodies of a transaction may total at most ${transactionBytesMax} bytes`;
-    throw tooLarge(action, `${most}, but these total ${bytes}`);
+    const limitText = `the paths and bodies of a transaction may total at most ${transactionBytesMax} bytes`;
+    throw tooLarge(action, `${limitText}, but these total ${bytes}`);
   }
   return bytes + frameOverheadBytes;
 }
 
-const copyOf = <Kind extends Part>(part: Kind): Kind =>
+const copyPart = <Kind extends Part>(part: Kind): Kind =>
   'body' in part && part.body instanceof Uint8Array
     ? { ...part, body: new Uint8Array(part.body) }
     : { ...part };

@@ -1,6 +1,6 @@
-import { mayPass } from './answer-errors.ts';
 import type { Event, WalkedFile } from './bodies.ts';
 import type { Listing } from './listing.ts';
+import { isRetryable } from './reply-errors.ts';
 import type { EventOptions, ListOptions, WatchOptions } from './types.ts';
 
 export type ChangesClient = {
@@ -28,16 +28,16 @@ export async function* changes(
   glob: string,
   options: EventOptions,
 ): AsyncGenerator<Changes, undefined> {
-  const isOver = (): boolean => options.signal?.aborted === true;
-  while (!isOver()) {
+  const isAborted = (): boolean => options.signal?.aborted === true;
+  while (!isAborted()) {
     try {
-      const reading = new Reading(client, glob, options);
-      const files = await reading.all();
-      if (isOver()) return;
+      const scan = new ConsistentScan(client, glob, options);
+      const files = await scan.all();
+      if (isAborted()) return;
       yield { kind: 'all', files };
-      yield* client.watch(glob, { ...options, from: reading.revision + 1 });
+      yield* client.watch(glob, { ...options, from: scan.revision + 1 });
     } catch (error) {
-      if (!isOver() && !mayPass(error)) throw error;
+      if (!isAborted() && !isRetryable(error)) throw error;
     }
   }
 }
@@ -47,7 +47,7 @@ export async function* changes(
  * revision. Replaying the events since the first revision then makes the parts consistent. The events are
  * fetched along the way, because a busy node may compact them before a long walk ends.
  */
-class Reading {
+class ConsistentScan {
   readonly #client: ChangesClient;
   readonly #glob: string;
   readonly #options: EventOptions;
@@ -84,7 +84,7 @@ class Reading {
       try {
         next = await listing.next();
       } catch (error) {
-        if (options.signal?.aborted === true || !mayPass(error)) throw error;
+        if (options.signal?.aborted === true || !isRetryable(error)) throw error;
         return false;
       }
       const at = listing.at ?? 0;
@@ -101,7 +101,7 @@ class Reading {
 
   async #replayToLatest(): Promise<void> {
     const latest = await this.#client.rev(this.#options).catch((error: unknown) => {
-      if (!mayPass(error)) throw error;
+      if (!isRetryable(error)) throw error;
       // The walk handles the outage, and a later replay covers these events.
       return 0;
     });

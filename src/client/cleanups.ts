@@ -1,7 +1,7 @@
 import { ClusterError, type Prng } from '../base/index.ts';
 import { pause } from '../io/async/index.ts';
 import type { Clock } from '../io/interfaces/index.ts';
-import { pauseMs } from './back-off.ts';
+import { retryDelayMs } from './retry-delay.ts';
 
 type Key = string | symbol;
 type Attempt = () => Promise<unknown>;
@@ -12,12 +12,12 @@ type Attempt = () => Promise<unknown>;
  * leader extends every lease, and another process may renew it.
  */
 export class Cleanups {
-  readonly #parts: { readonly clock: Clock; readonly prng: Prng };
+  readonly #deps: { readonly clock: Clock; readonly prng: Prng };
   readonly #closed = new AbortController();
   readonly #retrying = new Set<Key>();
 
-  constructor(parts: { readonly clock: Clock; readonly prng: Prng }) {
-    this.#parts = parts;
+  constructor(deps: { readonly clock: Clock; readonly prng: Prng }) {
+    this.#deps = deps;
   }
 
   /**
@@ -28,7 +28,7 @@ export class Cleanups {
     try {
       await first();
     } catch (error) {
-      if (isTemporary(error) && !this.#retrying.has(key)) void this.#retry(key, retry);
+      if (isTemporaryCleanupError(error) && !this.#retrying.has(key)) void this.#retry(key, retry);
       throw error;
     }
   }
@@ -38,12 +38,12 @@ export class Cleanups {
   }
 
   async #retry(key: Key, attempt: Attempt): Promise<void> {
-    const { clock, prng } = this.#parts;
+    const { clock, prng } = this.#deps;
     const { signal } = this.#closed;
     this.#retrying.add(key);
     for (let failures = 0; !signal.aborted; failures++) {
-      await pause(clock, pauseMs(failures, prng), signal);
-      if (signal.aborted || !(await attempt().then(() => false, isTemporary))) break;
+      await pause(clock, retryDelayMs(failures, prng), signal);
+      if (signal.aborted || !(await attempt().then(() => false, isTemporaryCleanupError))) break;
     }
     this.#retrying.delete(key);
   }
@@ -56,6 +56,6 @@ const temporaryCodes: ReadonlySet<string> = new Set([
   'ERR_COMPACTED',
 ]);
 
-const isTemporary = (error: unknown): boolean =>
+const isTemporaryCleanupError = (error: unknown): boolean =>
   error instanceof ClusterError &&
   (error.retry !== 'never' || error.effect === 'unknown' || temporaryCodes.has(error.code));

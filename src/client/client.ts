@@ -1,33 +1,45 @@
-import { ClusterError, type KeyForm, type LogLevel, type NodeId, shown } from '../base/index.ts';
-import { whyNoName } from '../core/services/index.ts';
+import {
+  ClusterError,
+  type KeyForm,
+  type LogLevel,
+  type NodeId,
+  truncateForMessage,
+} from '../base/index.ts';
+import { checkServiceName } from '../core/services/index.ts';
 import { onAbort } from '../io/async/index.ts';
 import type { LogPosition, MemberChange, NodeHome, NodeReport } from '../protocol/native/index.ts';
 import { Admin } from './admin.ts';
-import { aBody, aText, aWhole, sizeOf } from './arguments.ts';
+import { checkInteger, checkString, copyBody, estimateWriteSize } from './arguments.ts';
 import { bindMethods } from './bind-methods.ts';
 import { type Event, FileContent, WalkedFile } from './bodies.ts';
+import { cancellableIterator } from './cancellable-iterator.ts';
 import { captureTransaction } from './capture-transaction.ts';
 import { Cleanups } from './cleanups.ts';
-import { componentsOf } from './components.ts';
+import { createComponents } from './components.ts';
 import {
   type CampaignOptions,
   campaign,
+  getLeader,
   type Leader,
   type Leadership,
-  leader,
   observe,
 } from './election.ts';
-import type { ClientEvents, ClientListener, Listeners } from './events.ts';
-import { type FollowedFile, follow } from './follow.ts';
+import type { ClientEvents, ClientListener, ConnectionEvents } from './events.ts';
+import { type FollowedFile, followFiles } from './follow.ts';
 import { JoinLimiter } from './join-limiter.ts';
 import type { KeepAlives } from './keep-alives.ts';
 import { KeySpaces } from './key-spaces.ts';
 import type { KeyOf, Keys, KeysOptions } from './keys.ts';
-import { heldLease, idOf, type Lease, type LeaseOptions, type Releasable } from './lease.ts';
+import {
+  type Lease,
+  type LeaseOptions,
+  type Releasable,
+  toLeaseId,
+  toLiveLeaseId,
+} from './lease.ts';
 import { Leases } from './leases.ts';
 import type { Listing } from './listing.ts';
-import { type LockOptions, lock, tryLock } from './lock.ts';
-import { loop } from './loop.ts';
+import { acquireLock, type LockOptions, tryLock } from './lock.ts';
 import {
   callRules,
   campaignRules,
@@ -46,12 +58,12 @@ import {
 } from './option-rules.ts';
 import { captureOptions, checkOptionNames, type OptionRules } from './options.ts';
 import { type Lock, type QueueClient, QueueEntry } from './queue.ts';
-import { firstPage } from './queue-search.ts';
+import { readFirstPage } from './queue-search.ts';
 import {
-  checkedInstance,
+  ActiveRegistration,
   type InstanceOptions,
-  Registered,
   type Registration,
+  validateInstance,
 } from './registration.ts';
 import type { Requests } from './requests.ts';
 import { followService, type Service, type ServiceOptions } from './service.ts';
@@ -59,18 +71,18 @@ import { sessionless } from './session.ts';
 import type { SessionManager } from './session-manager.ts';
 import {
   type Decision,
-  decisionOf,
   del,
   type Operation,
   type OperationOf,
   put,
   type Transaction,
+  toDecision,
   when,
 } from './transaction.ts';
 import type {
   CallOptions,
+  ClientDeps,
   ClientOptions,
-  ClientParts,
   Counted,
   CountOptions,
   Created,
@@ -88,11 +100,11 @@ import type {
   WatchOptions,
 } from './types.ts';
 import { Watches } from './watches.ts';
-import { within } from './within.ts';
-import { type DeleteOptions, type SetOptions, writeTerms } from './write-terms.ts';
+import { withTimeout } from './with-timeout.ts';
+import { type DeleteOptions, parseWriteArguments, type SetOptions } from './write-arguments.ts';
 
 /** The timeout for each of the two requests that remove a registration when the client closes. */
-const closeMs = 250;
+const deregisterTimeoutMs = 250;
 
 /**
  * A client of a doozer cluster. Create one with `connect`.
@@ -122,22 +134,22 @@ export class Client {
   readonly #keys: KeySpaces;
   readonly #watches: Watches;
   readonly #queues: QueueClient;
-  readonly #registered = new Set<Registered>();
-  readonly #listeners: Listeners;
-  readonly #whenClosed: (() => void) | undefined;
+  readonly #registrations = new Set<ActiveRegistration>();
+  readonly #listeners: ConnectionEvents;
+  readonly #onClosed: (() => void) | undefined;
   /** Cleared after the first warning. Also `undefined` if warnings are disabled. */
   #warn: ((text: string) => void) | undefined;
   #closing: Promise<void> | null = null;
 
-  constructor(parts: ClientParts, options: ClientOptions) {
-    const { keepAlives, listeners, requests, sessions } = componentsOf(parts, options);
+  constructor(deps: ClientDeps, options: ClientOptions) {
+    const { keepAlives, listeners, requests, sessions } = createComponents(deps, options);
     this.#listeners = listeners;
     this.#keepAlives = keepAlives;
     this.#sessions = sessions;
     this.#requests = requests;
     this.#keys = new KeySpaces(requests);
     this.#watches = new Watches(requests, sessions);
-    this.#cleanups = new Cleanups(requests.parts);
+    this.#cleanups = new Cleanups(requests.deps);
     this.#leases = new Leases(requests, keepAlives, this.#cleanups);
     this.#queues = {
       joins: new JoinLimiter(),
@@ -149,11 +161,11 @@ export class Client {
       read: (...args) => this.read(...args),
       walk: (...args) => this.walk(...args),
       watch: (...args) => this.watch(...args),
-      firstPage: (...args) => firstPage(requests, ...args),
+      firstPage: (...args) => readFirstPage(requests, ...args),
     };
     this.admin = new Admin(requests);
-    this.#whenClosed = parts.closed;
-    this.#warn = parts.warn;
+    this.#onClosed = deps.closed;
+    this.#warn = deps.warn;
     bindMethods(this);
   }
 
@@ -210,8 +222,8 @@ export class Client {
    * @throws The same errors as `get`.
    */
   async read(path: string, options: ReadOptions = {}): Promise<Reading> {
-    const action = `Cannot get ${aText(path, 'path')}`;
-    this.#noteSlash(path);
+    const action = `Cannot get ${checkString(path, 'path')}`;
+    this.#warnIfRelative(path);
     const captured = captureOptions(options, readRules);
     const reply = await this.#requests.read(action, { kind: 'get', path }, captured);
     const { ageMs, at } = reply;
@@ -249,14 +261,14 @@ export class Client {
     body: Uint8Array | string,
     ...terms: [(SetOptions | number)?, LeaseOptions?]
   ): Promise<number> {
-    const action = `Cannot set ${aText(path, 'path')}`;
-    const bytes = aBody(body);
-    const { guard, ifRevision, options } = writeTerms(terms);
+    const action = `Cannot set ${checkString(path, 'path')}`;
+    const bytes = copyBody(body);
+    const { guard, ifRevision, options } = parseWriteArguments(terms);
     if (ifRevision !== null) {
-      return this.#ifAt(action, ifRevision, put(path, bytes, options), options);
+      return this.#writeIfRevision(action, ifRevision, put(path, bytes, options), options);
     }
-    const size = sizeOf(action, path, bytes);
-    const lease = heldLease(action, options.lease);
+    const size = estimateWriteSize(action, path, bytes);
+    const lease = toLiveLeaseId(action, options.lease);
     const request = { kind: 'set', path, body: bytes, rev: guard, lease } as const;
     return (await this.#requests.ask(action, request, options, { size })).revision;
   }
@@ -271,9 +283,9 @@ export class Client {
   delete(path: string, terms?: DeleteOptions | number, options?: CallOptions): Promise<number>;
   delete(path: string, guard: number, options?: CallOptions): Promise<number>;
   async delete(path: string, ...terms: [(DeleteOptions | number)?, CallOptions?]): Promise<number> {
-    const action = `Cannot delete ${aText(path, 'path')}`;
-    const { guard, ifRevision, options } = writeTerms(terms);
-    if (ifRevision !== null) return this.#ifAt(action, ifRevision, del(path), options);
+    const action = `Cannot delete ${checkString(path, 'path')}`;
+    const { guard, ifRevision, options } = parseWriteArguments(terms);
+    if (ifRevision !== null) return this.#writeIfRevision(action, ifRevision, del(path), options);
     const request = { kind: 'delete', path, rev: guard } as const;
     return (await this.#requests.ask(action, request, options)).revision;
   }
@@ -282,7 +294,7 @@ export class Client {
    * Applies `operation` if the file was last written at `revision`. A guard would also accept a
    * missing file.
    */
-  async #ifAt(
+  async #writeIfRevision(
     action: string,
     revision: number,
     operation: OperationOf<'set' | 'delete'>,
@@ -310,10 +322,10 @@ export class Client {
     options: LeaseOptions = {},
   ): Promise<Created> {
     const captured = captureOptions(options, createRules);
-    const action = `Cannot create ${aText(prefix, 'prefix')}`;
-    const bytes = aBody(body);
-    const size = sizeOf(action, prefix, bytes);
-    const lease = heldLease(action, captured.lease);
+    const action = `Cannot create ${checkString(prefix, 'prefix')}`;
+    const bytes = copyBody(body);
+    const size = estimateWriteSize(action, prefix, bytes);
+    const lease = toLiveLeaseId(action, captured.lease);
     const request = { kind: 'create', prefix, body: bytes, lease } as const;
     const { path, revision } = await this.#requests.ask(action, request, captured, { size });
     return { path, revision };
@@ -333,9 +345,9 @@ export class Client {
    */
   async count(path: string, delta: number, options: CountOptions = {}): Promise<Counted> {
     const captured = captureOptions(options, countRules);
-    const action = `Cannot count ${aText(path, 'path')}`;
-    aWhole(delta, 'delta');
-    const rev = aWhole(captured.guard ?? -1, 'guard');
+    const action = `Cannot count ${checkString(path, 'path')}`;
+    checkInteger(delta, 'delta');
+    const rev = checkInteger(captured.guard ?? -1, 'guard');
     const request = { kind: 'count', path, delta, rev } as const;
     const { revision, value } = await this.#requests.ask(action, request, captured);
     return { value, revision };
@@ -357,7 +369,7 @@ export class Client {
     const { bounds, branches, size } = captureTransaction(action, transaction, options);
     const request = { kind: 'transact', ...branches } as const;
     const reply = await this.#requests.ask(action, request, bounds, { size });
-    return decisionOf(action, branches, reply) as Decision<T, F>;
+    return toDecision(action, branches, reply) as Decision<T, F>;
   }
 
   /** Commits a write that changes no file, and returns its revision. */
@@ -393,7 +405,7 @@ export class Client {
    */
   async renew(lease: Lease | number, options: CallOptions = {}): Promise<number | null> {
     const captured = captureOptions(options, callRules);
-    return this.#leases.leftMs(`Cannot renew lease ${idOf(lease)}`, lease, true, captured);
+    return this.#leases.leftMs(`Cannot renew lease ${toLeaseId(lease)}`, lease, true, captured);
   }
 
   /** Returns the length, remaining time and paths of a lease, or `null` if it does not exist. */
@@ -431,9 +443,9 @@ export class Client {
    */
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {
     const captured = captureLockOptions(options, lockRules);
-    const action = `Cannot get the lock ${aText(path, 'path')}`;
+    const action = `Cannot get the lock ${checkString(path, 'path')}`;
     return this.#within(action, captured, (bounds) =>
-      lock(this.#queues, path, { ...captured, ...bounds }),
+      acquireLock(this.#queues, path, { ...captured, ...bounds }),
     );
   }
 
@@ -444,7 +456,7 @@ export class Client {
    */
   async tryLock(path: string, options: LockOptions = {}): Promise<Lock | null> {
     const captured = captureLockOptions(options, tryLockRules);
-    const action = `Cannot try the lock ${aText(path, 'path')}`;
+    const action = `Cannot try the lock ${checkString(path, 'path')}`;
     return this.#within(action, captured, (bounds) =>
       tryLock(this.#queues, path, { ...captured, ...bounds }),
     );
@@ -461,11 +473,11 @@ export class Client {
   ): Promise<Lock | null> {
     const captured = captureOptions(options, callRules);
     const { path, token } = noted;
-    aText(path, 'path');
-    aWhole(token, 'token');
-    const id = idOf(noted.lease);
+    checkString(path, 'path');
+    checkInteger(token, 'token');
+    const id = toLeaseId(noted.lease);
     const leftMs = await this.renew(id, captured);
-    const goodUntilMs = this.#requests.parts.clock.now() + (leftMs ?? 0);
+    const goodUntilMs = this.#requests.deps.clock.now() + (leftMs ?? 0);
     const report = leftMs === null ? null : await this.lease(id, captured);
     const file = report && (await this.get(path, captured));
     if (report === null || file?.created !== token) return null;
@@ -489,8 +501,8 @@ export class Client {
     options: CampaignOptions = {},
   ): Promise<Leadership> {
     const captured = captureOptions(options, campaignRules);
-    const action = `Cannot campaign at ${aText(path, 'path')}`;
-    const bytes = aBody(value);
+    const action = `Cannot campaign at ${checkString(path, 'path')}`;
+    const bytes = copyBody(value);
     return this.#within(action, captured, (bounds) =>
       campaign(this.#queues, path, bytes, { ...captured, ...bounds }),
     );
@@ -498,7 +510,7 @@ export class Client {
 
   /** Returns the leader of the election at `path`, or `null` if there is none. */
   async leader(path: string, options: CallOptions = {}): Promise<Leader | null> {
-    return leader(this.#queues, path, captureOptions(options, readRules));
+    return getLeader(this.#queues, path, captureOptions(options, readRules));
   }
 
   /**
@@ -510,8 +522,8 @@ export class Client {
     path: string,
     options: EventOptions = {},
   ): AsyncIterableIterator<Leader | null, undefined> {
-    aText(path, 'path');
-    return loop(captureOptions(options, loopRules), (bounds) =>
+    checkString(path, 'path');
+    return cancellableIterator(captureOptions(options, loopRules), (bounds) =>
       observe(this.#queues, path, bounds),
     );
   }
@@ -541,16 +553,18 @@ export class Client {
    * Only warns, because reading a relative path has always returned nothing and programs may rely
    * on that.
    */
-  #noteSlash(path: string): void {
+  #warnIfRelative(path: string): void {
     if (path.startsWith('/') || this.#warn === undefined) return;
-    this.#warn(`No file can exist at "${shown(path)}": a path must start with a slash`);
+    this.#warn(
+      `No file can exist at "${truncateForMessage(path)}": a path must start with a slash`,
+    );
     this.#warn = undefined;
   }
 
   /** Returns the metadata of the file or directory at `path`, or `null` if it does not exist. */
   async stat(path: string, options: ReadOptions = {}): Promise<FileStat | null> {
-    const action = `Cannot stat ${aText(path, 'path')}`;
-    this.#noteSlash(path);
+    const action = `Cannot stat ${checkString(path, 'path')}`;
+    this.#warnIfRelative(path);
     const captured = captureOptions(options, readRules);
     const reply = await this.#requests.read(action, { kind: 'stat', path }, captured);
     const { by, count, created, lease, revision, what } = reply;
@@ -567,7 +581,7 @@ export class Client {
    */
   list(path: string, options: ListOptions = {}): Listing<string> {
     const captured = captureOptions(options, listRules);
-    const action = `Cannot list ${aText(path, 'path')}`;
+    const action = `Cannot list ${checkString(path, 'path')}`;
     return this.#requests.listing<string>(
       captured,
       (name) => name,
@@ -589,7 +603,7 @@ export class Client {
    */
   walk(glob: string, options: ListOptions = {}): Listing<WalkedFile> {
     const captured = captureOptions(options, listRules);
-    const action = `Cannot walk ${aText(glob, 'glob')}`;
+    const action = `Cannot walk ${checkString(glob, 'glob')}`;
     return this.#requests.listing<WalkedFile>(
       captured,
       (file) => file.path,
@@ -609,7 +623,7 @@ export class Client {
    * ERR_CANCELLED.
    */
   async wait(glob: string, from: number, options: WaitOptions = {}): Promise<Event> {
-    const action = `Cannot wait for ${aText(glob, 'glob')}`;
+    const action = `Cannot wait for ${checkString(glob, 'glob')}`;
     return this.#within(action, captureOptions(options, waitRules), (bounds) =>
       this.#watches.first(action, glob, from, bounds),
     );
@@ -627,7 +641,7 @@ export class Client {
    * the state again and watch from there (see `oldestRevision`).
    */
   watch(glob: string, options: WatchOptions = {}): AsyncIterableIterator<Event, undefined> {
-    const action = `Cannot watch ${aText(glob, 'glob')}`;
+    const action = `Cannot watch ${checkString(glob, 'glob')}`;
     return this.#watches.start(action, glob, captureOptions(options, watchRules));
   }
 
@@ -644,8 +658,10 @@ export class Client {
     glob: string,
     options: EventOptions = {},
   ): AsyncIterableIterator<ReadonlyMap<string, FollowedFile>, undefined> {
-    aText(glob, 'glob');
-    return loop(captureOptions(options, loopRules), (bounds) => follow(this, glob, bounds));
+    checkString(glob, 'glob');
+    return cancellableIterator(captureOptions(options, loopRules), (bounds) =>
+      followFiles(this, glob, bounds),
+    );
   }
 
   /**
@@ -661,13 +677,13 @@ export class Client {
    */
   async service(name: string, options: ServiceOptions = {}): Promise<Service> {
     const captured = captureOptions(options, serviceRules);
-    const why = whyNoName(aText(name, 'name') && name);
-    if (why !== null)
-      throw new TypeError(`${JSON.stringify(name)} is not a valid service name: ${why}`);
+    const reason = checkServiceName(checkString(name, 'name') && name);
+    if (reason !== null)
+      throw new TypeError(`${JSON.stringify(name)} is not a valid service name: ${reason}`);
     const { signal, tag = null } = captured;
-    if (tag !== null) aText(tag, 'tag');
+    if (tag !== null) checkString(tag, 'tag');
     return this.#within(`Cannot follow service ${name}`, captured, (bounds) =>
-      followService(this, this.#requests.parts, { name, tag }, bounds, signal),
+      followService(this, this.#requests.deps, { name, tag }, bounds, signal),
     );
   }
 
@@ -684,11 +700,11 @@ export class Client {
   ): Promise<Registration> {
     const captured = captureOptions(options, callRules);
     checkOptionNames(instance, instanceRules);
-    const checked = checkedInstance(service, instance);
-    const parts = { ...this.#requests.parts, keepAlives: this.#keepAlives, leases: this.#leases };
-    const registered = new Registered(this, parts, service, checked);
-    this.#registered.add(registered);
-    onAbort(registered.lost, () => this.#registered.delete(registered));
+    const checked = validateInstance(service, instance);
+    const deps = { ...this.#requests.deps, keepAlives: this.#keepAlives, leases: this.#leases };
+    const registered = new ActiveRegistration(this, deps, service, checked);
+    this.#registrations.add(registered);
+    onAbort(registered.lost, () => this.#registrations.delete(registered));
     const action = `Cannot register ${service}`;
     await this.#within(action, captured, ({ signal }) => registered.startWithin(action, signal));
     return registered;
@@ -754,14 +770,16 @@ export class Client {
   }
 
   async #close(): Promise<void> {
-    await Promise.all([...this.#registered].map((registered) => registered.closeWithin(closeMs)));
+    await Promise.all(
+      [...this.#registrations].map((registered) => registered.closeWithin(deregisterTimeoutMs)),
+    );
     this.#cleanups.close();
     this.#sessions.close();
     const leases = this.#keepAlives.close();
-    await this.#requests.parts.connections.close(
+    await this.#requests.deps.connections.close(
       leases.map((lease) => ({ kind: 'revoke', tag: 0, lease, ...sessionless })),
     );
-    this.#whenClosed?.();
+    this.#onClosed?.();
   }
 
   #within<T>(
@@ -769,7 +787,7 @@ export class Client {
     options: WaitOptions,
     wait: (bounds: EventOptions) => Promise<T>,
   ): Promise<T> {
-    return within(this.#requests.parts.clock, action, options, wait);
+    return withTimeout(this.#requests.deps.clock, action, options, wait);
   }
 }
 
@@ -779,5 +797,5 @@ function captureLockOptions(
   rules: OptionRules<keyof LockOptions>,
 ): LockOptions {
   const captured = captureOptions(options, rules);
-  return captured.body === undefined ? captured : { ...captured, body: aBody(captured.body) };
+  return captured.body === undefined ? captured : { ...captured, body: copyBody(captured.body) };
 }

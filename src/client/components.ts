@@ -1,19 +1,19 @@
 import { limits } from '../base/index.ts';
-import { aLeaseLength, aText, aTime } from './arguments.ts';
+import { checkDuration, checkLeaseLength, checkString } from './arguments.ts';
 import { ConnectionManager } from './connection-manager.ts';
-import { Listeners } from './events.ts';
+import { ConnectionEvents } from './events.ts';
 import { KeepAlives } from './keep-alives.ts';
 import { Requests } from './requests.ts';
 import { SessionManager } from './session-manager.ts';
-import type { ClientOptions, ClientParts } from './types.ts';
+import type { ClientDeps, ClientOptions } from './types.ts';
 
 /** Longer than the node's own timeout, so that the node's response arrives first. */
 const requestTimeoutMs = limits.requestTimeoutMs + 500;
 const connectTimeoutMs = 1500;
 
-type Components = {
+type ClientComponents = {
   readonly keepAlives: KeepAlives;
-  readonly listeners: Listeners;
+  readonly listeners: ConnectionEvents;
   readonly requests: Requests;
   readonly sessions: SessionManager;
 };
@@ -21,17 +21,17 @@ type Components = {
 /**
  * Creates the internal components of a client. @throws TypeError or RangeError for invalid options.
  */
-export function componentsOf(parts: ClientParts, options: ClientOptions): Components {
+export function createComponents(deps: ClientDeps, options: ClientOptions): ClientComponents {
   if (options.addresses.length === 0) throw new RangeError('A client needs an address');
-  const timeoutMs = aTime(options.requestTimeoutMs ?? requestTimeoutMs, 'requestTimeoutMs');
+  const timeoutMs = checkDuration(options.requestTimeoutMs ?? requestTimeoutMs, 'requestTimeoutMs');
   const { sessionLengthMs = 30_000 } = options;
   const lengthMs =
-    sessionLengthMs === null ? null : aLeaseLength(sessionLengthMs, 'sessionLengthMs');
+    sessionLengthMs === null ? null : checkLeaseLength(sessionLengthMs, 'sessionLengthMs');
   for (const name of ['clusterName', 'secret', 'client'] as const) {
-    aText(options[name] ?? '', name, Number.POSITIVE_INFINITY);
+    checkString(options[name] ?? '', name, Number.POSITIVE_INFINITY);
   }
-  const { clock, dial, logger = null, prng } = parts;
-  const listeners = new Listeners(clock);
+  const { clock, dial, logger = null, prng } = deps;
+  const listeners = new ConnectionEvents(clock);
   const connections = new ConnectionManager(
     { dial, clock, prng, logger, events: listeners },
     {
@@ -42,7 +42,10 @@ export function componentsOf(parts: ClientParts, options: ClientOptions): Compon
       lineage: options.lineage ?? null,
       secret: options.secret ?? '',
       client: options.client ?? 'doozer',
-      connectTimeoutMs: aTime(options.connectTimeoutMs ?? connectTimeoutMs, 'connectTimeoutMs'),
+      connectTimeoutMs: checkDuration(
+        options.connectTimeoutMs ?? connectTimeoutMs,
+        'connectTimeoutMs',
+      ),
     },
   );
   const common = { connections, clock, prng };

@@ -1,11 +1,11 @@
-import { ClusterError, epochText, type Lineage, limits, type Prng } from '../base/index.ts';
+import { ClusterError, formatEpoch, type Lineage, limits, type Prng } from '../base/index.ts';
 import type { Clock, Dial, Logger, Timer } from '../io/interfaces/index.ts';
 import { type NativeReply, type NativeRequest, nativeProtocol } from '../protocol/native/index.ts';
 import { AddressBook } from './address-book.ts';
-import { pauseMs } from './back-off.ts';
 import { type Connection, openConnection, type PendingRequest } from './connection.ts';
 import { type DialOutcome, dialFirst } from './dial-first.ts';
-import type { Listeners } from './events.ts';
+import type { ConnectionEvents } from './events.ts';
+import { retryDelayMs } from './retry-delay.ts';
 
 /**
  * The interval between member list refreshes. An idle client also replaces a lost connection within
@@ -21,17 +21,17 @@ const headStartMs = 250;
  */
 const doublingsMax = 2;
 /** How long a closing client waits for the responses to its final requests. */
-const lastAnswersMs = 500;
+const closeTimeoutMs = 500;
 
-type Parts = {
+type Deps = {
   readonly dial: Dial;
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger: Logger | null;
-  readonly events: Pick<Listeners, 'tell'>;
+  readonly events: Pick<ConnectionEvents, 'tell'>;
 };
 
-type Options = {
+type ConnectionManagerOptions = {
   readonly addresses: readonly string[];
   /** Nodes to use whenever one of them is reachable. */
   readonly prefer: readonly string[];
@@ -54,9 +54,9 @@ type Options = {
  * connection.
  */
 export class ConnectionManager {
-  readonly #parts: Parts;
-  readonly #options: Options;
-  readonly #book: AddressBook;
+  readonly #deps: Deps;
+  readonly #options: ConnectionManagerOptions;
+  readonly #addressBook: AddressBook;
   /** Requests waiting for a connection or for capacity on it, in arrival order. */
   readonly #waiting = new Set<PendingRequest>();
   #connection: Connection | null = null;
@@ -64,7 +64,7 @@ export class ConnectionManager {
   readonly #retired = new Set<Connection>();
   #dialling = false;
   /** The delay before the next round of dialling. A new request cuts a `leisurely` delay short. */
-  #pause: { readonly timer: Timer; readonly leisurely: boolean } | null = null;
+  #redial: { readonly timer: Timer; readonly leisurely: boolean } | null = null;
   #rounds = 0;
   #slowRounds = 0;
   #closed = false;
@@ -72,14 +72,14 @@ export class ConnectionManager {
    * The cluster that this client's revisions belong to. Another cluster at an old address must not
    * be mistaken for it.
    */
-  #cluster: Lineage | null;
+  #lineage: Lineage | null;
   #lastFailure: ClusterError | null = null;
 
-  constructor(parts: Parts, options: Options) {
-    this.#parts = parts;
+  constructor(deps: Deps, options: ConnectionManagerOptions) {
+    this.#deps = deps;
     this.#options = options;
-    this.#cluster = options.lineage;
-    this.#book = new AddressBook(options.addresses, parts.prng, options.prefer);
+    this.#lineage = options.lineage;
+    this.#addressBook = new AddressBook(options.addresses, deps.prng, options.prefer);
   }
 
   get isConnected(): boolean {
@@ -98,11 +98,11 @@ export class ConnectionManager {
 
   /** Updates the addresses from the cluster's member list. */
   learn(addresses: readonly string[]): void {
-    if (!this.#options.onlyThese) this.#book.learn(addresses);
+    if (!this.#options.onlyThese) this.#addressBook.setMembers(addresses);
   }
 
-  #hear(addresses: readonly string[]): void {
-    if (!this.#options.onlyThese) this.#book.hear(addresses);
+  #addHints(addresses: readonly string[]): void {
+    if (!this.#options.onlyThese) this.#addressBook.setHints(addresses);
   }
 
   /** Sends the request now, or as soon as a connection has capacity. */
@@ -111,23 +111,23 @@ export class ConnectionManager {
     const connection = this.#connection;
     if (
       connection !== null &&
-      (!needsRoom(pending) || (connection.hasRoom && !this.#waiting.size))
+      (!needsCapacity(pending) || (connection.hasCapacity && !this.#waiting.size))
     ) {
       return connection.send(pending);
     }
     if (this.#waiting.size >= limits.proposalsMax) {
       // Reject after a delay, because a caller that retries in a loop would starve the event loop.
-      const { clock, prng } = this.#parts;
-      clock.after(pauseMs(0, prng), () => pending.refused(overloaded()));
+      const { clock, prng } = this.#deps;
+      clock.after(retryDelayMs(0, prng), () => pending.refused(overloaded()));
       return;
     }
     this.#waiting.add(pending);
-    this.#seek();
+    this.#ensureConnecting();
   }
 
   /** Tries `address` first for the next connection. */
   prefer(address: string): void {
-    if (!this.#options.onlyThese) this.#book.prefer(address);
+    if (!this.#options.onlyThese) this.#addressBook.prefer(address);
   }
 
   /** Removes a request from the queue. */
@@ -141,28 +141,28 @@ export class ConnectionManager {
    */
   async close(last: readonly NativeRequest[]): Promise<void> {
     this.#closed = true;
-    this.#pause?.timer.cancel();
+    this.#redial?.timer.cancel();
     for (const connection of this.#retired) connection.end(closed());
-    this.#refuseAll(closed());
+    this.#rejectAll(closed());
     const connection = this.#connection;
     if (connection === null) return;
     connection.clear(closed());
-    if (last.length > 0) await this.#answersTo(last, connection);
+    if (last.length > 0) await this.#sendAndWait(last, connection);
     connection.end(closed());
   }
 
   /** Resolves when all responses have arrived, the connection is lost, or the timeout expires. */
-  #answersTo(requests: readonly NativeRequest[], connection: Connection): Promise<void> {
+  #sendAndWait(requests: readonly NativeRequest[], connection: Connection): Promise<void> {
     return new Promise((resolve) => {
-      const timer = this.#parts.clock.after(lastAnswersMs, resolve);
+      const timer = this.#deps.clock.after(closeTimeoutMs, resolve);
       let open = requests.length;
-      const over = (): void => {
+      const onDone = (): void => {
         open -= 1;
         if (open > 0) return;
         timer.cancel();
         resolve();
       };
-      for (const request of requests) connection.send(pendingOnce(request, true, over));
+      for (const request of requests) connection.send(pendingOnce(request, true, onDone));
     });
   }
 
@@ -170,16 +170,16 @@ export class ConnectionManager {
    * Starts looking for a node if necessary: immediately if requests are waiting, otherwise after a
    * delay.
    */
-  #seek(): void {
+  #ensureConnecting(): void {
     if (this.#closed || this.#connection !== null || this.#dialling) return;
     if (this.#waiting.size === 0) {
-      const { prng } = this.#parts;
-      if (this.#pause === null) this.#pauseFor(refreshMs / 2 + prng.below(refreshMs / 2), true);
+      const { prng } = this.#deps;
+      if (this.#redial === null) this.#redialAfter(refreshMs / 2 + prng.below(refreshMs / 2), true);
       return;
     }
-    if (this.#pause?.leisurely === false) return;
-    this.#pause?.timer.cancel();
-    this.#pause = null;
+    if (this.#redial?.leisurely === false) return;
+    this.#redial?.timer.cancel();
+    this.#redial = null;
     this.#dial();
   }
 
@@ -191,11 +191,11 @@ export class ConnectionManager {
     const failed = (tookMs: number): void => {
       isSlow &&= tookMs >= timeoutMs / 2;
     };
-    void this.#race(this.#book.inOrder(), timeoutMs, failed).then((outcome) => {
+    void this.#race(this.#addressBook.inOrder(), timeoutMs, failed).then((outcome) => {
       this.#dialling = false;
       this.#slowRounds = outcome.kind === 'lost' && isSlow ? this.#slowRounds + 1 : 0;
-      if (outcome.kind === 'won') this.#up(outcome.value);
-      else this.#roundLost([...outcome.failures.values()]);
+      if (outcome.kind === 'won') this.#onConnected(outcome.value);
+      else this.#onRoundFailed([...outcome.failures.values()]);
     });
   }
 
@@ -204,7 +204,7 @@ export class ConnectionManager {
     timeoutMs: number,
     failedAfter: (tookMs: number) => void,
   ): Promise<DialOutcome<Connection>> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const { client, clusterName, secret } = this.#options;
     const hello = { version: nativeProtocol.newest, clusterName, secret, client };
     return dialFirst(addresses, headStartMs, {
@@ -212,81 +212,86 @@ export class ConnectionManager {
       attempt: async (address) => {
         const startedMs = clock.now();
         try {
-          return this.#checked(await openConnection(address, { ...this.#parts, hello, timeoutMs }));
+          return this.#verifyCluster(
+            await openConnection(address, { ...this.#deps, hello, timeoutMs }),
+          );
         } catch (error) {
           failedAfter(clock.now() - startedMs);
           throw error;
         }
       },
       discard: (connection) => connection.end(closed()),
-      failed: (address, error) => this.#noteFailure(address, error),
+      failed: (address, error) => this.#recordFailure(address, error),
     });
   }
 
   /** Switches back to a preferred node once one is reachable again. */
-  async #goNear(far: Connection): Promise<void> {
-    const { near } = this.#book;
-    if (near.length === 0 || near.includes(far.address)) return;
+  async #switchToPreferred(current: Connection): Promise<void> {
+    const { near } = this.#addressBook;
+    if (near.length === 0 || near.includes(current.address)) return;
     const outcome = await this.#race(near, this.#options.connectTimeoutMs, () => {});
     if (outcome.kind === 'lost') return;
-    if (this.#connection !== far || this.#closed) return outcome.value.end(closed());
-    this.#retired.add(far);
-    this.#up(outcome.value);
-    far.retire(
+    if (this.#connection !== current || this.#closed) return outcome.value.end(closed());
+    this.#retired.add(current);
+    this.#onConnected(outcome.value);
+    current.retire(
       new ClusterError('ERR_UNREACHABLE', `Switching to the preferred node ${outcome.address}`),
     );
   }
 
   /** Returns the connection if it leads to the expected cluster. Otherwise closes it and throws. */
-  #checked(connection: Connection): Connection {
-    const known = this.#cluster;
+  #verifyCluster(connection: Connection): Connection {
+    const known = this.#lineage;
     const { address, welcome } = connection;
     const { clusterId, epoch, epochId } = welcome;
     if (known === null) return connection;
     if (clusterId === null) {
-      const why = new ClusterError('ERR_UNREACHABLE', `${address} has not joined a cluster yet`);
-      connection.end(why);
-      throw why;
+      const failure = new ClusterError(
+        'ERR_UNREACHABLE',
+        `${address} has not joined a cluster yet`,
+      );
+      connection.end(failure);
+      throw failure;
     }
     // Two partitions of a broken cluster may each have started an epoch with the same number.
     const isSame = epoch === known.epoch && epochId === known.epochId;
     if (clusterId === known.clusterId && (isSame || epoch > known.epoch)) return connection;
-    const why = new ClusterError(
+    const reason = new ClusterError(
       'ERR_WRONG_CLUSTER',
       clusterId === known.clusterId
-        ? `${address} belongs to epoch ${epochText(welcome)} of the cluster, which is in epoch ${epochText(known)}`
+        ? `${address} belongs to epoch ${formatEpoch(welcome)} of the cluster, which is in epoch ${formatEpoch(known)}`
         : `${address} belongs to cluster ${clusterId}, not to ${known.clusterId}`,
     );
-    connection.end(why);
-    throw why;
+    connection.end(reason);
+    throw reason;
   }
 
-  #noteFailure(address: string, error: Error): void {
-    this.#parts.logger?.debug({ address, reason: error.message }, 'no connection');
-    this.#book.failed(address);
+  #recordFailure(address: string, error: Error): void {
+    this.#deps.logger?.debug({ address, reason: error.message }, 'no connection');
+    this.#addressBook.recordFailure(address);
     if (!(error instanceof ClusterError)) return;
     this.#lastFailure = error;
-    if (error.code === 'ERR_WRONG_CLUSTER') this.#book.forget(address);
+    if (error.code === 'ERR_WRONG_CLUSTER') this.#addressBook.forget(address);
   }
 
-  #up(connection: Connection): void {
+  #onConnected(connection: Connection): void {
     if (this.#closed) return connection.end(closed());
     const { address, welcome } = connection;
     const { boot, clusterId, clusterName, epoch, epochId, members, nodeId: node } = welcome;
-    this.#parts.logger?.debug({ address, node, boot, clusterName }, 'connected');
+    this.#deps.logger?.debug({ address, node, boot, clusterName }, 'connected');
     this.#connection = connection;
     this.#rounds = 0;
     this.#lastFailure = null;
-    if (clusterId !== null) this.#cluster = { clusterId, epoch, epochId };
-    this.#book.worked(address);
-    this.#hear(members.map((member) => member.address));
+    if (clusterId !== null) this.#lineage = { clusterId, epoch, epochId };
+    this.#addressBook.recordSuccess(address);
+    this.#addHints(members.map((member) => member.address));
     connection.start({
-      room: () => this.#drain(),
+      onCapacity: () => this.#drain(),
       avoid: () => this.#retire(connection),
-      members: (addresses) => this.#hear(addresses),
-      over: (why) => this.#down(connection, why),
+      members: (addresses) => this.#addHints(addresses),
+      over: (failure) => this.#onDisconnected(connection, failure),
     });
-    this.#parts.events.tell('connected', address);
+    this.#deps.events.tell('connected', address);
     this.#refreshLater(connection);
     this.#drain();
   }
@@ -295,14 +300,14 @@ export class ConnectionManager {
    * Refreshes the member list periodically, because addresses become obsolete as members change.
    */
   #refreshLater(connection: Connection): void {
-    this.#parts.clock.after(refreshMs, () => {
+    this.#deps.clock.after(refreshMs, () => {
       if (this.#connection !== connection) return;
       // The request is not prompt, because no caller waits for the response.
       const question = pendingOnce({ kind: 'members', tag: 0 }, false, (reply) => {
         if (reply?.kind === 'members') this.learn([...reply.membership.addresses.values()]);
       });
       connection.send(question);
-      void this.#goNear(connection);
+      void this.#switchToPreferred(connection);
       this.#refreshLater(connection);
     });
   }
@@ -310,32 +315,32 @@ export class ConnectionManager {
   #retire(connection: Connection): void {
     if (this.#connection !== connection) return;
     const { address } = connection;
-    this.#parts.logger?.debug({ address }, 'connection retired');
+    this.#deps.logger?.debug({ address }, 'connection retired');
     this.#connection = null;
     this.#retired.add(connection);
-    this.#book.failed(address);
-    const why = new ClusterError('ERR_UNREACHABLE', `${address} is not serving requests`);
-    connection.retire(why);
-    this.#parts.events.tell('disconnected', why);
-    this.#seek();
+    this.#addressBook.recordFailure(address);
+    const failure = new ClusterError('ERR_UNREACHABLE', `${address} is not serving requests`);
+    connection.retire(failure);
+    this.#deps.events.tell('disconnected', failure);
+    this.#ensureConnecting();
   }
 
-  #down(connection: Connection, why: ClusterError): void {
+  #onDisconnected(connection: Connection, failure: ClusterError): void {
     const { address } = connection;
-    this.#parts.logger?.debug({ address, reason: why.message }, 'connection lost');
+    this.#deps.logger?.debug({ address, reason: failure.message }, 'connection lost');
     if (this.#retired.delete(connection) || this.#connection !== connection) return;
     this.#connection = null;
-    this.#book.failed(address);
-    this.#lastFailure = why;
-    if (!this.#closed) this.#parts.events.tell('disconnected', why);
-    this.#seek();
+    this.#addressBook.recordFailure(address);
+    this.#lastFailure = failure;
+    if (!this.#closed) this.#deps.events.tell('disconnected', failure);
+    this.#ensureConnecting();
   }
 
   #drain(): void {
     for (const pending of this.#waiting) {
       const connection = this.#connection;
       if (connection === null) return;
-      if (needsRoom(pending) && !connection.hasRoom) continue;
+      if (needsCapacity(pending) && !connection.hasCapacity) continue;
       this.#waiting.delete(pending);
       connection.send(pending);
     }
@@ -345,33 +350,34 @@ export class ConnectionManager {
    * Handles a round in which every address failed. Retries after a backoff, unless all failures are
    * permanent.
    */
-  #roundLost(failures: readonly Error[]): void {
+  #onRoundFailed(failures: readonly Error[]): void {
     const bug = failures.find((failure) => !(failure instanceof ClusterError));
     if (bug !== undefined) throw bug;
     if (this.#closed) return;
     const [first] = failures;
-    const hopeless = failures.every((f) => f instanceof ClusterError && f.retry === 'never');
-    if (hopeless && first instanceof ClusterError) return this.#refuseAll(first);
-    if (this.#waiting.size === 0) this.#seek();
-    else this.#pauseFor(pauseMs(this.#rounds++, this.#parts.prng), false);
+    const isPermanent = failures.every((f) => f instanceof ClusterError && f.retry === 'never');
+    if (isPermanent && first instanceof ClusterError) return this.#rejectAll(first);
+    if (this.#waiting.size === 0) this.#ensureConnecting();
+    else this.#redialAfter(retryDelayMs(this.#rounds++, this.#deps.prng), false);
   }
 
-  #pauseFor(ms: number, leisurely: boolean): void {
-    const timer = this.#parts.clock.after(ms, () => {
-      this.#pause = null;
+  #redialAfter(ms: number, leisurely: boolean): void {
+    const timer = this.#deps.clock.after(ms, () => {
+      this.#redial = null;
       this.#dial();
     });
-    this.#pause = { timer, leisurely };
+    this.#redial = { timer, leisurely };
   }
 
-  #refuseAll(why: ClusterError): void {
+  #rejectAll(failure: ClusterError): void {
     const waiting = [...this.#waiting];
     this.#waiting.clear();
-    for (const pending of waiting) pending.refused(why);
+    for (const pending of waiting) pending.refused(failure);
   }
 }
 
-const needsRoom = ({ prompt, isUrgent }: PendingRequest): boolean => prompt && isUrgent !== true;
+const needsCapacity = ({ prompt, isUrgent }: PendingRequest): boolean =>
+  prompt && isUrgent !== true;
 
 /**
  * Creates a request that is never retried. The callback receives the reply, or `null` if there is
@@ -380,17 +386,17 @@ const needsRoom = ({ prompt, isUrgent }: PendingRequest): boolean => prompt && i
 const pendingOnce = (
   request: NativeRequest,
   prompt: boolean,
-  over: (reply: NativeReply | null) => void,
+  onDone: (reply: NativeReply | null) => void,
 ): PendingRequest => ({
   prompt,
   size: 0,
   request: (tag) => ({ ...request, tag }),
   reply: (reply) => {
-    over(reply);
+    onDone(reply);
     return 'done';
   },
-  lost: () => over(null),
-  refused: () => over(null),
+  lost: () => onDone(null),
+  refused: () => onDone(null),
 });
 
 const overloaded = (): ClusterError =>

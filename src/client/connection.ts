@@ -1,4 +1,4 @@
-import { assert, ClusterError, limits, oddityOf } from '../base/index.ts';
+import { assert, ClusterError, diagnoseSecret, limits } from '../base/index.ts';
 import type { Clock, Dial, Socket, Timer } from '../io/interfaces/index.ts';
 import type {
   ClientHello,
@@ -13,7 +13,7 @@ import {
   encodeRequests,
 } from '../protocol/native/index.ts';
 import { deadline } from './deadline.ts';
-import { beatMs, Liveness } from './liveness.ts';
+import { Liveness, livenessTickMs } from './liveness.ts';
 
 type Welcome = Extract<ServerHello, { kind: 'welcome' }>;
 
@@ -36,13 +36,13 @@ export type PendingRequest = {
    * Called when the connection is lost. `taken` says whether the node may have accepted the
    * request.
    */
-  readonly lost: (why: ClusterError, taken: 'maybe' | 'no') => void;
+  readonly lost: (failure: ClusterError, taken: 'maybe' | 'no') => void;
   /** Called when the request is removed from the queue because no node can accept it. */
-  readonly refused: (why: ClusterError) => void;
+  readonly refused: (failure: ClusterError) => void;
 };
 
 /** The maximum number of requests in one message. */
-const requestsTogether = 512;
+const batchRequestsMax = 512;
 /**
  * The tag of pings and unsolicited messages. The client does not wait for a pong, since any message
  * proves liveness.
@@ -53,18 +53,18 @@ const pingTag = 0;
  * A stopping node responds to the requests that it accepted and then sends this message with the
  * ping tag. Requests without a response by then were never accepted.
  */
-const isGoodbye = (reply: NativeReply): reply is Extract<NativeReply, { kind: 'error' }> =>
+const isShutdownNotice = (reply: NativeReply): reply is Extract<NativeReply, { kind: 'error' }> =>
   reply.tag === pingTag && reply.kind === 'error' && reply.code === 'ERR_STOPPED';
 
-type Handlers = {
+type ConnectionHandlers = {
   /** The connection has capacity for more requests. */
-  readonly room: () => void;
+  readonly onCapacity: () => void;
   /** The node is not serving well, so the client should switch to another. */
   readonly avoid: () => void;
   /** The node pushed a new member list. */
   readonly members: (addresses: readonly string[]) => void;
   /** The connection closed. Its requests are notified afterwards. */
-  readonly over: (why: ClusterError) => void;
+  readonly over: (failure: ClusterError) => void;
 };
 
 /** An established connection to one node, and the requests in flight on it. */
@@ -73,22 +73,22 @@ export class Connection {
   readonly welcome: Welcome;
   readonly #socket: Socket;
   readonly #clock: Clock;
-  readonly #open = new Map<number, PendingRequest>();
+  readonly #inFlight = new Map<number, PendingRequest>();
   readonly #liveness = new Liveness();
   /** Requests collected in this event loop iteration, to be sent as one message. */
   #outbox: NativeRequest[] = [];
   #outboxBytes = 0;
   #flushing = false;
   #lastTag = pingTag;
-  #promptOpen = 0;
-  #bytesOpen = 0;
+  #promptInFlight = 0;
+  #bytesInFlight = 0;
   /** A request timed out, and no successful response has arrived since. */
   #wasLate = false;
   #progressAtMs = Number.NEGATIVE_INFINITY;
-  #beat: Timer | null = null;
-  #over: ClusterError | null = null;
-  #retired: ClusterError | null = null;
-  #handlers: Handlers | null = null;
+  #heartbeatTimer: Timer | null = null;
+  #closeReason: ClusterError | null = null;
+  #retireReason: ClusterError | null = null;
+  #handlers: ConnectionHandlers | null = null;
 
   constructor(address: string, welcome: Welcome, socket: Socket, clock: Clock) {
     this.address = address;
@@ -97,59 +97,60 @@ export class Connection {
     this.#clock = clock;
   }
 
-  start(handlers: Handlers): void {
+  start(handlers: ConnectionHandlers): void {
     this.#handlers = handlers;
-    if (this.#over === null) this.#nextBeat();
-    else handlers.over(this.#over);
+    if (this.#closeReason === null) this.#scheduleHeartbeat();
+    else handlers.over(this.#closeReason);
   }
 
   /**
    * True if another prompt request may be sent. Requests in flight are limited in number and bytes.
    */
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return (
-      this.#promptOpen < limits.requestsPerConnectionMax && this.#bytesOpen < limits.unsentBytesMax
+      this.#promptInFlight < limits.requestsPerConnectionMax &&
+      this.#bytesInFlight < limits.unsentBytesMax
     );
   }
 
   /** Sends the request in a batch with the others of this event loop iteration. */
   send(pending: PendingRequest): void {
-    assert(this.#over === null, 'requests are sent only over an open connection');
-    assert(this.#retired === null, 'requests are not sent over a retired connection');
-    const tag = this.#freeTag();
+    assert(this.#closeReason === null, 'requests are sent only over an open connection');
+    assert(this.#retireReason === null, 'requests are not sent over a retired connection');
+    const tag = this.#nextTag();
     const request = pending.request(tag, this);
-    this.#open.set(tag, pending);
-    if (pending.prompt) this.#promptOpen += 1;
-    this.#bytesOpen += pending.size;
-    this.#post(request, pending.size);
+    this.#inFlight.set(tag, pending);
+    if (pending.prompt) this.#promptInFlight += 1;
+    this.#bytesInFlight += pending.size;
+    this.#enqueue(request, pending.size);
   }
 
   /** Sends a request that has no reply. */
   notify(request: NativeRequest): void {
-    if (this.#over === null) this.#post(request, 0);
+    if (this.#closeReason === null) this.#enqueue(request, 0);
   }
 
   /** Stops waiting for the response to `tag`. A watch is also cancelled on the node. */
   forget(tag: number): void {
-    const hadRoom = this.hasRoom;
-    const pending = this.#close(tag);
+    const hadCapacity = this.hasCapacity;
+    const pending = this.#removeRequest(tag);
     if (pending !== null && !pending.prompt) this.notify({ kind: 'cancel', tag });
     // Deferred, because the signal that cancelled this request may also cancel the queued ones.
-    if (!hadRoom && this.hasRoom) this.#clock.soon(() => this.#handlers?.room());
+    if (!hadCapacity && this.hasCapacity) this.#clock.soon(() => this.#handlers?.onCapacity());
   }
 
   /**
    * Sends new requests to another node. Requests in flight may still complete on this connection.
    */
   avoid(): void {
-    if (this.#over === null && this.#retired === null) this.#handlers?.avoid();
+    if (this.#closeReason === null && this.#retireReason === null) this.#handlers?.avoid();
   }
 
   /**
    * Records that a request timed out. `isLong` means that a healthy node would have responded in
    * that time.
    */
-  late(isLong: boolean): void {
+  recordTimeout(isLong: boolean): void {
     // Two timeouts in a row also count. Otherwise requests with short timeouts would never detect a
     // partitioned node.
     if (isLong || this.#wasLate) this.avoid();
@@ -160,37 +161,37 @@ export class Connection {
    * Stops accepting requests. Watches are lost immediately. The connection stays open for the other
    * requests in flight, because only their responses reveal their effect.
    */
-  retire(why: ClusterError): void {
-    if (this.#over !== null || this.#retired !== null) return;
-    if (this.#promptOpen === 0) return this.end(why);
-    this.#retired = why;
-    const watches = [...this.#open].filter(([, { prompt }]) => !prompt);
-    for (const [tag] of watches) this.#close(tag);
-    for (const [, watch] of watches) watch.lost(why, 'no');
+  retire(failure: ClusterError): void {
+    if (this.#closeReason !== null || this.#retireReason !== null) return;
+    if (this.#promptInFlight === 0) return this.end(failure);
+    this.#retireReason = failure;
+    const watches = [...this.#inFlight].filter(([, { prompt }]) => !prompt);
+    for (const [tag] of watches) this.#removeRequest(tag);
+    for (const [, watch] of watches) watch.lost(failure, 'no');
   }
 
   /**
    * Reports all requests in flight as lost, but stays open for the final requests of a closing
    * client.
    */
-  clear(why: ClusterError): void {
-    const lost = [...this.#open];
-    for (const [tag] of lost) this.#close(tag);
-    for (const [, pending] of lost) pending.lost(why, 'maybe');
+  clear(failure: ClusterError): void {
+    const lost = [...this.#inFlight];
+    for (const [tag] of lost) this.#removeRequest(tag);
+    for (const [, pending] of lost) pending.lost(failure, 'maybe');
   }
 
   /** Closes the connection and reports the requests in flight as lost. Idempotent. */
-  end(why: ClusterError, taken: 'maybe' | 'no' = 'maybe'): void {
-    if (this.#over !== null) return;
-    this.#over = why;
-    this.#beat?.cancel();
+  end(failure: ClusterError, taken: 'maybe' | 'no' = 'maybe'): void {
+    if (this.#closeReason !== null) return;
+    this.#closeReason = failure;
+    this.#heartbeatTimer?.cancel();
     this.#socket.close();
-    const lost = [...this.#open.values()];
-    this.#open.clear();
+    const lost = [...this.#inFlight.values()];
+    this.#inFlight.clear();
     this.#outbox = [];
     // Notify the manager first, because a lost request immediately asks for the next connection.
-    this.#handlers?.over(why);
-    for (const pending of lost) pending.lost(why, taken);
+    this.#handlers?.over(failure);
+    for (const pending of lost) pending.lost(failure, taken);
   }
 
   /** When a slow message last made progress in either direction, or `-Infinity` if none has. */
@@ -200,18 +201,18 @@ export class Connection {
 
   /** A slow message made progress. Pings and replies may be queued behind it. */
   progressed(): void {
-    this.#liveness.heard();
+    this.#liveness.recordActivity();
     this.#progressAtMs = this.#clock.now();
   }
 
   received(bytes: Uint8Array): void {
-    if (this.#over !== null) return;
-    this.#liveness.heard();
+    if (this.#closeReason !== null) return;
+    this.#liveness.recordActivity();
     try {
       for (const reply of decodeReplies(bytes)) {
         this.#handle(reply);
         // The reply may have been the node's shutdown notice.
-        if (this.#over !== null) return;
+        if (this.#closeReason !== null) return;
       }
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
@@ -220,43 +221,43 @@ export class Connection {
     }
     // Always notify: requests triggered by the first replies may have used up capacity that the
     // last replies freed.
-    if (this.hasRoom && this.#over === null) this.#handlers?.room();
+    if (this.hasCapacity && this.#closeReason === null) this.#handlers?.onCapacity();
   }
 
   #handle(reply: NativeReply): void {
     if (reply.kind !== 'error' && reply.tag !== pingTag) this.#wasLate = false;
-    if (isGoodbye(reply)) {
+    if (isShutdownNotice(reply)) {
       return this.end(connectionLost(this.address, reply.detail), 'no');
     }
     if (reply.tag === pingTag && reply.kind === 'members') {
       return this.#handlers?.members([...reply.membership.addresses.values()]);
     }
     // A reply without a pending request is a pong, or the response to an abandoned request.
-    if (this.#open.get(reply.tag)?.reply(reply) === 'done') this.#close(reply.tag);
+    if (this.#inFlight.get(reply.tag)?.reply(reply) === 'done') this.#removeRequest(reply.tag);
   }
 
-  #close(tag: number): PendingRequest | null {
-    const pending = this.#open.get(tag);
+  #removeRequest(tag: number): PendingRequest | null {
+    const pending = this.#inFlight.get(tag);
     if (pending === undefined) return null;
-    this.#open.delete(tag);
-    if (pending.prompt) this.#promptOpen -= 1;
-    this.#bytesOpen -= pending.size;
-    assert(this.#promptOpen >= 0, 'a request is closed once');
-    if (this.#retired !== null && this.#promptOpen === 0) this.end(this.#retired);
+    this.#inFlight.delete(tag);
+    if (pending.prompt) this.#promptInFlight -= 1;
+    this.#bytesInFlight -= pending.size;
+    assert(this.#promptInFlight >= 0, 'a request is closed once');
+    if (this.#retireReason !== null && this.#promptInFlight === 0) this.end(this.#retireReason);
     return pending;
   }
 
   /** Tags increase and wrap around at 2^31. */
-  #freeTag(): number {
+  #nextTag(): number {
     do this.#lastTag = this.#lastTag >= 0x7fff_ffff ? pingTag + 1 : this.#lastTag + 1;
-    while (this.#open.has(this.#lastTag));
+    while (this.#inFlight.has(this.#lastTag));
     return this.#lastTag;
   }
 
-  #post(request: NativeRequest, size: number): void {
+  #enqueue(request: NativeRequest, size: number): void {
     this.#outbox.push(request);
     this.#outboxBytes += size;
-    if (this.#outbox.length >= requestsTogether || this.#outboxBytes >= limits.batchBytesMax) {
+    if (this.#outbox.length >= batchRequestsMax || this.#outboxBytes >= limits.batchBytesMax) {
       this.#flush();
     } else if (!this.#flushing) {
       this.#flushing = true;
@@ -269,25 +270,25 @@ export class Connection {
 
   #flush(): void {
     const requests = this.#outbox;
-    if (requests.length === 0 || this.#over !== null) return;
+    if (requests.length === 0 || this.#closeReason !== null) return;
     this.#outbox = [];
     this.#outboxBytes = 0;
     this.#socket.send(encodeRequests(requests, this.welcome.version));
   }
 
-  #nextBeat(): void {
-    this.#beat = this.#clock.after(beatMs, () => {
-      const state = this.#liveness.beat(this.#promptOpen > 0);
+  #scheduleHeartbeat(): void {
+    this.#heartbeatTimer = this.#clock.after(livenessTickMs, () => {
+      const state = this.#liveness.tick(this.#promptInFlight > 0);
       if (state === 'dead') {
         return this.end(connectionLost(this.address, 'the node stopped responding'));
       }
-      if (state === 'ping') this.#post({ kind: 'ping', tag: pingTag }, 0);
-      this.#nextBeat();
+      if (state === 'ping') this.#enqueue({ kind: 'ping', tag: pingTag }, 0);
+      this.#scheduleHeartbeat();
     });
   }
 }
 
-type OpenOptions = {
+type OpenConnectionOptions = {
   readonly dial: Dial;
   readonly clock: Clock;
   readonly hello: ClientHello;
@@ -303,17 +304,17 @@ type OpenOptions = {
  */
 export async function openConnection(
   address: string,
-  { clock, dial, hello, timeoutMs }: OpenOptions,
+  { clock, dial, hello, timeoutMs }: OpenConnectionOptions,
 ): Promise<Connection> {
   const startedAt = clock.now();
   const socket = await dial.connect(address, timeoutMs);
   const leftMs = Math.max(1, timeoutMs - (clock.now() - startedAt));
   return new Promise((opened, failed) => {
     let connection: Connection | null = null;
-    const fail = (why: ClusterError): void => {
+    const fail = (failure: ClusterError): void => {
       timer.cancel();
       socket.close();
-      failed(why);
+      failed(failure);
     };
     const timer = deadline(clock, leftMs, () => {
       if (connection === null) fail(unreachable(address, 'no response'));
@@ -325,10 +326,10 @@ export async function openConnection(
     socket.onProgress?.(() => connection?.progressed());
     socket.onMessage((bytes) => {
       if (connection !== null) return connection.received(bytes);
-      const answer = readHello(address, bytes, hello.secret);
-      if (answer instanceof ClusterError) return fail(answer);
+      const serverHello = readHello(address, bytes, hello.secret);
+      if (serverHello instanceof ClusterError) return fail(serverHello);
       timer.cancel();
-      connection = new Connection(address, answer, socket, clock);
+      connection = new Connection(address, serverHello, socket, clock);
       opened(connection);
     });
     socket.send(encodeClientHello(hello));
@@ -342,9 +343,9 @@ const unreachable = (address: string, reason: string): ClusterError =>
   new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: ${reason}`);
 
 /** Returns a hint at a likely mistake in a rejected secret, or an empty string. */
-function hintAt(secret: string): string {
+function secretHint(secret: string): string {
   const blank = 'it contains a space (in a URI, "+" means a space; write "%2B" for a plus)';
-  const oddity = oddityOf(secret) ?? (secret.includes(' ') ? blank : null);
+  const oddity = diagnoseSecret(secret) ?? (secret.includes(' ') ? blank : null);
   return oddity === null ? '' : `; check the secret: ${oddity}`;
 }
 
@@ -353,7 +354,7 @@ function readHello(address: string, bytes: Uint8Array, secret: string): Welcome 
     const hello = decodeServerHello(bytes);
     if (hello.kind === 'welcome') return hello;
     const detail = `${address} refused this client: ${hello.detail}`;
-    const hint = hello.code === 'ERR_ACCESS_DENIED' ? hintAt(secret) : '';
+    const hint = hello.code === 'ERR_ACCESS_DENIED' ? secretHint(secret) : '';
     return new ClusterError(hello.code, detail + hint);
   } catch (error) {
     if (error instanceof ClusterError) return unreachable(address, error.message);

@@ -5,7 +5,7 @@ export type DialOutcome<T> =
   | { readonly kind: 'won'; readonly address: string; readonly value: T }
   | { readonly kind: 'lost'; readonly failures: ReadonlyMap<string, Error> };
 
-type Parts<T> = {
+type Deps<T> = {
   readonly clock: Clock;
   /** Must settle within a bounded time. */
   readonly attempt: (address: string) => Promise<T>;
@@ -22,31 +22,31 @@ type Parts<T> = {
 export function dialFirst<T>(
   addresses: readonly string[],
   headStartMs: number,
-  { attempt, clock, discard, failed }: Parts<T>,
+  { attempt, clock, discard, failed }: Deps<T>,
 ): Promise<DialOutcome<T>> {
   return new Promise((settle) => {
     const failures = new Map<string, Error>();
     let started = 0;
-    let over = false;
+    let isSettled = false;
     const startNext = (): void => {
       const address = addresses[started];
-      if (over || address === undefined) return;
+      if (isSettled || address === undefined) return;
       started++;
       const headStart = clock.after(headStartMs, startNext);
       attempt(address).then(
         (value) => {
           headStart.cancel();
-          if (over) return discard(value);
-          over = true;
+          if (isSettled) return discard(value);
+          isSettled = true;
           settle({ kind: 'won', address, value });
         },
         (error: Error) => {
           headStart.cancel();
           failures.set(address, error);
           failed(address, error);
-          if (over) return;
+          if (isSettled) return;
           if (failures.size === addresses.length) {
-            over = true;
+            isSettled = true;
             settle({ kind: 'lost', failures });
           } else startNext();
         },

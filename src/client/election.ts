@@ -1,10 +1,10 @@
 import { ClusterError } from '../base/index.ts';
 import type { Added } from './added.ts';
-import { mayPass } from './answer-errors.ts';
 import { BodyReader } from './bodies.ts';
-import { type LockOptions, lock } from './lock.ts';
-import { changed, type Lock, type QueueClient } from './queue.ts';
-import { childOf, headOf, type QueueFile, type QueueReader } from './queue-search.ts';
+import { acquireLock, type LockOptions } from './lock.ts';
+import { type Lock, type QueueClient, waitForEvent } from './queue.ts';
+import { childPath, type QueueFile, type QueueReader, readQueueHead } from './queue-search.ts';
+import { isRetryable } from './reply-errors.ts';
 import { put } from './transaction.ts';
 import type { CallOptions, EventOptions } from './types.ts';
 
@@ -63,11 +63,11 @@ export type Leadership = Omit<Lock, 'release'> & {
 /** Implements `Client.campaign`. */
 export async function campaign(
   client: QueueClient,
-  folder: string,
+  directory: string,
   value: Uint8Array | string,
   options: CampaignOptions,
 ): Promise<Leadership> {
-  const entry = await lock(client, folder, { ...options, body: value });
+  const entry = await acquireLock(client, directory, { ...options, body: value });
   const { guard, lease, path } = entry;
   const proclaim: Leadership['proclaim'] = async (next, bounds) => {
     if (!entry.isLost) {
@@ -84,15 +84,15 @@ export async function campaign(
 }
 
 /** Implements `Client.leader`. */
-export async function leader(
+export async function getLeader(
   client: QueueReader,
-  folder: string,
+  directory: string,
   options: CallOptions = {},
 ): Promise<Leader | null> {
-  return leaderIn((await headOf(client, folder, options)).files);
+  return toLeader((await readQueueHead(client, directory, options)).files);
 }
 
-const leaderIn = ([first]: readonly QueueFile[]): Leader | null =>
+const toLeader = ([first]: readonly QueueFile[]): Leader | null =>
   first === undefined ? null : new ElectedLeader(first);
 
 /**
@@ -101,25 +101,25 @@ const leaderIn = ([first]: readonly QueueFile[]): Leader | null =>
  */
 export async function* observe(
   client: QueueClient,
-  folder: string,
+  directory: string,
   options: EventOptions,
 ): AsyncGenerator<Leader | null, undefined, undefined> {
-  const isOver = (): boolean => options.signal?.aborted === true;
+  const isAborted = (): boolean => options.signal?.aborted === true;
   let seen: Leader | null | undefined;
-  while (!isOver()) {
+  while (!isAborted()) {
     try {
-      const { at, files } = await headOf(client, folder, options);
+      const { at, files } = await readQueueHead(client, directory, options);
       const from = at + 1;
-      const now = leaderIn(files);
+      const now = toLeader(files);
       if (seen === undefined || now?.revision !== seen?.revision) yield now;
       seen = now;
       // In an empty directory any new file may become the leader. Otherwise only the leader's file
       // matters.
-      const glob = now?.path ?? childOf(folder, '*');
+      const glob = now?.path ?? childPath(directory, '*');
       const seenAt = now?.revision ?? 0;
-      await changed(client, glob, { ...options, from }, ({ revision }) => revision > seenAt);
+      await waitForEvent(client, glob, { ...options, from }, ({ revision }) => revision > seenAt);
     } catch (error) {
-      if (!isOver() && !mayPass(error)) throw error;
+      if (!isAborted() && !isRetryable(error)) throw error;
     }
   }
 }

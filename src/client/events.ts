@@ -19,7 +19,7 @@ export type ClientEvents = {
 export type ClientListener<Name extends keyof ClientEvents> = (what: ClientEvents[Name]) => void;
 
 /** The registered listeners for connection events. */
-export class Listeners {
+export class ConnectionEvents {
   readonly #all: { readonly [Name in keyof ClientEvents]: Set<ClientListener<Name>> } = {
     connected: new Set(),
     disconnected: new Set(),

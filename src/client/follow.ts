@@ -10,7 +10,7 @@ export type FollowedFile = Pick<
 >;
 
 /** Implements `Client.follow`. */
-export async function* follow(
+export async function* followFiles(
   client: ChangesClient,
   glob: string,
   options: EventOptions,

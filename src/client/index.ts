@@ -5,8 +5,7 @@
 // holder considers its lease lost before the cluster does (L3), and a lock is granted only after a
 // linearizable read (L4).
 export type { Admin } from './admin.ts';
-export { oldestRevision } from './answer-errors.ts';
-export { aTime } from './arguments.ts';
+export { checkDuration } from './arguments.ts';
 export type { Event, FileContent, WalkedFile } from './bodies.ts';
 export type { Changes } from './changes.ts';
 export { changes } from './changes.ts';
@@ -22,9 +21,10 @@ export type { OptionRules } from './options.ts';
 export { captureOptions, checkOptionNames } from './options.ts';
 export type { Lock, PlaceOptions } from './queue.ts';
 export type { InstanceOptions, Registration } from './registration.ts';
-export { checkedInstance } from './registration.ts';
+export { validateInstance } from './registration.ts';
+export { oldestRevision } from './reply-errors.ts';
 export type { Service, ServiceOptions } from './service.ts';
-export { applyTo, pickByWeight } from './service.ts';
+export { applyServiceChange, pickByWeight } from './service.ts';
 export type {
   Compare,
   Decision,
@@ -38,8 +38,8 @@ export type {
 export { count, create, del, get, put, when } from './transaction.ts';
 export type {
   CallOptions,
+  ClientDeps,
   ClientOptions,
-  ClientParts,
   Counted,
   CountOptions,
   Created,
@@ -60,4 +60,4 @@ export type {
   WaitOptions,
   WatchOptions,
 } from './types.ts';
-export type { DeleteOptions, SetOptions } from './write-terms.ts';
+export type { DeleteOptions, SetOptions } from './write-arguments.ts';

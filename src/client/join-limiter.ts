@@ -4,36 +4,40 @@ import { offAbort, onAbort } from '../io/async/index.ts';
 /** A quarter of a session's window, so that the client's other writes still find room. */
 const concurrentMax = 64;
 
-type Line = { active: number; readonly waiting: Set<() => void> };
+type AdmissionQueue = { active: number; readonly waiting: Set<() => void> };
 
 /**
  * Limits how many calls of one client join the same queue at a time, and admits the others in order. Otherwise
  * thousands of calls would spend their request timeouts, and their new leases, waiting for each other.
  */
 export class JoinLimiter {
-  readonly #lines = new Map<string, Line>();
+  readonly #lines = new Map<string, AdmissionQueue>();
 
   /** Runs `join` once it is admitted. @throws ERR_CANCELLED if `signal` aborts before that. */
   async run<T>(
-    folder: string,
+    directory: string,
     signal: AbortSignal | undefined,
     join: () => Promise<T>,
   ): Promise<T> {
-    const line = this.#lines.get(folder) ?? { active: 0, waiting: new Set() };
-    this.#lines.set(folder, line);
+    const line = this.#lines.get(directory) ?? { active: 0, waiting: new Set() };
+    this.#lines.set(directory, line);
     if (line.active < concurrentMax) line.active++;
-    else await turnIn(line, folder, signal);
+    else await waitForAdmission(line, directory, signal);
     try {
       return await join();
     } finally {
       const [next] = line.waiting;
       if (next !== undefined) next();
-      else if (--line.active === 0) this.#lines.delete(folder);
+      else if (--line.active === 0) this.#lines.delete(directory);
     }
   }
 }
 
-function turnIn({ waiting }: Line, folder: string, signal: AbortSignal | undefined): Promise<void> {
+function waitForAdmission(
+  { waiting }: AdmissionQueue,
+  directory: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const admit = (): void => {
       waiting.delete(admit);
@@ -42,7 +46,7 @@ function turnIn({ waiting }: Line, folder: string, signal: AbortSignal | undefin
     };
     const cancel = (): void => {
       waiting.delete(admit);
-      const message = `Cannot join the queue "${folder}": cancelled`;
+      const message = `Cannot join the queue "${directory}": cancelled`;
       reject(new ClusterError('ERR_CANCELLED', message, { cause: signal?.reason, effect: 'none' }));
     };
     onAbort(signal, cancel);

@@ -1,12 +1,12 @@
 import { ClusterError, type LeaseId, limits } from '../base/index.ts';
 import type { Timer } from '../io/interfaces/index.ts';
 import type { NativeRequest } from '../protocol/native/index.ts';
-import { pauseMs } from './back-off.ts';
-import { Call, type CallParts } from './call.ts';
+import { Call, type CallDeps } from './call.ts';
 import type { Connection } from './connection.ts';
+import { retryDelayMs } from './retry-delay.ts';
 
 /** A lease or session that is renewed automatically. */
-export type KeptLease = {
+export type RenewableLease = {
   readonly id: LeaseId;
   readonly lengthMs: number;
   /** The time until which the lease is guaranteed to exist, on the client's clock. */
@@ -21,8 +21,8 @@ export type KeptLease = {
   readonly end: (reason: string) => void;
 };
 
-type Kept = {
-  readonly lease: KeptLease;
+type RenewalState = {
+  readonly lease: RenewableLease;
   goodUntilMs: number;
   /** The time of the next renewal. */
   dueMs: number;
@@ -42,7 +42,7 @@ class Renewal extends Call<'keepAlive'> {
 }
 
 /** The minimum time to wait for a response. */
-const patienceMsMin = 100;
+const overdueMsMin = 100;
 /** A shorter delay does not show that the node is slow. */
 const slowMs = 250;
 
@@ -52,43 +52,43 @@ const slowMs = 250;
  * the first response is the one that arrives in time.
  */
 export class KeepAlives {
-  readonly #parts: CallParts;
+  readonly #deps: CallDeps;
   readonly #timeoutMs: number;
-  readonly #kept = new Map<LeaseId, Kept>();
+  readonly #states = new Map<LeaseId, RenewalState>();
   #timer: { readonly atMs: number; readonly timer: Timer } | null = null;
-  #pauses = 0;
+  #retries = 0;
   #closed = false;
 
-  constructor(parts: CallParts, timeoutMs: number) {
-    this.#parts = parts;
+  constructor(deps: CallDeps, timeoutMs: number) {
+    this.#deps = deps;
     this.#timeoutMs = timeoutMs;
   }
 
-  add(lease: KeptLease): void {
+  add(lease: RenewableLease): void {
     if (this.#closed) return;
     const { goodUntilMs, id, lengthMs } = lease;
     const dueMs = goodUntilMs - lengthMs + lengthMs / 3;
-    this.#kept.set(id, { lease, goodUntilMs, dueMs, renewal: null });
+    this.#states.set(id, { lease, goodUntilMs, dueMs, renewal: null });
     this.#wakeAt(dueMs);
   }
 
   forget(id: LeaseId): void {
-    this.#kept.delete(id);
-    if (this.#kept.size === 0) this.#cancelTimer();
+    this.#states.delete(id);
+    if (this.#states.size === 0) this.#cancelTimer();
   }
 
   revoked(id: LeaseId): void {
-    this.#kept.get(id)?.lease.end('revoked');
+    this.#states.get(id)?.lease.end('revoked');
   }
 
   /** Marks all leases as lost, and returns the ids to revoke in the cluster. */
   close(): LeaseId[] {
     this.#closed = true;
     this.#cancelTimer();
-    const kept = [...this.#kept.values()];
-    this.#kept.clear();
-    for (const { lease } of kept) lease.end('its client is closed');
-    return kept.map(({ lease }) => lease.id);
+    const state = [...this.#states.values()];
+    this.#states.clear();
+    for (const { lease } of state) lease.end('its client is closed');
+    return state.map(({ lease }) => lease.id);
   }
 
   #cancelTimer(): void {
@@ -98,26 +98,26 @@ export class KeepAlives {
 
   /** Ensures a round at `atMs` or earlier. A round that comes too early only sets the timer again. */
   #wakeAt(atMs: number): void {
-    if (this.#kept.size === 0 || atMs >= (this.#timer?.atMs ?? Number.POSITIVE_INFINITY)) return;
-    const { clock } = this.#parts;
+    if (this.#states.size === 0 || atMs >= (this.#timer?.atMs ?? Number.POSITIVE_INFINITY)) return;
+    const { clock } = this.#deps;
     this.#cancelTimer();
-    const timer = clock.after(Math.max(0, atMs - clock.now()), () => this.#round());
+    const timer = clock.after(Math.max(0, atMs - clock.now()), () => this.#renewDue());
     this.#timer = { atMs, timer };
   }
 
   /** Renews the leases that are due, and those that soon will be, so that their renewals share requests. */
-  #round(): void {
+  #renewDue(): void {
     this.#timer = null;
-    const nowMs = this.#parts.clock.now();
+    const nowMs = this.#deps.clock.now();
     // The response for long leases waits for a commit, which short ones must not wait for.
-    const short: Kept[] = [];
-    const long: Kept[] = [];
+    const short: RenewalState[] = [];
+    const long: RenewalState[] = [];
     let nextMs = Number.POSITIVE_INFINITY;
-    for (const kept of this.#kept.values()) {
-      if (kept.renewal !== null) continue;
-      const { lengthMs } = kept.lease;
-      if (kept.dueMs - lengthMs / 12 > nowMs) nextMs = Math.min(nextMs, kept.dueMs);
-      else (lengthMs < limits.longLeaseMsMin ? short : long).push(kept);
+    for (const state of this.#states.values()) {
+      if (state.renewal !== null) continue;
+      const { lengthMs } = state.lease;
+      if (state.dueMs - lengthMs / 12 > nowMs) nextMs = Math.min(nextMs, state.dueMs);
+      else (lengthMs < limits.longLeaseMsMin ? short : long).push(state);
     }
     this.#wakeAt(nextMs);
     for (const due of [short, long]) {
@@ -127,69 +127,69 @@ export class KeepAlives {
     }
   }
 
-  async #renew(batch: readonly Kept[]): Promise<void> {
-    const { clock, prng } = this.#parts;
+  async #renew(batch: readonly RenewalState[]): Promise<void> {
+    const { clock, prng } = this.#deps;
     const nowMs = clock.now();
     const left = batch.map(({ goodUntilMs }) => goodUntilMs - nowMs).filter((ms) => ms > 0);
     // Wait half of the remaining time, which leaves the other half to try another node.
-    const patienceMs = Math.max(patienceMsMin, Math.min(this.#timeoutMs, ...left) / 2);
-    const renewal = new Renewal(this.#parts, {
+    const overdueMs = Math.max(overdueMsMin, Math.min(this.#timeoutMs, ...left) / 2);
+    const renewal = new Renewal(this.#deps, {
       action: 'Cannot keep leases alive',
       request: { kind: 'keepAlive', leases: batch.map(({ lease }) => lease.id), renew: true },
-      timeoutMs: Math.max(2 * patienceMs, Math.min(this.#timeoutMs, Math.max(...left))),
+      timeoutMs: Math.max(2 * overdueMs, Math.min(this.#timeoutMs, Math.max(...left))),
       size: batch.length * 9,
     });
-    for (const kept of batch) kept.renewal = renewal;
-    const overdue = clock.after(patienceMs, () => {
+    for (const state of batch) state.renewal = renewal;
+    const overdue = clock.after(overdueMs, () => {
       const { connection } = renewal;
-      connection?.late(clock.now() - renewal.sentAt.firstMs >= slowMs);
+      connection?.recordTimeout(clock.now() - renewal.sentAt.firstMs >= slowMs);
       this.#retryAt(clock.now(), batch, renewal);
     });
     try {
       const { leftMs } = await renewal.start();
-      this.#pauses = 0;
+      this.#retries = 0;
       const sentAtMs = renewal.sentAt.lastMs;
-      for (const [i, kept] of batch.entries()) this.#answered(kept, sentAtMs, leftMs[i] ?? 0);
+      for (const [i, state] of batch.entries()) this.#onRenewed(state, sentAtMs, leftMs[i] ?? 0);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      this.#retryAt(clock.now() + pauseMs(this.#pauses++, prng), batch, renewal);
+      this.#retryAt(clock.now() + retryDelayMs(this.#retries++, prng), batch, renewal);
     } finally {
       overdue.cancel();
     }
   }
 
   /** Schedules another request for the leases of `batch` that still wait for `renewal`. */
-  #retryAt(atMs: number, batch: readonly Kept[], renewal: Renewal): void {
-    const nowMs = this.#parts.clock.now();
-    for (const kept of batch) {
-      if (kept.renewal !== renewal) continue;
-      kept.renewal = null;
-      kept.dueMs = atMs;
-      if (kept.goodUntilMs <= nowMs && kept.lease.isLasting !== true) this.#drop(kept);
+  #retryAt(atMs: number, batch: readonly RenewalState[], renewal: Renewal): void {
+    const nowMs = this.#deps.clock.now();
+    for (const state of batch) {
+      if (state.renewal !== renewal) continue;
+      state.renewal = null;
+      state.dueMs = atMs;
+      if (state.goodUntilMs <= nowMs && state.lease.isLasting !== true) this.#drop(state);
       else this.#wakeAt(atMs);
     }
   }
 
-  #answered(kept: Kept, sentAtMs: number, leftMs: number): void {
-    const { id, lengthMs } = kept.lease;
+  #onRenewed(state: RenewalState, sentAtMs: number, leftMs: number): void {
+    const { id, lengthMs } = state.lease;
     // The lease may have been released meanwhile.
-    if (this.#kept.get(id) !== kept) return;
-    if (leftMs === 0) return this.#drop(kept);
+    if (this.#states.get(id) !== state) return;
+    if (leftMs === 0) return this.#drop(state);
     // L3: count from when the keep-alive was sent, since the leader counts from when it arrived.
-    kept.goodUntilMs = Math.max(kept.goodUntilMs, sentAtMs + Math.min(leftMs, lengthMs));
-    kept.dueMs = Math.max(kept.dueMs, sentAtMs + lengthMs / 3);
-    kept.renewal = null;
-    this.#wakeAt(kept.dueMs);
-    kept.lease.renewed(kept.goodUntilMs, sentAtMs);
+    state.goodUntilMs = Math.max(state.goodUntilMs, sentAtMs + Math.min(leftMs, lengthMs));
+    state.dueMs = Math.max(state.dueMs, sentAtMs + lengthMs / 3);
+    state.renewal = null;
+    this.#wakeAt(state.dueMs);
+    state.lease.renewed(state.goodUntilMs, sentAtMs);
   }
 
   /**
    * Drops a lease that is gone or was not renewed for its whole length, so that the client does not
    * keep dialling during a long outage.
    */
-  #drop(kept: Kept): void {
-    if (this.#kept.get(kept.lease.id) !== kept) return;
-    this.forget(kept.lease.id);
-    kept.lease.end('it has expired or was revoked');
+  #drop(state: RenewalState): void {
+    if (this.#states.get(state.lease.id) !== state) return;
+    this.forget(state.lease.id);
+    state.lease.end('it has expired or was revoked');
   }
 }

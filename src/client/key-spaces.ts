@@ -1,5 +1,5 @@
 import { type KeyForm, keyForms, limits } from '../base/index.ts';
-import { aText } from './arguments.ts';
+import { checkString } from './arguments.ts';
 import { type KeyOf, Keys, type KeysOptions } from './keys.ts';
 import { keysRules } from './option-rules.ts';
 import { captureOptions } from './options.ts';
@@ -21,7 +21,7 @@ export class KeySpaces {
   /** Implements `Client.keys`. */
   of<Form extends KeyForm>(space: string, options: KeysOptions<Form>): Keys<KeyOf<Form>> {
     const { form = null, skip = null, start = null } = captureOptions(options, keysRules);
-    const action = `Cannot get keys from ${aText(space, 'space')}`;
+    const action = `Cannot get keys from ${checkString(space, 'space')}`;
     if (form !== null && !keyForms.includes(form)) {
       throw new TypeError(`The form must be one of ${keyForms.join(', ')}, not ${String(form)}`);
     }
@@ -29,7 +29,7 @@ export class KeySpaces {
     let keys = this.#keys.get(name);
     if (keys === undefined) {
       const of = { kind: 'keys', space, form, start, skip } as const;
-      keys = new Keys(this.#requests.parts.clock, (count, begin, bounds = {}) =>
+      keys = new Keys(this.#requests.deps.clock, (count, begin, bounds = {}) =>
         this.#requests.ask(action, { ...of, count, begin }, bounds),
       );
       // Bounds the cache. A cluster cannot have more spaces, so some of these names must be

@@ -1,12 +1,12 @@
 // Unique keys of one space, reserved in batches and handed out one at a time.
-import { ClusterError, type KeyForm, type KeySet, keysIn, limits } from '../base/index.ts';
+import { ClusterError, createKeyGetter, type KeyForm, type KeySet, limits } from '../base/index.ts';
 import { offAbort, onAbort } from '../io/async/index.ts';
 import type { Clock } from '../io/interfaces/index.ts';
 import { bindMethods } from './bind-methods.ts';
 import { callRules } from './option-rules.ts';
 import { captureOptions } from './options.ts';
 import type { CallOptions, WaitOptions } from './types.ts';
-import { within } from './within.ts';
+import { withTimeout } from './with-timeout.ts';
 
 /** The type of the keys of a form: a string for `uuid`, otherwise a number. */
 export type KeyOf<Form extends KeyForm> = Form extends 'uuid' ? string : number;
@@ -22,20 +22,24 @@ export type KeysOptions<Form extends KeyForm = KeyForm> = {
 };
 
 /** Prefetched keys should last this long, which is longer than an election or a failover. */
-const aheadMs = 10_000;
-const aheadMin = 100;
+const prefetchMs = 10_000;
+const prefetchMin = 100;
 /** The delay before prefetching again after a failed request. */
-const quietMs = 1000;
+const prefetchBackoffMs = 1000;
 
-type Waiter<Key> = {
+type KeyWaiter<Key> = {
   readonly count: number;
   readonly resolve: (keys: Key[]) => void;
-  readonly reject: (why: unknown) => void;
+  readonly reject: (error: unknown) => void;
 };
-type Stock<Key> = { readonly keyAt: (place: number) => Key; readonly count: number; next: number };
+type KeyBatch<Key> = {
+  readonly keyAt: (place: number) => Key;
+  readonly count: number;
+  next: number;
+};
 
 /** Reserves `count` keys. If `begin` is given, the space continues from there. */
-type Ask = (count: number, begin: number | null, options?: CallOptions) => Promise<KeySet>;
+type ReserveKeys = (count: number, begin: number | null, options?: CallOptions) => Promise<KeySet>;
 
 /**
  * A generator of unique keys in one space. Each generator returns its keys in increasing order.
@@ -45,23 +49,23 @@ type Ask = (count: number, begin: number | null, options?: CallOptions) => Promi
  */
 export class Keys<Key extends string | number = string | number> {
   readonly #clock: Clock;
-  readonly #ask: Ask;
-  readonly #stocks: Stock<Key>[] = [];
+  readonly #reserve: ReserveKeys;
+  readonly #batches: KeyBatch<Key>[] = [];
   /** The number of unused keys in all batches. */
-  #left = 0;
+  #available = 0;
   /** The next batch is prefetched when fewer keys than this remain. */
-  #low = 0;
-  readonly #waiting: Waiter<Key>[] = [];
-  #isAsking = false;
+  #lowWatermark = 0;
+  readonly #waiting: KeyWaiter<Key>[] = [];
+  #isRefilling = false;
   /** `null` until the first response. */
   #form: KeyForm | null = null;
-  #given = 0;
-  #askedAtMs = 0;
-  #quietUntilMs = 0;
+  #issued = 0;
+  #refilledAtMs = 0;
+  #backoffUntilMs = 0;
 
-  constructor(clock: Clock, ask: Ask) {
+  constructor(clock: Clock, reserve: ReserveKeys) {
     this.#clock = clock;
-    this.#ask = ask;
+    this.#reserve = reserve;
     bindMethods(this);
   }
 
@@ -75,7 +79,7 @@ export class Keys<Key extends string | number = string | number> {
    */
   async next(options?: WaitOptions): Promise<Key> {
     const bounds = options === undefined ? undefined : captureOptions(options, callRules);
-    if (this.#left > 0 && this.#waiting.length === 0) return this.#give();
+    if (this.#available > 0 && this.#waiting.length === 0) return this.#issue();
     const [key] = await this.take(1, bounds);
     return key as Key;
   }
@@ -86,7 +90,7 @@ export class Keys<Key extends string | number = string | number> {
    * @throws The same errors as `next`.
    */
   async take(count: number, options: WaitOptions = {}): Promise<Key[]> {
-    return within(
+    return withTimeout(
       this.#clock,
       'Cannot get keys',
       captureOptions(options, callRules),
@@ -106,8 +110,8 @@ export class Keys<Key extends string | number = string | number> {
         abort = () => {
           const at = this.#waiting.indexOf(waiter);
           if (at !== -1) this.#waiting.splice(at, 1);
-          const told = { cause: signal?.reason, effect: 'none' } as const;
-          reject(new ClusterError('ERR_CANCELLED', 'Cannot get keys: cancelled', told));
+          const details = { cause: signal?.reason, effect: 'none' } as const;
+          reject(new ClusterError('ERR_CANCELLED', 'Cannot get keys: cancelled', details));
         };
         if (signal?.aborted === true) return abort();
         onAbort(signal, abort);
@@ -127,18 +131,18 @@ export class Keys<Key extends string | number = string | number> {
    * @throws The same errors as `next`.
    */
   async begin(at: number, options?: CallOptions): Promise<void> {
-    await this.#ask(0, at, captureOptions(options, callRules));
-    this.#stocks.length = 0;
-    this.#left = 0;
+    await this.#reserve(0, at, captureOptions(options, callRules));
+    this.#batches.length = 0;
+    this.#available = 0;
   }
 
-  #give(): Key {
-    const stock = this.#stocks[0] as Stock<Key>;
-    const key = stock.keyAt(stock.next++);
-    if (stock.next === stock.count) this.#stocks.shift();
-    this.#left -= 1;
-    this.#given += 1;
-    if (this.#left < this.#low && !this.#isAsking) this.#refill(0);
+  #issue(): Key {
+    const batch = this.#batches[0] as KeyBatch<Key>;
+    const key = batch.keyAt(batch.next++);
+    if (batch.next === batch.count) this.#batches.shift();
+    this.#available -= 1;
+    this.#issued += 1;
+    if (this.#available < this.#lowWatermark && !this.#isRefilling) this.#refill(0);
     return key;
   }
 
@@ -146,49 +150,53 @@ export class Keys<Key extends string | number = string | number> {
   #serve(): void {
     let served = 0;
     for (const { count, resolve } of this.#waiting) {
-      if (count > this.#left) break;
+      if (count > this.#available) break;
       served++;
-      resolve(Array.from({ length: count }, () => this.#give()));
+      resolve(Array.from({ length: count }, () => this.#issue()));
     }
     // Remove them in one step: there may be 100,000 waiters, and each `shift` would move the rest.
     this.#waiting.splice(0, served);
-    if (this.#waiting.length > 0 && !this.#isAsking) this.#refill(this.#lacking());
+    if (this.#waiting.length > 0 && !this.#isRefilling) this.#refill(this.#shortfall());
   }
 
-  #lacking(): number {
-    return this.#waiting.reduce((sum, { count }) => sum + count, -this.#left);
+  #shortfall(): number {
+    return this.#waiting.reduce((sum, { count }) => sum + count, -this.#available);
   }
 
   /** Requests the missing keys and, for forms that tolerate gaps, prefetches more. */
-  #refill(lacking: number): void {
+  #refill(shortfall: number): void {
     const nowMs = this.#clock.now();
-    if (lacking === 0 && nowMs < this.#quietUntilMs) return;
-    const ahead = this.#ahead(nowMs);
-    this.#low = ahead / 2;
-    this.#isAsking = true;
-    this.#ask(Math.min(lacking + ahead, limits.keysOfSetMax), null).then(
+    if (shortfall === 0 && nowMs < this.#backoffUntilMs) return;
+    const prefetchCount = this.#prefetchCount(nowMs);
+    this.#lowWatermark = prefetchCount / 2;
+    this.#isRefilling = true;
+    this.#reserve(Math.min(shortfall + prefetchCount, limits.keysOfSetMax), null).then(
       (set) => {
-        this.#isAsking = false;
+        this.#isRefilling = false;
         this.#form = set.form;
         const { count } = set;
-        this.#stocks.push({ keyAt: keysIn(set) as (place: number) => Key, count, next: 0 });
-        this.#left += count;
+        this.#batches.push({
+          keyAt: createKeyGetter(set) as (place: number) => Key,
+          count,
+          next: 0,
+        });
+        this.#available += count;
         this.#serve();
       },
-      (why: unknown) => {
-        this.#isAsking = false;
-        this.#quietUntilMs = this.#clock.now() + quietMs;
-        for (const { reject } of this.#waiting.splice(0)) reject(why);
+      (error: unknown) => {
+        this.#isRefilling = false;
+        this.#backoffUntilMs = this.#clock.now() + prefetchBackoffMs;
+        for (const { reject } of this.#waiting.splice(0)) reject(error);
       },
     );
   }
 
   /** Prefetches nothing with the first key, because many processes need only one. */
-  #ahead(nowMs: number): number {
-    const perMs = this.#given / Math.max(1, nowMs - this.#askedAtMs);
-    this.#given = 0;
-    this.#askedAtMs = nowMs;
+  #prefetchCount(nowMs: number): number {
+    const perMs = this.#issued / Math.max(1, nowMs - this.#refilledAtMs);
+    this.#issued = 0;
+    this.#refilledAtMs = nowMs;
     if (this.#form === null || this.#form === 'short') return 0;
-    return Math.min(limits.keysOfSetMax, Math.max(aheadMin, Math.ceil(perMs * aheadMs)));
+    return Math.min(limits.keysOfSetMax, Math.max(prefetchMin, Math.ceil(perMs * prefetchMs)));
   }
 }

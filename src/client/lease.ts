@@ -2,12 +2,12 @@ import { ClusterError, isRecord, type LeaseId, leaseId, noLease } from '../base/
 import type { Clock, Timer } from '../io/interfaces/index.ts';
 import type { Added } from './added.ts';
 import { bindMethods } from './bind-methods.ts';
-import type { KeptLease } from './keep-alives.ts';
+import type { RenewableLease } from './keep-alives.ts';
 import { callRules } from './option-rules.ts';
 import { captureOptions } from './options.ts';
 import type { CallOptions } from './types.ts';
 
-type LeaseParts = {
+type LeaseDeps = {
   readonly clock: Clock;
   /** Revokes the lease in the cluster, unless it has already ended. */
   readonly release: (id: LeaseId, options: CallOptions) => Promise<void>;
@@ -19,7 +19,7 @@ type LeaseParts = {
  * Timers pause while the machine is suspended. Polling at this interval bounds the delay of the
  * `lost` signal after a resume.
  */
-const lookMs = 1000;
+const expiryPollMs = 1000;
 
 /** A lease granted by the cluster. When it ends, all files attached to it are deleted together. */
 export type Lease = {
@@ -55,20 +55,20 @@ export type Releasable = { readonly [Symbol.asyncDispose]: () => Promise<void> }
  * L3: the holder considers the lease lost one length after it *sent* the last acknowledged
  * keep-alive. The cluster counts from a later time, so the lease never expires there first.
  */
-export class HeldLease implements Lease, KeptLease {
+export class HeldLease implements Lease, RenewableLease {
   readonly id: LeaseId;
   readonly lengthMs: number;
-  readonly #parts: LeaseParts;
+  readonly #deps: LeaseDeps;
   readonly #abort = new AbortController();
   #goodUntilMs: number;
   #timer: Timer | null = null;
 
-  constructor(parts: LeaseParts, id: LeaseId, lengthMs: number, goodUntilMs: number) {
-    this.#parts = parts;
+  constructor(deps: LeaseDeps, id: LeaseId, lengthMs: number, goodUntilMs: number) {
+    this.#deps = deps;
     this.id = id;
     this.lengthMs = lengthMs;
     this.#goodUntilMs = goodUntilMs;
-    this.#watch();
+    this.#scheduleCheck();
     bindMethods(this);
   }
 
@@ -77,24 +77,24 @@ export class HeldLease implements Lease, KeptLease {
   }
 
   get lost(): AbortSignal {
-    this.#check();
+    this.#checkExpiry();
     return this.#abort.signal;
   }
 
   get isLost(): boolean {
-    this.#check();
+    this.#checkExpiry();
     return this.#abort.signal.aborted;
   }
 
   leftMs(): number {
-    return this.isLost ? 0 : this.#goodUntilMs - this.#parts.clock.now();
+    return this.isLost ? 0 : this.#goodUntilMs - this.#deps.clock.now();
   }
 
   async release(options: CallOptions = {}): Promise<void> {
     // As an event listener or in `then`, it receives a value that is not meant as options.
     const bounds = isRecord(options) ? captureOptions(options, callRules) : {};
     this.end('released');
-    await this.#parts.release(this.id, bounds);
+    await this.#deps.release(this.id, bounds);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -104,22 +104,22 @@ export class HeldLease implements Lease, KeptLease {
   renewed(goodUntilMs: number): void {
     if (this.isLost || goodUntilMs <= this.#goodUntilMs) return;
     this.#goodUntilMs = goodUntilMs;
-    this.#watch();
+    this.#scheduleCheck();
   }
 
-  #watch(): void {
-    const { clock } = this.#parts;
+  #scheduleCheck(): void {
+    const { clock } = this.#deps;
     this.#timer?.cancel();
     const leftMs = Math.max(0, this.#goodUntilMs - clock.now());
-    this.#timer = clock.after(Math.min(leftMs, lookMs), () => {
-      if (!this.isLost) this.#watch();
+    this.#timer = clock.after(Math.min(leftMs, expiryPollMs), () => {
+      if (!this.isLost) this.#scheduleCheck();
     });
   }
 
   /** Checks the clock directly, because the timer may be late. */
-  #check(): void {
+  #checkExpiry(): void {
     if (this.#abort.signal.aborted) return;
-    if (this.#parts.clock.now() < this.#goodUntilMs) return;
+    if (this.#deps.clock.now() < this.#goodUntilMs) return;
     this.end(`no keep-alive was acknowledged for ${this.lengthMs} ms`);
   }
 
@@ -127,7 +127,7 @@ export class HeldLease implements Lease, KeptLease {
     if (this.#abort.signal.aborted) return;
     this.#timer?.cancel();
     this.#abort.abort(new ClusterError('ERR_NO_LEASE', `Lease ${this.id} is lost: ${reason}`));
-    this.#parts.over?.(this.id);
+    this.#deps.over?.(this.id);
   }
 }
 
@@ -135,15 +135,15 @@ export class HeldLease implements Lease, KeptLease {
 export type LeaseOptions = CallOptions & { readonly lease?: Lease | number };
 
 /** Returns the id of `lease`. @throws ERR_NO_LEASE if its holder has lost it. */
-export function heldLease(action: string, lease: Lease | number | undefined): LeaseId {
+export function toLiveLeaseId(action: string, lease: Lease | number | undefined): LeaseId {
   if (lease === undefined) return noLease;
   if (typeof lease === 'object' && lease?.isLost) {
     throw new ClusterError('ERR_NO_LEASE', `${action}: lease ${lease.id} is lost`);
   }
-  return idOf(lease);
+  return toLeaseId(lease);
 }
 
-export function idOf(lease: Lease | number): LeaseId {
+export function toLeaseId(lease: Lease | number): LeaseId {
   const id: unknown = typeof lease === 'number' ? lease : lease?.id;
   if (Number.isSafeInteger(id) && Number(id) > 0) return leaseId(Number(id));
   throw new RangeError(

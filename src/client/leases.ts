@@ -1,8 +1,8 @@
 import { ClusterError, type LeaseId } from '../base/index.ts';
-import { aLeaseLength } from './arguments.ts';
+import { checkLeaseLength } from './arguments.ts';
 import type { Cleanups } from './cleanups.ts';
 import type { KeepAlives } from './keep-alives.ts';
-import { HeldLease, idOf, type Lease } from './lease.ts';
+import { HeldLease, type Lease, toLeaseId } from './lease.ts';
 import { pageLimit } from './listing.ts';
 import type { Requests } from './requests.ts';
 import type { CallOptions, GrantOptions, LeaseReport } from './types.ts';
@@ -20,7 +20,7 @@ export class Leases {
   }
 
   async grant(lengthMs: number, options: GrantOptions): Promise<HeldLease> {
-    aLeaseLength(lengthMs, 'lengthMs');
+    checkLeaseLength(lengthMs, 'lengthMs');
     const request = { kind: 'grant', lengthMs, window: 0 } as const;
     const action = `Cannot grant a lease of ${lengthMs} ms`;
     const call = this.#requests.call(action, request, options);
@@ -30,20 +30,20 @@ export class Leases {
     return this.held(id, lengthMs, goodUntilMs, options.keep !== false);
   }
 
-  held(id: LeaseId, lengthMs: number, goodUntilMs: number, isKept: boolean): HeldLease {
-    const parts = {
-      clock: this.#requests.parts.clock,
+  held(id: LeaseId, lengthMs: number, goodUntilMs: number, autoRenew: boolean): HeldLease {
+    const deps = {
+      clock: this.#requests.deps.clock,
       release: this.release,
       // A lease that is not renewed automatically may still be renewed by a registration.
-      ...(isKept && { over: () => this.#keepAlives.forget(id) }),
+      ...(autoRenew && { over: () => this.#keepAlives.forget(id) }),
     };
-    const lease = new HeldLease(parts, id, lengthMs, goodUntilMs);
-    if (isKept && !lease.isLost) this.#keepAlives.add(lease);
+    const lease = new HeldLease(deps, id, lengthMs, goodUntilMs);
+    if (autoRenew && !lease.isLost) this.#keepAlives.add(lease);
     return lease;
   }
 
   async revoke(lease: Lease | number, options: CallOptions): Promise<number> {
-    const id = idOf(lease);
+    const id = toLeaseId(lease);
     const request = { kind: 'revoke', lease: id } as const;
     const { revision } = await this.#requests.ask(`Cannot revoke lease ${id}`, request, options);
     this.#keepAlives.revoked(id);
@@ -71,7 +71,7 @@ export class Leases {
     renew: boolean,
     options: CallOptions,
   ): Promise<number | null> {
-    const request = { kind: 'keepAlive', leases: [idOf(lease)], renew } as const;
+    const request = { kind: 'keepAlive', leases: [toLeaseId(lease)], renew } as const;
     const call = this.#requests.call(action, request, options, renew ? {} : { retry: 'read' });
     const [leftMs = 0] = (await call.start()).leftMs;
     const held = lease instanceof HeldLease ? lease : null;
@@ -81,11 +81,11 @@ export class Leases {
     }
     const goodUntilMs = call.sentAt.lastMs + leftMs;
     held?.renewed(goodUntilMs);
-    return Math.max(0, goodUntilMs - this.#requests.parts.clock.now());
+    return Math.max(0, goodUntilMs - this.#requests.deps.clock.now());
   }
 
   async report(lease: Lease | number, options: CallOptions): Promise<LeaseReport | null> {
-    const id = idOf(lease);
+    const id = toLeaseId(lease);
     const action = `Cannot get lease ${id}`;
     const leftMs = await this.leftMs(action, id, false, options);
     const paths: string[] = [];

@@ -37,7 +37,7 @@ export type Listing<T> = AsyncIterableIterator<T, undefined> & {
 /**
  * Creates a listing that fetches pages on demand. Every page is read at the revision of the first.
  */
-export function listing<T>(
+export function createListing<T>(
   fetch: (position: PagePosition, at: number | null) => Promise<Page<T>>,
   keyOf: (item: T) => string,
   start: string | null,
@@ -68,9 +68,9 @@ export function listing<T>(
     ageMs: { get: () => first?.ageMs ?? null },
     toArray: {
       value: async () => {
-        const found: T[] = [];
-        for await (const item of items) found.push(item);
-        return found;
+        const collected: T[] = [];
+        for await (const item of items) collected.push(item);
+        return collected;
       },
     },
   }) as AsyncGenerator<T, undefined, undefined> & Listing<T>;

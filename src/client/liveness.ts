@@ -1,15 +1,15 @@
 /** The interval between liveness checks of a connection. */
-export const beatMs = 250;
+export const livenessTickMs = 250;
 
 /**
  * An idle connection is pinged after two seconds of silence, and is dead after two pings without a
  * response.
  */
-const idlePingBeats = [8, 11];
-const idleDeadBeats = 14;
+const idlePingTicks = [8, 11];
+const idleDeadTicks = 14;
 /** With a request in flight, the client pings sooner and gives up sooner. */
-const promptPingBeats = 2;
-const promptDeadBeats = 6;
+const promptPingTicks = 2;
+const promptDeadTicks = 6;
 
 /**
  * Distinguishes a dead connection from an idle one. A suspended process keeps its sockets open, and
@@ -20,21 +20,22 @@ const promptDeadBeats = 6;
  * against the node.
  */
 export class Liveness {
-  #quietBeats = 0;
+  #silentTicks = 0;
   /** The silent ticks during which a prompt request was in flight. */
-  #owedBeats = 0;
+  #awaitingTicks = 0;
 
-  heard(): void {
-    this.#quietBeats = 0;
-    this.#owedBeats = 0;
+  recordActivity(): void {
+    this.#silentTicks = 0;
+    this.#awaitingTicks = 0;
   }
 
   /** Advances by one tick. `owed` is true if requests are in flight that need a prompt response. */
-  beat(owed: boolean): 'fine' | 'ping' | 'dead' {
-    this.#quietBeats += 1;
-    this.#owedBeats = owed ? this.#owedBeats + 1 : 0;
-    if (this.#owedBeats >= promptDeadBeats || this.#quietBeats >= idleDeadBeats) return 'dead';
-    const due = idlePingBeats.includes(this.#quietBeats) || this.#owedBeats === promptPingBeats;
+  tick(owed: boolean): 'fine' | 'ping' | 'dead' {
+    this.#silentTicks += 1;
+    this.#awaitingTicks = owed ? this.#awaitingTicks + 1 : 0;
+    if (this.#awaitingTicks >= promptDeadTicks || this.#silentTicks >= idleDeadTicks) return 'dead';
+    const due =
+      idlePingTicks.includes(this.#silentTicks) || this.#awaitingTicks === promptPingTicks;
     return due ? 'ping' : 'fine';
   }
 }

@@ -1,5 +1,5 @@
 import { type Lock, type PlaceOptions, type QueueClient, QueueEntry } from './queue.ts';
-import { headOf } from './queue-search.ts';
+import { readQueueHead } from './queue-search.ts';
 
 /** The options of `Client.lock` and `Client.tryLock`. */
 export type LockOptions = PlaceOptions & {
@@ -13,34 +13,34 @@ export type LockOptions = PlaceOptions & {
 };
 
 /** Implements `Client.lock`. A failed attempt leaves no file behind. */
-export async function lock(
+export async function acquireLock(
   client: QueueClient,
-  folder: string,
+  directory: string,
   options: LockOptions,
 ): Promise<QueueEntry> {
-  const entry = await QueueEntry.join(client, folder, options, options.signal);
-  await orRelease(entry, entry.first(options.signal));
+  const entry = await QueueEntry.join(client, directory, options, options.signal);
+  await releaseOnError(entry, entry.waitUntilFirst(options.signal));
   return entry;
 }
 
 /** Implements `Client.tryLock`. */
 export async function tryLock(
   client: QueueClient,
-  folder: string,
+  directory: string,
   options: LockOptions,
 ): Promise<Lock | null> {
   const { signal } = options;
   // Read first, because joining the queue would make the next client wait for this entry.
-  const { files } = await headOf(client, folder, signal ? { signal } : {});
+  const { files } = await readQueueHead(client, directory, signal ? { signal } : {});
   if (files.length > 0) return null;
-  const entry = await QueueEntry.join(client, folder, options, signal);
-  if (await orRelease(entry, entry.isFirst(signal))) return entry;
+  const entry = await QueueEntry.join(client, directory, options, signal);
+  if (await releaseOnError(entry, entry.isFirst(signal))) return entry;
   await entry.release();
   return null;
 }
 
 /** Awaits `waiting`. If it fails, releases the entry before rethrowing. */
-async function orRelease<T>(entry: QueueEntry, waiting: Promise<T>): Promise<T> {
+async function releaseOnError<T>(entry: QueueEntry, waiting: Promise<T>): Promise<T> {
   try {
     return await waiting;
   } catch (error) {

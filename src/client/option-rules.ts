@@ -2,7 +2,7 @@
 import { intendedOption } from '../base/index.ts';
 import type { OptionRules } from './options.ts';
 
-const bounds = ['signal', 'timeoutMs'] as const;
+const callOptionNames = ['signal', 'timeoutMs'] as const;
 const freshness = ['revision', 'local', 'atLeast'] as const;
 
 /** Whether the property asks for a conditional write. A guard of -1 is no condition. */
@@ -18,28 +18,31 @@ export function isCondition(name: string, value: unknown): boolean {
 export const asksForExpiry = (name: string): boolean =>
   name !== 'lease' && intendedOption(name, ['lease']) !== null;
 
-const aCompare = 'a compare in a transaction, such as when.changed() or when.absent()';
-export const useCompare = `use ${aCompare}`;
+const compareAdvice = 'a compare in a transaction, such as when.changed() or when.absent()';
+export const useCompare = `use ${compareAdvice}`;
 
 /** For an operation that takes a guard. */
 export const otherConditions = (name: string, value: unknown): string | undefined =>
-  isCondition(name, value) ? `use "guard", or ${aCompare}` : undefined;
+  isCondition(name, value) ? `use "guard", or ${compareAdvice}` : undefined;
 
-export const counterTerms = (name: string, value: unknown): string | undefined =>
+export const counterAdvice = (name: string, value: unknown): string | undefined =>
   asksForExpiry(name) ? 'a counter cannot be given a lease' : otherConditions(name, value);
 
 /** A numbered file is always new, so `ifAbsent` holds. */
-export const creationTerms = (name: string, value: unknown): string | undefined =>
+export const creationAdvice = (name: string, value: unknown): string | undefined =>
   name !== 'ifAbsent' && isCondition(name, value) ? useCompare : undefined;
 
-export const callRules = { names: bounds } as const satisfies OptionRules;
+export const callRules = { names: callOptionNames } as const satisfies OptionRules;
 
-export const waitRules = { names: bounds, waitsForever: true } as const satisfies OptionRules;
+export const waitRules = {
+  names: callOptionNames,
+  waitsForever: true,
+} as const satisfies OptionRules;
 
 export const loopRules = { names: ['signal'] } as const satisfies OptionRules;
 
 export const readRules = {
-  names: [...freshness, ...bounds],
+  names: [...freshness, ...callOptionNames],
   unrelated: ['locale', 'locals'],
 } as const satisfies OptionRules;
 
@@ -57,24 +60,24 @@ export const watchRules = {
 } as const satisfies OptionRules;
 
 export const writeRules = {
-  names: ['ifAbsent', 'ifRevision', 'guard', 'lease', ...bounds],
+  names: ['ifAbsent', 'ifRevision', 'guard', 'lease', ...callOptionNames],
   isStrict: true,
 } as const satisfies OptionRules;
 
 export const createRules = {
-  names: ['lease', ...bounds],
-  unsupported: creationTerms,
+  names: ['lease', ...callOptionNames],
+  unsupported: creationAdvice,
 } as const satisfies OptionRules;
 
 export const countRules = {
-  names: ['guard', ...bounds],
-  unsupported: counterTerms,
+  names: ['guard', ...callOptionNames],
+  unsupported: counterAdvice,
 } as const satisfies OptionRules;
 
-export const grantRules = { names: ['keep', ...bounds] } as const satisfies OptionRules;
+export const grantRules = { names: ['keep', ...callOptionNames] } as const satisfies OptionRules;
 
 export const campaignRules = {
-  names: ['lengthMs', 'lease', ...bounds],
+  names: ['lengthMs', 'lease', ...callOptionNames],
 } as const satisfies OptionRules;
 
 export const lockRules = { names: [...campaignRules.names, 'body'] } as const satisfies OptionRules;
@@ -87,7 +90,7 @@ export const keysRules = {
   isStrict: true,
 } as const satisfies OptionRules;
 
-export const serviceRules = { names: ['tag', ...bounds] } as const satisfies OptionRules;
+export const serviceRules = { names: ['tag', ...callOptionNames] } as const satisfies OptionRules;
 
 export const instanceRules = {
   names: ['address', 'id', 'ports', 'tags', 'version', 'meta', 'state', 'reason', 'lengthMs'],
@@ -95,9 +98,9 @@ export const instanceRules = {
 } as const satisfies OptionRules;
 
 export const disconnectRules = {
-  names: ['port', ...bounds],
+  names: ['port', ...callOptionNames],
 } as const satisfies OptionRules;
 
 export const entriesRules = {
-  names: ['waitMs', 'bytesMax', 'replica', ...bounds],
+  names: ['waitMs', 'bytesMax', 'replica', ...callOptionNames],
 } as const satisfies OptionRules;

@@ -1,5 +1,5 @@
 // Validates and copies the options of a call. docs/guides/client.md, "Arguments and options", states the rule.
-import { intendedOption, isAbortSignal, optionHint, shown } from '../base/index.ts';
+import { intendedOption, isAbortSignal, optionHint, truncateForMessage } from '../base/index.ts';
 
 /** The options of one kind of method. */
 export type OptionRules<Name extends string = string> = {
@@ -51,7 +51,8 @@ export function checkOptionNames(given: object, rules: OptionRules): void {
     const advice = rules.isStrict
       ? optionHint(name, names)
       : adviceFor(name, given as Properties, rules);
-    if (advice !== undefined) throw new TypeError(`There is no option "${shown(name)}"; ${advice}`);
+    if (advice !== undefined)
+      throw new TypeError(`There is no option "${truncateForMessage(name)}"; ${advice}`);
   }
 }
 
@@ -95,8 +96,8 @@ function isStrayArgument(given: unknown, rules: OptionRules): boolean {
 
 function checkIsOptions(given: unknown, names: readonly string[]): void {
   if (typeof given !== 'object' || Array.isArray(given)) {
-    const found = Array.isArray(given) ? 'an array' : `a ${typeof given}`;
-    throw new TypeError(`Expected an object such as { ${names.join(', ')} }, not ${found}`);
+    const actual = Array.isArray(given) ? 'an array' : `a ${typeof given}`;
+    throw new TypeError(`Expected an object such as { ${names.join(', ')} }, not ${actual}`);
   }
   const { leftMs } = given as Properties;
   if (isAbortSignal(given) && !('signal' in (given as object))) {
@@ -109,10 +110,10 @@ function checkIsOptions(given: unknown, names: readonly string[]): void {
 
 function checkSignal(value: unknown): void {
   if (isAbortSignal(value)) return;
-  const found = isAbortSignal((value as Properties)['signal'])
+  const actual = isAbortSignal((value as Properties)['signal'])
     ? 'an AbortController; pass its "signal"'
     : `a value of type ${typeof value}`;
-  throw new TypeError(`The signal must be an AbortSignal, not ${found}`);
+  throw new TypeError(`The signal must be an AbortSignal, not ${actual}`);
 }
 
 /** Accepts what can only mean true or false. A string such as "false" is truthy, and would do the opposite. */
@@ -120,6 +121,6 @@ function toFlag(name: string, value: unknown): boolean | null {
   if (value === null) return null;
   if (!value) return false;
   if (value === true || value === 1 || value === 'true' || value === '1') return true;
-  const found = typeof value === 'string' ? `"${shown(value)}"` : `a ${typeof value}`;
-  throw new TypeError(`The option "${name}" must be true or false, not ${found}`);
+  const actual = typeof value === 'string' ? `"${truncateForMessage(value)}"` : `a ${typeof value}`;
+  throw new TypeError(`The option "${name}" must be true or false, not ${actual}`);
 }

@@ -1,6 +1,6 @@
 // Finds entries in the queue of a lock or election with a few small reads, however long the queue is.
-import { ClusterError, shown } from '../base/index.ts';
-import { compileGlob, pathForm } from '../core/paths/index.ts';
+import { ClusterError, truncateForMessage } from '../base/index.ts';
+import { compileGlob, pathSyntaxHint } from '../core/paths/index.ts';
 import { type FileContent, WalkedFile } from './bodies.ts';
 import type { Requests } from './requests.ts';
 import type { CallOptions, ReadOptions } from './types.ts';
@@ -32,7 +32,7 @@ const sequenceName = /\/[0-9]{16}$/;
 export const isEntry = ({ path }: QueueFile): boolean => sequenceName.test(path);
 
 /** Reads the first few matches of `glob`, linearizably. */
-export async function firstPage(
+export async function readFirstPage(
   requests: Requests,
   glob: string,
   options: CallOptions,
@@ -51,12 +51,12 @@ export async function firstPage(
  * Returns the path of `name` in the directory, or the prefix of such paths for an empty name.
  * @throws ERR_BAD_PATH.
  */
-export function childOf(folder: string, name: string): string {
-  if (folder === '/' || folder === '') return `/${name}`;
-  if (compileGlob(folder) !== null) return `${folder}/${name}`;
+export function childPath(directory: string, name: string): string {
+  if (directory === '/' || directory === '') return `/${name}`;
+  if (compileGlob(directory) !== null) return `${directory}/${name}`;
   throw new ClusterError(
     'ERR_BAD_PATH',
-    `"${shown(folder)}" is not a valid directory path: ${pathForm}`,
+    `"${truncateForMessage(directory)}" is not a valid directory path: ${pathSyntaxHint}`,
   );
 }
 
@@ -64,12 +64,12 @@ export function childOf(folder: string, name: string): string {
  * Returns the first entries of a queue: at least one, unless the queue is empty. They exist at `at`
  * or later.
  */
-export async function headOf(
+export async function readQueueHead(
   reader: QueueReader,
-  folder: string,
+  directory: string,
   options: CallOptions,
 ): Promise<QueuePage> {
-  const glob = childOf(folder, '*');
+  const glob = childPath(directory, '*');
   const { at, files, more } = await reader.firstPage(glob, options);
   const entries = files.filter(isEntry);
   if (entries.length > 0 || !more) return { at, files: entries, more };
@@ -88,13 +88,13 @@ export async function headOf(
  * (logarithmically), not on the length of the queue. The reads need no common revision, because new entries only
  * ever join at the end.
  */
-export async function entryBefore(
+export async function findPredecessor(
   reader: QueueReader,
   path: string,
   options: CallOptions,
 ): Promise<SeenEntry | null> {
   /** The last entry before `path` that starts with `prefix` and a digit up to `highest`. */
-  async function lastWith(prefix: string, highest: number): Promise<SeenEntry | null> {
+  async function findLastWithPrefix(prefix: string, highest: number): Promise<SeenEntry | null> {
     const { at, files, more } = await reader.firstPage(`${prefix}*`, options);
     const earlier = files.filter((file) => file.path < path);
     if (!more || earlier.length < files.length || prefix.length === path.length) {
@@ -102,7 +102,7 @@ export async function entryBefore(
       return last === undefined ? null : { path: last.path, at };
     }
     for (let digit = highest; digit >= 0; digit--) {
-      const found = await lastWith(`${prefix}${digit}`, 9);
+      const found = await findLastWithPrefix(`${prefix}${digit}`, 9);
       if (found !== null) return found;
     }
     return null;
@@ -110,7 +110,7 @@ export async function entryBefore(
 
   for (let end = path.length - 1; end >= path.length - nameDigits; end--) {
     const digit = Number(path[end]);
-    const found = digit > 0 ? await lastWith(path.slice(0, end), digit - 1) : null;
+    const found = digit > 0 ? await findLastWithPrefix(path.slice(0, end), digit - 1) : null;
     if (found !== null) return found;
   }
   return null;

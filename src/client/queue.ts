@@ -1,11 +1,11 @@
 import { ClusterError } from '../base/index.ts';
 import { offAbort, onAbort } from '../io/async/index.ts';
-import { mayPass } from './answer-errors.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { Event } from './bodies.ts';
 import type { JoinLimiter } from './join-limiter.ts';
 import type { Lease } from './lease.ts';
-import { childOf, entryBefore, headOf, type SeenEntry } from './queue-search.ts';
+import { childPath, findPredecessor, readQueueHead, type SeenEntry } from './queue-search.ts';
+import { isRetryable } from './reply-errors.ts';
 import { createEntry, type EntryClient, forgetEntry } from './shared-lease.ts';
 import { type Compare, del, when } from './transaction.ts';
 import type { CallOptions, Created, Reading, WatchOptions } from './types.ts';
@@ -82,7 +82,7 @@ export type Lock = {
   readonly [Symbol.asyncDispose]: () => Promise<void>;
 };
 
-const lengthMsByDefault = 10_000;
+const defaultLengthMs = 10_000;
 
 /**
  * An entry in a queue: a sequentially named file on a lease. The entry with the lowest name is
@@ -100,30 +100,30 @@ export class QueueEntry implements Lock {
   readonly token: number;
   readonly lease: Lease;
   readonly #client: QueueClient;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #ownsLease: boolean;
   readonly #lost = new AbortController();
   /** Aborted on loss or release, to stop watching the file. */
-  readonly #over = new AbortController();
+  readonly #stopWatching = new AbortController();
   #isReleased = false;
   /** The release that is under way or has succeeded. */
   #releasing: Promise<void> | null = null;
 
   private constructor(
     client: QueueClient,
-    folder: string,
+    directory: string,
     file: Created,
     lease: Lease,
     ownsLease: boolean,
   ) {
     this.#client = client;
-    this.#folder = folder;
+    this.#directory = directory;
     this.path = file.path;
     this.token = file.revision;
     this.lease = lease;
     this.#ownsLease = ownsLease;
     bindMethods(this);
-    onAbort(lease.lost, this.#leaseLost);
+    onAbort(lease.lost, this.#onLeaseLost);
     void this.#watchOwnFile();
   }
 
@@ -135,21 +135,21 @@ export class QueueEntry implements Lock {
    */
   static async join(
     client: QueueClient,
-    folder: string,
+    directory: string,
     options: PlaceOptions,
     signal: AbortSignal | undefined,
   ): Promise<QueueEntry> {
-    const { lengthMs = lengthMsByDefault, body = '', lease: given } = options;
-    const prefix = childOf(folder, '');
-    return client.joins.run(folder, signal, async () => {
+    const { lengthMs = defaultLengthMs, body = '', lease: given } = options;
+    const prefix = childPath(directory, '');
+    return client.joins.run(directory, signal, async () => {
       if (given !== undefined) {
-        const file = await createEntry(client, folder, body, given);
-        return new QueueEntry(client, folder, file, given, false);
+        const file = await createEntry(client, directory, body, given);
+        return new QueueEntry(client, directory, file, given, false);
       }
       const lease = await client.grant(lengthMs, signal ? { signal } : {});
       try {
         const file = await client.create(prefix, body, { lease });
-        return new QueueEntry(client, folder, file, lease, true);
+        return new QueueEntry(client, directory, file, lease, true);
       } catch (error) {
         // If the file was created despite the error, revoking the lease deletes it.
         await lease.release().catch(() => undefined);
@@ -164,8 +164,8 @@ export class QueueEntry implements Lock {
     { path, token }: Pick<Lock, 'path' | 'token'>,
     lease: Lease,
   ): QueueEntry {
-    const folder = path.slice(0, path.lastIndexOf('/')) || '/';
-    return new QueueEntry(client, folder, { path, revision: token }, lease, true);
+    const directory = path.slice(0, path.lastIndexOf('/')) || '/';
+    return new QueueEntry(client, directory, { path, revision: token }, lease, true);
   }
 
   get lost(): AbortSignal {
@@ -173,7 +173,7 @@ export class QueueEntry implements Lock {
   }
 
   get isLost(): boolean {
-    if (!this.#isReleased && this.lease.isLost) this.#leaseLost();
+    if (!this.#isReleased && this.lease.isLost) this.#onLeaseLost();
     return this.#isReleased || this.lost.aborted;
   }
 
@@ -186,20 +186,20 @@ export class QueueEntry implements Lock {
    *
    * @throws ERR_LOCK_LOST, ERR_CANCELLED, or a permanent read error.
    */
-  async first(signal: AbortSignal | undefined): Promise<void> {
+  async waitUntilFirst(signal: AbortSignal | undefined): Promise<void> {
     const ended = new AbortController();
     const end = (): void => ended.abort();
     const causes = [this.lost, signal];
     for (const cause of causes) onAbort(cause, end);
     try {
       while (true) {
-        this.#check(signal);
-        const before = await this.#before(ended.signal);
-        this.#check(signal);
-        if (before === null) return;
-        if (before === undefined) continue;
-        const options = { from: before.at + 1, signal: ended.signal };
-        await changed(this.#client, before.path, options, isDeletion);
+        this.#throwIfLostOrCancelled(signal);
+        const predecessor = await this.#tryFindPredecessor(ended.signal);
+        this.#throwIfLostOrCancelled(signal);
+        if (predecessor === null) return;
+        if (predecessor === undefined) continue;
+        const options = { from: predecessor.at + 1, signal: ended.signal };
+        await waitForEvent(this.#client, predecessor.path, options, isDeletion);
       }
     } finally {
       for (const cause of causes) offAbort(cause, end);
@@ -208,9 +208,9 @@ export class QueueEntry implements Lock {
 
   /** Returns true if this entry is first now. @throws The same errors as waiting does. */
   async isFirst(signal: AbortSignal | undefined): Promise<boolean> {
-    const before = await this.#find(signal);
-    this.#check(signal);
-    return before === null;
+    const predecessor = await this.#findPredecessor(signal);
+    this.#throwIfLostOrCancelled(signal);
+    return predecessor === null;
   }
 
   release(): Promise<void> {
@@ -227,8 +227,8 @@ export class QueueEntry implements Lock {
 
   async #release(): Promise<void> {
     this.#isReleased = true;
-    offAbort(this.lease.lost, this.#leaseLost);
-    this.#over.abort();
+    offAbort(this.lease.lost, this.#onLeaseLost);
+    this.#stopWatching.abort();
     forgetEntry(this.lease, this.path);
     const deleted = this.#client.cleanups.run(this.path, () =>
       this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] }),
@@ -244,46 +244,46 @@ export class QueueEntry implements Lock {
   /**
    * Returns the predecessor, `null` if this entry is first, or `undefined` after a temporary error.
    */
-  async #before(signal: AbortSignal): Promise<SeenEntry | null | undefined> {
+  async #tryFindPredecessor(signal: AbortSignal): Promise<SeenEntry | null | undefined> {
     try {
-      return await this.#find(signal);
+      return await this.#findPredecessor(signal);
     } catch (error) {
       // The cluster may have no leader for a while. The lease limits how long this is retried.
-      if (signal.aborted || mayPass(error)) return undefined;
+      if (signal.aborted || isRetryable(error)) return undefined;
       throw error;
     }
   }
 
-  async #find(signal: AbortSignal | undefined): Promise<SeenEntry | null> {
+  async #findPredecessor(signal: AbortSignal | undefined): Promise<SeenEntry | null> {
     const options = signal ? { signal } : {};
-    const { at, files, more } = await headOf(this.#client, this.#folder, options);
+    const { at, files, more } = await readQueueHead(this.#client, this.#directory, options);
     const earlier = files.filter(({ path }) => path < this.path);
     const last = earlier.at(-1);
-    const before = last === undefined ? null : { path: last.path, at };
+    const predecessor = last === undefined ? null : { path: last.path, at };
     const next = files[earlier.length];
-    if (next?.path === this.path && next.created === this.token) return before;
+    if (next?.path === this.path && next.created === this.token) return predecessor;
     // Only the read above may find this entry first (L4), so an empty search falls back to what that read showed.
-    if (next === undefined && more && before !== null) {
-      return (await entryBefore(this.#client, this.path, options)) ?? before;
+    if (next === undefined && more && predecessor !== null) {
+      return (await findPredecessor(this.#client, this.path, options)) ?? predecessor;
     }
     this.#lose('its file no longer exists');
     throw this.#lossError();
   }
 
-  #check(signal: AbortSignal | undefined): void {
+  #throwIfLostOrCancelled(signal: AbortSignal | undefined): void {
     if (this.isLost) throw this.#lossError();
     if (signal?.aborted !== true) return;
-    const message = `Cannot wait for "${this.#folder}": cancelled`;
+    const message = `Cannot wait for "${this.#directory}": cancelled`;
     throw new ClusterError('ERR_CANCELLED', message, { cause: signal.reason });
   }
 
   /** Deleting the file revokes the lock, so watch for that. */
   async #watchOwnFile(): Promise<void> {
-    const { signal } = this.#over;
+    const { signal } = this.#stopWatching;
     let from = this.token + 1;
     while (!signal.aborted) {
       try {
-        const deletion = await changed(this.#client, this.path, { from, signal }, isDeletion);
+        const deletion = await waitForEvent(this.#client, this.path, { from, signal }, isDeletion);
         if (signal.aborted) return;
         if (deletion !== null) return this.#lose('its file was deleted');
         // The history was compacted, so read the current state.
@@ -291,18 +291,18 @@ export class QueueEntry implements Lock {
         if (file?.created !== this.token) return this.#lose('its file was deleted');
         from = at + 1;
       } catch (error) {
-        if (!mayPass(error)) return this.#lose('its file can no longer be watched', error);
+        if (!isRetryable(error)) return this.#lose('its file can no longer be watched', error);
       }
     }
   }
 
-  readonly #leaseLost = (): void => this.#lose('its lease is lost');
+  readonly #onLeaseLost = (): void => this.#lose('its lease is lost');
 
-  #lose(why: string, cause?: unknown): void {
+  #lose(reason: string, cause?: unknown): void {
     if (this.#isReleased || this.#lost.signal.aborted) return;
-    const text = `The lock or leadership "${this.path}" is lost: ${why}`;
+    const text = `The lock or leadership "${this.path}" is lost: ${reason}`;
     this.#lost.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
-    this.#over.abort();
+    this.#stopWatching.abort();
     // Release the lease, or it would keep the files attached to it alive. If that fails, it
     // expires. But if the file may still exist, keep it: it blocks the next waiter until the
     // program has noticed the loss.
@@ -325,7 +325,7 @@ const isDeletion = ({ kind }: Event): boolean => kind === 'delete';
  * Returns the next event that `matters` accepts, or `null` if the start revision was compacted or
  * the signal is aborted.
  */
-export async function changed(
+export async function waitForEvent(
   client: Pick<QueueClient, 'watch'>,
   glob: string,
   options: WatchOptions,

@@ -1,24 +1,24 @@
 import { ClusterError, leaseId, limits, type Prng, utf8 } from '../base/index.ts';
 import {
+  checkServiceName,
+  formatInstance,
   type Instance,
   type InstanceState,
-  instanceAddress,
   instanceFile,
-  instanceText,
-  nameLike,
+  normaliseInstanceAddress,
   parseInstance,
-  whyNoName,
+  toServiceName,
 } from '../core/services/index.ts';
 import { offAbort, onAbort, pause } from '../io/async/index.ts';
 import type { Clock } from '../io/interfaces/index.ts';
-import { mayPass } from './answer-errors.ts';
-import { aLeaseLength } from './arguments.ts';
-import { pauseMs } from './back-off.ts';
+import { checkLeaseLength } from './arguments.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { Event } from './bodies.ts';
 import type { KeepAlives } from './keep-alives.ts';
 import type { Lease, LeaseOptions } from './lease.ts';
 import type { Leases } from './leases.ts';
+import { isRetryable } from './reply-errors.ts';
+import { retryDelayMs } from './retry-delay.ts';
 import type { EventOptions, GrantOptions, Reading, WatchOptions } from './types.ts';
 
 /** The instance to register. Only `address` is required. */
@@ -68,7 +68,7 @@ export type RegistrationClient = {
   set(path: string, body: string, guard: number, options: LeaseOptions): Promise<number>;
 };
 
-type Parts = {
+type Deps = {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly keepAlives: Pick<KeepAlives, 'add' | 'forget'>;
@@ -76,37 +76,37 @@ type Parts = {
 };
 
 /** The timeout for each of the two requests that deregister an instance. */
-const closeMs = 2000;
+const closeTimeoutMs = 2000;
 /** The delay before retrying a failed watch of the file. */
-const againMs = 1000;
+const rewatchDelayMs = 1000;
 /** A longer reason is truncated to this many characters. */
-const reasonMax = 200;
+const reasonLengthMax = 200;
 
 /**
  * Validates the service name and the instance, and applies defaults. @throws TypeError, RangeError.
  */
-export function checkedInstance(
+export function validateInstance(
   service: string,
   options: InstanceOptions,
 ): { readonly id: string; readonly instance: Instance } {
-  const { address: given, id = nameLike(given), ...rest } = options;
+  const { address: given, id = toServiceName(given), ...rest } = options;
   for (const [what, name] of [
     ['a service', service],
     ['an instance', id],
   ] as const) {
-    const why = whyNoName(name);
-    if (why !== null)
-      throw new TypeError(`${JSON.stringify(name)} is not a valid name for ${what}: ${why}`);
+    const cause = checkServiceName(name);
+    if (cause !== null)
+      throw new TypeError(`${JSON.stringify(name)} is not a valid name for ${what}: ${cause}`);
   }
-  const address = checkedAddress(given);
-  const lengthMs = aLeaseLength(options.lengthMs ?? limits.serviceLengthMs, 'lengthMs');
+  const address = validateAddress(given);
+  const lengthMs = checkLeaseLength(options.lengthMs ?? limits.serviceLengthMs, 'lengthMs');
   const instance = parseInstance(utf8(JSON.stringify({ ...rest, address, lengthMs })));
   if (typeof instance === 'string') throw new TypeError(`Cannot register: ${instance}`);
   return { id, instance };
 }
 
-function checkedAddress(given: string): string {
-  const address = instanceAddress(given);
+function validateAddress(given: string): string {
+  const address = normaliseInstanceAddress(given);
   if (address !== null) return address;
   throw new TypeError(`${JSON.stringify(given)} is not a valid instance address: use IP:PORT`);
 }
@@ -118,10 +118,10 @@ function checkedAddress(given: string): string {
  * expiry time. The file is rewritten only if the lease is really gone or belongs to an earlier
  * epoch, and then after a random delay of up to a third of the lease length.
  */
-export class Registered implements Registration {
+export class ActiveRegistration implements Registration {
   readonly service: string;
   readonly #client: RegistrationClient;
-  readonly #parts: Parts;
+  readonly #deps: Deps;
   readonly #lost = new AbortController();
   #id: string;
   #instance: Instance;
@@ -136,12 +136,12 @@ export class Registered implements Registration {
 
   constructor(
     client: RegistrationClient,
-    parts: Parts,
+    deps: Deps,
     service: string,
     { id, instance }: { readonly id: string; readonly instance: Instance },
   ) {
     this.#client = client;
-    this.#parts = parts;
+    this.#deps = deps;
     this.service = service;
     this.#id = id;
     this.#instance = instance;
@@ -160,22 +160,22 @@ export class Registered implements Registration {
     // Readers would ignore a file with an invalid state, and the instance would vanish.
     const parsed = parseInstance(utf8(JSON.stringify({ address: this.#instance.address, state })));
     if (typeof parsed === 'string') throw new TypeError(`Cannot report: ${parsed}`);
-    this.#instance = { ...this.#instance, state, reason: reason.slice(0, reasonMax) };
+    this.#instance = { ...this.#instance, state, reason: reason.slice(0, reasonLengthMax) };
     this.#wake();
   }
 
   move(address: string): void {
-    this.#instance = { ...this.#instance, address: checkedAddress(address) };
+    this.#instance = { ...this.#instance, address: validateAddress(address) };
     this.#wake();
   }
 
   close(): Promise<void> {
-    return this.closeWithin(closeMs);
+    return this.closeWithin(closeTimeoutMs);
   }
 
   /** `timeoutMs` applies to each of the two final requests. */
   closeWithin(timeoutMs: number): Promise<void> {
-    this.#closing ??= this.#leave(timeoutMs);
+    this.#closing ??= this.#deregister(timeoutMs);
     return this.#closing;
   }
 
@@ -205,46 +205,46 @@ export class Registered implements Registration {
   /** Resolves when the instance is registered or closed. @throws Any permanent error. */
   async start(): Promise<void> {
     try {
-      await this.#patiently(() => this.#takeId());
+      await this.#retrying(() => this.#claimId());
       await this.#update();
     } catch (error) {
       this.#fail(error);
       throw error;
     }
-    void this.#keep().catch(this.#fail);
+    void this.#syncLoop().catch(this.#fail);
     void this.#watch().catch(this.#fail);
   }
 
   /** Revokes the lease too, or the instance would stay listed for the lease's length. */
-  readonly #fail = (why: unknown): void => {
-    const lease = this.#isOver ? 0 : this.#lease;
-    this.#end(why);
-    if (lease !== 0) void this.#release(lease, closeMs);
+  readonly #fail = (cause: unknown): void => {
+    const lease = this.#isEnded ? 0 : this.#lease;
+    this.#end(cause);
+    if (lease !== 0) void this.#release(lease, closeTimeoutMs);
   };
 
   async #release(lease: number, timeoutMs: number): Promise<void> {
-    await this.#parts.leases.release(leaseId(lease), { timeoutMs }).catch(() => undefined);
+    await this.#deps.leases.release(leaseId(lease), { timeoutMs }).catch(() => undefined);
   }
 
   /** Options that cancel a request when the registration ends. */
-  get #bounds(): EventOptions {
+  get #callOptions(): EventOptions {
     return { signal: this.lost };
   }
 
-  get #isOver(): boolean {
+  get #isEnded(): boolean {
     return this.#lost.signal.aborted;
   }
 
   get #text(): string {
-    return instanceText(this.#instance);
+    return formatInstance(this.#instance);
   }
 
   get #path(): string {
     return instanceFile(this.service, this.#id);
   }
 
-  async #keep(): Promise<void> {
-    while (!this.#isOver) {
+  async #syncLoop(): Promise<void> {
+    while (!this.#isEnded) {
       await this.#update();
       if (this.#written !== this.#text) continue;
       await new Promise<void>((resolve) => {
@@ -255,20 +255,20 @@ export class Registered implements Registration {
 
   /** Writes until the stored body matches the current instance. */
   async #update(): Promise<void> {
-    while (!this.#isOver && this.#written !== this.#text) {
-      await this.#patiently(() => this.#write());
+    while (!this.#isEnded && this.#written !== this.#text) {
+      await this.#retrying(() => this.#write());
     }
   }
 
   /** Retries `step` after temporary errors. Returns `null` if the registration has ended. */
-  async #patiently<T>(step: () => Promise<T>): Promise<T | null> {
-    const { clock, prng } = this.#parts;
-    for (let failures = 0; !this.#isOver; failures++) {
+  async #retrying<T>(step: () => Promise<T>): Promise<T | null> {
+    const { clock, prng } = this.#deps;
+    for (let failures = 0; !this.#isEnded; failures++) {
       try {
         return await step();
       } catch (error) {
-        if (!this.#isOver && !isPassing(error)) throw error;
-        await pause(clock, pauseMs(failures, prng), this.lost);
+        if (!this.#isEnded && !isTemporary(error)) throw error;
+        await pause(clock, retryDelayMs(failures, prng), this.lost);
       }
     }
     return null;
@@ -277,11 +277,11 @@ export class Registered implements Registration {
   async #write(): Promise<void> {
     const text = this.#text;
     const path = this.#path;
-    if (this.#lease === 0) await this.#takeLease();
+    if (this.#lease === 0) await this.#grantLease();
     const lease = this.#lease;
-    if (this.#isOver || lease === 0) return;
+    if (this.#isEnded || lease === 0) return;
     try {
-      const revision = await this.#client.set(path, text, -1, { lease, ...this.#bounds });
+      const revision = await this.#client.set(path, text, -1, { lease, ...this.#callOptions });
       // A later write by another client may already have been observed.
       if (path !== this.#path || lease !== this.#lease || revision <= this.#knownAt) return;
       this.#written = text;
@@ -292,14 +292,14 @@ export class Registered implements Registration {
     }
   }
 
-  async #takeLease(): Promise<void> {
-    const { clock, keepAlives, prng } = this.#parts;
+  async #grantLease(): Promise<void> {
+    const { clock, keepAlives, prng } = this.#deps;
     const { lengthMs } = this.#instance;
     // Add jitter, because all instances may have lost their leases at once.
     if (this.#hadLease) await pause(clock, prng.below(Math.ceil(lengthMs / 3)), this.lost);
-    if (this.#isOver) return;
-    const granted = await this.#client.grant(lengthMs, { keep: false, ...this.#bounds });
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
+    const granted = await this.#client.grant(lengthMs, { keep: false, ...this.#callOptions });
+    if (this.#isEnded) return;
     const id = leaseId(granted.id);
     this.#lease = id;
     this.#hadLease = true;
@@ -318,7 +318,7 @@ export class Registered implements Registration {
   }
 
   #dropLease(lease: number): void {
-    this.#parts.keepAlives.forget(leaseId(lease));
+    this.#deps.keepAlives.forget(leaseId(lease));
     if (lease !== this.#lease) return;
     this.#lease = 0;
     this.#written = null;
@@ -329,19 +329,19 @@ export class Registered implements Registration {
    * Reuses the id after a restart. If its file has another address, it belongs to another instance,
    * so a new id is chosen.
    */
-  async #takeId(): Promise<void> {
-    const { file } = await this.#client.read(this.#path, this.#bounds);
+  async #claimId(): Promise<void> {
+    const { file } = await this.#client.read(this.#path, this.#callOptions);
     const other = file && parseInstance(file.body);
     if (other === null || typeof other === 'string') return;
-    if (other.address !== this.#instance.address || other.isStatic) this.#takeOtherId();
+    if (other.address !== this.#instance.address || other.isStatic) this.#chooseNewId();
   }
 
-  #takeOtherId(): void {
-    const ending = this.#parts.prng
+  #chooseNewId(): void {
+    const suffix = this.#deps.prng
       .below(36 ** 4)
       .toString(36)
       .padStart(4, '0');
-    this.#id = `${this.#id.slice(0, 58)}-${ending}`;
+    this.#id = `${this.#id.slice(0, 58)}-${suffix}`;
   }
 
   /**
@@ -350,52 +350,52 @@ export class Registered implements Registration {
    */
   async #watch(): Promise<void> {
     let from = this.#knownAt + 1;
-    while (!this.#isOver) {
+    while (!this.#isEnded) {
       const path = this.#path;
       try {
         for await (const event of this.#client.watch(path, { from, signal: this.lost })) {
           from = event.revision + 1;
           if (event.kind === 'set' && event.lease === this.#lease) continue;
-          await this.#patiently(() => this.#look());
+          await this.#retrying(() => this.#reconcile());
           if (path !== this.#path) break;
         }
       } catch (error) {
-        if (this.#isOver) return;
-        if (!isPassing(error)) throw error;
+        if (this.#isEnded) return;
+        if (!isTemporary(error)) throw error;
         // The missed events may have been compacted.
-        from = ((await this.#patiently(() => this.#look())) ?? 0) + 1;
-        await pause(this.#parts.clock, againMs, this.lost);
+        from = ((await this.#retrying(() => this.#reconcile())) ?? 0) + 1;
+        await pause(this.#deps.clock, rewatchDelayMs, this.lost);
       }
     }
   }
 
   /** Reads the file and schedules a repair if necessary. Returns the revision of the read. */
-  async #look(): Promise<number> {
+  async #reconcile(): Promise<number> {
     const lease = this.#lease;
-    const { at, file } = await this.#client.read(this.#path, this.#bounds);
+    const { at, file } = await this.#client.read(this.#path, this.#callOptions);
     const isOurs = file !== null && file.lease === lease;
     if (at < this.#knownAt || lease !== this.#lease || lease === 0 || isOurs) return at;
     this.#knownAt = at;
     this.#written = null;
-    if (file === null && (await this.#client.renew(lease, this.#bounds)) === null) {
+    if (file === null && (await this.#client.renew(lease, this.#callOptions)) === null) {
       this.#dropLease(lease);
     }
     // A file with another lease belongs to another program. One without a lease was written by
     // hand.
-    if (file !== null && file.lease !== 0) this.#takeOtherId();
+    if (file !== null && file.lease !== 0) this.#chooseNewId();
     this.#wake();
     return at;
   }
 
-  #end(why: unknown): void {
-    if (this.#isOver) return;
-    this.#lost.abort(why);
-    if (this.#lease !== 0) this.#parts.keepAlives.forget(leaseId(this.#lease));
+  #end(cause: unknown): void {
+    if (this.#isEnded) return;
+    this.#lost.abort(cause);
+    if (this.#lease !== 0) this.#deps.keepAlives.forget(leaseId(this.#lease));
     this.#wake();
   }
 
-  async #leave(timeoutMs: number): Promise<void> {
-    const lease = this.#isOver ? 0 : this.#lease;
+  async #deregister(timeoutMs: number): Promise<void> {
+    const lease = this.#isEnded ? 0 : this.#lease;
     this.#end(new ClusterError('ERR_STOPPED', `${this.service} ${this.#id} was closed`));
     if (lease === 0) return;
     this.#instance = { ...this.#instance, state: 'draining', reason: '' };
@@ -405,8 +405,10 @@ export class Registered implements Registration {
 }
 
 /** Returns true if a retry may succeed. */
-const isPassing = (error: unknown): boolean =>
-  mayPass(error) || isFull(error) || (error instanceof ClusterError && error.effect === 'unknown');
+const isTemporary = (error: unknown): boolean =>
+  isRetryable(error) ||
+  isFull(error) ||
+  (error instanceof ClusterError && error.effect === 'unknown');
 
 const isFull = (error: unknown): boolean =>
   error instanceof ClusterError &&

@@ -1,18 +1,18 @@
 import type { Revision } from '../base/index.ts';
-import { aText, aTime, aWhole, checkReadable } from './arguments.ts';
-import { Call, type CallParts, type CallPlan } from './call.ts';
-import { type Listing, listing, type Page, type PagePosition, pageLimit } from './listing.ts';
+import { checkDecodable, checkDuration, checkInteger, checkString } from './arguments.ts';
+import { Call, type CallDeps, type CallPlan } from './call.ts';
+import { createListing, type Listing, type Page, type PagePosition, pageLimit } from './listing.ts';
 import {
   type Freshness,
-  type Question,
   type ReadKind,
   type ReplyTo,
+  type RequestFields,
   type RequestKind,
-  rules,
+  requestRules,
 } from './retry.ts';
 import type { CallOptions, ListOptions, ReadOptions } from './types.ts';
 
-type More<Kind extends RequestKind> = Pick<
+type CallOverrides<Kind extends RequestKind> = Pick<
   CallPlan<Kind>,
   'freshness' | 'isPatient' | 'retry' | 'size'
 > & {
@@ -22,13 +22,13 @@ type More<Kind extends RequestKind> = Pick<
 
 /** Sends the requests of one client, and tracks the highest revision in their responses. */
 export class Requests {
-  readonly parts: Required<CallParts>;
+  readonly deps: Required<CallDeps>;
   /** The default timeout. */
   readonly timeoutMs: number;
   #floor = 0;
 
-  constructor(parts: Required<CallParts>, timeoutMs: number) {
-    this.parts = parts;
+  constructor(deps: Required<CallDeps>, timeoutMs: number) {
+    this.deps = deps;
     this.timeoutMs = timeoutMs;
   }
 
@@ -48,27 +48,27 @@ export class Requests {
 
   call<Kind extends RequestKind>(
     action: string,
-    request: Question<Kind>,
+    request: RequestFields<Kind>,
     { signal, timeoutMs }: CallOptions,
-    more: More<Kind> = {},
+    overrides: CallOverrides<Kind> = {},
   ): Call<Kind> {
-    if (rules[request.kind].isChecked) checkReadable(action, request);
+    if (requestRules[request.kind].isChecked) checkDecodable(action, request);
     const isExtensible = timeoutMs === undefined;
     const ms = isExtensible
-      ? (more.defaultTimeoutMs ?? this.timeoutMs)
-      : aTime(timeoutMs, 'timeoutMs');
+      ? (overrides.defaultTimeoutMs ?? this.timeoutMs)
+      : checkDuration(timeoutMs, 'timeoutMs');
     const { seen } = this;
-    const plan = { action, request, signal, timeoutMs: ms, isExtensible, seen, ...more };
-    return new Call(this.parts, plan);
+    const plan = { action, request, signal, timeoutMs: ms, isExtensible, seen, ...overrides };
+    return new Call(this.deps, plan);
   }
 
   async ask<Kind extends RequestKind>(
     action: string,
-    request: Question<Kind>,
+    request: RequestFields<Kind>,
     options: CallOptions,
-    more?: Omit<More<Kind>, 'retry'>,
+    overrides?: Omit<CallOverrides<Kind>, 'retry'>,
   ): Promise<ReplyTo<Kind>> {
-    const reply = await this.call(action, request, options, more).start();
+    const reply = await this.call(action, request, options, overrides).start();
     const { at, revision } = reply as { readonly at?: Revision; readonly revision?: Revision };
     this.see(at ?? revision ?? 0);
     return reply;
@@ -76,7 +76,7 @@ export class Requests {
 
   read<Kind extends ReadKind>(
     action: string,
-    request: Question<Kind>,
+    request: RequestFields<Kind>,
     options: ReadOptions,
     freshness = this.#freshness(options),
   ): Promise<ReplyTo<Kind>> {
@@ -98,13 +98,13 @@ export class Requests {
   ): Listing<T> {
     const first = this.#freshness(options);
     const { after = null } = options;
-    if (after !== null) aText(after, 'after');
+    if (after !== null) checkString(after, 'after');
     const fetchPage = (position: PagePosition, at: number | null): Promise<Page<T>> =>
       fetch(
         { limit: pageLimit, ...position },
         at === null ? first : () => ({ rev: at, least: null }),
       );
-    return listing(fetchPage, keyOf, after);
+    return createListing(fetchPage, keyOf, after);
   }
 
   /** Converts the read options to the request fields that select a state. */
@@ -112,11 +112,11 @@ export class Requests {
     const given = [atLeast !== undefined, local, revision !== undefined].filter(Boolean).length;
     if (given > 1) throw new TypeError('Pass at most one of "revision", "local" and "atLeast"');
     if (revision !== undefined) {
-      const rev = aWhole(revision, 'revision');
+      const rev = checkInteger(revision, 'revision');
       return () => ({ rev, least: null });
     }
     if (!local && atLeast === undefined) return () => ({ rev: null, least: null });
-    const least = aWhole(atLeast ?? 0, 'atLeast');
+    const least = checkInteger(atLeast ?? 0, 'atLeast');
     return () => ({ rev: null, least: Math.max(least, this.#floor) });
   }
 }

@@ -14,7 +14,7 @@ import type { InSession, NativeReply, NativeRequest } from '../protocol/native/i
  */
 export type RetryRule = 'read' | 'repeat' | 'once' | 'session';
 
-type Rule = {
+type RequestRule = {
   readonly retry: RetryRule;
   readonly reply: NativeReply['kind'];
   /** The request contains structures built by the caller, so it is validated before it is sent. */
@@ -56,19 +56,19 @@ const requests = {
   grant: { retry: 'session', reply: 'lease' },
   revoke: { retry: 'session', reply: 'revision' },
   keys: { retry: 'session', reply: 'keys', isChecked: true },
-} as const satisfies Partial<Record<NativeRequest['kind'], Rule>>;
+} as const satisfies Partial<Record<NativeRequest['kind'], RequestRule>>;
 
 export type RequestKind = keyof typeof requests;
-export const rules: Readonly<Record<RequestKind, Rule>> = requests;
+export const requestRules: Readonly<Record<RequestKind, RequestRule>> = requests;
 
-type Whole<Kind> = Extract<NativeRequest, { readonly kind: Kind }>;
-export type Freshness = Pick<Whole<'get'>, 'rev' | 'least'>;
+type NativeRequestOf<Kind> = Extract<NativeRequest, { readonly kind: Kind }>;
+export type Freshness = Pick<NativeRequestOf<'get'>, 'rev' | 'least'>;
 
 export type ReadKind = 'get' | 'stat' | 'list' | 'walk';
 
 /** A request without the fields that are filled in for each attempt. */
-export type Question<Kind extends RequestKind> = Omit<
-  Whole<Kind>,
+export type RequestFields<Kind extends RequestKind> = Omit<
+  NativeRequestOf<Kind>,
   'tag' | keyof InSession | (Kind extends ReadKind ? keyof Freshness : never)
 > & { readonly kind: Kind };
 export type ReplyTo<Kind extends RequestKind> = Extract<
@@ -82,8 +82,8 @@ export type ReplyTo<Kind extends RequestKind> = Extract<
  */
 export type RetryDecision = 'fail' | 'repeat' | 'renumber' | 'newSession';
 
-export type Refusal = {
-  readonly why: ClusterError;
+export type CallRejection = {
+  readonly error: ClusterError;
   /**
    * The rejection went through the log, so every attempt with this number gets the same response.
    */
@@ -95,27 +95,27 @@ export type Refusal = {
 /**
  * Temporary rejections that are not retried, because the caller should consider the reason first.
  */
-const forTheCaller: ReadonlySet<ErrorCode> = new Set(['ERR_MEMBERSHIP_REFUSED']);
+const neverRetriedCodes: ReadonlySet<ErrorCode> = new Set(['ERR_MEMBERSHIP_REFUSED']);
 
 /**
  * Decides how to handle a rejection. `numbered` is true if the request has a number in a session.
  */
-export function retryAfter(
-  { why, decided, mayHaveRun }: Refusal,
+export function decideRetry(
+  { error: why, decided, mayHaveRun }: CallRejection,
   numbered: boolean,
 ): RetryDecision {
   const { code, effect, retry } = why;
-  if (forTheCaller.has(code)) return 'fail';
+  if (neverRetriedCodes.has(code)) return 'fail';
   // A replica relays without a number. Its own client retries, and then knows the reason if it times out.
   if (!numbered && code === 'ERR_STORE_UNREACHABLE') return 'fail';
-  const mayPass = retry === 'same' || retry === 'leader';
-  if (!numbered) return effect === 'none' && mayPass ? 'repeat' : 'fail';
+  const isTemporary = retry === 'same' || retry === 'leader';
+  if (!numbered) return effect === 'none' && isTemporary ? 'repeat' : 'fail';
   // This attempt had no effect and no later one can. If it was the only attempt, the write can
   // safely be sent again.
   if (code === 'ERR_SESSION_LOST') return mayHaveRun ? 'fail' : 'newSession';
   if (code === 'ERR_REQUEST_NUMBER') return 'fail';
   if (effect === 'unknown') return 'repeat';
   // One node rejected one attempt, but an earlier attempt may still have been applied.
-  if (!mayPass) return mayHaveRun && !decided ? 'repeat' : 'fail';
+  if (!isTemporary) return mayHaveRun && !decided ? 'repeat' : 'fail';
   return decided ? 'renumber' : 'repeat';
 }

@@ -3,14 +3,14 @@ import {
   type Endpoint,
   type ServiceFile,
   ServiceTable,
-  serviceFolder,
+  serviceDirectory,
 } from '../core/services/index.ts';
 import { offAbort, onAbort, pause } from '../io/async/index.ts';
 import type { Clock } from '../io/interfaces/index.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { WalkedFile } from './bodies.ts';
+import { cancellableIterator } from './cancellable-iterator.ts';
 import { type Changes, type ChangesClient, changes } from './changes.ts';
-import { loop } from './loop.ts';
 import type { EventOptions, WaitOptions } from './types.ts';
 
 /**
@@ -48,10 +48,10 @@ export type ServiceOptions = WaitOptions & {
   readonly tag?: string;
 };
 
-type Parts = { readonly clock: Clock; readonly prng: Prng };
+type Deps = { readonly clock: Clock; readonly prng: Prng };
 
 /** Converts a file or event to the form that `ServiceTable` accepts. */
-export const serviceFileOf = ({
+export const toServiceFile = ({
   body,
   by,
   lease,
@@ -67,10 +67,14 @@ export const serviceFileOf = ({
  * Applies a change to the table. Returns the names of the services whose endpoints may have
  * changed.
  */
-export function applyTo(table: ServiceTable, change: Changes, nowMs: number): ReadonlySet<string> {
-  if (change.kind === 'all') return table.replace(change.files.map(serviceFileOf), nowMs);
+export function applyServiceChange(
+  table: ServiceTable,
+  change: Changes,
+  nowMs: number,
+): ReadonlySet<string> {
+  if (change.kind === 'all') return table.replace(change.files.map(toServiceFile), nowMs);
   const isSet = change.kind === 'set';
-  const name = isSet ? table.set(serviceFileOf(change)) : table.delete(change.path, nowMs);
+  const name = isSet ? table.set(toServiceFile(change)) : table.delete(change.path, nowMs);
   return new Set(name === null ? [] : [name]);
 }
 
@@ -82,19 +86,19 @@ export function applyTo(table: ServiceTable, change: Changes, nowMs: number): Re
  */
 export async function followService(
   client: ChangesClient,
-  parts: Parts,
+  deps: Deps,
   { name, tag }: { readonly name: string; readonly tag: string | null },
   options: EventOptions,
   signal = options.signal,
 ): Promise<Service> {
-  const followed = new FollowedService(parts, name, tag);
+  const followed = new FollowedService(deps, name, tag);
   const close = (): void => followed.close();
   for (const each of new Set([signal, options.signal])) {
     onAbort(each, close);
     // Remove the listener, because the signal may outlive many services.
     onAbort(followed.ended, () => offAbort(each, close));
   }
-  const read = () => changes(client, `${serviceFolder(name)}/*`, { signal: followed.ended });
+  const read = () => changes(client, `${serviceDirectory(name)}/*`, { signal: followed.ended });
   const all = read();
   const first = await all.next().catch((error: unknown) => {
     close();
@@ -102,24 +106,24 @@ export async function followService(
   });
   if (first.done === true) followed.close();
   else {
-    followed.take(first.value);
-    void followed.takeAll(all, read);
+    followed.applyChange(first.value);
+    void followed.applyAll(all, read);
   }
   if (options.signal?.aborted !== true) return followed;
-  const told = { cause: options.signal.reason, effect: 'none' } as const;
-  throw new ClusterError('ERR_CANCELLED', `Cannot follow service ${name}: cancelled`, told);
+  const details = { cause: options.signal.reason, effect: 'none' } as const;
+  throw new ClusterError('ERR_CANCELLED', `Cannot follow service ${name}: cancelled`, details);
 }
 
 class FollowedService implements Service {
   readonly name: string;
-  readonly #parts: Parts;
+  readonly #deps: Deps;
   readonly #tag: string | null;
   readonly #table = new ServiceTable();
   readonly #end = new AbortController();
   #changed = new AbortController();
 
-  constructor(parts: Parts, name: string, tag: string | null) {
-    this.#parts = parts;
+  constructor(deps: Deps, name: string, tag: string | null) {
+    this.#deps = deps;
     this.#tag = tag;
     this.name = name;
     bindMethods(this);
@@ -130,23 +134,23 @@ class FollowedService implements Service {
   }
 
   get endpoints(): readonly Endpoint[] {
-    return this.#table.endpoints(this.name, this.#parts.clock.now(), this.#tag) ?? [];
+    return this.#table.endpoints(this.name, this.#deps.clock.now(), this.#tag) ?? [];
   }
 
   pick(except: Endpoint | null = null): Endpoint | null {
     const all = this.endpoints;
     const others = all.filter(({ address }) => address !== except?.address);
-    return pickByWeight(others.length > 0 ? others : all, this.#parts.prng);
+    return pickByWeight(others.length > 0 ? others : all, this.#deps.prng);
   }
 
   changes(): AsyncIterableIterator<readonly Endpoint[], undefined> {
-    return loop({ signal: this.ended }, ({ signal }) => this.#changes(signal));
+    return cancellableIterator({ signal: this.ended }, ({ signal }) => this.#changes(signal));
   }
 
-  async *#changes(over: AbortSignal): AsyncGenerator<readonly Endpoint[], undefined> {
-    const { clock } = this.#parts;
+  async *#changes(stopSignal: AbortSignal): AsyncGenerator<readonly Endpoint[], undefined> {
+    const { clock } = this.#deps;
     let last: readonly Endpoint[] | null = null;
-    while (!over.aborted) {
+    while (!stopSignal.aborted) {
       const changed = this.#changed.signal;
       const now = this.endpoints;
       if (last === null || !sameEndpoints(last, now)) {
@@ -154,7 +158,7 @@ class FollowedService implements Service {
         yield now;
       }
       const leftMs = this.#table.changesAtMs(this.name) - clock.now();
-      await pause(clock, Math.max(1, Math.min(leftMs, longestMs)), changed, over);
+      await pause(clock, Math.max(1, Math.min(leftMs, timerMsMax)), changed, stopSignal);
     }
   }
 
@@ -166,8 +170,8 @@ class FollowedService implements Service {
     this.close();
   }
 
-  take(change: Changes): void {
-    applyTo(this.#table, change, this.#parts.clock.now());
+  applyChange(change: Changes): void {
+    applyServiceChange(this.#table, change, this.#deps.clock.now());
     this.#changed.abort();
     this.#changed = new AbortController();
   }
@@ -176,23 +180,23 @@ class FollowedService implements Service {
    * Applies changes until the service or its client is closed. `again` restarts the stream from a
    * full read.
    */
-  async takeAll(all: AsyncIterable<Changes>, again: () => AsyncIterable<Changes>): Promise<void> {
+  async applyAll(all: AsyncIterable<Changes>, again: () => AsyncIterable<Changes>): Promise<void> {
     for (let from = all; !this.ended.aborted; from = again()) {
       try {
-        for await (const change of from) this.take(change);
+        for await (const change of from) this.applyChange(change);
       } catch (error) {
         if (error instanceof ClusterError && error.code === 'ERR_STOPPED') this.close();
       }
       // The read may be denied only temporarily, so keep the last known state and retry.
-      await pause(this.#parts.clock, againMs, this.ended);
+      await pause(this.#deps.clock, rereadDelayMs, this.ended);
     }
   }
 }
 
 /** The delay before retrying a rejected read. */
-const againMs = 5000;
+const rereadDelayMs = 5000;
 /** The longest delay that a timer supports. */
-const longestMs = 2 ** 31 - 1;
+const timerMsMax = 2 ** 31 - 1;
 
 /** Picks a random item in proportion to its weight, or returns `null` if there is none. */
 export function pickByWeight<T extends Pick<Endpoint, 'weight'>>(
@@ -205,9 +209,9 @@ export function pickByWeight<T extends Pick<Endpoint, 'weight'>>(
       all.reduce((sum, { weight }) => sum + weight, 0),
     ),
   );
-  for (const one of all) {
-    left -= one.weight;
-    if (left < 0) return one;
+  for (const item of all) {
+    left -= item.weight;
+    if (left < 0) return item;
   }
   return null;
 }

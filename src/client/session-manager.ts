@@ -1,11 +1,16 @@
 import { backoffMs, ClusterError, limits } from '../base/index.ts';
 import type { Timer } from '../io/interfaces/index.ts';
-import { pauseMs } from './back-off.ts';
-import { Call, type CallParts } from './call.ts';
+import { Call, type CallDeps } from './call.ts';
 import type { KeepAlives } from './keep-alives.ts';
-import { type Numbers, type RequestNumber, Session, type Waiter } from './session.ts';
+import { retryDelayMs } from './retry-delay.ts';
+import {
+  type NumberWaiter,
+  type RequestNumber,
+  type RequestNumbering,
+  Session,
+} from './session.ts';
 
-type Options = {
+type SessionManagerOptions = {
   /** How long a session lasts after its last keep-alive, or `null` to write without sessions. */
   readonly lengthMs: number | null;
   /** The default timeout of a write. */
@@ -13,13 +18,13 @@ type Options = {
 };
 
 /** The maximum number of open requests in a session. */
-const window = 256;
+const windowSize = 256;
 /**
  * The timeout of the first attempt to open a session; it doubles with each retry. It is short
  * because a node without a leader uses its whole timeout before it says so, while all writes wait
  * for their numbers.
  */
-const firstTryMs = 1500;
+const firstAttemptMs = 1500;
 
 /**
  * Assigns request numbers to writes. Opens a session for the first write, keeps it alive, and opens
@@ -27,24 +32,24 @@ const firstTryMs = 1500;
  *
  * Opening a session is safe to retry: a session whose id was never received simply expires.
  */
-export class SessionManager implements Numbers {
-  readonly #parts: CallParts;
-  readonly #options: Options;
+export class SessionManager implements RequestNumbering {
+  readonly #deps: CallDeps;
+  readonly #options: SessionManagerOptions;
   readonly #keepAlives: KeepAlives;
   /** In order of arrival, each with the id of the last hold that started before it. */
-  readonly #waiting = new Map<Waiter, number>();
+  readonly #waiting = new Map<NumberWaiter, number>();
   /** The ids of the active holds, in ascending order. */
   readonly #holds = new Set<number>();
   #lastHold = 0;
   #session: Session | null = null;
   #opening: Call<'grant'> | null = null;
-  #pauses = 0;
-  #pause: Timer | null = null;
+  #retries = 0;
+  #retryTimer: Timer | null = null;
   #lastRefusal: ClusterError | null = null;
   #closed = false;
 
-  constructor(parts: CallParts, options: Options, keepAlives: KeepAlives) {
-    this.#parts = parts;
+  constructor(deps: CallDeps, options: SessionManagerOptions, keepAlives: KeepAlives) {
+    this.#deps = deps;
     this.#options = options;
     this.#keepAlives = keepAlives;
   }
@@ -53,19 +58,19 @@ export class SessionManager implements Numbers {
     return this.#opening?.lastRefusal ?? this.#lastRefusal;
   }
 
-  enter(waiter: Waiter): void {
+  enter(waiter: NumberWaiter): void {
     if (this.#closed) return waiter.refused(closed());
     if (this.#waiting.size >= limits.proposalsMax) return waiter.refused(overloaded());
     this.#waiting.set(waiter, this.#lastHold);
     this.#admit();
   }
 
-  leave(waiter: Waiter, number: RequestNumber | null, isInDoubt = false): void {
+  leave(waiter: NumberWaiter, number: RequestNumber | null, isInDoubt = false): void {
     this.#waiting.delete(waiter);
     if (number === null) return;
     number.session.close(number.seq, isInDoubt);
     // Deferred, because the signal that cancelled this request may also cancel the queued ones.
-    if (this.#waiting.size > 0) this.#parts.clock.soon(() => this.#admit());
+    if (this.#waiting.size > 0) this.#deps.clock.soon(() => this.#admit());
   }
 
   lost(session: Session): void {
@@ -91,8 +96,8 @@ export class SessionManager implements Numbers {
   /** Rejects all queued and future writes. */
   close(): void {
     this.#closed = true;
-    this.#pause?.cancel();
-    this.#refuseAll(closed());
+    this.#retryTimer?.cancel();
+    this.#rejectAll(closed());
   }
 
   /** Assigns numbers while the window has capacity. The callbacks may re-enter this method. */
@@ -106,7 +111,7 @@ export class SessionManager implements Numbers {
         first.admit(null);
       } else if (session === null) {
         return this.#open(this.#options.lengthMs);
-      } else if (session.hasRoom) {
+      } else if (session.hasCapacity) {
         this.#waiting.delete(first);
         first.admit({ session, seq: session.take() });
       } else return;
@@ -114,31 +119,31 @@ export class SessionManager implements Numbers {
   }
 
   #open(lengthMs: number): void {
-    if (this.#opening !== null || this.#pause !== null || this.#closed) return;
-    const opening = new Call(this.#parts, {
+    if (this.#opening !== null || this.#retryTimer !== null || this.#closed) return;
+    const opening = new Call(this.#deps, {
       action: 'Cannot open a session',
-      request: { kind: 'grant', lengthMs, window },
+      request: { kind: 'grant', lengthMs, window: windowSize },
       retry: 'repeat',
       // If one node does not respond, the queued writes still have time to try another.
-      timeoutMs: backoffMs(this.#pauses, firstTryMs, this.#options.timeoutMs / 2),
+      timeoutMs: backoffMs(this.#retries, firstAttemptMs, this.#options.timeoutMs / 2),
     });
     this.#opening = opening;
     opening.start().then(
       ({ lease, leftMs }) => {
         this.#opening = null;
-        this.#opened(new Session(lease, window), lengthMs, opening.sentAt.lastMs + leftMs);
+        this.#onOpened(new Session(lease, windowSize), lengthMs, opening.sentAt.lastMs + leftMs);
       },
-      (why: unknown) => {
+      (error: unknown) => {
         this.#opening = null;
-        if (!(why instanceof ClusterError)) throw why;
-        this.#failed(why);
+        if (!(error instanceof ClusterError)) throw error;
+        this.#onOpenFailed(error);
       },
     );
   }
 
-  #opened(session: Session, lengthMs: number, goodUntilMs: number): void {
+  #onOpened(session: Session, lengthMs: number, goodUntilMs: number): void {
     if (this.#closed) return;
-    this.#pauses = 0;
+    this.#retries = 0;
     this.#lastRefusal = null;
     this.#session = session;
     this.#keepAlives.add({
@@ -152,22 +157,22 @@ export class SessionManager implements Numbers {
     this.#admit();
   }
 
-  #failed(why: ClusterError): void {
+  #onOpenFailed(error: ClusterError): void {
     if (this.#closed) return;
-    if (why.retry === 'never') return this.#refuseAll(why);
+    if (error.retry === 'never') return this.#rejectAll(error);
     // The queued requests have their own timeouts.
-    this.#lastRefusal = why.cause instanceof ClusterError ? why.cause : why;
-    const { clock, prng } = this.#parts;
-    this.#pause = clock.after(pauseMs(this.#pauses++, prng), () => {
-      this.#pause = null;
+    this.#lastRefusal = error.cause instanceof ClusterError ? error.cause : error;
+    const { clock, prng } = this.#deps;
+    this.#retryTimer = clock.after(retryDelayMs(this.#retries++, prng), () => {
+      this.#retryTimer = null;
       this.#admit();
     });
   }
 
-  #refuseAll(why: ClusterError): void {
+  #rejectAll(error: ClusterError): void {
     const waiting = [...this.#waiting.keys()];
     this.#waiting.clear();
-    for (const waiter of waiting) waiter.refused(why);
+    for (const waiter of waiting) waiter.refused(error);
   }
 }
 

@@ -19,7 +19,7 @@ export class Session {
   readonly #open = new Set<number>();
   #next = 1;
   /** The highest abandoned number for which an attempt may still be in flight. */
-  #doubted = 0;
+  #highestInDoubt = 0;
 
   constructor(lease: LeaseId, window: number) {
     this.lease = lease;
@@ -32,14 +32,14 @@ export class Session {
     return value ?? this.#next;
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     const { ackedBelow } = this;
-    return this.#doubted < ackedBelow && this.#next < ackedBelow + this.#window;
+    return this.#highestInDoubt < ackedBelow && this.#next < ackedBelow + this.#window;
   }
 
   /** Issues the next number. */
   take(): number {
-    assert(this.hasRoom, 'the open requests of a session fit in its window');
+    assert(this.hasCapacity, 'the open requests of a session fit in its window');
     const seq = this.#next++;
     this.#open.add(seq);
     return seq;
@@ -48,7 +48,7 @@ export class Session {
   /** Closes a completed or abandoned number. `isInDoubt` means that the request may still run. */
   close(seq: number, isInDoubt = false): void {
     this.#open.delete(seq);
-    if (isInDoubt) this.#doubted = Math.max(this.#doubted, seq);
+    if (isInDoubt) this.#highestInDoubt = Math.max(this.#highestInDoubt, seq);
   }
 
   /** Returns the current session fields for request `seq`. */
@@ -61,17 +61,17 @@ export class Session {
 export type RequestNumber = { readonly session: Session; readonly seq: number };
 
 /** A request that waits for its number. */
-export type Waiter = {
+export type NumberWaiter = {
   /** Receives the number, or `null` if the client does not use sessions. */
   readonly admit: (number: RequestNumber | null) => void;
   /** Called if no number can be assigned. */
-  readonly refused: (why: ClusterError) => void;
+  readonly refused: (error: ClusterError) => void;
 };
 
 /** Assigns request numbers to writes. */
-export type Numbers = {
-  readonly enter: (waiter: Waiter) => void;
-  readonly leave: (waiter: Waiter, number: RequestNumber | null, isInDoubt?: boolean) => void;
+export type RequestNumbering = {
+  readonly enter: (waiter: NumberWaiter) => void;
+  readonly leave: (waiter: NumberWaiter, number: RequestNumber | null, isInDoubt?: boolean) => void;
   readonly lost: (session: Session) => void;
   /** The error from the last attempt to open a session, if it failed. */
   readonly lastRefusal: ClusterError | null;

@@ -4,7 +4,7 @@
 import { ClusterError } from '../base/index.ts';
 import type { Cleanups } from './cleanups.ts';
 import type { Lease } from './lease.ts';
-import { childOf, isEntry, type QueueReader } from './queue-search.ts';
+import { childPath, isEntry, type QueueReader } from './queue-search.ts';
 import { type Decision, del, type Transaction, when } from './transaction.ts';
 import type { CallOptions, Created } from './types.ts';
 
@@ -21,23 +21,23 @@ export type EntryClient = QueueReader & {
   transact(transaction: Transaction, options?: CallOptions): Promise<Decision>;
 };
 
-type Entries = {
+type LeaseEntries = {
   /** The paths that belong to a holder or a waiter. */
   readonly inUse: Set<string>;
   readonly creating: Set<Promise<unknown>>;
 };
 
 /** By lease and not by client, because the clients of a process can share a lease. */
-const entriesByLease = new WeakMap<Lease, Entries>();
+const entriesByLease = new WeakMap<Lease, LeaseEntries>();
 
 /** Creates an entry in a queue. It counts as in use until `forgetEntry`. */
 export async function createEntry(
   client: EntryClient,
-  folder: string,
+  directory: string,
   body: Uint8Array | string,
   lease: Lease,
 ): Promise<Created> {
-  const prefix = childOf(folder, '');
+  const prefix = childPath(directory, '');
   // JavaScript callers can pass an id, under which other processes may have entries too.
   if (typeof lease !== 'object') return client.create(prefix, body, { lease });
   const entries = entriesByLease.get(lease) ?? { inUse: new Set(), creating: new Set() };
@@ -52,9 +52,9 @@ export async function createEntry(
     return await creating;
   } catch (error) {
     if (error instanceof ClusterError && error.effect === 'unknown') {
-      const sweep = () => deleteOrphans(client, folder, { lease, entries, floor });
+      const sweep = () => deleteOrphans(client, directory, { lease, entries, floor });
       // The key is unique, because a sweep that is under way may have missed this entry.
-      client.cleanups.run(Symbol(folder), sweep).catch(() => undefined);
+      client.cleanups.run(Symbol(directory), sweep).catch(() => undefined);
     }
     throw error;
   } finally {
@@ -69,13 +69,13 @@ export function forgetEntry(lease: Lease, path: string): void {
 /** Deletes the entries on `lease` that were created after revision `floor` and that no caller knows. */
 async function deleteOrphans(
   client: EntryClient,
-  folder: string,
-  { lease, entries, floor }: { lease: Lease; entries: Entries; floor: number },
+  directory: string,
+  { lease, entries, floor }: { lease: Lease; entries: LeaseEntries; floor: number },
 ): Promise<void> {
   // S3: once a later write of the session was applied, a delayed copy of the create is rejected.
-  await client.transact({ compares: [when.exists(childOf(folder, '0'))] });
+  await client.transact({ compares: [when.exists(childPath(directory, '0'))] });
   const paths: string[] = [];
-  for await (const file of client.walk(childOf(folder, '*'), {})) {
+  for await (const file of client.walk(childPath(directory, '*'), {})) {
     if (isEntry(file) && file.lease === lease.id && file.created > floor) paths.push(file.path);
   }
   // The walk may have seen an entry whose response has not arrived yet.

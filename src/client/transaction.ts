@@ -8,11 +8,11 @@ import {
   type NativeResult,
   relations,
 } from '../protocol/native/index.ts';
-import { aBody, aText, aWhole } from './arguments.ts';
+import { checkInteger, checkString, copyBody } from './arguments.ts';
 import { isArrayCallback } from './bind-methods.ts';
 import { FileContent } from './bodies.ts';
-import { heldLease, idOf, type Lease } from './lease.ts';
-import { counterTerms, creationTerms, otherConditions } from './option-rules.ts';
+import { type Lease, toLeaseId, toLiveLeaseId } from './lease.ts';
+import { counterAdvice, creationAdvice, otherConditions } from './option-rules.ts';
 import { captureOptions, type OptionRules } from './options.ts';
 import type { Counted, Created } from './types.ts';
 
@@ -67,13 +67,13 @@ export type Decision<
   | { readonly succeeded: true; readonly revision: number; readonly results: ResultsOf<T> }
   | { readonly succeeded: false; readonly revision: number; readonly results: ResultsOf<F> };
 
-function aRelation(text: Relation): NativeRelation {
+function toNativeRelation(text: Relation): NativeRelation {
   if (Object.hasOwn(relations, text)) return relations[text];
   throw new RangeError(`The relation must be one of = != < >, not ${JSON.stringify(text)}`);
 }
 
-function aPath(path: string): string {
-  aText(path, 'path');
+function checkPath(path: string): string {
+  checkString(path, 'path');
   return path;
 }
 
@@ -86,35 +86,35 @@ function aPath(path: string): string {
  * const unchanged = [when.changed('/config', '=', 17), when.value('/mode', '!=', 'frozen')];
  */
 export const when = {
-  exists: (path: string): Compare => ({ kind: 'exists', path: aPath(path), exists: true }),
-  absent: (path: string): Compare => ({ kind: 'exists', path: aPath(path), exists: false }),
+  exists: (path: string): Compare => ({ kind: 'exists', path: checkPath(path), exists: true }),
+  absent: (path: string): Compare => ({ kind: 'exists', path: checkPath(path), exists: false }),
   /** Compares the revision of the file's last write. */
   changed: (path: string, relation: Relation, revision: number): Compare => ({
     kind: 'changed',
-    path: aPath(path),
-    relation: aRelation(relation),
-    revision: aWhole(revision, 'revision'),
+    path: checkPath(path),
+    relation: toNativeRelation(relation),
+    revision: checkInteger(revision, 'revision'),
   }),
   /** Compares the revision that created the file. */
   created: (path: string, relation: Relation, revision: number): Compare => ({
     kind: 'created',
-    path: aPath(path),
-    relation: aRelation(relation),
-    revision: aWhole(revision, 'revision'),
+    path: checkPath(path),
+    relation: toNativeRelation(relation),
+    revision: checkInteger(revision, 'revision'),
   }),
   /** Compares the file's body, byte by byte. */
   value: (path: string, relation: Relation, body: Uint8Array | string): Compare => ({
     kind: 'value',
-    path: aPath(path),
-    relation: aRelation(relation),
-    body: aBody(body),
+    path: checkPath(path),
+    relation: toNativeRelation(relation),
+    body: copyBody(body),
   }),
   /** Compares the file's lease. `null` means no lease. */
   lease: (path: string, relation: '=' | '!=', lease: Lease | number | null): Compare => ({
     kind: 'lease',
-    path: aPath(path),
-    lease: lease === null ? noLease : idOf(lease),
-    equal: aRelation(relation) === 'equal',
+    path: checkPath(path),
+    lease: lease === null ? noLease : toLeaseId(lease),
+    equal: toNativeRelation(relation) === 'equal',
   }),
 } as const;
 
@@ -136,18 +136,21 @@ const delRules = {
   unsupported: (name, value) =>
     name === 'recursive' ? 'del() deletes one file' : otherConditions(name, value),
 } as const satisfies OptionRules;
-const createRules = { names: ['lease'], unsupported: creationTerms } as const satisfies OptionRules;
-const countRules = { names: ['guard'], unsupported: counterTerms } as const satisfies OptionRules;
+const createRules = {
+  names: ['lease'],
+  unsupported: creationAdvice,
+} as const satisfies OptionRules;
+const countRules = { names: ['guard'], unsupported: counterAdvice } as const satisfies OptionRules;
 
-const leaseOf = (path: string, lease: Lease | number | undefined): LeaseId =>
-  heldLease(`Cannot write ${aText(path, 'path')}`, lease);
+const leaseIdForWrite = (path: string, lease: Lease | number | undefined): LeaseId =>
+  toLiveLeaseId(`Cannot write ${checkString(path, 'path')}`, lease);
 
 /**
  * Rejects `ifRevision`. If it were ignored, the operation would overwrite other clients' writes.
  */
-function refuseRevision(path: string, terms: object): void {
+function rejectIfRevision(path: string, terms: object): void {
   if (!('ifRevision' in Object(terms))) return;
-  const instead = `when.changed(${aText(path, 'path')}, '=', revision)`;
+  const instead = `when.changed(${checkString(path, 'path')}, '=', revision)`;
   throw new TypeError(`A transaction uses a compare instead of "ifRevision": ${instead}`);
 }
 
@@ -157,15 +160,15 @@ export const put = (
   body: Uint8Array | string,
   terms: WriteTerms = {},
 ): OperationOf<'set'> => {
-  refuseRevision(path, terms);
+  rejectIfRevision(path, terms);
   const { ifAbsent = false, guard = ifAbsent ? 0 : -1, lease } = captureOptions(terms, putRules);
   if (ifAbsent && guard !== 0) throw new TypeError('Pass only one of "ifAbsent", "guard"');
   return {
     kind: 'set',
-    path: aPath(path),
-    body: aBody(body),
-    rev: aWhole(guard, 'guard'),
-    lease: leaseOf(path, lease),
+    path: checkPath(path),
+    body: copyBody(body),
+    rev: checkInteger(guard, 'guard'),
+    lease: leaseIdForWrite(path, lease),
   };
 };
 
@@ -173,9 +176,9 @@ export const put = (
 export function del(path: string, terms: Pick<WriteTerms, 'guard'> = {}): OperationOf<'delete'> {
   // biome-ignore lint/complexity/noArguments: the array that `map` passes is not part of the signature
   if (isArrayCallback([...arguments])) return del(path);
-  refuseRevision(path, terms);
+  rejectIfRevision(path, terms);
   const { guard } = captureOptions(terms, delRules);
-  return { kind: 'delete', path: aPath(path), rev: aWhole(guard ?? -1, 'guard') };
+  return { kind: 'delete', path: checkPath(path), rev: checkInteger(guard ?? -1, 'guard') };
 }
 
 /**
@@ -188,9 +191,9 @@ export const create = (
   terms: Pick<WriteTerms, 'lease'> = {},
 ): OperationOf<'create'> => ({
   kind: 'create',
-  prefix: aPath(prefix),
-  body: aBody(body),
-  lease: leaseOf(prefix, captureOptions(terms, createRules).lease),
+  prefix: checkPath(prefix),
+  body: copyBody(body),
+  lease: leaseIdForWrite(prefix, captureOptions(terms, createRules).lease),
 });
 
 function counterGuard(terms: Pick<WriteTerms, 'guard'>): number {
@@ -205,15 +208,15 @@ export const count = (
   terms: Pick<WriteTerms, 'guard'> = {},
 ): OperationOf<'count'> => ({
   kind: 'count',
-  path: aPath(path),
-  delta: aWhole(delta, 'delta'),
-  rev: aWhole(counterGuard(terms), 'guard'),
+  path: checkPath(path),
+  delta: checkInteger(delta, 'delta'),
+  rev: checkInteger(counterGuard(terms), 'guard'),
 });
 
 /**
  * Returns a transaction operation that reads a file. It sees the earlier operations of its branch.
  */
-export const get = (path: string): OperationOf<'get'> => ({ kind: 'get', path: aPath(path) });
+export const get = (path: string): OperationOf<'get'> => ({ kind: 'get', path: checkPath(path) });
 
 export type Branches = {
   readonly compares: readonly Compare[];
@@ -225,15 +228,15 @@ export type Branches = {
  * Converts the reply to one result for each operation. @throws ERR_BAD_FRAME if the results do not
  * match the operations.
  */
-export function decisionOf(
+export function toDecision(
   action: string,
   { ifTrue, ifFalse }: Branches,
   { results, revision, succeeded }: Extract<NativeReply, { kind: 'decided' }>,
 ): Decision {
   const operations = succeeded ? ifTrue : ifFalse;
-  const read = operations.map((operation, i) => resultOf(operation, results[i]));
-  if (operations.length === results.length && !read.includes(undefined)) {
-    return { succeeded, revision, results: read as ResultOf<Operation>[] };
+  const converted = operations.map((operation, i) => toResult(operation, results[i]));
+  if (operations.length === results.length && !converted.includes(undefined)) {
+    return { succeeded, revision, results: converted as ResultOf<Operation>[] };
   }
   throw new ClusterError(
     'ERR_BAD_FRAME',
@@ -245,7 +248,7 @@ export function decisionOf(
 }
 
 /** Returns `undefined` if the result does not match the kind of operation. */
-function resultOf(
+function toResult(
   operation: Operation,
   result: NativeResult | undefined,
 ): ResultOf<Operation> | undefined {

@@ -11,7 +11,7 @@ import type {
 import type { FileContent } from './bodies.ts';
 
 /** The dependencies of a client: network, clock and randomness. */
-export type ClientParts = {
+export type ClientDeps = {
   readonly dial: Dial;
   readonly clock: Clock;
   /** Shuffles addresses and adds jitter to delays. */

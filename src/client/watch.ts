@@ -2,20 +2,20 @@ import { assert, ClusterError, type Prng } from '../base/index.ts';
 import { offAbort, onAbort } from '../io/async/index.ts';
 import type { Clock, Timer } from '../io/interfaces/index.ts';
 import type { NativeEvent, NativeReply, NativeRequest } from '../protocol/native/index.ts';
-import { errorOf } from './answer-errors.ts';
-import { pauseMs } from './back-off.ts';
 import { bindMethods } from './bind-methods.ts';
 import { Event } from './bodies.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
+import { toClusterError } from './reply-errors.ts';
+import { retryDelayMs } from './retry-delay.ts';
 
 /** The maximum number of events that a watch buffers, enforced by the node's credit. */
 export const watchCapacity = 256;
 /** Credits are returned to the node in batches of at least this size. */
-const creditsTogether = 64;
+const creditBatchMin = 64;
 
 /** The first protocol version whose events include the lease. */
-const leasesSince = 8;
+const leaseProtocolVersion = 8;
 
 type WatchPlan = {
   /** The prefix of error messages. The watch appends its current revision. */
@@ -34,15 +34,15 @@ type WatchPlan = {
   readonly seen: (revision: number) => void;
 };
 
-type WatchParts = {
+type WatchDeps = {
   readonly connections: ConnectionManager;
   readonly clock: Clock;
   readonly prng: Prng;
 };
 
-type Reader = {
+type PendingNext = {
   readonly resolve: (result: IteratorResult<Event, undefined>) => void;
-  readonly reject: (why: Error) => void;
+  readonly reject: (failure: Error) => void;
 };
 
 /**
@@ -55,27 +55,27 @@ type Reader = {
 export class Watch implements PendingRequest, AsyncIterableIterator<Event, undefined> {
   readonly prompt = false;
   readonly size = 0;
-  readonly #parts: WatchParts;
+  readonly #deps: WatchDeps;
   readonly #plan: WatchPlan;
   readonly #last: number;
   /** All matching events below this revision have been queued or delivered. It never decreases. */
   #next: number;
   readonly #queue: Event[] = [];
-  readonly #readers: Reader[] = [];
+  readonly #readers: PendingNext[] = [];
   /** The connection and tag of the active request. */
-  #sentAs: { readonly connection: Connection; readonly tag: number } | null = null;
+  #inFlight: { readonly connection: Connection; readonly tag: number } | null = null;
   /**
    * The number of events that the node may still send. Credits plus queued events never exceed the
    * capacity.
    */
   #credits = 0;
-  #pauses = 0;
-  #pause: Timer | null = null;
+  #retries = 0;
+  #retryTimer: Timer | null = null;
   /** Set when the watch ends, with the error or `null`. Queued events are delivered first. */
   #ended: { readonly why: ClusterError | null } | null = null;
 
-  constructor(parts: WatchParts, plan: WatchPlan) {
-    this.#parts = parts;
+  constructor(deps: WatchDeps, plan: WatchPlan) {
+    this.#deps = deps;
     this.#plan = plan;
     this.#last = plan.to ?? Number.POSITIVE_INFINITY;
     this.#next = plan.from ?? 1;
@@ -87,7 +87,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     if (signal?.aborted === true || this.#next > this.#last) this.#end(null);
     else {
       onAbort(signal, this.#abort);
-      if (this.#plan.from !== null) this.#parts.connections.submit(this);
+      if (this.#plan.from !== null) this.#deps.connections.submit(this);
       else void this.#startFromNow();
     }
     return this;
@@ -96,7 +96,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   async #startFromNow(): Promise<void> {
     try {
       this.#advance((await this.#plan.now()) + 1);
-      if (this.#ended === null) this.#parts.connections.submit(this);
+      if (this.#ended === null) this.#deps.connections.submit(this);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       this.#end(error);
@@ -113,7 +113,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
       this.#giveCredit();
       return Promise.resolve({ value: event, done: false });
     }
-    if (this.#ended !== null) return this.#ending(this.#ended.why);
+    if (this.#ended !== null) return this.#finalResult(this.#ended.why);
     return new Promise((resolve, reject) => this.#readers.push({ resolve, reject }));
   }
 
@@ -128,27 +128,27 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     const { capacity, glob, previous } = this.#plan;
     const credits = capacity - this.#queue.length;
     assert(credits >= 0, 'N3: a watch holds no more than its capacity');
-    this.#sentAs = { connection, tag };
+    this.#inFlight = { connection, tag };
     this.#credits = credits;
     return { kind: 'watch', tag, glob, from: this.#next, credits, previous };
   }
 
   reply(reply: NativeReply): 'more' | 'done' {
     if (reply.kind === 'events') {
-      this.#pauses = 0;
-      for (const event of reply.events) this.#take(event);
+      this.#retries = 0;
+      for (const event of reply.events) this.#onEvent(event);
       this.#advance(reply.progress + 1);
       return 'more';
     }
-    const connection = this.#sentAs?.connection;
-    this.#sentAs = null;
+    const connection = this.#inFlight?.connection;
+    this.#inFlight = null;
     const action = `${this.#plan.action} from revision ${this.#next}`;
     if (reply.kind === 'error') {
-      this.#refusedBy(errorOf(reply, action));
+      this.#onRejection(toClusterError(reply, action));
       // Switch nodes, or the retry would go to the same one. This comes last because it may close
       // the connection, which calls `lost`.
-      const isElsewhere = reply.code === 'ERR_CONDEMNED' || reply.code === 'ERR_NO_LEADER';
-      if (isElsewhere) connection?.avoid();
+      const isNodeLocal = reply.code === 'ERR_CONDEMNED' || reply.code === 'ERR_NO_LEADER';
+      if (isNodeLocal) connection?.avoid();
     } else
       this.#end(
         new ClusterError('ERR_BAD_FRAME', `${action}: unexpected response "${reply.kind}"`),
@@ -157,19 +157,19 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   }
 
   lost(): void {
-    this.#sentAs = null;
-    if (this.#ended === null && this.#pause === null) this.#parts.connections.submit(this);
+    this.#inFlight = null;
+    if (this.#ended === null && this.#retryTimer === null) this.#deps.connections.submit(this);
   }
 
-  refused(why: ClusterError): void {
-    this.#end(why);
+  refused(failure: ClusterError): void {
+    this.#end(failure);
   }
 
-  #take(sent: NativeEvent): void {
+  #onEvent(sent: NativeEvent): void {
     // Drop events below the requested revision, which the consumer would see as duplicates.
     if (sent.revision < this.#next) return;
     if (sent.revision > this.#last) return this.#end(null);
-    const event = new Event(sent, this.#tellsLeases);
+    const event = new Event(sent, this.#reportsLeases);
     this.#credits -= 1;
     const reader = this.#readers.shift();
     if (reader === undefined) this.#queue.push(event);
@@ -183,8 +183,10 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   /**
    * An older node does not report leases, and an unknown lease must not be mistaken for no lease.
    */
-  get #tellsLeases(): boolean {
-    return (this.#sentAs?.connection.welcome.version ?? leasesSince) >= leasesSince;
+  get #reportsLeases(): boolean {
+    return (
+      (this.#inFlight?.connection.welcome.version ?? leaseProtocolVersion) >= leaseProtocolVersion
+    );
   }
 
   #advance(next: number): void {
@@ -196,20 +198,20 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
 
   #giveCredit(): void {
     const more = this.#plan.capacity - this.#queue.length - this.#credits;
-    if (this.#sentAs === null || more < creditsTogether) return;
+    if (this.#inFlight === null || more < creditBatchMin) return;
     this.#credits += more;
-    this.#sentAs.connection.notify({ kind: 'credit', tag: this.#sentAs.tag, more });
+    this.#inFlight.connection.notify({ kind: 'credit', tag: this.#inFlight.tag, more });
   }
 
-  #refusedBy(why: ClusterError): void {
+  #onRejection(failure: ClusterError): void {
     if (this.#ended !== null) return;
-    if (why.effect === 'unknown' || (why.retry !== 'same' && why.retry !== 'leader')) {
-      this.#end(why);
+    if (failure.effect === 'unknown' || (failure.retry !== 'same' && failure.retry !== 'leader')) {
+      this.#end(failure);
       return;
     }
-    const { clock, connections, prng } = this.#parts;
-    this.#pause = clock.after(pauseMs(this.#pauses++, prng), () => {
-      this.#pause = null;
+    const { clock, connections, prng } = this.#deps;
+    this.#retryTimer = clock.after(retryDelayMs(this.#retries++, prng), () => {
+      this.#retryTimer = null;
       connections.submit(this);
     });
   }
@@ -219,22 +221,24 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     this.#end(null);
   };
 
-  #end(why: ClusterError | null): void {
+  #end(failure: ClusterError | null): void {
     if (this.#ended !== null) return;
-    this.#ended = { why };
-    this.#pause?.cancel();
+    this.#ended = { why: failure };
+    this.#retryTimer?.cancel();
     offAbort(this.#plan.signal, this.#abort);
-    this.#parts.connections.withdraw(this);
-    const sentAs = this.#sentAs;
-    this.#sentAs = null;
-    sentAs?.connection.forget(sentAs.tag);
+    this.#deps.connections.withdraw(this);
+    const inFlight = this.#inFlight;
+    this.#inFlight = null;
+    inFlight?.connection.forget(inFlight.tag);
     for (const reader of this.#readers.splice(0)) {
-      if (why === null) reader.resolve({ value: undefined, done: true });
-      else reader.reject(why);
+      if (failure === null) reader.resolve({ value: undefined, done: true });
+      else reader.reject(failure);
     }
   }
 
-  #ending(why: ClusterError | null): Promise<IteratorResult<Event, undefined>> {
-    return why === null ? Promise.resolve({ value: undefined, done: true }) : Promise.reject(why);
+  #finalResult(failure: ClusterError | null): Promise<IteratorResult<Event, undefined>> {
+    return failure === null
+      ? Promise.resolve({ value: undefined, done: true })
+      : Promise.reject(failure);
   }
 }

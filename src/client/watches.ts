@@ -1,5 +1,5 @@
 import { ClusterError } from '../base/index.ts';
-import { aWhole } from './arguments.ts';
+import { checkInteger } from './arguments.ts';
 import type { Event } from './bodies.ts';
 import type { Requests } from './requests.ts';
 import type { SessionManager } from './session-manager.ts';
@@ -27,13 +27,13 @@ export class Watches {
       glob,
       capacity,
       previous,
-      from: from === undefined ? null : Math.max(1, aWhole(from, 'from')),
-      to: to === undefined ? null : aWhole(to, 'to'),
-      now: () => this.#now(signal ? { signal } : {}),
+      from: from === undefined ? null : Math.max(1, checkInteger(from, 'from')),
+      to: to === undefined ? null : checkInteger(to, 'to'),
+      now: () => this.#currentRevision(signal ? { signal } : {}),
       signal,
       seen: this.#requests.seen,
     };
-    return new Watch(this.#requests.parts, plan).start();
+    return new Watch(this.#requests.deps, plan).start();
   }
 
   /** Waits for the first event, across failovers. @throws ERR_CANCELLED. */
@@ -53,7 +53,7 @@ export class Watches {
    * Otherwise the revision might include those writes, and a watch from the next revision would
    * miss them.
    */
-  async #now(options: EventOptions = {}): Promise<number> {
+  async #currentRevision(options: EventOptions = {}): Promise<number> {
     const release = this.#sessions.holdLaterWrites();
     try {
       return await this.#requests.revision(options);

@@ -23,13 +23,13 @@ export type AccessEntry = {
 };
 
 /** The time (by a node's clock) and address of a client's last connection. */
-export type Seen = { readonly at: string; readonly address: string };
+export type ClientSighting = { readonly at: string; readonly address: string };
 
 /**
  * The contents of `/ctl/seen/NAME`. `old` is the last use of a secret other than the latest, or
  * `null` if there was none.
  */
-export type LastSeen = Seen & { readonly old: Seen | null };
+export type LastSeen = ClientSighting & { readonly old: ClientSighting | null };
 
 export const formatSeen = ({ at, address, old }: LastSeen): string =>
   JSON.stringify({ at, address, ...(old && { old: { at: old.at, address: old.address } }) });
@@ -38,24 +38,25 @@ export const formatSeen = ({ at, address, old }: LastSeen): string =>
 export function parseSeen(body: Uint8Array): LastSeen | null {
   const value = parseRecord(decodeText(body) ?? '');
   const old = value?.['old'];
-  if (!isSeen(value)) return null;
-  return { at: value.at, address: value.address, old: isSeen(old) ? old : null };
+  if (!isSighting(value)) return null;
+  return { at: value.at, address: value.address, old: isSighting(old) ? old : null };
 }
 
-function isSeen(value: unknown): value is Seen {
+function isSighting(value: unknown): value is ClientSighting {
   if (typeof value !== 'object' || value === null) return false;
-  const { at, address } = value as Partial<Record<keyof Seen, unknown>>;
-  return typeof address === 'string' && typeof at === 'string' && msOf(at) > 0;
+  const { at, address } = value as Partial<Record<keyof ClientSighting, unknown>>;
+  return typeof address === 'string' && typeof at === 'string' && parseTimestamp(at) > 0;
 }
 
 /** Parses a timestamp into Unix milliseconds. */
 // oxlint-disable-next-line no-restricted-globals -- Parses a stored time and does not read the clock.
-export const msOf = (at: string): number => Date.parse(at);
+export const parseTimestamp = (at: string): number => Date.parse(at);
 
-const nameForm = /^[a-z0-9][a-z0-9_-]{0,62}$/;
+const namePattern = /^[a-z0-9][a-z0-9_-]{0,62}$/;
 
 /** Names must be lower case, so that no two differ only in case. */
-export const isAccessName = (text: string): boolean => nameForm.test(text) && text !== operatorName;
+export const isAccessName = (text: string): boolean =>
+  namePattern.test(text) && text !== operatorName;
 
 /**
  * Returns the client name that a secret claims, without verifying it, or `null` if it has no valid
@@ -100,8 +101,8 @@ export function readAccess(body: Uint8Array): AccessEntry | string {
   return { read, write, secrets };
 }
 
-const isListOf = <T>(value: unknown, isOne: (item: unknown) => item is T): value is readonly T[] =>
-  Array.isArray(value) && value.every(isOne);
+const isListOf = <T>(value: unknown, isItem: (item: unknown) => item is T): value is readonly T[] =>
+  Array.isArray(value) && value.every(isItem);
 
 const isGlob = (item: unknown): item is string =>
   typeof item === 'string' && compileGlob(item) !== null;

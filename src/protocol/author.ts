@@ -1,5 +1,5 @@
-import { asciiAt } from '../base/index.ts';
-import { type Author, authorOf } from '../core/tree/index.ts';
+import { decodeAsciiRange } from '../base/index.ts';
+import { type Author, internAuthor } from '../core/tree/index.ts';
 import { isAsciiAt, type Reader } from './reader.ts';
 import type { Writer } from './writer.ts';
 
@@ -23,7 +23,7 @@ function putShort(to: Writer, text: string): void {
  * Caches decoded authors by a hash of their last bytes, so that repeated writes by one client
  * allocate no strings.
  */
-const lastRead: Author[] = new Array(256).fill({ name: '', address: '' });
+const authorCache: Author[] = new Array(256).fill({ name: '', address: '' });
 
 export function readAuthor(from: Reader): Author {
   const { bytes } = from;
@@ -32,16 +32,16 @@ export function readAuthor(from: Reader): Author {
   const addressLength = from.u8();
   const addressAt = from.skip(addressLength);
   const end = addressAt + addressLength;
-  const place = ((bytes[end - 1] ?? 0) * 31 + (bytes[end - 2] ?? 0) * 7 + nameLength) & 255;
-  const last = lastRead[place] as Author;
+  const slot = ((bytes[end - 1] ?? 0) * 31 + (bytes[end - 2] ?? 0) * 7 + nameLength) & 255;
+  const last = authorCache[slot] as Author;
   const isLast =
     isAsciiAt(bytes, addressAt, addressLength, last.address) &&
     isAsciiAt(bytes, nameAt, nameLength, last.name);
   if (isLast) return last;
-  const author = authorOf(
-    asciiAt(bytes, nameAt, nameLength),
-    asciiAt(bytes, addressAt, addressLength),
+  const author = internAuthor(
+    decodeAsciiRange(bytes, nameAt, nameLength),
+    decodeAsciiRange(bytes, addressAt, addressLength),
   );
-  lastRead[place] = author;
+  authorCache[slot] = author;
   return author;
 }

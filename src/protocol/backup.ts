@@ -6,12 +6,12 @@ import {
   list,
   logIndex,
   longBytes,
+  nested,
   position,
   record,
   shortBytes,
   text,
   whole,
-  within,
 } from './binary.ts';
 import { decodeEntry, decodeSnapshotMeta, encodeSnapshotMeta } from './entry.ts';
 import { digestPoint } from './peer/node-messages.ts';
@@ -54,7 +54,7 @@ export const decodeIncrement = (bytes: Uint8Array): Increment =>
 
 /** The manifest of a full copy. It is stored last, and completes the chunks stored before it. */
 const fullCopy = fields({
-  meta: within(encodeSnapshotMeta, decodeSnapshotMeta),
+  meta: nested(encodeSnapshotMeta, decodeSnapshotMeta),
   /** The hash of the entry at `meta.index`, or empty if unknown. */
   entryHash: shortBytes,
   revision: whole,
@@ -105,8 +105,8 @@ export const decodeEpochClaim = (bytes: Uint8Array): EpochClaim =>
  */
 const epochOutcome = fields({ hasBegun: flag });
 
-export const encodeEpochOutcome = (hasBegun: boolean): Uint8Array =>
-  encode((to) => epochOutcome.write(to, { hasBegun }));
+export const encodeEpochOutcome = (hasStarted: boolean): Uint8Array =>
+  encode((to) => epochOutcome.write(to, { hasBegun: hasStarted }));
 /** @throws ERR_BAD_FRAME */
 export const decodeEpochOutcome = (bytes: Uint8Array): boolean =>
   decode(bytes, 'an epoch outcome', epochOutcome.read).hasBegun;

@@ -11,69 +11,72 @@ import type {
 import { parseClusterId } from '../base/index.ts';
 import type { Position } from '../core/raft/index.ts';
 import { Reader } from './reader.ts';
-import { type Part as AnyPart, tables } from './table.ts';
-import { bytesOf, type Writer } from './writer.ts';
+import { type FieldCodec as AnyPart, createTableHelpers } from './table.ts';
+import { encodeUtf8, type Writer } from './writer.ts';
 
 /*
  * Field codecs for the binary formats that nodes exchange and store: consecutive little-endian
  * fields.
  */
 
-export type Part<T> = AnyPart<T, Writer, Reader>;
+export type BinaryCodec<T> = AnyPart<T, Writer, Reader>;
 
-export const { byKind, fields, kind, oneOf, record } = tables<Writer, Reader>();
+export const { byKind, fields, kind, oneOf, record } = createTableHelpers<Writer, Reader>();
 
 /** A u64 from 0 to 2^53 - 1. */
-const counting = <Count extends number>(): Part<Count> => ({
+const unsigned = <Count extends number>(): BinaryCodec<Count> => ({
   write: (to, value) => to.whole(value),
   read: (from) => from.whole() as Count,
 });
-export const whole = counting<number>();
-export const bootNumber = counting<BootNumber>();
-export const clusterTime = counting<ClusterTime>();
-export const leaseId = counting<LeaseId>();
-export const logIndex = counting<LogIndex>();
-export const sessionId = counting<SessionId>();
-export const term = counting<Term>();
+export const whole = unsigned<number>();
+export const bootNumber = unsigned<BootNumber>();
+export const clusterTime = unsigned<ClusterTime>();
+export const leaseId = unsigned<LeaseId>();
+export const logIndex = unsigned<LogIndex>();
+export const sessionId = unsigned<SessionId>();
+export const term = unsigned<Term>();
 /** i64, within +-(2^53 - 1). */
-export const signed: Part<number> = {
+export const signed: BinaryCodec<number> = {
   write: (to, value) => to.signed(value),
   read: (from) => from.signed(),
 };
-export const u16: Part<number> = {
+export const u16: BinaryCodec<number> = {
   write: (to, value) => to.u16(value),
   read: (from) => from.u16(),
 };
-export const u32: Part<number> = {
+export const u32: BinaryCodec<number> = {
   write: (to, value) => to.u32(value),
   read: (from) => from.u32(),
 };
-export const flag: Part<boolean> = {
+export const flag: BinaryCodec<boolean> = {
   write: (to, value) => to.u8(value ? 1 : 0),
   read: (from) => from.flag(),
 };
-export const nodeId: Part<NodeId> = {
+export const nodeId: BinaryCodec<NodeId> = {
   write: (to, value) => to.ascii(value),
   read: (from) => from.nodeId(),
 };
 /** UTF-8 with a u16 length prefix. */
-export const text: Part<string> = {
-  write: (to, value) => to.short(bytesOf(value)),
+export const text: BinaryCodec<string> = {
+  write: (to, value) => to.short(encodeUtf8(value)),
   read: (from) => from.text(),
 };
 /** Bytes with a u16 length prefix. */
-export const shortBytes: Part<Uint8Array> = {
+export const shortBytes: BinaryCodec<Uint8Array> = {
   write: (to, value) => to.short(value),
   read: (from) => from.short(),
 };
 /** Bytes with a u32 length prefix. */
-export const longBytes: Part<Uint8Array> = {
+export const longBytes: BinaryCodec<Uint8Array> = {
   write: (to, value) => to.long(value),
   read: (from) => from.long(),
 };
 
 /** An enum, encoded as its u8 index in `words` plus `first`. */
-export const word = <const Word extends string>(words: readonly Word[], first = 0): Part<Word> => ({
+export const enumOf = <const Word extends string>(
+  words: readonly Word[],
+  first = 0,
+): BinaryCodec<Word> => ({
   write: (to, value) => to.u8(first + words.indexOf(value)),
   read(from) {
     const number = from.u8();
@@ -85,7 +88,7 @@ export const word = <const Word extends string>(words: readonly Word[], first = 
 });
 
 /** An optional value, preceded by a presence flag. */
-export const orNull = <T>({ write, read }: Part<T>): Part<T | null> => ({
+export const orNull = <T>({ write, read }: BinaryCodec<T>): BinaryCodec<T | null> => ({
   write(to, value) {
     to.u8(value === null ? 0 : 1);
     if (value !== null) write(to, value);
@@ -95,10 +98,10 @@ export const orNull = <T>({ write, read }: Part<T>): Part<T | null> => ({
 
 /** A list with a count prefix. */
 export const list = <T>(
-  { write, read }: Part<T>,
+  { write, read }: BinaryCodec<T>,
   countMax = Infinity,
   width: 'u16' | 'u32' = 'u32',
-): Part<readonly T[]> => ({
+): BinaryCodec<readonly T[]> => ({
   write(to, values) {
     to[width](values.length);
     for (const value of values) write(to, value);
@@ -114,17 +117,17 @@ export const list = <T>(
 });
 
 /** A nested encoding with a u32 length prefix. */
-export const within = <T>(
+export const nested = <T>(
   encode: (value: T) => Uint8Array,
   decode: (bytes: Uint8Array) => T,
-): Part<T> => ({
+): BinaryCodec<T> => ({
   write: (to, value) => to.long(encode(value)),
   read: (from) => decode(from.long()),
 });
 
-export const position: Part<Position> = record({ index: logIndex, term });
+export const position: BinaryCodec<Position> = record({ index: logIndex, term });
 
-export const lineage: Part<Lineage> = record({
+export const lineage: BinaryCodec<Lineage> = record({
   clusterId: {
     write: (to: Writer, value: Lineage['clusterId']) => to.ascii(value),
     read: (from: Reader) =>

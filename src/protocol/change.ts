@@ -3,7 +3,7 @@ import type { Change } from '../core/tree/index.ts';
 import { decodeEnvelope } from './command.ts';
 
 /** Converts a log entry to the change that the tree applies. */
-export function changeOf(entry: Entry): Change {
+export function toChange(entry: Entry): Change {
   const { index, term, time } = entry;
   switch (entry.kind) {
     case 'noop':

@@ -11,17 +11,19 @@ import {
   type Command,
   type CommandEnvelope,
   type Compare,
+  defaultTreeLimits,
   laterLimits,
   type Operation,
   type Origin,
   sessionsVersion,
   type TreeLimits,
-  usualLimits,
   type Write,
 } from '../core/tree/index.ts';
 import { putAuthor, readAuthor } from './author.ts';
 import {
+  type BinaryCodec,
   byKind,
+  enumOf,
   fields,
   flag,
   kind,
@@ -31,7 +33,6 @@ import {
   nodeId,
   oneOf,
   orNull,
-  type Part,
   record,
   sessionId,
   signed,
@@ -39,7 +40,6 @@ import {
   text,
   u32,
   whole,
-  word,
 } from './binary.ts';
 import { nodeIdAt, Reader, wholeAt } from './reader.ts';
 import type { OneOf } from './table.ts';
@@ -59,15 +59,15 @@ import { encode, type Writer } from './writer.ts';
  * The origin has the same offset in every version, so a node can identify the proposer of a newer
  * command that it cannot decode.
  */
-const formVersion = 1;
+const formatVersion = 1;
 const originAt = 2;
 const commandAt = 34;
 const sessionFlag = 0x80;
 const authorFlag = 0x40;
 
-const path: Part<Path> = { write: putAscii, read: (from) => from.path(false) as Path };
+const path: BinaryCodec<Path> = { write: putAscii, read: (from) => from.path(false) as Path };
 /** Like `path`, but may end with a slash, because `create` completes the last name. */
-const prefix: Part<string> = { write: putAscii, read: (from) => from.path(true) };
+const prefix: BinaryCodec<string> = { write: putAscii, read: (from) => from.path(true) };
 
 function putAscii(to: Writer, value: string): void {
   to.u16(value.length);
@@ -80,16 +80,16 @@ function putAscii(to: Writer, value: string): void {
  */
 
 /** Extends to the end of the command. */
-const body: Part<Uint8Array> = {
+const body: BinaryCodec<Uint8Array> = {
   write: (to, value) => to.raw(value),
   read: (from) => from.restCopied(),
 };
-const longBody: Part<Uint8Array> = {
+const longBody: BinaryCodec<Uint8Array> = {
   write: (to, value) => to.long(value),
   read: (from) => from.long().slice(),
 };
 
-type Readable = Exclude<Command, { kind: 'unreadable' }>;
+type ReadableCommand = Exclude<Command, { kind: 'unreadable' }>;
 type PlainSet = Omit<Extract<Write, { kind: 'set' }>, 'lease'>;
 
 const writes = {
@@ -113,8 +113,8 @@ const writes = {
 
 /** On the wire, a `set` with a lease is a separate kind, and `create` always has a lease field. */
 function withLease(it: Write): OneOf<typeof writes>;
-function withLease(it: Readable): OneOf<typeof writes> | Exclude<Readable, Write>;
-function withLease(it: Readable) {
+function withLease(it: ReadableCommand): OneOf<typeof writes> | Exclude<ReadableCommand, Write>;
+function withLease(it: ReadableCommand) {
   if (it.kind === 'create') return { ...it, lease: it.lease ?? noLease };
   if (it.kind !== 'set') return it;
   const { lease = noLease } = it;
@@ -124,7 +124,7 @@ function withLease(it: Readable) {
 const operations = byKind({ ...writes, get: kind(9, { path }) });
 
 /** Encoded as a u8 kind, a u32 length and the operation's fields. */
-const operation: Part<Operation> = {
+const operation: BinaryCodec<Operation> = {
   write(to, value) {
     const it = value.kind === 'get' ? value : withLease(value);
     const { number, write } = operations.kindOf(it);
@@ -140,22 +140,22 @@ const operation: Part<Operation> = {
   },
 };
 
-const relation = word(['equal', 'unequal', 'less', 'greater']);
+const relation = enumOf(['equal', 'unequal', 'less', 'greater']);
 /** An inverted flag: 0 means true and 1 means false. */
-const isSo: Part<boolean> = {
+const invertedFlag: BinaryCodec<boolean> = {
   write: (to, value) => flag.write(to, !value),
   read: (from) => !flag.read(from),
 };
-const compare: Part<Compare> = oneOf({
+const compare: BinaryCodec<Compare> = oneOf({
   changed: kind(1, { relation, path, revision: signed }),
   created: kind(2, { relation, path, revision: signed }),
   value: kind(3, { relation, path, body: longBody }),
-  lease: kind(4, { equal: isSo, path, lease: leaseId }),
-  exists: kind(5, { exists: isSo, path }),
+  lease: kind(4, { equal: invertedFlag, path, lease: leaseId }),
+  exists: kind(5, { exists: invertedFlag, path }),
 });
 
-type Found = Extract<Command, { kind: 'found' }>;
-const founding = fields({
+type BootstrapCommand = Extract<Command, { kind: 'found' }>;
+const bootstrapFields = fields({
   lineage,
   name: text,
   behaviourVersion: u32,
@@ -170,15 +170,15 @@ const commands = byKind({
   /** Includes only the limits that exist in its behaviour version. */
   found: {
     number: 4,
-    write(to: Writer, command: Found): void {
-      founding.write(to, { ...command, ...command.limits });
+    write(to: Writer, command: BootstrapCommand): void {
+      bootstrapFields.write(to, { ...command, ...command.limits });
       if (command.behaviourVersion < sessionsVersion) return;
       for (const name of laterLimits) to.whole(command.limits[name]);
     },
-    read(from: Reader, start: object): Omit<Found, 'kind'> {
-      const { valueBytesMax, pathBytesMax, ...found } = founding.read(from);
+    read(from: Reader, start: object): Omit<BootstrapCommand, 'kind'> {
+      const { valueBytesMax, pathBytesMax, ...found } = bootstrapFields.read(from);
       const limits: { -readonly [Name in keyof TreeLimits]: number } = {
-        ...usualLimits,
+        ...defaultTreeLimits,
         valueBytesMax,
         pathBytesMax,
       };
@@ -203,7 +203,7 @@ const commands = byKind({
   raiseVersion: kind(13, { behaviourVersion: u32 }),
   takeKeys: kind(14, {
     space: text,
-    form: orNull(word(keyForms)),
+    form: orNull(enumOf(keyForms)),
     count: u32,
     random: whole,
     start: orNull(whole),
@@ -229,7 +229,7 @@ export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
   const it = withLease(command);
   const { number, write } = commands.kindOf(it);
   return encode((to) => {
-    to.u8(formVersion);
+    to.u8(formatVersion);
     to.u8(number | (session === noSession ? 0 : sessionFlag) | (by === null ? 0 : authorFlag));
     to.ascii(origin.node);
     to.whole(origin.boot);
@@ -252,7 +252,7 @@ export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
  * becomes the `unreadable` command, with its origin if that could be decoded.
  */
 export function decodeEnvelope(bytes: Uint8Array): CommandEnvelope {
-  const origin = originOf(bytes);
+  const origin = decodeOrigin(bytes);
   if (origin !== nilOrigin) {
     try {
       return readEnvelope(bytes, origin);
@@ -265,7 +265,7 @@ export function decodeEnvelope(bytes: Uint8Array): CommandEnvelope {
 }
 
 /** Decodes only the origin of a command. Returns `nilOrigin` if it is malformed. */
-export function originOf(bytes: Uint8Array): Origin {
+export function decodeOrigin(bytes: Uint8Array): Origin {
   if (bytes.length < commandAt) return nilOrigin;
   const node = nodeIdAt(bytes, originAt);
   if (node === null) return nilOrigin;
@@ -277,7 +277,7 @@ export function originOf(bytes: Uint8Array): Origin {
 
 function readEnvelope(bytes: Uint8Array, origin: Origin): CommandEnvelope {
   const from = new Reader(bytes, 'a command');
-  from.form(formVersion);
+  from.expectFormat(formatVersion);
   const number = from.u8();
   from.skip(commandAt - originAt);
   const inSession = (number & sessionFlag) !== 0;

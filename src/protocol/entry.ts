@@ -18,7 +18,7 @@ import { encode, putWhole, putWord, type Writer } from './writer.ts';
  *  24  u64  time
  *  32       payload: empty, an encoded command or an encoded membership
  */
-const formVersion = 1;
+const formatVersion = 1;
 const kinds = { noop: 0, command: 1, membership: 2 } as const satisfies Record<
   Entry['kind'],
   number
@@ -34,7 +34,7 @@ export function entryLengthAt(bytes: Uint8Array, at: number): number {
 
 /** Returns the length of `encodeEntry(entry)`. */
 export const encodedEntryLength = (entry: EntryPayload): number =>
-  entryHeaderBytes + (entry.kind === 'command' ? entry.bytes : payloadOf(entry)).length;
+  entryHeaderBytes + (entry.kind === 'command' ? entry.bytes : encodePayload(entry)).length;
 
 /** Encodes an entry into a new buffer. */
 export function encodeEntry(entry: Entry): Uint8Array {
@@ -44,7 +44,7 @@ export function encodeEntry(entry: Entry): Uint8Array {
 }
 
 export function putEntry(into: Uint8Array, at: number, entry: Entry): void {
-  const payload = payloadOf(entry);
+  const payload = encodePayload(entry);
   putEntryHeader(into, at, entry, payload.length);
   into.set(payload, at + entryHeaderBytes);
 }
@@ -59,7 +59,7 @@ export function putEntryHeader(
   { kind, index, term: ofTerm, time }: Entry,
   payloadLength: number,
 ): void {
-  putWord(into, at, formVersion | (kinds[kind] << 8));
+  putWord(into, at, formatVersion | (kinds[kind] << 8));
   putWord(into, at + 4, payloadLength);
   putWhole(into, at + 8, index);
   putWhole(into, at + 16, ofTerm);
@@ -70,7 +70,7 @@ export function putEntryHeader(
  * Returns the bytes that follow the header. A command's bytes are not copied and must not be
  * modified.
  */
-export function payloadOf(entry: EntryPayload): Uint8Array {
+export function encodePayload(entry: EntryPayload): Uint8Array {
   switch (entry.kind) {
     case 'noop':
       return noBytes;
@@ -87,12 +87,12 @@ export function payloadOf(entry: EntryPayload): Uint8Array {
  * @throws ERR_BAD_FRAME unless `bytes` contains exactly one entry.
  */
 export const decodeEntry = (bytes: Uint8Array): Entry =>
-  takeEntry(new Reader(bytes, 'an entry'), bytes.length);
+  readEntry(new Reader(bytes, 'an entry'), bytes.length);
 
 /** Like `decodeEntry`, for the next `length` bytes of `reader`. */
-export function takeEntry(reader: Reader, length: number): Entry {
+export function readEntry(reader: Reader, length: number): Entry {
   const at = reader.at;
-  reader.form(formVersion);
+  reader.expectFormat(formatVersion);
   const kind = reader.u8();
   if (reader.u16() !== 0) reader.fail('bytes 2 and 3 are not zero', at + 2);
   const payloadLength = reader.u32();
@@ -136,11 +136,11 @@ const snapshotMeta = fields({
 });
 
 export const encodeSnapshotMeta = (meta: SnapshotMeta): Uint8Array =>
-  encode((to) => snapshotMeta.write(to, meta, formVersion));
+  encode((to) => snapshotMeta.write(to, meta, formatVersion));
 
 /** @throws ERR_BAD_FRAME unless `bytes` contains exactly one metadata record. */
 export const decodeSnapshotMeta = (bytes: Uint8Array): SnapshotMeta =>
   decode(bytes, 'snapshot metadata', (from) => {
-    from.form(formVersion);
+    from.expectFormat(formatVersion);
     return snapshotMeta.read(from);
   });

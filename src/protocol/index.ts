@@ -7,10 +7,10 @@
 // Released encodings never change, and golden tests pin their bytes.
 export {
   type KeySpace,
-  leftIn,
-  nextKeyOf,
   operatorName,
   parseKeySpace,
+  peekNextKey,
+  remainingKeys,
 } from '../core/tree/index.ts';
 export {
   type AccessEntry,
@@ -18,10 +18,10 @@ export {
   formatSeen,
   isAccessName,
   type LastSeen,
-  msOf,
   nameInSecret,
   parseAccess,
   parseSeen,
+  parseTimestamp,
   readAccess,
   type SecretHash,
 } from './access.ts';
@@ -39,16 +39,16 @@ export {
   type FullCopy,
   type Increment,
 } from './backup.ts';
-export { changeOf } from './change.ts';
-export { decodeEnvelope, encodeEnvelope, nilOrigin, originOf } from './command.ts';
+export { toChange } from './change.ts';
+export { decodeEnvelope, decodeOrigin, encodeEnvelope, nilOrigin } from './command.ts';
 export {
   decodeEntry,
   decodeSnapshotMeta,
   encodedEntryLength,
   encodeEntry,
+  encodePayload,
   encodeSnapshotMeta,
   entryHeaderBytes,
-  payloadOf,
   putEntryHeader,
 } from './entry.ts';
 export { decodeMembership, encodeMembership } from './membership.ts';
@@ -74,7 +74,7 @@ export {
   encodeKnownStarts,
   encodeStartsReport,
   type KnownStarts,
-  type Start,
+  type NodeStart,
   type StartsReport,
 } from './peer/starts.ts';
 export { Reader } from './reader.ts';

@@ -1,5 +1,5 @@
 import type { Membership, NodeId } from '../base/index.ts';
-import { assert, limits, membersOf } from '../base/index.ts';
+import { assert, limits, listMembers } from '../base/index.ts';
 import { list, nodeId, record, text } from './binary.ts';
 import { Reader } from './reader.ts';
 import { encode } from './writer.ts';
@@ -16,20 +16,20 @@ import { encode } from './writer.ts';
  *
  * Equal memberships have identical encodings, regardless of the order of the address map.
  */
-const formVersion = 1;
+const formatVersion = 1;
 const jointFlag = 1;
 
 const addresses = list(record({ id: nodeId, address: text }), limits.membersMax, 'u16');
 
 export function encodeMembership(m: Membership): Uint8Array {
-  const members = membersOf(m);
+  const members = listMembers(m);
   assert(
     members.length <= limits.membersMax,
     `a membership cannot have more than ${limits.membersMax} members`,
   );
   assert(members.length === m.addresses.size, 'a membership must have one address per member');
   return encode((to) => {
-    to.u8(formVersion);
+    to.u8(formatVersion);
     to.u8(m.outgoing === null ? 0 : jointFlag);
     addresses.write(
       to,
@@ -45,7 +45,7 @@ export function encodeMembership(m: Membership): Uint8Array {
 /** @throws ERR_BAD_FRAME unless `bytes` contains exactly one membership. */
 export function decodeMembership(bytes: Uint8Array): Membership {
   const reader = new Reader(bytes, 'a membership');
-  reader.form(formVersion);
+  reader.expectFormat(formatVersion);
   const flags = reader.u8();
   if ((flags & ~jointFlag) !== 0) reader.fail(`unknown flags ${flags}`, 1);
   const pairs = addresses.read(reader);
@@ -65,7 +65,7 @@ export function decodeMembership(bytes: Uint8Array): Membership {
     ...{ voters, outgoing: joint ? outgoing : null, learners, learnersNext, parked },
     addresses: new Map(pairs.map(({ id, address }) => [id, address])),
   };
-  if (membersOf(membership).length !== members.length) reader.fail('an address has no member');
+  if (listMembers(membership).length !== members.length) reader.fail('an address has no member');
   return membership;
 }
 
@@ -73,9 +73,9 @@ function readList(reader: Reader, members: readonly NodeId[]): NodeId[] {
   const count = reader.count(reader.u8(), 1);
   const list: NodeId[] = [];
   for (let i = 0; i < count; i++) {
-    const place = reader.u8();
+    const index = reader.u8();
     list.push(
-      members[place] ?? reader.fail(`member index ${place} is out of range`, reader.at - 1),
+      members[index] ?? reader.fail(`member index ${index} is out of range`, reader.at - 1),
     );
   }
   if (new Set(list).size !== count) reader.fail('duplicate member in a list');

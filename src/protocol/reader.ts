@@ -1,6 +1,6 @@
 import type { NodeId } from '../base/index.ts';
-import { asciiAt, ClusterError, textAt, wordAt } from '../base/index.ts';
-import { keptCopy } from './slab.ts';
+import { ClusterError, decodeAsciiRange, decodeUtf8Range, readUint32LE } from '../base/index.ts';
+import { copyLongLived } from './slab.ts';
 
 const twoTo32 = 2 ** 32;
 const slash = 0x2f;
@@ -35,16 +35,16 @@ export class Reader {
   }
 
   u8(): number {
-    return this.bytes[this.#step(1)] ?? 0;
+    return this.bytes[this.#advance(1)] ?? 0;
   }
 
   u16(): number {
-    const at = this.#step(2);
+    const at = this.#advance(2);
     return (this.bytes[at] ?? 0) | ((this.bytes[at + 1] ?? 0) << 8);
   }
 
   u32(): number {
-    return wordAt(this.bytes, this.#step(4));
+    return readUint32LE(this.bytes, this.#advance(4));
   }
 
   flag(): boolean {
@@ -55,15 +55,15 @@ export class Reader {
 
   /** Reads an integer from 0 to 2^53 - 1. */
   whole(): number {
-    const at = this.#step(8);
+    const at = this.#advance(8);
     return wholeAt(this.bytes, at) ?? this.fail('a number is above 2^53 - 1', at);
   }
 
   /** Reads an integer within +-(2^53 - 1). */
   signed(): number {
-    const at = this.#step(8);
-    const high = wordAt(this.bytes, at + 4) | 0;
-    const low = wordAt(this.bytes, at);
+    const at = this.#advance(8);
+    const high = readUint32LE(this.bytes, at + 4) | 0;
+    const low = readUint32LE(this.bytes, at);
     if (high === low >> 31) return low | 0;
     const value = high * twoTo32 + low;
     if (!Number.isSafeInteger(value)) this.fail('a number is beyond 2^53 - 1', at);
@@ -72,18 +72,18 @@ export class Reader {
 
   nodeId(): NodeId {
     const at = this.#at;
-    const id = nodeIdAt(this.bytes, this.#step(16));
+    const id = nodeIdAt(this.bytes, this.#advance(16));
     return id ?? this.fail('a node id must be 16 characters of A-Z2-7', at);
   }
 
   /** Skips `length` bytes and returns the offset where they start. */
   skip(length: number): number {
-    return this.#step(length);
+    return this.#advance(length);
   }
 
   /** Returns a view of the next `length` bytes. */
   take(length: number): Uint8Array {
-    const at = this.#step(length);
+    const at = this.#advance(length);
     // Twice as fast as `subarray`, which has to look up the array's species constructor.
     return new Uint8Array(this.bytes.buffer, this.bytes.byteOffset + at, length);
   }
@@ -98,10 +98,10 @@ export class Reader {
   }
 
   /** Reads a format version and fails unless it equals `version`. */
-  form(version: number): void {
+  expectFormat(version: number): void {
     const at = this.#at;
-    const found = this.u8();
-    if (found !== version) this.fail(`unknown format ${found}`, at);
+    const actual = this.u8();
+    if (actual !== version) this.fail(`unknown format ${actual}`, at);
   }
 
   /** Reads the magic string that identifies a record, and fails if it differs. */
@@ -114,7 +114,7 @@ export class Reader {
 
   /** Reads `length` bytes as ASCII. */
   ascii(length: number): string {
-    return asciiAt(this.bytes, this.#step(length), length);
+    return decodeAsciiRange(this.bytes, this.#advance(length), length);
   }
 
   /** Returns a reader limited to the next `length` bytes. */
@@ -135,8 +135,8 @@ export class Reader {
   /** Reads UTF-8 with a u16 length prefix. */
   text(): string {
     const length = this.u16();
-    const at = this.#step(length);
-    return textAt(this.bytes, at, length);
+    const at = this.#advance(length);
+    return decodeUtf8Range(this.bytes, at, length);
   }
 
   /**
@@ -146,7 +146,7 @@ export class Reader {
    */
   path(mayEndInSlash: boolean): string {
     const length = this.u16();
-    const from = this.#step(length);
+    const from = this.#advance(length);
     const { bytes } = this;
     if (length === 0 || bytes[from] !== slash) this.fail('a path must start with a slash', from);
     let before = 0;
@@ -158,7 +158,7 @@ export class Reader {
     }
     if (length > 1 && before === slash && !mayEndInSlash)
       this.fail('a path contains an empty name', from);
-    return asciiAt(bytes, from, length);
+    return decodeAsciiRange(bytes, from, length);
   }
 
   rest(): Uint8Array {
@@ -167,8 +167,8 @@ export class Reader {
 
   /** Returns a copy of the remaining bytes, for data that outlives the buffer. */
   restCopied(): Uint8Array {
-    const from = this.#step(this.left);
-    return keptCopy(this.bytes, from, this.#at);
+    const from = this.#advance(this.left);
+    return copyLongLived(this.bytes, from, this.#at);
   }
 
   /** Fails if any bytes remain. */
@@ -185,7 +185,7 @@ export class Reader {
     return count;
   }
 
-  #step(length: number): number {
+  #advance(length: number): number {
     const at = this.#at;
     if (length > this.bytes.length - at) {
       this.fail(`needed ${length} bytes, only ${this.bytes.length - at} left`);
@@ -200,28 +200,28 @@ export class Reader {
  * arithmetic, because V8 would treat the result as a double and box it wherever it is stored.
  */
 export function wholeAt(bytes: Uint8Array, at: number): number | null {
-  const high = wordAt(bytes, at + 4);
-  if (high === 0) return wordAt(bytes, at);
-  return high > 0x1fffff ? null : high * twoTo32 + wordAt(bytes, at);
+  const high = readUint32LE(bytes, at + 4);
+  if (high === 0) return readUint32LE(bytes, at);
+  return high > 0x1fffff ? null : high * twoTo32 + readUint32LE(bytes, at);
 }
 
 /**
  * Caches decoded ids by their last character, because every entry names one of a few nodes. This
  * only affects performance.
  */
-const readIds: NodeId[] = new Array(32).fill('');
+const nodeIdCache: NodeId[] = new Array(32).fill('');
 
 /** Reads a node id (sixteen characters of A-Z2-7), or returns `null` if it is invalid. */
 export function nodeIdAt(bytes: Uint8Array, at: number): NodeId | null {
-  const place = (bytes[at + 15] ?? 0) & 31;
-  const known = readIds[place] as NodeId;
-  if (isAsciiAt(bytes, at, 16, known)) return known;
+  const slot = (bytes[at + 15] ?? 0) & 31;
+  const cached = nodeIdCache[slot] as NodeId;
+  if (isAsciiAt(bytes, at, 16, cached)) return cached;
   for (let i = at; i < at + 16; i++) {
     const byte = bytes[i] ?? 0;
     if (byte > 0x5a || byte < 0x32 || (byte > 0x37 && byte < 0x41)) return null;
   }
-  const id = asciiAt(bytes, at, 16) as NodeId;
-  readIds[place] = id;
+  const id = decodeAsciiRange(bytes, at, 16) as NodeId;
+  nodeIdCache[slot] = id;
   return id;
 }
 

@@ -12,7 +12,7 @@ const shared = { buffer: new ArrayBuffer(0), at: 0, left: 0 };
  * time and memory as a small value (250 bytes, plus garbage collection work), so four values share
  * one. Sharing more would waste memory, because one live value retains the whole buffer.
  */
-export function keptCopy(bytes: Uint8Array, from: number, to: number): Uint8Array {
+export function copyLongLived(bytes: Uint8Array, from: number, to: number): Uint8Array {
   const length = to - from;
   if (length > sharedBytesMax) return bytes.slice(from, to);
   if (shared.left === 0 || shared.at + length > shared.buffer.byteLength) {

@@ -6,13 +6,13 @@ import { assert } from '../base/index.ts';
  */
 
 /** Encodes and decodes one value. */
-export type Part<T, To, From> = {
+export type FieldCodec<T, To, From> = {
   readonly write: (to: To, value: T) => void;
   readonly read: (from: From) => T;
 };
 
 /** A trailing field of a record, which may be omitted. */
-export type LastPart<T, To, From> = Part<T, To, From> & {
+export type TrailingFieldCodec<T, To, From> = FieldCodec<T, To, From> & {
   readonly isLeftOut: (value: T, to: To) => boolean;
 };
 
@@ -25,7 +25,9 @@ type Fields = {
 };
 
 /** The object type that a field table describes. */
-export type Of<F extends Fields> = { readonly [Name in keyof F]: ReturnType<F[Name]['read']> };
+export type RecordOf<F extends Fields> = {
+  readonly [Name in keyof F]: ReturnType<F[Name]['read']>;
+};
 
 type Kinds = {
   readonly [kind: string]: {
@@ -40,34 +42,35 @@ export type OneOf<K extends Kinds> = {
 }[keyof K];
 
 /** The operations that a format needs for writing record headers. */
-type Target = {
+type RecordWriter = {
   /** Announces a record of `length` fields. */
   readonly list: (length: number) => void;
   /** Writes the kind or magic string that starts a record. */
   readonly first: (it: number | string) => void;
 };
-type Source = {
+type RecordReader = {
   readonly list: <T>(read: () => T) => T;
   readonly kind: () => number;
   readonly fail: (reason: string) => never;
 };
 
 /** Creates the table helpers for one wire format. */
-export function tables<To extends Target, From extends Source>() {
+export function createTableHelpers<To extends RecordWriter, From extends RecordReader>() {
   /**
    * A hand-written record decoder. Filling an object from a table takes about 0.1 µs longer, which
    * is too much on hot paths.
    */
-  type ByHand<F extends Fields> = (from: From) => Of<F> & { readonly kind?: string };
+  type CustomDecoder<F extends Fields> = (from: From) => RecordOf<F> & { readonly kind?: string };
 
-  function fields<F extends Fields>(table: F, byHand?: ByHand<F>) {
+  function fields<F extends Fields>(table: F, customDecoder?: CustomDecoder<F>) {
     const parts = Object.entries(table).map(([name, part]) => ({
       name,
-      ...(part as unknown as Part<unknown, To, From> & Partial<LastPart<unknown, To, From>>),
+      ...(part as unknown as FieldCodec<unknown, To, From> &
+        Partial<TrailingFieldCodec<unknown, To, From>>),
     }));
     const last = parts.filter(({ isLeftOut }) => isLeftOut !== undefined).reverse();
     /** Returns the number of trailing fields to omit. */
-    const leftOut = (value: Of<F>, to: To): number => {
+    const leftOut = (value: RecordOf<F>, to: To): number => {
       const first = last.findIndex(({ name, isLeftOut }) => isLeftOut?.(value[name], to) !== true);
       return first < 0 ? last.length : first;
     };
@@ -76,7 +79,7 @@ export function tables<To extends Target, From extends Source>() {
        * Writes the fields after `first` and `second`. `read` expects that its caller has already
        * consumed those.
        */
-      write(to: To, value: Of<F>, first?: string | number, second?: number): void {
+      write(to: To, value: RecordOf<F>, first?: string | number, second?: number): void {
         const length = parts.length - (last.length === 0 ? 0 : leftOut(value, to));
         to.list(length + (first === undefined ? 0 : 1) + (second === undefined ? 0 : 1));
         if (first !== undefined) to.first(first);
@@ -87,10 +90,10 @@ export function tables<To extends Target, From extends Source>() {
         }
       },
       read:
-        byHand ??
-        ((from: From, value: { [name: string]: unknown } = {}): Of<F> => {
+        customDecoder ??
+        ((from: From, value: { [name: string]: unknown } = {}): RecordOf<F> => {
           for (const { name, read } of parts) value[name] = read(from);
-          return value as Of<F>;
+          return value as RecordOf<F>;
         }),
     };
   }
@@ -125,15 +128,18 @@ export function tables<To extends Target, From extends Source>() {
   return {
     fields,
 
-    record<F extends Fields>(table: F, byHand?: ByHand<F>): Part<Of<F>, To, From> {
-      const { write, read } = fields(table, byHand);
+    record<F extends Fields>(
+      table: F,
+      customDecoder?: CustomDecoder<F>,
+    ): FieldCodec<RecordOf<F>, To, From> {
+      const { write, read } = fields(table, customDecoder);
       return { write, read: (from) => from.list(() => read(from)) };
     },
 
     /** Defines a kind of record. Its number must never be reused. */
-    kind: <F extends Fields>(number: number, table: F, byHand?: ByHand<F>) => ({
+    kind: <F extends Fields>(number: number, table: F, customDecoder?: CustomDecoder<F>) => ({
       number,
-      ...fields(table, byHand),
+      ...fields(table, customDecoder),
     }),
 
     byKind,
@@ -145,7 +151,7 @@ export function tables<To extends Target, From extends Source>() {
     oneOf<K extends Kinds, Unknown = never>(
       kinds: K,
       unknown?: (number: number, from: From) => Unknown,
-    ): Part<OneOf<K> | Unknown, To, From> {
+    ): FieldCodec<OneOf<K> | Unknown, To, From> {
       const { kindOf, read } = byKind(kinds, unknown);
       return {
         write(to, value) {

@@ -1,10 +1,10 @@
 import { assert, utf8 } from '../base/index.ts';
-import { Output } from './output.ts';
+import { OutputBuffer } from './output-buffer.ts';
 
 const twoTo32 = 2 ** 32;
 
 /** Writes little-endian fields. */
-export class Writer extends Output {
+export class Writer extends OutputBuffer {
   u8(value: number): void {
     this.put(value);
   }
@@ -94,7 +94,7 @@ export function putWhole(bytes: Uint8Array, at: number, value: number): void {
 }
 
 /** Encodes `text` as UTF-8. ASCII, the usual case, avoids a call into native code. */
-export function bytesOf(text: string): Uint8Array {
+export function encodeUtf8(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i);

@@ -10,10 +10,10 @@ import type { Machine } from './machine.ts';
  * not a voter according to its own log and does not campaign, and the other logs are older. Raft
  * can only recover when the absent nodes return (see the limits on the invariants page).
  *
- * @param haveForgotten true if voters were rolled back to older copies. They may have lost a whole
+ * @param wereRolledBack true if voters were rolled back to older copies. They may have lost a whole
  * membership change, and request votes from former members.
  */
-export function isBlockedByChange(core: readonly Machine[], haveForgotten = false): boolean {
+export function isBlockedByChange(core: readonly Machine[], wereRolledBack = false): boolean {
   const views: { readonly id: NodeId; readonly raft: RaftView; readonly members: Membership }[] =
     [];
   for (const { id, node, isUp } of core) {
@@ -21,7 +21,7 @@ export function isBlockedByChange(core: readonly Machine[], haveForgotten = fals
     const { raft, members } = node.status();
     views.push({ id, raft, members });
   }
-  if (!haveForgotten && !views.some(({ raft }) => raft.membership.outgoing !== null)) return false;
+  if (!wereRolledBack && !views.some(({ raft }) => raft.membership.outgoing !== null)) return false;
   return !views.some((candidate) => {
     const { voters, outgoing } = candidate.raft.membership;
     const grants = (voter: NodeId): boolean =>
@@ -33,10 +33,10 @@ export function isBlockedByChange(core: readonly Machine[], haveForgotten = fals
       return granted.length === half.length || granted.filter(isSure).length * 2 > half.length;
     };
     // A node also campaigns if it is a voter in the last committed membership.
-    const asks = [candidate.raft.membership, candidate.members].some((m) =>
+    const campaigns = [candidate.raft.membership, candidate.members].some((m) =>
       isVoter(m, candidate.id),
     );
-    return asks && wins(voters) && (outgoing === null || wins(outgoing));
+    return campaigns && wins(voters) && (outgoing === null || wins(outgoing));
   });
 }
 
@@ -71,11 +71,12 @@ export function votersInNewestLog(machines: readonly Machine[]): (readonly NodeI
  * node can then tell what they lost, so an operator must decide.
  */
 export function areOnlyCopies(core: readonly Machine[]): boolean {
-  const known = statusesOf(core);
+  const known = getStatuses(core);
   const copies = new Set(known.flatMap(({ id, isOlderCopy }) => (isOlderCopy ? [id] : [])));
   const away = (id: NodeId): boolean => known.every((other) => other.id !== id);
   return (
-    copies.size > 0 && known.every((one) => votersOf(one).every((id) => copies.has(id) || away(id)))
+    copies.size > 0 &&
+    known.every((one) => getVoters(one).every((id) => copies.has(id) || away(id)))
   );
 }
 
@@ -83,19 +84,19 @@ export function areOnlyCopies(core: readonly Machine[]): boolean {
  * Returns true if the only voter runs on two machines. No peer exists that could tell it from its
  * copy.
  */
-export function isAloneTwice(core: readonly Machine[]): boolean {
-  const known = statusesOf(core);
+export function isSoleVoterDuplicated(core: readonly Machine[]): boolean {
+  const known = getStatuses(core);
   return known.some(
     (one) =>
-      votersOf(one).every((id) => id === one.id) &&
+      getVoters(one).every((id) => id === one.id) &&
       known.filter(({ id }) => id === one.id).length > 1,
   );
 }
 
-const statusesOf = (core: readonly Machine[]): NodeStatus[] =>
+const getStatuses = (core: readonly Machine[]): NodeStatus[] =>
   core.flatMap(({ node, isUp }) => (isUp && node !== null ? [node.status()] : []));
 
-const votersOf = ({ raft: { membership } }: NodeStatus): readonly NodeId[] => [
+const getVoters = ({ raft: { membership } }: NodeStatus): readonly NodeId[] => [
   ...membership.voters,
   ...(membership.outgoing ?? []),
 ];
@@ -114,7 +115,7 @@ export const isOutOfReach = (machine: Machine, core: readonly Machine[]): boolea
  * Returns true if a lost member published a quota that is exceeded. The quota applies until an
  * operator removes that member.
  */
-export function isFullForGood(core: readonly Machine[]): boolean {
+export function isPermanentlyFull(core: readonly Machine[]): boolean {
   return core.some(({ node }) => {
     const memory = node?.status().memory ?? null;
     if (memory === null || memory.usedBytes < memory.quotaBytes) return false;
@@ -123,8 +124,8 @@ export function isFullForGood(core: readonly Machine[]): boolean {
 }
 
 /** Returns true if the machines that stay cannot take writes without an operator. */
-export const isBlocked = (core: readonly Machine[], haveForgotten: boolean): boolean =>
-  isBlockedByChange(core, haveForgotten) ||
+export const isBlocked = (core: readonly Machine[], wereRolledBack: boolean): boolean =>
+  isBlockedByChange(core, wereRolledBack) ||
   areOnlyCopies(core) ||
-  isAloneTwice(core) ||
-  isFullForGood(core);
+  isSoleVoterDuplicated(core) ||
+  isPermanentlyFull(core);

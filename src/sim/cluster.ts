@@ -3,21 +3,21 @@ import { Client, type ClientOptions } from '../client/index.ts';
 import type { CopyReport } from '../server/backup/index.ts';
 import { votersInNewestLog } from './blocked.ts';
 import { Checkers } from './checkers/checkers.ts';
-import { type KnownCopy, OldCopies } from './checkers/old-copies.ts';
+import { type KnownCopy, RollbackChecker } from './checkers/old-copies.ts';
+import type { SimDirectory } from './disk/directory-tree.ts';
 import { SimDisk } from './disk/disk.ts';
-import type { Mood } from './disk/image.ts';
-import type { Folder } from './disk/names.ts';
+import type { PowerCutMode } from './disk/image.ts';
 import { History } from './history.ts';
-import { Machine, type MachineParts } from './machine.ts';
+import { Machine, type MachineDeps } from './machine.ts';
 import { dialFrom } from './net/dial.ts';
 import { SimNet } from './net/net.ts';
-import type { Shape } from './net/shapes.ts';
-import { addressOf, firstAddresses, letters, optionsOf } from './options.ts';
+import type { PartitionShape } from './net/shapes.ts';
+import { firstAddresses, getNodeOptions, letters, toAddress } from './options.ts';
 import { machinesMax, type Plan } from './plan.ts';
-import { Process } from './process.ts';
+import { SimProcess } from './process.ts';
 import { replicaAddresses } from './replica-plan.ts';
 import { SimStore } from './store.ts';
-import { tallyOf } from './tally.ts';
+import { createTally } from './tally.ts';
 import { Violation } from './witness.ts';
 import type { World } from './world.ts';
 
@@ -26,7 +26,7 @@ const laterAddresses = firstAddresses.map((address) => address.replace(':1', ':2
 const everyAddress = [...firstAddresses, ...laterAddresses];
 
 /** Records when a machine lost durable data. */
-type Hit = {
+type DataLoss = {
   /** The number of process starts at that time. */
   readonly starts: number;
   /** The highest index that any node had applied at that time. */
@@ -34,11 +34,11 @@ type Hit = {
 };
 
 /** A copier's report that the backup is complete through this index. */
-export type Stored = { readonly atMs: number; readonly index: number };
+export type BackupProgress = { readonly atMs: number; readonly index: number };
 
 /** A point-in-time copy of a data directory. */
 export type OldCopy = {
-  readonly disk: Folder;
+  readonly disk: SimDirectory;
   /** The expected state of a node that starts on it. */
   readonly known: KnownCopy;
 };
@@ -47,24 +47,24 @@ export type OldCopy = {
  * A simulated cluster with its machines, network, clients and operator. The steps of a plan act on
  * it.
  */
-export class Cluster {
+export class SimCluster {
   readonly world: World;
   readonly plan: Plan;
   readonly net: SimNet;
   readonly history: History;
   readonly checkers: Checkers;
-  readonly oldCopies: OldCopies;
+  readonly oldCopies: RollbackChecker;
   readonly machines: Machine[] = [];
   /** The backup store, or `null` if the run has no backup. */
   readonly store: SimStore | null;
   /** The reports from the copiers of the original machines. */
-  readonly stored: Stored[] = [];
+  readonly stored: BackupProgress[] = [];
   /** The replicas, which serve reads and are not members. */
   readonly readers: Machine[] = [];
   /** The machines that replaced lost ones. */
   readonly heirs: Machine[] = [];
   /** Coverage counters, in addition to those of the checkers. */
-  readonly happened = tallyOf([
+  readonly happened = createTally([
     'crashes',
     'moves',
     'powerCuts',
@@ -109,7 +109,7 @@ export class Cluster {
      */
     'excused',
   ]);
-  readonly #chance;
+  readonly #prng;
   readonly failed: (violation: unknown) => void;
   /** Machines with injected disk faults, whose process may therefore fail. */
   readonly troubled = new Set<Machine>();
@@ -118,8 +118,8 @@ export class Cluster {
   /** Nodes that may have lost acknowledged data. */
   readonly #broken = new Set<NodeId>();
   /** Machines that lost durable data and have not yet been seen to recover. */
-  readonly hits = new Map<Machine, Hit>();
-  readonly clients = new Set<Process>();
+  readonly hits = new Map<Machine, DataLoss>();
+  readonly clients = new Set<SimProcess>();
   /** The number of short-lived clients. */
   visitors = 0;
   /** Machines that were ever affected by a fault. `netTouched` is the same for the network. */
@@ -138,7 +138,7 @@ export class Cluster {
     this.history = new History(() => world.nowMs);
     this.plan = plan;
     this.failed = failed;
-    this.#chance = world.chance('cluster');
+    this.#prng = world.prng('cluster');
     this.net = new SimNet(world);
     this.store = plan.loss === undefined ? null : new SimStore(world);
     const { shape } = plan;
@@ -147,7 +147,7 @@ export class Cluster {
       minVoters: shape.silenceMs === 0 ? 1 : shape.minVoters,
       operatorShrinks: () => this.operatorShrinks,
       wasCopied: (id) => this.oldCopies.wasCopied(id),
-      isAlwaysThere: (id) => this.#isAlwaysThere(id),
+      isAlwaysReachable: (id) => this.#isAlwaysReachable(id),
       lostByFault: (id) => this.#broken.has(id),
       // A node answers without a quorum after the request timeout, measured on a clock that may be
       // fast.
@@ -161,7 +161,7 @@ export class Cluster {
             (kind === 'caller' || (kind === 'library' && sessionLengthMs !== null)),
         ),
     });
-    this.oldCopies = new OldCopies(
+    this.oldCopies = new RollbackChecker(
       this.checkers,
       () => world.nowMs,
       (id) => this.#savedWithinMs(id),
@@ -183,25 +183,25 @@ export class Cluster {
   }
 
   /** Creates a replacement for `before`, with its address and an empty disk. */
-  replace(before: Machine, parts: Pick<MachineParts, 'net' | 'witness' | 'copied'>): Machine {
+  replace(before: Machine, deps: Pick<MachineDeps, 'net' | 'witness' | 'copied'>): Machine {
     const [letter, turn = '1'] = before.name;
-    const machine = this.#machine(`${letter}${Number(turn) + 1}`, parts);
+    const machine = this.#machine(`${letter}${Number(turn) + 1}`, deps);
     this.heirs.push(machine);
     return machine;
   }
 
-  #machine(name: string, parts: Pick<MachineParts, 'net' | 'witness' | 'copied'>): Machine {
+  #machine(name: string, deps: Pick<MachineDeps, 'net' | 'witness' | 'copied'>): Machine {
     const { world, plan, store } = this;
     const { shape } = plan;
     const i = letters.indexOf(name.charAt(0));
-    const pace = shape.paces[i] ?? { startMs: 0, rate: 1, lookMs: 0 };
-    return new Machine(name, addressOf(name.charAt(0)), {
-      ...parts,
+    const pace = shape.paces[i] ?? { startMs: 0, rate: 1, pollMs: 0 };
+    return new Machine(name, toAddress(name.charAt(0)), {
+      ...deps,
       world,
       store,
       disk: new SimDisk(world, name, shape.disks[i] ?? { slowMs: 0, tailMs: 0 }),
-      options: optionsOf(plan),
-      pace: () => (this.calm ? { ...pace, lookMs: 0 } : pace),
+      options: getNodeOptions(plan),
+      pace: () => (this.calm ? { ...pace, pollMs: 0 } : pace),
       ended: (ended, error) => this.#processEnded(ended, error),
       failed: this.failed,
     });
@@ -229,7 +229,7 @@ export class Cluster {
   }
 
   /** Blocks the directions in `shape` for `forMs`. */
-  partition(shape: Shape, forMs: number): void {
+  partition(shape: PartitionShape, forMs: number): void {
     this.netTouched = true;
     this.happened.partitions++;
     this.world.after(forMs, this.net.cut(shape));
@@ -278,22 +278,22 @@ export class Cluster {
   }
 
   /** Picks the leader one time in three, and otherwise any machine. */
-  victim(who: number): Machine {
-    const leader = who % 3 === 0 ? this.leader() : null;
-    const machine = leader ?? this.machines[Math.floor(who / 3) % this.machines.length];
+  victim(choice: number): Machine {
+    const leader = choice % 3 === 0 ? this.leader() : null;
+    const machine = leader ?? this.machines[Math.floor(choice / 3) % this.machines.length];
     if (machine === undefined) throw new TypeError('the cluster has no machines');
     return machine;
   }
 
   /** The operator's client, which is never cut off from any node. */
   get operator(): Client {
-    this.#operator ??= this.client(new Process(this.world), 'operator');
+    this.#operator ??= this.client(new SimProcess(this.world), 'operator');
     return this.#operator;
   }
 
   /** Creates a client that runs in `process`. */
   client(
-    process: Process,
+    process: SimProcess,
     name: string,
     options: Pick<ClientOptions, 'sessionLengthMs' | 'requestTimeoutMs'> = {},
   ): Client {
@@ -302,7 +302,7 @@ export class Cluster {
       {
         dial: dialFrom(this.net, process),
         clock: process,
-        prng: this.world.chance(`client ${name}`),
+        prng: this.world.prng(`client ${name}`),
       },
       // Includes future addresses, because a client learns the members only when it connects and
       // may outlive them all.
@@ -364,9 +364,9 @@ export class Cluster {
   }
 
   /** Copies the machine's data directory, even while its node is running. */
-  copy({ disk, folderOf, name }: Machine, mood: Mood = 'all kept'): OldCopy {
+  copy({ disk, folderOf, name }: Machine, mood: PowerCutMode = 'all kept'): OldCopy {
     const known = this.oldCopies.copy(folderOf, name);
-    return { disk: disk.names.copy(disk.chance, mood), known };
+    return { disk: disk.names.copy(disk.prng, mood), known };
   }
 
   /**
@@ -387,13 +387,13 @@ export class Cluster {
     return this.calm ? 150 : 10 * slowMs + 2 * tailMs;
   }
 
-  #isAlwaysThere(id: NodeId): boolean {
+  #isAlwaysReachable(id: NodeId): boolean {
     const { net, disks, paces } = this.plan.shape;
     if (this.calm || this.netTouched || net.lossPercent > 0 || net.tailPercent > 0) return false;
     const i = this.machines.findIndex(({ folderOf }) => folderOf === id);
     const machine = this.machines[i];
     if (machine === undefined || this.touched.has(machine)) return false;
-    return disks[i]?.tailMs === 0 && paces[i]?.lookMs === 0;
+    return disks[i]?.tailMs === 0 && paces[i]?.pollMs === 0;
   }
 
   /**
@@ -422,7 +422,7 @@ export class Cluster {
     const { happened } = this;
     this.touched.add(machine);
     if (error !== null) happened.selfEnded++;
-    const restartMs = 50 + this.#chance.below(500);
+    const restartMs = 50 + this.#prng.below(500);
     const code = error instanceof ClusterError ? error.code : null;
     if (code === 'ERR_DISK_FAILED' && !this.troubled.has(machine)) {
       return this.failed(
@@ -433,8 +433,8 @@ export class Cluster {
       );
     }
     if (code === 'ERR_STORE_REFUSED' || code === 'ERR_STORE_UNREACHABLE') {
-      const words = `${machine.name} exited instead of waiting for the backup: ${error}`;
-      return this.failed(new Violation('return', words));
+      const message = `${machine.name} exited instead of waiting for the backup: ${error}`;
+      return this.failed(new Violation('return', message));
     }
     if (code === 'ERR_DISK_CORRUPT') {
       happened.refusedToStart++;

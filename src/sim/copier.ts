@@ -3,42 +3,42 @@
 import { limits } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
 import type { Logger } from '../io/interfaces/index.ts';
-import { Copier, type CopyReport, type Vault } from '../server/backup/index.ts';
-import type { ClientWanted, LifeBackup } from '../server/lifecycle/index.ts';
-import type { Process } from './process.ts';
+import { type BackupStore, Copier, type CopyReport } from '../server/backup/index.ts';
+import type { InstanceBackup, NodeClientOptions } from '../server/lifecycle/index.ts';
+import type { SimProcess } from './process.ts';
 import type { SimStore } from './store.ts';
 
-export type SimCopierParts = {
+export type SimCopierDeps = {
   readonly store: SimStore;
-  readonly process: Process;
+  readonly process: SimProcess;
   /** The name of the machine. */
   readonly machine: string;
   /** The address of the node. */
   readonly address: string;
   readonly clusterName: string;
-  readonly connect: (wanted: ClientWanted) => Promise<Client>;
+  readonly connect: (options: NodeClientOptions) => Promise<Client>;
   readonly logger: Logger;
-  readonly told: (report: CopyReport) => void;
+  readonly onReport: (report: CopyReport) => void;
 };
 
 /** Creates a copier in the node's process, so that it pauses and exits with the node. */
-export function copierBeside(parts: SimCopierParts): {
+export function createSimCopier(deps: SimCopierDeps): {
   readonly copier: Copier;
-  readonly backup: LifeBackup;
+  readonly backup: InstanceBackup;
 } {
-  const { store, process, machine, address, clusterName, logger, told } = parts;
-  const vault: Vault = { store: store.of(process, machine), key: null };
+  const { store, process, machine, address, clusterName, logger, onReport: told } = deps;
+  const backupStore: BackupStore = { store: store.of(process, machine), key: null };
   let client: Promise<Client> | null = null;
   const open = (): Promise<Client> => {
-    const wanted = { addresses: [address], onlyThese: true, clusterName, sessionLengthMs: null };
-    client ??= parts.connect({ ...wanted, client: 'copier' }).catch((error: unknown) => {
+    const options = { addresses: [address], onlyThese: true, clusterName, sessionLengthMs: null };
+    client ??= deps.connect({ ...options, client: 'copier' }).catch((error: unknown) => {
       client = null;
       throw error;
     });
     return client;
   };
   const copier = new Copier({
-    ...vault,
+    ...backupStore,
     node: {
       entries: async (after, options) => (await open()).admin.entries(after, options),
       state: async (options) => (await open()).admin.state(options),
@@ -46,18 +46,18 @@ export function copierBeside(parts: SimCopierParts): {
     clock: process,
     logger,
     wallMs: store.wallMs,
-    everyMs: copiedEveryMs,
+    everyMs: copyIntervalMs,
     address,
-    told,
+    onReport: told,
   });
   return {
     copier,
     backup: {
-      vault: () => Promise.resolve(vault),
+      backupStore: () => Promise.resolve(backupStore),
       lastCopy: () => Promise.race([copier.flush(), process.sleep(limits.backupFlushMs)]),
       copier,
     },
   };
 }
 
-export const copiedEveryMs = 1000;
+export const copyIntervalMs = 1000;

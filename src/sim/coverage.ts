@@ -1,5 +1,5 @@
 // Coverage thresholds. A random generator cannot find bugs in states that it never reaches.
-import type { Wanted } from './plan.ts';
+import type { PlanFeatures } from './plan.ts';
 
 /**
  * The minimum number of occurrences per thousand random runs. Smaller batches are held to a
@@ -75,9 +75,9 @@ export const floors: Readonly<Record<string, number>> = {
   'disk.namesLost': 5,
 };
 
-export type Counts = Readonly<Record<string, number>>;
+export type CoverageCounts = Readonly<Record<string, number>>;
 
-export const addCounts = (sum: Record<string, number>, counts: Counts): void => {
+export const addCounts = (sum: Record<string, number>, counts: CoverageCounts): void => {
   for (const [name, count] of Object.entries(counts)) sum[name] = (sum[name] ?? 0) + count;
 };
 
@@ -85,15 +85,19 @@ export const addCounts = (sum: Record<string, number>, counts: Counts): void => 
 const notWithOldCopies: readonly string[] = ['rots', 'foldersLost'];
 
 /** Lists the thresholds that a batch of runs missed. */
-export function blindSpots(counts: Counts, runs: number, { oldCopies }: Wanted = {}): string[] {
+export function blindSpots(
+  counts: CoverageCounts,
+  runs: number,
+  { oldCopies }: PlanFeatures = {},
+): string[] {
   const missed: string[] = [];
   for (const [name, floor] of Object.entries(floors)) {
     if (oldCopies === true && notWithOldCopies.includes(name)) continue;
     // A small batch may miss rare events by chance, so require only a third of the share.
-    const wanted = Math.floor((floor * runs) / 3000);
-    const found = counts[name] ?? 0;
-    if (found < wanted)
-      missed.push(`${name}: ${found} in ${runs} runs, expected at least ${wanted}`);
+    const required = Math.floor((floor * runs) / 3000);
+    const actual = counts[name] ?? 0;
+    if (actual < required)
+      missed.push(`${name}: ${actual} in ${runs} runs, expected at least ${required}`);
   }
   return missed;
 }

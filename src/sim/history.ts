@@ -2,19 +2,19 @@
 // read it.
 import { assert, type ErrorCode, type KeyForm } from '../base/index.ts';
 import type { WrittenBy } from '../protocol/native/index.ts';
-import { KeysGiven } from './keys-given.ts';
+import { IssuedKeys } from './issued-keys.ts';
 
 /** A client request. Bodies are strings, and each write in a run has a unique body. */
-export type Asked =
-  | AskedWrite
+export type ClientRequest =
+  | RequestedWrite
   | { readonly kind: 'nop' }
   /** `mark` is the path of a compare that always holds and is unique to this transaction. */
   | {
       readonly kind: 'transact';
       readonly mark: string;
-      readonly compares: readonly AskedCompare[];
-      readonly ifTrue: readonly AskedOperation[];
-      readonly ifFalse: readonly AskedOperation[];
+      readonly compares: readonly RequestedCompare[];
+      readonly ifTrue: readonly RequestedOperation[];
+      readonly ifFalse: readonly RequestedOperation[];
     }
   /** Each grant in a run has a unique length. */
   | {
@@ -49,7 +49,7 @@ export type Asked =
 type Freshness = { readonly at: number | null; readonly least?: number };
 
 /** A write, alone or in a transaction. The file has no lease if `lease` is omitted. */
-export type AskedWrite =
+export type RequestedWrite =
   | {
       readonly kind: 'set';
       readonly path: string;
@@ -72,20 +72,20 @@ export type AskedWrite =
       readonly guard: number;
     };
 
-export type AskedOperation = AskedWrite | { readonly kind: 'get'; readonly path: string };
+export type RequestedOperation = RequestedWrite | { readonly kind: 'get'; readonly path: string };
 
 /** A condition that a transaction evaluates on the preceding state. */
-export type AskedCompare =
+export type RequestedCompare =
   | {
       readonly kind: 'created' | 'changed';
       readonly path: string;
-      readonly relation: AskedRelation;
+      readonly relation: RequestedRelation;
       readonly revision: number;
     }
   | {
       readonly kind: 'value';
       readonly path: string;
-      readonly relation: AskedRelation;
+      readonly relation: RequestedRelation;
       readonly body: string;
     }
   | {
@@ -96,13 +96,13 @@ export type AskedCompare =
     }
   | { readonly kind: 'exists'; readonly path: string; readonly exists: boolean };
 
-export type AskedRelation = 'equal' | 'unequal' | 'less' | 'greater';
+export type RequestedRelation = 'equal' | 'unequal' | 'less' | 'greater';
 
 /** The author of a write, as the library reports it. Omitted if the client does not receive it. */
-type By = { readonly by?: WrittenBy | null };
+type WithAuthor = { readonly by?: WrittenBy | null };
 
 /** A file as returned by a read. */
-export type ReadFile = By & {
+export type ReadFile = WithAuthor & {
   readonly body: string;
   readonly revision: number;
   readonly created: number;
@@ -110,13 +110,13 @@ export type ReadFile = By & {
 };
 
 /** The result of one operation in a transaction. */
-export type ToldResult =
+export type ClientResult =
   | { readonly kind: 'written'; readonly revision: number }
   | { readonly kind: 'counted'; readonly revision: number; readonly value: number }
   | { readonly kind: 'read'; readonly file: ReadFile | null };
 
 /** An event as a client sees it. A nop has the path `/`. Nops and deletes have an empty body. */
-export type Shown = By & {
+export type ClientEvent = WithAuthor & {
   readonly kind: 'set' | 'delete' | 'nop';
   readonly path: string;
   readonly body: string;
@@ -126,7 +126,7 @@ export type Shown = By & {
 };
 
 /** The final response that a client received. */
-export type Told =
+export type ClientResponse =
   /** A successful write. `revision` is `null` if the protocol does not report it. */
   | { readonly kind: 'wrote'; readonly revision: number | null }
   | { readonly kind: 'created'; readonly path: string; readonly revision: number }
@@ -135,7 +135,7 @@ export type Told =
       readonly kind: 'decided';
       readonly succeeded: boolean;
       readonly revision: number;
-      readonly results: readonly ToldResult[];
+      readonly results: readonly ClientResult[];
     }
   | { readonly kind: 'granted'; readonly lease: number }
   | { readonly kind: 'keys'; readonly keys: readonly (string | number)[] }
@@ -175,18 +175,18 @@ export type Told =
       readonly state?: number;
     }
   | { readonly kind: 'revision'; readonly revision: number }
-  | { readonly kind: 'event'; readonly event: Shown }
+  | { readonly kind: 'event'; readonly event: ClientEvent }
   /** The request definitely had no effect: the tree rejected it, or no node accepted it. */
   | { readonly kind: 'refused'; readonly code: ErrorCode }
   /** The request may have taken effect, or may still do so. */
   | { readonly kind: 'unknown'; readonly code: ErrorCode };
 
 /** One request of one client. */
-export type Operation = {
+export type HistoryOperation = {
   readonly workload: string;
   /** The zero-based position in the history. */
   readonly n: number;
-  readonly asked: Asked;
+  readonly asked: ClientRequest;
   /** A logical timestamp: lower values are earlier. */
   readonly beganAt: number;
   readonly beganMs: number;
@@ -196,14 +196,14 @@ export type Operation = {
   endedAt: number | null;
   /** The duration in simulated time, or 0 while the operation is pending. */
   tookMs: number;
-  told: Told | null;
+  told: ClientResponse | null;
   /** The highest revision that any node had applied when the operation completed. */
   ceiling: number;
 };
 
 /** An event delivered to a watch, or the end of the watch. */
-export type WatchNote =
-  | { readonly kind: 'event'; readonly event: Shown; readonly ceiling: number }
+export type WatchItem =
+  | { readonly kind: 'event'; readonly event: ClientEvent; readonly ceiling: number }
   /** The watch failed because its next revision is older than `oldest`. */
   | { readonly kind: 'compacted'; readonly oldest: number | null }
   /** The client cancelled the watch or exited. */
@@ -216,11 +216,11 @@ export type WatchRecord = {
   /** `null` starts at the current revision, which is at least `floor`. */
   readonly from: number | null;
   readonly floor: number;
-  readonly notes: WatchNote[];
+  readonly notes: WatchItem[];
 };
 
 /** A client that relies on a lease, from its own point of view. Times are in simulated time. */
-export type Holder = {
+export type LeaseHolder = {
   readonly workload: string;
   readonly lease: number;
   readonly lengthMs: number;
@@ -234,11 +234,11 @@ export type Holder = {
 };
 
 /** A period in which a client believes that it holds a lock. */
-export type Hold = {
+export type LockHold = {
   readonly workload: string;
   readonly path: string;
   readonly token: number;
-  readonly holder: Holder;
+  readonly holder: LeaseHolder;
   readonly fromMs: number;
   /** When the client released the lock, or `null` if it never did. */
   releasedMs: number | null;
@@ -246,7 +246,7 @@ export type Hold = {
 
 /** A write that only the lock holder may perform, protected by the library's guard. */
 export type GuardedWrite = {
-  readonly operation: Operation;
+  readonly operation: HistoryOperation;
   readonly folder: string;
   readonly token: number;
 };
@@ -254,15 +254,15 @@ export type GuardedWrite = {
 /** Everything that clients observed in one run. */
 export class History {
   readonly #nowMs: () => number;
-  readonly operations: Operation[] = [];
+  readonly operations: HistoryOperation[] = [];
   readonly watches: WatchRecord[] = [];
   /** The client that each lease was granted to. */
-  readonly holders = new Map<number, Holder>();
+  readonly holders = new Map<number, LeaseHolder>();
   /** Additional clients that renew a lease through a single node, by lease. */
-  readonly leans = new Map<number, Holder>();
-  readonly holds: Hold[] = [];
+  readonly leans = new Map<number, LeaseHolder>();
+  readonly holds: LockHold[] = [];
   readonly guarded: GuardedWrite[] = [];
-  readonly keys = new KeysGiven();
+  readonly keys = new IssuedKeys();
   /** The bodies of the run driver's writes that a node reported as having no effect. */
   readonly notDone = new Set<string>();
   #moment = 0;
@@ -289,8 +289,8 @@ export class History {
     return this.#floor;
   }
 
-  began(workload: string, asked: Asked): Operation {
-    const operation: Operation = {
+  began(workload: string, asked: ClientRequest): HistoryOperation {
+    const operation: HistoryOperation = {
       workload,
       n: this.operations.length,
       asked,
@@ -306,7 +306,7 @@ export class History {
     return operation;
   }
 
-  ended(operation: Operation, told: Told): void {
+  ended(operation: HistoryOperation, told: ClientResponse): void {
     assert(operation.told === null, 'a request has one outcome');
     operation.endedAt = this.moment();
     operation.told = told;
@@ -316,7 +316,7 @@ export class History {
     if (asked.kind === 'keys' && told.kind === 'keys') {
       this.keys.take(asked.form, told.keys, workload);
     }
-    const revision = revisionOf(told);
+    const revision = getHighestRevision(told);
     if (revision > this.#floor) this.#floor = revision;
   }
 
@@ -333,7 +333,7 @@ export class History {
     return record;
   }
 
-  noted(watch: WatchRecord, note: WatchNote): void {
+  noted(watch: WatchRecord, note: WatchItem): void {
     watch.notes.push(note);
     if (note.kind === 'event' && note.event.revision > this.#floor) {
       this.#floor = note.event.revision;
@@ -345,12 +345,12 @@ export class History {
  * Returns the highest revision in a response, or 0. A rejection by the tree consumes a revision
  * that the client does not see.
  */
-export function revisionOf(told: Told): number {
+export function getHighestRevision(told: ClientResponse): number {
   switch (told.kind) {
     case 'value':
       return told.file?.revision ?? 0;
     case 'files':
-      return told.files.reduce((most, { revision }) => Math.max(most, revision), 0);
+      return told.files.reduce((highest, { revision }) => Math.max(highest, revision), 0);
     case 'event':
       return told.event.revision;
     default:

@@ -3,29 +3,29 @@
 import { ClusterError, type KeyForm, keyForms } from '../base/index.ts';
 import { path } from '../core/paths/index.ts';
 import type { TreeState } from '../core/tree/index.ts';
-import type { Cluster } from './cluster.ts';
+import type { SimCluster } from './cluster.ts';
 import type { SimNet } from './net/net.ts';
-import { Process } from './process.ts';
+import { SimProcess } from './process.ts';
 import { until } from './until.ts';
-import { visitorOf } from './visitor.ts';
+import { createVisitor } from './visitor.ts';
 import { Violation } from './witness.ts';
 
 const everyMs = 60;
-const givenWithinMs = 60_000;
+const issueTimeoutMs = 60_000;
 
 /**
  * Takes keys in the background until the cluster's clients are ended. Calls `given` for each set of
  * keys.
  */
 export function takeKeys(
-  cluster: Cluster,
+  cluster: SimCluster,
   net: SimNet,
   forms: readonly KeyForm[],
   given: (form: KeyForm) => void = () => {},
 ): void {
-  const process = new Process(cluster.world);
+  const process = new SimProcess(cluster.world);
   cluster.clients.add(process);
-  takeOn(cluster, net, process, forms, given).catch(cluster.failed);
+  takeKeysForever(cluster, net, process, forms, given).catch(cluster.failed);
 }
 
 /**
@@ -34,8 +34,8 @@ export function takeKeys(
  * @param first  the restored state.
  * @param isAnother  true if it was restored as a new cluster, which knows nothing of the old one.
  */
-export async function givesKeys(
-  cluster: Cluster,
+export async function checkIssuesKeys(
+  cluster: SimCluster,
   net: SimNet,
   first: TreeState,
   isAnother: boolean,
@@ -45,15 +45,15 @@ export async function givesKeys(
   const isKnown = (form: KeyForm): boolean =>
     form === 'uuid' ||
     (!isAnother && (form === 'number' || first.files.has(path('/ctl/keys/short'))));
-  const wanted = new Set(keyForms.filter(isKnown));
-  takeKeys(cluster, net, [...wanted], (form) => wanted.delete(form));
-  await until(cluster.world, () => wanted.size === 0, 'keys are issued', givenWithinMs);
+  const pending = new Set(keyForms.filter(isKnown));
+  takeKeys(cluster, net, [...pending], (form) => pending.delete(form));
+  await until(cluster.world, () => pending.size === 0, 'keys are issued', issueTimeoutMs);
 }
 
-async function takeOn(
-  cluster: Cluster,
+async function takeKeysForever(
+  cluster: SimCluster,
   net: SimNet,
-  process: Process,
+  process: SimProcess,
   forms: readonly KeyForm[],
   given: (form: KeyForm) => void,
 ): Promise<void> {
@@ -61,7 +61,7 @@ async function takeOn(
   for (let n = 0; ; n++) {
     // Use a new client each time, because a long-lived one would prefetch keys and rarely contact
     // the cluster.
-    const { client } = visitorOf(cluster, net, process);
+    const { client } = createVisitor(cluster, net, process);
     try {
       for (const form of forms) {
         keys.take(form, await client.keys(form, { form }).take(1 + (n % 5)), 'a key client');

@@ -11,38 +11,38 @@ import type { TreeState } from '../core/tree/index.ts';
 import type { Logger } from '../io/interfaces/index.ts';
 import { type Copier, type CopyReport, knowsSuccessor } from '../server/backup/index.ts';
 import {
-  Life,
-  type LifeBackup,
-  type LifeEnd,
-  type LifeOptions,
-  type LifeParts,
-  type LifeWorld,
-  ReplicaLife,
+  type Environment,
+  type InstanceBackup,
+  type InstanceDeps,
+  type InstanceEnd,
+  type InstanceOptions,
+  NodeInstance,
+  ReplicaInstance,
 } from '../server/lifecycle/index.ts';
 import type { NodeHandle } from '../server/node/index.ts';
-import { copierBeside } from './copier.ts';
+import { createSimCopier } from './copier.ts';
 import type { SimDisk } from './disk/disk.ts';
 import { MountedDisk } from './disk/mounted.ts';
-import { connected } from './net/connected.ts';
-import type { End } from './net/connection.ts';
-import { SimListener } from './net/entrance.ts';
+import { connectClient } from './net/connect-client.ts';
+import type { Endpoint } from './net/connection.ts';
 import { SimLinks } from './net/links.ts';
+import { SimListener } from './net/listener.ts';
 import type { SimNet } from './net/net.ts';
 import { observedLinks } from './observed-links.ts';
-import { observed } from './observed-log.ts';
-import { type Pace, Process } from './process.ts';
+import { observedLog } from './observed-log.ts';
+import { type ClockPace, SimProcess } from './process.ts';
 import type { SimStore } from './store.ts';
-import { type LifeName, Violation, type Witness } from './witness.ts';
+import { type InstanceId, Violation, type Witness } from './witness.ts';
 import type { World } from './world.ts';
 
-export type MachineParts = {
+export type MachineDeps = {
   readonly world: World;
   readonly net: SimNet;
   readonly disk: SimDisk;
   readonly witness: Witness;
-  readonly options: LifeOptions;
+  readonly options: InstanceOptions;
   /** Returns the clock behaviour for a new process. Called at each start. */
-  readonly pace: () => Pace;
+  readonly pace: () => ClockPace;
   /** Called when the process exits on its own. `error` is `null` after a requested shutdown. */
   readonly ended: (machine: Machine, error: unknown) => void;
   readonly failed: (violation: unknown) => void;
@@ -53,8 +53,8 @@ export type MachineParts = {
 };
 
 /** The observed state of a running node instance. */
-type Watched = {
-  readonly name: LifeName;
+type ObservedInstance = {
+  readonly name: InstanceId;
   readonly node: NodeHandle;
   view: TreeState | null;
   statusDue: boolean;
@@ -71,29 +71,29 @@ export class Machine {
   readonly disk: SimDisk;
   /** Shared with its running node, so that a step can change the quota. */
   readonly memory = { ...unlimitedBudget };
-  readonly #parts: MachineParts;
-  readonly #chance: Prng;
-  #process: Process | null = null;
-  #life: Life | ReplicaLife | null = null;
-  #watched: Watched | null = null;
+  readonly #deps: MachineDeps;
+  readonly #prng: Prng;
+  #process: SimProcess | null = null;
+  #instance: NodeInstance | ReplicaInstance | null = null;
+  #watched: ObservedInstance | null = null;
   /** The number of process starts. */
   starts = 0;
   /** The attach addresses of its last start. */
   attach: readonly string[] = [];
   #retired = false;
-  #lives = 0;
+  #instanceCount = 0;
   /** The node whose data directory is on the disk, or `null` if no node has run on it. */
   folderOf: NodeId | null = null;
   #aheadMs = 0;
   /** Every node id that has run on this machine. */
   readonly ids = new Set<NodeId>();
 
-  constructor(name: string, address: string, parts: MachineParts) {
+  constructor(name: string, address: string, deps: MachineDeps) {
     this.name = name;
     this.address = address;
-    this.disk = parts.disk;
-    this.#parts = parts;
-    this.#chance = parts.world.chance(`machine ${name}`);
+    this.disk = deps.disk;
+    this.#deps = deps;
+    this.#prng = deps.world.prng(`machine ${name}`);
   }
 
   /** The node, from its construction until its process ends. Its loop may not have started yet. */
@@ -106,7 +106,7 @@ export class Machine {
   }
 
   /** The identity of the current node instance, as the witness knows it. */
-  get life(): LifeName | null {
+  get life(): InstanceId | null {
     return this.#watched?.name ?? null;
   }
 
@@ -117,7 +117,7 @@ export class Machine {
 
   /** True if the node is listening and can serve requests. */
   get isUp(): boolean {
-    return this.#life !== null && this.state === 'runs';
+    return this.#instance !== null && this.state === 'runs';
   }
 
   /** True if the node knows that it may have lost acknowledged entries. */
@@ -144,8 +144,8 @@ export class Machine {
   }
 
   /** Runs `inspect` without advancing the clock of the process. */
-  observed<T>(look: () => T): T {
-    return this.#process === null ? look() : this.#process.observed(look);
+  observed<T>(inspect: () => T): T {
+    return this.#process === null ? inspect() : this.#process.observed(inspect);
   }
 
   /** The clock of the process, or 0 if there is no process. */
@@ -157,8 +157,8 @@ export class Machine {
   start(attach: readonly string[]): void {
     if (this.#process !== null || this.#retired) return;
     this.attach = attach;
-    const { world, pace } = this.#parts;
-    const process = new Process(world, pace());
+    const { world, pace } = this.#deps;
+    const process = new SimProcess(world, pace());
     this.#process = process;
     this.starts++;
     world.say(() => `${this.name} start ${attach.join(' ')}`);
@@ -174,46 +174,46 @@ export class Machine {
   /** Kills the machine permanently. */
   retire(): void {
     this.kill();
-    this.startsNoMore();
+    this.preventRestart();
   }
 
   /** Prevents further starts, but leaves a running process alone. */
-  startsNoMore(): void {
+  preventRestart(): void {
     this.#retired = true;
   }
 
   /** Sends SIGTERM. The process exits after a graceful shutdown. */
   terminate(): void {
     const process = this.#process;
-    this.#parts.world.say(() => `${this.name} sigterm`);
-    const life = this.#life;
+    this.#deps.world.say(() => `${this.name} sigterm`);
+    const life = this.#instance;
     if (process === null || life === null) return this.kill();
     process.run('signals', () => void life.stop());
   }
 
   /** Sends SIGKILL. */
   kill(): void {
-    this.#parts.world.say(() => `${this.name} kill`);
+    this.#deps.world.say(() => `${this.name} kill`);
     this.#end('reset');
     this.disk.processEnded();
   }
 
   /** Cuts the power. Unsynced data is kept or lost at random. */
   cutPower(): void {
-    this.#parts.world.say(() => `${this.name} power cut`);
+    this.#deps.world.say(() => `${this.name} power cut`);
     this.#end('silence');
     this.disk.powerCut();
   }
 
   /** Simulates SIGSTOP or the suspension of a virtual machine. */
   pause(clockStops: boolean): void {
-    this.#parts.world.say(() => `${this.name} pause${clockStops ? ', clock too' : ''}`);
+    this.#deps.world.say(() => `${this.name} pause${clockStops ? ', clock too' : ''}`);
     this.#process?.pause(clockStops);
   }
 
   resume(): void {
-    this.#parts.world.say(() => `${this.name} resume`);
-    this.#process?.resume(this.#chance);
+    this.#deps.world.say(() => `${this.name} resume`);
+    this.#process?.resume(this.#prng);
   }
 
   /** Removes the disk faults and the slowness of the process. Lost data stays lost. */
@@ -223,7 +223,7 @@ export class Machine {
   }
 
   jumpClock(ms: number): void {
-    this.#parts.world.say(() => `${this.name} clock jumps ${ms} ms`);
+    this.#deps.world.say(() => `${this.name} clock jumps ${ms} ms`);
     this.#process?.jump(ms);
   }
 
@@ -231,7 +231,7 @@ export class Machine {
   observe(): void {
     const watched = this.#watched;
     if (watched === null) return;
-    const { witness, world } = this.#parts;
+    const { witness, world } = this.#deps;
     const { node, name } = watched;
     const view = node.view();
     if (view !== watched.view) {
@@ -251,32 +251,32 @@ export class Machine {
    * Runs one node instance after another, as the daemon does, because a removed node returns under
    * a new id.
    */
-  async #run(process: Process, attach: readonly string[]): Promise<void> {
+  async #run(process: SimProcess, attach: readonly string[]): Promise<void> {
     let through: readonly string[] = [];
     let mustAttach = false;
-    const beside = this.#copierOf(process);
+    const sidecar = this.#createCopier(process);
     try {
       for (;;) {
-        const parts: LifeParts = {
-          world: { ...this.#lifeWorld(process), ...(beside && { backup: beside.backup }) },
-          options: { ...this.#parts.options, attach, memory: this.memory },
+        const deps: InstanceDeps = {
+          env: { ...this.#createEnvironment(process), ...(sidecar && { backup: sidecar.backup }) },
+          options: { ...this.#deps.options, attach, memory: this.memory },
           address: this.address,
           logger: this.#logger(process),
           through,
           mustAttach,
           stopping: new AbortController().signal,
         };
-        const isReplica = this.#parts.options.isReplica === true;
-        const life = await (isReplica ? ReplicaLife.begin(parts) : Life.begin(parts));
+        const isReplica = this.#deps.options.isReplica === true;
+        const life = await (isReplica ? ReplicaInstance.start(deps) : NodeInstance.start(deps));
         if (this.#process !== process) return;
-        this.#life = life;
-        beside?.copier.start();
-        const end: LifeEnd = await life.ended;
+        this.#instance = life;
+        sidecar?.copier.start();
+        const end: InstanceEnd = await life.ended;
         if (end.kind === 'removed' && this.#watched !== null) {
-          this.#parts.witness.setsAside(this.#watched.name);
+          this.#deps.witness.setsAside(this.#watched.name);
         }
-        this.#forget();
-        this.#life = null;
+        this.#stopObserving();
+        this.#instance = null;
         if (end.kind === 'stopped') return this.#exit(process, null);
         through = end.kind === 'removed' ? end.through : [];
         mustAttach = end.kind === 'removed';
@@ -286,29 +286,29 @@ export class Machine {
     }
   }
 
-  #copierOf(process: Process): { copier: Copier; backup: LifeBackup } | null {
-    const { copied, net, options, store, world } = this.#parts;
+  #createCopier(process: SimProcess): { copier: Copier; backup: InstanceBackup } | null {
+    const { copied, net, options, store, world } = this.#deps;
     if (store === null) return null;
-    const chance = world.chance(`copier ${this.name} ${this.starts}`);
-    return copierBeside({
+    const prng = world.prng(`copier ${this.name} ${this.starts}`);
+    return createSimCopier({
       store,
       process,
       machine: this.name,
       address: this.address,
       clusterName: options.clusterName,
-      connect: (wanted) => connected(net, process, chance, wanted),
+      connect: (clientOptions) => connectClient(net, process, prng, clientOptions),
       logger: this.#logger(process),
-      told: (report) => {
-        if (knowsSuccessor(report)) this.#life?.node.superseded(report.successor?.why ?? null);
-        this.#life?.node.copierReported(report.progress);
+      onReport: (report) => {
+        if (knowsSuccessor(report)) this.#instance?.node.superseded(report.successor?.why ?? null);
+        this.#instance?.node.copierReported(report.progress);
         copied(report);
       },
     });
   }
 
-  #exit(process: Process, error: unknown): void {
+  #exit(process: SimProcess, error: unknown): void {
     if (this.#process !== process) return;
-    const { world, ended, failed } = this.#parts;
+    const { world, ended, failed } = this.#deps;
     world.say(() => `${this.name} exit ${error instanceof Error ? error.message : ''}`);
     this.#end('reset');
     this.disk.processEnded();
@@ -330,32 +330,32 @@ export class Machine {
     if (process === null) return;
     this.#aheadMs = this.aheadMs;
     this.#process = null;
-    this.#life = null;
+    this.#instance = null;
     process.end();
-    this.#forget();
-    this.#parts.net.processEnded(process, how);
+    this.#stopObserving();
+    this.#deps.net.processEnded(process, how);
   }
 
-  #forget(): void {
+  #stopObserving(): void {
     const watched = this.#watched;
     this.#watched = null;
-    if (watched !== null) this.#parts.witness.ended(watched.name);
+    if (watched !== null) this.#deps.witness.ended(watched.name);
   }
 
   // The node's environment
 
-  #lifeWorld(process: Process): LifeWorld {
-    const { world, net, witness } = this.#parts;
-    const chance = world.chance(`life ${this.name} ${this.#lives++}`);
+  #createEnvironment(process: SimProcess): Environment {
+    const { world, net, witness } = this.#deps;
+    const prng = world.prng(`life ${this.name} ${this.#instanceCount++}`);
     const openedMs = world.nowMs;
-    let name: LifeName | null = null;
+    let name: InstanceId | null = null;
     let links: SimLinks | null = null;
     const { address } = this;
     return {
       clock: process,
       random: {
-        bytes: (count) => Uint8Array.from({ length: count }, () => chance.below(256)),
-        seed: () => chance.below(2 ** 32),
+        bytes: (count) => Uint8Array.from({ length: count }, () => prng.below(256)),
+        seed: () => prng.below(2 ** 32),
       },
       hostname: this.name,
       rethrows: true,
@@ -363,44 +363,44 @@ export class Machine {
       links: (of) => {
         name = { node: of.nodeId, boot: of.boot, on: this.name, openedMs };
         links = new SimLinks(net, { ...of, process });
-        net.isAt(process, of.address);
+        net.bindAddress(process, of.address);
         return observedLinks(links, name, witness, process);
       },
-      observeLog: (log) => (name === null ? log : observed(log, name, witness)),
+      observeLog: (log) => (name === null ? log : observedLog(log, name, witness)),
       entrance: ({ server, logger }) => {
         if (name === null) {
           const { boot, id } = server.node.status();
           name = { node: id, boot, on: this.name, openedMs };
-          net.isAt(process, address);
+          net.bindAddress(process, address);
         }
         this.#watch(process, name, server.node);
-        const peer = (end: End): boolean => links?.open(end) === true;
+        const peer = (end: Endpoint): boolean => links?.open(end) === true;
         const life = name;
         const listening = (): void => {
           try {
             if (this.#process === process) witness.listening?.(life, server.node.view());
           } catch (violation) {
-            this.#parts.failed(violation);
+            this.#deps.failed(violation);
           }
         };
         return new SimListener({ net, server, address, process, logger, peer, listening });
       },
-      connect: (wanted) => connected(net, process, chance, wanted),
+      connect: (clientOptions) => connectClient(net, process, prng, clientOptions),
     };
   }
 
-  #watch(process: Process, name: LifeName, node: NodeHandle): void {
+  #watch(process: SimProcess, name: InstanceId, node: NodeHandle): void {
     if (this.#process !== process) return;
-    const { witness } = this.#parts;
+    const { witness } = this.#deps;
     // A node that waited for peers and now bootstraps starts again within the same process.
-    this.#forget();
-    const watched: Watched = { name, node, view: node.view(), statusDue: true };
+    this.#stopObserving();
+    const watched: ObservedInstance = { name, node, view: node.view(), statusDue: true };
     this.ids.add(name.node);
     this.folderOf = name.node;
     try {
       witness.started(name, node.status(), node.view());
     } catch (violation) {
-      return this.#parts.failed(violation);
+      return this.#deps.failed(violation);
     }
     this.#watched = watched;
     const follow = (): void => {
@@ -419,8 +419,8 @@ export class Machine {
     follow();
   }
 
-  #logger(process: Process): Logger {
-    const { world } = this.#parts;
+  #logger(process: SimProcess): Logger {
+    const { world } = this.#deps;
     const say =
       (level: string): Logger['info'] =>
       (fields, message) => {

@@ -24,15 +24,15 @@ export type MemoryStore = ObjectStore & {
 export function memoryStore(clock: () => number): MemoryStore {
   const objects: MemoryStore['objects'] = new Map();
 
-  const call = async <T>(what: StoreCall, name: string, run: () => T): Promise<T> => {
-    const fault = await store.fault(what, name);
+  const call = async <T>(kind: StoreCall, name: string, run: () => T): Promise<T> => {
+    const fault = await store.fault(kind, name);
     if (fault === 'unreachable')
       throw new ClusterError('ERR_STORE_UNREACHABLE', 'The in-memory store is unreachable');
     if (fault === 'refused')
       throw new ClusterError('ERR_STORE_REFUSED', 'The in-memory store rejected the request');
-    const answer = run();
-    if (fault !== 'lost') return answer;
-    throw what === 'claim'
+    const result = run();
+    if (fault !== 'lost') return result;
+    throw kind === 'claim'
       ? new ClusterError('ERR_OUTCOME_UNKNOWN', `It is not known whether "${name}" was claimed`)
       : new ClusterError('ERR_STORE_UNREACHABLE', 'The in-memory store did not respond');
   };
@@ -54,8 +54,8 @@ export function memoryStore(clock: () => number): MemoryStore {
     create: (name, bytes) => call('create', name, () => put(name, bytes)),
     claim: (name, bytes) =>
       call('claim', name, () => {
-        const there = objects.get(name);
-        if (there !== undefined && !store.overwrites) return sameBytes(there.bytes, bytes);
+        const existing = objects.get(name);
+        if (existing !== undefined && !store.overwrites) return sameBytes(existing.bytes, bytes);
         put(name, bytes);
         return true;
       }),
@@ -79,8 +79,10 @@ export function memoryStore(clock: () => number): MemoryStore {
     },
     folders: () =>
       call('list', '', () => {
-        const words = [...objects.keys()].map((name) => name.split('/'));
-        const first = words.flatMap(([word = '', ...more]) => (more.length > 0 ? word : []));
+        const segments = [...objects.keys()].map((name) => name.split('/'));
+        const first = segments.flatMap(([segment = '', ...more]) =>
+          more.length > 0 ? segment : [],
+        );
         return [...new Set(first)].sort(compareText);
       }),
     remove: async (names) => {

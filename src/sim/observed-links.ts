@@ -1,20 +1,20 @@
 import type { PeerLinks } from '../io/interfaces/index.ts';
-import type { Process } from './process.ts';
-import type { LifeName, Witness } from './witness.ts';
+import type { SimProcess } from './process.ts';
+import type { InstanceId, Witness } from './witness.ts';
 
 /** Wraps a node's links so that the witness sees every frame that it sends or receives. */
 export function observedLinks(
   links: PeerLinks,
-  name: LifeName,
+  name: InstanceId,
   witness: Witness,
-  process: Process,
+  process: SimProcess,
 ): PeerLinks {
   return {
     start: (events) =>
       links.start({
         ...events,
         frame: (from, boot, frame) => {
-          witness.heard(name, from, process.cameMs);
+          witness.onReceive(name, from, process.cameMs);
           events.frame(from, boot, frame);
         },
         reported: (peer, ...what) => {

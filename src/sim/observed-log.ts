@@ -1,8 +1,8 @@
 import type { LogStore } from '../io/interfaces/index.ts';
-import type { LifeName, Witness } from './witness.ts';
+import type { InstanceId, Witness } from './witness.ts';
 
 /** Wraps a log so that the witness sees every save. */
-export const observed = (log: LogStore, name: LifeName, witness: Witness): LogStore => ({
+export const observedLog = (log: LogStore, name: InstanceId, witness: Witness): LogStore => ({
   save: async (batch) => {
     witness.saving(name, batch);
     await log.save(batch);

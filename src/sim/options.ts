@@ -1,10 +1,10 @@
 // The node options that a plan implies.
-import type { LifeOptions } from '../server/lifecycle/index.ts';
+import type { InstanceOptions } from '../server/lifecycle/index.ts';
 import { machinesMax, type Plan } from './plan.ts';
 
 export const letters = 'ABCDEFGHIJ';
-export const addressOf = (name: string): string => `${name.toLowerCase()}:1`;
-export const firstAddresses = [...letters].slice(0, machinesMax).map(addressOf);
+export const toAddress = (name: string): string => `${name.toLowerCase()}:1`;
+export const firstAddresses = [...letters].slice(0, machinesMax).map(toAddress);
 
 const smallSegments = {
   segmentBytes: 32 * 1024,
@@ -30,7 +30,7 @@ const readLimits = [
  * Returns the node options for a plan. With a backup, every node gets the addresses of the first
  * voters as seeds.
  */
-export function optionsOf({ seed, shape, steps, loss }: Plan): LifeOptions {
+export function getNodeOptions({ seed, shape, steps, loss }: Plan): InstanceOptions {
   return {
     clusterName: 'sim',
     attach: [],
@@ -39,7 +39,7 @@ export function optionsOf({ seed, shape, steps, loss }: Plan): LifeOptions {
     silenceMs: shape.silenceMs,
     historyRevisions: shape.historyRevisions,
     eventSeconds: shape.eventSeconds,
-    dataFolder: 'data',
+    dataDirectory: 'data',
     minVoters: shape.minVoters,
     secrets: { rw: '', ro: '' },
     version: 'sim',

@@ -1,11 +1,11 @@
 // The plan of a run, drawn from its seed in advance. Delays, losses and election timing come from
 // separate PRNGs, so omitting a step leaves the rest unchanged.
-import { type Prng, prng } from '../base/index.ts';
+import { createPrng, type Prng } from '../base/index.ts';
 import type { Timing } from '../server/node/index.ts';
 import type { DiskSpeed } from './disk/disk.ts';
-import { drawLoss, type Loss } from './faults/loss.ts';
+import { drawLoss, type LossPlan } from './faults/loss.ts';
 import type { NetSettings } from './net/network.ts';
-import type { Pace } from './process.ts';
+import type { ClockPace } from './process.ts';
 import { drawReplicas, type ReplicaPlan } from './replica-plan.ts';
 import { draw, type NamesOf, type Weights } from './weights.ts';
 import {
@@ -47,7 +47,7 @@ export type StepKind =
   | 'clone';
 
 /** One action on the cluster, `atMs` after the bootstrap. */
-export type Step = {
+export type PlanStep = {
   readonly kind: StepKind;
   readonly atMs: number;
   /** Selects the affected machine: see `SimCluster.victim`. */
@@ -58,7 +58,7 @@ export type Step = {
 };
 
 /** The parameters of a run. */
-export type Shape = {
+export type RunShape = {
   readonly voters: number;
   readonly spares: number;
   readonly timing: Timing;
@@ -71,7 +71,7 @@ export type Shape = {
   readonly eventSeconds: number;
   readonly net: NetSettings;
   readonly disks: readonly DiskSpeed[];
-  readonly paces: readonly Pace[];
+  readonly paces: readonly ClockPace[];
   /** The index of the machine whose disk may lose durable data, if any. */
   readonly bad: number | null;
   readonly lengthMs: number;
@@ -83,17 +83,17 @@ export type Shape = {
 
 export type Plan = {
   readonly seed: number;
-  readonly shape: Shape;
-  readonly steps: readonly Step[];
+  readonly shape: RunShape;
+  readonly steps: readonly PlanStep[];
   readonly workloads: readonly WorkloadPlan[];
   /** If present, the cluster has a backup and loses all machines at the end. */
-  readonly loss?: Loss;
+  readonly loss?: LossPlan;
   /** If present, the run has replicas, which follow the log without being members. */
   readonly replicas?: ReplicaPlan;
 };
 
 /** Optional features of a run. */
-export type Wanted = {
+export type PlanFeatures = {
   /** Rolls machines back to older copies of their data directories. */
   readonly oldCopies?: boolean;
   /** Loses all machines and restores the cluster from a backup. */
@@ -109,7 +109,7 @@ export type Wanted = {
  * The part of a plan that is executed, for the shrinker. Items are indexes into `steps` and into
  * each workload's tasks.
  */
-export type Left = {
+export type PlanSubset = {
   readonly steps: ReadonlySet<number>;
   readonly tasks: ReadonlySet<string>;
 };
@@ -122,19 +122,19 @@ const dayMs = 86_400_000;
 
 export function drawPlan(
   seed: number,
-  { oldCopies = false, backup = false, replicas = false }: Wanted = {},
+  { oldCopies = false, backup = false, replicas = false }: PlanFeatures = {},
 ): Plan {
-  const chance = prng(seed);
-  const shape = drawShape(chance, seed);
+  const prng = createPrng(seed);
+  const shape = drawShape(prng, seed);
   const steps = [
-    ...drawSteps(chance, shape),
+    ...drawSteps(prng, shape),
     ...drawMoves(seed, shape),
     ...drawOverrule(seed, shape),
     ...drawThrottles(seed, shape),
     ...drawQuotas(seed, shape),
   ];
   const workloads = [
-    ...drawWorkloads(chance, shape),
+    ...drawWorkloads(prng, shape),
     ...drawLockers(seed, shape),
     ...drawKeyTakers(seed, shape),
   ];
@@ -145,26 +145,26 @@ export function drawPlan(
   return hasReplicas ? { ...plan, replicas: drawReplicas(seed, shape.lengthMs) } : plan;
 }
 
-function drawShape(chance: Prng, seed: number): Shape {
-  const { below } = chance;
+function drawShape(prng: Prng, seed: number): RunShape {
+  const { below } = prng;
   const oneIn = (n: number): boolean => below(n) === 0;
-  const among = <T>(...values: T[]): T => values[below(values.length)] as T;
-  const voters = among(1, 2, 3, 3, 3, 3, 3, 4, 5, 5);
-  const silenceMs = among(0, 0, 1500, 2500, 4000);
+  const pick = <T>(...values: T[]): T => values[below(values.length)] as T;
+  const voters = pick(1, 2, 3, 3, 3, 3, 3, 4, 5, 5);
+  const silenceMs = pick(0, 0, 1500, 2500, 4000);
   return {
     voters,
-    spares: among(0, 0, 0, 1, 1, 2),
+    spares: pick(0, 0, 0, 1, 1, 2),
     timing: oneIn(10) ? usual : coarse,
     silenceMs,
-    minVoters: among(2, 2, 3),
+    minVoters: pick(2, 2, 3),
     smallLogs: oneIn(2),
-    historyRevisions: among(20, 100, 2000),
+    historyRevisions: pick(20, 100, 2000),
     eventSeconds: [0, 2, 15][seed % 3] ?? 0,
-    net: drawNet(chance),
-    disks: Array.from({ length: machinesMax }, () => drawDisk(chance)),
-    paces: Array.from({ length: machinesMax }, () => drawPace(chance)),
+    net: drawNet(prng),
+    disks: Array.from({ length: machinesMax }, () => drawDisk(prng)),
+    paces: Array.from({ length: machinesMax }, () => drawPace(prng)),
     bad: voters >= 3 && oneIn(2) ? below(voters) : null,
-    lengthMs: among(1000, 2000, 3000, 6000),
+    lengthMs: pick(1000, 2000, 3000, 6000),
     bareCore: oneIn(2),
     halfCut: oneIn(8),
   };
@@ -191,30 +191,30 @@ function drawDisk({ below }: Prng): DiskSpeed {
   };
 }
 
-function drawPace({ below }: Prng): Pace {
+function drawPace({ below }: Prng): ClockPace {
   return {
     startMs: below(2) === 0 ? below(1000) : below(30) * dayMs,
     rate: below(3) === 0 ? 0.8 + below(41) / 100 : 1,
-    lookMs: below(6) === 0 ? below(15) / 10 : 0,
+    pollMs: below(6) === 0 ? below(15) / 10 : 0,
   };
 }
 
 // Steps
 
-function drawSteps(chance: Prng, shape: Shape): Step[] {
-  const { below } = chance;
-  let some: readonly Weights<StepKind>[] = [];
-  while (some.length === 0) some = groups.filter(() => below(2) === 0);
+function drawSteps(prng: Prng, shape: RunShape): PlanStep[] {
+  const { below } = prng;
+  let enabledGroups: readonly Weights<StepKind>[] = [];
+  while (enabledGroups.length === 0) enabledGroups = groups.filter(() => below(2) === 0);
   const meanMs = [120, 300, 800][below(3)] ?? 300;
-  const steps: Step[] = [];
+  const steps: PlanStep[] = [];
   for (let atMs = below(meanMs); atMs < shape.lengthMs; atMs += 1 + below(2 * meanMs)) {
-    const kind = draw(some, chance);
-    steps.push(stepAt(chance, atMs, kind, cuts.has(kind) ? drawCut(below) : drawLength(below)));
+    const kind = draw(enabledGroups, prng);
+    steps.push(stepAt(prng, atMs, kind, cuts.has(kind) ? drawCut(below) : drawLength(below)));
   }
   return steps;
 }
 
-const stepAt = ({ below }: Prng, atMs: number, kind: StepKind, forMs: number): Step => ({
+const stepAt = ({ below }: Prng, atMs: number, kind: StepKind, forMs: number): PlanStep => ({
   kind,
   atMs,
   who: below(2 ** 20),
@@ -233,54 +233,54 @@ const drawCut = (below: Prng['below']): number =>
   below(2) === 0 ? drawLength(below) : 700 + below(2300);
 
 /** Moves machines to new addresses in some runs. Uses a separate PRNG. */
-function drawMoves(seed: number, { lengthMs }: Shape): Step[] {
-  const chance = prng(seed ^ 0x30fe5);
-  const { below } = chance;
+function drawMoves(seed: number, { lengthMs }: RunShape): PlanStep[] {
+  const prng = createPrng(seed ^ 0x30fe5);
+  const { below } = prng;
   if (below(4) > 0) return [];
   return Array.from({ length: 1 + below(2) }, () =>
-    stepAt(chance, below(lengthMs), 'move', below(800)),
+    stepAt(prng, below(lengthMs), 'move', below(800)),
   );
 }
 
 /** Exceeds a machine's memory quota for a while in some runs. Uses a separate PRNG. */
-function drawQuotas(seed: number, { lengthMs }: Shape): Step[] {
-  const chance = prng(seed ^ 0x9007a);
-  const { below } = chance;
-  return below(5) > 0 ? [] : [stepAt(chance, below(lengthMs), 'quota', 200 + below(2500))];
+function drawQuotas(seed: number, { lengthMs }: RunShape): PlanStep[] {
+  const prng = createPrng(seed ^ 0x9007a);
+  const { below } = prng;
+  return below(5) > 0 ? [] : [stepAt(prng, below(lengthMs), 'quota', 200 + below(2500))];
 }
 
 /** Limits a machine's bandwidth for a while in some runs. Uses a separate PRNG. */
-function drawThrottles(seed: number, { lengthMs }: Shape): Step[] {
-  const chance = prng(seed ^ 0x510e11);
-  const { below } = chance;
-  return below(5) > 0 ? [] : [stepAt(chance, below(lengthMs), 'throttle', 200 + below(2500))];
+function drawThrottles(seed: number, { lengthMs }: RunShape): PlanStep[] {
+  const prng = createPrng(seed ^ 0x510e11);
+  const { below } = prng;
+  return below(5) > 0 ? [] : [stepAt(prng, below(lengthMs), 'throttle', 200 + below(2500))];
 }
 
 /**
  * Adds an `overrule` step to some runs that have a bad disk and time for three elections. Uses a
  * separate PRNG.
  */
-function drawOverrule(seed: number, { voters, bad, lengthMs }: Shape): Step[] {
-  const chance = prng(seed ^ 0x0f416e8);
-  if (voters !== 3 || bad === null || lengthMs < 3000 || chance.below(2) > 0) return [];
-  return [stepAt(chance, chance.below(1000), 'overrule', 0)];
+function drawOverrule(seed: number, { voters, bad, lengthMs }: RunShape): PlanStep[] {
+  const prng = createPrng(seed ^ 0x0f416e8);
+  if (voters !== 3 || bad === null || lengthMs < 3000 || prng.below(2) > 0) return [];
+  return [stepAt(prng, prng.below(1000), 'overrule', 0)];
 }
 
 /** A run length that leaves time to detect a rollback to a copy taken from a running node. */
-const longMs = 30_000;
+const longRunMs = 30_000;
 
 /**
  * Adds rollback steps, from a separate PRNG. Disk corruption is disabled, because tracking which
  * node holds which data is hard enough without it.
  */
 function withOldCopies({ seed, shape, steps, workloads }: Plan): Plan {
-  const chance = prng(seed ^ 0x0c0b1e5);
-  const { below } = chance;
-  const lengthMs = below(4) === 0 ? longMs : shape.lengthMs;
+  const prng = createPrng(seed ^ 0x0c0b1e5);
+  const { below } = prng;
+  const lengthMs = below(4) === 0 ? longRunMs : shape.lengthMs;
   const copies = Array.from({ length: 1 + below(3) }, () => {
     const atMs = below(Math.ceil(lengthMs / 2));
-    const kind = draw([{ oldCopy: 3, oldCopies: 1, clone: 1 }], chance);
-    return stepAt(chance, atMs, kind, below(lengthMs - atMs));
+    const kind = draw([{ oldCopy: 3, oldCopies: 1, clone: 1 }], prng);
+    return stepAt(prng, atMs, kind, below(lengthMs - atMs));
   });
   return {
     seed,
@@ -300,7 +300,7 @@ function drawLength(below: Prng['below']): number {
 }
 
 /** The chance, in percent, that each kind of client uses features beyond the legacy protocol. */
-const newPercents: Readonly<Record<WorkloadKind, number>> = {
+const nativePercents: Readonly<Record<WorkloadKind, number>> = {
   library: 60,
   caller: 100,
   doozer: 0,
@@ -309,7 +309,7 @@ const newPercents: Readonly<Record<WorkloadKind, number>> = {
   locker: 0,
 };
 
-function drawWorkloads({ below }: Prng, shape: Shape): WorkloadPlan[] {
+function drawWorkloads({ below }: Prng, shape: RunShape): WorkloadPlan[] {
   const kinds: WorkloadKind[] = ['library'];
   for (let i = below(3); i > 0; i--) kinds.push('library');
   for (let i = below(2) === 0 ? 0 : 1 + below(2); i > 0; i--) kinds.push('caller');
@@ -325,17 +325,17 @@ function drawWorkloads({ below }: Prng, shape: Shape): WorkloadPlan[] {
       name: `${kind.charAt(0)}${i}`,
       kind,
       seed,
-      tasks: drawTasks(prng(seed), tasks, meanPauseMs, newPercents[kind]),
+      tasks: drawTasks(createPrng(seed), tasks, meanPauseMs, nativePercents[kind]),
       diesMs: below(6) === 0 ? below(shape.lengthMs) : null,
-      patienceMs: below(3) === 0 ? 20_000 : 5500,
+      waitMaxMs: below(3) === 0 ? 20_000 : 5500,
       sessionLengthMs: [1000, 1500, 4000, 30_000, 30_000, null][below(6)] ?? null,
     };
   });
 }
 
 /** Adds lock clients to some runs. Uses a separate PRNG, so the rest of the plan is unaffected. */
-function drawLockers(seed: number, shape: Shape): WorkloadPlan[] {
-  const { below } = prng(seed ^ 0x6b6b6b6b);
+function drawLockers(seed: number, shape: RunShape): WorkloadPlan[] {
+  const { below } = createPrng(seed ^ 0x6b6b6b6b);
   if (below(3) === 0) return [];
   return Array.from({ length: 2 + below(2) }, (_, i) => ({
     name: `k${i}`,
@@ -343,7 +343,7 @@ function drawLockers(seed: number, shape: Shape): WorkloadPlan[] {
     seed: below(2 ** 30),
     tasks: [],
     diesMs: below(6) === 0 ? below(shape.lengthMs) : null,
-    patienceMs: 5500,
+    waitMaxMs: 5500,
     sessionLengthMs: [1500, 30_000, 30_000, null][below(4)] ?? null,
   }));
 }
@@ -352,9 +352,9 @@ function drawLockers(seed: number, shape: Shape): WorkloadPlan[] {
  * Adds clients that take keys to some runs, through the library or with hand-made sessions. Uses a
  * separate PRNG.
  */
-function drawKeyTakers(seed: number, shape: Shape): WorkloadPlan[] {
-  const chance = prng(seed ^ 0x6e7e51);
-  const { below } = chance;
+function drawKeyTakers(seed: number, shape: RunShape): WorkloadPlan[] {
+  const prng = createPrng(seed ^ 0x6e7e51);
+  const { below } = prng;
   return Array.from({ length: below(4) }, (_, i) => {
     const kind = below(2) === 0 ? 'library' : 'caller';
     return {
@@ -362,9 +362,9 @@ function drawKeyTakers(seed: number, shape: Shape): WorkloadPlan[] {
       name: `${kind.charAt(0)}${12 + i}`,
       kind,
       seed: below(2 ** 30),
-      tasks: drawKeyTasks(chance, Math.min(40, Math.ceil(shape.lengthMs / 50)), 30),
+      tasks: drawKeyTasks(prng, Math.min(40, Math.ceil(shape.lengthMs / 50)), 30),
       diesMs: below(6) === 0 ? below(shape.lengthMs) : null,
-      patienceMs: 5500,
+      waitMaxMs: 5500,
       sessionLengthMs: [1000, 4000, 30_000][below(3)] ?? 30_000,
     };
   });

@@ -3,28 +3,28 @@ import type { Clock, Timer } from '../io/interfaces/index.ts';
 import type { World } from './world.ts';
 
 /** The clock of a process. It starts at `startMs` and runs at `rate` times simulated time. */
-export type Pace = {
+export type ClockPace = {
   readonly startMs: number;
   readonly rate: number;
   /** The cost of each clock reading, which simulates a slow machine. 0 means no cost. */
-  readonly lookMs: number;
+  readonly pollMs: number;
 };
 
-export const steady: Pace = { startMs: 0, rate: 1, lookMs: 0 };
+export const steady: ClockPace = { startMs: 0, rate: 1, pollMs: 0 };
 
 /** The minimum timer delay. Without it, code that waits out a rounding error would loop forever. */
-const leastMs = 0.001;
+const timerMsMin = 0.001;
 
 /**
  * A process on a simulated machine. All its work is scheduled here, so it can be paused or ended
  * between any two actions. While it is paused, input queues up per source, as in sockets, and
  * timers fire late.
  */
-export class Process implements Clock {
+export class SimProcess implements Clock {
   readonly #world: World;
-  readonly #pace: Pace;
-  readonly #bornMs: number;
-  #lookMs: number;
+  readonly #pace: ClockPace;
+  readonly #startedMs: number;
+  #clockReadMs: number;
   #state: 'runs' | 'paused' | 'ended' = 'runs';
   /** Work that arrives before this time is queued. */
   #busyUntilMs = 0;
@@ -38,8 +38,8 @@ export class Process implements Clock {
    * The local arrival time of the delayed input being handled, or `null` if the input was not
    * delayed.
    */
-  #cameMs: number | null = null;
-  readonly #late = new Map<string, (() => void)[]>();
+  #arrivedMs: number | null = null;
+  readonly #pausedInput = new Map<string, (() => void)[]>();
   /** The work that a busy process has not yet run, in order. */
   #waiting: (() => void)[] = [];
   #draining = false;
@@ -47,8 +47,8 @@ export class Process implements Clock {
   constructor(world: World, pace = steady) {
     this.#world = world;
     this.#pace = pace;
-    this.#lookMs = pace.lookMs;
-    this.#bornMs = world.nowMs;
+    this.#clockReadMs = pace.pollMs;
+    this.#startedMs = world.nowMs;
   }
 
   get state(): 'runs' | 'paused' | 'ended' {
@@ -58,22 +58,22 @@ export class Process implements Clock {
   readonly now = (): number => {
     if (this.#isObserved) return this.localMs;
     const { startMs, rate } = this.#pace;
-    const lookMs = this.#lookMs;
+    const pollMs = this.#clockReadMs;
     const world = this.#world;
     let atMs = world.nowMs;
-    if (lookMs > 0) {
-      this.#busyUntilMs = Math.max(this.#busyUntilMs, atMs) + lookMs;
+    if (pollMs > 0) {
+      this.#busyUntilMs = Math.max(this.#busyUntilMs, atMs) + pollMs;
       atMs = this.#busyUntilMs;
       this.aheadMs = Math.max(this.aheadMs, atMs - world.nowMs);
     }
-    return startMs + (atMs - this.#bornMs) * rate + this.#jumpedMs;
+    return startMs + (atMs - this.#startedMs) * rate + this.#jumpedMs;
   };
 
   /** Like `now`, but for outside observers: reading it costs the process no time. */
   get localMs(): number {
     const { startMs, rate } = this.#pace;
-    const atMs = Math.max(this.#world.nowMs, this.#lookMs > 0 ? this.#busyUntilMs : 0);
-    return startMs + (atMs - this.#bornMs) * rate + this.#jumpedMs;
+    const atMs = Math.max(this.#world.nowMs, this.#clockReadMs > 0 ? this.#busyUntilMs : 0);
+    return startMs + (atMs - this.#startedMs) * rate + this.#jumpedMs;
   }
 
   /**
@@ -81,14 +81,14 @@ export class Process implements Clock {
    * original time.
    */
   get cameMs(): number {
-    return this.#cameMs ?? this.localMs;
+    return this.#arrivedMs ?? this.localMs;
   }
 
   /** Runs `inspect` for an outside observer. Clock readings inside it cost the process no time. */
-  observed<T>(look: () => T): T {
+  observed<T>(inspect: () => T): T {
     this.#isObserved = true;
     try {
-      return look();
+      return inspect();
     } finally {
       this.#isObserved = false;
     }
@@ -99,7 +99,7 @@ export class Process implements Clock {
   };
 
   readonly after = (ms: number, then: () => void): Timer =>
-    this.#world.after(Math.max(leastMs, ms) / this.#pace.rate, () => this.run('timers', then));
+    this.#world.after(Math.max(timerMsMin, ms) / this.#pace.rate, () => this.run('timers', then));
 
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => this.after(ms, resolve));
@@ -111,12 +111,12 @@ export class Process implements Clock {
     if (this.#state === 'paused') {
       const cameMs = this.localMs;
       const read = (): void => {
-        this.#cameMs = cameMs;
+        this.#arrivedMs = cameMs;
         then();
-        this.#cameMs = null;
+        this.#arrivedMs = null;
       };
-      const late = this.#late.get(source);
-      if (late === undefined) this.#late.set(source, [read]);
+      const late = this.#pausedInput.get(source);
+      if (late === undefined) this.#pausedInput.set(source, [read]);
       else late.push(read);
     } else if (this.#waiting.length > 0 || this.#busyUntilMs > this.#world.nowMs) {
       this.#waiting.push(then);
@@ -137,24 +137,24 @@ export class Process implements Clock {
   }
 
   /** Resumes the process and delivers the queued input, one source at a time in random order. */
-  resume(chance: Prng): void {
+  resume(prng: Prng): void {
     if (this.#state !== 'paused') return;
     this.#state = 'runs';
     if (this.#frozenAtMs !== null) {
       this.#jumpedMs -= (this.#world.nowMs - this.#frozenAtMs) * this.#pace.rate;
       this.#frozenAtMs = null;
     }
-    const sources = [...this.#late.values()];
-    this.#late.clear();
+    const sources = [...this.#pausedInput.values()];
+    this.#pausedInput.clear();
     while (sources.length > 0) {
-      this.#waiting.push(...(sources.splice(chance.below(sources.length), 1)[0] ?? []));
+      this.#waiting.push(...(sources.splice(prng.below(sources.length), 1)[0] ?? []));
     }
     this.#drainLater();
   }
 
   /** Removes the cost of clock readings. */
   hurry(): void {
-    this.#lookMs = 0;
+    this.#clockReadMs = 0;
   }
 
   /** Moves the clock forward. A monotonic clock never goes back. */
@@ -165,7 +165,7 @@ export class Process implements Clock {
   /** Ends the process and discards its pending work. */
   end(): void {
     this.#state = 'ended';
-    this.#late.clear();
+    this.#pausedInput.clear();
     this.#waiting = [];
   }
 

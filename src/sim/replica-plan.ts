@@ -1,4 +1,4 @@
-import { type Prng, prng } from '../base/index.ts';
+import { createPrng, type Prng } from '../base/index.ts';
 import { draw } from './weights.ts';
 
 const kinds = {
@@ -33,15 +33,20 @@ export const replicaAddresses = [...replicaLetters].map((letter) => `${letter.to
  * Draws the replicas and their faults from a separate PRNG, so the rest of the plan is unaffected.
  */
 export function drawReplicas(seed: number, lengthMs: number): ReplicaPlan {
-  const chance = prng(seed ^ 0x4ef11ca);
-  const { below } = chance;
+  const prng = createPrng(seed ^ 0x4ef11ca);
+  const { below } = prng;
   const count = 1 + below(replicasMax);
   const meanMs = [150, 500, 1500][below(3)] ?? 500;
   const steps: ReplicaStep[] = [];
   for (let atMs = below(meanMs); atMs < lengthMs; atMs += 1 + below(2 * meanMs)) {
-    steps.push({ kind: draw([kinds], chance), atMs, who: below(2 ** 20), forMs: lengthOf(below) });
+    steps.push({
+      kind: draw([kinds], prng),
+      atMs,
+      who: below(2 ** 20),
+      forMs: drawDuration(below),
+    });
   }
   return { count, steps };
 }
 
-const lengthOf = (below: Prng['below']): number => below([60, 800, 4000][below(3)] ?? 60);
+const drawDuration = (below: Prng['below']): number => below([60, 800, 4000][below(3)] ?? 60);

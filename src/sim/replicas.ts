@@ -1,32 +1,32 @@
 // The replicas of a simulated cluster, and their faults.
-import type { Cluster } from './cluster.ts';
+import type { SimCluster } from './cluster.ts';
+import type { SimDirectory } from './disk/directory-tree.ts';
 import { SimDisk } from './disk/disk.ts';
-import type { Folder } from './disk/names.ts';
 import { Machine } from './machine.ts';
 import { split } from './net/shapes.ts';
-import { addressOf, optionsOf } from './options.ts';
+import { getNodeOptions, toAddress } from './options.ts';
 import { steady } from './process.ts';
 import { type ReplicaPlan, type ReplicaStep, replicaLetters } from './replica-plan.ts';
 import { until } from './until.ts';
 
-const levelWithinMs = 30_000;
+const catchUpTimeoutMs = 30_000;
 
 /**
  * Creates a replica machine. `ended` is called when its process exits on its own, and by default
  * restarts it.
  */
-export function replicaOn(
-  { checkers, failed, net, plan, readers, world }: Cluster,
+export function createReplica(
+  { checkers, failed, net, plan, readers, world }: SimCluster,
   name: string,
   ended = (_: unknown, machine: Machine): void => machine.start(machine.attach),
 ): Machine {
-  const machine = new Machine(name, addressOf(name), {
+  const machine = new Machine(name, toAddress(name), {
     world,
     net,
     witness: checkers.replicas,
     store: null,
     disk: new SimDisk(world, name, { slowMs: 0, tailMs: 0 }),
-    options: { ...optionsOf(plan), isReplica: true },
+    options: { ...getNodeOptions(plan), isReplica: true },
     pace: () => steady,
     copied: () => {},
     failed,
@@ -42,13 +42,15 @@ export function replicaOn(
  */
 export class SimReplicas {
   readonly all: readonly Machine[];
-  readonly #cluster: Cluster;
+  readonly #cluster: SimCluster;
   readonly #plan: ReplicaPlan;
 
-  constructor(cluster: Cluster, plan: ReplicaPlan) {
+  constructor(cluster: SimCluster, plan: ReplicaPlan) {
     this.#cluster = cluster;
     this.#plan = plan;
-    this.all = [...replicaLetters].slice(0, plan.count).map((letter) => replicaOn(cluster, letter));
+    this.all = [...replicaLetters]
+      .slice(0, plan.count)
+      .map((letter) => createReplica(cluster, letter));
   }
 
   start(): void {
@@ -75,12 +77,12 @@ export class SimReplicas {
   }
 
   /** Waits until every replica has caught up with the cluster. */
-  async level(core: readonly Machine[]): Promise<void> {
-    const isLevel = (): boolean => {
+  async awaitCaughtUp(core: readonly Machine[]): Promise<void> {
+    const haveCaughtUp = (): boolean => {
       const index = Math.max(...core.map(({ node }) => node?.view().appliedIndex ?? 0));
       return this.all.every(({ isUp, node }) => isUp && (node?.view().appliedIndex ?? 0) >= index);
     };
-    await until(this.#cluster.world, isLevel, 'all replicas have caught up', levelWithinMs);
+    await until(this.#cluster.world, haveCaughtUp, 'all replicas have caught up', catchUpTimeoutMs);
   }
 
   #start(machine: Machine): void {
@@ -123,7 +125,7 @@ export class SimReplicas {
         return this.#startLater(machine, forMs);
       case 'oldCopy': {
         const { disk } = machine;
-        const copy: Folder = disk.names.copy(disk.chance, 'all kept');
+        const copy: SimDirectory = disk.names.copy(disk.prng, 'all kept');
         world.after(forMs, () => {
           machine.kill();
           disk.names.putBack(copy);

@@ -1,30 +1,30 @@
 import type { NodeId } from '../base/index.ts';
-import { askAges } from './ask-ages.ts';
 import { isBlocked, isOutOfReach } from './blocked.ts';
-import { doAgree } from './checkers/states.ts';
-import { Cluster } from './cluster.ts';
-import { addCounts, type Counts } from './coverage.ts';
-import { cutHalf } from './faults/half-cut.ts';
+import { bootstrap } from './bootstrap.ts';
+import { haveSameState } from './checkers/states.ts';
+import { SimCluster } from './cluster.ts';
+import { addCounts, type CoverageCounts } from './coverage.ts';
+import { partitionPartly } from './faults/partial-partition.ts';
 import { checkSlowLink } from './faults/slow-links.ts';
-import { carryOut } from './faults/steps.ts';
+import { executeStep } from './faults/steps.ts';
 import { TotalLoss } from './faults/total-loss.ts';
-import { found } from './found.ts';
-import { leasesGone } from './leases-gone.ts';
+import { checkLeasesExpire } from './lease-expiry.ts';
 import type { Machine } from './machine.ts';
 import { calmSettings } from './net/network.ts';
-import type { Left, Plan } from './plan.ts';
-import { Process } from './process.ts';
+import type { Plan, PlanSubset } from './plan.ts';
+import { SimProcess } from './process.ts';
 import { replicaAddresses } from './replica-plan.ts';
 import { SimReplicas } from './replicas.ts';
-import { stayAlive } from './stay-alive.ts';
+import { sampleAges } from './sample-ages.ts';
 import { sleep, until } from './until.ts';
 import { Violation } from './witness.ts';
-import { endWorkload, sendClient } from './workloads/send.ts';
+import { endWorkload, runWorkload } from './workloads/run-workload.ts';
 import type { Task, WorkloadKind, WorkloadPlan } from './workloads/tasks.ts';
 import { World } from './world.ts';
+import { writeUntilAcknowledged } from './write-until-acknowledged.ts';
 
 /** The result of a run. */
-export type Outcome = {
+export type RunOutcome = {
   readonly seed: number;
   readonly violation: { readonly checker: string; readonly message: string } | null;
   readonly happened: Readonly<Record<string, number>>;
@@ -38,7 +38,7 @@ export type RunOptions = {
   /** Receives the trace, one line per event. */
   readonly listener?: (line: string) => void;
   /** Restricts the run to part of the plan. */
-  readonly left?: Left;
+  readonly left?: PlanSubset;
 };
 
 /** A run that exceeds this simulated time is considered stuck. */
@@ -52,7 +52,7 @@ const slowLinkEveryRuns = 13;
  * The time allowed to resolve two instances with the same id. One yields only when the other's
  * connection can no longer be a stale one, and the other participates only after the same wait.
  */
-const twinsApartMs = 16_000;
+const duplicateResolvedMs = 16_000;
 /**
  * How long a client waits for a session at each replica. It may try all replicas before it reaches
  * a member.
@@ -70,23 +70,23 @@ const mayDie: ReadonlySet<WorkloadKind> = new Set(['library', 'caller', 'locker'
 export class Run {
   readonly #plan: Plan;
   readonly #world: World;
-  readonly #cluster: Cluster;
+  readonly #cluster: SimCluster;
   readonly #replicas: SimReplicas | null;
-  readonly #left: Left | null;
+  readonly #left: PlanSubset | null;
   #over = false;
   #failure: unknown = null;
   #clientsBusy = 0;
   #recoveredMs = 0;
-  #isUnlucky = false;
+  #coreLacksQuorum = false;
 
   constructor(plan: Plan, options: RunOptions) {
     this.#plan = plan;
     this.#left = options.left ?? null;
     this.#world = new World(plan.seed);
     if (options.listener !== undefined) this.#world.listen(options.listener);
-    this.#cluster = new Cluster(this.#world, plan, (failure) => this.fail(failure));
+    this.#cluster = new SimCluster(this.#world, plan, (failure) => this.fail(failure));
     this.#replicas = plan.replicas ? new SimReplicas(this.#cluster, plan.replicas) : null;
-    this.#story().catch((error: unknown) => this.fail(error));
+    this.#runScenario().catch((error: unknown) => this.fail(error));
   }
 
   /**
@@ -112,14 +112,14 @@ export class Run {
     return !this.#over;
   }
 
-  outcome(): Outcome {
+  outcome(): RunOutcome {
     const { happened, checkers, machines, net } = this.#cluster;
     const disks: Record<string, number> = {};
     for (const { disk } of machines) addCounts(disks, disk.counts);
     const failure = this.#failure;
     return {
       seed: this.#plan.seed,
-      violation: failure === null ? null : describe(failure),
+      violation: failure === null ? null : describeFailure(failure),
       happened: {
         ...checkers.counts,
         ...happened,
@@ -140,27 +140,27 @@ export class Run {
     if (this.#over) return;
     this.#over = true;
     this.#failure = failure;
-    this.#world.say(() => `!! ${describe(failure).message}`);
+    this.#world.say(() => `!! ${describeFailure(failure).message}`);
   }
 
   // The scenario
 
-  async #story(): Promise<void> {
+  async #runScenario(): Promise<void> {
     const { shape, loss } = this.#plan;
     const { store } = this.#cluster;
     const total = loss && store && new TotalLoss(this.#cluster, loss, store);
     // Await only when necessary, because the driver may start stepping immediately.
     if (total) await total.prepare();
-    await found(this.#cluster);
+    await bootstrap(this.#cluster);
     total?.begin();
     this.#world.say(() => '-- founded');
     this.#cluster.net.settings = shape.net;
     this.#replicas?.start();
     this.#startWorkloads();
-    this.#askAges();
+    this.#sampleAges();
     this.#plan.steps.forEach((step, i) => {
       if (this.#left !== null && !this.#left.steps.has(i)) return;
-      this.#world.after(step.atMs, () => carryOut(this.#cluster, step));
+      this.#world.after(step.atMs, () => executeStep(this.#cluster, step));
     });
     await this.#sleep(shape.lengthMs);
     if (total) {
@@ -170,19 +170,19 @@ export class Run {
     }
     this.#cluster.calm = true;
     let core = this.#heal();
-    const isAlive = await this.#progress(core);
+    const isAlive = await this.#checkProgress(core);
     if (isAlive && shape.halfCut) core = await this.#rejoin(core);
     const isDrained = isAlive && (await this.#drained(core));
     this.#cluster.observe();
     this.#finish(isDrained);
     const checksSlowLink = this.#plan.seed % slowLinkEveryRuns === 3;
-    if (checksSlowLink && isDrained && this.#isWhole) await checkSlowLink(this.#cluster, core);
+    if (checksSlowLink && isDrained && this.#hasNoLoss) await checkSlowLink(this.#cluster, core);
     this.#over = true;
   }
 
   #isHealed(): Promise<boolean> {
     this.#cluster.calm = true;
-    return this.#progress(this.#heal());
+    return this.#checkProgress(this.#heal());
   }
 
   #finish(isDrained: boolean): void {
@@ -195,7 +195,7 @@ export class Run {
 
   #startWorkloads(): void {
     for (const plan of this.#plan.workloads) {
-      const process = new Process(this.#world);
+      const process = new SimProcess(this.#world);
       this.#cluster.clients.add(process);
       this.#clientsBusy++;
       let isBusy = true;
@@ -203,7 +203,7 @@ export class Run {
         if (isBusy) this.#clientsBusy--;
         isBusy = false;
       };
-      sendClient(this.#cluster, plan, process, this.#tasks(plan)).then(left, (error: unknown) =>
+      runWorkload(this.#cluster, plan, process, this.#tasks(plan)).then(left, (error: unknown) =>
         this.fail(error),
       );
       const { diesMs, kind } = plan;
@@ -218,10 +218,10 @@ export class Run {
   }
 
   /** Samples the nodes' staleness periodically until the run ends. */
-  #askAges(): void {
+  #sampleAges(): void {
     this.#world.after(agesEveryMs, () => {
-      askAges(this.#cluster);
-      this.#askAges();
+      sampleAges(this.#cluster);
+      this.#sampleAges();
     });
   }
 
@@ -241,7 +241,7 @@ export class Run {
     const cluster = this.#cluster;
     const { world, net, machines } = cluster;
     const { shape } = this.#plan;
-    const isBare = shape.bareCore && this.#isWhole;
+    const isBare = shape.bareCore && this.#hasNoLoss;
     const spare = isBare ? this.#dispensable() : new Set<Machine>();
     world.say(() => `-- healed, without ${[...spare].map(({ name }) => name).join('') || 'none'}`);
     net.healAll();
@@ -253,14 +253,14 @@ export class Run {
     for (const machine of machines) {
       machine.heal();
       if (spare.has(machine)) {
-        if (shape.halfCut) cutHalf(cluster, machine);
+        if (shape.halfCut) partitionPartly(cluster, machine);
         else machine.retire();
         continue;
       }
       machine.disk.speed = isCalm ? { slowMs: 0.2, tailMs: 0 } : { slowMs: 4, tailMs: 50 };
       core.push(machine);
       if (machine.state === 'paused') machine.resume();
-      if (this.#isForsaken(machine)) machine.kill();
+      if (this.#isStranded(machine)) machine.kill();
       if (machine.state === 'down') cluster.start(machine);
     }
     this.#replicas?.heal();
@@ -268,7 +268,7 @@ export class Run {
     // A membership change that started before the core was chosen may need the excluded machines.
     const { tickMs, electionTimeoutTicks } = shape.timing;
     world.after(2.5 * electionTimeoutTicks * tickMs, () => {
-      this.#isUnlucky = !this.#coreSuffices(core);
+      this.#coreLacksQuorum = !this.#coreSuffices(core);
     });
     return core;
   }
@@ -277,7 +277,7 @@ export class Run {
    * Returns true if the machine is not a member and none of its attach addresses is in use. An
    * operator must then restart it with new ones.
    */
-  #isForsaken({ attach, folderOf }: Machine): boolean {
+  #isStranded({ attach, folderOf }: Machine): boolean {
     const { checkers, machines } = this.#cluster;
     if (folderOf !== null && checkers.membership.addresses.has(folderOf)) return false;
     return !machines.some(({ address }) => attach.includes(address));
@@ -287,7 +287,7 @@ export class Run {
   async #rejoin(core: readonly Machine[]): Promise<readonly Machine[]> {
     const { machines, net } = this.#cluster;
     if (core.length === machines.length) return core;
-    await this.#steady();
+    await this.#checkStability();
     net.healAll();
     const { checkers } = this.#cluster;
     const whole: Machine[] = [];
@@ -309,7 +309,7 @@ export class Run {
    * it may hold only as many elections as the autopilot could request. (Such a fault caused six
    * hours of elections at Cloudflare in 2020.)
    */
-  async #steady(): Promise<void> {
+  async #checkStability(): Promise<void> {
     const { tickMs, electionTimeoutTicks } = this.#plan.shape.timing;
     const timeoutMs = electionTimeoutTicks * tickMs;
     const { counts } = this.#cluster.checkers;
@@ -327,14 +327,14 @@ export class Run {
   /** Picks machines without which every membership that may be in force keeps its quorum. */
   #dispensable(): Set<Machine> {
     const cluster = this.#cluster;
-    const chance = this.#world.chance('core');
+    const prng = this.#world.prng('core');
     const away = new Set<Machine>();
     const candidates = [...cluster.machines];
     while (candidates.length > 0) {
-      const [machine] = candidates.splice(chance.below(candidates.length), 1);
+      const [machine] = candidates.splice(prng.below(candidates.length), 1);
       if (machine === undefined) break;
       away.add(machine);
-      const gone = idsOf([...away, ...cluster.destroyed]);
+      const gone = getNodeIds([...away, ...cluster.destroyed]);
       if (!cluster.checkers.cluster.hasQuorumWithout(gone)) away.delete(machine);
     }
     return away;
@@ -344,21 +344,21 @@ export class Run {
    * Checks that a write is acknowledged within ten maximum election timeouts of healing. Returns
    * false if progress is impossible.
    */
-  async #progress(core: readonly Machine[]): Promise<boolean> {
+  async #checkProgress(core: readonly Machine[]): Promise<boolean> {
     const { tickMs, electionTimeoutTicks } = this.#plan.shape.timing;
-    const settleMs = this.#cluster.happened.clones > 0 ? twinsApartMs : 0;
+    const settleMs = this.#cluster.happened.clones > 0 ? duplicateResolvedMs : 0;
     const askingMs = this.#plan.replicas ? replicaAddresses.length * replicaMs : 0;
     const withinMs = 10 * 2 * electionTimeoutTicks * tickMs + settleMs + askingMs;
-    const process = new Process(this.#world);
+    const process = new SimProcess(this.#world);
     const client = this.#cluster.client(process, 'progress');
     let alive = false;
-    stayAlive(client, process, () => alive).then(
+    writeUntilAcknowledged(client, process, () => alive).then(
       () => {
         alive = true;
       },
       (error: unknown) => this.fail(error),
     );
-    const who = core.map(({ name }) => name).join('');
+    const coreNames = core.map(({ name }) => name).join('');
     const { nowMs } = this.#world;
     while (!alive && this.#world.nowMs < nowMs + withinMs) {
       await this.#sleep(25);
@@ -367,7 +367,7 @@ export class Run {
     if (!alive) {
       throw new Violation(
         'progress',
-        `${who} accepted no write within ${withinMs} ms after healing`,
+        `${coreNames} accepted no write within ${withinMs} ms after healing`,
       );
     }
     this.#world.say(
@@ -384,14 +384,14 @@ export class Run {
   #isExcused(core: readonly Machine[]): boolean {
     const haveForgotten = this.#cluster.happened.oldCopies > 0;
     const isLost = this.#cluster.isLost(this.#away(core)) || isBlocked(core, haveForgotten);
-    if (!this.#isUnlucky && !isLost) return false;
+    if (!this.#coreLacksQuorum && !isLost) return false;
     this.#world.say(() => '-- the quorum is permanently lost');
     this.#cluster.happened.excused++;
     return true;
   }
 
   #coreSuffices(core: readonly Machine[]): boolean {
-    return this.#cluster.checkers.cluster.hasQuorumWithout(idsOf(this.#away(core)));
+    return this.#cluster.checkers.cluster.hasQuorumWithout(getNodeIds(this.#away(core)));
   }
 
   async #drained(core: readonly Machine[]): Promise<boolean> {
@@ -416,7 +416,7 @@ export class Run {
       'all clients have their responses',
       drainWithinMs,
     );
-    const isLevel = (): boolean => {
+    const haveSameIndex = (): boolean => {
       let applied = -1;
       for (const { node, isUp } of core) {
         if (!isUp || node === null) return false;
@@ -426,24 +426,24 @@ export class Run {
       }
       return true;
     };
-    await this.#until(isLevel, 'all nodes have the same applied index', drainWithinMs);
-    if (!this.#isWhole) {
+    await this.#until(haveSameIndex, 'all nodes have the same applied index', drainWithinMs);
+    if (!this.#hasNoLoss) {
       // Some nodes may have applied entries that are no longer committed, until digests are
       // compared. Without a majority that agrees, no node can know which state is correct.
       const nodes = () => core.flatMap(({ node }) => node ?? []);
       const isSame = (): boolean =>
-        doAgree(nodes()) || nodes().some((node) => node.status().digests.dispute !== null);
+        haveSameState(nodes()) || nodes().some((node) => node.status().digests.dispute !== null);
       return this.#until(isSame, 'all nodes have the same state', drainWithinMs);
     }
-    await this.#replicas?.level(core);
-    await leasesGone(cluster, core);
+    await this.#replicas?.awaitCaughtUp(core);
+    await checkLeasesExpire(cluster, core);
     const { checkers } = cluster;
-    const isTold = (): boolean => !this.#isWhole || checkers.watchesDrained();
-    await this.#until(isTold, 'all watches have caught up', drainWithinMs);
+    const areWatchesDrained = (): boolean => !this.#hasNoLoss || checkers.watchesDrained();
+    await this.#until(areWatchesDrained, 'all watches have caught up', drainWithinMs);
   }
 
   /** True if no unavoidable data loss has occurred. */
-  get #isWhole(): boolean {
+  get #hasNoLoss(): boolean {
     return this.#cluster.oldCopies.loss === null;
   }
 
@@ -456,15 +456,15 @@ export class Run {
   }
 }
 
-const idsOf = (machines: Iterable<Machine>): ReadonlySet<NodeId> =>
+const getNodeIds = (machines: Iterable<Machine>): ReadonlySet<NodeId> =>
   new Set([...machines].flatMap(({ ids }) => [...ids]));
 
-function describe(failure: unknown): { checker: string; message: string } {
+function describeFailure(failure: unknown): { checker: string; message: string } {
   if (failure instanceof Violation) return { checker: failure.checker, message: failure.message };
   const name = failure instanceof Error ? failure.name : 'thrown';
   const text = failure instanceof Error ? (failure.stack ?? failure.message) : String(failure);
   return { checker: name, message: text };
 }
 
-const prefixed = (prefix: string, counts: Counts): Counts =>
+const prefixed = (prefix: string, counts: CoverageCounts): CoverageCounts =>
   Object.fromEntries(Object.entries(counts).map(([name, count]) => [`${prefix}.${name}`, count]));

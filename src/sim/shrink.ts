@@ -1,8 +1,8 @@
 // Minimises a failing plan by removing steps and tasks while it still fails in the same way.
-import type { Left, Plan } from './plan.ts';
+import type { Plan, PlanSubset } from './plan.ts';
 
 /** Returns the subset that contains every step and task of a plan. */
-export const whole = (plan: Plan): Left => ({
+export const whole = (plan: Plan): PlanSubset => ({
   steps: new Set(plan.steps.keys()),
   tasks: new Set(plan.workloads.flatMap(({ name, tasks }) => tasks.map((_, i) => `${name}.${i}`))),
 });
@@ -11,12 +11,12 @@ type Item =
   | { readonly kind: 'step'; readonly at: number }
   | { readonly kind: 'task'; readonly at: string };
 
-const itemsOf = ({ steps, tasks }: Left): Item[] => [
+const toItems = ({ steps, tasks }: PlanSubset): Item[] => [
   ...[...steps].map((at) => ({ kind: 'step' as const, at })),
   ...[...tasks].map((at) => ({ kind: 'task' as const, at })),
 ];
 
-const leftOf = (items: readonly Item[]): Left => ({
+const toSubset = (items: readonly Item[]): PlanSubset => ({
   steps: new Set(items.flatMap((item) => (item.kind === 'step' ? [item.at] : []))),
   tasks: new Set(items.flatMap((item) => (item.kind === 'task' ? [item.at] : []))),
 });
@@ -28,30 +28,30 @@ const leftOf = (items: readonly Item[]): Left => ({
  */
 export async function shrink(
   plan: Plan,
-  fails: (left: Left) => Promise<boolean>,
+  fails: (left: PlanSubset) => Promise<boolean>,
   triesMax: number,
-): Promise<Left> {
-  let items = itemsOf(whole(plan));
+): Promise<PlanSubset> {
+  let items = toItems(whole(plan));
   let tries = 0;
-  let parts = 2;
+  let chunkCount = 2;
   while (items.length > 1 && tries < triesMax) {
-    const size = Math.ceil(items.length / parts);
+    const size = Math.ceil(items.length / chunkCount);
     let smaller: Item[] | null = null;
     for (let from = 0; from < items.length && tries < triesMax; from += size) {
       const without = [...items.slice(0, from), ...items.slice(from + size)];
       tries++;
-      if (!(await fails(leftOf(without)))) continue;
+      if (!(await fails(toSubset(without)))) continue;
       smaller = without;
       break;
     }
     if (smaller !== null) {
       items = smaller;
-      parts = Math.max(2, parts - 1);
+      chunkCount = Math.max(2, chunkCount - 1);
     } else if (size === 1) {
       break;
     } else {
-      parts = Math.min(items.length, parts * 2);
+      chunkCount = Math.min(items.length, chunkCount * 2);
     }
   }
-  return leftOf(items);
+  return toSubset(items);
 }

@@ -2,7 +2,7 @@
 import { ClusterError, limits, type Prng } from '../base/index.ts';
 import type { ObjectStore, StoredObject } from '../io/interfaces/index.ts';
 import { type MemoryStore, memoryStore, type StoreCall } from './memory-store.ts';
-import type { Process } from './process.ts';
+import type { SimProcess } from './process.ts';
 import type { World } from './world.ts';
 
 /**
@@ -15,7 +15,7 @@ import type { World } from './world.ts';
  * - `full`: it rejects new objects.
  * - `late`: listings omit recent objects.
  */
-export type StoreTrouble = {
+export type ScheduledStoreFault = {
   readonly kind: 'away' | 'refuses' | 'slow' | 'forgets' | 'full' | 'late';
   readonly atMs: number;
   readonly forMs: number;
@@ -24,7 +24,7 @@ export type StoreTrouble = {
 };
 
 /** The wall-clock time at the start of a simulation. */
-const wallFromMs = 1_800_000_000_000;
+const wallStartMs = 1_800_000_000_000;
 /** How long listings omit a new object during a `late` fault. */
 export const listedAfterMs = 1500;
 /** The maximum one-way latency of a call, which also bounds the wait for a lost response. */
@@ -35,40 +35,40 @@ export class SimStore {
   /** Direct access to the stored objects, without faults. */
   readonly memory: MemoryStore;
   readonly #world: World;
-  readonly #chance: Prng;
-  #troubles: readonly StoreTrouble[] = [];
+  readonly #prng: Prng;
+  #faults: readonly ScheduledStoreFault[] = [];
   /** The machines that cannot reach the store. */
   readonly cutOff = new Set<string>();
 
   constructor(world: World) {
     this.#world = world;
-    this.#chance = world.chance('store');
+    this.#prng = world.prng('store');
     this.memory = memoryStore(this.wallMs);
   }
 
-  readonly wallMs = (): number => Math.floor(wallFromMs + this.#world.nowMs);
+  readonly wallMs = (): number => Math.floor(wallStartMs + this.#world.nowMs);
 
   /** Schedules faults relative to the current time. */
-  trouble(troubles: readonly StoreTrouble[]): void {
-    for (const trouble of troubles) {
-      const { kind, who, atMs, forMs } = trouble;
+  scheduleFaults(troubles: readonly ScheduledStoreFault[]): void {
+    for (const problem of troubles) {
+      const { kind, who, atMs, forMs } = problem;
       this.#world.after(atMs, () => {
         this.#world.say(() => `store ${kind} for ${who ?? 'all'}, ${forMs} ms`);
-        this.#troubles = [...this.#troubles, trouble];
+        this.#faults = [...this.#faults, problem];
       });
       this.#world.after(atMs + forMs, () => {
-        this.#troubles = this.#troubles.filter((one) => one !== trouble);
+        this.#faults = this.#faults.filter((one) => one !== problem);
       });
     }
   }
 
   /** Returns the store as seen by one process on a machine. */
-  of(process: Process, machine: string): ObjectStore {
+  of(process: SimProcess, machine: string): ObjectStore {
     const { memory } = this;
-    const call = <T>(what: StoreCall, act: () => Promise<T>): Promise<T> =>
-      this.#call(process, machine, what, act);
+    const call = <T>(callKind: StoreCall, act: () => Promise<T>): Promise<T> =>
+      this.#call(process, machine, callKind, act);
     const page = (prefix: string, after: string): Promise<StoredObject[]> =>
-      call('list', () => firstOf(memory.list(prefix, after)));
+      call('list', () => readPage(memory.list(prefix, after)));
     const isListed = ({ storedMs }: StoredObject): boolean =>
       !this.#has('late', machine) || storedMs + listedAfterMs <= this.wallMs();
     return {
@@ -91,53 +91,56 @@ export class SimStore {
     };
   }
 
-  #has(kind: StoreTrouble['kind'], machine: string): boolean {
-    return this.#troubles.some(
+  #has(kind: ScheduledStoreFault['kind'], machine: string): boolean {
+    return this.#faults.some(
       (one) => one.kind === kind && (one.who === null || machine.startsWith(one.who)),
     );
   }
 
   async #call<T>(
-    process: Process,
+    process: SimProcess,
     machine: string,
-    what: StoreCall,
+    callKind: StoreCall,
     act: () => Promise<T>,
   ): Promise<T> {
-    const { below } = this.#chance;
-    const isFull = this.#has('full', machine) && (what === 'create' || what === 'claim');
+    const { below } = this.#prng;
+    const isFull = this.#has('full', machine) && (callKind === 'create' || callKind === 'claim');
     if (isFull || this.#has('refuses', machine)) {
       await process.sleep(1 + below(20));
       throw new ClusterError(
         'ERR_STORE_REFUSED',
-        `The simulated store rejected the request (${what})`,
+        `The simulated store rejected the request (${callKind})`,
       );
     }
     if (this.cutOff.has(machine) || this.#has('away', machine)) {
       await process.sleep(100 + below(limits.storeTryMs));
       throw new ClusterError('ERR_STORE_UNREACHABLE', 'The simulated store is unreachable');
     }
-    const isForgotten = this.#has('forgets', machine) && below(3) === 0;
-    const wayMs = (): number => 1 + below(this.#has('slow', machine) ? slowMs : 20);
+    const losesResponse = this.#has('forgets', machine) && below(3) === 0;
+    const drawLatencyMs = (): number => 1 + below(this.#has('slow', machine) ? slowMs : 20);
     // A request in flight arrives even if its process has ended.
-    const [thereMs, backMs] = [isForgotten ? below(slowMs) : wayMs(), wayMs()];
+    const [requestMs, responseMs] = [
+      losesResponse ? below(slowMs) : drawLatencyMs(),
+      drawLatencyMs(),
+    ];
     const answer = new Promise<T>((resolve, reject) => {
-      this.#world.after(thereMs, () => {
+      this.#world.after(requestMs, () => {
         act().then(
-          (value) => process.after(backMs, () => resolve(value)),
-          (error: unknown) => process.after(backMs, () => reject(error)),
+          (value) => process.after(responseMs, () => resolve(value)),
+          (error: unknown) => process.after(responseMs, () => reject(error)),
         );
       });
     });
-    if (!isForgotten) return answer;
+    if (!losesResponse) return answer;
     answer.catch(() => {});
     await process.sleep(100 + below(slowMs));
-    throw what === 'claim'
+    throw callKind === 'claim'
       ? new ClusterError('ERR_OUTCOME_UNKNOWN', 'The simulated store did not respond to a claim')
       : new ClusterError('ERR_STORE_UNREACHABLE', 'The simulated store did not respond');
   }
 }
 
-async function firstOf(objects: AsyncIterable<StoredObject>): Promise<StoredObject[]> {
+async function readPage(objects: AsyncIterable<StoredObject>): Promise<StoredObject[]> {
   const found: StoredObject[] = [];
   for await (const object of objects) if (found.push(object) === pageNames) break;
   return found;

@@ -1,3 +1,3 @@
 /** Creates a counter for each name, starting at zero. */
-export const tallyOf = <Name extends string>(names: readonly Name[]): Record<Name, number> =>
+export const createTally = <Name extends string>(names: readonly Name[]): Record<Name, number> =>
   Object.fromEntries(names.map((name) => [name, 0])) as Record<Name, number>;

@@ -1,7 +1,7 @@
 import { Violation } from './witness.ts';
 import type { World } from './world.ts';
 
-const lookMs = 25;
+const pollMs = 25;
 
 export const sleep = (world: World, ms: number): Promise<void> =>
   new Promise((resolve) => world.after(ms, resolve));
@@ -13,14 +13,17 @@ export const sleep = (world: World, ms: number): Promise<void> =>
 export async function until(
   world: World,
   condition: () => boolean,
-  what: string,
+  description: string,
   withinMs: number,
 ): Promise<void> {
   const endMs = world.nowMs + withinMs;
   while (!condition()) {
     if (world.nowMs >= endMs) {
-      throw new Violation('progress', `timed out after ${withinMs} ms waiting until ${what}`);
+      throw new Violation(
+        'progress',
+        `timed out after ${withinMs} ms waiting until ${description}`,
+      );
     }
-    await sleep(world, lookMs);
+    await sleep(world, pollMs);
   }
 }

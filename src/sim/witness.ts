@@ -5,7 +5,7 @@ import type { PeerFrame } from '../protocol/index.ts';
 import type { NodeStatus } from '../server/node/index.ts';
 
 /** Identifies one node instance, from its recovery to its exit. */
-export type LifeName = {
+export type InstanceId = {
   readonly node: NodeId;
   readonly boot: BootNumber;
   /** The machine it runs on. */
@@ -22,34 +22,34 @@ export type LifeName = {
  */
 export type Witness = {
   /** The node has recovered and starts its loop. */
-  readonly started: (life: LifeName, status: NodeStatus, view: TreeState) => void;
+  readonly started: (instance: InstanceId, status: NodeStatus, view: TreeState) => void;
   /** The node starts to accept clients. */
-  readonly listening?: (life: LifeName, view: TreeState) => void;
+  readonly listening?: (instance: InstanceId, view: TreeState) => void;
   /** The node's process ended, for any reason. */
-  readonly ended: (life: LifeName) => void;
+  readonly ended: (instance: InstanceId) => void;
   /** The node started to save a batch to its log. */
-  readonly saving: (life: LifeName, batch: Persist) => void;
+  readonly saving: (instance: InstanceId, batch: Persist) => void;
   /** The batch of the last `saving` call is durable. */
-  readonly saved: (life: LifeName) => void;
+  readonly saved: (instance: InstanceId) => void;
   /** The node sent a frame to a connected peer. */
-  readonly sent: (life: LifeName, to: NodeId, frame: PeerFrame) => void;
+  readonly sent: (instance: InstanceId, to: NodeId, frame: PeerFrame) => void;
   /** The node received a peer's records of node starts. */
-  readonly met: (life: LifeName, peer: NodeId) => void;
+  readonly met: (instance: InstanceId, peer: NodeId) => void;
   /** The node received a frame from a peer, at `localMs` on its own clock. */
-  readonly heard: (life: LifeName, from: NodeId, localMs: number) => void;
+  readonly onReceive: (instance: InstanceId, from: NodeId, localMs: number) => void;
   /** The node's tree advanced. Called at most once per action. */
-  readonly applied: (life: LifeName, view: TreeState) => void;
+  readonly applied: (instance: InstanceId, view: TreeState) => void;
   /**
    * Called once for each event of the node's tree, from the oldest revision that it retained at
    * startup.
    */
-  readonly event: (life: LifeName, event: Event) => void;
+  readonly event: (instance: InstanceId, event: Event) => void;
   /** The node installed a snapshot from its leader. Events resume at `oldest`. */
-  readonly jumped: (life: LifeName, oldest: number) => void;
+  readonly jumped: (instance: InstanceId, oldest: number) => void;
   /** The node's role, term or membership changed. Also called once at startup. */
-  readonly status: (life: LifeName, status: NodeStatus) => void;
+  readonly status: (instance: InstanceId, status: NodeStatus) => void;
   /** The node is about to set its data aside, because it believes that it was removed. */
-  readonly setsAside: (life: LifeName) => void;
+  readonly setsAside: (instance: InstanceId) => void;
 };
 
 /** A broken rule. Checkers throw it, which ends the run. */

@@ -1,4 +1,4 @@
-import { assert, type Prng, prng } from '../base/index.ts';
+import { assert, createPrng, type Prng } from '../base/index.ts';
 import type { Timer } from '../io/interfaces/index.ts';
 
 type Action = { readonly atMs: number; readonly order: number; act: (() => void) | null };
@@ -29,13 +29,13 @@ export class World {
   }
 
   /** Returns a separate PRNG for the named component, so that its draws do not affect any other. */
-  chance(part: string): Prng {
+  prng(part: string): Prng {
     let hash = this.seed >>> 0;
     for (let i = 0; i < part.length; i++) {
       hash = Math.imul(hash ^ part.charCodeAt(i), 0x01000193) >>> 0;
       hash = (hash ^ (hash >>> 15)) >>> 0;
     }
-    return prng(hash);
+    return createPrng(hash);
   }
 
   at(atMs: number, act: () => void): Timer {
@@ -91,11 +91,11 @@ export class World {
     const heap = this.#heap;
     let at = heap.push(action) - 1;
     while (at > 0) {
-      const above = (at - 1) >> 1;
-      const parent = heap[above] as Action;
+      const parentIndex = (at - 1) >> 1;
+      const parent = heap[parentIndex] as Action;
       if (!earlier(action, parent)) break;
       heap[at] = parent;
-      at = above;
+      at = parentIndex;
     }
     heap[at] = action;
   }
@@ -107,14 +107,14 @@ export class World {
     if (first === undefined || last === undefined || heap.length === 0) return first;
     let at = 0;
     for (;;) {
-      let below = 2 * at + 1;
-      if (below >= heap.length) break;
-      const right = heap[below + 1];
-      if (right !== undefined && earlier(right, heap[below] as Action)) below++;
-      const child = heap[below] as Action;
+      let childIndex = 2 * at + 1;
+      if (childIndex >= heap.length) break;
+      const right = heap[childIndex + 1];
+      if (right !== undefined && earlier(right, heap[childIndex] as Action)) childIndex++;
+      const child = heap[childIndex] as Action;
       if (!earlier(child, last)) break;
       heap[at] = child;
-      at = below;
+      at = childIndex;
     }
     heap[at] = last;
     return first;

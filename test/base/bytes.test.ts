@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import {
-  base32Of,
-  bytesOfBase32,
   compareText,
+  createPrng,
+  decodeBase32,
+  decodeUtf8,
+  encodeBase32,
   noBytes,
-  prng,
   sameBytes,
-  textOf,
   utf8,
 } from '../../src/base/index.ts';
 
@@ -17,24 +17,24 @@ describe('base32', () => {
     ['fooba', 'MZXW6YTB'],
     ['foobarfoob', 'MZXW6YTBOJTG633C'],
   ])('encodes "%s" as "%s"', (text, encoded) => {
-    expect(base32Of(utf8(text))).toBe(encoded);
-    expect(textOf(bytesOfBase32(encoded))).toBe(text);
+    expect(encodeBase32(utf8(text))).toBe(encoded);
+    expect(decodeUtf8(decodeBase32(encoded))).toBe(text);
   });
 
   test('round-trips any ten bytes through 16 characters', () => {
-    const chance = prng(2026);
+    const random = createPrng(2026);
     for (let run = 0; run < 500; run++) {
-      const bytes = Uint8Array.from({ length: 10 }, () => chance.below(256));
-      const text = base32Of(bytes);
+      const bytes = Uint8Array.from({ length: 10 }, () => random.below(256));
+      const text = encodeBase32(bytes);
       expect(text).toMatch(/^[A-Z2-7]{16}$/);
-      expect(bytesOfBase32(text)).toEqual(bytes);
+      expect(decodeBase32(text)).toEqual(bytes);
     }
   });
 
   test('encodes all-zero and all-one bytes', () => {
-    expect(base32Of(new Uint8Array(10))).toBe('AAAAAAAAAAAAAAAA');
-    expect(base32Of(new Uint8Array(10).fill(255))).toBe('7777777777777777');
-    expect(bytesOfBase32('7777777777777777')).toEqual(new Uint8Array(10).fill(255));
+    expect(encodeBase32(new Uint8Array(10))).toBe('AAAAAAAAAAAAAAAA');
+    expect(encodeBase32(new Uint8Array(10).fill(255))).toBe('7777777777777777');
+    expect(decodeBase32('7777777777777777')).toEqual(new Uint8Array(10).fill(255));
   });
 });
 
@@ -46,16 +46,16 @@ describe('UTF-8 encoding and decoding', () => {
     ['😀', [0xf0, 0x9f, 0x98, 0x80]],
   ])('round-trips "%s"', (text, bytes) => {
     expect([...utf8(text)]).toEqual(bytes);
-    expect(textOf(Uint8Array.from(bytes))).toBe(text);
+    expect(decodeUtf8(Uint8Array.from(bytes))).toBe(text);
   });
 
   test('decodes only the given view of a larger buffer', () => {
     const all = utf8('before-inside-after');
-    expect(textOf(all.subarray(7, 13))).toBe('inside');
+    expect(decodeUtf8(all.subarray(7, 13))).toBe('inside');
   });
 
   test('decodes invalid bytes as replacement characters without throwing', () => {
-    expect(textOf(Uint8Array.of(0x61, 0xff, 0x62))).toBe('a\uFFFDb');
+    expect(decodeUtf8(Uint8Array.of(0x61, 0xff, 0x62))).toBe('a\uFFFDb');
   });
 });
 

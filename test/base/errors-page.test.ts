@@ -5,10 +5,10 @@ import { errorCodes } from '../../src/base/index.ts';
 const page = readFileSync(new URL('../../docs/reference/errors.md', import.meta.url), 'utf8');
 
 test('docs/reference/errors.md lists the correct effect and retry for each code', () => {
-  const told = [...page.matchAll(/^### (ERR_\w+)\n\neffect `(\w+)`, retry `(\w+)`$/gm)].map(
+  const documented = [...page.matchAll(/^### (ERR_\w+)\n\neffect `(\w+)`, retry `(\w+)`$/gm)].map(
     ([, code, effect, retry]) => [code, { effect, retry }],
   );
-  expect(Object.fromEntries(told)).toEqual(errorCodes);
+  expect(Object.fromEntries(documented)).toEqual(errorCodes);
 });
 
 test('docs/reference/errors.md gives the cause, the remedy and the legacy error for each code', () => {

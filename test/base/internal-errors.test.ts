@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { AssertionError, InternalErrors, limits } from '../../src/base/index.ts';
-import { noting } from '../support/noting.ts';
+import { lineLogger } from '../support/line-logger.ts';
 
 function setUp() {
   const lines: string[] = [];
   const time = { ms: 0 };
-  const errors = new InternalErrors({ clock: { now: () => time.ms }, logger: noting(lines) });
+  const errors = new InternalErrors({ clock: { now: () => time.ms }, logger: lineLogger(lines) });
   return { errors, lines, time };
 }
 

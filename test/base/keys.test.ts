@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { keyRandomBits, keysIn, prng } from '../../src/base/index.ts';
+import { createKeyGetter, createPrng, keyRandomBits } from '../../src/base/index.ts';
 
 const checks = `
 import sys, uuid
@@ -13,13 +13,13 @@ print(len(ids))
 `;
 
 test("UUIDs are valid and ascending according to Python's uuid module", () => {
-  const chance = prng(7);
+  const random = createPrng(7);
   const bits = (count: number): number =>
-    chance.below(2 ** (count - 32)) * 2 ** 32 + chance.below(2 ** 32);
+    random.below(2 ** (count - 32)) * 2 ** 32 + random.below(2 ** 32);
   const revisions = Array.from({ length: 500 }, () => bits(53)).sort((a, b) => a - b);
   const keys = [...new Set(revisions)].flatMap((first) => {
     const set = { form: 'uuid', first, random: bits(keyRandomBits), count: 2 ** 20 } as const;
-    return [0, 1, 4095, 4096, 2 ** 20 - 1].map(keysIn(set));
+    return [0, 1, 4095, 4096, 2 ** 20 - 1].map(createKeyGetter(set));
   });
   const { stderr, stdout } = spawnSync('python3', ['-c', checks], {
     input: keys.join('\n'),

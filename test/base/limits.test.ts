@@ -10,10 +10,10 @@ describe('limits', () => {
 
   test('no minimum or default exceeds its maximum', () => {
     const named = limits as Readonly<Record<string, number>>;
-    for (const [name, least] of Object.entries(named)) {
+    for (const [name, min] of Object.entries(named)) {
       if (!name.endsWith('Min')) continue;
-      const most = named[`${name.slice(0, -3)}Max`];
-      if (most !== undefined) expect(least, name).toBeLessThanOrEqual(most);
+      const max = named[`${name.slice(0, -3)}Max`];
+      if (max !== undefined) expect(min, name).toBeLessThanOrEqual(max);
     }
     expect(limits.historyRevisions).toBeLessThanOrEqual(limits.historyRevisionsMax);
     expect(limits.silenceMinMs).toBeLessThanOrEqual(limits.silenceMs);

@@ -2,17 +2,17 @@ import { describe, expect, test } from 'vitest';
 import {
   AssertionError,
   emptyMembership,
-  finalOf,
   isJoint,
   isLearner,
   isMember,
   isVoter,
+  listMembers,
   type Membership,
-  membersOf,
   type NodeId,
   nodeId,
   sameMembership,
   soleMembership,
+  toFinalMembership,
 } from '../../src/base/index.ts';
 
 const node = (letter: string): NodeId => nodeId(letter.repeat(16));
@@ -66,18 +66,24 @@ describe('member roles', () => {
   test('a demoted voter becomes a learner only in the final membership', () => {
     expect(isLearner(joint, e)).toBe(true);
     expect(isLearner(joint, b)).toBe(false);
-    expect(isLearner(finalOf(joint), b)).toBe(true);
+    expect(isLearner(toFinalMembership(joint), b)).toBe(true);
   });
 
   test('lists each member once, voters first', () => {
-    expect(membersOf(joint)).toEqual([a, d, b, c, e]);
-    expect(membersOf(final)).toEqual([a, b, c, d]);
-    expect(membersOf(emptyMembership)).toEqual([]);
+    expect(listMembers(joint)).toEqual([a, d, b, c, e]);
+    expect(listMembers(final)).toEqual([a, b, c, d]);
+    expect(listMembers(emptyMembership)).toEqual([]);
   });
 
   test('isMember() agrees with the list of members', () => {
-    for (const m of [final, joint, finalOf(joint), soleMembership(a, 'x:1'), emptyMembership]) {
-      const members = new Set(membersOf(m));
+    for (const m of [
+      final,
+      joint,
+      toFinalMembership(joint),
+      soleMembership(a, 'x:1'),
+      emptyMembership,
+    ]) {
+      const members = new Set(listMembers(m));
       for (const id of [a, b, c, d, e]) expect(isMember(m, id)).toBe(members.has(id));
     }
   });
@@ -93,7 +99,7 @@ describe('member roles', () => {
 
 describe('finalising a joint membership', () => {
   test('keeps the new voters and turns the retained outgoing voters into learners', () => {
-    const after = finalOf(joint);
+    const after = toFinalMembership(joint);
     expect(after.voters).toEqual([a, d]);
     expect(after.learners).toEqual([e, b]);
     expect(after.outgoing).toBeNull();
@@ -101,7 +107,7 @@ describe('finalising a joint membership', () => {
   });
 
   test('drops the address and parked status of a removed member', () => {
-    const after = finalOf(joint);
+    const after = toFinalMembership(joint);
     expect([...after.addresses.keys()]).toEqual([a, b, d, e]);
     expect(after.parked).toEqual([b]);
     expect(isMember(after, c)).toBe(false);
@@ -109,13 +115,15 @@ describe('finalising a joint membership', () => {
 
   test('does not modify the joint membership', () => {
     const before = structuredClone(joint);
-    finalOf(joint);
+    toFinalMembership(joint);
     expect(joint).toEqual(before);
   });
 
   test('throws for a membership that is not joint', () => {
-    expect(() => finalOf(final)).toThrow(AssertionError);
-    expect(() => finalOf(finalOf(joint))).toThrow('only a joint membership can be finalised');
+    expect(() => toFinalMembership(final)).toThrow(AssertionError);
+    expect(() => toFinalMembership(toFinalMembership(joint))).toThrow(
+      'only a joint membership can be finalised',
+    );
   });
 });
 

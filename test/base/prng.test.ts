@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { prng } from '../../src/base/index.ts';
+import { createPrng } from '../../src/base/index.ts';
 
 const whole = 2 ** 32;
 
 function draw(seed: number, below: number, count: number): number[] {
-  const chance = prng(seed);
-  return Array.from({ length: count }, () => chance.below(below));
+  const random = createPrng(seed);
+  return Array.from({ length: count }, () => random.below(below));
 }
 
 describe('prng()', () => {
@@ -21,9 +21,9 @@ describe('prng()', () => {
   });
 
   test('still follows the algorithm after a million draws', () => {
-    const chance = prng(1);
+    const random = createPrng(1);
     let last = 0;
-    for (let i = 0; i < 1_000_000; i++) last = chance.below(whole);
+    for (let i = 0; i < 1_000_000; i++) last = random.below(whole);
     expect(last).toBe(187170770);
   });
 
@@ -49,8 +49,8 @@ describe('prng()', () => {
   });
 
   test('keeps two generators with the same seed independent', () => {
-    const a = prng(5);
-    const b = prng(5);
+    const a = createPrng(5);
+    const b = createPrng(5);
     const mixed = Array.from({ length: 8 }, () => [a.below(whole), b.below(whole)]);
     for (const [x, y] of mixed) expect(x).toBe(y);
   });

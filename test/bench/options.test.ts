@@ -11,7 +11,7 @@ describe('benchmark options', () => {
   });
 
   it('parses cases, rounds, seconds and Node.js options', () => {
-    const words = [
+    const args = [
       '--cases',
       'get-1',
       '--rounds',
@@ -20,7 +20,7 @@ describe('benchmark options', () => {
       '0.5',
       '--node-args=--cpu-prof  -i',
     ];
-    const { cases, rounds, secs, builds } = parseOptions(words, names);
+    const { cases, rounds, secs, builds } = parseOptions(args, names);
     expect({ cases, rounds, secs }).toEqual({ cases: ['get-1'], rounds: 3, secs: 0.5 });
     expect(builds[0]?.nodeArgs).toEqual(['--cpu-prof', '-i']);
   });
@@ -33,8 +33,8 @@ describe('benchmark options', () => {
   });
 
   it('applies --node-args-b and --env-b only to build B', () => {
-    const words = ['--node-args=--one', '--node-args-b=--two', '--env-b=X=1 Y=a=b'];
-    const [a, b] = parseOptions(['--paired', 'dist', 'dist', ...words], names).builds;
+    const args = ['--node-args=--one', '--node-args-b=--two', '--env-b=X=1 Y=a=b'];
+    const [a, b] = parseOptions(['--paired', 'dist', 'dist', ...args], names).builds;
     expect(a).toMatchObject({ nodeArgs: ['--one'], env: {} });
     expect(b).toMatchObject({ nodeArgs: ['--one', '--two'], env: { X: '1', Y: 'a=b' } });
   });
@@ -50,7 +50,7 @@ describe('benchmark options', () => {
     [['stray'], 'Unexpected argument "stray"'],
     [['--load', 'java'], '--load "java": expected go or node'],
     [['--unheard-of'], '--unheard-of'],
-  ])('rejects %j with an explanation', (words, why) => {
-    expect(() => parseOptions(words, names)).toThrow(why);
+  ])('rejects %j with an explanation', (args, message) => {
+    expect(() => parseOptions(args, names)).toThrow(message);
   });
 });

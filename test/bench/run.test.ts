@@ -6,21 +6,24 @@ const b = { name: 'B', system: 'doozer' };
 const quiet = () => {};
 
 /** Creates a case that records its calls in `calls`. `fails` selects the rounds that throw. */
-function caseThat(story: string[], fails: (who: string, n: number) => boolean = () => false) {
+function recordingCase(
+  calls: string[],
+  fails: (contenderName: string, n: number) => boolean = () => false,
+) {
   return {
     name: 'put',
     systems: ['doozer'],
     metrics: [],
     open: async ({ contender: { name } }) => {
-      story.push(`${name} opens`);
+      calls.push(`${name} opens`);
       return {
         round: async (n) => {
-          story.push(`${name} ${n}`);
+          calls.push(`${name} ${n}`);
           if (fails(name, n)) throw new Error(`round ${n}`);
           return { twice: 2 * n };
         },
         close: async () => {
-          story.push(`${name} closes`);
+          calls.push(`${name} closes`);
         },
       };
     },
@@ -29,18 +32,18 @@ function caseThat(story: string[], fails: (who: string, n: number) => boolean = 
 
 describe('runCases', () => {
   it('alternates contenders and rotates their order each round', async () => {
-    const story: string[] = [];
-    const plan = { cases: [caseThat(story)], contenders: [a, b], options: { rounds: 2 } };
+    const calls: string[] = [];
+    const plan = { cases: [recordingCase(calls)], contenders: [a, b], options: { rounds: 2 } };
     await runCases(plan, quiet, quiet);
-    expect(story.join(', ')).toBe('A opens, B opens, A 0, B 0, B 1, A 1, A closes, B closes');
+    expect(calls.join(', ')).toBe('A opens, B opens, A 0, B 0, B 1, A 1, A closes, B closes');
   });
 
   it('continues after a contender fails, and reopens it for the next round', async () => {
-    const story: string[] = [];
-    const one = caseThat(story, (who, n) => who === 'A' && n === 0);
-    const plan = { cases: [one], contenders: [a, b], options: { rounds: 2 } };
+    const calls: string[] = [];
+    const benchCase = recordingCase(calls, (contenderName, n) => contenderName === 'A' && n === 0);
+    const plan = { cases: [benchCase], contenders: [a, b], options: { rounds: 2 } };
     const [result] = await runCases(plan, quiet, quiet);
-    expect(story.join(', ')).toBe(
+    expect(calls.join(', ')).toBe(
       'A opens, B opens, A 0, A closes, B 0, B 1, A opens, A 1, A closes, B closes',
     );
     expect(result?.samples).toEqual({
@@ -54,19 +57,19 @@ describe('runCases', () => {
   });
 
   it('drops a contender after three failures', async () => {
-    const one = caseThat([], () => true);
-    const plan = { cases: [one], contenders: [a], options: { rounds: 10 } };
+    const benchCase = recordingCase([], () => true);
+    const plan = { cases: [benchCase], contenders: [a], options: { rounds: 10 } };
     const [result] = await runCases(plan, quiet, quiet);
     expect(result?.faults['A']).toEqual(['round 0', 'round 1', 'round 2']);
   });
 
   it('uses the round count of the case and skips systems that it does not list', async () => {
-    const story: string[] = [];
+    const calls: string[] = [];
     const rounds = (_options, { name }) => (name === 'A' ? 2 : 1);
     const peer = { name: 'etcd', system: 'etcd' };
-    const cases = [{ ...caseThat(story), rounds }];
+    const cases = [{ ...recordingCase(calls), rounds }];
     await runCases({ cases, contenders: [a, b, peer], options: { rounds: 9 } }, quiet, quiet);
-    expect(story.filter((line) => /\d/.test(line)).join(', ')).toBe('A 0, B 0, A 1');
-    expect(story.join()).not.toContain('etcd');
+    expect(calls.filter((line) => /\d/.test(line)).join(', ')).toBe('A 0, B 0, A 1');
+    expect(calls.join()).not.toContain('etcd');
   });
 });

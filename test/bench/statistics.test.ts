@@ -1,5 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { median, pairedRatio, quantile, short, summary } from '../../tools/bench/statistics.mjs';
+import {
+  formatNumber,
+  median,
+  pairedRatio,
+  quantile,
+  summary,
+} from '../../tools/bench/statistics.mjs';
 
 describe('benchmark statistics', () => {
   it('computes the median of odd, even and empty lists', () => {
@@ -38,7 +44,7 @@ describe('benchmark statistics', () => {
   });
 
   it('formats numbers to about three significant digits', () => {
-    expect([123_456, 12.34, 1.234, 0.1234, Number.NaN].map(short)).toEqual([
+    expect([123_456, 12.34, 1.234, 0.1234, Number.NaN].map(formatNumber)).toEqual([
       '123,456',
       '12.3',
       '1.23',

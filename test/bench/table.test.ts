@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { pairedTableOf, tableOf } from '../../tools/bench/table.mjs';
+import { formatPairedTable, formatTable } from '../../tools/bench/table.mjs';
 
 const rate = (least: number, than = 'peer') => ({
   key: 'opsPerS',
@@ -7,14 +7,14 @@ const rate = (least: number, than = 'peer') => ({
   target: { than, least },
 });
 const rates = (...all: readonly number[]) => all.map((opsPerS) => ({ opsPerS }));
-const words = (table: string, line: number) => table.split('\n')[line]?.split(/ {2,}/);
+const cells = (table: string, line: number) => table.split('\n')[line]?.split(/ {2,}/);
 
 describe('benchmark table', () => {
   const samples = { doozer: rates(30, 10, 20), etcd: rates(5), zookeeper: rates(8) };
 
   it('shows the median, range, ratio to the better peer, and whether the target is met', () => {
-    const table = tableOf([{ name: 'put-64', metrics: [rate(2.5)], samples, faults: {} }]);
-    expect(words(table, 1)).toEqual([
+    const table = formatTable([{ name: 'put-64', metrics: [rate(2.5)], samples, faults: {} }]);
+    expect(cells(table, 1)).toEqual([
       'put-64',
       'ops /s',
       '20.0 (10.0..30.0)',
@@ -28,18 +28,20 @@ describe('benchmark table', () => {
 
   it('marks a missed target, and gives no result if the peer was not measured', () => {
     const metrics = [rate(4.5, 'etcd')];
-    const missed = tableOf([{ name: 'put', metrics, samples, faults: {} }]);
-    expect(words(missed, 1)?.at(-1)).toBe('MISSED');
-    const alone = tableOf([{ name: 'put', metrics, samples: { doozer: rates(1) }, faults: {} }]);
-    expect(words(alone, 1)?.at(-1)).toBe('>= 4.50 x etcd');
+    const missed = formatTable([{ name: 'put', metrics, samples, faults: {} }]);
+    expect(cells(missed, 1)?.at(-1)).toBe('MISSED');
+    const alone = formatTable([
+      { name: 'put', metrics, samples: { doozer: rates(1) }, faults: {} },
+    ]);
+    expect(cells(alone, 1)?.at(-1)).toBe('>= 4.50 x etcd');
   });
 
   it('treats a lower latency as better', () => {
     const metric = { key: 'p99Ms', unit: 'ms', target: { than: 'peer', most: 0.5 } };
     const times = (p99Ms: number) => [{ p99Ms }];
     const of = { doozer: times(2), etcd: times(8), zookeeper: times(5) };
-    const table = tableOf([{ name: 'put', metrics: [metric], samples: of, faults: {} }]);
-    expect(words(table, 1)?.slice(5)).toEqual(['0.40', '<= 0.500 x better', 'met']);
+    const table = formatTable([{ name: 'put', metrics: [metric], samples: of, faults: {} }]);
+    expect(cells(table, 1)?.slice(5)).toEqual(['0.40', '<= 0.500 x better', 'met']);
   });
 
   it('reports a failed case and its reason alongside successful cases', () => {
@@ -49,16 +51,16 @@ describe('benchmark table', () => {
       samples: {},
       faults: { doozer: ['no answer'] },
     };
-    const table = tableOf([failed, { name: 'put', metrics: [rate(2)], samples, faults: {} }]);
-    expect(words(table, 1)?.slice(0, 3)).toEqual(['get', 'ops /s', 'failed']);
-    expect(words(table, 2)?.at(-1)).toBe('met');
+    const table = formatTable([failed, { name: 'put', metrics: [rate(2)], samples, faults: {} }]);
+    expect(cells(table, 1)?.slice(0, 3)).toEqual(['get', 'ops /s', 'failed']);
+    expect(cells(table, 2)?.at(-1)).toBe('met');
     expect(table).toContain('get: doozer failed: no answer');
   });
 
   it('keeps the successful rounds of a case that had a failure', () => {
     const faults = { doozer: ['no leader'] };
-    const table = tableOf([{ name: 'put', metrics: [rate(2)], samples, faults }]);
-    expect(words(table, 1)?.slice(2, 3)).toEqual(['20.0 (10.0..30.0)']);
+    const table = formatTable([{ name: 'put', metrics: [rate(2)], samples, faults }]);
+    expect(cells(table, 1)?.slice(2, 3)).toEqual(['20.0 (10.0..30.0)']);
     expect(table).toContain('put: doozer failed: no leader');
   });
 
@@ -67,7 +69,7 @@ describe('benchmark table', () => {
       doozer: [{ opsPerS: 1, loadCores: 0.95 }],
       etcd: [{ opsPerS: 1, loadCores: 0.1 }],
     };
-    const table = tableOf([{ name: 'get', metrics: [rate(2)], samples: busy, faults: {} }]);
+    const table = formatTable([{ name: 'get', metrics: [rate(2)], samples: busy, faults: {} }]);
     expect(table).toContain(
       'get: the load generator used 0.95 cores with doozer and may be the bottleneck',
     );
@@ -80,9 +82,9 @@ describe('benchmark table', () => {
       A: [round(0, 100), round(1, 200), round(2, 400), round(3, 1)],
       B: [round(0, 120), round(2, 200), round(3, 1.1)],
     };
-    const table = pairedTableOf([
+    const table = formatPairedTable([
       { name: 'put-64', metrics: [rate(3)], samples: paired, faults: {} },
     ]);
-    expect(words(table, 1)?.slice(-2)).toEqual(['1.100', '0.50..1.20']);
+    expect(cells(table, 1)?.slice(-2)).toEqual(['1.100', '0.50..1.20']);
   });
 });

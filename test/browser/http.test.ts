@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { startProxy } from '../server/api/http/support/proxy.ts';
-import { Served, until } from '../server/api/listeners/support/served.ts';
+import { ServedNode, until } from '../server/api/listeners/support/served.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
 
 const chromium = new Chromium();
@@ -45,7 +45,7 @@ describe.runIf(hasBrowser)('HTTP in a browser', () => {
   chromium.runForTests();
 
   test('a same-origin page watches files with EventSource and misses nothing after a disconnect', async () => {
-    const served = await Served.open();
+    const served = await ServedNode.open();
     served.node.found(2);
     const { cut, port } = await startProxy(served, {});
     const page = await chromium.page();
@@ -72,8 +72,8 @@ describe.runIf(hasBrowser)('HTTP in a browser', () => {
     const { origin, page } = await otherPage();
     const { port } = new URL(origin);
     const none = { origins: [], hosts: [], webPort: () => null };
-    const refusing = await Served.open({ browsers: none });
-    const at = (served: Served) => `http://127.0.0.1:${served.port}/v1/tree/a`;
+    const refusing = await ServedNode.open({ browsers: none });
+    const at = (served: ServedNode) => `http://127.0.0.1:${served.port}/v1/tree/a`;
     expect(await putAndGet(page, at(refusing))).toEqual([null, null, undefined]);
     // A simple request, such as a form could send, which has no preflight.
     const words = '{"ifTrue":[{"operation":"set","path":"/a","body":""}]}';
@@ -85,7 +85,7 @@ describe.runIf(hasBrowser)('HTTP in a browser', () => {
     expect(status).toContain('TypeError');
     expect(refusing.node.proposed).toEqual([]);
     for (const rules of [{ origins: [origin] }, { webPort: () => Number(port) }]) {
-      const served = await Served.open({ browsers: { ...none, ...rules } });
+      const served = await ServedNode.open({ browsers: { ...none, ...rules } });
       served.node.found(2);
       expect(await putAndGet(page, at(served))).toEqual([201, 200, expect.any(String)]);
     }

@@ -31,9 +31,9 @@ function register(node: FakeNode): void {
 /** Two minutes after the files above were written. */
 const clockMs = 1_798_034_707_000 + 120_000;
 
-async function look(place: string, options: Parameters<Chromium['page']>[0] = null) {
+async function openPage(place: string, options: Parameters<Chromium['page']>[0] = null) {
   const host = { ...quietHost(), clockMs: () => clockMs };
-  const { served, at } = await openWeb({ host });
+  const { recordSuccess: served, at } = await openWeb({ host });
   register(served.node);
   const page = await chromium.page(options);
   await page.goto(at + place);
@@ -44,7 +44,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   chromium.runForTests();
 
   test('lists services with their health, expands them by keyboard, and shows the reason and duration for each instance', async () => {
-    const { node, page, at } = await look('/');
+    const { node, page, at } = await openPage('/');
     await page.click('nav >> text=Services');
     await page.waitForSelector(item('web'));
     expect(page.url()).toBe(`${at}/$services/`);
@@ -75,7 +75,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
 
   test('a link opens one service, and its self-reported text is escaped', async () => {
     const evil = '<img src=x onerror="globalThis.hit=1">';
-    const { node, page } = await look('/$services/web/');
+    const { node, page } = await openPage('/$services/web/');
     node.set('/service/web/c', instance(3, { tags: [evil], state: 'failing', reason: evil }));
     await page.waitForSelector(item('web/c'));
     expect(await textAt(page, `${item('web/c')} .hint`)).toBe(`10.0.0.3:80 ${evil}, ${evil}`);
@@ -90,7 +90,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
       const viewport = colorScheme === 'dark' ? { width: 400, height: 700 } : null;
       // Dark mode differs only in its colours.
       const rules = colorScheme === 'dark' ? ['color-contrast'] : null;
-      const { node, page } = await look('/$services/web/b/', { colorScheme, viewport });
+      const { node, page } = await openPage('/$services/web/b/', { colorScheme, viewport });
       node.set('/service/web/a.weight', '0');
       await page.waitForSelector(`${item('web/a')}:not(.lit) .state.out`);
       await page.waitForSelector('.body');

@@ -29,17 +29,17 @@ function withMembers(node: FakeNode): void {
 }
 
 /** Starts a node with sample files, and opens its web view at `urlPath`. */
-async function look(place = '/', options: Parameters<Chromium['page']>[0] = null) {
-  const { served, at } = await openWeb();
+async function openPage(urlPath = '/', options: Parameters<Chromium['page']>[0] = null) {
+  const { recordSuccess: served, at } = await openWeb();
   withMembers(served.node);
   served.node.set('/svc/web/1', '10.0.0.1:80');
   served.node.set('/svc/web/2', '10.0.0.2:80');
   served.node.set('/config', '{"a":1,"b":[2]}');
   served.node.set('/ctl/cal/0', served.node.id);
   const page = await chromium.page(options);
-  await page.goto(at + place);
+  await page.goto(at + urlPath);
   await page.waitForSelector(item('/svc'));
-  return { node: served.node, served, page, at };
+  return { node: served.node, recordSuccess: served, page, at };
 }
 
 const textAt = (page: Page, selector: string) => page.locator(selector).first().textContent();
@@ -64,7 +64,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   chromium.runForTests();
 
   test('highlights changed and new files, and fades out deleted ones', async () => {
-    const { node, page } = await look('/svc/web/');
+    const { node, page } = await openPage('/svc/web/');
     await page.waitForSelector(item('/svc/web/2'));
     expect(await page.locator('.lit').count()).toBe(0);
     node.set('/svc/web/1', 'moved');
@@ -85,7 +85,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('a link to a file shows its body as JSON, text and hex, with its revisions and lease', async () => {
-    const { node, page, at } = await look('/config/');
+    const { node, page, at } = await openPage('/config/');
     await page.waitForSelector('.body');
     expect(await textAt(page, '.body')).toBe('{\n  "a": 1,\n  "b": [\n    2\n  ]\n}');
     await page.click('text=Text');
@@ -109,7 +109,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('expands and collapses the tree by mouse and keyboard, and explains /ctl', async () => {
-    const { page } = await look();
+    const { page } = await openPage();
     await page.click(item('/ctl'));
     expect(await textAt(page, '.words')).toContain('Metadata that the cluster stores about itself');
     expect(await textAt(page, `${item('/ctl/cal')} .hint`)).toBe('voter slots');
@@ -139,7 +139,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('a filter finds files by substring or glob, and tracks their changes', async () => {
-    const { node, page, at } = await look();
+    const { node, page, at } = await openPage();
     await page.keyboard.press('/');
     await page.keyboard.type('web');
     await page.waitForSelector('text=2 found');
@@ -157,7 +157,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('the filter keeps every keystroke when the page redraws during typing', async () => {
-    const { node, page, at } = await look();
+    const { node, page, at } = await openPage();
     await page.keyboard.press('/');
     let typed = '';
     for (const key of '/svc/web/1 ') {
@@ -180,7 +180,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('pages through a large directory and renders only the visible rows', async () => {
-    const { node, page } = await look();
+    const { node, page } = await openPage();
     for (let i = 0; i < 1000; i++) node.set(`/many/${String(i).padStart(4, '0')}`, '');
     await page.waitForSelector(item('/many'));
     await page.click(item('/many'));
@@ -199,7 +199,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('escapes scripts in bodies and paths, and blocks inline scripts', async () => {
-    const { node, page, at } = await look();
+    const { node, page, at } = await openPage();
     const evil = '<img src=x onerror="globalThis.hit=1"><script>globalThis.hit=1</script>';
     node.set('/evil', evil);
     await page.goto(`${at}/evil/`);
@@ -212,9 +212,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await textAt(page, '.trail')).toContain('<img src=x');
     expect(await page.locator('img, #app script').count()).toBe(0);
     const refused = await page.evaluate(async () => {
-      const said: string[] = [];
+      const violations: string[] = [];
       document.addEventListener('securitypolicyviolation', ({ effectiveDirective }) =>
-        said.push(effectiveDirective),
+        violations.push(effectiveDirective),
       );
       const tries = [
         () =>
@@ -222,17 +222,17 @@ describe.runIf(hasBrowser)('in a browser', () => {
             Object.assign(document.createElement('script'), { textContent: 'globalThis.hit=1' }),
           ),
         () => document.body.insertAdjacentHTML('beforeend', '<b onclick="globalThis.hit=1">x</b>'),
-        () => void fetch('http://127.0.0.1:9/').catch(() => said.push('fetch refused')),
+        () => void fetch('http://127.0.0.1:9/').catch(() => violations.push('fetch refused')),
       ];
       for (const each of tries) {
         try {
           each();
         } catch (error) {
-          said.push(String(error));
+          violations.push(String(error));
         }
       }
       await new Promise((resolve) => setTimeout(resolve, 100));
-      return said.join('\n');
+      return violations.join('\n');
     });
     expect(refused).toContain('TrustedScript');
     expect(refused).toContain('TrustedHTML');
@@ -241,7 +241,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('requires the secret if one is set, and then shows live updates', async () => {
-    const { served, at } = await openWeb({ secrets: { rw: 'w:1', ro: 'r' } });
+    const { recordSuccess: served, at } = await openWeb({ secrets: { rw: 'w:1', ro: 'r' } });
     served.node.set('/hidden', 'x');
     const stranger = await chromium.page();
     // Headless Chromium cannot prompt for credentials, so the navigation fails.
@@ -255,7 +255,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('shows a banner when there is no leader, the node is partitioned or its state is condemned', async () => {
-    const { node, page } = await look();
+    const { node, page } = await openPage();
     const title = () => textAt(page, '.banner strong');
     const says = (text: string) => page.waitForSelector(`.banner strong:has-text("${text}")`);
     expect(await title()).toBe('');
@@ -278,7 +278,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   test('the cluster page shows members, the leader, the timeline, three charts and alarms with their next command', async () => {
     const alarms = new Alarms();
     const host = { ...quietHost(), alarms, backup: () => ({ newestMs: 1000, behindMs: 0 }) };
-    const { served, at } = await openWeb({ host });
+    const { recordSuccess: served, at } = await openWeb({ host });
     const { node } = served;
     withMembers(node);
     node.set('/ctl/cal/0', node.id);
@@ -312,12 +312,12 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('shows a banner when the node is killed, and resumes when it restarts', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'doozer-browser-'));
-    onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+    const directory = mkdtempSync(join(tmpdir(), 'doozer-browser-'));
+    onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
     const [address, web] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
     const start = async () => {
-      const words = ['-l', address, '-w', web, '-data', folder];
-      const { child, exit } = startProgram(['doozerd', ...words]);
+      const args = ['-l', address, '-w', web, '-data', directory];
+      const { child, exit } = startProgram(['doozerd', ...args]);
       const client = await connected({ addresses: [address], openTimeoutMs: 30_000 });
       await client.get('/ctl/name');
       const kill = () => {
@@ -361,7 +361,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     for (const colorScheme of ['light', 'dark'] as const) {
       // Dark mode differs only in its colours.
       const rules = colorScheme === 'dark' ? ['color-contrast'] : null;
-      const { node, page, at } = await look('/config/', { colorScheme });
+      const { node, page, at } = await openPage('/config/', { colorScheme });
       await page.waitForSelector('.body');
       expect(await seriousFindings(page, rules)).toEqual([]);
       node.leader = null;
@@ -374,7 +374,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('fits a width of 400 pixels', async () => {
-    const { page, at } = await look('/svc/web/1/', { viewport: { width: 400, height: 700 } });
+    const { page, at } = await openPage('/svc/web/1/', { viewport: { width: 400, height: 700 } });
     const overflow = () =>
       page.evaluate(
         () => document.documentElement.scrollWidth - document.documentElement.clientWidth,

@@ -6,7 +6,7 @@ import { errorText } from '../../src/cli/errors.ts';
 import { nameInSecret, parseAccess } from '../../src/protocol/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
-import { Town } from '../server/daemon/support/town.ts';
+import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 let cluster: FakeCluster;
@@ -209,10 +209,11 @@ describe('doozer access renew and drop-old', () => {
 });
 
 it('names the missing permission after the legacy "permission denied"', () => {
-  const told = (message: string) => errorText(new ClusterError('ERR_ACCESS_DENIED', message), true);
+  const format = (message: string) =>
+    errorText(new ClusterError('ERR_ACCESS_DENIED', message), true);
   const needed = 'permission denied: this needs permission to write "/config/x"';
-  expect(told(needed)).toBe(`${needed} (OTHER, ERR_ACCESS_DENIED)`);
-  expect(told('h:1 refused this client: permission denied')).toBe(
+  expect(format(needed)).toBe(`${needed} (OTHER, ERR_ACCESS_DENIED)`);
+  expect(format('h:1 refused this client: permission denied')).toBe(
     'permission denied: add the secret to -a or DOOZER_URI as "&sk=SECRET" (OTHER, ERR_ACCESS_DENIED)',
   );
 });
@@ -245,24 +246,24 @@ web     /config/**  /services/web     2h5m ago   10.0.0.7
   it('completes actions, options, paths and client names', async () => {
     await access('add', 'deploy', '-read', '/**');
     cluster.set('/config/a');
-    const offered = async (...words: string[]) =>
+    const complete = async (...words: string[]) =>
       (await run('completion', 'candidates', 'doozer', 'access', ...words)).output;
-    expect(await offered('')).toBe('add\nchange\nremove\nrenew\ndrop-old\n');
-    expect(await offered('add', 'x', '--w')).toMatch(/^--write\t/);
-    expect(await offered('add', 'x', '-write', '/con')).toBe('/config/\n');
-    expect(await offered('remove', 'd')).toBe('deploy\n');
-    expect(await offered('change', 'd')).toBe('deploy\n');
-    expect(await offered('drop-old', 'd')).toBe('deploy\n');
-    expect(await offered('add', 'd')).toBe('');
+    expect(await complete('')).toBe('add\nchange\nremove\nrenew\ndrop-old\n');
+    expect(await complete('add', 'x', '--w')).toMatch(/^--write\t/);
+    expect(await complete('add', 'x', '-write', '/con')).toBe('/config/\n');
+    expect(await complete('remove', 'd')).toBe('deploy\n');
+    expect(await complete('change', 'd')).toBe('deploy\n');
+    expect(await complete('drop-old', 'd')).toBe('deploy\n');
+    expect(await complete('add', 'd')).toBe('');
   });
 });
 
 it('a real node enforces added permissions until removal, and rejects "add" without a read-write secret', async () => {
-  const town = new Town();
+  const town = new TestNodes();
   try {
     const [node, open] = await Promise.all([
-      town.start('0', { dataFolder: null, secrets: { rw: 'w', ro: '' } }),
-      town.start('1', { dataFolder: null }),
+      town.start('0', { dataDirectory: null, secrets: { rw: 'w', ro: '' } }),
+      town.start('1', { dataDirectory: null }),
     ]);
     const at = async (uri: string, ...words: string[]) => {
       const terminal = new FakeTerminal('x', { DOOZER_URI: uri });

@@ -10,7 +10,7 @@ import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
 import { memoryStore } from '../io/object-store/support/memory-store.ts';
 import { silentLogger } from '../server/api/rpc/support/silent.ts';
-import { Living } from '../server/backup/living.ts';
+import { FakeLogCluster } from '../server/backup/fake-log-cluster.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
@@ -23,7 +23,7 @@ const at = (ms: number) => new Date(Date.UTC(2025, 0, 2, 10) + ms).toISOString()
  * two minimal clusters.
  */
 beforeAll(async () => {
-  await copied('one', 'C', async (living, clock) => {
+  await createBackup('one', 'C', async (living, clock) => {
     living.set('/config/colour', 'red');
     living.set('/config/odd', odd);
     living.set('/config/deep/x', 'é');
@@ -31,30 +31,30 @@ beforeAll(async () => {
     living.write({ kind: 'delete', path: '/config/odd', guard: -1 });
     living.set('/config/colour', 'blue');
   });
-  await copied('two', 'C', async () => {});
-  await copied('two', 'D', async () => {});
+  await createBackup('two', 'C', async () => {});
+  await createBackup('two', 'D', async () => {});
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-async function copied(
+async function createBackup(
   name: string,
   cluster: string,
-  live: (living: Living, clock: FakeClock) => Promise<void>,
+  live: (living: FakeLogCluster, clock: FakeClock) => Promise<void>,
 ) {
   const clock = new FakeClock();
-  const living = new Living(clock, cluster);
+  const living = new FakeLogCluster(clock, cluster);
   living.wallFrom = Date.UTC(2025, 0, 2, 10);
-  const vault = { store: memoryStore(), key: null };
-  await initStore(vault, true);
+  const backupStore = { store: memoryStore(), key: null };
+  await initStore(backupStore, true);
   const copier = new Copier({
-    ...vault,
+    ...backupStore,
     node: living.node(),
     clock,
     logger: silentLogger,
     wallMs: () => living.wallFrom + clock.now(),
     everyMs: 1000,
     address: 'a:1',
-    told: () => {},
+    onReport: () => {},
   });
   copier.start();
   await clock.advance(1000);
@@ -63,7 +63,7 @@ async function copied(
   mkdirSync(join(folder, name), { recursive: true });
   const store = await openStore(join(folder, name), {});
   await initStore({ store, key: null }, true);
-  for (const [object, { bytes }] of vault.store.objects) {
+  for (const [object, { bytes }] of backupStore.store.objects) {
     if (object.includes('/')) await store.create(object, bytes);
   }
 }

@@ -2,14 +2,18 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
 import { doozer } from '../../src/cli/doozer.ts';
-import { atAll, type Connected, groupsOf } from '../../src/cli/operators/connections.ts';
-import type { VerbContext } from '../../src/cli/verb.ts';
+import {
+  type ClientConnection,
+  groupConnections,
+  onAllNodes,
+} from '../../src/cli/operators/connections.ts';
+import type { CommandContext } from '../../src/cli/subcommand.ts';
 import type { Daemon } from '../../src/server/daemon/index.ts';
-import { Town } from '../server/daemon/support/town.ts';
+import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 const secrets = { rw: 'w', ro: 'r' };
-const town = new Town();
+const town = new TestNodes();
 let nodes: Daemon[];
 
 beforeAll(async () => {
@@ -29,7 +33,7 @@ const lines = ({ output }: { readonly output: string }) =>
   output
     .split('\n')
     .filter(Boolean)
-    .map((line) => JSON.parse(line) as Connected & { connections: number; nodes: string[] });
+    .map((line) => JSON.parse(line) as ClientConnection & { connections: number; nodes: string[] });
 
 /** Opens `counts[i]` connections to node `i`. */
 async function connectAs(client: string, ...counts: number[]) {
@@ -115,8 +119,8 @@ test('reports unresponsive and outdated nodes, and counts the others', async () 
       throw new ClusterError('ERR_UNREACHABLE', 'Cannot reach n2:1: connection refused');
     },
     note: (what: string) => void notes.push(what),
-  } as unknown as VerbContext;
-  const asked = await atAll(context, async (_, address) => {
+  } as unknown as CommandContext;
+  const asked = await onAllNodes(context, async (_, address) => {
     if (address === 'n0:1') return ['counted'];
     throw new ClusterError('ERR_UNKNOWN_VERB', 'Cannot do verb 35: it is not known here');
   });
@@ -128,13 +132,13 @@ test('reports unresponsive and outdated nodes, and counts the others', async () 
 });
 
 test('sorts groups by the total connections of their address first', () => {
-  const from = (address: string, program: string, port: number): Connected => ({
+  const from = (address: string, program: string, port: number): ClientConnection => ({
     ...{ address, port, program, protocol: 'native', name: '', openMs: port, requests: 0 },
     ...{ waits: 1, unsentBytes: 2, node: 'n0:1', requestsPerSecond: 0.5 },
   });
   const one = [1, 2].map((port) => from('10.0.0.1', 'a', port));
   const many = ['a', 'b', 'c'].map((program, port) => from('10.0.0.2', program, port));
-  const groups = groupsOf([...one, ...many]);
+  const groups = groupConnections([...one, ...many]);
   expect(groups.map(({ address }) => address)).toEqual([...many, one[0]].map((it) => it?.address));
   expect(groups.at(-1)).toMatchObject({
     connections: 2,

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/help.ts';
-import { doozerFlagTable, verbs } from '../../src/cli/verbs.ts';
+import { doozerFlagTable, verbs } from '../../src/cli/subcommands.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';
@@ -24,7 +24,7 @@ beforeEach(async () => {
  * Returns the completions at the end of `line`, without descriptions. A trailing space starts a new
  * word.
  */
-async function offered(line: string, uri = `doozer:?ca=${server.address}`): Promise<string[]> {
+async function complete(line: string, uri = `doozer:?ca=${server.address}`): Promise<string[]> {
   const terminal = new FakeTerminal('', { DOOZER_URI: uri });
   expect(await doozer(['completion', 'candidates', ...line.split(' ')], terminal)).toBe(0);
   expect(terminal.errors).toBe('');
@@ -36,13 +36,13 @@ async function offered(line: string, uri = `doozer:?ca=${server.address}`): Prom
 
 describe('completion', () => {
   it('offers every command and option', async () => {
-    expect(await offered('doozer ')).toEqual(verbs.map(({ name }) => name));
-    expect(await offered('doozer help ')).toEqual(verbs.map(({ name }) => name));
-    const flags = await offered('doozer -');
+    expect(await complete('doozer ')).toEqual(verbs.map(({ name }) => name));
+    expect(await complete('doozer help ')).toEqual(verbs.map(({ name }) => name));
+    const flags = await complete('doozer -');
     expect(flags.map((flag) => flag.replace(/^-*/, ''))).toEqual(
       doozerFlagTable.map(({ name }) => name),
     );
-    const ofDaemon = await offered('doozerd -');
+    const ofDaemon = await complete('doozerd -');
     expect(ofDaemon).toEqual(doozerdFlagTable.map(({ name }) => `-${name}`));
   });
 
@@ -75,7 +75,7 @@ describe('completion', () => {
     ['doozerd -log-level ', ['error', 'info', 'debug']],
     ['doozer log-level i', ['info']],
   ])('completes "%s" to %j', async (line, words) => {
-    expect(await offered(line)).toEqual(words);
+    expect(await complete(line)).toEqual(words);
     expect(server.node.hellos).toBe(0);
   });
 
@@ -83,26 +83,26 @@ describe('completion', () => {
     cluster.set('/ctl/cal/0');
     cluster.set('/ctl/name');
     cluster.set('/c');
-    expect(await offered('doozer get ')).toEqual(['/']);
-    expect(await offered('doozer get /')).toEqual(['/c', '/ctl/']);
-    expect(await offered('doozer get /c /ctl/n')).toEqual(['/ctl/name']);
-    expect(await offered('doozer watch /ctl/')).toEqual(['/ctl/cal/', '/ctl/name']);
-    expect(await offered('doozer get /none/')).toEqual([]);
+    expect(await complete('doozer get ')).toEqual(['/']);
+    expect(await complete('doozer get /')).toEqual(['/c', '/ctl/']);
+    expect(await complete('doozer get /c /ctl/n')).toEqual(['/ctl/name']);
+    expect(await complete('doozer watch /ctl/')).toEqual(['/ctl/cal/', '/ctl/name']);
+    expect(await complete('doozer get /none/')).toEqual([]);
   });
 
   it('queries the cluster given on the command line', async () => {
     const other = new FakeCluster();
     other.set('/there');
     const there = await serve(other);
-    expect(await offered(`doozer -a doozer:?ca=${there.address} get /`)).toEqual(['/there']);
-    expect(await offered(`doozer get -a doozer:?ca=${there.address} /t`)).toEqual(['/there']);
+    expect(await complete(`doozer -a doozer:?ca=${there.address} get /`)).toEqual(['/there']);
+    expect(await complete(`doozer get -a doozer:?ca=${there.address} /t`)).toEqual(['/there']);
   });
 
   it('offers nothing, without a long wait, if the cluster does not respond', async () => {
     const { address, close } = await silentPort();
     const startedAt = Date.now();
-    expect(await offered('doozer get /', `doozer:?ca=${address}`)).toEqual([]);
-    expect(await offered('doozer get /', 'nonsense')).toEqual([]);
+    expect(await complete('doozer get /', `doozer:?ca=${address}`)).toEqual([]);
+    expect(await complete('doozer get /', 'nonsense')).toEqual([]);
     expect(Date.now() - startedAt).toBeLessThan(4000);
     await close();
   });
@@ -121,11 +121,11 @@ const hasShell = (name: string): boolean => spawnSync(name, ['-c', 'exit 0']).st
  * because Node starts slowly.
  */
 let folder: string;
-let answering: Server;
+let stubServer: Server;
 function withProgram(): void {
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), 'doozer-completion-'));
-    answering = createServer((socket) => {
+    stubServer = createServer((socket) => {
       let asked = '';
       socket.on('data', async (chunk) => {
         asked += chunk.toString();
@@ -136,8 +136,8 @@ function withProgram(): void {
         socket.end(terminal.output, 'latin1');
       });
     }).listen(0, '127.0.0.1');
-    await once(answering, 'listening');
-    const { port } = answering.address() as AddressInfo;
+    await once(stubServer, 'listening');
+    const { port } = stubServer.address() as AddressInfo;
     const lines = [
       '#!/usr/bin/env bash',
       `exec 3<>/dev/tcp/127.0.0.1/${port}`,
@@ -147,13 +147,13 @@ function withProgram(): void {
     writeFileSync(join(folder, 'doozer'), `${lines.join('\n')}\n`, { mode: 0o755 });
   });
   afterEach(() => {
-    answering.close();
+    stubServer.close();
     rmSync(folder, { recursive: true, force: true });
   });
 }
 
 /** Runs a shell with the stub `doozer` in its PATH, and returns its output lines. */
-async function linesOf(shell: string, words: readonly string[]): Promise<string[]> {
+async function runShell(shell: string, words: readonly string[]): Promise<string[]> {
   const env = { ...process.env, PATH: `${folder}:${process.env['PATH']}`, HOME: folder };
   const { stderr, stdout } = await promisify(execFile)(shell, words, { env });
   expect(stderr).toBe('');
@@ -171,7 +171,7 @@ for COMP_LINE in "$@"; do
   _doozer
   echo "\${COMPREPLY[*]}"
 done`;
-    return linesOf('bash', ['--norc', '-c', script, 'bash', ...lines]);
+    return runShell('bash', ['--norc', '-c', script, 'bash', ...lines]);
   }
 
   it('completes commands, options and paths of the live cluster', async () => {
@@ -202,7 +202,7 @@ for line in $argv
   complete -C "$line" | string replace -r '\\t.*' '' | string join ' '
 end`;
     const lines = ['doozer wa', 'doozer get /ctl/n', 'doozer add --le', 'doozer completion b'];
-    expect(await linesOf('fish', ['--no-config', '-c', script, ...lines])).toEqual([
+    expect(await runShell('fish', ['--no-config', '-c', script, ...lines])).toEqual([
       'wait watch',
       '/ctl/name',
       '--lease',

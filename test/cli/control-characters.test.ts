@@ -2,12 +2,12 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { quote, unquote } from '../../src/cli/quoted.ts';
 import { prettyLine } from '../../src/io/system/pretty-line.ts';
-import { Town } from '../server/daemon/support/town.ts';
+import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 const text = 'a\u001b[2J\u0007\r\u007f\u009b\u202e\u2028é\nforged';
 const control = /[^\P{Cc}\n]|[\u2028\u202e]/u;
-const town = new Town();
+const town = new TestNodes();
 let address;
 
 beforeAll(async () => {

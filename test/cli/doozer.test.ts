@@ -22,40 +22,42 @@ async function run(words: string[], input: string | Uint8Array = '', env = {}) {
 }
 
 /** Matches an error message that ends with `code` in parentheses. */
-const ending = (code: string): string =>
+const endsWithCode = (code: string): string =>
   expect.stringMatching(new RegExp(`^.+ \\(${code}\\)\n$`)) as string;
 
-const said = (status: number, output: string, errors = '') => ({ status, output, errors });
+const result = (status: number, output: string, errors = '') => ({ status, output, errors });
 
 describe('doozer add', () => {
   it('creates a file and prints its revision', async () => {
-    expect(await run(['add', '/a'], 'body')).toMatchObject(said(0, '1\n'));
+    expect(await run(['add', '/a'], 'body')).toMatchObject(result(0, '1\n'));
     expect(cluster.events[0]).toMatchObject({ path: '/a', body: utf8('body') });
   });
 
   it('creates an empty file from empty input', async () => {
-    expect(await run(['add', '/ctl/cal/1'])).toMatchObject(said(0, '1\n'));
+    expect(await run(['add', '/ctl/cal/1'])).toMatchObject(result(0, '1\n'));
     expect(cluster.events[0]?.body.length).toBe(0);
   });
 
   it('fails with status 1 if the file exists', async () => {
     cluster.set('/a');
-    expect(await run(['add', '/a'])).toMatchObject(said(1, '', ending('REV_MISMATCH')));
+    expect(await run(['add', '/a'])).toMatchObject(result(1, '', endsWithCode('REV_MISMATCH')));
   });
 });
 
 describe('doozer set', () => {
   it('writes binary input unchanged', async () => {
     const body = Uint8Array.of(0, 10, 255, 13, 10);
-    expect(await run(['set', '/a', '0'], body)).toMatchObject(said(0, '1\n'));
+    expect(await run(['set', '/a', '0'], body)).toMatchObject(result(0, '1\n'));
     expect([...(cluster.events[0]?.body ?? [])]).toEqual([...body]);
   });
 
   it('accepts negative revisions as arguments', async () => {
     cluster.set('/a');
-    expect(await run(['set', '/a', '-1'], 'x')).toMatchObject(said(0, '2\n'));
-    expect(await run(['set', '/a', '-2'], 'x')).toMatchObject(said(1, '', ending('REV_MISMATCH')));
-    expect(await run(['set', '/a', '+9'], 'x')).toMatchObject(said(0, '4\n'));
+    expect(await run(['set', '/a', '-1'], 'x')).toMatchObject(result(0, '2\n'));
+    expect(await run(['set', '/a', '-2'], 'x')).toMatchObject(
+      result(1, '', endsWithCode('REV_MISMATCH')),
+    );
+    expect(await run(['set', '/a', '+9'], 'x')).toMatchObject(result(0, '4\n'));
   });
 
   it.each([
@@ -67,7 +69,7 @@ describe('doozer set', () => {
   ])('fails on %s with %s', async (path, name) => {
     cluster.set('/a');
     cluster.set('/d/x');
-    expect(await run(['set', path, '-1'], 'x')).toMatchObject(said(2, '', ending(name)));
+    expect(await run(['set', path, '-1'], 'x')).toMatchObject(result(2, '', endsWithCode(name)));
   });
 
   it.each(['x', '', '1.5', '1e3', '0x10', '99999999999999999999', ' 1'])(
@@ -86,44 +88,46 @@ describe('doozer set', () => {
 describe('doozer get', () => {
   it('prints exactly the body', async () => {
     cluster.set('/a', Uint8Array.of(1, 0, 255, 10));
-    expect(await run(['get', '/a'])).toMatchObject(said(0, '\x01\x00\xff\n'));
+    expect(await run(['get', '/a'])).toMatchObject(result(0, '\x01\x00\xff\n'));
     cluster.set('/a', 'no line feed');
-    expect(await run(['get', '/a'])).toMatchObject(said(0, 'no line feed'));
+    expect(await run(['get', '/a'])).toMatchObject(result(0, 'no line feed'));
   });
 
   it('prints nothing and exits with 0 for a missing file', async () => {
-    expect(await run(['get', '/none'])).toMatchObject(said(0, ''));
+    expect(await run(['get', '/none'])).toMatchObject(result(0, ''));
   });
 
   it('fails on a directory', async () => {
     cluster.set('/d/a');
-    expect(await run(['get', '/d'])).toMatchObject(said(2, '', ending('ISDIR')));
+    expect(await run(['get', '/d'])).toMatchObject(result(2, '', endsWithCode('ISDIR')));
   });
 });
 
 describe('doozer del', () => {
   it('deletes the file and prints nothing', async () => {
     cluster.set('/a');
-    expect(await run(['del', '/a', '1'])).toMatchObject(said(0, ''));
+    expect(await run(['del', '/a', '1'])).toMatchObject(result(0, ''));
     expect(cluster.textAt('/a')).toBe(null);
-    expect(await run(['del', '/a', '0'])).toMatchObject(said(0, ''));
+    expect(await run(['del', '/a', '0'])).toMatchObject(result(0, ''));
   });
 
   it('fails with status 1 when the file changed', async () => {
     cluster.set('/a');
     cluster.set('/a');
-    expect(await run(['del', '/a', '1'])).toMatchObject(said(1, '', ending('REV_MISMATCH')));
+    expect(await run(['del', '/a', '1'])).toMatchObject(
+      result(1, '', endsWithCode('REV_MISMATCH')),
+    );
   });
 });
 
 describe('doozer touch', () => {
   it('rewrites an existing file and creates a missing one', async () => {
     cluster.set('/a', 'kept');
-    expect(await run(['touch', '/a'])).toMatchObject(said(0, ''));
+    expect(await run(['touch', '/a'])).toMatchObject(result(0, ''));
     expect(cluster.events[1]).toMatchObject({ path: '/a', body: utf8('kept') });
-    expect(await run(['touch', '/b'])).toMatchObject(said(0, ''));
+    expect(await run(['touch', '/b'])).toMatchObject(result(0, ''));
     expect(cluster.events[2]).toMatchObject({ path: '/b' });
-    expect(await run(['touch', '/'])).toMatchObject(said(2, '', ending('ISDIR')));
+    expect(await run(['touch', '/'])).toMatchObject(result(2, '', endsWithCode('ISDIR')));
   });
 });
 
@@ -131,16 +135,16 @@ describe('doozer stat', () => {
   it('prints the revision and length of a file, and "d" and the entry count of a directory', async () => {
     cluster.set('/d/a', 'abc');
     cluster.set('/d/b');
-    expect(await run(['stat', '/d/a'])).toMatchObject(said(0, '1 3\n'));
-    expect(await run(['stat', '/d'])).toMatchObject(said(0, 'd 2\n'));
-    expect(await run(['stat', '/'])).toMatchObject(said(0, 'd 1\n'));
+    expect(await run(['stat', '/d/a'])).toMatchObject(result(0, '1 3\n'));
+    expect(await run(['stat', '/d'])).toMatchObject(result(0, 'd 2\n'));
+    expect(await run(['stat', '/'])).toMatchObject(result(0, 'd 1\n'));
   });
 
   it.each(['/none', 'a bad path', ''])('reports that %j does not exist', async (path) => {
     const hint =
       path === 'a bad path' ? `: paths begin with a slash; did you mean "/${path}"?` : '';
     const errors = `No such file or directory: ${path}${hint}\n`;
-    expect(await run(['stat', path])).toMatchObject(said(2, '', errors));
+    expect(await run(['stat', path])).toMatchObject(result(2, '', errors));
   });
 });
 
@@ -152,32 +156,34 @@ describe('doozer find', () => {
 
   it('prints directories before their contents, with names in byte order', async () => {
     const all = '/\n/B\n/a\n/a/b\n/a/x\n/a/x/y\n/a/x/y/z\n/a/x/y2\n/a-b\n/a.b\n/c\n';
-    expect(await run(['find', '/'])).toMatchObject(said(0, all));
+    expect(await run(['find', '/'])).toMatchObject(result(0, all));
     const some = '/a/x\n/a/x/y\n/a/x/y/z\n/a/x/y2\n';
-    expect(await run(['find', '/a/x'])).toMatchObject(said(0, some));
-    expect(await run(['find', '/c'])).toMatchObject(said(0, '/c\n'));
+    expect(await run(['find', '/a/x'])).toMatchObject(result(0, some));
+    expect(await run(['find', '/c'])).toMatchObject(result(0, '/c\n'));
   });
 
   it('prints the tree of an older revision', async () => {
-    expect(await run(['find', '-r', '2', '/'])).toMatchObject(said(0, '/\n/a\n/a/b\n/a-b\n'));
-    expect(await run(['-r=1', 'find', '/'])).toMatchObject(said(0, '/\n/a\n/a/b\n'));
-    expect(await run(['find', '-r', '0', '/'])).toMatchObject(said(0, '/\n/a\n/a/b\n'));
+    expect(await run(['find', '-r', '2', '/'])).toMatchObject(result(0, '/\n/a\n/a/b\n/a-b\n'));
+    expect(await run(['-r=1', 'find', '/'])).toMatchObject(result(0, '/\n/a\n/a/b\n'));
+    expect(await run(['find', '-r', '0', '/'])).toMatchObject(result(0, '/\n/a\n/a/b\n'));
   });
 
   it('exits with 0 for a missing path, but not for a compacted revision', async () => {
-    expect(await run(['find', '/none'])).toMatchObject(said(0, '', ending('NOENT')));
-    expect(await run(['find', '/*'])).toMatchObject(said(0, '', ending('NOENT')));
+    expect(await run(['find', '/none'])).toMatchObject(result(0, '', endsWithCode('NOENT')));
+    expect(await run(['find', '/*'])).toMatchObject(result(0, '', endsWithCode('NOENT')));
     cluster.oldest = 5;
-    expect(await run(['find', '-r', '1', '/'])).toMatchObject(said(2, '', ending('TOO_LATE')));
+    expect(await run(['find', '-r', '1', '/'])).toMatchObject(
+      result(2, '', endsWithCode('TOO_LATE')),
+    );
   });
 });
 
 describe('doozer rev, self and nop', () => {
   it('rev prints the revision, self the node id, and nop nothing', async () => {
-    expect(await run(['rev'])).toMatchObject(said(0, '0\n'));
-    expect(await run(['nop'])).toMatchObject(said(0, ''));
-    expect(await run(['rev'])).toMatchObject(said(0, '1\n'));
-    expect(await run(['self'])).toMatchObject(said(0, server.node.id));
+    expect(await run(['rev'])).toMatchObject(result(0, '0\n'));
+    expect(await run(['nop'])).toMatchObject(result(0, ''));
+    expect(await run(['rev'])).toMatchObject(result(0, '1\n'));
+    expect(await run(['self'])).toMatchObject(result(0, server.node.id));
   });
 });
 
@@ -186,18 +192,20 @@ describe('doozer wait', () => {
     cluster.set('/a', 'two\nlines');
     cluster.delete('/a');
     cluster.nop();
-    expect(await run(['wait', '-r', '1', '/a'])).toMatchObject(said(0, '/a 1 set 9\ntwo\nlines\n'));
-    expect(await run(['wait', '-r', '2', '/**'])).toMatchObject(said(0, '/a 2 del 0\n\n'));
-    expect(await run(['wait', '-r', '3', '/'])).toMatchObject(said(0, '/ 3  0\n\n'));
+    expect(await run(['wait', '-r', '1', '/a'])).toMatchObject(
+      result(0, '/a 1 set 9\ntwo\nlines\n'),
+    );
+    expect(await run(['wait', '-r', '2', '/**'])).toMatchObject(result(0, '/a 2 del 0\n\n'));
+    expect(await run(['wait', '-r', '3', '/'])).toMatchObject(result(0, '/ 3  0\n\n'));
     expect(await run(['wait', '-r', '-7', '/**'])).toMatchObject(
-      said(0, '/a 1 set 9\ntwo\nlines\n'),
+      result(0, '/a 1 set 9\ntwo\nlines\n'),
     );
   });
 
   it('includes the current revision by default', async () => {
     cluster.set('/a', '1');
     cluster.set('/a', '2');
-    expect(await run(['wait', '/a'])).toMatchObject(said(0, '/a 2 set 1\n2\n'));
+    expect(await run(['wait', '/a'])).toMatchObject(result(0, '/a 2 set 1\n2\n'));
   });
 
   it('waits for a future change', async () => {
@@ -205,29 +213,31 @@ describe('doozer wait', () => {
     await until(() => server.node.count('watch') === 1, 'the wait');
     cluster.set('/b');
     cluster.set('/a', 'x');
-    expect(await waiting).toMatchObject(said(0, '/a 2 set 1\nx\n'));
+    expect(await waiting).toMatchObject(result(0, '/a 2 set 1\nx\n'));
   });
 
   it('gives up after -t', async () => {
     const errors = 'Error: wait timeout: nothing changed within 1 s\n';
-    expect(await run(['wait', '-t', '1s', '/a'])).toMatchObject(said(2, '', errors));
+    expect(await run(['wait', '-t', '1s', '/a'])).toMatchObject(result(2, '', errors));
     const env = { DOOZER_URI: `doozer:?ca=${(await silentPort()).address}` };
     const silence = 'Error: wait timeout: the cluster did not respond within 100 ms\n';
-    expect(await run(['wait', '-t', '100ms', '/a'], '', env)).toMatchObject(said(2, '', silence));
+    expect(await run(['wait', '-t', '100ms', '/a'], '', env)).toMatchObject(result(2, '', silence));
     expect(await run(['wait', '-t', '1ns', '/a'])).toMatchObject({ status: 2 });
     cluster.set('/a');
-    expect(await run(['wait', '-t', '1000h', '/a'])).toMatchObject(said(0, '/a 1 set 0\n\n'));
-    expect(await run(['wait', '-t', '1m', '/a'])).toMatchObject(said(0, '/a 1 set 0\n\n'));
-    expect(await run(['wait', '-t', '0', '/a'])).toMatchObject(said(0, '/a 1 set 0\n\n'));
+    expect(await run(['wait', '-t', '1000h', '/a'])).toMatchObject(result(0, '/a 1 set 0\n\n'));
+    expect(await run(['wait', '-t', '1m', '/a'])).toMatchObject(result(0, '/a 1 set 0\n\n'));
+    expect(await run(['wait', '-t', '0', '/a'])).toMatchObject(result(0, '/a 1 set 0\n\n'));
   });
 
   it('reports a compacted revision and an invalid glob', async () => {
     cluster.set('/a');
     cluster.set('/a');
     cluster.oldest = 2;
-    expect(await run(['wait', '-r', '1', '/a'])).toMatchObject(said(2, '', ending('TOO_LATE')));
+    expect(await run(['wait', '-r', '1', '/a'])).toMatchObject(
+      result(2, '', endsWithCode('TOO_LATE')),
+    );
     const errors = 'Error: invalid glob pattern: /[ (OTHER, ERR_BAD_GLOB)\n';
-    expect(await run(['wait', '/['])).toMatchObject(said(2, '', errors));
+    expect(await run(['wait', '/['])).toMatchObject(result(2, '', errors));
   });
 });
 
@@ -276,12 +286,12 @@ describe('connecting to a cluster', () => {
     const other = await serve(new FakeCluster());
     other.node.cluster.set('/a');
     const uri = `doozer:?ca=${other.address}`;
-    expect(await run(['-a', uri, 'rev'])).toMatchObject(said(0, '1\n'));
-    expect(await run(['rev', '-a', uri])).toMatchObject(said(0, '1\n'));
+    expect(await run(['-a', uri, 'rev'])).toMatchObject(result(0, '1\n'));
+    expect(await run(['rev', '-a', uri])).toMatchObject(result(0, '1\n'));
     expect(await run(['-a', uri, 'rev', `--a=doozer:?ca=${server.address}`])).toMatchObject(
-      said(0, '0\n'),
+      result(0, '0\n'),
     );
-    expect(await run(['rev'], '', { DOOZER_URI: uri })).toMatchObject(said(0, '1\n'));
+    expect(await run(['rev'], '', { DOOZER_URI: uri })).toMatchObject(result(0, '1\n'));
   });
 
   it('looks up a cluster name in -b, or else in DOOZER_BOOT_URI', async () => {
@@ -289,8 +299,10 @@ describe('connecting to a cluster', () => {
     cluster.name = 'prod';
     const boot = `doozer:?ca=${server.address}`;
     const env = { DOOZER_URI: 'doozer:?cn=prod' };
-    expect(await run(['-b', boot, 'rev'], '', env)).toMatchObject(said(0, '1\n'));
-    expect(await run(['rev'], '', { ...env, DOOZER_BOOT_URI: boot })).toMatchObject(said(0, '1\n'));
+    expect(await run(['-b', boot, 'rev'], '', env)).toMatchObject(result(0, '1\n'));
+    expect(await run(['rev'], '', { ...env, DOOZER_BOOT_URI: boot })).toMatchObject(
+      result(0, '1\n'),
+    );
     const { errors, status } = await run(['-a', 'doozer:?cn=none', '-b', boot, 'rev']);
     expect([status, errors]).toEqual([
       2,
@@ -309,7 +321,7 @@ describe('connecting to a cluster', () => {
     [['-a', 'doozer:?cn=x', 'rev'], 'invalid uri: "cn" without "ca" needs -b or DOOZER_BOOT_URI'],
     [['-b', 'http://x', 'rev'], noUri],
   ])('rejects %j with a one-line error', async (words, line) => {
-    expect(await run(words)).toMatchObject(said(2, '', `Error: ${line}\n`));
+    expect(await run(words)).toMatchObject(result(2, '', `Error: ${line}\n`));
   });
 
   it('reports an unreachable cluster in one line within a few seconds', async () => {
@@ -326,10 +338,10 @@ describe('connecting to a cluster', () => {
     ];
     const [silent, refused, json] = await Promise.all(runs);
     expect(silent).toMatchObject(
-      said(2, '', `Error: Cannot reach ${address}: no response${advice}`),
+      result(2, '', `Error: Cannot reach ${address}: no response${advice}`),
     );
     const line = `Error: Cannot reach ${refusing}: connection refused${advice}`;
-    expect(refused).toMatchObject(said(2, '', line));
+    expect(refused).toMatchObject(result(2, '', line));
     expect(JSON.parse(json?.errors ?? '')).toMatchObject({
       code: 'ERR_UNREACHABLE',
       effect: 'none',
@@ -340,8 +352,10 @@ describe('connecting to a cluster', () => {
   it('requires the correct secret', async () => {
     cluster.secret = 'sesame';
     const right = `doozer:?ca=${server.address}&sk=sesame`;
-    expect(await run(['rev'], '', { DOOZER_URI: right })).toMatchObject(said(0, '0\n'));
-    expect(await run(['rev'])).toMatchObject(said(2, '', ending('OTHER, ERR_ACCESS_DENIED')));
+    expect(await run(['rev'], '', { DOOZER_URI: right })).toMatchObject(result(0, '0\n'));
+    expect(await run(['rev'])).toMatchObject(
+      result(2, '', endsWithCode('OTHER, ERR_ACCESS_DENIED')),
+    );
   });
 
   it('stops connecting immediately on Ctrl-C', async () => {
@@ -383,7 +397,7 @@ describe('the doozer command line', () => {
 
   it('prints only a usage line as help for an unknown command', async () => {
     const usage = 'Usage: doozer [options] frobnicate [options]\n\n';
-    expect(await run(['help', 'frobnicate'])).toMatchObject(said(0, usage));
+    expect(await run(['help', 'frobnicate'])).toMatchObject(result(0, usage));
   });
 
   it.each([[[]], [['-r', '5']], [['--']]])(
@@ -418,20 +432,20 @@ describe('the doozer command line', () => {
       'doozer: invalid path "-h"; options must come before the first argument\n',
     ],
   ])('exits with 127 and a one-line error for %j', async (words, line) => {
-    expect(await run(words)).toMatchObject(said(127, '', line));
+    expect(await run(words)).toMatchObject(result(127, '', line));
     expect(server.node.hellos).toBe(0);
   });
 
   it('warns about an option that has no effect, and continues', async () => {
     cluster.set('/a', 'x');
     const errors = 'doozer: -r has no effect on get\n';
-    expect(await run(['get', '-r', '1', '/a'])).toMatchObject(said(0, 'x', errors));
-    expect(await run(['-r', '1', 'get', '-r', '2', '/a'])).toMatchObject(said(0, 'x', errors));
+    expect(await run(['get', '-r', '1', '/a'])).toMatchObject(result(0, 'x', errors));
+    expect(await run(['-r', '1', 'get', '-r', '2', '/a'])).toMatchObject(result(0, 'x', errors));
   });
 
   it('treats -- as the end of the options', async () => {
     cluster.set('/a', 'x');
-    expect(await run(['--', 'get', '--', '/a'])).toMatchObject(said(0, 'x'));
+    expect(await run(['--', 'get', '--', '/a'])).toMatchObject(result(0, 'x'));
   });
 
   it.each([
@@ -445,11 +459,11 @@ describe('the doozer command line', () => {
     [['get', '-a'], 'flag needs an argument: -a'],
   ])('exits with 2 for %j', async (words, line) => {
     const errors = `doozer: ${line} (see "doozer -h")\n`;
-    expect(await run(words)).toMatchObject(said(2, '', errors));
+    expect(await run(words)).toMatchObject(result(2, '', errors));
   });
 
   it('names the expected format of a numeric option', async () => {
     const line = 'invalid value "5" for flag -t: expected a duration, such as 300ms or 1m30s';
-    expect(await run(['wait', '-t', '5', '/a'])).toMatchObject(said(2, '', `doozer: ${line}\n`));
+    expect(await run(['wait', '-t', '5', '/a'])).toMatchObject(result(2, '', `doozer: ${line}\n`));
   });
 });

@@ -72,7 +72,7 @@ describe('doozerd', () => {
       silenceMs: 60_000,
       historyRevisions: 2000,
       eventSeconds: 86_400,
-      dataFolder: './local.doozer/127.0.0.1-8046',
+      dataDirectory: './local.doozer/127.0.0.1-8046',
       wal: { readableBytes: 1024 ** 3 },
       minVoters: 2,
       clientsPerAddress: 10_000,
@@ -100,16 +100,16 @@ describe('doozerd', () => {
         web: '127.0.0.1:8001',
         webExplicit: true,
         attach: ['127.0.0.1:8046'],
-        dataFolder: './local.doozer/127.0.0.1-8047',
+        dataDirectory: './local.doozer/127.0.0.1-8047',
       },
     ],
     [['--timeout=2.5'], { silenceMs: 2500 }],
     [['-timeout', '0'], { silenceMs: 0 }],
     [['-timeout', '1'], { silenceMs: 1000 }],
     [['-a', 'a:1', '-a', 'b,c:3', '--a=a:1'], { attach: ['a:1', 'b:8046', 'c:3'] }],
-    [['-c', 'prod'], { clusterName: 'prod', dataFolder: './prod.doozer/127.0.0.1-8046' }],
-    [['-l', ':8046'], { listen: '0.0.0.0:8046', dataFolder: './local.doozer/0.0.0.0-8046' }],
-    [['-l', '[::1]:8046'], { listen: '[::1]:8046', dataFolder: './local.doozer/::1-8046' }],
+    [['-c', 'prod'], { clusterName: 'prod', dataDirectory: './prod.doozer/127.0.0.1-8046' }],
+    [['-l', ':8046'], { listen: '0.0.0.0:8046', dataDirectory: './local.doozer/0.0.0.0-8046' }],
+    [['-l', '[::1]:8046'], { listen: '[::1]:8046', dataDirectory: './local.doozer/::1-8046' }],
     [['-l', '127.0.0.1:0'], { listen: '127.0.0.1:0' }],
     [['-l', ' ::1\r'], { listen: '[::1]:8046' }],
     [['-w', 'localhost'], { web: 'localhost:8000' }],
@@ -134,8 +134,8 @@ describe('doozerd', () => {
     [['-backup', 'b', '-backup-keep', '1.5 D'], { backup: backupKeeping(1.5, 1.5) }],
     [['-backup', 'b', '-backup-keep', '1d12h'], { backup: backupKeeping(1.5, 1.5) }],
     [['-fill', '3'], {}],
-    [['-data', 'none'], { dataFolder: null }],
-    [['-data', '/var/lib/d'], { dataFolder: '/var/lib/d' }],
+    [['-data', 'none'], { dataDirectory: null }],
+    [['-data', '/var/lib/d'], { dataDirectory: '/var/lib/d' }],
     [['-min-voters', '3'], { minVoters: 3 }],
     [['-clients-per-ip', '60'], { clientsPerAddress: 60 }],
     [['-seed', 'b:2,A, b:2'], { seeds: ['a:8046', 'b:2'] }],
@@ -151,10 +151,10 @@ describe('doozerd', () => {
         },
       },
     ],
-  ])('parses %j', async (words, said) => {
+  ])('parses %j', async (words, expected) => {
     const { errors, options, status } = await run(words);
     expect([status, errors]).toEqual([0, '']);
-    expect(options).toMatchObject(said);
+    expect(options).toMatchObject(expected);
   });
 
   it('reads the environment, and lets -b override it', async () => {

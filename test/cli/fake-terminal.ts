@@ -1,5 +1,5 @@
 import type { Child } from '../../src/cli/child.ts';
-import type { EndingSignal } from '../../src/cli/signals.ts';
+import type { TerminatingSignal } from '../../src/cli/signals.ts';
 import { ClosedOutput, type Terminal } from '../../src/cli/terminal.ts';
 
 /** A fake program that exits when the test calls `end`. */
@@ -41,7 +41,7 @@ export class FakeTerminal implements Terminal {
   closed = false;
   inputsRead = 0;
   readonly children: FakeChild[] = [];
-  #taker: ((signal: EndingSignal) => void) | null = null;
+  #signalHandler: ((signal: TerminatingSignal) => void) | null = null;
   /** If set, `start` throws this error. */
   startFailure: Error | null = null;
 
@@ -74,14 +74,14 @@ export class FakeTerminal implements Terminal {
     this.#output.push(typeof output === 'string' ? Buffer.from(output) : Uint8Array.from(output));
   };
 
-  readonly complain = (line: string): void => {
+  readonly printError = (line: string): void => {
     this.complaints.push(line);
   };
 
-  readonly takeSignals = (taker: (signal: EndingSignal) => void) => {
-    this.#taker = taker;
+  readonly takeSignals = (taker: (signal: TerminatingSignal) => void) => {
+    this.#signalHandler = taker;
     return () => {
-      this.#taker = null;
+      this.#signalHandler = null;
     };
   };
 
@@ -93,8 +93,8 @@ export class FakeTerminal implements Terminal {
   };
 
   /** Simulates a signal to the process. */
-  receive(signal: EndingSignal): void {
-    if (this.#taker !== null) this.#taker(signal);
+  receive(signal: TerminatingSignal): void {
+    if (this.#signalHandler !== null) this.#signalHandler(signal);
     else if (signal === 'SIGINT') this.pressCtrlC();
   }
 

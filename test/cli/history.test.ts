@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
-import { authorOf } from '../../src/core/tree/index.ts';
+import { internAuthor } from '../../src/core/tree/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';
@@ -18,7 +18,7 @@ async function run(words: string[]) {
   return { status, output: terminal.output, errors: terminal.errors };
 }
 
-const said = (status: number, output: string, errors = '') => ({ status, output, errors });
+const result = (status: number, output: string, errors = '') => ({ status, output, errors });
 
 describe('doozer history', () => {
   it('prints the changes at and below a path, and the start of the retained history', async () => {
@@ -26,7 +26,7 @@ describe('doozer history', () => {
     for (const path of ['/a/b', '/ab', '/a/b']) cluster.set(path, 'x');
     cluster.delete('/a/b');
     const lines = /^\S+ +1 +written, 1 bytes +\/a\/b .*\n.* 3 .*\n.* 4 +deleted +\/a\/b .*\n$/;
-    expect(await run(['history', '/a'])).toMatchObject(said(0, expect.stringMatching(lines)));
+    expect(await run(['history', '/a'])).toMatchObject(result(0, expect.stringMatching(lines)));
     const json = await run(['-json', 'history', '/ab']);
     expect(JSON.parse(json.output)).toMatchObject({ path: '/ab', revision: 2, event: 'set' });
     cluster.oldest = 3;
@@ -42,7 +42,7 @@ describe('doozer history', () => {
     const hour = 3600;
     const now = Math.floor(Date.now() / 1000);
     for (const [name, ago] of Object.entries({ ann: 30 * hour, bob: 3 * hour, eve: hour })) {
-      cluster.authorship = { by: authorOf(name, '10.0.0.7'), wallSeconds: now - ago };
+      cluster.authorship = { by: internAuthor(name, '10.0.0.7'), wallSeconds: now - ago };
       cluster.set('/a', name);
     }
     const bodies = async (...words: string[]) => {
@@ -61,7 +61,7 @@ describe('doozer history', () => {
 
   it('prints past versions of files, and the command that restores deleted ones', async () => {
     server.node.marksProgress = true;
-    cluster.authorship = { by: authorOf('ann', '10.0.0.7'), wallSeconds: 1_700_000_000 };
+    cluster.authorship = { by: internAuthor('ann', '10.0.0.7'), wallSeconds: 1_700_000_000 };
     for (const path of ['/a/b', '/a/c', '/a/b', '/a/d']) cluster.set(path, `${path} then`);
     for (const path of ['/a/b', '/a/c']) cluster.delete(path);
     expect((await run(['history', '/a/b'])).errors).toBe(
@@ -70,11 +70,11 @@ describe('doozer history', () => {
     expect((await run(['history', '/a'])).errors).toBe(
       "doozer: to restore it, run: doozer history -json -at 4 '/a/**' | doozer backup put\n",
     );
-    expect(await run(['history', '-at', '4', '/a/b'])).toEqual(said(0, '/a/b then'));
-    expect(await run(['history', '-at', '4', '/a/*'])).toEqual(said(0, '/a/b\n/a/c\n/a/d\n'));
-    expect(await run(['history', '-at', '1', '/a/*'])).toEqual(said(0, '/a/b\n'));
+    expect(await run(['history', '-at', '4', '/a/b'])).toEqual(result(0, '/a/b then'));
+    expect(await run(['history', '-at', '4', '/a/*'])).toEqual(result(0, '/a/b\n/a/c\n/a/d\n'));
+    expect(await run(['history', '-at', '1', '/a/*'])).toEqual(result(0, '/a/b\n'));
     expect(await run(['history', '-at', '2000-01-01', '/a/b'])).toMatchObject({ status: 1 });
-    expect(await run(['history', '-at', '0s', '/a/*'])).toEqual(said(0, '/a/d\n'));
+    expect(await run(['history', '-at', '0s', '/a/*'])).toEqual(result(0, '/a/d\n'));
     const json = await run(['-json', 'history', '-at', '4', '/a/b']);
     expect(JSON.parse(json.output)).toEqual({ path: '/a/b', lease: 0, body: '/a/b then' });
     cluster.oldest = 4;
@@ -85,21 +85,21 @@ describe('doozer history', () => {
     server.node.marksProgress = true;
     const minutesAgo = (minutes: number) => Math.floor(Date.now() / 1000) - minutes * 60;
     for (const [body, ago] of Object.entries({ old: 50, new: 40, newer: 10 })) {
-      cluster.authorship = { by: authorOf('ann', '10.0.0.7'), wallSeconds: minutesAgo(ago) };
+      cluster.authorship = { by: internAuthor('ann', '10.0.0.7'), wallSeconds: minutesAgo(ago) };
       cluster.set('/a', body);
     }
-    expect(await run(['history', '-at', '45m', '/a'])).toEqual(said(0, 'old'));
+    expect(await run(['history', '-at', '45m', '/a'])).toEqual(result(0, 'old'));
     cluster.oldest = 2;
-    expect(await run(['history', '-at', '30m', '/a'])).toEqual(said(0, 'new'));
+    expect(await run(['history', '-at', '30m', '/a'])).toEqual(result(0, 'new'));
     const { errors, ...rest } = await run(['history', '-at', '45m', '/a']);
     expect(rest).toEqual({ status: 2, output: '' });
     expect(errors).toContain('before revision 2 have been compacted; "-at 1" shows');
-    expect(await run(['history', '-at', '1', '/a'])).toEqual(said(0, 'old'));
+    expect(await run(['history', '-at', '1', '/a'])).toEqual(result(0, 'old'));
   });
 
   it('rejects a relative path with a suggestion', async () => {
     expect(await run(['history', 'a'])).toMatchObject(
-      said(2, '', expect.stringMatching('did you mean "/a"')),
+      result(2, '', expect.stringMatching('did you mean "/a"')),
     );
   });
 });

@@ -2,9 +2,9 @@
 
 import { once } from 'node:events';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { allProcesses, processAt, signalTo } from '../../src/agent/supervisor/processes.ts';
+import { allProcesses, readProcess, signalIfAlive } from '../../src/agent/supervisor/processes.ts';
 import type { Client } from '../../src/client/connect/index.ts';
-import { isThere } from '../agent/supervisor/runs.ts';
+import { isRunning } from '../agent/supervisor/runs.ts';
 import { canHideProc, startWithoutProc } from '../agent/supervisor/without-proc.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../client/fake-server.ts';
@@ -35,9 +35,9 @@ for (const { isAvailable, launch, name } of systems) {
     const pids = () =>
       [...started.said.output.matchAll(/pid (\d+)\n/g)].map(([, id]) => Number(id));
     await until(() => pids().length === count, 'the descendants');
-    const processes = pids().flatMap((pid) => processAt(pid) ?? []);
+    const processes = pids().flatMap((pid) => readProcess(pid) ?? []);
     onTestFinished(() => {
-      for (const one of processes) signalTo(one, 'SIGKILL');
+      for (const one of processes) signalIfAlive(one, 'SIGKILL');
     });
     const terms = () => started.said.output.match(/TERM/g)?.length ?? 0;
     return { ...started, pids: pids(), terms };
@@ -55,7 +55,7 @@ for (const { isAvailable, launch, name } of systems) {
       for (const pid of pids) {
         expect(await client.stat(path)).not.toBeNull();
         process.kill(pid, 'SIGKILL');
-        await until(() => !isThere(pid), 'its exit');
+        await until(() => !isRunning(pid), 'its exit');
       }
       expect((await exit).code).toBe(143);
       expect([await client.stat(path), terms(), said.errors]).toEqual([null, 3, '']);
@@ -70,13 +70,13 @@ for (const { isAvailable, launch, name } of systems) {
       child.kill('SIGTERM');
       await once(child, 'close');
       expect(said.output.match(/TERM.*/g)).toEqual(['TERM']);
-      expect(pids.filter(isThere)).toEqual([]);
+      expect(pids.filter(isRunning)).toEqual([]);
     });
 
     it('kills the program and its descendants after -grace', async () => {
       const script = `trap '' TERM; ${family}`;
       const { child, pids, said } = await start(['lock', '-grace', '100ms'], script, loop, 3);
-      const next = client.lock('/lock/a').then(() => pids.filter(isThere));
+      const next = client.lock('/lock/a').then(() => pids.filter(isRunning));
       child.kill('SIGTERM');
       expect(await once(child, 'close')).toEqual([137, null]);
       expect(await next).toEqual([]);
@@ -88,7 +88,7 @@ for (const { isAvailable, launch, name } of systems) {
       const exited = once(child, 'exit');
       for await (const { path } of client.walk('/lock/a/*')) await client.delete(path, -1);
       expect(await exited).toEqual([123, null]);
-      expect(pids.filter(isThere)).toEqual([]);
+      expect(pids.filter(isRunning)).toEqual([]);
     });
 
     it.each([
@@ -100,7 +100,7 @@ for (const { isAvailable, launch, name } of systems) {
       const children = () => allProcesses().filter(({ parent }) => parent === child.pid);
       await until(() => children().length === 2, 'the guard');
       child.kill('SIGKILL');
-      await until(() => !pids.some(isThere), 'the exit of all descendants');
+      await until(() => !pids.some(isRunning), 'the exit of all descendants');
       await until(() => terms() === count, 'their output');
     });
   });

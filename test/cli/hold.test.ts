@@ -1,8 +1,8 @@
 // `doozer lock` and `doozer elect` with a fake terminal and fake programs.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { textOf } from '../../src/base/index.ts';
-import { Complaint } from '../../src/cli/complaint.ts';
+import { decodeUtf8 } from '../../src/base/index.ts';
+import { CliError } from '../../src/cli/cli-error.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import type { Client } from '../../src/client/connect/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
@@ -22,7 +22,7 @@ beforeEach(async () => {
 const uri = (): string => `doozer:?ca=${address}`;
 
 /** Starts a command without waiting for it. */
-function begin(...words: string[]) {
+function startCommand(...words: string[]) {
   const terminal = new FakeTerminal('', { DOOZER_URI: uri() });
   let status: number | null = null;
   const ended = doozer(words, terminal).then((ending) => {
@@ -38,13 +38,13 @@ function begin(...words: string[]) {
   return { terminal, ended, child };
 }
 
-const places = async (folder: string): Promise<string[]> => {
+const listLockFiles = async (folder: string): Promise<string[]> => {
   const found: string[] = [];
   for await (const { path } of client.walk(`${folder}/*`)) found.push(path);
   return found;
 };
 
-async function soon(what: string, holds: () => Promise<boolean>): Promise<void> {
+async function pollUntil(what: string, holds: () => Promise<boolean>): Promise<void> {
   const givenUpAt = Date.now() + 10_000;
   while (!(await holds())) {
     if (Date.now() > givenUpAt) throw new Error(`Waited ten seconds for: ${what}`);
@@ -53,25 +53,34 @@ async function soon(what: string, holds: () => Promise<boolean>): Promise<void> 
 
 describe('doozer lock', () => {
   it('runs the program with the token in its environment, and returns its exit status', async () => {
-    const { child, ended, terminal } = begin('lock', 'a', '--', 'make', '-j', '--', '-t', 'x y');
+    const { child, ended, terminal } = startCommand(
+      'lock',
+      'a',
+      '--',
+      'make',
+      '-j',
+      '--',
+      '-t',
+      'x y',
+    );
     const program = await child();
     expect(program.words).toEqual(['make', '-j', '--', '-t', 'x y']);
-    const [path = ''] = await places('/lock/a');
+    const [path = ''] = await listLockFiles('/lock/a');
     const file = await client.get(path);
     expect(program.env).toEqual({
       DOOZER_URI: uri(),
       DOOZER_LOCK_PATH: path,
       DOOZER_LOCK_TOKEN: String(file?.created),
     });
-    expect(textOf(file?.body ?? new Uint8Array())).toMatch(/ [0-9]+$/);
+    expect(decodeUtf8(file?.body ?? new Uint8Array())).toMatch(/ [0-9]+$/);
     program.end(7);
     expect(await ended).toBe(7);
-    expect(await places('/lock/a')).toEqual([]);
+    expect(await listLockFiles('/lock/a')).toEqual([]);
     expect([terminal.output, terminal.errors]).toEqual(['', '']);
   });
 
   it('expands bare addresses to full URIs for the program', async () => {
-    const { child, ended } = begin('-a', address, '-b', address, 'lock', 'b', '--', 'true');
+    const { child, ended } = startCommand('-a', address, '-b', address, 'lock', 'b', '--', 'true');
     const program = await child();
     expect(program.env).toMatchObject({ DOOZER_URI: uri(), DOOZER_BOOT_URI: uri() });
     program.end(0);
@@ -80,23 +89,32 @@ describe('doozer lock', () => {
 
   it('accepts an absolute lock path, and a cluster given with -a', async () => {
     const given = `doozer:?ca=${address}&x=1`;
-    const { child, ended } = begin('-a', given, '-b', uri(), 'lock', '/deep/lock', '--', 'true');
+    const { child, ended } = startCommand(
+      '-a',
+      given,
+      '-b',
+      uri(),
+      'lock',
+      '/deep/lock',
+      '--',
+      'true',
+    );
     const program = await child();
     expect(program.env).toMatchObject({ DOOZER_URI: given, DOOZER_BOOT_URI: uri() });
-    expect((await places('/deep/lock')).length).toBe(1);
+    expect((await listLockFiles('/deep/lock')).length).toBe(1);
     program.end(0);
     expect(await ended).toBe(0);
   });
 
   it('waits for the holder, and removes its lock file when -t expires', async () => {
     const held = await client.lock('/lock/a');
-    const { ended, terminal } = begin('lock', '-t', '100ms', 'a', '--', 'true');
+    const { ended, terminal } = startCommand('lock', '-t', '100ms', 'a', '--', 'true');
     expect(await ended).toBe(2);
     expect(terminal.errors).toBe(
       'Error: lock "/lock/a" timeout: not acquired within 100 ms; another process holds it, or the cluster does not respond\n',
     );
     expect(terminal.children).toEqual([]);
-    expect(await places('/lock/a')).toEqual([held.path]);
+    expect(await listLockFiles('/lock/a')).toEqual([held.path]);
   });
 
   it.each([
@@ -104,28 +122,28 @@ describe('doozer lock', () => {
     ['SIGTERM', 143],
   ] as const)('stops waiting on %s and removes its lock file', async (signal, status) => {
     const held = await client.lock('/lock/a');
-    const { ended, terminal } = begin('lock', 'a', '--', 'true');
-    await soon('two lock files', async () => (await places('/lock/a')).length === 2);
+    const { ended, terminal } = startCommand('lock', 'a', '--', 'true');
+    await pollUntil('two lock files', async () => (await listLockFiles('/lock/a')).length === 2);
     terminal.receive(signal);
     expect(await ended).toBe(status);
-    expect(await places('/lock/a')).toEqual([held.path]);
+    expect(await listLockFiles('/lock/a')).toEqual([held.path]);
     expect(terminal.errors).toBe('');
   });
 
   it('forwards signals and holds the lock until the program exits', async () => {
-    const { child, ended, terminal } = begin('lock', 'a', '--', 'sleep', '9');
+    const { child, ended, terminal } = startCommand('lock', 'a', '--', 'sleep', '9');
     const program = await child();
     terminal.receive('SIGINT');
     terminal.receive('SIGTERM');
     expect(program.signals).toEqual(['SIGINT', 'SIGTERM']);
-    expect((await places('/lock/a')).length).toBe(1);
+    expect((await listLockFiles('/lock/a')).length).toBe(1);
     program.end(143);
     expect(await ended).toBe(143);
-    expect(await places('/lock/a')).toEqual([]);
+    expect(await listLockFiles('/lock/a')).toEqual([]);
   });
 
   it('kills the program after the grace period for SIGINT, but not for SIGHUP or SIGQUIT', async () => {
-    const { child, ended, terminal } = begin('lock', '-grace', '0s', 'a', '--', 'server');
+    const { child, ended, terminal } = startCommand('lock', '-grace', '0s', 'a', '--', 'server');
     const program = await child();
     program.onSignal = (name) => name === 'SIGKILL' && program.end(137);
     terminal.receive('SIGHUP');
@@ -138,12 +156,12 @@ describe('doozer lock', () => {
   });
 
   it('sends SIGTERM when the lock is lost, and exits with 123', async () => {
-    const { child, ended, terminal } = begin('lock', 'a', '--', 'work');
+    const { child, ended, terminal } = startCommand('lock', 'a', '--', 'work');
     const program = await child();
     program.onSignal = (name) => {
       if (name === 'SIGTERM') program.end(0);
     };
-    const [path = ''] = await places('/lock/a');
+    const [path = ''] = await listLockFiles('/lock/a');
     await client.delete(path, -1);
     expect(await ended).toBe(123);
     expect(program.signals[0]).toBe('SIGTERM');
@@ -152,19 +170,19 @@ describe('doozer lock', () => {
   });
 
   it('kills a program that does not exit within the grace period', async () => {
-    const { child, ended } = begin('lock', '-grace', '50ms', 'a', '--', 'work');
+    const { child, ended } = startCommand('lock', '-grace', '50ms', 'a', '--', 'work');
     const program = await child();
     program.onSignal = (name) => {
       if (name === 'SIGKILL') program.end(137);
     };
-    const [path = ''] = await places('/lock/a');
+    const [path = ''] = await listLockFiles('/lock/a');
     await client.delete(path, -1);
     expect(await ended).toBe(123);
     expect(program.signals).toEqual(['SIGTERM', 'SIGCONT', 'SIGKILL']);
   });
 
   it('terminates the program before the lease expires if the cluster is unreachable', async () => {
-    const { child, ended, terminal } = begin('lock', '-length', '1s', 'a', '--', 'work');
+    const { child, ended, terminal } = startCommand('lock', '-length', '1s', 'a', '--', 'work');
     const program = await child();
     const signalledAt: Record<string, number> = {};
     program.onSignal = (name) => {
@@ -182,10 +200,10 @@ describe('doozer lock', () => {
 
   it('releases the lock if the program cannot be started', async () => {
     const terminal = new FakeTerminal('', { DOOZER_URI: uri() });
-    terminal.startFailure = new Complaint('doozer: cannot start "nothing": no such program', 127);
+    terminal.startFailure = new CliError('doozer: cannot start "nothing": no such program', 127);
     expect(await doozer(['lock', 'a', '--', 'nothing'], terminal)).toBe(127);
     expect(terminal.errors).toBe('doozer: cannot start "nothing": no such program\n');
-    expect(await places('/lock/a')).toEqual([]);
+    expect(await listLockFiles('/lock/a')).toEqual([]);
   });
 
   it.each([
@@ -198,7 +216,7 @@ describe('doozer lock', () => {
     [['lock', '-grace', '15s', 'a', '--', 'x'], 2, '-grace 15 s: must be less than -length, 15 s'],
     [['lock', '-grace', 'soon', 'a', '--', 'x'], 2, 'invalid value "soon" for flag -grace'],
   ])('rejects %j before sending a request', async (words, status, said) => {
-    const { ended, terminal } = begin(...words);
+    const { ended, terminal } = startCommand(...words);
     expect(await ended).toBe(status);
     expect(terminal.errors).toContain(said);
     expect(await client.stat('/lock')).toBeNull();
@@ -207,19 +225,19 @@ describe('doozer lock', () => {
 
 describe('doozer locks', () => {
   it('lists holders and waiters', async () => {
-    const nobody = begin('locks');
+    const nobody = startCommand('locks');
     expect(await nobody.ended).toBe(1);
     expect(nobody.terminal.errors).toContain('no locks are held below /lock');
-    const first = begin('lock', 'a', '--', 'one');
+    const first = startCommand('lock', 'a', '--', 'one');
     const one = await first.child();
-    const second = begin('lock', 'a', '--', 'two');
-    await soon('two lock files', async () => (await places('/lock/a')).length === 2);
-    const asked = begin('locks');
+    const second = startCommand('lock', 'a', '--', 'two');
+    await pollUntil('two lock files', async () => (await listLockFiles('/lock/a')).length === 2);
+    const asked = startCommand('locks');
     expect(await asked.ended).toBe(0);
     expect(asked.terminal.output).toMatch(
       /^PATH .*\n\/lock\/a\/\d+ +held .* \d+ .*\n\/lock\/a\/\d+ +waits .*\n$/,
     );
-    const named = begin('-json', 'locks', 'a');
+    const named = startCommand('-json', 'locks', 'a');
     await named.ended;
     expect(JSON.parse(named.terminal.output.split('\n', 1)[0] ?? '')).toMatchObject({
       held: true,
@@ -233,19 +251,19 @@ describe('doozer locks', () => {
 
 describe('doozer elect', () => {
   it('runs the program as leader and publishes its value', async () => {
-    const { child, ended } = begin('elect', '-value', '10.0.0.1:80', 'web', '--', 'serve');
+    const { child, ended } = startCommand('elect', '-value', '10.0.0.1:80', 'web', '--', 'serve');
     const program = await child();
     const leader = await client.leader('/election/web');
     expect(program.env).toMatchObject({
       DOOZER_LEADER_PATH: leader?.path,
       DOOZER_LEADER_TOKEN: String(leader?.token),
     });
-    const asked = begin('elect', 'web');
+    const asked = startCommand('elect', 'web');
     expect(await asked.ended).toBe(0);
     expect(asked.terminal.output).toBe('10.0.0.1:80\n');
     program.end(0);
     expect(await ended).toBe(0);
-    const late = begin('elect', 'web');
+    const late = startCommand('elect', 'web');
     expect(await late.ended).toBe(1);
     expect([late.terminal.output, late.terminal.errors]).toEqual([
       '',
@@ -254,10 +272,13 @@ describe('doozer elect', () => {
   });
 
   it("runs the next candidate when the leader's program exits", async () => {
-    const first = begin('elect', 'web', '--', 'one');
+    const first = startCommand('elect', 'web', '--', 'one');
     const one = await first.child();
-    const second = begin('elect', 'web', '--', 'two');
-    await soon('two candidates', async () => (await places('/election/web')).length === 2);
+    const second = startCommand('elect', 'web', '--', 'two');
+    await pollUntil(
+      'two candidates',
+      async () => (await listLockFiles('/election/web')).length === 2,
+    );
     expect(second.terminal.children).toEqual([]);
     one.end(3);
     const two = await second.child();
@@ -271,7 +292,7 @@ describe('doozer elect', () => {
 
 describe('doozer lease', () => {
   const said = async (...words: string[]) => {
-    const { ended, terminal } = begin(...words);
+    const { ended, terminal } = startCommand(...words);
     return { status: await ended, output: terminal.output, errors: terminal.errors };
   };
 
@@ -299,7 +320,7 @@ describe('doozer lease', () => {
 
   it('keeps a lease alive until interrupted, and does not revoke it', async () => {
     const id = (await said('lease', 'grant', '1s')).output.trim();
-    const kept = begin('lease', 'keep', id);
+    const kept = startCommand('lease', 'keep', id);
     const renewed = () => server.node.of('keepAlive').filter(({ renew }) => renew).length;
     await until(() => renewed() >= 3, 'three keep-alives');
     kept.terminal.receive('SIGINT');
@@ -309,7 +330,7 @@ describe('doozer lease', () => {
 
   it('"lease keep" exits with 1 when the lease is revoked', async () => {
     const id = (await said('lease', 'grant', '1s')).output.trim();
-    const kept = begin('lease', 'keep', id);
+    const kept = startCommand('lease', 'keep', id);
     await client.revoke(Number(id));
     expect(await kept.ended).toBe(1);
   });

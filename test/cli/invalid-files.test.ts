@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
-import { Town } from '../server/daemon/support/town.ts';
+import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 let town;
 let uri;
 beforeEach(async () => {
-  town = new Town();
-  const node = await town.start('0', { dataFolder: null, secrets: { rw: 'w', ro: '' } });
+  town = new TestNodes();
+  const node = await town.start('0', { dataDirectory: null, secrets: { rw: 'w', ro: '' } });
   uri = `doozer:?ca=${node.address}&sk=`;
 });
 afterEach(() => town.end());

@@ -2,12 +2,12 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { status } from '../../src/cli/complaint.ts';
+import { status } from '../../src/cli/cli-error.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/help.ts';
-import { doozerFlagTable, verbs } from '../../src/cli/verbs.ts';
+import { doozerFlagTable, verbs } from '../../src/cli/subcommands.ts';
 import { releaseVersion } from '../../src/cli/version.ts';
 import { folder, pages } from '../../tools/man/pages.ts';
-import { body, escaped } from '../../tools/man/roff.ts';
+import { body, escapeRoff } from '../../tools/man/roff.ts';
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const written = pages(releaseVersion());
@@ -85,6 +85,6 @@ describe('converting plain text to man markup', () => {
   });
 
   it('escapes characters so that they can be pasted into a shell', () => {
-    expect(escaped(".a\\n 'x' ~ `y` -z")).toBe('\\&.a\\en \\(aqx\\(aq \\(ti \\(gay\\(ga \\-z');
+    expect(escapeRoff(".a\\n 'x' ~ `y` -z")).toBe('\\&.a\\en \\(aqx\\(aq \\(ti \\(gay\\(ga \\-z');
   });
 });

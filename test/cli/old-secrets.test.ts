@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { oldSecretsOfNodes, oldSecretText } from '../../src/cli/operators/old-secrets.ts';
+import { formatOldSecret, oldSecretsOfNodes } from '../../src/cli/operators/old-secrets.ts';
 import type { Health } from '../../src/client/index.ts';
 
 type OldSecrets = Health['oldSecrets'];
@@ -23,14 +23,14 @@ test('lists a client of several nodes once, with connected clients first', () =>
       users: [user('shop 1.2', 'a', 1, 0), user('', 'c', 0, 5000), user('job', 'b', 0, 185_000)],
     },
   ]);
-  expect(found.map(oldSecretText)).toEqual([
+  expect(found.map(formatOldSecret)).toEqual([
     'DOOZER_RWSECRET_OLD, used by shop 1.2 at a now, a client at c 5s ago, job at b 3m5s ago; once all of them use the new one, restart the nodes without DOOZER_RWSECRET_OLD, one at a time',
   ]);
 });
 
 test('advises removing an unused old secret, and reports nothing if there is none', () => {
   const [unused] = oldSecretsOfNodes(healths([{ secret: 'ro', users: [] }], null), []);
-  expect(unused && oldSecretText(unused)).toBe(
+  expect(unused && formatOldSecret(unused)).toBe(
     'DOOZER_ROSECRET_OLD, not used so far; restart the nodes without DOOZER_ROSECRET_OLD, one at a time',
   );
   expect(oldSecretsOfNodes(healths(null, undefined as never), [])).toEqual([]);

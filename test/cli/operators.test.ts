@@ -2,34 +2,34 @@
 // process.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { bytesText, logIndex } from '../../src/base/index.ts';
-import { backupStatusOf } from '../../src/cli/backup/status.ts';
+import { formatByteSize, logIndex } from '../../src/base/index.ts';
+import { summariseBackup } from '../../src/cli/backup/status.ts';
 import { doozer } from '../../src/cli/doozer.ts';
-import { clusterStatusOf } from '../../src/cli/operators/cluster-status.ts';
-import { checkQuorum, isSilent, memberNamed } from '../../src/cli/operators/members.ts';
-import { columns, spanText } from '../../src/cli/operators/table.ts';
-import { wrapped } from '../../src/cli/operators/wrapped.ts';
+import { summariseCluster } from '../../src/cli/operators/cluster-status.ts';
+import { checkQuorum, findMember, isUnresponsive } from '../../src/cli/operators/members.ts';
+import { formatElapsed, formatTable } from '../../src/cli/operators/table.ts';
+import { wrapText } from '../../src/cli/operators/wrap-text.ts';
 import type { Health } from '../../src/client/index.ts';
 import type { Daemon } from '../../src/server/daemon/index.ts';
-import { Town } from '../server/daemon/support/town.ts';
+import { TestNodes } from '../server/daemon/support/test-nodes.ts';
+import { clocks, createSurvey, health, idA, idB, idC, idD, member, three } from './fake-survey.ts';
 import { FakeTerminal } from './fake-terminal.ts';
-import { clocks, health, idA, idB, idC, idD, member, surveyOf, three } from './made-up-survey.ts';
 
 describe('cluster status', () => {
   test('is healthy if there is a leader, all members respond and no alarm is raised', () => {
-    const found = clusterStatusOf(surveyOf(health(0), health(1), health(2)));
+    const found = summariseCluster(createSurvey(health(0), health(1), health(2)));
     expect(found).toMatchObject({ verdict: 'healthy', why: [], leader: idA });
     expect(found.members.map(({ part }) => part)).toEqual(['leader', 'voter', 'voter']);
   });
 
   test('is healthy while an upgrade is waiting to be finished', () => {
-    const found = clusterStatusOf(
-      surveyOf(health(0, { upgradeWaits: true }), health(1), health(2)),
+    const found = summariseCluster(
+      createSurvey(health(0, { upgradeWaits: true }), health(1), health(2)),
     );
     expect(found).toMatchObject({ verdict: 'healthy', upgradeWaits: true });
     // Older nodes do not report this field.
-    const before = surveyOf(health(0, { upgradeWaits: null }), health(1), health(2));
-    expect(clusterStatusOf(before)).toMatchObject({ verdict: 'healthy', upgradeWaits: false });
+    const before = createSurvey(health(0, { upgradeWaits: null }), health(1), health(2));
+    expect(summariseCluster(before)).toMatchObject({ verdict: 'healthy', upgradeWaits: false });
   });
 
   test('lists each replica below its source', () => {
@@ -44,8 +44,8 @@ describe('cluster status', () => {
         replica: { source, ageMs: 300 },
         replicas: readers,
       });
-    const found = clusterStatusOf(
-      surveyOf(
+    const found = summariseCluster(
+      createSurvey(
         health(0),
         health(1, { replicas: [reader('n3:1', 97), reader('gone:1', 60)] }),
         health(2),
@@ -66,7 +66,7 @@ describe('cluster status', () => {
   });
 
   test('is degraded if a member does not respond, and takes its lag from the leader', () => {
-    const found = clusterStatusOf(surveyOf(health(0), health(1), 'connection refused'));
+    const found = summariseCluster(createSurvey(health(0), health(1), 'connection refused'));
     expect(found.verdict).toBe('degraded');
     expect(found.why).toEqual([`${idC} does not respond`]);
     expect(found.members[2]).toMatchObject({
@@ -80,7 +80,7 @@ describe('cluster status', () => {
     'is degraded until a restarted voter has caught up: %j',
     (changes) => {
       const members = [...three.slice(0, 2), member(idC, 2, changes)];
-      const found = clusterStatusOf(surveyOf(health(0, { members }), health(1), health(2)));
+      const found = summariseCluster(createSurvey(health(0, { members }), health(1), health(2)));
       expect(found.verdict).toBe('degraded');
       expect(found.why).toEqual([`${idC} has not caught up with the leader`]);
       expect(found.problems).toMatchObject([
@@ -91,8 +91,8 @@ describe('cluster status', () => {
 
   test("is degraded by an alarm, an empty slot, and a different node at a member's address", () => {
     const alarm = { name: 'disk-full', cause: 'no room', next: 'make room' };
-    const found = clusterStatusOf(
-      surveyOf(health(0, { emptySlots: ['3'] }), health(1, { alarms: [alarm] }), health(1)),
+    const found = summariseCluster(
+      createSurvey(health(0, { emptySlots: ['3'] }), health(1, { alarms: [alarm] }), health(1)),
     );
     expect(found.verdict).toBe('degraded');
     expect(found.why).toEqual([
@@ -104,14 +104,14 @@ describe('cluster status', () => {
   });
 
   test('is unhealthy if no responding node is the leader', () => {
-    const found = clusterStatusOf(surveyOf('no answer', health(1), 'no answer'));
+    const found = summariseCluster(createSurvey('no answer', health(1), 'no answer'));
     expect(found).toMatchObject({ verdict: 'unhealthy', leader: null });
     expect(found.why[0]).toBe('no responding node is the leader');
   });
 
   test('points to the logs while the initial nodes are waiting for each other', () => {
     const waiting = { role: 'follower', leader: null, life: 'joining', members: [] } as const;
-    const found = clusterStatusOf(surveyOf(health(0, waiting), health(1, waiting)));
+    const found = summariseCluster(createSurvey(health(0, waiting), health(1, waiting)));
     expect(found).toMatchObject({ verdict: 'unhealthy', problems: [{ name: 'no-leader' }] });
     expect(found.problems[0]?.next).toMatch(/^check each node's log/);
   });
@@ -132,8 +132,8 @@ describe('backup status', () => {
   });
   const copying = backup({ state: 'copying', newestMs: 1_000_000 });
   const statusOf = (...backups: (Health['backup'] | string)[]) =>
-    backupStatusOf(
-      surveyOf(
+    summariseBackup(
+      createSurvey(
         ...backups.map((it, i) =>
           typeof it === 'string' ? it : health(i, { backup: it, clockMs: 1_007_000, protocol: 6 }),
         ),
@@ -172,8 +172,8 @@ describe('backup status', () => {
     const replica = { source: 'n0:1', ageMs: 300 };
     const one = health(1, { replica, protocol: 6 });
     const member = health(0, { backup: copying, protocol: 6 });
-    expect(backupStatusOf(surveyOf(member, one))).toMatchObject({ verdict: 'healthy' });
-    expect(backupStatusOf(surveyOf('no answer', one))).toMatchObject({
+    expect(summariseBackup(createSurvey(member, one))).toMatchObject({ verdict: 'healthy' });
+    expect(summariseBackup(createSurvey('no answer', one))).toMatchObject({
       verdict: 'unhealthy',
       problems: [{ what: expect.stringContaining('no member responds') }],
     });
@@ -186,7 +186,7 @@ describe('backup status', () => {
       problems: [{ at: ['n0:1', 'n1:1'], what: 'mount it' }],
     });
     expect(statusOf(null, null)).toMatchObject({ verdict: 'unhealthy', store: null });
-    expect(backupStatusOf(surveyOf(health(0))).problems).toMatchObject([
+    expect(summariseBackup(createSurvey(health(0))).problems).toMatchObject([
       { what: expect.stringContaining('upgrade') },
     ]);
   });
@@ -195,14 +195,14 @@ describe('backup status', () => {
 test('status reports clock skew and members that do not respond to the survey', () => {
   const seen = (aheadMs) => ({ aheadMs, withinMs: 100 });
   clocks.push(seen(0), seen(42_200), seen(-150));
-  const found = clusterStatusOf(surveyOf(health(0), health(1), health(2)));
+  const found = summariseCluster(createSurvey(health(0), health(1), health(2)));
   clocks.length = 0;
   expect(found.verdict).toBe('degraded');
   expect(found.members.map(({ clockAheadMs }) => clockAheadMs)).toEqual([0, 42_000, 0]);
   expect(found.problems).toMatchObject([
     { name: 'clock-differs', at: 'n1:1', next: 'at n1:1: `timedatectl status`' },
   ]);
-  const missing = clusterStatusOf(surveyOf(health(0), health(1), 'connection refused'));
+  const missing = summariseCluster(createSurvey(health(0), health(1), 'connection refused'));
   expect(missing.problems).toMatchObject([{ name: 'no-answer' }]);
 });
 
@@ -212,7 +212,9 @@ test('status explains why a node does not respond and how to bring it back', () 
     members: silent,
     replicas: [{ address: 'n3:1', index: logIndex(9) }],
   });
-  const found = clusterStatusOf(surveyOf(leader, health(1), 'connection refused', 'no answer'));
+  const found = summariseCluster(
+    createSurvey(leader, health(1), 'connection refused', 'no answer'),
+  );
   expect(found.problems).toMatchObject([
     {
       name: 'voter-silent',
@@ -222,48 +224,48 @@ test('status explains why a node does not respond and how to bring it back', () 
     { name: 'no-answer', cause: 'the replica at n3:1 does not respond: no answer' },
   ]);
   // The node lost its data directory and rejoined under a new id.
-  const anew = member(idD, 2, { part: 'spare', slot: null });
+  const rejoined = member(idD, 2, { part: 'spare', slot: null });
   const itself = health(2, { nodeId: idD });
   for (const members of [
-    [...silent, anew],
-    [...three, anew],
+    [...silent, rejoined],
+    [...three, rejoined],
   ]) {
-    const { problems } = clusterStatusOf(surveyOf(health(0, { members }), health(1), itself));
+    const { problems } = summariseCluster(createSurvey(health(0, { members }), health(1), itself));
     expect(problems).toMatchObject([
       { next: `if it is permanently lost, run \`doozer kick ${idC}\`` },
     ]);
   }
   // The leader still hears from the node, so it is running.
-  const heard = clusterStatusOf(surveyOf(health(0), health(1), 'network is unreachable'));
+  const heard = summariseCluster(createSurvey(health(0), health(1), 'network is unreachable'));
   expect(heard.problems[0]?.next).toContain('is unreachable from here');
 });
 
 test('status is degraded if two clusters have the same name', () => {
   const other = health(1, { nodeId: idD, members: [member(idD, 1)], commitIndex: logIndex(900) });
   const best = health(0, { members: [member(idA, 0)] });
-  const found = clusterStatusOf(surveyOf(best, other));
+  const found = summariseCluster(createSurvey(best, other));
   expect(found).toMatchObject({ verdict: 'degraded', commitIndex: 100 });
   expect(found.problems[0]?.cause).toContain('another one called "t" responds at n1:1');
 });
 
 test('status is unhealthy for a superseded cluster', () => {
   const superseded = { name: 'superseded', cause: 'c', next: 'n' };
-  const found = clusterStatusOf(
-    surveyOf(health(0, { alarms: [superseded] }), health(1), health(2)),
+  const found = summariseCluster(
+    createSurvey(health(0, { alarms: [superseded] }), health(1), health(2)),
   );
   expect(found).toMatchObject({ verdict: 'unhealthy', writes: false, problems: [superseded] });
 });
 
 test('status is unhealthy if the leader cannot commit its entries', () => {
   const stuck = health(0, { uncommittedMs: 12_000 });
-  const found = clusterStatusOf(surveyOf(stuck, health(1), health(2)));
+  const found = summariseCluster(createSurvey(stuck, health(1), health(2)));
   expect(found).toMatchObject({ verdict: 'unhealthy', writes: false, leader: idA });
   expect(found.why).toEqual(['writes are not being committed']);
 });
 
 test('wraps text to 80 columns without breaking commands', () => {
   const command = `doozerd ${'x'.repeat(90)}`;
-  const text = wrapped(`${'word '.repeat(30)}: \`${command}\`; and more`, 10);
+  const text = wrapText(`${'word '.repeat(30)}: \`${command}\`; and more`, 10);
   const lines = text.split('\n').map((line) => line.trimEnd());
   expect(lines.filter((line) => line.length > 80)).toEqual([`${' '.repeat(14)}${command}`]);
   expect(lines.at(-1)).toBe(`${' '.repeat(10)}and more`);
@@ -271,18 +273,18 @@ test('wraps text to 80 columns without breaking commands', () => {
 
 describe('finding a member', () => {
   test('accepts an id, a unique id prefix, or an address', () => {
-    expect(memberNamed(idB, three).id).toBe(idB);
-    expect(memberNamed('ab', three).id).toBe(idB);
-    expect(memberNamed('n2:1', three).id).toBe(idC);
+    expect(findMember(idB, three).id).toBe(idB);
+    expect(findMember('ab', three).id).toBe(idB);
+    expect(findMember('n2:1', three).id).toBe(idC);
     const usual = member(idD, 3, { address: 'db1.example:8046' });
-    expect(memberNamed('DB1.example', [...three, usual]).id).toBe(idD);
+    expect(findMember('DB1.example', [...three, usual]).id).toBe(idD);
   });
 
   test('prefers the likely member if two share an address', () => {
     const gone = member(idC, 1, { part: 'spare', silentMs: 7000 });
     const both = [gone, ...three.slice(0, 2)];
-    expect(memberNamed('n1:1', both, (one) => !isSilent(one)).id).toBe(idB);
-    expect(() => memberNamed('n1:1', both)).toThrow(
+    expect(findMember('n1:1', both, (one) => !isUnresponsive(one)).id).toBe(idB);
+    expect(() => findMember('n1:1', both)).toThrow(
       `is ambiguous: it matches ${idC} at n1:1, unresponsive for 7s, ${idB} at n1:1; give the id`,
     );
   });
@@ -292,7 +294,7 @@ describe('finding a member', () => {
     ['', 'is ambiguous'],
     ['X', `no member "X"; the members are ${idA} at n0:1`],
   ])('rejects %j and lists the candidates', (text, words) => {
-    expect(() => memberNamed(text, three)).toThrow(words);
+    expect(() => findMember(text, three)).toThrow(words);
   });
 });
 
@@ -307,14 +309,14 @@ test('requires a majority of the resulting voters to respond, unless forced', ()
 });
 
 test('formats sizes, times and tables for display', () => {
-  expect([null, 0, 1023, 1536, 200 * 2 ** 30].map(bytesText)).toEqual([
+  expect([null, 0, 1023, 1536, 200 * 2 ** 30].map(formatByteSize)).toEqual([
     '-',
     '0 B',
     '1023 B',
     '1.5 KiB',
     '200 GiB',
   ]);
-  expect([null, -5000, 999, 61_000, 3_700_000, 90_000_000].map(spanText)).toEqual([
+  expect([null, -5000, 999, 61_000, 3_700_000, 90_000_000].map(formatElapsed)).toEqual([
     '-',
     '0s',
     '0s',
@@ -323,7 +325,7 @@ test('formats sizes, times and tables for display', () => {
     '1d1h',
   ]);
   expect(
-    columns([
+    formatTable([
       ['a', 'b'],
       ['long', 'x'],
     ]),
@@ -331,7 +333,7 @@ test('formats sizes, times and tables for display', () => {
 });
 
 describe('on a real cluster', () => {
-  const town = new Town();
+  const town = new TestNodes();
   let all: Daemon[] = [];
   beforeAll(async () => {
     const first = await town.start('0');
@@ -420,7 +422,7 @@ describe('on a real cluster', () => {
 });
 
 test('with secrets, changes need write permission and status needs read permission', async () => {
-  const town = new Town();
+  const town = new TestNodes();
   try {
     const node = await town.start('0', { secrets: { rw: 'w', ro: 'r' } });
     const run = async (secret: string, ...words: string[]) => {

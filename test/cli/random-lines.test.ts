@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { doozerd } from '../../src/cli/doozerd/main.ts';
-import { Town } from '../server/daemon/support/town.ts';
+import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 import { doozerdLines, doozerLines, traces } from './random-lines.ts';
 
@@ -17,15 +17,15 @@ const waitMs = 60;
 /** Longer than connecting plus one request timeout. */
 const endMs = 15_000;
 
-let town: Town;
+let town: TestNodes;
 let uri: string;
 let folder: string;
 /** The working directory, since any argument may name a file to write. */
 let home: string;
 const cwd = process.cwd();
 beforeAll(async () => {
-  town = new Town();
-  const { address } = await town.start('node', { dataFolder: null });
+  town = new TestNodes();
+  const { address } = await town.start('node', { dataDirectory: null });
   uri = `doozer:?ca=${address}`;
   folder = mkdtempSync(join(tmpdir(), 'doozer-lines-'));
   home = mkdtempSync(join(tmpdir(), 'doozer-lines-home-'));
@@ -49,7 +49,7 @@ class Tally {
     this.#counts.set(status, (this.#counts.get(status) ?? 0) + 1);
   }
 
-  tell(program: string, began: number): void {
+  print(program: string, began: number): void {
     if (process.env['RANDOM_LINES'] === undefined) return;
     const counts = [...this.#counts]
       .sort(([a], [b]) => a - b)
@@ -71,18 +71,18 @@ class ShortTerminal extends FakeTerminal {
   };
 }
 
-async function statusOf(words: readonly string[], terminal: FakeTerminal): Promise<number> {
+async function runUntilExit(words: readonly string[], terminal: FakeTerminal): Promise<number> {
   const ended = doozer(words, terminal);
-  const impatient = setTimeout(() => terminal.receive('SIGINT'), waitMs);
-  let late: NodeJS.Timeout | undefined;
+  const interruptTimer = setTimeout(() => terminal.receive('SIGINT'), waitMs);
+  let hangTimer: NodeJS.Timeout | undefined;
   const hangs = new Promise<never>((_, failed) => {
-    late = setTimeout(() => failed(new Error('The command did not exit after Ctrl-C')), endMs);
+    hangTimer = setTimeout(() => failed(new Error('The command did not exit after Ctrl-C')), endMs);
   });
   try {
     return await Promise.race([ended, hangs]);
   } finally {
-    clearTimeout(impatient);
-    clearTimeout(late);
+    clearTimeout(interruptTimer);
+    clearTimeout(hangTimer);
   }
 }
 
@@ -98,7 +98,7 @@ describe('random command lines', () => {
       );
       const lines = fc.asyncProperty(doozerLines(uri), input, async (words, typed) => {
         const terminal = new ShortTerminal(typed, { DOOZER_URI: uri, XDG_STATE_HOME: home });
-        const status = await statusOf(words, terminal);
+        const status = await runUntilExit(words, terminal);
         tally.add(status);
         expect([0, 1, 2, 123, 126, 127, 130]).toContain(status);
         const complaints = terminal.complaints.filter((line) => !notes.test(line));
@@ -107,7 +107,7 @@ describe('random command lines', () => {
         if (status === 2 || status === 127) expect(complaints).toHaveLength(1);
       });
       await fc.assert(lines, { numRuns });
-      tally.tell('doozer', began);
+      tally.print('doozer', began);
     },
     timeoutMs,
   );
@@ -136,7 +136,7 @@ describe('random command lines', () => {
       await fc.assert(lines, { numRuns });
       expect(readdirSync(folder)).toEqual([]);
       expect(readdirSync('.')).toEqual(before);
-      tally.tell('doozerd', began);
+      tally.print('doozerd', began);
     },
     timeoutMs,
   );

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
-import { folderCommands } from '../../src/cli/doozerd/folder.ts';
+import { dataDirectoryCommands } from '../../src/cli/doozerd/doozerd-data-directory.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/help.ts';
 import type { Flag } from '../../src/cli/flag-table.ts';
-import type { Verb } from '../../src/cli/verb.ts';
-import { doozerFlagTable, verbs } from '../../src/cli/verbs.ts';
+import type { Subcommand } from '../../src/cli/subcommand.ts';
+import { doozerFlagTable, verbs } from '../../src/cli/subcommands.ts';
 
 /** Arbitrary argument text, as a typo, a broken script or an attacker might produce. */
 const anything = fc.oneof(
@@ -31,13 +31,13 @@ const number = fc.oneof(
   fc.maxSafeInteger().map(String),
 );
 const duration = fc.constantFrom(...'0 1ms 10ms 1s 1m30s -5s 9999999h 24h .5s'.split(' '));
-const wrong = fc.oneof(
+const invalidValue = fc.oneof(
   fc.constantFrom('1.5', '1e3', '0x10', '-', '1 ', '5', 's', '1h1', '.s'),
   path,
   anything,
 );
 
-const rights: Readonly<Record<string, fc.Arbitrary<string>>> = {
+const validValues: Readonly<Record<string, fc.Arbitrary<string>>> = {
   rev: number,
   id: fc.nat(40).map(String),
   count: number,
@@ -49,7 +49,7 @@ const rights: Readonly<Record<string, fc.Arbitrary<string>>> = {
 /** Generates a usually valid value for a flag. File names never leave the test's directory. */
 const valueOfKind = (kind: string | null): fc.Arbitrary<string> =>
   fc
-    .oneof({ weight: 9, arbitrary: rights[kind ?? ''] ?? anything }, wrong)
+    .oneof({ weight: 9, arbitrary: validValues[kind ?? ''] ?? anything }, invalidValue)
     .filter((value) => !namesFiles.has(kind) || staysInside(value));
 
 const namesFiles = new Set<string | null>(['file', 'folder', 'dir=store']);
@@ -119,7 +119,7 @@ export function doozerLines(uri: string): fc.Arbitrary<string[]> {
     return value === 'addr' ? ownAddress : valueOfKind(value);
   });
   const line = fc.constantFrom(...verbs).chain((verb) => {
-    const given = fc.tuple(...verb.args.map((name) => argumentOf(verb, name)));
+    const given = fc.tuple(...verb.args.map((name) => argumentArbitrary(verb, name)));
     const odd = fc.array(fc.oneof(path, number, duration, anything), { maxLength: 4 });
     return fc
       .tuple(some(flag, 2), some(flag, 2), fc.oneof({ weight: 9, arbitrary: given }, odd))
@@ -130,7 +130,7 @@ export function doozerLines(uri: string): fc.Arbitrary<string[]> {
 }
 
 /** Generates an argument that usually fits its name. */
-function argumentOf(verb: Verb, name: string): fc.Arbitrary<string> {
+function argumentArbitrary(verb: Subcommand, name: string): fc.Arbitrary<string> {
   const bare = name.replace(/^\[|\.{3}\]?$|\]$/g, '');
   // Avoid the debug level, because the node runs in this process and logs to the test's output.
   const words = bare === 'level' ? ['error', 'loud'] : verb.words?.[bare];
@@ -162,7 +162,7 @@ export function doozerdLines(folder: string): fc.Arbitrary<string[]> {
   const inFolder = fc.constantFrom('x', 'y/z', '.', 'a b').map((name) => `${folder}/${name}`);
   const folderCommand = fc
     .tuple(
-      fc.constantFrom(...folderCommands),
+      fc.constantFrom(...dataDirectoryCommands),
       fc.array(fc.oneof(fc.constantFrom('-h', '--json', '--yes', '-x', ''), inFolder), {
         maxLength: 3,
       }),
@@ -172,7 +172,7 @@ export function doozerdLines(folder: string): fc.Arbitrary<string[]> {
     .tuple(some(flag, 4), fc.array(anything, { maxLength: 1 }))
     .map(([given, rest]) => [...given, ...rest]);
   // A random argument could name a subcommand, followed by a directory outside the test's own.
-  const isSafe = ([first = '']: readonly string[]): boolean => !folderCommands.has(first);
+  const isSafe = ([first = '']: readonly string[]): boolean => !dataDirectoryCommands.has(first);
   return fc.oneof({ weight: 4, arbitrary: line.filter(isSafe) }, folderCommand).map(asArgv);
 }
 

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
 import { doozer } from '../../src/cli/doozer.ts';
-import { noteWhetherReachable } from '../../src/cli/reachable.ts';
+import { reportReachability } from '../../src/cli/reachable.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
 import { until } from '../support/until.ts';
@@ -20,20 +20,20 @@ describe('reachability reports during a watch', () => {
     };
     const over = new AbortController();
     const note = (what: unknown): void => void notes.push(String(what));
-    const noting = noteWhetherReachable({ client, note, everyMs: 1 }, over.signal);
+    const noting = reportReachability({ client, note, everyMs: 1 }, over.signal);
     /** Waits for enough checks that a repeated report would have appeared. */
-    const someTime = async (): Promise<void> => {
+    const waitForChecks = async (): Promise<void> => {
       const then = asked;
       await until(() => asked > then + 3, 'more checks');
     };
-    await someTime();
+    await waitForChecks();
     expect(notes).toEqual([]);
     isThere = false;
-    await someTime();
+    await waitForChecks();
     const away = 'doozer: no node has responded for 1 ms (Cannot reach h:1: refused); retrying';
     expect(notes).toEqual([away]);
     isThere = true;
-    await someTime();
+    await waitForChecks();
     expect(notes).toEqual([away, 'doozer: reconnected to the cluster']);
     over.abort();
     await noting;
@@ -54,7 +54,7 @@ describe('watch and wait during node failures', () => {
   });
 
   /** Stops the connected node and returns the other one, after setting it to `mood`. */
-  async function loseTheOne(mood: 'up' | 'down' = 'up'): Promise<FakeServer> {
+  async function stopConnectedNode(mood: 'up' | 'down' = 'up'): Promise<FakeServer> {
     const [lost, left] = first.node.sessions.size > 0 ? [first, second] : [second, first];
     left.node.mood = mood;
     await lost.stop();
@@ -65,7 +65,7 @@ describe('watch and wait during node failures', () => {
     cluster.set('/a', '1');
     const watching = doozer(['watch', '/a'], terminal);
     await until(() => terminal.output !== '', 'the first record');
-    await loseTheOne();
+    await stopConnectedNode();
     for (let i = 2; i < 6; i++) cluster.set('/a', String(i));
     await until(() => terminal.output.includes('/a 5 set'), 'the last record');
     terminal.pressCtrlC();
@@ -79,7 +79,7 @@ describe('watch and wait during node failures', () => {
     const waits = () =>
       [first, second].some(({ node }) => node.requests.some(({ kind }) => kind === 'watch'));
     await until(waits, 'the wait request');
-    await loseTheOne();
+    await stopConnectedNode();
     cluster.set('/a', 'x');
     expect(await waiting).toBe(0);
     expect(terminal.output).toBe('/a 2 set 1\nx\n');
@@ -89,7 +89,7 @@ describe('watch and wait during node failures', () => {
     cluster.set('/a', '1');
     const watching = doozer(['watch', '/a'], terminal);
     await until(() => terminal.output !== '', 'the first record');
-    const left = await loseTheOne('down');
+    const left = await stopConnectedNode('down');
     for (let i = 2; i < 6; i++) cluster.set('/a', String(i));
     cluster.oldest = 4;
     left.node.mood = 'up';

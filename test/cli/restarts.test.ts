@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { obeyRestarts, restartAll } from '../../src/cli/run/restarts.ts';
+import { handleRestartRequests, restartAll } from '../../src/cli/run/restarts.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { connected, serve } from '../client/fake-server.ts';
 
@@ -11,7 +11,7 @@ it('reports the registered failure reason if an instance does not recover in tim
   cluster.set('/service/web/a', JSON.stringify(failing));
   const stop = new AbortController();
   const waiting = new Promise<null>(() => undefined);
-  void obeyRestarts(client, { id: 'a', name: 'web' }, () => waiting, stop.signal);
+  void handleRestartRequests(client, { id: 'a', name: 'web' }, () => waiting, stop.signal);
   const others = { queue: [], instances: [{ id: 'a', ...failing }] };
   const restarted = restartAll(client, 'web', others, 1000, () => undefined);
   await expect(restarted).rejects.toThrow(

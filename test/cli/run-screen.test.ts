@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type Shown, screenOf, stateText } from '../../src/cli/run/screen.ts';
+import { formatRunState, formatRunStatus, type RunStatus } from '../../src/cli/run/screen.ts';
 
 const now = new Date().toISOString();
 const record = {
@@ -15,7 +15,7 @@ const record = {
   deaths: 0,
   lastDeath: null,
 } as const;
-const well: Shown = {
+const healthy: RunStatus = {
   name: 'web',
   record,
   program: { pid: 7, ageMs: 5000 },
@@ -28,14 +28,14 @@ const well: Shown = {
   lines: [],
   others: null,
 };
-const gone = { ...well, program: null, keepers: [] };
+const gone = { ...healthy, program: null, keepers: [] };
 
-it.each<[string, Shown, string, string]>([
-  ['runs', well, 'runs for 5s', 'nothing'],
-  ['is suspended', { ...well, stopped: [7, 8] }, 'STANDS STILL', 'kill -CONT 7 8'],
+it.each<[string, RunStatus, string, string]>([
+  ['runs', healthy, 'runs for 5s', 'nothing'],
+  ['is suspended', { ...healthy, stopped: [7, 8] }, 'STANDS STILL', 'kill -CONT 7 8'],
   [
     'has no supervisor',
-    { ...well, keepers: [] },
+    { ...healthy, keepers: [] },
     'NO SUPERVISOR',
     'doozer run -local -port 80 web -- node server.js',
   ],
@@ -54,7 +54,7 @@ it.each<[string, Shown, string, string]>([
   [
     'stands by without a cluster',
     {
-      ...well,
+      ...healthy,
       program: null,
       record: { ...record, state: 'standby' },
       others: 'cannot be queried: connection refused',
@@ -65,7 +65,7 @@ it.each<[string, Shown, string, string]>([
   [
     'finds its port in use',
     {
-      ...well,
+      ...healthy,
       program: null,
       record: {
         ...record,
@@ -77,6 +77,6 @@ it.each<[string, Shown, string, string]>([
     'sudo ss -ltnp',
   ],
 ])('suggests the next step for a program that %s', (_, shown, state, next) => {
-  expect(stateText(shown)).toContain(state);
-  expect(screenOf(shown).split('\nnext ')[1]).toContain(next);
+  expect(formatRunState(shown)).toContain(state);
+  expect(formatRunStatus(shown).split('\nnext ')[1]).toContain(next);
 });

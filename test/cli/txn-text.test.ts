@@ -92,8 +92,8 @@ describe('transaction syntax', () => {
     [['then', 'then'], 'line 2, column 1: unexpected "then"'],
     [['else'], 'line 1, column 1: unexpected "else"'],
     [['then', 'else', 'else'], 'line 3, column 1: unexpected "else"'],
-  ])('reports the position of the error in %j', (lines, said) => {
-    expect(() => read(...lines)).toThrow(said);
+  ])('reports the position of the error in %j', (lines, expected) => {
+    expect(() => read(...lines)).toThrow(expected);
   });
 });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { holdsSecret, lineOfUnit, unitOf } from '../../src/cli/run/unit.ts';
+import { containsSecret, formatUnit, removeUnitFlag } from '../../src/cli/run/unit.ts';
 
 const plan = {
   name: 'web',
@@ -10,11 +10,11 @@ const plan = {
   user: 'shop',
 };
 const lineWith = (...words: readonly string[]) =>
-  /^ExecStart=(.*)$/m.exec(unitOf({ ...plan, line: words }))?.[1];
+  /^ExecStart=(.*)$/m.exec(formatUnit({ ...plan, line: words }))?.[1];
 
 describe('the generated systemd unit', () => {
   it('runs the same command in the same directory, and stops it gracefully', () => {
-    const lines = unitOf(plan).split('\n');
+    const lines = formatUnit(plan).split('\n');
     expect(lines).toEqual(
       expect.arrayContaining([
         'ExecStart=/usr/bin/node /opt/doozer.js run -local web -- node server.js',
@@ -34,7 +34,7 @@ describe('the generated systemd unit', () => {
 
   it('copies the TLS variables from the environment', () => {
     const files = { DOOZER_TLSCA: 'ca.pem', DOOZER_TLSCERT: 'web.pem', DOOZER_TLSKEY: 'key.pem' };
-    const text = unitOf({ ...plan, env: files });
+    const text = formatUnit({ ...plan, env: files });
     for (const [name, file] of Object.entries(files)) {
       expect(text).toContain(`\nEnvironment=${name}=${file}\n`);
     }
@@ -47,14 +47,18 @@ describe('the generated systemd unit', () => {
   });
 
   it("removes -unit, but not from the program's arguments", () => {
-    expect(lineOfUnit(['doozer', 'run', '-unit', 'web', '--', 'x', '-unit'])).toEqual([
+    expect(removeUnitFlag(['doozer', 'run', '-unit', 'web', '--', 'x', '-unit'])).toEqual([
       ...['doozer', 'run', 'web', '--', 'x', '-unit'],
     ]);
-    expect(lineOfUnit(['doozer', 'run', '--unit=true', 'web'])).toEqual(['doozer', 'run', 'web']);
+    expect(removeUnitFlag(['doozer', 'run', '--unit=true', 'web'])).toEqual([
+      'doozer',
+      'run',
+      'web',
+    ]);
   });
 
   it('detects a secret in the unit', () => {
-    expect(holdsSecret(plan)).toBe(false);
-    expect(holdsSecret({ ...plan, env: { DOOZER_URI: 'doozer:?ca=a:1&sk=x' } })).toBe(true);
+    expect(containsSecret(plan)).toBe(false);
+    expect(containsSecret({ ...plan, env: { DOOZER_URI: 'doozer:?ca=a:1&sk=x' } })).toBe(true);
   });
 });

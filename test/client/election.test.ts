@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { textOf } from '../../src/base/index.ts';
+import { decodeUtf8 } from '../../src/base/index.ts';
 import type { Leadership } from '../../src/client/index.ts';
 import { outcomeOf, World } from './world.ts';
 
@@ -21,7 +21,7 @@ async function observer(client = world.client()) {
   const seen: (string | null)[] = [];
   const done = (async () => {
     for await (const now of client.observe('/e', { signal: abort.signal })) {
-      seen.push(now === null ? null : textOf(now.value));
+      seen.push(now === null ? null : decodeUtf8(now.value));
     }
   })();
   await settle();
@@ -37,7 +37,7 @@ describe('an election', () => {
     await first.leading().resign();
     await settle();
     const now = await world.client().leader('/e');
-    expect(textOf(now?.value ?? new Uint8Array())).toBe('b');
+    expect(decodeUtf8(now?.value ?? new Uint8Array())).toBe('b');
     expect(now?.token).toBeGreaterThan(first.leading().token);
   });
 
@@ -54,7 +54,7 @@ describe('a leader', () => {
     const { token } = leading();
     await leading().proclaim('a2');
     const now = await world.client().leader('/e');
-    expect(textOf(now?.value ?? new Uint8Array())).toBe('a2');
+    expect(decodeUtf8(now?.value ?? new Uint8Array())).toBe('a2');
     expect(now?.token).toBe(token);
     const file = await world.client().get(leading().path);
     expect(file?.lease).toBe(leading().lease.id);

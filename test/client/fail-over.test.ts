@@ -25,7 +25,7 @@ describe('a client whose node is lost', () => {
   it('uses a pushed member list when all configured nodes are gone', async () => {
     const { client, node, world } = await opened();
     const late = world.cluster.node('late:1');
-    node.tellMembers();
+    node.pushMembers();
     await settle();
     node.die();
     expect(await world.outcomeAfter(1000, client.get('/a'))).toBe(null);
@@ -62,14 +62,14 @@ describe('a client whose node is lost', () => {
   it('is not delayed by one unresponsive address when another node recovers', async () => {
     const { client, world } = begin(2, { addresses: ['n1:1', 'n2:1'] });
     const { connect } = world.dial;
-    const silentlyAtFirst = (address, timeoutMs) =>
+    const hangOnFirstNode = (address, timeoutMs) =>
       address === 'n2:1'
         ? connect(address, timeoutMs)
         : new Promise((_, failed) => {
             const late = new ClusterError('ERR_UNREACHABLE', 'no response');
             world.clock.after(timeoutMs, () => failed(late));
           });
-    Object.assign(world.dial, { connect: silentlyAtFirst });
+    Object.assign(world.dial, { connect: hangOnFirstNode });
     world.nodes[1].die();
     const read = outcomeOf(client.get('/a', { timeoutMs: 30_000 }));
     await world.clock.advance(12_000);
@@ -210,8 +210,8 @@ describe('a client whose node is lost', () => {
     here.fate = ({ kind }) => (kind === 'rev' ? 'mute' : 'answer');
     const first = outcomeOf(client.rev());
     await world.clock.advance(5000);
-    const [asked] = here.of('rev');
-    here.say({ tag: asked?.tag ?? -1, code: 'ERR_NO_LEADER', detail: 'no quorum' });
+    const [request] = here.of('rev');
+    here.sendError({ tag: request?.tag ?? -1, code: 'ERR_NO_LEADER', detail: 'no quorum' });
     await world.settle();
     expect(first.of()).toMatchObject({ code: 'ERR_NO_LEADER' });
     const next = outcomeOf(client.rev());
@@ -241,16 +241,16 @@ describe('a client whose node is lost', () => {
   it('leaves a node after two consecutive timeouts, however short', async () => {
     const { client, here, world } = await opened(2);
     here.mute = ({ kind }) => kind === 'get';
-    const ask = async () => {
+    const readOnce = async () => {
       const read = outcomeOf(client.get('/a', { timeoutMs: 100 }));
       await world.clock.advance(100);
       return read.of();
     };
-    expect(await ask()).toMatchObject({ code: 'ERR_TIMEOUT' });
+    expect(await readOnce()).toMatchObject({ code: 'ERR_TIMEOUT' });
     await client.rev();
-    expect(await ask()).toMatchObject({ code: 'ERR_TIMEOUT' });
+    expect(await readOnce()).toMatchObject({ code: 'ERR_TIMEOUT' });
     expect(here.sessions.size).toBe(1);
-    expect(await ask()).toMatchObject({ code: 'ERR_TIMEOUT' });
+    expect(await readOnce()).toMatchObject({ code: 'ERR_TIMEOUT' });
     expect(here.sessions.size).toBe(0);
   });
 
@@ -272,7 +272,7 @@ describe('a client whose node is lost', () => {
     await settle();
     expect(here.count('watch')).toBe(1);
     here.refuse = ({ kind }) => (kind === 'ping' ? null : 'ERR_CONDEMNED');
-    here.say({
+    here.sendError({
       tag: here.requests.find(({ kind }) => kind === 'watch')?.tag ?? -1,
       code: 'ERR_CONDEMNED',
       detail: '',
@@ -288,8 +288,8 @@ describe('a client whose node is lost', () => {
     const waiting = outcomeOf(client.wait('/b', 1));
     await settle();
     // No event matches, so the node only reports its progress.
-    const asked = here.requests.find(({ kind }) => kind === 'watch');
-    here.mark(asked?.tag ?? -1, 5000);
+    const request = here.requests.find(({ kind }) => kind === 'watch');
+    here.sendProgress(request?.tag ?? -1, 5000);
     await settle();
     here.die();
     await world.clock.advance(1000);
@@ -302,7 +302,7 @@ describe('a client whose node is lost', () => {
     const waits = [outcomeOf(client.wait('/a', 1)), outcomeOf(client.wait('/b', 1))];
     await settle();
     for (const { kind, tag } of here.requests) {
-      if (kind === 'watch') here.say({ tag, code: 'ERR_CONDEMNED', detail: '' });
+      if (kind === 'watch') here.sendError({ tag, code: 'ERR_CONDEMNED', detail: '' });
     }
     await world.clock.advance(1000);
     expect(here.count('watch')).toBe(2);
@@ -331,7 +331,7 @@ describe('a client whose node is lost', () => {
     here.refuse = () => 'ERR_STOPPED';
     const pending = [outcomeOf(client.set('/a', 'x', 0)), outcomeOf(client.get('/b'))];
     await settle();
-    here.say({ tag: 0, code: 'ERR_STOPPED', detail: 'the node stops' });
+    here.sendError({ tag: 0, code: 'ERR_STOPPED', detail: 'the node stops' });
     here.die();
     await world.clock.advance(1000);
     expect(pending.map((outcome) => outcome.of())).toEqual([1, null]);

@@ -1,28 +1,28 @@
 // A cluster without consensus: all nodes serve one shared instance of the real tree.
 import {
   bootNumber,
+  decodeUtf8,
   logIndex,
   must,
   nodeId,
   noSession,
   noTime,
   term,
-  textOf,
   utf8,
 } from '../../src/base/index.ts';
 import type { Path } from '../../src/core/paths/index.ts';
 import {
   type Authorship,
   apply,
-  byNobody,
   type Command,
   emptyTree,
   newestVersion,
+  noAuthorship,
   type Reply,
   type TreeState,
 } from '../../src/core/tree/index.ts';
 import type { NativeEvent } from '../../src/protocol/native/index.ts';
-import { eventFor } from '../../src/server/api/rpc/native/answers.ts';
+import { toNativeEvent } from '../../src/server/api/rpc/native/answers.ts';
 import { FakeNode } from './fake-node.ts';
 
 export class FakeCluster {
@@ -61,7 +61,7 @@ export class FakeCluster {
   }
 
   /** The author and time of subsequent commands. */
-  authorship: Authorship = byNobody;
+  authorship: Authorship = noAuthorship;
 
   delete(path: string): number {
     return this.do({ kind: 'delete', path: path as Path, guard: -1 }).revision;
@@ -80,9 +80,9 @@ export class FakeCluster {
     const index = logIndex(this.state.appliedIndex + 1);
     const applied = apply(this.state, { index, term: term(1), time: noTime, body });
     this.state = applied.state;
-    for (const event of applied.events) this.events.push(eventFor(event, true));
+    for (const event of applied.events) this.events.push(toNativeEvent(event, true));
     this.#states[this.revision] = this.state;
-    for (const node of this.nodes) node.news();
+    for (const node of this.nodes) node.deliverEvents();
     return must(applied.reply, 'a command has a reply');
   }
 
@@ -90,17 +90,17 @@ export class FakeCluster {
     return this.#states[at] ?? this.state;
   }
 
-  later(run: () => void): void {
+  defer(run: () => void): void {
     this.#late.push(run);
   }
 
   /** Applies the writes that were accepted but deferred. */
-  late(): void {
+  applyDeferred(): void {
     for (const run of this.#late.splice(0)) run();
   }
 
   /** Revokes all leases and sessions. */
-  forget(): void {
+  revokeAllLeases(): void {
     const ids = [...this.state.leases.entries()].map(([, lease]) => lease.id);
     for (const lease of ids) this.do({ kind: 'revoke', lease });
   }
@@ -113,6 +113,6 @@ export class FakeCluster {
 
   textAt(path: string): string | null {
     const file = this.state.files.get(path as Path);
-    return file === undefined ? null : textOf(file.body);
+    return file === undefined ? null : decodeUtf8(file.body);
   }
 }

@@ -15,7 +15,7 @@ import {
   term,
 } from '../../src/base/index.ts';
 import { compileGlob, type Path } from '../../src/core/paths/index.ts';
-import { Cursors, leaseKey } from '../../src/core/tree/index.ts';
+import { CursorCache, leaseKey } from '../../src/core/tree/index.ts';
 import { systemRandom } from '../../src/io/system/index.ts';
 import {
   decodeClientHello,
@@ -26,15 +26,15 @@ import {
   type NativeReply,
   type NativeRequest,
 } from '../../src/protocol/native/index.ts';
-import { wroteReply } from '../../src/server/api/rpc/native/answers.ts';
-import { readReply } from '../../src/server/api/rpc/native/reads.ts';
-import { commandOf, type WriteRequest } from '../../src/server/api/rpc/native/writes.ts';
+import { toWriteReply } from '../../src/server/api/rpc/native/answers.ts';
+import { scanNativeRead } from '../../src/server/api/rpc/native/reads.ts';
+import { toCommand, type WriteRequest } from '../../src/server/api/rpc/native/writes.ts';
 
 import { finish } from '../support/scan.ts';
 import type { FakeCluster } from './fake-cluster.ts';
 
 type ErrorReply = Extract<NativeReply, { kind: 'error' }>;
-type Refusal = ErrorCode | Partial<ErrorReply>;
+type InjectedError = ErrorCode | Partial<ErrorReply>;
 type OfKind<Kind> = Extract<NativeRequest, { kind: Kind }>;
 
 /** How the node handles one attempt of a request. */
@@ -66,11 +66,11 @@ const refusals: Partial<Record<Fate, ErrorCode>> = {
   overloaded: 'ERR_OVERLOADED',
 };
 
-type Connection = {
+type FakeConnection = {
   readonly send: (bytes: Uint8Array) => void;
   readonly close: (reason: string) => void;
 };
-type Watching = OfKind<'watch'> & { next: number; credits: number };
+type FakeWatch = OfKind<'watch'> & { next: number; credits: number };
 
 export class FakeNode {
   readonly cluster: FakeCluster;
@@ -86,7 +86,7 @@ export class FakeNode {
   /** Selects requests that are applied without a response. */
   mute: (request: NativeRequest) => boolean = () => false;
   /** Selects requests that are rejected with an error. */
-  refuse: (request: NativeRequest) => Refusal | null = () => null;
+  refuse: (request: NativeRequest) => InjectedError | null = () => null;
   /** Requests of this kind are handled after the others in the same message. */
   answersLast: NativeRequest['kind'] | null = null;
   /** Watches start this many revisions earlier than requested. */
@@ -120,19 +120,19 @@ export class FakeNode {
     return this.of(kind).length;
   }
 
-  connect(connection: Connection): FakeSession {
+  connect(connection: FakeConnection): FakeSession {
     const session = new FakeSession(this, connection);
     this.sessions.add(session);
     return session;
   }
 
   /** Sends an error reply on every connection. */
-  say(reply: Partial<ErrorReply>): void {
+  sendError(reply: Partial<ErrorReply>): void {
     for (const session of this.sessions) session.send(errorReply(reply));
   }
 
   /** Sends a progress notification to a watch. */
-  mark(tag: number, progress: number): void {
+  sendProgress(tag: number, progress: number): void {
     for (const session of this.sessions) {
       session.send({ kind: 'events', tag, progress: revision(progress), events: [] });
     }
@@ -153,11 +153,11 @@ export class FakeNode {
   }
 
   /** Pushes the member list to all clients. */
-  tellMembers(): void {
+  pushMembers(): void {
     for (const session of this.sessions) session.send(membersReply(this, 0));
   }
 
-  news(): void {
+  deliverEvents(): void {
     for (const session of this.sessions) session.deliver();
   }
 
@@ -168,11 +168,11 @@ export class FakeNode {
 
 export class FakeSession {
   readonly #node: FakeNode;
-  readonly #connection: Connection;
-  readonly #watches = new Map<number, Watching>();
+  readonly #connection: FakeConnection;
+  readonly #watches = new Map<number, FakeWatch>();
   #greeted = false;
 
-  constructor(node: FakeNode, connection: Connection) {
+  constructor(node: FakeNode, connection: FakeConnection) {
     this.#node = node;
     this.#connection = connection;
   }
@@ -229,7 +229,7 @@ export class FakeSession {
     const fate = this.#node.mute(request) ? 'mute' : this.#node.fate(request);
     const { cluster } = this.#node;
     const code = refusals[fate];
-    if (fate.endsWith('Later') && 'session' in request) cluster.later(() => this.#write(request));
+    if (fate.endsWith('Later') && 'session' in request) cluster.defer(() => this.#write(request));
     const isDone = !/^cutBefore|Later$|Undone$|^noLeader|^overloaded/.test(fate);
     if (fate === 'twice') this.#answer(request);
     const reply = isDone ? this.#answer(request) : null;
@@ -303,7 +303,7 @@ export class FakeSession {
       case 'self':
         return { kind: 'self', tag, nodeId: this.#node.id };
       case 'status':
-        return { kind: 'status', tag, report: reportOf(this.#node) };
+        return { kind: 'status', tag, report: createReport(this.#node) };
       case 'members':
       case 'join':
       case 'change':
@@ -316,10 +316,10 @@ export class FakeSession {
   #write(request: WriteRequest): NativeReply {
     const { cluster } = this.#node;
     const server = { ...limits, watchersPerConnectionMax: 9 };
-    const command = commandOf(request, { server, tree: cluster.state.limits }, systemRandom());
+    const command = toCommand(request, { server, tree: cluster.state.limits }, systemRandom());
     if (command instanceof ClusterError) return refused(request.tag, command);
     const { ackedBelow, seq, session } = request;
-    return wroteReply(request, cluster.do(command, { session, seq, ackedBelow }));
+    return toWriteReply(request, cluster.do(command, { session, seq, ackedBelow }));
   }
 
   #read(request: OfKind<'get' | 'stat' | 'list' | 'walk' | 'lease' | 'rev'>): NativeReply {
@@ -336,8 +336,8 @@ export class FakeSession {
       acceptsEmptyPages: true,
       isLate: () => false,
     };
-    const read = { view, scope: null, cursors: new Cursors(1), ageMs: () => ageMs, ...page };
-    const reply = finish(readReply(request, read));
+    const read = { view, scope: null, cursors: new CursorCache(1), ageMs: () => ageMs, ...page };
+    const reply = finish(scanNativeRead(request, read));
     return reply instanceof ClusterError ? refused(tag, reply) : reply;
   }
 
@@ -356,11 +356,11 @@ export class FakeSession {
   }
 }
 
-function errorReply(told: Partial<ErrorReply>): ErrorReply {
-  const { code = 'ERR_BAD_ARGUMENT', tag = 0 } = told;
+function errorReply(fields: Partial<ErrorReply>): ErrorReply {
+  const { code = 'ERR_BAD_ARGUMENT', tag = 0 } = fields;
   const { effect } = errorCodes[code];
   const rest = { detail: '', leaderAddress: null, oldest: null, revision: null };
-  return { kind: 'error', effect, ...rest, ...told, tag, code };
+  return { kind: 'error', effect, ...rest, ...fields, tag, code };
 }
 
 const refused = (tag: number, { code, message: detail }: ClusterError): NativeReply =>
@@ -383,7 +383,7 @@ function membersReply({ address, cluster, id }: FakeNode, tag: number): NativeRe
   };
 }
 
-const reportOf = ({ address, id, revision: at }: FakeNode) => ({
+const createReport = ({ address, id, revision: at }: FakeNode) => ({
   nodeId: id,
   boot: bootNumber(1),
   address,

@@ -63,15 +63,15 @@ describe('keys', () => {
     await world.settle();
     await orders.next();
     node.refuse = ({ kind }) => (kind === 'keys' ? 'ERR_ACCESS_DENIED' : null);
-    const asked = world.of('keys').length;
+    const requestCount = world.of('keys').length;
     for (let i = 0; i < 9; i++) {
       await many(10, () => orders.next());
       await world.clock.advance(1);
     }
-    expect(world.of('keys').length).toBe(asked + 1);
+    expect(world.of('keys').length).toBe(requestCount + 1);
     const left = many(200, () => orders.next());
     expect(await codeOf(left)).toBe('ERR_ACCESS_DENIED');
-    expect(world.of('keys').length).toBe(asked + 2);
+    expect(world.of('keys').length).toBe(requestCount + 2);
     node.refuse = () => null;
     expect(await orders.next()).toMatch(/^0/);
   });
@@ -80,10 +80,10 @@ describe('keys', () => {
     ['orders', { form: 'number' }, /"orders" has the form uuid for good/],
     ['orders', { start: 5 }, /ask for short/],
     ['Orders', {}, /has a capital letter.*take "orders"/],
-  ])('of %s with %j are rejected with advice', async (space, options, words) => {
+  ])('of %s with %j are rejected with advice', async (space, options, message) => {
     const { client } = begin();
     await client.keys('orders').next();
-    await expect(client.keys(space, options).next()).rejects.toThrow(words);
+    await expect(client.keys(space, options).next()).rejects.toThrow(message);
   });
 
   it('validate the count, the option names and the form', async () => {

@@ -16,9 +16,9 @@ describe('a lease', () => {
   it('must be a granted lease or a positive id', async () => {
     const { client, world } = begin(1);
     for (const lease of ['52', null, 0, -1, 1.5, {}] as unknown as number[]) {
-      const why = `granted lease or a positive lease id, not ${JSON.stringify(lease)}`;
-      await expect(client.set('/a', 'x', -1, { lease })).rejects.toThrow(why);
-      await expect(client.revoke(lease)).rejects.toThrow(why);
+      const message = `granted lease or a positive lease id, not ${JSON.stringify(lease)}`;
+      await expect(client.set('/a', 'x', -1, { lease })).rejects.toThrow(message);
+      await expect(client.revoke(lease)).rejects.toThrow(message);
     }
     expect(world.of('set')).toEqual([]);
   });
@@ -79,11 +79,11 @@ describe('a lease', () => {
   it('signals its loss within a second after the machine resumes', async () => {
     const world = new World(2);
     const { lost } = await world.client().grant(60_000);
-    const told = [];
-    lost.addEventListener('abort', () => told.push(world.clock.now()));
+    const abortTimes = [];
+    lost.addEventListener('abort', () => abortTimes.push(world.clock.now()));
     world.clock.sleep(3_600_000);
     await world.clock.advance(1000);
-    expect(told).toHaveLength(1);
+    expect(abortTimes).toHaveLength(1);
   });
 
   it('counts from the first attempt of its grant, which may be the one that was applied', async () => {
@@ -109,7 +109,7 @@ describe('a lease', () => {
   it('is lost as soon as the cluster reports that it does not exist', async () => {
     const { client, world } = begin(2);
     const lease = await client.grant(9000);
-    world.cluster.forget();
+    world.cluster.revokeAllLeases();
     await world.clock.advance(3000);
     expect(lease.isLost).toBe(true);
     expect(await codeOf(client.set('/a', 'x', 0, { lease }))).toBe('ERR_NO_LEASE');

@@ -68,13 +68,13 @@ describe('a lock', () => {
 
   it('rejects an invalid path before granting a lease', async () => {
     const client = world.client();
-    for (const folder of ['l', '/l/', '/a b', '/a//b']) {
-      const why = {
+    for (const directory of ['l', '/l/', '/a b', '/a//b']) {
+      const expected = {
         code: 'ERR_BAD_PATH',
-        message: expect.stringContaining(`"${folder}" is not a valid directory path: a path`),
+        message: expect.stringContaining(`"${directory}" is not a valid directory path: a path`),
       };
-      await expect(client.lock(folder)).rejects.toMatchObject(why);
-      await expect(client.leader(folder)).rejects.toMatchObject(why);
+      await expect(client.lock(directory)).rejects.toMatchObject(expected);
+      await expect(client.leader(directory)).rejects.toMatchObject(expected);
     }
     expect(world.of('grant')).toEqual([]);
   });
@@ -143,8 +143,8 @@ describe('a lock', () => {
   });
 
   it('keeps waiting while the cluster has no leader', async () => {
-    const isLed = (): boolean => world.clock.now() > 12_000;
-    node.refuse = ({ kind }) => (kind === 'walk' && !isLed() ? 'ERR_NO_LEADER' : null);
+    const hasLeader = (): boolean => world.clock.now() > 12_000;
+    node.refuse = ({ kind }) => (kind === 'walk' && !hasLeader() ? 'ERR_NO_LEADER' : null);
     const { held, outcome } = await waiter();
     await world.clock.advance(11_000);
     expect(outcome.of()).toBe('pending');

@@ -1,8 +1,8 @@
 // A registration keeps its file and lease in place through outages and interference.
 import { describe, expect, it } from 'vitest';
-import { prng } from '../../src/base/index.ts';
+import { createPrng } from '../../src/base/index.ts';
 import type { InstanceOptions } from '../../src/client/index.ts';
-import { checkedInstance, Registered } from '../../src/client/registration.ts';
+import { ActiveRegistration, validateInstance } from '../../src/client/registration.ts';
 import type { Path } from '../../src/core/paths/index.ts';
 import { codeOf, outcomeOf, World } from './world.ts';
 
@@ -102,18 +102,18 @@ describe('a registration', () => {
     );
     await Promise.all(all);
     await world.clock.advance(100);
-    world.cluster.forget();
+    world.cluster.revokeAllLeases();
     expect(world.cluster.paths('/service/web/')).toEqual([]);
     const backAt = new Set<number>();
     const startMs = world.clock.now();
-    let there = 0;
-    while (there < 30 && world.clock.now() < startMs + 20_000) {
+    let restored = 0;
+    while (restored < 30 && world.clock.now() < startMs + 20_000) {
       await world.clock.advance(100);
       const now = world.cluster.paths('/service/web/').length;
-      if (now > there) backAt.add(world.clock.now());
-      there = now;
+      if (now > restored) backAt.add(world.clock.now());
+      restored = now;
     }
-    expect(there).toBe(30);
+    expect(restored).toBe(30);
     expect(backAt.size).toBeGreaterThan(10);
     expect(world.clock.now() - startMs).toBeLessThan(lengthMs / 3 + spreadMs);
   });
@@ -134,13 +134,13 @@ describe('a registration', () => {
   it('restores its file after a deletion or an overwrite', async () => {
     const { cluster, world } = await registered();
     const lease = leaseOf(world);
-    for (const spoil of [
+    for (const interfere of [
       () => cluster.delete(file),
       () => cluster.set(file, 'by hand'),
       // The same body without the lease would never expire.
       () => cluster.set(file, `{"address":"${web.address}"}`),
     ]) {
-      spoil();
+      interfere();
       await world.settle();
       expect(cluster.textAt(file)).toBe(`{"address":"${web.address}"}`);
       expect(leaseOf(world)).toBe(lease);
@@ -236,7 +236,7 @@ describe('a registration', () => {
     expect(await waiting).toBe('ERR_CANCELLED');
     for (const node of world.nodes) node.mood = 'up';
     const registration = await outcome(world, client.register('web', web));
-    world.cluster.forget();
+    world.cluster.revokeAllLeases();
     await world.clock.advance(3400);
     await outcome(world, registration.close());
     await world.clock.advance(10_000);
@@ -266,10 +266,10 @@ describe('a registration', () => {
   it('shares keep-alive requests with the other registrations of its client', async () => {
     const world = new World();
     const client = world.client();
-    const wanted = Array.from({ length: 200 }, (_, i) =>
+    const registrations = Array.from({ length: 200 }, (_, i) =>
       client.register('web', { address: `10.0.${i >> 8}.${i & 255}:80` }),
     );
-    await outcome(world, Promise.all(wanted));
+    await outcome(world, Promise.all(registrations));
     const before = world.of('keepAlive').length;
     await world.clock.advance(30_000);
     expect(world.of('keepAlive').length - before).toBeLessThan(40);
@@ -296,10 +296,10 @@ describe('an invalid or cancelled registration', () => {
     ['web', { ports: { metrics: 0 } }, '"ports" must be'],
     ['web', { lengthMs: 10 }, 'lengthMs must be from 1000'],
     ['web', { meta: { all: 'x'.repeat(20_000) } }, 'more than 16384 bytes'],
-  ])('is rejected: %s %j', async (service, options, why) => {
+  ])('is rejected: %s %j', async (service, options, message) => {
     const world = new World();
-    const asked = world.client().register(service, { ...web, ...options });
-    await expect(asked).rejects.toThrow(why);
+    const registering = world.client().register(service, { ...web, ...options });
+    await expect(registering).rejects.toThrow(message);
     expect(world.of('set')).toEqual([]);
   });
 
@@ -307,12 +307,12 @@ describe('an invalid or cancelled registration', () => {
     const world = new World();
     const parts = {
       clock: world.clock,
-      prng: prng(1),
+      prng: createPrng(1),
       keepAlives: { add() {}, forget() {} },
       leases: { async release() {} },
     };
-    const instance = checkedInstance('web', { address: '10.0.0.5:80' });
-    const registered = new Registered(world.client(), parts, 'web', instance);
+    const instance = validateInstance('web', { address: '10.0.0.5:80' });
+    const registered = new ActiveRegistration(world.client(), parts, 'web', instance);
     const started = registered.startWithin('Cannot register web', AbortSignal.abort());
     await expect(started).rejects.toMatchObject({ code: 'ERR_CANCELLED' });
     expect(registered.lost.aborted).toBe(true);

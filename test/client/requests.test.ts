@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { limits, textOf, utf8 } from '../../src/base/index.ts';
+import { decodeUtf8, limits, utf8 } from '../../src/base/index.ts';
 import { begin, codeOf, opened, outcomeOf, settle, World } from './world.ts';
 
 const all = async <T>(items: AsyncIterable<T>): Promise<T[]> => {
-  const found: T[] = [];
-  for await (const item of items) found.push(item);
-  return found;
+  const collected: T[] = [];
+  for await (const item of items) collected.push(item);
+  return collected;
 };
 
 describe('a client of one node', () => {
@@ -15,7 +15,7 @@ describe('a client of one node', () => {
     const bytes = Uint8Array.of(0, 255, 10);
     expect(await client.set('/a', bytes, 1)).toBe(2);
     expect(await client.get('/a')).toMatchObject({ body: bytes, revision: 2 });
-    expect(textOf((await client.get('/a', { revision: 1 }))?.body ?? utf8('none'))).toBe('one');
+    expect(decodeUtf8((await client.get('/a', { revision: 1 }))?.body ?? utf8('none'))).toBe('one');
     expect(await client.delete('/a', 2)).toBe(3);
     expect(await client.get('/a')).toBe(null);
     expect(await client.nop()).toBe(4);
@@ -94,8 +94,8 @@ describe('a client of one node', () => {
     node.mute = ({ kind }) => kind === 'get';
     const abort = new AbortController();
     const { signal } = abort;
-    const most = limits.requestsPerConnectionMax;
-    const given = Array.from({ length: most + 1 }, () => codeOf(client.get('/a', { signal })));
+    const max = limits.requestsPerConnectionMax;
+    const given = Array.from({ length: max + 1 }, () => codeOf(client.get('/a', { signal })));
     const held = outcomeOf(client.rev());
     await settle();
     expect(held.of()).toBe('pending');
@@ -104,7 +104,7 @@ describe('a client of one node', () => {
     await settle();
     expect(held.of()).toBe(0);
     // The last read was cancelled while it was still queued.
-    expect(node.count('get')).toBe(most);
+    expect(node.count('get')).toBe(max);
   });
 
   it('rejects requests when its queue is full, without starving the event loop', async () => {
@@ -258,8 +258,8 @@ describe('pending requests', () => {
     const client = world.client();
     const write = outcomeOf(client.set('/a', 'x', 0));
     await world.clock.advance(5000);
-    const [asked] = node.requests.filter(({ kind }) => kind === 'set') ?? [];
-    node.say({ tag: asked?.tag ?? -1, code: 'ERR_NO_LEADER', detail: 'no quorum' });
+    const [request] = node.requests.filter(({ kind }) => kind === 'set') ?? [];
+    node.sendError({ tag: request?.tag ?? -1, code: 'ERR_NO_LEADER', detail: 'no quorum' });
     await world.clock.advance(1000);
     expect(write.of()).toMatchObject({ code: 'ERR_NO_LEADER', message: 'no quorum' });
     expect(node.count('set')).toBe(1);

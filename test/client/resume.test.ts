@@ -1,18 +1,18 @@
 // A listing that loses its revision continues where it was.
 import { expect, test } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
-import { listing } from '../../src/client/listing.ts';
+import { createListing } from '../../src/client/listing.ts';
 import { FakeTerminal } from '../cli/fake-terminal.ts';
 import { FakeCluster } from './fake-cluster.ts';
 import { serve } from './fake-server.ts';
 import { World } from './world.ts';
 
 const count = 2500;
-const pathOf = (i) => `/d/${10_000 + i}`;
+const pathAt = (i) => `/d/${10_000 + i}`;
 
 /** Fills the cluster, and compacts the revision of a walk just before its second page. Events remain. */
 function interrupt(cluster, meanwhile = () => {}) {
-  for (let i = 0; i < count; i++) cluster.set(pathOf(i), 'old');
+  for (let i = 0; i < count; i++) cluster.set(pathAt(i), 'old');
   const walks = [];
   const [node] = cluster.nodes;
   node.fate = (request) => {
@@ -27,22 +27,22 @@ function interrupt(cluster, meanwhile = () => {}) {
   return walks;
 }
 
-const resumed = [null, pathOf(999), pathOf(999), pathOf(1999)];
+const resumed = [null, pathAt(999), pathAt(999), pathAt(1999)];
 
-async function run(words) {
+async function run(args) {
   const cluster = new FakeCluster();
   const server = await serve(cluster);
   const walks = interrupt(cluster);
   const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` });
-  return { status: await doozer(words, terminal), terminal, cluster, walks };
+  return { status: await doozer(args, terminal), terminal, cluster, walks };
 }
 
 test('follow resumes, and its first result is the state of one revision', async () => {
   const world = new World();
   const { cluster } = world;
   const walks = interrupt(cluster, () => {
-    for (const i of [1, 2001]) cluster.set(pathOf(i), 'new');
-    for (const i of [2, 2002]) cluster.delete(pathOf(i));
+    for (const i of [1, 2001]) cluster.set(pathAt(i), 'new');
+    for (const i of [2, 2002]) cluster.delete(pathAt(i));
     cluster.set('/d/0', 'new');
   });
   const follow = world.client().follow('/d/*');
@@ -50,7 +50,7 @@ test('follow resumes, and its first result is the state of one revision', async 
   expect(walks).toEqual(resumed);
   expect([...files.keys()].sort()).toEqual(cluster.paths('/d/'));
   const written = [...files.values()].filter((file) => file.text() === 'new');
-  expect(written.map(({ path }) => path).sort()).toEqual(['/d/0', pathOf(1), pathOf(2001)]);
+  expect(written.map(({ path }) => path).sort()).toEqual(['/d/0', pathAt(1), pathAt(2001)]);
   cluster.delete('/d/0');
   expect((await follow.next()).value.has('/d/0')).toBe(false);
   await follow.return();
@@ -71,7 +71,7 @@ test('find fails, and says that its output is incomplete', async () => {
 test('a listing continues after an empty page', async () => {
   const pages = [[], ['a'], [], ['b']];
   const fetch = async () => ({ at: 1, ageMs: null, items: pages.shift(), more: pages.length > 0 });
-  expect(await listing(fetch, (name) => name, null).toArray()).toEqual(['a', 'b']);
+  expect(await createListing(fetch, (name) => name, null).toArray()).toEqual(['a', 'b']);
 });
 
 test('`after` also works with an older node, which only knows offsets', async () => {
@@ -79,5 +79,5 @@ test('`after` also works with an older node, which only knows offsets', async ()
   const fetch = async ({ offset }) => {
     return { at: 1, ageMs: null, items: names.slice(offset, offset + 2), more: offset + 2 < 5 };
   };
-  expect(await listing(fetch, (name) => name, 'c').toArray()).toEqual(['d', 'e']);
+  expect(await createListing(fetch, (name) => name, 'c').toArray()).toEqual(['d', 'e']);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ClusterError, type Effect, type ErrorCode, leaseId } from '../../src/base/index.ts';
-import { type RetryDecision, retryAfter } from '../../src/client/retry.ts';
+import { decideRetry, type RetryDecision } from '../../src/client/retry.ts';
 import { Session } from '../../src/client/session.ts';
 
 type Row = readonly [
@@ -11,7 +11,7 @@ type Row = readonly [
   decision: RetryDecision,
 ];
 
-const because = (code: ErrorCode, effect: Effect) => new ClusterError(code, 'no', { effect });
+const createError = (code: ErrorCode, effect: Effect) => new ClusterError(code, 'no', { effect });
 
 describe('the retry decision for a rejected attempt', () => {
   it.each<Row>([
@@ -34,8 +34,8 @@ describe('the retry decision for a rejected attempt', () => {
     ['ERR_REQUEST_NUMBER', 'unknown', true, false, 'fail'],
   ])('with a request number: %s, effect %s, decided %s, in doubt %s: %s', (...row) => {
     const [code, effect, decided, mayHaveRun, decision] = row;
-    const refusal = { why: because(code, effect), decided, mayHaveRun };
-    expect(retryAfter(refusal, true)).toBe(decision);
+    const refusal = { why: createError(code, effect), decided, mayHaveRun };
+    expect(decideRetry(refusal, true)).toBe(decision);
   });
 
   it.each<readonly [ErrorCode, Effect, RetryDecision]>([
@@ -44,8 +44,8 @@ describe('the retry decision for a rejected attempt', () => {
     ['ERR_MEMBERSHIP_REFUSED', 'none', 'fail'],
     ['ERR_REV_MISMATCH', 'none', 'fail'],
   ])('without a request number: %s, effect %s: %s', (code, effect, decision) => {
-    const refusal = { why: because(code, effect), decided: false, mayHaveRun: false };
-    expect(retryAfter(refusal, false)).toBe(decision);
+    const refusal = { why: createError(code, effect), decided: false, mayHaveRun: false };
+    expect(decideRetry(refusal, false)).toBe(decision);
   });
 });
 
@@ -53,10 +53,10 @@ describe('S3: the numbers of a session', () => {
   it('increase, span less than the window, and acknowledge everything below the lowest open one', () => {
     const session = new Session(leaseId(7), 3);
     expect([session.take(), session.take(), session.take()]).toEqual([1, 2, 3]);
-    expect(session.hasRoom).toBe(false);
+    expect(session.hasCapacity).toBe(false);
     session.close(2);
     session.close(3);
-    expect(session.hasRoom).toBe(false);
+    expect(session.hasCapacity).toBe(false);
     expect(session.inSession(1)).toEqual({ session: 7, seq: 1, ackedBelow: 1 });
     session.close(1);
     expect(session.take()).toBe(4);
@@ -68,7 +68,7 @@ describe('S3: the numbers of a session', () => {
     session.take();
     session.take();
     session.close(2, true);
-    expect(session.hasRoom).toBe(false);
+    expect(session.hasCapacity).toBe(false);
     session.close(1);
     expect(session.take()).toBe(3);
     expect(session.inSession(3)).toMatchObject({ ackedBelow: 3 });

@@ -1,7 +1,7 @@
 // A client's view of a service, as instances and the cluster come and go.
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import { must, prng } from '../../src/base/index.ts';
+import { createPrng, must } from '../../src/base/index.ts';
 import { pickByWeight, type Service } from '../../src/client/index.ts';
 import { codeOf, World } from './world.ts';
 
@@ -142,7 +142,7 @@ describe('a service', () => {
 });
 
 it('picks by weight', () => {
-  const random = prng(7);
+  const random = createPrng(7);
   const all = [{ weight: 100 }, { weight: 10 }, { weight: 300 }];
   const counts = all.map(() => 0);
   for (let i = 0; i < 4100; i++) {

@@ -30,7 +30,7 @@ describe('a write in a session', () => {
       const copies = world.of('count');
       expect(new Set(copies.map(({ seq }) => seq)).size).toBe(1);
       expect(copies.length).toBe(fate === 'twice' ? 1 : 2);
-      world.cluster.late();
+      world.cluster.applyDeferred();
       expect(world.cluster.textAt('/n')).toBe('1');
     },
   );
@@ -70,7 +70,7 @@ describe('a write in a session', () => {
     await settle();
     expect(write.of()).toMatchObject({ code: 'ERR_CANCELLED', effect: 'unknown' });
     await client.nop();
-    world.cluster.late();
+    world.cluster.applyDeferred();
     expect(world.cluster.textAt('/a')).toBe(null);
   });
 
@@ -104,7 +104,7 @@ describe('a write in a session', () => {
   it('is retried in a new session if the old one is lost and the write had no effect', async () => {
     const { client, world } = begin(2);
     await client.nop();
-    world.cluster.forget();
+    world.cluster.revokeAllLeases();
     expect(await client.count('/n', 1)).toMatchObject({ value: 1 });
     expect(world.of('count').map(({ seq }) => seq)).toEqual([2, 1]);
     expect(world.of('grant').length).toBe(2);
@@ -113,7 +113,7 @@ describe('a write in a session', () => {
   it('shares one new session with other writes that find the old one lost, however late', async () => {
     const { client, world } = begin();
     await client.nop();
-    world.cluster.forget();
+    world.cluster.revokeAllLeases();
     world.fates('count', 'slow');
     const late = outcomeOf(client.count('/n', 1));
     await settle();
@@ -130,7 +130,7 @@ describe('a write in a session', () => {
     for (const node of world.nodes) {
       node.fate = ({ kind }) => {
         if (kind !== 'count' || world.of('count').length > 1) return 'answer';
-        queueMicrotask(() => world.cluster.forget());
+        queueMicrotask(() => world.cluster.revokeAllLeases());
         return 'cutAfter';
       };
     }
@@ -282,46 +282,47 @@ describe('under random faults of requests and responses', () => {
     const property = fc.asyncProperty(
       fc.array(step, { maxLength: 40 }),
       fc.integer({ min: 1, max: 6 }),
-      async (drawn, abreast) => {
+      async (drawn, concurrency) => {
         const steps = [...drawn];
         const world = new World(3);
         for (const node of world.nodes) {
           node.fate = ({ kind }) => {
             if (kind === 'ping') return 'answer';
             const next = steps.shift();
-            if (next?.forget) world.cluster.forget();
-            if (next?.late) world.cluster.late();
+            if (next?.forget) world.cluster.revokeAllLeases();
+            if (next?.late) world.cluster.applyDeferred();
             return next?.fate ?? 'answer';
           };
         }
         const client = world.client({ requestTimeoutMs: 2500 });
-        let began = 0;
-        const told: { readonly path: string; readonly outcome: 'done' | 'not' | 'unknown' }[] = [];
-        const workers = Array.from({ length: abreast }, async () => {
-          while (began < 12) {
-            const path = `/n/${began++}`;
+        let started = 0;
+        const reported: { readonly path: string; readonly outcome: 'done' | 'not' | 'unknown' }[] =
+          [];
+        const workers = Array.from({ length: concurrency }, async () => {
+          while (started < 12) {
+            const path = `/n/${started++}`;
             try {
               const { value } = await client.count(path, 1);
               expect(value).toBe(1);
-              told.push({ path, outcome: 'done' });
+              reported.push({ path, outcome: 'done' });
             } catch (error) {
               if (!(error instanceof ClusterError)) throw error;
-              told.push({ path, outcome: error.effect === 'none' ? 'not' : 'unknown' });
+              reported.push({ path, outcome: error.effect === 'none' ? 'not' : 'unknown' });
             }
           }
         });
         const all = outcomeOf(Promise.all(workers));
         await soon(world, () => all.of() !== 'pending');
-        expect(all.of()).toHaveLength(abreast);
-        const before = new Map(told.map(({ path }) => [path, world.cluster.textAt(path)]));
+        expect(all.of()).toHaveLength(concurrency);
+        const before = new Map(reported.map(({ path }) => [path, world.cluster.textAt(path)]));
         // A later write acknowledges the abandoned numbers, so their delayed attempts can never
         // run.
         steps.length = 0;
         const passed = outcomeOf(client.nop());
         await soon(world, () => passed.of() !== 'pending');
         expect(passed.of()).toBeGreaterThan(0);
-        world.cluster.late();
-        for (const { outcome, path } of told) {
+        world.cluster.applyDeferred();
+        for (const { outcome, path } of reported) {
           const text = world.cluster.textAt(path);
           if (outcome === 'done') expect(text).toBe('1');
           else if (outcome === 'not') expect(text).toBe(null);

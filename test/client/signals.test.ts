@@ -85,14 +85,14 @@ const numbered = [
 ] as const;
 
 /** The expected outcome of an abort. A stream ends without an error. */
-const ended = (name: string): unknown =>
+const expectedOutcome = (name: string): unknown =>
   ['watch', 'follow', 'observe'].includes(name)
     ? { done: true }
     : {
-        ...{ code: 'ERR_CANCELLED', cause: why },
+        ...{ code: 'ERR_CANCELLED', cause: abortReason },
         ...(['get', 'wait', 'service'].includes(name) && { effect: 'none' }),
       };
-const why = new Error('enough');
+const abortReason = new Error('enough');
 
 /** Starts a wait, aborts its signal, and returns the outcome. */
 async function aborted<T>(begin: (signal: AbortSignal) => Promise<T>): Promise<unknown> {
@@ -100,7 +100,7 @@ async function aborted<T>(begin: (signal: AbortSignal) => Promise<T>): Promise<u
   const outcome = outcomeOf(begin(abort.signal));
   await settle();
   expect(outcome.of()).toBe('pending');
-  abort.abort(why);
+  abort.abort(abortReason);
   await settle();
   return outcome.of();
 }
@@ -119,7 +119,7 @@ describe('a signal', () => {
     it('cancels the call while no node is reachable', async () => {
       const client = new World(0).client();
       const outcome = await aborted((signal) => begin(client, { signal }));
-      expect(outcome).toMatchObject(ended(name) as object);
+      expect(outcome).toMatchObject(expectedOutcome(name) as object);
     });
 
     it('cancels the call while the node does not respond', async () => {
@@ -131,7 +131,7 @@ describe('a signal', () => {
       const client = world.client();
       const outcome = await aborted((signal) => begin(client, { signal }));
       expect(node?.requests.length).toBeGreaterThan(0);
-      expect(outcome).toMatchObject(ended(name) as object);
+      expect(outcome).toMatchObject(expectedOutcome(name) as object);
     });
 
     it.each([
@@ -148,9 +148,9 @@ describe('a signal', () => {
       const world = new World();
       const [node] = world.nodes;
       const client = world.client();
-      const outcome = outcomeOf(begin(client, { signal: AbortSignal.abort(why) }));
+      const outcome = outcomeOf(begin(client, { signal: AbortSignal.abort(abortReason) }));
       await settle();
-      expect(outcome.of()).toMatchObject(ended(name) as object);
+      expect(outcome.of()).toMatchObject(expectedOutcome(name) as object);
       expect(node?.requests).toEqual([]);
     });
   });

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { must, textOf } from '../../src/base/index.ts';
+import { decodeUtf8, must } from '../../src/base/index.ts';
 import { type Event, oldestRevision } from '../../src/client/index.ts';
 import { begin, codeOf, outcomeOf, settle, World } from './world.ts';
 
 /** Reads `events` in the background. */
-function revisionsOf(events: AsyncIterable<Event>) {
+function collectRevisions(events: AsyncIterable<Event>) {
   const revisions: number[] = [];
   const end = outcomeOf(
     (async () => {
@@ -22,7 +22,7 @@ describe('a watch', () => {
     const world = new World();
     for (const body of ['1', '2', '3']) world.cluster.set('/a', body);
     const watch = world.client().watch('/a', { from: 2 });
-    expect(textOf((await watch.next()).value?.body ?? new Uint8Array())).toBe('2');
+    expect(decodeUtf8((await watch.next()).value?.body ?? new Uint8Array())).toBe('2');
     expect((await watch.next()).value?.revision).toBe(3);
     const next = outcomeOf(watch.next());
     await settle();
@@ -36,15 +36,15 @@ describe('a watch', () => {
     const world = new World();
     for (const path of ['/a', '/b', '/a', '/a', '/b']) world.cluster.set(path, '');
     const client = world.client();
-    const ofTo = async (to: number) => {
-      const { revisions, end } = revisionsOf(client.watch('/a', { from: 1, to }));
+    const watchUpTo = async (to: number) => {
+      const { revisions, end } = collectRevisions(client.watch('/a', { from: 1, to }));
       await settle();
       return { revisions, isOver: end() !== 'pending' };
     };
-    expect(await ofTo(3)).toEqual({ revisions: [1, 3], isOver: true });
-    expect(await ofTo(2)).toEqual({ revisions: [1], isOver: true });
-    expect(await ofTo(5)).toEqual({ revisions: [1, 3, 4], isOver: true });
-    expect(await ofTo(6)).toEqual({ revisions: [1, 3, 4], isOver: false });
+    expect(await watchUpTo(3)).toEqual({ revisions: [1, 3], isOver: true });
+    expect(await watchUpTo(2)).toEqual({ revisions: [1], isOver: true });
+    expect(await watchUpTo(5)).toEqual({ revisions: [1, 3, 4], isOver: true });
+    expect(await watchUpTo(6)).toEqual({ revisions: [1, 3, 4], isOver: false });
   });
 
   it('ends immediately if `to` is in the past and `from` is omitted', async () => {
@@ -59,7 +59,7 @@ describe('a watch', () => {
   it('starts after the current revision by default', async () => {
     const world = new World();
     world.cluster.set('/a', 'old');
-    const { revisions } = revisionsOf(world.client().watch('/**'));
+    const { revisions } = collectRevisions(world.client().watch('/**'));
     await settle();
     await settle();
     world.cluster.set('/a', 'new');
@@ -71,7 +71,7 @@ describe('a watch', () => {
     const world = new World(3);
     const nodes = world.nodes;
     const client = world.client({ addresses: nodes.map(({ address }) => address) });
-    const { revisions } = revisionsOf(client.watch('/**', { from: 1 }));
+    const { revisions } = collectRevisions(client.watch('/**', { from: 1 }));
     for (let round = 0; round < 12; round++) {
       for (let i = 0; i < 5; i++) world.cluster.set(`/k${i}`, `${round}`);
       await world.clock.advance(100);
@@ -88,7 +88,7 @@ describe('a watch', () => {
     const world = new World(2);
     const [first, second] = world.nodes;
     const client = world.client();
-    const { revisions } = revisionsOf(client.watch('/**', { from: 1 }));
+    const { revisions } = collectRevisions(client.watch('/**', { from: 1 }));
     for (let i = 0; i < 10; i++) world.cluster.set('/a', `${i}`);
     await settle();
     second.appliedThrough = 4;
@@ -98,7 +98,7 @@ describe('a watch', () => {
     await settle();
     expect(revisions).toEqual(upTo(10));
     second.appliedThrough = Number.POSITIVE_INFINITY;
-    second.news();
+    second.deliverEvents();
     await settle();
     expect(revisions).toEqual(upTo(11));
   });
@@ -106,7 +106,7 @@ describe('a watch', () => {
   it('drops duplicate events from a node', async () => {
     const world = new World(2);
     const [first, second] = world.nodes;
-    const { revisions } = revisionsOf(world.client().watch('/**', { from: 1 }));
+    const { revisions } = collectRevisions(world.client().watch('/**', { from: 1 }));
     for (let i = 0; i < 10; i++) world.cluster.set('/a', `${i}`);
     await settle();
     second.repeats = 5;
@@ -122,7 +122,7 @@ describe('a watch', () => {
     const [first, second] = world.nodes;
     first.marksProgress = true;
     const client = world.client();
-    const { revisions } = revisionsOf(client.watch('/rare', { from: 1 }));
+    const { revisions } = collectRevisions(client.watch('/rare', { from: 1 }));
     world.cluster.set('/rare', '');
     for (let i = 0; i < 11; i++) world.cluster.set('/a', '');
     await settle();
@@ -140,7 +140,7 @@ describe('a watch', () => {
     const world = new World();
     for (let i = 0; i < 9; i++) world.cluster.set('/a', '');
     world.cluster.oldest = 6;
-    const { end, revisions } = revisionsOf(world.client().watch('/**', { from: 3 }));
+    const { end, revisions } = collectRevisions(world.client().watch('/**', { from: 3 }));
     await settle();
     expect(end()).toMatchObject({ code: 'ERR_COMPACTED' });
     expect(oldestRevision(end())).toBe(6);
@@ -157,7 +157,7 @@ describe('a watch', () => {
     node.die();
     await world.clock.advance(1000);
     expect(second.count('watch')).toBe(1);
-    const { end, revisions } = revisionsOf(watch);
+    const { end, revisions } = collectRevisions(watch);
     await settle();
     expect(revisions).toEqual(upTo(5));
     expect(end()).toMatchObject({ code: 'ERR_COMPACTED' });
@@ -209,12 +209,14 @@ describe('a watch', () => {
   it('ends without an error when its signal is aborted', async () => {
     const world = new World();
     const abort = new AbortController();
-    const { end } = revisionsOf(world.client().watch('/**', { from: 1, signal: abort.signal }));
+    const { end } = collectRevisions(
+      world.client().watch('/**', { from: 1, signal: abort.signal }),
+    );
     await settle();
     abort.abort();
     await settle();
     expect(end()).toBe(undefined);
-    const never = revisionsOf(world.client().watch('/**', { signal: abort.signal }));
+    const never = collectRevisions(world.client().watch('/**', { signal: abort.signal }));
     await settle();
     expect(never.end()).toBe(undefined);
   });
@@ -234,7 +236,7 @@ describe('a watch', () => {
     world.cluster.set('/a', '');
     let refusals = 2;
     node.refuse = ({ kind }) => (kind === 'watch' && refusals-- > 0 ? 'ERR_OVERLOADED' : null);
-    const { revisions } = revisionsOf(world.client().watch('/**', { from: 1 }));
+    const { revisions } = collectRevisions(world.client().watch('/**', { from: 1 }));
     await world.clock.advance(1000);
     expect(revisions).toEqual([1]);
   });
@@ -242,13 +244,13 @@ describe('a watch', () => {
 
 describe('follow()', () => {
   /** Records the contents of the map after each change. */
-  const copiesOf = (world: World, glob: string, signal?: AbortSignal) => {
+  const collectCopies = (world: World, glob: string, signal?: AbortSignal) => {
     const copies: string[] = [];
     const files = world.client().follow(glob, signal && { signal });
     const end = outcomeOf(
       (async () => {
         for await (const copy of files) {
-          copies.push([...copy].map(([path, { body }]) => `${path}=${textOf(body)}`).join(' '));
+          copies.push([...copy].map(([path, { body }]) => `${path}=${decodeUtf8(body)}`).join(' '));
         }
       })(),
     );
@@ -260,7 +262,7 @@ describe('follow()', () => {
     world.cluster.set('/d/a', '1');
     world.cluster.set('/else', 'x');
     const abort = new AbortController();
-    const { copies, end } = copiesOf(world, '/d/**', abort.signal);
+    const { copies, end } = collectCopies(world, '/d/**', abort.signal);
     await world.clock.advance(0);
     world.cluster.set('/d/b', '2');
     world.cluster.set('/else', 'y');
@@ -275,7 +277,7 @@ describe('follow()', () => {
   it('reads the files again after a compaction, and waits while there is no leader', async () => {
     const world = new World();
     const [node] = world.nodes;
-    const { copies, end } = copiesOf(world, '/**');
+    const { copies, end } = collectCopies(world, '/**');
     await world.clock.advance(0);
     node.cut();
     world.cluster.set('/a', '1');
@@ -295,7 +297,7 @@ describe('follow()', () => {
 
   it('throws a permanent error', async () => {
     const world = new World();
-    const { end } = copiesOf(world, '[');
+    const { end } = collectCopies(world, '[');
     await world.clock.advance(0);
     expect(end()).toMatchObject({ code: 'ERR_BAD_GLOB' });
   });

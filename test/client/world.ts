@@ -1,5 +1,5 @@
-import { ClusterError, must, prng } from '../../src/base/index.ts';
-import { Client, type ClientOptions, type ClientParts } from '../../src/client/index.ts';
+import { ClusterError, createPrng, must } from '../../src/base/index.ts';
+import { Client, type ClientDeps, type ClientOptions } from '../../src/client/index.ts';
 import type { Dial, Socket } from '../../src/io/interfaces/index.ts';
 import type { NativeRequest } from '../../src/protocol/native/index.ts';
 import { FakeClock } from '../support/fake-clock.ts';
@@ -24,10 +24,10 @@ class ClientClock extends FakeClock {
   /**
    * Advances time until `done` returns true or the limit is reached, and returns the elapsed time.
    */
-  async runUntil(done: () => boolean, mostMs: number): Promise<number> {
+  async runUntil(done: () => boolean, maxMs: number): Promise<number> {
     const startedAt = this.now();
     await settle();
-    while (!done() && this.now() - startedAt < mostMs) await this.advance(10);
+    while (!done() && this.now() - startedAt < maxMs) await this.advance(10);
     return this.now() - startedAt;
   }
 }
@@ -44,9 +44,9 @@ export class World {
     this.nodes = Array.from({ length: count }, (_, i) => this.cluster.node(`n${i + 1}:1`));
   }
 
-  client(options: Partial<ClientOptions> = {}, seed = 1, more: Partial<ClientParts> = {}): Client {
+  client(options: Partial<ClientOptions> = {}, seed = 1, more: Partial<ClientDeps> = {}): Client {
     const { clock } = this;
-    const parts = { clock, dial: this.dial, prng: prng(seed), ...more };
+    const parts = { clock, dial: this.dial, prng: createPrng(seed), ...more };
     return new Client(parts, { addresses: ['n1:1'], ...options });
   }
 
@@ -94,17 +94,17 @@ export class World {
   };
 }
 
-type Wanted = Parameters<World['client']>;
+type ClientArguments = Parameters<World['client']>;
 
 /** Creates `count` nodes and a client that has not connected yet. */
-export function begin(count = 1, ...wanted: Wanted) {
+export function begin(count = 1, ...args: ClientArguments) {
   const world = new World(count);
-  return { world, client: world.client(...wanted), node: world.nodes[0] as FakeNode };
+  return { world, client: world.client(...args), node: world.nodes[0] as FakeNode };
 }
 
 /** Also connects the client. `here` is its node, and `there` is the first of the `others`. */
-export async function opened(count = 1, ...wanted: Wanted) {
-  const begun = begin(count, ...wanted);
+export async function opened(count = 1, ...args: ClientArguments) {
+  const begun = begin(count, ...args);
   await begun.client.open();
   const here = must(begun.world.connected(), 'the client is connected');
   const others = begun.world.nodes.filter((node) => node !== here);
@@ -112,7 +112,7 @@ export async function opened(count = 1, ...wanted: Wanted) {
 }
 
 /** The interface that a fake socket needs from a node. */
-type Listener = {
+type FakeEndpoint = {
   readonly connect: (connection: {
     readonly send: (bytes: Uint8Array) => void;
     readonly close: (reason: string) => void;
@@ -120,18 +120,18 @@ type Listener = {
 };
 
 /** Creates a fake socket. Like a real one, it delivers asynchronously in both directions. */
-export function socketTo(node: Listener): Socket {
+export function socketTo(node: FakeEndpoint): Socket {
   let message: (bytes: Uint8Array) => void = () => undefined;
   let closed: (reason: string) => void = () => undefined;
-  let over = false;
+  let isClosed = false;
   const session = node.connect({
     send: (bytes) => {
-      setImmediate(() => over || message(bytes));
+      setImmediate(() => isClosed || message(bytes));
     },
     close: (reason) => {
       setImmediate(() => {
-        if (over) return;
-        over = true;
+        if (isClosed) return;
+        isClosed = true;
         closed(reason);
       });
     },
@@ -139,7 +139,7 @@ export function socketTo(node: Listener): Socket {
   return {
     send: (bytes) => {
       const copy = Uint8Array.from(bytes);
-      setImmediate(() => over || session.received(copy));
+      setImmediate(() => isClosed || session.received(copy));
     },
     onMessage: (handler) => {
       message = handler;
@@ -148,8 +148,8 @@ export function socketTo(node: Listener): Socket {
       closed = handler;
     },
     close: () => {
-      if (over) return;
-      over = true;
+      if (isClosed) return;
+      isClosed = true;
       session.gone();
     },
   };

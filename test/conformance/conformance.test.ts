@@ -2,11 +2,11 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { DaemonOptions } from '../../src/server/daemon/index.ts';
 import { type Case, caseFiles, readCases, type Setting } from './support/cases.ts';
-import { FourKinds, kinds } from './support/four-kinds.ts';
+import { ConformanceCluster, kinds } from './support/cluster.ts';
 import { runCase } from './support/run.ts';
 
 /** The extra daemon options for each setting. */
-const started: Readonly<Record<Setting, Partial<DaemonOptions>>> = {
+const optionsBySetting: Readonly<Record<Setting, Partial<DaemonOptions>>> = {
   plain: {},
   rw: { secrets: { rw: 'change', ro: '' } },
   both: { secrets: { rw: 'change', ro: 'look' } },
@@ -14,15 +14,15 @@ const started: Readonly<Record<Setting, Partial<DaemonOptions>>> = {
 };
 const files = new Map(caseFiles.map((file) => [file, readCases(file)]));
 const cases = [...files.values()].flat();
-const settings = Object.keys(started) as Setting[];
-const clusters = new Map<Setting, FourKinds>();
+const settings = Object.keys(optionsBySetting) as Setting[];
+const clusters = new Map<Setting, ConformanceCluster>();
 
-const connectionsOf = (setting: Setting): number =>
+const countConnections = (setting: Setting): number =>
   cases
     .filter((item) => item.setting === setting)
     .reduce((sum, { steps }) => sum + new Set(steps.map((step) => step.connection)).size, 0);
 
-function clusterOf(item: Case): FourKinds {
+function getCluster(item: Case): ConformanceCluster {
   const cluster = clusters.get(item.setting);
   if (cluster === undefined)
     throw new Error(`no cluster was started for the setting "${item.setting}"`);
@@ -33,7 +33,10 @@ describe(`the conformance suite, ${cases.length} cases`, () => {
   beforeAll(async () => {
     await Promise.all(
       settings.map(async (setting) => {
-        const cluster = await FourKinds.start(connectionsOf(setting), started[setting]);
+        const cluster = await ConformanceCluster.start(
+          countConnections(setting),
+          optionsBySetting[setting],
+        );
         clusters.set(setting, cluster);
         if (setting === 'forgetful') await cluster.pass(30);
       }),
@@ -47,7 +50,7 @@ describe(`the conformance suite, ${cases.length} cases`, () => {
     test.each(kinds)(`${file}: ${items.length} cases pass on a node of kind %s`, async (kind) => {
       const faults: string[] = [];
       for (const item of items) {
-        const cluster = clusterOf(item);
+        const cluster = getCluster(item);
         await cluster.clear();
         const fault = await runCase(item, () => cluster.dial(kind));
         if (fault !== null) faults.push(fault);

@@ -1,11 +1,11 @@
 // Tests the conformance runner itself, to show that it can detect a failure.
 import { createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { addressOf, listenOn } from '../../src/io/system/index.ts';
+import { getBoundAddress, listenOn } from '../../src/io/system/index.ts';
 import type { Case, Step } from './support/cases.ts';
+import { FrameSocket } from './support/frame-socket.ts';
 import { runCase } from './support/run.ts';
-import { fill, match, say } from './support/template.ts';
-import { Wire } from './support/wire.ts';
+import { fill, fillAnnotation, match } from './support/template.ts';
 
 const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex');
 const none = new Map();
@@ -17,7 +17,7 @@ describe('byte templates', () => {
     expect(match('{len} 18{R}', hex('00000003 18ac02'), bound ?? none)).not.toBeNull();
     expect(match('{len} 18{R}', hex('00000003 18ad02'), bound ?? none)).toBeNull();
     expect(match('{len} 18{R+1}', hex('00000003 18ad02'), bound ?? none)).not.toBeNull();
-    expect(say('rev={R+1} len={S}', bound ?? none)).toBe('rev=301 len={S}');
+    expect(fillAnnotation('rev={R+1} len={S}', bound ?? none)).toBe('rev=301 len={S}');
     expect(() => fill('18{S}', none)).toThrow('{S} is not bound');
   });
 
@@ -61,7 +61,7 @@ describe('a case', () => {
     const item: Case = {
       ...{ name: 'n', file: 'f', line: 0, differs: null, setting: 'plain', steps },
     };
-    return runCase(item, () => Wire.open(addressOf(server)));
+    return runCase(item, () => FrameSocket.open(getBoundAddress(server)));
   };
 
   test('passes when all frames match, in fixed or any order', async () => {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ClusterError, must, textOf, utf8 } from '../../src/base/index.ts';
+import { ClusterError, decodeUtf8, must, utf8 } from '../../src/base/index.ts';
 import type { Disk, DiskFile } from '../../src/io/interfaces/index.ts';
 
 export type DiskUnderTest = { readonly disk: Disk; readonly dispose: () => Promise<void> };
@@ -25,7 +25,7 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       if (file === null) return null;
       const bytes = await file.read(0, await file.size());
       await file.close();
-      return textOf(bytes);
+      return decodeUtf8(bytes);
     };
 
     test('returns null for a missing file', async () => {
@@ -48,7 +48,7 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
     test('writes buffers consecutively from the position', async () => {
       const file = await create('a', 'xxxxxxxx');
       await file.write(2, [utf8('12'), utf8(''), utf8('345')]);
-      expect(textOf(await file.read(0, 100))).toBe('xx12345x');
+      expect(decodeUtf8(await file.read(0, 100))).toBe('xx12345x');
       await file.write(6, [utf8('abcd')]);
       expect(await file.size()).toBe(10);
       await file.sync();
@@ -60,14 +60,14 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       const file = await create('a');
       const parts = Array.from({ length: 3000 }, (_, i) => utf8(`${i};`));
       await file.write(0, parts);
-      const whole = parts.map(textOf).join('');
-      expect(textOf(await file.read(0, whole.length))).toBe(whole);
+      const whole = parts.map(decodeUtf8).join('');
+      expect(decodeUtf8(await file.read(0, whole.length))).toBe(whole);
       await file.close();
     });
 
     test('returns a short read at the end of a file, and nothing beyond it', async () => {
       const file = await create('a', 'hello');
-      expect(textOf(await file.read(3, 10))).toBe('lo');
+      expect(decodeUtf8(await file.read(3, 10))).toBe('lo');
       expect(await file.read(5, 10)).toHaveLength(0);
       expect(await file.read(50, 10)).toHaveLength(0);
       await file.close();
@@ -95,10 +95,10 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       await (await create('new', 'new')).close();
       const open = must(await disk.open('old', 'read'), 'the file exists');
       await disk.rename('new', 'old');
-      await disk.syncFolder('');
+      await disk.syncDirectory('');
       expect(await textAt('old')).toBe('new');
       expect(await disk.exists('new')).toBe(false);
-      expect(textOf(await open.read(0, 10))).toBe('old');
+      expect(decodeUtf8(await open.read(0, 10))).toBe('old');
       await open.close();
     });
 
@@ -107,19 +107,19 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       const open = must(await disk.open('a', 'read'), 'the file exists');
       await disk.remove('a');
       expect(await disk.open('a', 'read')).toBeNull();
-      expect(textOf(await open.read(0, 10))).toBe('text');
+      expect(decodeUtf8(await open.read(0, 10))).toBe('text');
       await open.close();
     });
 
     test('creates directories with their parents, lists them in order, and moves and removes them recursively', async () => {
-      await disk.makeFolder('x/y');
-      await disk.makeFolder('x/y');
+      await disk.makeDirectory('x/y');
+      await disk.makeDirectory('x/y');
       await (await create('x/y/b')).close();
       await (await create('x/y/a', 'a')).close();
       expect(await disk.list('x/y')).toEqual(['a', 'b']);
       expect(await disk.list('')).toContain('x');
       expect(await disk.list('nowhere')).toEqual([]);
-      await disk.makeFolder('z');
+      await disk.makeDirectory('z');
       await disk.rename('x', 'z/x');
       expect(await textAt('z/x/y/a')).toBe('a');
       expect(await disk.exists('x')).toBe(false);

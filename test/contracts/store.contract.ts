@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { prng, utf8 } from '../../src/base/index.ts';
+import { createPrng, utf8 } from '../../src/base/index.ts';
 import type { ObjectStore, StoredObject } from '../../src/io/interfaces/index.ts';
-import { holdsClaims } from '../../src/io/object-store/index.ts';
+import { supportsExclusiveClaims } from '../../src/io/object-store/index.ts';
 
-export async function listed(
+export async function listObjects(
   store: ObjectStore,
   prefix = '',
   after?: string,
@@ -13,8 +13,8 @@ export async function listed(
   return found;
 }
 
-export const namesOf = async (store: ObjectStore, prefix = '', after?: string) =>
-  (await listed(store, prefix, after)).map((object) => object.name);
+export const listNames = async (store: ObjectStore, prefix = '', after?: string) =>
+  (await listObjects(store, prefix, after)).map((object) => object.name);
 
 /**
  * Registers the tests that every `ObjectStore` implementation must pass. `open` must return an
@@ -47,7 +47,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     await store.create('a/object', utf8('same'));
     await store.create('a/object', utf8('same'));
     expect(await store.read('a/object')).toEqual(utf8('same'));
-    expect(await namesOf(store)).toEqual(['a/object']);
+    expect(await listNames(store)).toEqual(['a/object']);
   });
 
   test('grants a name to exactly one of many concurrent claims', async () => {
@@ -66,8 +66,8 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
 
   test('passes the holdsClaims probe, which leaves no objects behind', async () => {
     const store = await open();
-    expect(await holdsClaims(store)).toBe(true);
-    expect(await listed(store)).toEqual([]);
+    expect(await supportsExclusiveClaims(store)).toBe(true);
+    expect(await listObjects(store)).toEqual([]);
   });
 
   test('lists names in byte order, with sizes and times', async () => {
@@ -76,7 +76,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     const names = ['a', 'b-c/x', 'b/x', 'b/y/z', 'b.c/x', 'b0', 'B', 'b=/_', 'c/0-9'];
     for (const name of names) await store.create(name, utf8(name));
     const sorted = [...names].sort();
-    const found = await listed(store);
+    const found = await listObjects(store);
     expect(found.map((object) => object.name)).toEqual(sorted);
     for (const object of found) {
       expect(object.bytes).toBe(object.name.length);
@@ -84,11 +84,11 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
       expect(object.storedMs).toBeGreaterThan(before - 2000);
       expect(object.storedMs).toBeLessThan(before + 60_000);
     }
-    expect(await namesOf(store, 'b')).toEqual(sorted.filter((name) => name.startsWith('b')));
-    expect(await namesOf(store, 'b/')).toEqual(['b/x', 'b/y/z']);
-    expect(await namesOf(store, 'b/y/z')).toEqual(['b/y/z']);
-    expect(await namesOf(store, 'd')).toEqual([]);
-    expect(await namesOf(store, 'none/at/all')).toEqual([]);
+    expect(await listNames(store, 'b')).toEqual(sorted.filter((name) => name.startsWith('b')));
+    expect(await listNames(store, 'b/')).toEqual(['b/x', 'b/y/z']);
+    expect(await listNames(store, 'b/y/z')).toEqual(['b/y/z']);
+    expect(await listNames(store, 'd')).toEqual([]);
+    expect(await listNames(store, 'none/at/all')).toEqual([]);
   });
 
   test('lists only the top-level directories', async () => {
@@ -98,7 +98,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
   });
 
   test('lists random names after any name', async () => {
-    const random = prng(7);
+    const random = createPrng(7);
     const store = await open();
     const word = () =>
       Array.from({ length: 1 + random.below(3) }, () => 'ab0-_=.Z'.charAt(random.below(8)))
@@ -115,7 +115,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     for (let i = 0; i < 20; i++) {
       const prefix = random.below(2) === 0 ? '' : sorted[random.below(40)]!.slice(0, 2);
       const after = random.below(2) === 0 ? sorted[random.below(40)]! : word();
-      expect(await namesOf(store, prefix, after)).toEqual(
+      expect(await listNames(store, prefix, after)).toEqual(
         sorted.filter((name) => name.startsWith(prefix) && name > after),
       );
     }
@@ -125,7 +125,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     const store = await open();
     for (const name of ['a/1', 'a/2', 'b/c/3']) await store.create(name, utf8(name));
     await store.remove(['a/1', 'a/none', 'none/1', 'b/c/3']);
-    expect(await namesOf(store)).toEqual(['a/2']);
+    expect(await listNames(store)).toEqual(['a/2']);
     await store.remove([]);
     await store.create('b/c/3', utf8('again'));
     expect(await store.read('b/c/3')).toEqual(utf8('again'));

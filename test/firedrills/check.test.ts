@@ -1,36 +1,41 @@
 import { describe, expect, it } from 'vitest';
 import { check } from '../../firedrills/support/history/check.ts';
-import { type Asked, History, type Shown, type Told } from '../../src/sim/history.ts';
+import {
+  type ClientEvent,
+  type ClientRequest,
+  type ClientResponse,
+  History,
+} from '../../src/sim/history.ts';
 import { Violation } from '../../src/sim/witness.ts';
 
 const hot = '/drill/hot/f0';
-const set = (body: string, guard = -1): Asked => ({ kind: 'set', path: hot, body, guard });
-const remove: Asked = { kind: 'delete', path: hot, guard: -1 };
-const get: Asked = { kind: 'get', path: hot, at: null };
-const wrote = (revision: number | null): Told => ({ kind: 'wrote', revision });
-const mismatch: Told = { kind: 'refused', code: 'ERR_REV_MISMATCH' };
-const unknown: Told = { kind: 'unknown', code: 'ERR_OUTCOME_UNKNOWN' };
+const set = (body: string, guard = -1): ClientRequest => ({ kind: 'set', path: hot, body, guard });
+const remove: ClientRequest = { kind: 'delete', path: hot, guard: -1 };
+const get: ClientRequest = { kind: 'get', path: hot, at: null };
+const wrote = (revision: number | null): ClientResponse => ({ kind: 'wrote', revision });
+const mismatch: ClientResponse = { kind: 'refused', code: 'ERR_REV_MISMATCH' };
+const unknown: ClientResponse = { kind: 'unknown', code: 'ERR_OUTCOME_UNKNOWN' };
 
 /** A small hand-built history, in which `a` and then `b` were written to one file. */
-class Made {
+class HistoryBuilder {
   readonly history = new History();
-  readonly changes: Shown[] = [];
+  readonly changes: ClientEvent[] = [];
 
   constructor() {
-    this.ask(set('a', 0), wrote(this.happens('set', 'a')));
-    this.ask(set('b', 1), wrote(this.happens('set', 'b')));
+    this.record(set('a', 0), wrote(this.addChange('set', 'a')));
+    this.record(set('b', 1), wrote(this.addChange('set', 'b')));
   }
 
-  happens(kind: Shown['kind'], body = '', path = hot): number {
+  addChange(kind: ClientEvent['kind'], body = '', path = hot): number {
     return this.changes.push({ kind, path, body, revision: this.changes.length + 1 });
   }
 
-  ask(asked: Asked, told: Told, workload = 'lib-0'): void {
+  record(asked: ClientRequest, told: ClientResponse, workload = 'lib-0'): void {
     this.history.ended(this.history.began(workload, asked), told);
   }
 
-  final(node = 'a', changes: readonly Shown[] = this.changes) {
-    const files = new Map<string, Shown>();
+  final(node = 'a', changes: readonly ClientEvent[] = this.changes) {
+    const files = new Map<string, ClientEvent>();
     for (const change of this.changes) {
       if (change.kind === 'delete') files.delete(change.path);
       else files.set(change.path, change);
@@ -40,7 +45,7 @@ class Made {
   }
 
   /** Returns the rule that is broken, or `null`. */
-  broken(...finals: ReturnType<Made['final']>[]): string | null {
+  violatedRule(...finals: ReturnType<HistoryBuilder['final']>[]): string | null {
     const { history, changes } = this;
     if (finals.length === 0) finals.push(this.final());
     try {
@@ -55,75 +60,75 @@ class Made {
 
 describe('the history checker of the drills', () => {
   it('accepts writes with an unknown outcome, and justified rejections', () => {
-    const made = new Made();
-    made.ask(set('late'), unknown);
-    made.ask(set('c', 1), mismatch);
-    made.happens('set', 'rev mismatch', '/ctl/err');
-    made.happens('set', 'late');
-    made.ask(get, { kind: 'value', file: { body: 'late', revision: 4 } });
-    expect(made.broken()).toBe(null);
+    const builder = new HistoryBuilder();
+    builder.record(set('late'), unknown);
+    builder.record(set('c', 1), mismatch);
+    builder.addChange('set', 'rev mismatch', '/ctl/err');
+    builder.addChange('set', 'late');
+    builder.record(get, { kind: 'value', file: { body: 'late', revision: 4 } });
+    expect(builder.violatedRule()).toBe(null);
   });
 
   it('detects lost, duplicated and unrequested writes', () => {
-    const lost = new Made();
-    lost.ask(set('lost'), wrote(3));
-    expect(lost.broken()).toBe('durable');
-    const twice = new Made();
-    twice.happens('set', 'a');
-    expect(twice.broken()).toBe('exactlyOnce');
-    const foreign = new Made();
-    foreign.happens('set', 'x');
-    expect(foreign.broken()).toBe('exactlyOnce');
+    const lost = new HistoryBuilder();
+    lost.record(set('lost'), wrote(3));
+    expect(lost.violatedRule()).toBe('durable');
+    const twice = new HistoryBuilder();
+    twice.addChange('set', 'a');
+    expect(twice.violatedRule()).toBe('exactlyOnce');
+    const foreign = new HistoryBuilder();
+    foreign.addChange('set', 'x');
+    expect(foreign.violatedRule()).toBe('exactlyOnce');
   });
 
   it('matches each delete to a revision, although its response names none', () => {
-    const made = new Made();
+    const builder = new HistoryBuilder();
     for (const told of [wrote(null), unknown]) {
-      made.happens('delete');
-      made.ask(remove, told);
+      builder.addChange('delete');
+      builder.record(remove, told);
     }
-    expect(made.broken()).toBe(null);
-    const lost = new Made();
-    lost.happens('delete');
-    for (const told of [wrote(null), wrote(null)]) lost.ask(remove, told);
-    expect(lost.broken()).toBe('durable');
-    const extra = new Made();
-    extra.happens('delete');
-    extra.happens('delete');
-    extra.ask(remove, unknown);
-    expect(extra.broken()).toBe('exactlyOnce');
+    expect(builder.violatedRule()).toBe(null);
+    const lost = new HistoryBuilder();
+    lost.addChange('delete');
+    for (const told of [wrote(null), wrote(null)]) lost.record(remove, told);
+    expect(lost.violatedRule()).toBe('durable');
+    const extra = new HistoryBuilder();
+    extra.addChange('delete');
+    extra.addChange('delete');
+    extra.record(remove, unknown);
+    expect(extra.violatedRule()).toBe('exactlyOnce');
   });
 
   it('requires each rejection to have its own revision, from before the response', () => {
-    const late = new Made();
-    late.ask(set('c', 2), mismatch);
-    late.ask(set('d'), wrote(late.happens('set', 'd')));
-    late.happens('set', 'rev mismatch', '/ctl/err');
-    expect(late.broken()).toBe('guard');
-    const shared = new Made();
+    const late = new HistoryBuilder();
+    late.record(set('c', 2), mismatch);
+    late.record(set('d'), wrote(late.addChange('set', 'd')));
+    late.addChange('set', 'rev mismatch', '/ctl/err');
+    expect(late.violatedRule()).toBe('guard');
+    const shared = new HistoryBuilder();
     const [one, other] = ['c', 'd'].map((body) => shared.history.began('lib-0', set(body, 1)));
-    shared.happens('set', 'rev mismatch', '/ctl/err');
+    shared.addChange('set', 'rev mismatch', '/ctl/err');
     for (const each of [one, other]) if (each !== undefined) shared.history.ended(each, mismatch);
-    expect(shared.broken()).toBe('guard');
+    expect(shared.violatedRule()).toBe('guard');
   });
 
   it('detects a read that returns an older value than was already acknowledged', () => {
-    const made = new Made();
-    made.ask(get, { kind: 'value', file: { body: 'a', revision: 1 } });
-    expect(made.broken()).toBe('linearizable');
+    const builder = new HistoryBuilder();
+    builder.record(get, { kind: 'value', file: { body: 'a', revision: 1 } });
+    expect(builder.violatedRule()).toBe('linearizable');
   });
 
   it('requires every watch and every node to report the same history', () => {
-    const made = new Made();
-    const watch = made.history.watching('watch-0', '/drill/**', 1);
-    const [first, second] = made.changes as [Shown, Shown];
-    made.history.noted(watch, { kind: 'event', event: first, ceiling: 1 });
-    expect(made.broken()).toBe('watch');
-    made.history.noted(watch, { kind: 'event', event: second, ceiling: 2 });
-    expect(made.broken(made.final(), made.final('b'))).toBe(null);
-    expect(made.broken(made.final(), made.final('b', [first]))).toBe('revision');
-    const forged = made.final('b', [{ ...first, body: 'x' }, second]);
-    expect(made.broken(made.final(), forged)).toBe('stateMachine');
-    expect(made.broken({ ...made.final(), files: [] })).toBe('model');
+    const builder = new HistoryBuilder();
+    const watch = builder.history.watching('watch-0', '/drill/**', 1);
+    const [first, second] = builder.changes as [ClientEvent, ClientEvent];
+    builder.history.noted(watch, { kind: 'event', event: first, ceiling: 1 });
+    expect(builder.violatedRule()).toBe('watch');
+    builder.history.noted(watch, { kind: 'event', event: second, ceiling: 2 });
+    expect(builder.violatedRule(builder.final(), builder.final('b'))).toBe(null);
+    expect(builder.violatedRule(builder.final(), builder.final('b', [first]))).toBe('revision');
+    const forged = builder.final('b', [{ ...first, body: 'x' }, second]);
+    expect(builder.violatedRule(builder.final(), forged)).toBe('stateMachine');
+    expect(builder.violatedRule({ ...builder.final(), files: [] })).toBe('model');
   });
 });

@@ -1,8 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { violationsOf } from '../../firedrills/lock/check.ts';
-import type { Turn } from '../../firedrills/lock/messages.ts';
+import { findLockViolations } from '../../firedrills/lock/check.ts';
+import type { Acquisition } from '../../firedrills/lock/messages.ts';
 
-const turn = (token: number, fromMs: number, untilMs: number, wroteAt: number | null): Turn => ({
+const turn = (
+  token: number,
+  fromMs: number,
+  untilMs: number,
+  wroteAt: number | null,
+): Acquisition => ({
   token,
   fromMs,
   untilMs,
@@ -12,25 +17,25 @@ const turn = (token: number, fromMs: number, untilMs: number, wroteAt: number | 
 
 describe('the checker of the lock drill', () => {
   it('accepts consecutive acquisitions, in any reported order', () => {
-    expect(violationsOf([turn(9, 20, 30, 12), turn(5, 0, 10, 7), turn(7, 10, 10, null)])).toEqual(
-      [],
-    );
+    expect(
+      findLockViolations([turn(9, 20, 30, 12), turn(5, 0, 10, 7), turn(7, 10, 10, null)]),
+    ).toEqual([]);
   });
 
   it('detects a token that does not increase', () => {
-    expect(violationsOf([turn(5, 0, 1, null), turn(5, 2, 3, null)])).toEqual([
+    expect(findLockViolations([turn(5, 0, 1, null), turn(5, 2, 3, null)])).toEqual([
       'token 5 came after 5',
     ]);
   });
 
   it('detects two concurrent holders', () => {
-    expect(violationsOf([turn(5, 0, 10, null), turn(6, 8, 12, null)])).toEqual([
+    expect(findLockViolations([turn(5, 0, 10, null), turn(6, 8, 12, null)])).toEqual([
       '5 and 6 both held the lock, for 2.0 ms',
     ]);
   });
 
   it('detects an accepted write of a former holder', () => {
-    expect(violationsOf([turn(5, 0, 1, 9), turn(6, 5, 6, 8)])).toEqual([
+    expect(findLockViolations([turn(5, 0, 1, 9), turn(6, 5, 6, 8)])).toEqual([
       '5 wrote at revision 9, after 6 had',
     ]);
   });

@@ -5,17 +5,17 @@ import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
-import { Town } from '../server/daemon/support/town.ts';
-import { examplesOf } from './support/examples.ts';
+import { TestNodes } from '../server/daemon/support/test-nodes.ts';
+import { readExamples } from './support/examples.ts';
 import { listLoaded } from './support/loaded.ts';
 import { Project } from './support/project.ts';
 
 /** The address used in the examples. */
 const writtenAddress = '127.0.0.1:8046';
 
-const examples = examplesOf('docs/guides/client.md').map((example, i) => ({ ...example, i }));
+const examples = readExamples('docs/guides/client.md').map((example, i) => ({ ...example, i }));
 /** These examples start their own nodes. */
-const embedded = examplesOf('docs/guides/embedding.md').map(({ code }, i) => ({
+const embedded = readExamples('docs/guides/embedding.md').map(({ code }, i) => ({
   code,
   file: `embedded/example-${i}.ts`,
 }));
@@ -26,14 +26,14 @@ const javascriptOf = (code: string): string =>
     compilerOptions: { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2023 },
   }).outputText;
 
-const fine = { code: 0, out: '', err: '' };
+const success = { code: 0, out: '', err: '' };
 
 let project: Project;
-let town: Town;
+let town: TestNodes;
 
 beforeAll(async () => {
   project = new Project();
-  town = new Town();
+  town = new TestNodes();
   await project.install();
   for (const { code, i } of examples) project.write(source(i), code);
   for (const { code, file } of embedded) project.write(file, code);
@@ -59,7 +59,7 @@ describe('the package, installed into an empty project', () => {
     const program = fileURLToPath(new URL('support/main-job.mjs', import.meta.url));
     project.write('main-job.mjs', readFileSync(program, 'utf8'));
     const [port] = await freePorts(1);
-    expect(await project.run('main-job.mjs', String(port))).toEqual(fine);
+    expect(await project.run('main-job.mjs', String(port))).toEqual(success);
   });
 
   it('loads no server code', async () => {
@@ -67,12 +67,12 @@ describe('the package, installed into an empty project', () => {
     const { code, err, out } = await project.run('loaded.mjs');
     expect({ code, err }).toEqual({ code: 0, err: '' });
     const loaded = JSON.parse(out) as string[];
-    const found = (pattern: RegExp): string[] => {
+    const matches = (pattern: RegExp): string[] => {
       const names = loaded.map((url) => pattern.exec(url)?.[1]);
       return [...new Set(names)].filter((name) => name !== undefined).sort();
     };
-    expect(found(/node_modules\/doozer\/dist\/lib\/([a-z]+)/)).toEqual(['chunk', 'doozer']);
-    const packages = found(/node_modules\/(?!doozer\/)(@?[^/]+)\//);
+    expect(matches(/node_modules\/doozer\/dist\/lib\/([a-z]+)/)).toEqual(['chunk', 'doozer']);
+    const packages = matches(/node_modules\/(?!doozer\/)(@?[^/]+)\//);
     expect(packages.filter((name) => !clientPackages.includes(name))).toEqual([]);
     expect(packages).toContain('ws');
   });
@@ -90,11 +90,11 @@ describe('the package, installed into an empty project', () => {
       await client.close(revision);`;
     project.write('consumer.ts', consumer);
     const sources = [...examples.map(({ i }) => source(i)), ...embedded.map(({ file }) => file)];
-    const said = await Promise.all([
+    const results = await Promise.all([
       project.compile(['consumer.ts', ...sources], 'nodenext', 'node'),
       project.compile(['consumer.ts'], 'bundler', 'browser'),
     ]);
-    expect(said).toEqual([fine, fine]);
+    expect(results).toEqual([success, success]);
   });
 });
 
@@ -105,7 +105,7 @@ test('the examples in docs/guides/embedding.md run in the project', async () => 
     project.write(program, javascriptOf(code));
     return project.run(program);
   });
-  expect(await Promise.all(programs)).toEqual([fine, fine, fine]);
+  expect(await Promise.all(programs)).toEqual([success, success, success]);
 });
 
 describe('docs/guides/client.md', () => {
@@ -116,7 +116,7 @@ describe('docs/guides/client.md', () => {
   it('runs each example against a separate node', async () => {
     const write = async ({ name, code, i }: (typeof examples)[number]) => {
       expect(code, name).toContain(writtenAddress);
-      const { address } = await town.start(`example-${i}`, { dataFolder: null });
+      const { address } = await town.start(`example-${i}`, { dataDirectory: null });
       const program = javascriptOf(code.replaceAll(writtenAddress, address));
       project.write(`examples/example-${i}.mjs`, program);
       return [name, `./examples/example-${i}.mjs`];
@@ -129,6 +129,6 @@ describe('docs/guides/client.md', () => {
          await import(file).catch((error) => console.log(name, error));
        }`,
     );
-    expect(await project.run('examples.mjs')).toEqual(fine);
+    expect(await project.run('examples.mjs')).toEqual(success);
   });
 });

@@ -8,7 +8,7 @@ import {
   encodeServerHello,
   nativeProtocol,
 } from '../../src/protocol/native/index.ts';
-import { cluster, failureOf, nodeA, nodeB, packed } from './support.ts';
+import { captureError, cluster, nodeA, nodeB, packed } from './support.ts';
 
 describe('native hellos', () => {
   const welcome: ServerHello = {
@@ -34,24 +34,24 @@ describe('native hellos', () => {
       clusterName: 'local',
     });
     const present = packed(['doozer', nativeProtocol.newest, 'local', '', 'x', 'more']);
-    expect(failureOf(() => decodeClientHello(present))).toContain('a list has 1 extra values');
+    expect(captureError(() => decodeClientHello(present))).toContain('a list has 1 extra values');
   });
 
   test('rejects a welcome with an unsupported version, naming both versions', () => {
     const hello = encodeServerHello({ ...welcome, version: nativeProtocol.newest + 1 });
-    expect(failureOf(() => decodeServerHello(hello))).toBe(
+    expect(captureError(() => decodeServerHello(hello))).toBe(
       'ERR_BAD_FRAME Unsupported native protocol version 12: this client supports 4 to 11',
     );
   });
 
   test('rejects a message that is not a hello', () => {
-    expect(failureOf(() => decodeClientHello(packed(['other', 1, null, '', ''])))).toContain(
+    expect(captureError(() => decodeClientHello(packed(['other', 1, null, '', ''])))).toContain(
       'it does not begin with "doozer"',
     );
     expect(
-      failureOf(() => decodeServerHello(encodeRequests([{ kind: 'ping', tag: 1 }]))),
+      captureError(() => decodeServerHello(encodeRequests([{ kind: 'ping', tag: 1 }]))),
     ).toContain('ERR_BAD_FRAME');
-    expect(failureOf(() => decodeServerHello(packed(['doozer', 3, 4])))).toContain(
+    expect(captureError(() => decodeServerHello(packed(['doozer', 3, 4])))).toContain(
       'unknown kind 3',
     );
   });

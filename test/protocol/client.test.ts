@@ -7,7 +7,7 @@ import {
   encodeReplies,
   encodeRequests,
 } from '../../src/protocol/native/index.ts';
-import { failureOf, fromHex, nodeA, nodeB, packed } from './support.ts';
+import { captureError, fromHex, nodeA, nodeB, packed } from './support.ts';
 
 const set: NativeRequest = {
   kind: 'set',
@@ -98,7 +98,7 @@ describe('the native protocol', () => {
     ['an extra field in a get', [[1, 1, '/a', null, 5, 5]], 'a list has 1 extra values'],
     ['a negative least', [[1, 1, '/a', null, -5]], 'expected a non-negative number, not -5'],
   ])('rejects requests with %s', (_, value, message) => {
-    expect(failureOf(() => decodeRequests(packed(value)))).toContain(message);
+    expect(captureError(() => decodeRequests(packed(value)))).toContain(message);
   });
 
   test.each<[string, string, string]>([
@@ -116,14 +116,14 @@ describe('the native protocol', () => {
     ['trailing bytes', '91 92 12 01 00', 'at byte 4: 1 trailing bytes'],
     ['nothing', '', 'at byte 0: needed 1 bytes, only 0 left'],
   ])('rejects %s in a request message and reports the byte offset', (_, hex, message) => {
-    expect(failureOf(() => decodeRequests(fromHex(hex)))).toBe(
+    expect(captureError(() => decodeRequests(fromHex(hex)))).toBe(
       `ERR_BAD_FRAME Cannot read a request ${message}`,
     );
   });
 
   test('rejects a message with more requests than may be in flight', () => {
     const many = Array.from({ length: 4097 }, (_, tag): NativeRequest => ({ kind: 'ping', tag }));
-    expect(failureOf(() => decodeRequests(encodeRequests(many)))).toContain(
+    expect(captureError(() => decodeRequests(encodeRequests(many)))).toContain(
       'exceeds the limit of 4096',
     );
   });
@@ -140,7 +140,7 @@ describe('the native protocol', () => {
         [nodeB, 'b:1'],
       ],
     ]) {
-      expect(failureOf(() => decodeReplies(message(wrong)))).toContain('one address');
+      expect(captureError(() => decodeReplies(message(wrong)))).toContain('one address');
     }
   });
 });

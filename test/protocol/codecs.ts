@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { byNobody, type CommandEnvelope } from '../../src/core/tree/index.ts';
+import { type CommandEnvelope, noAuthorship } from '../../src/core/tree/index.ts';
 import {
   decodeEntry,
   decodeEnvelope,
@@ -50,13 +50,13 @@ const codec = <T>(
 ): Codec => ({ encode, decode });
 
 /** Defaults for optional request fields. */
-const usual = { least: null, lease: 0, previous: false, replica: null };
+const defaults = { least: null, lease: 0, previous: false, replica: null };
 const body = (frame: Uint8Array) => frame.subarray(4);
 export const codecs: Record<string, Codec> = {
   entry: codec(encodeEntry, decodeEntry),
   'snapshot-meta': codec(encodeSnapshotMeta, decodeSnapshotMeta),
   command: codec(
-    (envelope: CommandEnvelope) => encodeEnvelope({ ...byNobody, ...envelope }),
+    (envelope: CommandEnvelope) => encodeEnvelope({ ...noAuthorship, ...envelope }),
     decodeEnvelope,
   ),
   'peer-hello': codec(encodePeerHello, decodePeerHello),
@@ -67,7 +67,7 @@ export const codecs: Record<string, Codec> = {
   'client-hello': codec(encodeClientHello, decodeClientHello),
   'server-hello': codec(encodeServerHello, decodeServerHello),
   requests: codec(
-    (requests: object[]) => encodeRequests(requests.map((it) => ({ ...usual, ...it })) as never),
+    (requests: object[]) => encodeRequests(requests.map((it) => ({ ...defaults, ...it })) as never),
     decodeRequests,
   ),
   replies: codec(encodeReplies, decodeReplies),
@@ -94,12 +94,12 @@ export const present = (message: object | null) =>
     ? null
     : Object.fromEntries(Object.entries(message).filter(([, value]) => value !== null));
 
-const folder = new URL('../scenarios/protocol/', import.meta.url);
+const directory = new URL('../scenarios/protocol/', import.meta.url);
 
 /** The codec name and bytes of every message in the golden scenarios. */
-export const written: [string, Uint8Array][] = readdirSync(folder).flatMap((file) =>
+export const goldenMessages: [string, Uint8Array][] = readdirSync(directory).flatMap((file) =>
   [
-    ...readFileSync(new URL(file, folder), 'utf8').matchAll(
+    ...readFileSync(new URL(file, directory), 'utf8').matchAll(
       /^([a-z-]+)\n.+\n----\n([0-9a-f \n]+)/gm,
     ),
   ]

@@ -2,8 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { bootNumber, nodeId, utf8 } from '../../src/base/index.ts';
 import type { Path } from '../../src/core/paths/index.ts';
-import { type Command, usualLimits } from '../../src/core/tree/index.ts';
-import { decodeEnvelope, encodeEnvelope, nilOrigin, originOf } from '../../src/protocol/index.ts';
+import { type Command, defaultTreeLimits } from '../../src/core/tree/index.ts';
+import {
+  decodeEnvelope,
+  decodeOrigin,
+  encodeEnvelope,
+  nilOrigin,
+} from '../../src/protocol/index.ts';
 import { cluster, envelopeOf, withByte } from './support.ts';
 
 const path = (text: string) => text as Path;
@@ -14,7 +19,7 @@ const found: Command = {
   lineage: { clusterId: cluster, epoch: 1, epochId: '' },
   name: 'lökal',
   behaviourVersion: 1,
-  limits: usualLimits,
+  limits: defaultTreeLimits,
   files: [{ path: path('/ctl/name'), body: utf8('lökal') }],
 };
 
@@ -53,7 +58,7 @@ describe('commands', () => {
       withByte(bytes, 24, 0xff),
       withByte(bytes, 33, 0xff),
     ]) {
-      expect(originOf(broken)).toBe(nilOrigin);
+      expect(decodeOrigin(broken)).toBe(nilOrigin);
       expect(decodeEnvelope(broken)).toEqual({
         origin: nilOrigin,
         session: 0,
@@ -93,7 +98,7 @@ describe('commands', () => {
         ),
         (bytes) => {
           const { origin } = decodeEnvelope(bytes);
-          expect(origin).toEqual(originOf(bytes));
+          expect(origin).toEqual(decodeOrigin(bytes));
         },
       ),
       { numRuns: 2000 },

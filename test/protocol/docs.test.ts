@@ -4,11 +4,11 @@ import { doozerErrors, doozerVerbs } from '../../src/protocol/legacy/index.ts';
 
 const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 const page = read('docs/reference/protocol.md');
-const story = (name: string) => read(`test/scenarios/protocol/${name}.txt`);
+const readScenario = (name: string) => read(`test/scenarios/protocol/${name}.txt`);
 
 /** Returns every `kind` that occurs in a golden scenario. */
 const kindsIn = (name: string) => [
-  ...new Set([...story(name).matchAll(/"kind":"(\w+)"/g)].map(([, kind]) => kind ?? '')),
+  ...new Set([...readScenario(name).matchAll(/"kind":"(\w+)"/g)].map(([, kind]) => kind ?? '')),
 ];
 
 test.each(['native-replies', 'peer', 'entries', 'commands'])(
@@ -24,7 +24,9 @@ test.each(['native-replies', 'peer', 'entries', 'commands'])(
 
 test('docs/reference/protocol.md numbers every request as the golden bytes do', () => {
   // [[verb, ...: a list of one list, then the verb in one byte.
-  const seen = story('native-requests').matchAll(/^\[\{"kind":"(\w+)".*\}\]\n----\n91\w\w(\w\w)/gm);
+  const seen = readScenario('native-requests').matchAll(
+    /^\[\{"kind":"(\w+)".*\}\]\n----\n91\w\w(\w\w)/gm,
+  );
   const rows = new Set<string>();
   for (const [, kind, verb] of seen) rows.add(`| \`${kind}\` ${Number.parseInt(verb ?? '', 16)} |`);
   expect(rows.size).toBe(35);

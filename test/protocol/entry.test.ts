@@ -13,9 +13,9 @@ import {
 } from '../../src/protocol/index.ts';
 import {
   addressesOf,
+  captureError,
   commandEntry,
   entryOf,
-  failureOf,
   jointMembership,
   nodeA,
   nodeB,
@@ -50,7 +50,7 @@ describe('entries', () => {
     const most = Number.MAX_SAFE_INTEGER;
     const bytes = encodeEntry(entryOf(0, most, { kind: 'noop' }));
     expect(decodeEntry(bytes).term).toBe(most);
-    expect(failureOf(() => decodeEntry(withByte(bytes, 22, 0x20)))).toBe(
+    expect(captureError(() => decodeEntry(withByte(bytes, 22, 0x20)))).toBe(
       'ERR_BAD_FRAME Cannot read an entry at byte 16: a number is above 2^53 - 1',
     );
   });
@@ -76,19 +76,19 @@ describe('entries', () => {
     ],
   ])('rejects %s', (_, at, value, message) => {
     const bytes = encodeEntry(commandEntry(1, 1, 'x'));
-    expect(failureOf(() => decodeEntry(withByte(bytes, at, value)))).toContain(message);
+    expect(captureError(() => decodeEntry(withByte(bytes, at, value)))).toContain(message);
   });
 
   test('rejects an entry with trailing bytes', () => {
     const longer = new Uint8Array([...encodeEntry(commandEntry(1, 1, 'x')), 0]);
-    expect(failureOf(() => decodeEntry(longer))).toContain(
+    expect(captureError(() => decodeEntry(longer))).toContain(
       'has 2 bytes, but the header declares 1',
     );
   });
 
   test('rejects a no-op with a payload', () => {
     const bytes = withByte(encodeEntry(commandEntry(1, 1, 'x')), 1, 0);
-    expect(failureOf(() => decodeEntry(bytes))).toContain('1 trailing bytes');
+    expect(captureError(() => decodeEntry(bytes))).toContain('1 trailing bytes');
   });
 });
 
@@ -126,22 +126,22 @@ describe('memberships', () => {
     [4, 0x61, 'a node id must be 16 characters of A-Z2-7'],
   ])('rejects byte %i set to %i', (at, value, message) => {
     const bytes = withByte(encodeMembership(jointMembership), at, value);
-    expect(failureOf(() => decodeMembership(bytes))).toContain(message);
+    expect(captureError(() => decodeMembership(bytes))).toContain(message);
   });
 
   test('rejects an out-of-range index, a duplicate member and an extra address', () => {
     const bytes = encodeMembership(jointMembership);
     const parkedAt = bytes.length - 1;
-    expect(failureOf(() => decodeMembership(withByte(bytes, parkedAt, 3)))).toContain(
+    expect(captureError(() => decodeMembership(withByte(bytes, parkedAt, 3)))).toContain(
       'member index 3 is out of range',
     );
     const outgoingSecond = bytes.length - 6;
-    expect(failureOf(() => decodeMembership(withByte(bytes, outgoingSecond, 0)))).toContain(
+    expect(captureError(() => decodeMembership(withByte(bytes, outgoingSecond, 0)))).toContain(
       'duplicate member in a list',
     );
     const learnersNextAt = bytes.length - 3;
     const stray = withByte(withByte(bytes, outgoingSecond, 1), learnersNextAt, 0);
-    expect(failureOf(() => decodeMembership(stray))).toContain('an address has no member');
+    expect(captureError(() => decodeMembership(stray))).toContain('an address has no member');
   });
 });
 
@@ -156,6 +156,6 @@ describe('snapshot metadata', () => {
 
   test('rejects an unknown format', () => {
     const bytes = withByte(encodeSnapshotMeta(meta), 0, 7);
-    expect(failureOf(() => decodeSnapshotMeta(bytes))).toContain('unknown format 7');
+    expect(captureError(() => decodeSnapshotMeta(bytes))).toContain('unknown format 7');
   });
 });

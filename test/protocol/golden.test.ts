@@ -24,7 +24,7 @@ const inLines = (bytes: Uint8Array): string =>
     .replaceAll(/(.{71}) /g, '$1\n');
 
 /** Returns true if `whole` contains everything in `part`. */
-function holds(whole: unknown, part: unknown): boolean {
+function contains(whole: unknown, part: unknown): boolean {
   if (typeof part !== 'object' || part === null || part instanceof Uint8Array) {
     return isDeepStrictEqual(whole, part);
   }
@@ -32,7 +32,7 @@ function holds(whole: unknown, part: unknown): boolean {
   if (typeof whole !== 'object' || whole === null) return false;
   if (Array.isArray(part) && part.length !== (whole as unknown[]).length) return false;
   return Object.entries(part).every(([key, value]) =>
-    holds((whole as Record<string, unknown>)[key], value),
+    contains((whole as Record<string, unknown>)[key], value),
   );
 }
 
@@ -41,7 +41,7 @@ function golden({ encode, decode }: Codec) {
     const value: unknown = JSON.parse(directive.input, revive);
     const bytes = encode(value as never);
     const again = decode(new Uint8Array(bytes));
-    if (!holds(again, value)) throw new Error(`the message decoded as ${JSON.stringify(again)}`);
+    if (!contains(again, value)) throw new Error(`the message decoded as ${JSON.stringify(again)}`);
     return inLines(bytes);
   };
 }

@@ -11,10 +11,10 @@ import {
   splitPeerFrame,
 } from '../../src/protocol/index.ts';
 import {
+  captureError,
   cluster,
   commandEntry,
   entryOf,
-  failureOf,
   jointMembership,
   nodeA,
   withByte,
@@ -77,7 +77,7 @@ describe('peer frames', () => {
 
   test('rejects entries with a gap, a decreasing term or a future term', () => {
     const refused = (...entries: ReturnType<typeof commandEntry>[]) =>
-      failureOf(() => received({ messages: [appendRequest(...entries)], nodeMessages: [] }));
+      captureError(() => received({ messages: [appendRequest(...entries)], nodeMessages: [] }));
     expect(refused(commandEntry(12, 3, 'x'))).toContain('entry 12 follows 10');
     expect(refused(commandEntry(11, 3, 'x'), commandEntry(13, 3, 'y'))).toContain(
       'entry 13 follows 11',
@@ -90,20 +90,20 @@ describe('peer frames', () => {
 
   test('rejects impossible counts before allocating', () => {
     const bytes = encodePeerFrame({ messages: [], nodeMessages: [] });
-    expect(failureOf(() => decodePeerFrame(withByte(bytes, 3, 0xff)))).toContain(
+    expect(captureError(() => decodePeerFrame(withByte(bytes, 3, 0xff)))).toContain(
       'items cannot fit',
     );
-    expect(failureOf(() => decodePeerFrame(withByte(bytes, 7, 0xff)))).toContain(
+    expect(captureError(() => decodePeerFrame(withByte(bytes, 7, 0xff)))).toContain(
       'items cannot fit',
     );
   });
 
   test('rejects an oversized frame, and a chunk that is too large or out of range', () => {
     const large = new Uint8Array(limits.frameBytesMax + 1);
-    expect(failureOf(() => decodePeerFrame(large))).toContain('exceed the limit of 8388608');
+    expect(captureError(() => decodePeerFrame(large))).toContain('exceed the limit of 8388608');
     const bytes = new Uint8Array(limits.snapshotPieceBytesMax + 1);
     const tooLarge = { ...piece, size: bytes.length, bytes };
-    expect(failureOf(() => received({ messages: [], nodeMessages: [tooLarge] }))).toContain(
+    expect(captureError(() => received({ messages: [], nodeMessages: [tooLarge] }))).toContain(
       'snapshot chunk too large',
     );
     const many = {
@@ -113,11 +113,11 @@ describe('peer frames', () => {
         points: Array.from({ length: limits.digestPointsMax + 1 }, () => digestPoint),
       })),
     };
-    expect(failureOf(() => received({ messages: [], nodeMessages: [many] }))).toContain(
+    expect(captureError(() => received({ messages: [], nodeMessages: [many] }))).toContain(
       `exceed the limit of ${limits.digestPointsMax}`,
     );
     const tooFar = { ...piece, position: 6 };
-    expect(failureOf(() => received({ messages: [], nodeMessages: [tooFar] }))).toContain(
+    expect(captureError(() => received({ messages: [], nodeMessages: [tooFar] }))).toContain(
       'chunk extends past the end of the snapshot',
     );
   });
@@ -147,7 +147,9 @@ describe('peer hellos', () => {
 
   test('rejects a nonce of the wrong length', () => {
     const short = encodePeerHello({ ...hello, nonce: new Uint8Array(31) });
-    expect(failureOf(() => decodePeerHello(short))).toContain('a nonce must be 32 bytes or empty');
+    expect(captureError(() => decodePeerHello(short))).toContain(
+      'a nonce must be 32 bytes or empty',
+    );
   });
 
   test('decodes a newer hello, so that a rejection can name both versions', () => {
@@ -155,13 +157,13 @@ describe('peer hellos', () => {
     const bytes = new Uint8Array([...encodePeerHello(later), 1, 2, 3]);
     expect(decodePeerHello(bytes)).toEqual(later);
     const present = new Uint8Array([...encodePeerHello(hello), 1, 2, 3]);
-    expect(failureOf(() => decodePeerHello(present))).toContain('3 trailing bytes');
+    expect(captureError(() => decodePeerHello(present))).toContain('3 trailing bytes');
   });
 
   test('rejects input that is not a hello', () => {
-    expect(failureOf(() => decodePeerHello(utf8('GET / HTTP/1.1')))).toContain(
+    expect(captureError(() => decodePeerHello(utf8('GET / HTTP/1.1')))).toContain(
       'does not begin with "dzp1"',
     );
-    expect(failureOf(() => decodePeerHello(new Uint8Array(0)))).toContain('ERR_BAD_FRAME');
+    expect(captureError(() => decodePeerHello(new Uint8Array(0)))).toContain('ERR_BAD_FRAME');
   });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { keptCopy } from '../../src/protocol/slab.ts';
+import { copyLongLived } from '../../src/protocol/slab.ts';
 
 const some = (length: number, first: number): Uint8Array =>
   new Uint8Array(length).map((_, i) => first + i);
@@ -7,17 +7,19 @@ const some = (length: number, first: number): Uint8Array =>
 test('long-lived values are independent copies', () => {
   const lengths = [100, 0, 7, 256, 1, 64, 65, 257, 5000, 3, 256, 256, 256, 256, 256, 200];
   const source = lengths.map((length, i) => some(length + 2, i));
-  const copies = source.map((bytes) => keptCopy(bytes, 1, bytes.length - 1));
-  const wanted = source.map((bytes) => bytes.slice(1, -1));
+  const copies = source.map((bytes) => copyLongLived(bytes, 1, bytes.length - 1));
+  const expected = source.map((bytes) => bytes.slice(1, -1));
   for (const bytes of source) bytes.fill(255);
-  expect(copies).toEqual(wanted);
+  expect(copies).toEqual(expected);
 });
 
 test('four small values share a buffer, and none retains more than 1 KiB', () => {
-  const values = Array.from({ length: 4000 }, (_, i) => keptCopy(some(256, i), 0, (i * 7) % 257));
+  const values = Array.from({ length: 4000 }, (_, i) =>
+    copyLongLived(some(256, i), 0, (i * 7) % 257),
+  );
   const buffers = new Set(values.map(({ buffer }) => buffer));
   expect(Math.max(...[...buffers].map(({ byteLength }) => byteLength))).toBeLessThanOrEqual(1024);
-  const alike = Array.from({ length: 4000 }, (_, i) => keptCopy(some(100, i), 0, 100));
+  const alike = Array.from({ length: 4000 }, (_, i) => copyLongLived(some(100, i), 0, 100));
   expect(new Set(alike.map(({ buffer }) => buffer)).size).toBeLessThanOrEqual(1001);
-  expect(keptCopy(some(300, 0), 0, 300).buffer.byteLength).toBe(300);
+  expect(copyLongLived(some(300, 0), 0, 300).buffer.byteLength).toBe(300);
 });

@@ -60,7 +60,7 @@ export const fromHex = (hex: string): Uint8Array =>
   new Uint8Array(Buffer.from(hex.replaceAll(/\s/g, ''), 'hex'));
 
 /** Returns the code and message of the error that `act` throws. */
-export function failureOf(act: () => unknown): string {
+export function captureError(act: () => unknown): string {
   try {
     act();
   } catch (error) {

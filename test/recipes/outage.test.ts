@@ -1,11 +1,11 @@
 // The recipes share one outage, because it must outlast their leases of ten seconds.
 
 import { afterAll, expect, test } from 'vitest';
-import { Town } from '../server/daemon/support/town.ts';
+import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { until } from '../support/until.ts';
 import { addJobs, startRecipe } from './run.ts';
 
-const town = new Town();
+const town = new TestNodes();
 afterAll(() => town.end());
 
 test('every recipe continues after an outage that ends its lease', {

@@ -3,11 +3,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../src/client/connect/index.ts';
-import { Town } from '../server/daemon/support/town.ts';
+import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { until } from '../support/until.ts';
 import { addJobs, folder, startRecipe } from './run.ts';
 
-const town = new Town();
+const town = new TestNodes();
 let client: Client;
 let address = '';
 

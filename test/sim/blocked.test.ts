@@ -57,10 +57,12 @@ test('reports no block without a membership change, even if voters are missing',
 });
 
 test('reports rolled-back voters that forgot a replacement as blocked only if one of them is suspect', () => {
-  const sure = machine('B', [77, 3], before);
-  const inDoubt = machine('E', [77, 3], before, before, { index: 130, term: 3 });
+  const intact = machine('B', [77, 3], before);
+  const suspectVoter = machine('E', [77, 3], before, before, { index: 130, term: 3 });
   const newer = machine('F', [130, 3], members('BEC', { learners: 'F' }));
-  expect(isBlockedByChange([sure, inDoubt, newer], true)).toBe(true);
-  expect(isBlockedByChange([sure, machine('E', [77, 3], before), newer], true)).toBe(false);
-  expect(isBlockedByChange([sure, inDoubt, machine('A', [70, 3], before)], true)).toBe(false);
+  expect(isBlockedByChange([intact, suspectVoter, newer], true)).toBe(true);
+  expect(isBlockedByChange([intact, machine('E', [77, 3], before), newer], true)).toBe(false);
+  expect(isBlockedByChange([intact, suspectVoter, machine('A', [70, 3], before)], true)).toBe(
+    false,
+  );
 });

@@ -1,9 +1,9 @@
 // Scripted clusters in which machines are rolled back to older copies of their data directories.
 import { expect, test } from 'vitest';
-import { ByHand } from './by-hand.ts';
+import { ScriptedCluster } from './by-hand.ts';
 
 test('a sole voter continues from an older copy, and the checkers record an undetectable loss', async () => {
-  const hand = await ByHand.of(1);
+  const hand = await ScriptedCluster.of(1);
   await hand.write('before');
   const copy = hand.copy('A');
   await hand.write('after');

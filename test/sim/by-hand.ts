@@ -1,23 +1,23 @@
 // A simulated cluster that a test controls step by step. Machines are named by letter, and A
 // bootstraps the cluster.
-import { type NodeId, textOf } from '../../src/base/index.ts';
+import { decodeUtf8, type NodeId } from '../../src/base/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { slotPath } from '../../src/core/paths/index.ts';
-import { Cluster, type OldCopy } from '../../src/sim/cluster.ts';
+import { type OldCopy, SimCluster } from '../../src/sim/cluster.ts';
 import type { Machine } from '../../src/sim/machine.ts';
 import { calmSettings } from '../../src/sim/net/network.ts';
-import { drawPlan, type Shape } from '../../src/sim/plan.ts';
+import { drawPlan, type RunShape } from '../../src/sim/plan.ts';
 import { steady } from '../../src/sim/process.ts';
 import { Stage } from './stage.ts';
 
-export class ByHand extends Stage {
-  readonly cluster: Cluster;
+export class ScriptedCluster extends Stage {
+  readonly cluster: SimCluster;
   #failure: unknown = null;
 
-  private constructor(shape: Partial<Shape>, seed: number) {
+  private constructor(shape: Partial<RunShape>, seed: number) {
     super(seed);
     const plan = drawPlan(seed);
-    const still: Partial<Shape> = {
+    const faultFree: Partial<RunShape> = {
       timing: { tickMs: 50, heartbeatTicks: 2, electionTimeoutTicks: 10 },
       silenceMs: 0,
       minVoters: 1,
@@ -31,9 +31,9 @@ export class ByHand extends Stage {
       ...plan,
       steps: [],
       workloads: [],
-      shape: { ...plan.shape, ...still, ...shape },
+      shape: { ...plan.shape, ...faultFree, ...shape },
     };
-    this.cluster = new Cluster(this.world, calm, (failure) => {
+    this.cluster = new SimCluster(this.world, calm, (failure) => {
       this.#failure ??= failure;
     });
     // Tests inject faults directly, so the checkers must not treat a removed member as always
@@ -42,12 +42,16 @@ export class ByHand extends Stage {
   }
 
   /** Creates a cluster with this many voters and waits until all are up. */
-  static async of(voters: number, shape: Partial<Shape> = {}, seed = 1): Promise<ByHand> {
-    const hand = new ByHand(shape, seed);
-    hand.cluster.addMachine()?.start([]);
-    await hand.until(() => hand.machine('A').isUp);
-    for (let i = 1; i < voters; i++) await hand.join();
-    return hand;
+  static async of(
+    voters: number,
+    shape: Partial<RunShape> = {},
+    seed = 1,
+  ): Promise<ScriptedCluster> {
+    const script = new ScriptedCluster(shape, seed);
+    script.cluster.addMachine()?.start([]);
+    await script.until(() => script.machine('A').isUp);
+    for (let i = 1; i < voters; i++) await script.join();
+    return script;
   }
 
   /** Adds a machine and waits until it is a voter. */
@@ -57,7 +61,7 @@ export class ByHand extends Stage {
     if (machine === null) throw new Error('the cluster already has the maximum number of machines');
     await this.done(this.client.set(slotPath(`${cluster.machines.length - 1}`), '', -1));
     cluster.start(machine);
-    await this.until(() => this.votes(machine.name) && this.areLevel());
+    await this.until(() => this.votes(machine.name) && this.haveCaughtUp());
     return machine.name;
   }
 
@@ -146,8 +150,8 @@ export class ByHand extends Stage {
   }
 
   async read(prefix: string, i = 0): Promise<string | null> {
-    const found = await this.done(this.client.get(`/${prefix}/${i}`));
-    return found === null ? null : textOf(found.body);
+    const file = await this.done(this.client.get(`/${prefix}/${i}`));
+    return file === null ? null : decodeUtf8(file.body);
   }
 
   /** Returns the id of the node that runs, or last ran, on the machine. */
@@ -165,7 +169,7 @@ export class ByHand extends Stage {
   }
 
   /** Returns true if there is a leader and all running nodes have the same applied index. */
-  areLevel(): boolean {
+  haveCaughtUp(): boolean {
     const applied = this.cluster.machines.flatMap(({ isUp, node }) =>
       isUp && node !== null ? [node.view().appliedIndex] : [],
     );

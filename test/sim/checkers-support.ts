@@ -22,13 +22,13 @@ export const members = (
 };
 
 /** Asserts that `act` throws a violation of this rule. */
-export function breach(rule: string, act: () => void): void {
-  let broken: unknown = null;
+export function expectViolation(rule: string, act: () => void): void {
+  let thrown: unknown = null;
   try {
     act();
   } catch (error) {
-    broken = error;
+    thrown = error;
   }
-  expect(broken, `expected a violation of "${rule}"`).toBeInstanceOf(Violation);
-  expect((broken as Violation).checker).toBe(rule);
+  expect(thrown, `expected a violation of "${rule}"`).toBeInstanceOf(Violation);
+  expect((thrown as Violation).checker).toBe(rule);
 }

@@ -11,26 +11,26 @@ import {
 } from '../../src/base/index.ts';
 import { path } from '../../src/core/paths/index.ts';
 import type { Entry } from '../../src/core/raft/index.ts';
-import { byNobody, emptyTree } from '../../src/core/tree/index.ts';
-import { Cluster } from '../../src/sim/checkers/cluster.ts';
-import { Commands } from '../../src/sim/checkers/commands.ts';
-import { Copies } from '../../src/sim/checkers/copies.ts';
-import { noCounts } from '../../src/sim/checkers/counts.ts';
+import { emptyTree, noAuthorship } from '../../src/core/tree/index.ts';
+import { ClusterModel } from '../../src/sim/checkers/cluster-model.ts';
+import { CommandChecker } from '../../src/sim/checkers/commands.ts';
+import { createCounts } from '../../src/sim/checkers/counts.ts';
 import { EventTable } from '../../src/sim/checkers/events.ts';
-import { LeaseClock } from '../../src/sim/checkers/lease-clock.ts';
-import { Memberships } from '../../src/sim/checkers/membership.ts';
-import { Book } from '../../src/sim/checkers/naive/book.ts';
+import { FeedChecker } from '../../src/sim/checkers/feed.ts';
+import { LeaseChecker } from '../../src/sim/checkers/leases.ts';
+import { MembershipChecker } from '../../src/sim/checkers/membership.ts';
+import { ReferenceModel } from '../../src/sim/checkers/naive/model.ts';
 import { NaiveTree } from '../../src/sim/checkers/naive/tree.ts';
 import { NodeLog } from '../../src/sim/checkers/node-log.ts';
-import { Outcomes } from '../../src/sim/checkers/outcomes.ts';
-import { Reads } from '../../src/sim/checkers/reads.ts';
+import { OutcomeChecker } from '../../src/sim/checkers/outcomes.ts';
+import { ReadChecker } from '../../src/sim/checkers/reads.ts';
 import { SeenEntries } from '../../src/sim/checkers/seen-entries.ts';
-import { Starts } from '../../src/sim/checkers/starts.ts';
-import { States } from '../../src/sim/checkers/states.ts';
-import { Writes } from '../../src/sim/checkers/writes.ts';
+import { StartHistory } from '../../src/sim/checkers/start-history.ts';
+import { StateChecker } from '../../src/sim/checkers/states.ts';
+import { WriteChecker } from '../../src/sim/checkers/writes.ts';
 import { History } from '../../src/sim/history.ts';
 import { envelopeOf } from '../support/envelope.ts';
-import { breach, id, members } from './checkers-support.ts';
+import { expectViolation, id, members } from './checkers-support.ts';
 
 const no = () => false;
 
@@ -40,16 +40,16 @@ test('bounds: detects a membership with too many voters', () => {
     const at = { index: logIndex(1), term: term(voters.length), time: noTime };
     const entry = { ...at, kind: 'membership', membership: members(voters) } as const;
     const { made } = entries.add(entry, entries.root, 'A');
-    const rules = { minVoters: 1, operatorShrinks: no, wasCopied: no, isAlwaysThere: no };
+    const rules = { minVoters: 1, operatorShrinks: no, wasCopied: no, isAlwaysReachable: no };
     const node = new NodeLog(id('A'), 1, entries.root);
-    new Memberships(new Cluster(), noCounts(), rules).appended(node, made);
+    new MembershipChecker(new ClusterModel(), createCounts(), rules).appended(node, made);
   };
   first('ABC');
-  breach('bounds', () => first('ABCDEFGHIJKLMNOP'));
+  expectViolation('bounds', () => first('ABCDEFGHIJKLMNOP'));
 });
 
 test('lineage: detects the bootstrap of a second cluster', () => {
-  const states = new States();
+  const states = new StateChecker();
   const { root } = new SeenEntries();
   const start = (node: string, cluster: string) =>
     states.started(new NodeLog(id(node), 1, root), {
@@ -58,7 +58,7 @@ test('lineage: detects the bootstrap of a second cluster', () => {
     });
   start('A', 'K');
   start('B', 'K');
-  breach('lineage', () => start('C', 'L'));
+  expectViolation('lineage', () => start('C', 'L'));
 });
 
 test('logMatching: detects different payloads or predecessors at the same index and term', () => {
@@ -72,10 +72,10 @@ test('logMatching: detects different payloads or predecessors at the same index 
   });
   const { made } = entries.add(entry(1, 1, 'x'), entries.root, 'A');
   entries.add(entry(1, 1, 'x'), entries.root, 'B');
-  breach('logMatching', () => entries.add(entry(1, 1, 'y'), entries.root, 'B'));
+  expectViolation('logMatching', () => entries.add(entry(1, 1, 'y'), entries.root, 'B'));
   const other = entries.add(entry(1, 2, 'z'), entries.root, 'B').made;
   entries.add(entry(2, 2, 'w'), made, 'A');
-  breach('logMatching', () => entries.add(entry(2, 2, 'w'), other, 'B'));
+  expectViolation('logMatching', () => entries.add(entry(2, 2, 'w'), other, 'B'));
 });
 
 test('feed: detects gaps, uncommitted entries and rejected positions', () => {
@@ -88,13 +88,13 @@ test('feed: detects gaps, uncommitted entries and rejected positions', () => {
   const entries = new SeenEntries();
   const first = entries.add(at(1), entries.root, 'A').made;
   const second = entries.add(at(2), first, 'A').made;
-  const copies = new Copies(noCounts());
+  const copies = new FeedChecker(createCounts());
   copies.take({ index: 0, term: 0 }, [at(1), at(2)]);
   copies.check([entries.root, first, second]);
-  breach('feed', () => copies.take({ index: 0, term: 0 }, [at(2)]));
-  breach('feed', () => copies.refused({ index: 1, term: 1 }));
+  expectViolation('feed', () => copies.take({ index: 0, term: 0 }, [at(2)]));
+  expectViolation('feed', () => copies.refused({ index: 1, term: 1 }));
   copies.take(first, [at(2, 3)]);
-  breach('feed', () => copies.check([entries.root, first, second]));
+  expectViolation('feed', () => copies.check([entries.root, first, second]));
 });
 
 test('lock: detects overlapping holders and decreasing tokens', () => {
@@ -108,55 +108,55 @@ test('lock: detects overlapping holders and decreasing tokens', () => {
       { ...lock, workload: 'ann', token: 10, fromMs: 200, releasedMs },
       { ...lock, workload: 'bob', token, fromMs, releasedMs: null },
     );
-    new LeaseClock(history, noCounts(), () => ({ fastest: 1, aheadMs: 0 })).check();
+    new LeaseChecker(history, createCounts(), () => ({ fastest: 1, aheadMs: 0 })).check();
   };
   twoHolds(1100, 11, null);
   twoHolds(1000, 11, 990);
-  breach('lock', () => twoHolds(1000, 11, null));
-  breach('lock', () => twoHolds(1050, 9, 1000));
+  expectViolation('lock', () => twoHolds(1000, 11, null));
+  expectViolation('lock', () => twoHolds(1050, 9, 1000));
 });
 
 test('outcome: allows an unknown outcome in a session only if the session was lost or the client gave up', () => {
-  const told = (code: 'ERR_OUTCOME_UNKNOWN' | 'ERR_SESSION_LOST', hasSession = true) => {
+  const checkResponse = (code: 'ERR_OUTCOME_UNKNOWN' | 'ERR_SESSION_LOST', hasSession = true) => {
     const history = new History();
     const asked = { kind: 'set', path: '/a', body: 'one', guard: -1 } as const;
     history.ended(history.began('ann', asked), { kind: 'unknown', code });
     const tree = new NaiveTree();
-    new Outcomes({
+    new OutcomeChecker({
       history,
       tree,
-      counts: noCounts(),
-      writes: new Writes({ history, tree, isShared: no }),
+      counts: createCounts(),
+      writes: new WriteChecker({ history, tree, isShared: no }),
       endOfRange: (at) => at,
       mayBeStale: no,
       keepsFloor: no,
       hasSession: () => hasSession,
     }).check();
   };
-  told('ERR_SESSION_LOST');
-  told('ERR_OUTCOME_UNKNOWN', false);
-  breach('outcome', () => told('ERR_OUTCOME_UNKNOWN'));
+  checkResponse('ERR_SESSION_LOST');
+  checkResponse('ERR_OUTCOME_UNKNOWN', false);
+  expectViolation('outcome', () => checkResponse('ERR_OUTCOME_UNKNOWN'));
 });
 
 test('follower: detects a skipped revision in a sequence of waits', () => {
   const tree = new NaiveTree();
   for (const name of ['a', 'b']) tree.set(path(`/${name}`), utf8(name), 0);
-  const reads = new Reads({ tree, endOfRange: (at) => at, mayBeStale: () => false });
+  const reads = new ReadChecker({ tree, endOfRange: (at) => at, mayBeStale: () => false });
   const history = new History();
   history.ceiling = 2;
-  const told = (from: number) => {
+  const checkResponse = (from: number) => {
     const operation = history.began('bob', { kind: 'wait', glob: '/**', from });
     const event = { kind: 'set', path: '/b', body: 'b', revision: 2 } as const;
     history.ended(operation, { kind: 'event', event });
-    return reads.placeOf(operation, 0);
+    return reads.linearize(operation, 0);
   };
-  expect(told(2)).toBe(2);
-  breach('follower', () => told(1));
+  expect(checkResponse(2)).toBe(2);
+  expectViolation('follower', () => checkResponse(1));
 });
 
 test('counter: detects a wrong sum', () => {
   const counted = (value: number) => {
-    const counts = noCounts();
+    const counts = createCounts();
     const writes = { ran: () => {} };
     const events = new EventTable();
     const command = { kind: 'count', path: path('/n'), delta: 5, guard: -1 } as const;
@@ -165,9 +165,15 @@ test('counter: detects a wrong sum', () => {
       path: path('/n'),
       body: utf8('5'),
       previous: null,
-      ...byNobody,
+      ...noAuthorship,
     } as const;
-    new Commands({ counts, events, writes, book: new Book(), views: new Map() }).take({
+    new CommandChecker({
+      counts,
+      events,
+      writes,
+      book: new ReferenceModel(),
+      views: new Map(),
+    }).take({
       index: 1,
       term: 1,
       envelope: envelopeOf(command),
@@ -178,13 +184,13 @@ test('counter: detects a wrong sum', () => {
     });
   };
   counted(5);
-  breach('counter', () => counted(6));
+  expectViolation('counter', () => counted(6));
 });
 
 test('oldCopy: does not expect a peer to detect a rollback before it has persisted the later start', () => {
-  const teller = (...heardMs: number[]) => {
+  const findDetector = (...heardMs: number[]) => {
     let nowMs = 0;
-    const starts = new Starts(
+    const starts = new StartHistory(
       () => nowMs,
       () => 0,
     );
@@ -197,12 +203,12 @@ test('oldCopy: does not expect a peer to detect a rollback before it has persist
     });
     starts.started(life(1, 1));
     for (nowMs of heardMs) starts.heard(b, a);
-    starts.isOn('A', a, 0);
+    starts.recordCopy('A', a, 0);
     const onCopy = life(1, 20);
     starts.started(onCopy);
     starts.met(onCopy, b);
-    return starts.teller(onCopy);
+    return starts.findDetector(onCopy);
   };
-  expect(teller(2)).toBe(null);
-  expect(teller(2, 3)).toBe(id('B'));
+  expect(findDetector(2)).toBe(null);
+  expect(findDetector(2, 3)).toBe(id('B'));
 });

@@ -1,24 +1,24 @@
 // A simulated disk with one process at a time, for tests that issue operations one by one.
-import { must, textOf, utf8 } from '../../src/base/index.ts';
+import { decodeUtf8, must, utf8 } from '../../src/base/index.ts';
 import type { Disk, DiskFile } from '../../src/io/interfaces/index.ts';
+import { eachFile } from '../../src/sim/disk/directory-tree.ts';
 import { SimDisk } from '../../src/sim/disk/disk.ts';
 import { FileImage } from '../../src/sim/disk/image.ts';
 import { MountedDisk } from '../../src/sim/disk/mounted.ts';
-import { eachFile } from '../../src/sim/disk/names.ts';
-import type { Process } from '../../src/sim/process.ts';
+import type { SimProcess } from '../../src/sim/process.ts';
 import { Stage } from './stage.ts';
 
 export const sector = 512;
 
-export class Bench extends Stage {
+export class DiskBench extends Stage {
   readonly sim: SimDisk;
-  user: Process;
+  user: SimProcess;
   disk: Disk;
 
   constructor(seed: number, { slowMs = 0, tailMs = 0 } = {}) {
     super(seed);
     this.sim = new SimDisk(this.world, 'n1', { slowMs, tailMs });
-    this.#again();
+    this.#restartProcess();
   }
 
   async create(path: string, bytes: Uint8Array | string = ''): Promise<DiskFile> {
@@ -32,26 +32,26 @@ export class Bench extends Stage {
   async durable(path: string, bytes: Uint8Array | string): Promise<DiskFile> {
     const slash = path.lastIndexOf('/');
     const folder = slash < 0 ? '' : path.slice(0, slash);
-    if (folder !== '') await this.done(this.disk.makeFolder(folder));
+    if (folder !== '') await this.done(this.disk.makeDirectory(folder));
     const file = await this.create(path, bytes);
     await this.done(file.sync());
-    await this.done(this.disk.syncFolder(folder));
+    await this.done(this.disk.syncDirectory(folder));
     return file;
   }
 
   powerCut(): void {
     this.user.end();
     this.sim.powerCut();
-    this.#again();
+    this.#restartProcess();
   }
 
   kill(): void {
     this.user.end();
     this.sim.processEnded();
-    this.#again();
+    this.#restartProcess();
   }
 
-  #again(): void {
+  #restartProcess(): void {
     this.user = this.process();
     this.disk = new MountedDisk(this.sim, this.user);
   }
@@ -64,7 +64,7 @@ export class Bench extends Stage {
 
   text(path: string): string | null {
     const bytes = this.peek(path);
-    return bytes === null ? null : textOf(bytes);
+    return bytes === null ? null : decodeUtf8(bytes);
   }
 
   paths(): string[] {

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { must } from '../../src/base/index.ts';
-import { loseName, rot, truncateSnapshot } from '../../src/sim/disk/damage.ts';
-import { Bench, filled, sector } from './disk-bench.ts';
+import { flipBit, loseName, truncateSnapshot } from '../../src/sim/disk/damage.ts';
+import { DiskBench, filled, sector } from './disk-bench.ts';
 
 describe('damage to durable data', () => {
-  const folder = async (seed: number): Promise<Bench> => {
-    const bench = new Bench(seed);
+  const folder = async (seed: number): Promise<DiskBench> => {
+    const bench = new DiskBench(seed);
     await bench.durable('node', filled(40, 1));
     await bench.durable('state', filled(40, 2));
     await bench.durable('log/00000001.seg', filled(600, 3));
@@ -14,7 +14,7 @@ describe('damage to durable data', () => {
     await bench.durable('log/prepared', filled(600, 0));
     return bench;
   };
-  const image = (bench: Bench) =>
+  const image = (bench: DiskBench) =>
     bench.paths().map((path) => [path, [...must(bench.peek(path), 'the file exists')]] as const);
 
   test('flips exactly one bit, permanently, in any file that holds data', async () => {
@@ -22,7 +22,7 @@ describe('damage to durable data', () => {
     for (let seed = 1; seed <= 40; seed++) {
       const bench = await folder(seed);
       const before = new Map(image(bench));
-      expect(rot(bench.sim)).not.toBe(null);
+      expect(flipBit(bench.sim)).not.toBe(null);
       bench.powerCut();
       const changed = image(bench).flatMap(([path, bytes]) =>
         bytes.flatMap((byte, i) => {
@@ -56,7 +56,7 @@ describe('damage to durable data', () => {
     bench.powerCut();
     expect(bench.peek('snapshots/2-1.snap')?.length).toBeLessThan(600);
     expect(bench.peek('snapshots/1-1.snap')).toHaveLength(600);
-    expect(truncateSnapshot(new Bench(1).sim)).toBe(null);
+    expect(truncateSnapshot(new DiskBench(1).sim)).toBe(null);
   });
 
   test('misdirects a write to another location and leaves the intended one unchanged', async () => {

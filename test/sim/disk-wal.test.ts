@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { endOf, WalLife } from './disk-life.ts';
+import { getLastPosition, WalModel } from './wal-model.ts';
 
 /** To run other seeds: `SIM_DISK_SEEDS=1000-3000 npx vitest run test/sim/disk-wal.test.ts`. */
 const [firstSeed = 1, lastSeed = 40] = (process.env['SIM_DISK_SEEDS'] ?? '')
@@ -7,34 +7,34 @@ const [firstSeed = 1, lastSeed = 40] = (process.env['SIM_DISK_SEEDS'] ?? '')
   .filter(Boolean)
   .map(Number);
 const seeds = lastSeed - firstSeed + 1;
-const endsPerSeed = 5;
+const crashesPerSeed = 5;
 
-type End = 'power cut' | 'kill -9' | 'either';
+type CrashKind = 'power cut' | 'kill -9' | 'either';
 
-async function run(seed: number, alone: boolean, end: End): Promise<WalLife> {
-  const life = new WalLife(seed, alone);
-  for (let i = 0; i < endsPerSeed; i++) {
+async function run(seed: number, alone: boolean, end: CrashKind): Promise<WalModel> {
+  const model = new WalModel(seed, alone);
+  for (let i = 0; i < crashesPerSeed; i++) {
     // Sometimes crash again while the node is still recovering.
-    await life.live(life.chance.below(life.chance.below(3) === 0 ? 20 : 200));
-    const cut = end === 'either' ? life.chance.below(2) === 0 : end === 'power cut';
-    if (cut) life.disk.powerCut();
-    else life.disk.processEnded();
+    await model.live(model.prng.below(model.prng.below(3) === 0 ? 20 : 200));
+    const cut = end === 'either' ? model.prng.below(2) === 0 : end === 'power cut';
+    if (cut) model.disk.powerCut();
+    else model.disk.processEnded();
   }
-  await life.reopen();
-  return life;
+  await model.reopen();
+  return model;
 }
 
-async function runAll(alone: boolean, end: End): Promise<void> {
+async function runAll(alone: boolean, end: CrashKind): Promise<void> {
   let entries = 0;
   let snapshots = 0;
   let served = 0;
   const failed: string[] = [];
   for (let seed = firstSeed; seed <= lastSeed; seed++) {
     try {
-      const life = await run(seed, alone, end);
-      entries += endOf(life.state).index;
-      served += life.served;
-      snapshots += life.state.snapshot.index > 0 ? 1 : 0;
+      const model = await run(seed, alone, end);
+      entries += getLastPosition(model.state).index;
+      served += model.recordSuccess;
+      snapshots += model.state.snapshot.index > 0 ? 1 : 0;
     } catch (error) {
       failed.push(`seed ${seed}: ${error instanceof Error ? error.message : error}`);
     }
@@ -48,7 +48,7 @@ async function runAll(alone: boolean, end: End): Promise<void> {
 
 describe('D1, D2: a log on the simulated disk', () => {
   test(
-    `keeps acknowledged data across ${endsPerSeed} power cuts, for ${seeds} seeds`,
+    `keeps acknowledged data across ${crashesPerSeed} power cuts, for ${seeds} seeds`,
     () => runAll(false, 'power cut'),
     600_000,
   );

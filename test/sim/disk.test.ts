@@ -1,19 +1,19 @@
 import { describe, expect, test } from 'vitest';
 import { isDiskFull, must, sameBytes } from '../../src/base/index.ts';
 import { describeDisk } from '../contracts/disk.contract.ts';
-import { Bench, filled, sector } from './disk-bench.ts';
+import { DiskBench, filled, sector } from './disk-bench.ts';
 
 /** Runs a scenario for each seed and counts the distinct outcomes. */
-async function diskCounts(
+async function countOutcomes(
   seeds: number,
-  ask: (bench: Bench, seed: number) => Promise<string>,
+  scenario: (bench: DiskBench, seed: number) => Promise<string>,
 ): Promise<Map<string, number>> {
-  const answers = new Map<string, number>();
+  const outcomes = new Map<string, number>();
   for (let seed = 1; seed <= seeds; seed++) {
-    const answer = await ask(new Bench(seed), seed);
-    answers.set(answer, (answers.get(answer) ?? 0) + 1);
+    const outcome = await scenario(new DiskBench(seed), seed);
+    outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
   }
-  return answers;
+  return outcomes;
 }
 
 const failure = (promise: Promise<unknown>): Promise<unknown> =>
@@ -25,7 +25,7 @@ const failure = (promise: Promise<unknown>): Promise<unknown> =>
 /** Runs the shared `Disk` contract tests, stepping the simulation in the background. */
 for (const slowMs of [0, 3]) {
   describeDisk(`SimDisk with ${slowMs} ms latency`, async () => {
-    const bench = new Bench(7, { slowMs, tailMs: slowMs * 10 });
+    const bench = new DiskBench(7, { slowMs, tailMs: slowMs * 10 });
     let isOver = false;
     const pump = () => {
       if (isOver) return;
@@ -45,7 +45,7 @@ for (const slowMs of [0, 3]) {
 describe('a power cut', () => {
   test('preserves every synced byte, even next to unsynced writes', async () => {
     for (let seed = 1; seed <= 100; seed++) {
-      const bench = new Bench(seed);
+      const bench = new DiskBench(seed);
       const file = await bench.durable('a', filled(4 * sector, 1));
       // Write the second half of one sector and the first half of the next.
       await bench.done(file.write(sector + 256, [filled(sector, 2)]));
@@ -58,7 +58,7 @@ describe('a power cut', () => {
   });
 
   test('keeps, loses, tears or garbles each unsynced sector independently', async () => {
-    const answers = await diskCounts(300, async (bench) => {
+    const outcomes = await countOutcomes(300, async (bench) => {
       const file = await bench.durable('a', filled(2 * sector, 1));
       await bench.done(file.write(0, [filled(2 * sector, 2)]));
       bench.powerCut();
@@ -73,14 +73,14 @@ describe('a power cut', () => {
         .join(' ');
     });
     for (const pair of ['kept lost', 'lost kept', 'kept kept', 'lost lost', 'torn kept'])
-      expect(answers.get(pair) ?? 0, pair).toBeGreaterThan(0);
-    expect([...answers.keys()].filter((pair) => pair.includes('garbage')).length).toBeGreaterThan(
+      expect(outcomes.get(pair) ?? 0, pair).toBeGreaterThan(0);
+    expect([...outcomes.keys()].filter((pair) => pair.includes('garbage')).length).toBeGreaterThan(
       1,
     );
   });
 
   test('may keep the first of two writes to a sector', async () => {
-    const answers = await diskCounts(200, async (bench) => {
+    const outcomes = await countOutcomes(200, async (bench) => {
       const file = await bench.durable('a', filled(sector, 1));
       await bench.done(file.write(0, [filled(sector, 2)]));
       await bench.done(file.write(0, [filled(sector, 3)]));
@@ -88,11 +88,11 @@ describe('a power cut', () => {
       return [...new Set(bench.peek('a'))].join(' ').slice(0, 5);
     });
     for (const version of ['1', '2', '3'])
-      expect(answers.get(version) ?? 0, version).toBeGreaterThan(0);
+      expect(outcomes.get(version) ?? 0, version).toBeGreaterThan(0);
   });
 
   test('keeps, loses or partly keeps an unsynced size, and the rest reads as zeros', async () => {
-    const sizes = await diskCounts(200, async (bench) => {
+    const sizes = await countOutcomes(200, async (bench) => {
       const file = await bench.durable('a', filled(sector, 1));
       await bench.done(file.write(sector, [filled(4 * sector, 2)]));
       bench.powerCut();
@@ -108,33 +108,33 @@ describe('a power cut', () => {
   });
 
   test('keeps or loses unsynced directory entries individually, and keeps synced ones', async () => {
-    const answers = await diskCounts(200, async (bench) => {
+    const outcomes = await countOutcomes(200, async (bench) => {
       await bench.durable('old', 'old');
       for (const name of ['a', 'b']) await bench.create(name, name);
-      await bench.done(bench.disk.makeFolder('f'));
+      await bench.done(bench.disk.makeDirectory('f'));
       await bench.create('f/c');
-      await bench.done(bench.disk.syncFolder('f'));
+      await bench.done(bench.disk.syncDirectory('f'));
       bench.powerCut();
       expect(bench.paths()).toContain('old');
       expect(bench.paths()).toContain('f/c');
       return ['a', 'b'].filter((name) => bench.paths().includes(name)).join('');
     });
-    for (const names of ['', 'a', 'b', 'ab']) expect(answers.get(names) ?? 0).toBeGreaterThan(0);
+    for (const names of ['', 'a', 'b', 'ab']) expect(outcomes.get(names) ?? 0).toBeGreaterThan(0);
   });
 
   test('keeps or loses an unsynced rename atomically', async () => {
-    const answers = await diskCounts(100, async (bench) => {
+    const outcomes = await countOutcomes(100, async (bench) => {
       await bench.durable('a', 'old');
       await bench.durable('b', 'new');
       await bench.done(bench.disk.rename('b', 'a'));
       bench.powerCut();
       return `${bench.text('a')} ${bench.text('b')}`;
     });
-    expect([...answers.keys()].sort()).toEqual(['new null', 'old new']);
+    expect([...outcomes.keys()].sort()).toEqual(['new null', 'old new']);
   });
 
   test('never keeps the reuse of a name while losing the rename that freed it', async () => {
-    const answers = await diskCounts(200, async (bench) => {
+    const outcomes = await countOutcomes(200, async (bench) => {
       await bench.durable('a', 'first');
       await bench.done(bench.disk.rename('a', 'b'));
       const file = await bench.create('a', 'second');
@@ -142,32 +142,32 @@ describe('a power cut', () => {
       bench.powerCut();
       return `${bench.text('a')} ${bench.text('b')}`;
     });
-    expect([...answers.keys()].sort()).toEqual(['first null', 'null first', 'second first']);
+    expect([...outcomes.keys()].sort()).toEqual(['first null', 'null first', 'second first']);
   });
 
   test('releases the lock and abandons open files and operations in flight', async () => {
-    const bench = new Bench(3, { slowMs: 5 });
+    const bench = new DiskBench(3, { slowMs: 5 });
     const file = await bench.durable('a', 'text');
     await bench.done(bench.disk.lock('lock'));
-    let told = false;
-    const tell = () => {
-      told = true;
+    let isSettled = false;
+    const settle = () => {
+      isSettled = true;
     };
-    file.sync().then(tell, tell);
+    file.sync().then(settle, settle);
     const before = bench.disk;
     bench.powerCut();
-    before.list('').then(tell, tell);
-    file.read(0, 1).then(tell, tell);
+    before.list('').then(settle, settle);
+    file.read(0, 1).then(settle, settle);
     await bench.pass(1000);
-    expect(told).toBe(false);
+    expect(isSettled).toBe(false);
     await bench.done(bench.disk.lock('lock'));
   });
 });
 
 describe('killing a process', () => {
   test('keeps completed writes, and keeps a write in flight up to some sector boundary', async () => {
-    const answers = await diskCounts(200, async (_, seed) => {
-      const bench = new Bench(seed, { slowMs: 4 });
+    const outcomes = await countOutcomes(200, async (_, seed) => {
+      const bench = new DiskBench(seed, { slowMs: 4 });
       const file = await bench.durable('a', filled(4 * sector, 1));
       await bench.done(file.write(0, [filled(8, 2)]));
       void file.write(sector, [filled(3 * sector, 3)]);
@@ -183,11 +183,11 @@ describe('killing a process', () => {
       return String(written / sector);
     });
     for (const sectors of ['0', '1', '2', '3'])
-      expect(answers.get(sectors) ?? 0, sectors).toBeGreaterThan(0);
+      expect(outcomes.get(sectors) ?? 0, sectors).toBeGreaterThan(0);
   });
 
   test('may leave a directory partly removed', async () => {
-    const answers = await diskCounts(200, async (bench) => {
+    const outcomes = await countOutcomes(200, async (bench) => {
       await bench.durable('f/a', 'a');
       await bench.durable('f/b', 'b');
       void bench.disk.remove('f');
@@ -195,11 +195,11 @@ describe('killing a process', () => {
       return bench.paths().join(' ');
     });
     for (const paths of ['f/a f/b', 'f/b', ''])
-      expect(answers.get(paths) ?? 0, paths).toBeGreaterThan(0);
+      expect(outcomes.get(paths) ?? 0, paths).toBeGreaterThan(0);
   });
 
   test('releases its lock, which is exclusive while it runs', async () => {
-    const bench = new Bench(1);
+    const bench = new DiskBench(1);
     await bench.done(bench.disk.lock('lock'));
     expect(await failure(bench.done(bench.disk.lock('lock')))).toMatchObject({
       code: 'ERR_LOCKED',
@@ -210,24 +210,24 @@ describe('killing a process', () => {
 });
 
 test('the disk completes an operation of a paused process, which gets the result on resuming', async () => {
-  const bench = new Bench(1, { slowMs: 5 });
+  const bench = new DiskBench(1, { slowMs: 5 });
   const file = await bench.create('a', 'text');
   const synced = file.sync();
   bench.user.pause();
-  let told = false;
+  let isSettled = false;
   void synced.then(() => {
-    told = true;
+    isSettled = true;
   });
   await bench.pass(1000);
-  expect(told).toBe(false);
+  expect(isSettled).toBe(false);
   expect(bench.sim.counts.syncs).toBe(1);
-  bench.user.resume(bench.world.chance('test'));
+  bench.user.resume(bench.world.prng('test'));
   await bench.done(synced);
 });
 
 test('concurrent operations on one file run in order', async () => {
   for (let seed = 1; seed <= 20; seed++) {
-    const bench = new Bench(seed, { slowMs: seed % 2, tailMs: 50 });
+    const bench = new DiskBench(seed, { slowMs: seed % 2, tailMs: 50 });
     const file = await bench.create('a');
     const all = Promise.all([
       file.write(0, [filled(4, 1)]),
@@ -242,7 +242,7 @@ test('concurrent operations on one file run in order', async () => {
 
 describe('an injected failure', () => {
   test('fails one operation with ERR_DISK_FAILED, caused by EIO', async () => {
-    const bench = new Bench(1);
+    const bench = new DiskBench(1);
     const file = await bench.durable('a', 'text');
     const expected = { code: 'ERR_DISK_FAILED', cause: { code: 'EIO' } };
     bench.sim.failNext('read');
@@ -252,7 +252,7 @@ describe('an injected failure', () => {
     bench.sim.failNext('sync');
     expect(await failure(bench.done(file.sync()))).toMatchObject(expected);
     bench.sim.failNext('sync');
-    expect(await failure(bench.done(bench.disk.syncFolder('')))).toMatchObject(expected);
+    expect(await failure(bench.done(bench.disk.syncDirectory('')))).toMatchObject(expected);
     await bench.done(file.read(0, 4));
     await bench.done(file.write(0, [filled(4, 1)]));
     await bench.done(file.sync());
@@ -260,7 +260,7 @@ describe('an injected failure', () => {
   });
 
   test('may apply a write up to a sector boundary', async () => {
-    const written = await diskCounts(60, async (bench) => {
+    const written = await countOutcomes(60, async (bench) => {
       const file = await bench.durable('a', filled(3 * sector, 1));
       bench.sim.failNext('write');
       await failure(bench.done(file.write(0, [filled(3 * sector, 2)])));
@@ -272,7 +272,7 @@ describe('an injected failure', () => {
   });
 
   test('of a sync drops data that no later sync writes, although it may still be readable', async () => {
-    const answers = await diskCounts(100, async (bench) => {
+    const outcomes = await countOutcomes(100, async (bench) => {
       const file = await bench.durable('a', filled(2 * sector, 1));
       await bench.done(file.write(0, [filled(sector, 2)]));
       bench.sim.failNext('sync');
@@ -285,11 +285,11 @@ describe('an injected failure', () => {
       expect(must(bench.peek('a'), 'the file exists')[sector]).toBe(3);
       return String(reads);
     });
-    expect([...answers.keys()].sort()).toEqual(['1', '2']);
+    expect([...outcomes.keys()].sort()).toEqual(['1', '2']);
   });
 
   test('of a sync may show up at a power cut even if the sector was written again', async () => {
-    const answers = await diskCounts(100, async (bench) => {
+    const outcomes = await countOutcomes(100, async (bench) => {
       const file = await bench.durable('a', filled(sector, 1));
       await bench.done(file.write(0, [filled(sector, 2)]));
       bench.sim.failNext('sync');
@@ -299,12 +299,12 @@ describe('an injected failure', () => {
       bench.powerCut();
       return `${reads} ${must(bench.peek('a'), 'the file exists')[100]}`;
     });
-    expect([...answers.keys()]).toEqual(expect.arrayContaining(['1 1', '2 1', '2 2']));
+    expect([...outcomes.keys()]).toEqual(expect.arrayContaining(['1 1', '2 1', '2 2']));
   });
 
   test('of a sync is repaired by writing the data again', async () => {
     for (let seed = 1; seed <= 20; seed++) {
-      const bench = new Bench(seed);
+      const bench = new DiskBench(seed);
       const file = await bench.durable('a', filled(sector, 1));
       await bench.done(file.write(0, [filled(sector, 2)]));
       bench.sim.failNext('sync');
@@ -319,7 +319,7 @@ describe('an injected failure', () => {
 
 describe('a full disk', () => {
   test('rejects growth with ENOSPC, but accepts overwrites', async () => {
-    const bench = new Bench(1);
+    const bench = new DiskBench(1);
     const file = await bench.durable('a', filled(1000, 1));
     bench.sim.capacityBytes = 1200;
     expect(await bench.done(must(bench.disk.free, 'the disk reports its free space')())).toBe(200);

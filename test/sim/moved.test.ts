@@ -1,135 +1,135 @@
 // Scripted clusters whose machines restart at different addresses.
 import { expect, test } from 'vitest';
-import { textOf } from '../../src/base/index.ts';
-import { ByHand } from './by-hand.ts';
+import { decodeUtf8 } from '../../src/base/index.ts';
+import { ScriptedCluster } from './by-hand.ts';
 
 const orders = ['ABC', 'BCA', 'CAB'];
 
 /** Waits until all machines are voters and their new addresses are published. */
-async function areWhole(hand: ByHand): Promise<void> {
-  const { machines } = hand.cluster;
-  const isTold = () =>
+async function expectRecovered(script: ScriptedCluster): Promise<void> {
+  const { machines } = script.cluster;
+  const areAddressesKnown = () =>
     machines.every(({ name, id, address }) => {
-      const membership = hand.cluster.leader()?.node?.status().raft.membership;
-      return hand.votes(name) && membership?.addresses.get(id) === address;
+      const membership = script.cluster.leader()?.node?.status().raft.membership;
+      return script.votes(name) && membership?.addresses.get(id) === address;
     });
-  const startMs = hand.world.nowMs;
-  await hand.until(isTold);
-  expect(hand.world.nowMs - startMs).toBeLessThan(6000);
+  const startMs = script.world.nowMs;
+  await script.until(areAddressesKnown);
+  expect(script.world.nowMs - startMs).toBeLessThan(6000);
   for (const { id, address } of machines) {
     const path = `/ctl/node/${id}/addr`;
-    const told = async () =>
-      textOf((await hand.done(hand.client.get(path)))?.body ?? new Uint8Array());
-    while ((await told()) !== address) await hand.pass(100);
+    const readAddress = async () =>
+      decodeUtf8((await script.done(script.client.get(path)))?.body ?? new Uint8Array());
+    while ((await readAddress()) !== address) await script.pass(100);
   }
 }
 
 test.each(orders)('recovers when all nodes move and restart in the order %s', async (order) => {
-  const hand = await ByHand.of(3);
-  await hand.write('before', 5);
-  hand.cluster.move(hand.cluster.machines);
+  const script = await ScriptedCluster.of(3);
+  await script.write('before', 5);
+  script.cluster.move(script.cluster.machines);
   for (const name of order) {
-    hand.start(name);
-    await hand.pass(700);
+    script.start(name);
+    await script.pass(700);
   }
-  await areWhole(hand);
-  expect(await hand.read('before', 4)).toBe('before');
+  await expectRecovered(script);
+  expect(await script.read('before', 4)).toBe('before');
 });
 
 test.each(orders)(
   '%s: recovers when the first node was down while the others moved',
   async (order) => {
-    const hand = await ByHand.of(3);
+    const script = await ScriptedCluster.of(3);
     const [off, ...others] = order;
-    hand.stop(off);
-    await hand.write('meanwhile');
-    hand.cluster.move([hand.machine(others[0])]);
-    hand.start(others[0]);
-    hand.cluster.move([hand.machine(others[1])]);
-    hand.start(others[1]);
-    await hand.until(() => hand.leader !== null);
-    hand.cluster.move([hand.machine(off)]);
-    hand.start(off);
-    await areWhole(hand);
-    expect(await hand.read('meanwhile')).toBe('meanwhile');
+    script.stop(off);
+    await script.write('meanwhile');
+    script.cluster.move([script.machine(others[0])]);
+    script.start(others[0]);
+    script.cluster.move([script.machine(others[1])]);
+    script.start(others[1]);
+    await script.until(() => script.leader !== null);
+    script.cluster.move([script.machine(off)]);
+    script.start(off);
+    await expectRecovered(script);
+    expect(await script.read('meanwhile')).toBe('meanwhile');
   },
 );
 
 test('a node that moved after a power cut keeps its id through an outage of its peers', async () => {
-  const hand = await ByHand.of(3);
-  const id = hand.id('A');
-  hand.cutPower('A');
-  hand.cluster.move([hand.machine('A')]);
-  hand.start('A');
-  await hand.pass(500);
-  hand.stop('B', 'C');
-  await hand.pass(8000);
-  hand.start('B');
-  hand.start('C');
-  await areWhole(hand);
-  expect(hand.id('A')).toBe(id);
+  const script = await ScriptedCluster.of(3);
+  const id = script.id('A');
+  script.cutPower('A');
+  script.cluster.move([script.machine('A')]);
+  script.start('A');
+  await script.pass(500);
+  script.stop('B', 'C');
+  await script.pass(8000);
+  script.start('B');
+  script.start('C');
+  await expectRecovered(script);
+  expect(script.id('A')).toBe(id);
 });
 
 test('a moved node rejoins after all the members that it knew were replaced', async () => {
-  const hand = await ByHand.of(3);
-  const id = hand.id('C');
-  hand.stop('C');
-  await hand.join();
-  await hand.join();
-  hand.stop('A');
-  await hand.remove('A');
-  await hand.remove('B');
-  hand.stop('B');
-  hand.cluster.move([hand.machine('C')]);
-  hand.start('C', [hand.machine('D').address]);
-  await hand.until(() => hand.machine('C').node?.status().raft.leader != null);
-  expect(hand.id('C')).toBe(id);
+  const script = await ScriptedCluster.of(3);
+  const id = script.id('C');
+  script.stop('C');
+  await script.join();
+  await script.join();
+  script.stop('A');
+  await script.remove('A');
+  await script.remove('B');
+  script.stop('B');
+  script.cluster.move([script.machine('C')]);
+  script.start('C', [script.machine('D').address]);
+  await script.until(() => script.machine('C').node?.status().raft.leader != null);
+  expect(script.id('C')).toBe(id);
 });
 
 test.each(orders)(
   '%s: recovers when the first two nodes swap addresses while the third is down',
   async (order) => {
-    const hand = await ByHand.of(3);
+    const script = await ScriptedCluster.of(3);
     const [a, b, off] = order;
-    await hand.write('before');
-    hand.stop(off);
-    hand.cluster.move([hand.machine(a), hand.machine(b)]);
+    await script.write('before');
+    script.stop(off);
+    script.cluster.move([script.machine(a), script.machine(b)]);
     // Start them without attach addresses.
-    hand.start(a, []);
-    hand.start(b, []);
-    await hand.until(() => hand.leader !== null);
-    hand.start(off, []);
-    await areWhole(hand);
-    expect(await hand.read('before')).toBe('before');
+    script.start(a, []);
+    script.start(b, []);
+    await script.until(() => script.leader !== null);
+    script.start(off, []);
+    await expectRecovered(script);
+    expect(await script.read('before')).toBe('before');
   },
 );
 
 test('a spare that was removed before receiving any data finds the sole voter at its new address', async () => {
-  const hand = await ByHand.of(1);
-  const spare = hand.cluster.addMachine();
-  hand.start('B');
-  await hand.until(() => hand.lines.some((line) => line.includes('B info attached')));
-  hand.cut('A', 'B');
-  await hand.remove('B');
-  hand.stop('A');
-  hand.heal();
-  hand.cluster.move([hand.machine('A')]);
-  hand.start('A', [spare.address]);
-  const members = () => hand.cluster.leader()?.node?.status().raft.membership.addresses;
-  await hand.until(() => members()?.has(hand.id('B')) === true && hand.areLevel());
+  const script = await ScriptedCluster.of(1);
+  const spare = script.cluster.addMachine();
+  script.start('B');
+  await script.until(() => script.lines.some((line) => line.includes('B info attached')));
+  script.cut('A', 'B');
+  await script.remove('B');
+  script.stop('A');
+  script.heal();
+  script.cluster.move([script.machine('A')]);
+  script.start('A', [spare.address]);
+  const members = () => script.cluster.leader()?.node?.status().raft.membership.addresses;
+  await script.until(() => members()?.has(script.id('B')) === true && script.haveCaughtUp());
 });
 
 test('a removed voter rejoins under a new id after all the members that it knew were replaced', async () => {
-  const hand = await ByHand.of(3);
-  const id = hand.id('C');
-  hand.stop('C');
+  const script = await ScriptedCluster.of(3);
+  const id = script.id('C');
+  script.stop('C');
   for (const name of 'CAB') {
-    await hand.join();
-    hand.stop(name);
-    await hand.remove(name);
+    await script.join();
+    script.stop(name);
+    await script.remove(name);
   }
-  hand.start('C', [hand.machine('D').address]);
-  const members = () => hand.cluster.leader()?.node?.status().raft.membership.addresses;
-  await hand.until(() => members()?.has(hand.id('C')) === true);
-  expect(hand.id('C')).not.toBe(id);
+  script.start('C', [script.machine('D').address]);
+  const members = () => script.cluster.leader()?.node?.status().raft.membership.addresses;
+  await script.until(() => members()?.has(script.id('C')) === true);
+  expect(script.id('C')).not.toBe(id);
 });

@@ -4,10 +4,10 @@ import { expect, test } from 'vitest';
 import {
   bootNumber,
   clusterTime,
+  createPrng,
   type LeaseId,
   logIndex,
   type Prng,
-  prng,
   type SessionId,
   term,
   utf8,
@@ -29,8 +29,8 @@ import {
   type Write,
   walk,
 } from '../../src/core/tree/index.ts';
-import { agrees } from '../../src/sim/checkers/agrees.ts';
-import { Book } from '../../src/sim/checkers/naive/book.ts';
+import { matchesPartially } from '../../src/sim/checkers/matches-partially.ts';
+import { ReferenceModel } from '../../src/sim/checkers/naive/model.ts';
 import type { NaiveTree } from '../../src/sim/checkers/naive/tree.ts';
 import { id } from './checkers-support.ts';
 
@@ -39,16 +39,16 @@ const paths = ['/a', '/b', '/a/b', '/n', '/n/m', '/q', '/ctl/err', '/c'].map((te
 /** The authors of the random commands. */
 const authors = ['', 'operator', 'deploy', 'web'].map((name) => ({ name, address: '::1' }));
 
-class Dice {
-  readonly #chance: Prng;
+class CommandGenerator {
+  readonly #prng: Prng;
   readonly leases: number[] = [];
 
-  constructor(chance: Prng) {
-    this.#chance = chance;
+  constructor(prng: Prng) {
+    this.#prng = prng;
   }
 
   below(n: number): number {
-    return this.#chance.below(n);
+    return this.#prng.below(n);
   }
 
   among<T>(...values: readonly T[]): T {
@@ -140,7 +140,7 @@ class Dice {
 function compare(tree: NaiveTree, state: TreeState): void {
   const { revision } = state;
   for (const at of ['/', ...paths].map((text) => path(text))) {
-    expect(agrees(tree.fileAt(at, revision), fileAt(state, at))).toBe(true);
+    expect(matchesPartially(tree.fileAt(at, revision), fileAt(state, at))).toBe(true);
     expect(tree.isDirectory(at, revision)).toBe(isDirectory(state, at));
     if (isDirectory(state, at)) {
       expect(tree.namesAt(at, revision)).toEqual([...children(state, at)]);
@@ -155,22 +155,22 @@ function compare(tree: NaiveTree, state: TreeState): void {
 test('the reference model matches the tree for 20,000 random commands', { timeout: 60_000 }, () => {
   const seen = new Map<string, number>();
   for (let seed = 1; seed <= 20; seed++) {
-    const dice = new Dice(prng(seed));
-    const book = new Book();
+    const generator = new CommandGenerator(createPrng(seed));
+    const model = new ReferenceModel();
     const states: TreeState[] = [];
     let state: TreeState = { ...emptyTree(), behaviourVersion: newestVersion };
     for (let n = 0; n < 1000; n++) {
-      if (state.leases.size > 6 && dice.leases.length > 6) dice.leases.shift();
-      const session = dice.lease() as number as SessionId;
-      const seq = 1 + dice.below(4);
+      if (state.leases.size > 6 && generator.leases.length > 6) generator.leases.shift();
+      const session = generator.lease() as number as SessionId;
+      const seq = 1 + generator.below(4);
       const envelope: CommandEnvelope = {
         origin: { node: id('A'), boot: bootNumber(1), n: 1 },
         session,
         seq: session === 0 ? 0 : seq,
-        ackedBelow: session === 0 ? 0 : 1 + dice.below(3),
-        by: dice.among(null, ...authors),
+        ackedBelow: session === 0 ? 0 : 1 + generator.below(3),
+        by: generator.among(null, ...authors),
         wallSeconds: n,
-        command: dice.command(state),
+        command: generator.command(state),
       };
       const index = logIndex(state.appliedIndex + 1);
       const done = apply(state, {
@@ -182,19 +182,19 @@ test('the reference model matches the tree for 20,000 random commands', { timeou
       state = done.state;
       const { reply, events } = done;
       if (reply === null) throw new TypeError('the command produced no reply');
-      if (reply.kind === 'granted') dice.leases.push(reply.lease);
-      const expected = book.take({ index, term: 1 }, envelope, reply);
-      const what = `${seed}.${n} ${JSON.stringify(envelope.command)}`;
-      expect(describeReply(expected.reply), what).toBe(describeReply(reply));
-      expect(agrees(expected.reply, reply), what).toBe(true);
-      expect(agrees(book.tree.events, events), what).toBe(true);
-      expect(book.leases.size, what).toBe(state.leases.size);
+      if (reply.kind === 'granted') generator.leases.push(reply.lease);
+      const expected = model.take({ index, term: 1 }, envelope, reply);
+      const label = `${seed}.${n} ${JSON.stringify(envelope.command)}`;
+      expect(describeReply(expected.reply), label).toBe(describeReply(reply));
+      expect(matchesPartially(expected.reply, reply), label).toBe(true);
+      expect(matchesPartially(model.tree.events, events), label).toBe(true);
+      expect(model.leases.size, label).toBe(state.leases.size);
       const key = `${expected.standing} ${reply.kind}`;
       seen.set(key, (seen.get(key) ?? 0) + 1);
       if (n % 100 === 99) states.push(state);
     }
     // The model must also match at old revisions.
-    for (const old of states) compare(book.tree, old);
+    for (const old of states) compare(model.tree, old);
   }
   for (const key of [
     'answered applied',

@@ -8,7 +8,7 @@ import { dialFrom } from '../../src/sim/net/dial.ts';
 import { SimLinks } from '../../src/sim/net/links.ts';
 import { SimNet } from '../../src/sim/net/net.ts';
 import { calmSettings } from '../../src/sim/net/network.ts';
-import type { Process } from '../../src/sim/process.ts';
+import type { SimProcess } from '../../src/sim/process.ts';
 import { id } from './checkers-support.ts';
 import { Stage } from './stage.ts';
 
@@ -47,7 +47,7 @@ class Hosts extends Stage {
 
 class Host {
   readonly stage: Hosts;
-  readonly process: Process;
+  readonly process: SimProcess;
   readonly links: SimLinks;
   /** The numbers received, followed by counters of closed and opened links. */
   readonly numbers: number[] = [];
@@ -97,7 +97,7 @@ class Host {
     );
   }
 
-  says(to: string, ...numbers: number[]): void {
+  sendNumbers(to: string, ...numbers: number[]): void {
     for (const position of numbers) {
       const ack = { kind: 'snapshotAck', index: 1, term: 1, position };
       const frame = { messages: [], nodeMessages: [ack] } as unknown as PeerFrame;
@@ -148,7 +148,7 @@ describe('when a process ends', () => {
     await stage.pass(100);
     expect(b.closed).toBe(0);
     stage.net.healAll();
-    b.says('a', 1);
+    b.sendNumbers('a', 1);
     await stage.until(() => b.closed > 0, 20);
   });
 
@@ -183,10 +183,10 @@ test('a paused process keeps its links for a while, and receives its messages in
   const stage = new Hosts();
   const [a, b] = await stage.pair();
   b.process.pause();
-  a.says('b', 1, 2, 3);
+  a.sendNumbers('b', 1, 2, 3);
   await stage.pass(quietMs / 3);
   expect(b.numbers).toEqual([]);
-  b.process.resume(stage.world.chance('test'));
+  b.process.resume(stage.world.prng('test'));
   await stage.until(() => b.numbers.length === 3);
   expect([b.numbers, a.closed]).toEqual([[1, 2, 3], 0]);
 });
@@ -198,12 +198,12 @@ describe('a route between two machines', () => {
       const stage = new Hosts(seed);
       const [a, b] = await stage.pair();
       stage.net.block('a:1', 'b:1');
-      a.says('b', 1, 2, 3);
-      b.says('a', 9);
+      a.sendNumbers('b', 1, 2, 3);
+      b.sendNumbers('a', 9);
       await stage.pass(500);
       expect([a.numbers, b.numbers]).toEqual([[9], []]);
       stage.net.healAll();
-      a.says('b', 4);
+      a.sendNumbers('b', 4);
       await stage.until(() => b.numbers.includes(4));
       outcomes.add(b.numbers.join());
     }
@@ -214,11 +214,11 @@ describe('a route between two machines', () => {
     const stage = new Hosts();
     const [a, b] = await stage.pair();
     stage.net.clog('a:1', 'b:1', 100);
-    a.says('b', 1);
+    a.sendNumbers('b', 1);
     stage.net.settings = { ...calmSettings, delayMs: 200 };
-    a.says('b', 2);
+    a.sendNumbers('b', 2);
     stage.net.settings = calmSettings;
-    a.says('b', 3);
+    a.sendNumbers('b', 3);
     await stage.pass(99);
     expect(b.numbers).toEqual([]);
     await stage.pass(99);
@@ -231,18 +231,18 @@ describe('a route between two machines', () => {
     const stage = new Hosts();
     const [a, b] = await stage.pair();
     const upTo = (count: number) => Array.from({ length: count }, (_, i) => i);
-    a.says('b', ...upTo(50));
+    a.sendNumbers('b', ...upTo(50));
     await stage.pass(100);
     expect(b.numbers.splice(0)).toEqual(upTo(50));
     const { net } = stage;
     net.settings = { ...calmSettings, lossPercent: 20, repeatPercent: 20, linkFramesMax: 50 };
-    a.says('b', ...upTo(400));
+    a.sendNumbers('b', ...upTo(400));
     await stage.pass(100);
     const { counts } = net;
     expect(counts.evicted).toBe(400 - counts.lost + counts.repeated - 50);
     expect(b.numbers.splice(0)).toHaveLength(50);
     net.settings = { ...calmSettings, reorderPercent: 10, tailMs: 20 };
-    a.says('b', ...upTo(100));
+    a.sendNumbers('b', ...upTo(100));
     await stage.pass(100);
     expect(b.numbers).not.toEqual(upTo(100));
     expect(b.numbers.sort((x, y) => x - y)).toEqual(upTo(100));
@@ -253,7 +253,7 @@ describe('a route between two machines', () => {
     const [a, b] = await stage.pair();
     stage.net.reset('a:1', 'b:1', 'a');
     expect([a.peers, b.peers]).toEqual([[], [id('A')]]);
-    b.says('a', 1);
+    b.sendNumbers('a', 1);
     await stage.until(() => a.peers.length > 0 && b.peers.length > 0);
     expect(a.numbers).toEqual([]);
   });

@@ -1,25 +1,25 @@
 // Scripted clusters whose members restart on their own data directories.
 import { expect, test } from 'vitest';
-import { ByHand } from './by-hand.ts';
+import { ScriptedCluster } from './by-hand.ts';
 
 test('an unreplicated promotion of a node that is down does not block the next election', async () => {
-  const hand = await ByHand.of(3);
-  hand.cluster.addMachine();
-  hand.start('D');
-  await hand.until(() => hand.machine('D').isUp && hand.areLevel());
+  const script = await ScriptedCluster.of(3);
+  script.cluster.addMachine();
+  script.start('D');
+  await script.until(() => script.machine('D').isUp && script.haveCaughtUp());
   // The leader promotes only a node that keeps up.
-  await hand.write('before');
-  const { name, node } = hand.cluster.leader() ?? expect.unreachable();
-  hand.cut(name, 'ABCD'.replace(name, ''));
-  const promoted = node?.changeMembership({ kind: 'promote', id: hand.id('D') }, null);
+  await script.write('before');
+  const { name, node } = script.cluster.leader() ?? expect.unreachable();
+  script.cut(name, 'ABCD'.replace(name, ''));
+  const promoted = node?.changeMembership({ kind: 'promote', id: script.id('D') }, null);
   promoted?.catch(() => {});
-  await hand.until(() => node?.status().raft.membership.outgoing !== null);
-  await hand.until(() => hand.leader !== name && hand.areLevel());
-  const next = hand.leader ?? expect.unreachable();
-  hand.stop('A', 'B', 'C', 'D');
-  hand.heal();
-  hand.start(name);
-  hand.start(next);
-  await hand.write('after');
-  expect(hand.leader).toBe(next);
+  await script.until(() => node?.status().raft.membership.outgoing !== null);
+  await script.until(() => script.leader !== name && script.haveCaughtUp());
+  const next = script.leader ?? expect.unreachable();
+  script.stop('A', 'B', 'C', 'D');
+  script.heal();
+  script.start(name);
+  script.start(next);
+  await script.write('after');
+  expect(script.leader).toBe(next);
 });

@@ -1,13 +1,20 @@
 // Complete runs: the same seed gives the same run, and the first seeds pass. `npm run sim` runs
 // thousands more.
 import { describe, expect, test } from 'vitest';
-import { drawPlan, type Left, type Outcome, Run, shrink, whole } from '../../src/sim/index.ts';
+import {
+  drawPlan,
+  type PlanSubset,
+  Run,
+  type RunOutcome,
+  shrink,
+  whole,
+} from '../../src/sim/index.ts';
 
 /** Drives a run to its end, as `tools/sim/drive.mjs` does. */
-function outcomeOf(
+function runSeed(
   seed: number,
-  options: { left?: Left; lines?: string[] } = {},
-): Promise<Outcome> {
+  options: { left?: PlanSubset; lines?: string[] } = {},
+): Promise<RunOutcome> {
   const { left, lines } = options;
   const run = new Run(drawPlan(seed), {
     ...(left && { left }),
@@ -25,18 +32,18 @@ function outcomeOf(
 describe('a run', () => {
   test('is identical for the same seed, with or without tracing', { timeout: 60_000 }, async () => {
     const lines: string[] = [];
-    const [first, again] = [await outcomeOf(3), await outcomeOf(3, { lines })];
+    const [first, again] = [await runSeed(3), await runSeed(3, { lines })];
     expect(again.fingerprint).toBe(first.fingerprint);
     expect(again.happened).toEqual(first.happened);
     expect(lines.length).toBeGreaterThan(20);
-    expect((await outcomeOf(4)).fingerprint).not.toBe(first.fingerprint);
+    expect((await runSeed(4)).fingerprint).not.toBe(first.fingerprint);
   });
 
   test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
     'passes all checks with seed %i',
     { timeout: 60_000 },
     async (seed) => {
-      const { violation, happened } = await outcomeOf(seed);
+      const { violation, happened } = await runSeed(seed);
       expect(violation).toBe(null);
       expect(happened['elections']).toBeGreaterThan(0);
       expect(happened['committed']).toBeGreaterThan(10);
@@ -44,8 +51,8 @@ describe('a run', () => {
   );
 
   test('skips the steps and tasks that are omitted', { timeout: 60_000 }, async () => {
-    const nothing: Left = { steps: new Set(), tasks: new Set() };
-    const { violation, happened } = await outcomeOf(5, { left: nothing });
+    const nothing: PlanSubset = { steps: new Set(), tasks: new Set() };
+    const { violation, happened } = await runSeed(5, { left: nothing });
     expect(violation).toBe(null);
     expect([happened['crashes'], happened['partitions'], happened['rots']]).toEqual([0, 0, 0]);
   });
@@ -57,7 +64,7 @@ describe('the shrinker', () => {
     const all = whole(plan);
     const needed = { step: [...all.steps].at(-1), task: [...all.tasks].at(0) };
     let tries = 0;
-    const fails = (left: Left): Promise<boolean> => {
+    const fails = (left: PlanSubset): Promise<boolean> => {
       tries++;
       const hasStep = needed.step === undefined || left.steps.has(needed.step);
       const hasTask = needed.task === undefined || left.tasks.has(needed.task);

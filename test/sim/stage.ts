@@ -1,5 +1,5 @@
 // A simulated world with a driver, for tests.
-import { Process } from '../../src/sim/process.ts';
+import { SimProcess } from '../../src/sim/process.ts';
 import { World } from '../../src/sim/world.ts';
 
 export class Stage {
@@ -12,8 +12,8 @@ export class Stage {
     this.world.listen((line) => this.lines.push(line));
   }
 
-  process(): Process {
-    return new Process(this.world);
+  process(): SimProcess {
+    return new SimProcess(this.world);
   }
 
   /** Runs the next action. Returns false if none is scheduled. */
@@ -56,13 +56,13 @@ export class Stage {
   }
 
   /** Runs the simulation until the promise settles. */
-  async done<T>(answer: Promise<T>): Promise<T> {
+  async done<T>(promise: Promise<T>): Promise<T> {
     let isDone = false;
     const end = (): void => {
       isDone = true;
     };
-    answer.then(end, end);
+    promise.then(end, end);
     await this.until(() => isDone);
-    return answer;
+    return promise;
   }
 }

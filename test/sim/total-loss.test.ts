@@ -1,9 +1,9 @@
 // Clusters that lose all machines at once and are restored from backup. `npm run sim -- --backup`
 // runs hundreds more.
 import { expect, test } from 'vitest';
-import { drawPlan, type Outcome, Run } from '../../src/sim/index.ts';
+import { drawPlan, Run, type RunOutcome } from '../../src/sim/index.ts';
 
-function outcomeOf(seed: number, lines: string[]): Promise<Outcome> {
+function runSeed(seed: number, lines: string[]): Promise<RunOutcome> {
   const run = new Run(drawPlan(seed, { backup: true }), { listener: (line) => lines.push(line) });
   return new Promise((resolve) => {
     const step = (): void => {
@@ -19,7 +19,7 @@ test.each([7, 12, 800_011])(
   { timeout: 60_000 },
   async (seed) => {
     const lines: string[] = [];
-    const { violation, happened } = await outcomeOf(seed, lines);
+    const { violation, happened } = await runSeed(seed, lines);
     expect(violation).toBe(null);
     expect(happened['returns']).toBeGreaterThan(0);
     expect(lines.join('\n')).toContain('cluster restored from its backup');

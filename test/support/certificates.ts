@@ -18,7 +18,7 @@ export const pemFiles = (name: string, ca?: string) => ({
 });
 
 /** Atomically copies the PEM file `name` to `path`, as an operator should. */
-export function place(name: string, path: string): void {
+export function installPem(name: string, path: string): void {
   copyFileSync(pemFile(name), `${path}.new`);
   renameSync(`${path}.new`, path);
 }

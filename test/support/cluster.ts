@@ -3,6 +3,7 @@
 import {
   type ClusterError,
   clusterId,
+  decodeUtf8,
   type Lineage,
   leaseId,
   limits,
@@ -12,7 +13,6 @@ import {
   noTime,
   soleMembership,
   term,
-  textOf,
   utf8,
 } from '../../src/base/index.ts';
 import { compileGlob, nodeFile, parsePath, slotPath } from '../../src/core/paths/index.ts';
@@ -20,26 +20,26 @@ import type { MembershipChange } from '../../src/core/raft/index.ts';
 import {
   type Command,
   children,
-  digestText,
+  defaultTreeLimits,
   fileAt,
+  formatStateDigest,
   type Reply,
   sessionsVersion,
-  usualLimits,
   type View,
 } from '../../src/core/tree/index.ts';
 import type { Random } from '../../src/io/interfaces/index.ts';
 import { type ControllerOptions, MembershipController } from '../../src/server/autopilot/index.ts';
 import {
+  defaultNodeOptions,
   type LocalCopier,
   Node,
   type NodeEvents,
   type NodeOptions,
   type NodeStatus,
-  usualOptions,
 } from '../../src/server/node/index.ts';
 import { FakeClock, settled } from './fake-clock.ts';
-import { KeptStore } from './kept-store.ts';
-import { noting } from './noting.ts';
+import { FakeNodeStore } from './fake-node-store.ts';
+import { lineLogger } from './line-logger.ts';
 import { Switchboard } from './switchboard.ts';
 
 export type ClusterOptions = {
@@ -61,7 +61,7 @@ const lineage: Lineage = { clusterId: clusterId('CLUSTERAAAAAAAAA'), epoch: 1, e
 const addressOf = (letter: string): string => `${letter}:8046`;
 
 /** One instance of a node, from start to stop. */
-class Life {
+class TestNodeInstance {
   readonly node: Node;
   readonly controller: MembershipController | null;
   readonly toldRemovedBy: NodeId[] = [];
@@ -69,7 +69,7 @@ class Life {
   lineage: Lineage | null = null;
   fatal: unknown = null;
 
-  constructor(cluster: Cluster, letter: string, store: KeptStore) {
+  constructor(cluster: Cluster, letter: string, store: FakeNodeStore) {
     const { clock, board, options } = cluster;
     const id = idOf(letter);
     const { recovered, state } = store.recover();
@@ -78,14 +78,14 @@ class Life {
         this.fatal = error;
         cluster.fatals.push(`${letter}: ${error instanceof Error ? error.message : error}`);
       },
-      toldRemoved: (by) => this.toldRemovedBy.push(by),
+      onRemovalNotice: (by) => this.toldRemovedBy.push(by),
       lineageKnown: (known) => {
         this.lineage = known;
       },
     };
     this.node = new Node(
       {
-        ...usualOptions,
+        ...defaultNodeOptions,
         id,
         clusterName: 'test',
         historyRevisions: limits.historyRevisions,
@@ -94,7 +94,7 @@ class Life {
       {
         clock,
         random: cluster.random(),
-        logger: noting(this.logged),
+        logger: lineLogger(this.logged),
         log: store.log,
         snapshots: store.snapshots,
         links: board.links(id, recovered.boot),
@@ -110,7 +110,7 @@ class Life {
       controller === null
         ? null
         : new MembershipController(
-            { node: this.node, clock, logger: noting(this.logged) },
+            { node: this.node, clock, logger: lineLogger(this.logged) },
             { silenceMs: 2000, minVoters: 2, promoteAfterMs: 50, ...controller },
           );
   }
@@ -123,9 +123,9 @@ export class Cluster {
   readonly fatals: string[] = [];
   wallAtZeroMs = 1_700_000_000_000.25;
   /** Nodes whose tree is deliberately corrupted. Their digests are not compared. */
-  readonly wrong = new Set<string>();
-  readonly #stores = new Map<string, KeptStore>();
-  readonly #lives = new Map<string, Life>();
+  readonly fail = new Set<string>();
+  readonly #stores = new Map<string, FakeNodeStore>();
+  readonly #instances = new Map<string, TestNodeInstance>();
   /** The first digest seen at each applied index. */
   readonly #digests = new Map<number, string>();
   #seed = 7;
@@ -147,7 +147,7 @@ export class Cluster {
     };
     cluster.store('A').fill([entry], { term: term(1), votedFor: idOf('A') });
     cluster.start('A');
-    const found = cluster.propose('A', foundCommand());
+    const found = cluster.propose('A', bootstrapCommand());
     await cluster.until(() => found.value !== null, 'the cluster is bootstrapped');
     return cluster;
   }
@@ -204,18 +204,18 @@ export class Cluster {
 
   // --- starting and stopping ---
 
-  store(letter: string): KeptStore {
+  store(letter: string): FakeNodeStore {
     let store = this.#stores.get(letter);
     if (store === undefined) {
-      store = new KeptStore(this.clock);
+      store = new FakeNodeStore(this.clock);
       this.#stores.set(letter, store);
     }
     return store;
   }
 
   start(letter: string): Node {
-    const life = new Life(this, letter, this.store(letter));
-    this.#lives.set(letter, life);
+    const life = new TestNodeInstance(this, letter, this.store(letter));
+    this.#instances.set(letter, life);
     life.node.start();
     life.controller?.start();
     return life.node;
@@ -224,7 +224,7 @@ export class Cluster {
   /** Kills a node. Its saved data remains. */
   async kill(letter: string): Promise<void> {
     const { node, controller } = this.life(letter);
-    this.#lives.delete(letter);
+    this.#instances.delete(letter);
     controller?.stop();
     this.board.unplug(idOf(letter));
     const stopped = node.stop();
@@ -232,8 +232,8 @@ export class Cluster {
     await stopped;
   }
 
-  life(letter: string): Life {
-    const life = this.#lives.get(letter);
+  life(letter: string): TestNodeInstance {
+    const life = this.#instances.get(letter);
     if (life === undefined) throw new Error(`node ${letter} is not running`);
     return life;
   }
@@ -243,7 +243,7 @@ export class Cluster {
   }
 
   running(): string[] {
-    return [...this.#lives.keys()].sort();
+    return [...this.#instances.keys()].sort();
   }
 
   /** Silently drops all frames to and from a node. */
@@ -266,16 +266,16 @@ export class Cluster {
 
   #compareDigests(): void {
     for (const letter of this.running()) {
-      if (this.wrong.has(letter)) continue;
+      if (this.fail.has(letter)) continue;
       const { appliedIndex, digests } = this.status(letter);
       const { diverged, outvoted, dispute } = digests;
       const isAlarmed = outvoted.length > 0 || dispute !== null;
-      if (diverged !== null || (isAlarmed && this.wrong.size === 0)) {
+      if (diverged !== null || (isAlarmed && this.fail.size === 0)) {
         throw new Error(
           `C1: ${letter} reports a divergence, but no node is corrupted: ${JSON.stringify(digests)}`,
         );
       }
-      const digest = digestText(this.node(letter).view());
+      const digest = formatStateDigest(this.node(letter).view());
       const known = this.#digests.get(appliedIndex) ?? digest;
       if (known !== digest) throw new Error(`T2: digests differ at index ${appliedIndex}`);
       this.#digests.set(appliedIndex, known);
@@ -419,14 +419,14 @@ export class Cluster {
     const view = this.node(this.leader() ?? 'A').view();
     const slots: Record<string, string> = {};
     for (const name of children(view, pathOf('/ctl/cal'))) {
-      slots[name] = letterOf(textOf(fileAt(view, slotPath(name))?.body ?? utf8('')));
+      slots[name] = letterOf(decodeUtf8(fileAt(view, slotPath(name))?.body ?? utf8('')));
     }
     return slots;
   }
 
   body(letter: string, path: string): string | null {
     const file = fileAt(this.node(letter).view(), pathOf(path));
-    return file === null ? null : textOf(file.body);
+    return file === null ? null : decodeUtf8(file.body);
   }
 
   /** Returns a deterministic random source with a different seed for each node start. */
@@ -449,12 +449,12 @@ export function globOf(text: string) {
   return glob;
 }
 
-const foundCommand = (): Command => ({
+const bootstrapCommand = (): Command => ({
   kind: 'found',
   lineage,
   name: 'test',
   behaviourVersion: sessionsVersion,
-  limits: usualLimits,
+  limits: defaultTreeLimits,
   files: [
     { path: nodeFile(idOf('A'), 'addr'), body: utf8(addressOf('A')) },
     { path: slotPath('0'), body: utf8(idOf('A')) },

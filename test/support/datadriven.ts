@@ -44,13 +44,15 @@ export type Handlers = Readonly<Record<string, (directive: Directive) => string 
  * Registers one test for each `.txt` file in `directory`. `createHandlers` is called once per file,
  * so the files are independent.
  */
-export function describeScenarios(folder: URL, begin: () => Handlers): void {
-  const files = readdirSync(folder)
+export function describeScenarios(directory: URL, createHandlers: () => Handlers): void {
+  const files = readdirSync(directory)
     .filter((name) => name.endsWith('.txt'))
     .sort();
-  if (files.length === 0) throw new Error(`No scenario (*.txt) in "${folder}"`);
-  describe(relative(process.cwd(), fileURLToPath(folder)), () => {
-    test.each(files)('%s', (name) => runScenario(fileURLToPath(new URL(name, folder)), begin()));
+  if (files.length === 0) throw new Error(`No scenario (*.txt) in "${directory}"`);
+  describe(relative(process.cwd(), fileURLToPath(directory)), () => {
+    test.each(files)('%s', (name) =>
+      runScenario(fileURLToPath(new URL(name, directory)), createHandlers()),
+    );
   });
 }
 
@@ -60,12 +62,12 @@ export function describeScenarios(folder: URL, begin: () => Handlers): void {
  */
 export async function runScenario(file: string, handlers: Handlers): Promise<void> {
   const text = readFileSync(file, 'utf8').replaceAll('\r\n', '\n');
-  const place = relative(process.cwd(), file);
+  const displayPath = relative(process.cwd(), file);
   const isRewritten = process.env['REWRITE'] === '1';
-  const { blocks, end } = parse(text, place);
+  const { blocks, end } = parse(text, displayPath);
   for (const block of blocks) {
-    const where = `${place}:${block.line}: ${block.name}`;
-    const actual = await answer(block, handlers).catch((error: Error) => {
+    const where = `${displayPath}:${block.line}: ${block.name}`;
+    const actual = await runDirective(block, handlers).catch((error: Error) => {
       throw new Error(`${where}: ${error.message}`, { cause: error });
     });
     if (isRewritten) block.expected = actual;
@@ -75,7 +77,7 @@ export async function runScenario(file: string, handlers: Handlers): Promise<voi
   if (isRewritten && rewritten !== text) writeFileSync(file, rewritten);
 }
 
-async function answer(block: Block, handlers: Handlers): Promise<string> {
+async function runDirective(block: Block, handlers: Handlers): Promise<string> {
   const handle = Object.hasOwn(handlers, block.name) ? handlers[block.name] : undefined;
   if (handle === undefined) {
     throw new Error(
@@ -140,9 +142,9 @@ function parse(text: string, file: string): { blocks: Block[]; end: string[] } {
   const lines = text.split('\n');
   let at = 0;
   /** Consumes and returns lines up to, but excluding, the first that matches. */
-  const until = (holds: (line: string) => boolean): string[] => {
+  const takeUntil = (matches: (line: string) => boolean): string[] => {
     const from = at;
-    while (!holds(lines[at] ?? '')) {
+    while (!matches(lines[at] ?? '')) {
       if (at++ >= lines.length) throw new Error(`${file}:${from}: unclosed doubled dashes`);
     }
     return lines.slice(from, at);
@@ -152,7 +154,7 @@ function parse(text: string, file: string): { blocks: Block[]; end: string[] } {
     while (at < lines.length && /^(#|$)/.test(lines[at] ?? '')) comments.push(lines[at++] ?? '');
     if (at >= lines.length) return { blocks, end: comments };
     const line = at + 1;
-    const [command = '', ...input] = until((it) => it === dashes || it === '');
+    const [command = '', ...input] = takeUntil((it) => it === dashes || it === '');
     if (command === '' || lines[at] !== dashes) {
       throw new Error(`${file}:${line}: expected a directive followed by ${dashes}`);
     }
@@ -160,11 +162,11 @@ function parse(text: string, file: string): { blocks: Block[]; end: string[] } {
     let expected: string[];
     if (lines[at] === dashes) {
       at++;
-      expected = until((it) => it === dashes && lines[at + 1] === dashes);
+      expected = takeUntil((it) => it === dashes && lines[at + 1] === dashes);
       at += 2;
       if ((lines[at] ?? '') !== '') throw new Error(`${file}:${at + 1}: a blank line must follow`);
     } else {
-      expected = until((it) => it === '');
+      expected = takeUntil((it) => it === '');
     }
     blocks.push({
       ...parseCommand(command, `${file}:${line}`),

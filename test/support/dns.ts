@@ -21,7 +21,7 @@ export type DnsMessage = {
 };
 
 /** Encodes a query. `edns` is the largest datagram that the client accepts. */
-export function question(name: string, type: string, edns: number | null = null): Uint8Array {
+export function encodeQuery(name: string, type: string, edns: number | null = null): Uint8Array {
   const additionals =
     edns === null ? [] : [{ type: 'OPT', name: '.', udpPayloadSize: edns, flags: 0, options: [] }];
   const questions = [{ type, name }];
@@ -32,7 +32,7 @@ export const readMessage = (bytes: Uint8Array): DnsMessage =>
   packet.decode(Buffer.from(bytes)) as DnsMessage;
 
 /** Formats each answer record as one line. */
-export const told = ({ answers }: DnsMessage): string[] =>
+export const formatAnswers = ({ answers }: DnsMessage): string[] =>
   answers.map(({ data, type }) => {
     if (type !== 'SRV') return `${type} ${JSON.stringify(data)}`.replaceAll('"', '');
     const { port, target, weight } = data as { port: number; target: string; weight: number };

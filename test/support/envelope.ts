@@ -1,5 +1,5 @@
 import { bootNumber, nodeId, noSession } from '../../src/base/index.ts';
-import { byNobody, type Command, type CommandEnvelope } from '../../src/core/tree/index.ts';
+import { type Command, type CommandEnvelope, noAuthorship } from '../../src/core/tree/index.ts';
 
 /** Wraps a command as the log stores it: the `n`th from node A, with no session or author. */
 export const envelopeOf = (command: Command, n = 1): CommandEnvelope => ({
@@ -7,6 +7,6 @@ export const envelopeOf = (command: Command, n = 1): CommandEnvelope => ({
   session: noSession,
   seq: 0,
   ackedBelow: 0,
-  ...byNobody,
+  ...noAuthorship,
   command,
 });

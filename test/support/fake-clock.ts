@@ -1,7 +1,7 @@
 // A fake clock that only advances when a test tells it to.
 import type { Clock, Timer } from '../../src/io/interfaces/index.ts';
 
-type Armed = { atMs: number; readonly order: number; readonly then: () => void };
+type PendingTimer = { atMs: number; readonly order: number; readonly then: () => void };
 
 /** Resolves once all pending microtasks have run. */
 export const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -13,17 +13,17 @@ export const settled = (): Promise<void> => new Promise((resolve) => setImmediat
 export class FakeClock implements Clock {
   #nowMs = 0;
   #order = 0;
-  #armed: Armed[] = [];
+  #pending: PendingTimer[] = [];
   #soon: (() => void)[] = [];
 
   readonly now = (): number => this.#nowMs;
 
   readonly after = (ms: number, then: () => void): Timer => {
     const armed = { atMs: this.#nowMs + Math.max(0, ms), order: this.#order++, then };
-    this.#armed.push(armed);
+    this.#pending.push(armed);
     return {
       cancel: () => {
-        this.#armed = this.#armed.filter((other) => other !== armed);
+        this.#pending = this.#pending.filter((other) => other !== armed);
       },
     };
   };
@@ -79,11 +79,11 @@ export class FakeClock implements Clock {
 
   /** Advances to the next due timers and fires them. Returns false if none is due by `untilMs`. */
   #fire(untilMs: number): boolean {
-    const next = this.#armed.reduce((least, { atMs }) => Math.min(least, atMs), Infinity);
+    const next = this.#pending.reduce((min, { atMs }) => Math.min(min, atMs), Infinity);
     if (next > untilMs) return false;
     this.#nowMs = Math.max(this.#nowMs, next);
-    const due = this.#armed.filter(({ atMs }) => atMs <= this.#nowMs);
-    this.#armed = this.#armed.filter(({ atMs }) => atMs > this.#nowMs);
+    const due = this.#pending.filter(({ atMs }) => atMs <= this.#nowMs);
+    this.#pending = this.#pending.filter(({ atMs }) => atMs > this.#nowMs);
     for (const { then } of due.sort((a, b) => a.atMs - b.atMs || a.order - b.order)) then();
     return true;
   }
@@ -104,10 +104,10 @@ export class FakeClock implements Clock {
    */
   sleep(ms: number): void {
     this.jump(ms);
-    for (const timer of this.#armed) timer.atMs += ms;
+    for (const timer of this.#pending) timer.atMs += ms;
   }
 
   get timers(): number {
-    return this.#armed.length;
+    return this.#pending.length;
   }
 }

@@ -11,7 +11,7 @@ export type Survival = (what: 'sector' | 'name') => 'kept' | 'lost' | 'torn';
 export const allKept: Survival = () => 'kept';
 export const allLost: Survival = () => 'lost';
 /** Keeps or loses each item at random. One sector in eight is torn. */
-export const byChance =
+export const randomSurvival =
   (prng: Prng): Survival =>
   (what) => {
     if (what === 'sector' && prng.below(8) === 0) return 'torn';
@@ -92,22 +92,26 @@ class Inode {
   }
 }
 
-type Names = { readonly files: Map<string, Inode>; readonly folders: Set<string> };
+type DirectoryTree = { readonly files: Map<string, Inode>; readonly folders: Set<string> };
 /** A directory change, and the directories that must be synced before it is durable. */
-type Change = { readonly apply: (names: Names) => void; readonly waiting: Set<string> };
+type DirectoryChange = {
+  readonly apply: (names: DirectoryTree) => void;
+  readonly waiting: Set<string>;
+};
 
-const folderOf = (path: string) => (path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : '');
+const parentDirectory = (path: string) =>
+  path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : '';
 const failed = (message: string) => new ClusterError('ERR_DISK_FAILED', message);
 
 export function memoryDisk(name = 'memory'): MemoryDisk {
-  let now: Names = { files: new Map(), folders: new Set(['']) };
-  const durable: Names = { files: new Map(), folders: new Set(['']) };
-  let changes: Change[] = [];
+  let now: DirectoryTree = { files: new Map(), folders: new Set(['']) };
+  const durable: DirectoryTree = { files: new Map(), folders: new Set(['']) };
+  let changes: DirectoryChange[] = [];
   let locked = false;
   /** Incremented on each crash, to invalidate the files opened before it. */
-  let life = 0;
+  let generation = 0;
 
-  const change = (folders: readonly string[], apply: (names: Names) => void): void => {
+  const change = (folders: readonly string[], apply: (names: DirectoryTree) => void): void => {
     apply(now);
     changes.push({ apply, waiting: new Set(folders) });
   };
@@ -117,7 +121,7 @@ export function memoryDisk(name = 'memory'): MemoryDisk {
       changes.shift()?.apply(durable);
   };
 
-  const rename = (names: Names, from: string, to: string): void => {
+  const rename = (names: DirectoryTree, from: string, to: string): void => {
     const move = (path: string) => (path === from ? to : `${to}${path.slice(from.length)}`);
     const within = (path: string) => path === from || path.startsWith(`${from}/`);
     for (const [path, inode] of [...names.files]) {
@@ -132,7 +136,7 @@ export function memoryDisk(name = 'memory'): MemoryDisk {
     }
   };
 
-  const remove = (names: Names, path: string): void => {
+  const remove = (names: DirectoryTree, path: string): void => {
     const within = (other: string) => other === path || other.startsWith(`${path}/`);
     for (const file of [...names.files.keys()]) if (within(file)) names.files.delete(file);
     for (const folder of [...names.folders]) if (within(folder)) names.folders.delete(folder);
@@ -151,26 +155,27 @@ export function memoryDisk(name = 'memory'): MemoryDisk {
       if (how === 'create') {
         disk.watch(`create ${path}`);
         if (now.files.has(path)) throw failed(`Cannot create "${path}": EEXIST`);
-        if (!now.folders.has(folderOf(path))) throw failed(`Cannot create "${path}": ENOENT`);
+        if (!now.folders.has(parentDirectory(path)))
+          throw failed(`Cannot create "${path}": ENOENT`);
         const inode = new Inode();
         inode.name = path;
-        change([folderOf(path)], (names) => names.files.set(path, inode));
+        change([parentDirectory(path)], (names) => names.files.set(path, inode));
       }
       const inode = now.files.get(path);
       if (inode === undefined) return null;
-      const opened = life;
-      return memoryFile(inode, disk, () => opened === life);
+      const opened = generation;
+      return memoryFile(inode, disk, () => opened === generation);
     },
     list: async (folder) => {
       const inside = [...now.files.keys(), ...now.folders].filter(
-        (path) => path !== '' && folderOf(path) === folder,
+        (path) => path !== '' && parentDirectory(path) === folder,
       );
       return inside.map((path) => path.slice(folder === '' ? 0 : folder.length + 1)).sort();
     },
     exists: async (path) => now.files.has(path) || now.folders.has(path),
-    makeFolder: async (folder) => {
+    makeDirectory: async (folder) => {
       if (now.folders.has(folder)) return;
-      disk.watch(`makeFolder ${folder}`);
+      disk.watch(`makeDirectory ${folder}`);
       const steps = folder.split('/').map((_, i, all) => all.slice(0, i + 1).join('/'));
       for (const names of [now, durable]) for (const step of steps) names.folders.add(step);
     },
@@ -179,31 +184,31 @@ export function memoryDisk(name = 'memory'): MemoryDisk {
       if (!now.files.has(from) && !now.folders.has(from)) {
         throw failed(`Cannot rename "${from}": ENOENT`);
       }
-      change([folderOf(from), folderOf(to)], (names) => rename(names, from, to));
+      change([parentDirectory(from), parentDirectory(to)], (names) => rename(names, from, to));
       for (const [path, inode] of now.files) inode.name = path;
     },
     remove: async (path) => {
       if (!now.files.has(path) && !now.folders.has(path)) return;
       disk.watch(`remove ${path}`);
-      change([folderOf(path)], (names) => remove(names, path));
+      change([parentDirectory(path)], (names) => remove(names, path));
     },
-    syncFolder: async (folder) => {
-      disk.watch(`syncFolder ${folder === '' ? '.' : folder}`);
+    syncDirectory: async (folder) => {
+      disk.watch(`syncDirectory ${folder === '' ? '.' : folder}`);
       for (const { waiting } of changes) waiting.delete(folder);
       settle();
     },
     lock: async (path) => {
       if (locked) throw new ClusterError('ERR_LOCKED', `Cannot use "${path}": process 1 holds it`);
       locked = true;
-      const held = life;
+      const held = generation;
       return {
         release: async () => {
-          if (held === life) locked = false;
+          if (held === generation) locked = false;
         },
       };
     },
     crash: (survival) => {
-      life++;
+      generation++;
       locked = false;
       for (const { apply, waiting } of changes) {
         if (waiting.size === 0 || survival('name') === 'kept') apply(durable);

@@ -1,7 +1,7 @@
 import type { Output } from '../../src/core/raft/index.ts';
 
 /** Returns a Raft output that is empty except for the given fields. */
-export const outputOf = (asked: Partial<Output> = {}): Output => ({
+export const outputOf = (fields: Partial<Output> = {}): Output => ({
   persist: null,
   sendNow: [],
   sendAfterPersist: [],
@@ -9,5 +9,5 @@ export const outputOf = (asked: Partial<Output> = {}): Output => ({
   receipts: [],
   reads: [],
   notices: [],
-  ...asked,
+  ...fields,
 });

@@ -1,7 +1,7 @@
 import type { Glob, Path } from '../../src/core/paths/index.ts';
 import {
-  type Cursors,
-  matchesOf,
+  type CursorCache,
+  listMatches,
   type Scan,
   scanChild,
   scanItem,
@@ -16,8 +16,8 @@ export function finish<T>(scan: Scan<T>): T {
   }
 }
 
-export const childAt = (view: View, directory: Path, offset: number, cursors: Cursors) =>
+export const childAt = (view: View, directory: Path, offset: number, cursors: CursorCache) =>
   finish(scanChild(view, directory, offset, cursors));
 
-export const matchAt = (view: View, glob: Glob, offset: number, cursors: Cursors) =>
-  finish(scanItem(matchesOf(view, glob), offset, cursors));
+export const matchAt = (view: View, glob: Glob, offset: number, cursors: CursorCache) =>
+  finish(scanItem(listMatches(view, glob), offset, cursors));

@@ -9,16 +9,16 @@ import {
   peerProtocol,
 } from '../../src/protocol/index.ts';
 
-type End = { readonly boot: BootNumber; readonly events: PeerEvents };
+type Endpoint = { readonly boot: BootNumber; readonly events: PeerEvents };
 /** How many copies of a frame are delivered, and after how many rounds. */
-export type Fate = { readonly copies: number; readonly delayRounds: number };
-export type Rule = (from: NodeId, to: NodeId, frame: PeerFrame) => Fate | null;
+export type FrameDelivery = { readonly copies: number; readonly delayRounds: number };
+export type Rule = (from: NodeId, to: NodeId, frame: PeerFrame) => FrameDelivery | null;
 
-const usual: Fate = { copies: 1, delayRounds: 0 };
+const normalDelivery: FrameDelivery = { copies: 1, delayRounds: 0 };
 
 export class Switchboard {
   readonly #clock: Clock;
-  readonly #ends = new Map<NodeId, End>();
+  readonly #endpoints = new Map<NodeId, Endpoint>();
   readonly #cut = new Set<string>();
   /** Delivery rules. The first that returns a non-null result applies. */
   readonly rules: Rule[] = [];
@@ -34,14 +34,14 @@ export class Switchboard {
     let peers: NodeId[] = [];
     return {
       start: (events) => {
-        this.#ends.set(self, { boot, events });
+        this.#endpoints.set(self, { boot, events });
       },
       setPeers: (addresses) => {
         peers = [...addresses.keys()];
       },
       peers: () => peers,
       send: (to, frame) => this.#send(self, boot, to, frame),
-      versionOf: (to) => (this.#ends.has(to) ? peerProtocol.newest : null),
+      versionOf: (to) => (this.#endpoints.has(to) ? peerProtocol.newest : null),
       unsentBytes: () => 0,
       stop: async () => this.unplug(self),
     };
@@ -49,16 +49,16 @@ export class Switchboard {
 
   /** Simulates a process exit by closing all of the node's links. */
   unplug(id: NodeId): void {
-    if (!this.#ends.delete(id)) return;
-    for (const { events } of this.#ends.values()) events.closed(id);
+    if (!this.#endpoints.delete(id)) return;
+    for (const { events } of this.#endpoints.values()) events.closed(id);
   }
 
   /**
    * Reports a closed link to both nodes. Frames continue to flow, as after an immediate reconnect.
    */
   close(a: NodeId, b: NodeId): void {
-    this.#ends.get(a)?.events.closed(b);
-    this.#ends.get(b)?.events.closed(a);
+    this.#endpoints.get(a)?.events.closed(b);
+    this.#endpoints.get(b)?.events.closed(a);
   }
 
   /** Silently drops all frames between two nodes. */
@@ -77,10 +77,10 @@ export class Switchboard {
   }
 
   #send(from: NodeId, boot: BootNumber, to: NodeId, frame: PeerFrame): void {
-    if (this.#ends.get(from)?.boot !== boot) return;
+    if (this.#endpoints.get(from)?.boot !== boot) return;
     if (this.recording) this.sent.push({ from, to, frame });
     const bytes = encodePeerFrame(frame);
-    let fate = usual;
+    let fate = normalDelivery;
     for (const rule of this.rules) {
       const ruled = rule(from, to, frame);
       if (ruled === null) continue;
@@ -95,7 +95,7 @@ export class Switchboard {
     this.#clock.soon(() => {
       if (rounds > 0) return this.#deliver(from, boot, to, bytes, rounds - 1);
       if (this.#cut.has(`${from} ${to}`)) return;
-      this.#ends.get(to)?.events.frame(from, boot, decodePeerFrame(bytes));
+      this.#endpoints.get(to)?.events.frame(from, boot, decodePeerFrame(bytes));
     });
   }
 }

@@ -15,12 +15,17 @@ const releasedDirectories = {
   'server/wal': 'wal',
 };
 
+/** The names of these exports in 0.1.0 and 0.2.0. */
+const releasedExports = { GatewayTable: 'Table', defaultTreeLimits: 'usualLimits' };
+
 /** Imports a file from a module under `src`. */
-export function room(name, file = 'index.js') {
+export async function loadModule(name, file = 'index.js') {
   const named = process.env.BENCH_DIST;
   const own = new URL('../../dist/', import.meta.url);
   const base = named === undefined ? own : pathToFileURL(`${named}/`);
-  const hasAreas = existsSync(new URL('src/core', base));
-  const directory = hasAreas ? name : (releasedDirectories[name] ?? name);
-  return import(new URL(`src/${directory}/${file}`, base).href);
+  const load = (directory) => import(new URL(`src/${directory}/${file}`, base).href);
+  if (existsSync(new URL('src/core', base))) return load(name);
+  const exports = await load(releasedDirectories[name] ?? name);
+  const aliases = Object.entries(releasedExports).map(([now, then]) => [now, exports[then]]);
+  return { ...Object.fromEntries(aliases), ...exports };
 }

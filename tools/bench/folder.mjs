@@ -1,17 +1,17 @@
 // Builds single-node data directories with many files.
 import { fileURLToPath } from 'node:url';
-import { output } from './processes.mjs';
+import { runForOutput } from './processes.mjs';
 
 const program = fileURLToPath(new URL('./programs/make-folder.mjs', import.meta.url));
-const perFolder = 1000;
+const filesPerDirectory = 1000;
 
-export const pathOf = (n) => {
-  const folder = String(Math.floor(n / perFolder)).padStart(4, '0');
-  return `/bench/group-${folder}/item-${String(n % perFolder).padStart(4, '0')}`;
+export const benchFilePath = (n) => {
+  const folder = String(Math.floor(n / filesPerDirectory)).padStart(4, '0');
+  return `/bench/group-${folder}/item-${String(n % filesPerDirectory).padStart(4, '0')}`;
 };
 
 /** Returns `length` bytes that depend on the file number `n`. */
-export function bodyOf(n, length) {
+export function benchFileBody(n, length) {
   const body = new Uint8Array(length);
   for (let i = 0; i < length; i++) body[i] = (n * 31 + i * 7) & 255;
   return body;
@@ -26,7 +26,7 @@ export function bodyOf(n, length) {
  * of scattered writes that follow in the log.
  * @param dist The build whose code writes the directory.
  */
-export async function makeFolder(plan, dist) {
+export async function buildDataDirectory(plan, dist) {
   const env = dist === undefined ? {} : { BENCH_DIST: dist };
-  await output(process.execPath, [program, JSON.stringify(plan)], { env });
+  await runForOutput(process.execPath, [program, JSON.stringify(plan)], { env });
 }

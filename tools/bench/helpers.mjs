@@ -2,29 +2,29 @@
 import { fileURLToPath } from 'node:url';
 import { start } from './processes.mjs';
 
-const readyMs = 120_000;
+const readyTimeoutMs = 120_000;
 
 /**
  * Starts programs/NAME.mjs and resolves when it prints the line `ready`.
  *
  * @param env Set BENCH_DIST here to use a build other than this checkout's.
  */
-export async function startHelper(name, words, env = {}) {
+export async function startHelper(name, args, env = {}) {
   const file = fileURLToPath(new URL(`./programs/${name}.mjs`, import.meta.url));
-  const helper = start(process.execPath, [file, ...words], { env });
-  let said = '';
-  let complaints = '';
+  const helper = start(process.execPath, [file, ...args], { env });
+  let stdout = '';
+  let stderr = '';
   helper.child.stderr.on('data', (chunk) => {
-    complaints = (complaints + chunk).slice(-2000);
+    stderr = (stderr + chunk).slice(-2000);
   });
-  const timer = setTimeout(helper.kill, readyMs);
+  const timer = setTimeout(helper.kill, readyTimeoutMs);
   await new Promise((ready, failed) => {
     helper.child.stdout.on('data', (chunk) => {
-      said = (said + chunk).slice(-1000);
-      if (said.includes('ready\n')) ready();
+      stdout = (stdout + chunk).slice(-1000);
+      if (stdout.includes('ready\n')) ready();
     });
     void helper.ended.then((code) => {
-      failed(new Error(`${name} exited with ${code} before it was ready: ${complaints}`));
+      failed(new Error(`${name} exited with ${code} before it was ready: ${stderr}`));
     });
   });
   clearTimeout(timer);
@@ -32,12 +32,12 @@ export async function startHelper(name, words, env = {}) {
 }
 
 /** Closes a helper's stdin and resolves with everything it prints until it exits. */
-export async function lastWordsOf(helper) {
-  let said = '';
+export async function readFinalOutput(helper) {
+  let stdout = '';
   helper.child.stdout.on('data', (chunk) => {
-    said += chunk;
+    stdout += chunk;
   });
   helper.child.stdin.end();
   await helper.ended;
-  return said.trim();
+  return stdout.trim();
 }

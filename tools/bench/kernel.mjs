@@ -2,14 +2,14 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { familyOf } from './processes.mjs';
+import { listProcessTree } from './processes.mjs';
 
 /** The unit of CPU time in /proc/PID/stat. */
 const jiffiesPerSecond = 100;
 
 /** Returns the CPU seconds used so far by a process and its descendants. */
-export function cpuSecondsOf(pid) {
-  return sum(familyOf(pid).map(ownCpuSeconds));
+export function readCpuSeconds(pid) {
+  return sum(listProcessTree(pid).map(ownCpuSeconds));
 }
 
 function ownCpuSeconds(pid) {
@@ -18,7 +18,7 @@ function ownCpuSeconds(pid) {
 }
 
 /** Returns the CPU seconds of a process's main thread and of all its other threads combined. */
-export function threadSecondsOf(pid) {
+export function readThreadSeconds(pid) {
   const secondsOf = (thread) =>
     Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8').split(' ')[0]) / 1e9;
   const others = readdirSync(`/proc/${pid}/task`).filter((thread) => thread !== String(pid));
@@ -29,8 +29,8 @@ export function threadSecondsOf(pid) {
  * Returns a function that reports the average number of cores each process has used since this
  * call. Descendants count unless `isAlone` is set.
  */
-export function coresSince(pids, isAlone = false) {
-  const secondsOf = isAlone ? ownCpuSeconds : cpuSecondsOf;
+export function startCpuMeter(pids, isAlone = false) {
+  const secondsOf = isAlone ? ownCpuSeconds : readCpuSeconds;
   const before = pids.map(secondsOf);
   const beganMs = performance.now();
   return () => {
@@ -43,11 +43,11 @@ export function coresSince(pids, isAlone = false) {
  * Pins a process to the first core and the rest of the benchmark to the others, so that they cannot
  * delay it. Returns a function that undoes this.
  */
-export function giveCore(pid) {
+export function dedicateCore(pid) {
   const cores = availableParallelism();
   const pin = (one, list) => spawnSync('taskset', ['-a', '-p', '-c', list, String(one)]);
   const pinAll = (list) => {
-    for (const one of familyOf(process.pid)) pin(one, list);
+    for (const one of listProcessTree(process.pid)) pin(one, list);
   };
   if (cores < 2) return () => {};
   pinAll(`1-${cores - 1}`);
@@ -56,8 +56,8 @@ export function giveCore(pid) {
 }
 
 /** Returns the current and peak resident memory of a process in MB (10^6 bytes). */
-export function memoryOf(pid, isAlone = false) {
-  const texts = (isAlone ? [pid] : familyOf(pid)).map((one) =>
+export function readMemory(pid, isAlone = false) {
+  const texts = (isAlone ? [pid] : listProcessTree(pid)).map((one) =>
     readFileSync(`/proc/${one}/status`, 'utf8'),
   );
   const mbOf = (name) =>

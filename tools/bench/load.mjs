@@ -1,6 +1,6 @@
 // Runs a load generator and parses its output.
 import { createInterface } from 'node:readline';
-import { coresSince, sum } from './kernel.mjs';
+import { startCpuMeter, sum } from './kernel.mjs';
 import { start } from './processes.mjs';
 import { quantile } from './statistics.mjs';
 
@@ -21,21 +21,21 @@ export function startLoad(tool, spec) {
   const load = start(tool.command, [...tool.words, ...words], { env: tool.env ?? {} });
   const bins = [];
   let last = null;
-  let complaints = '';
+  let stderr = '';
   const [begun, over] = [promise(), promise()];
   load.child.stderr.on('data', (chunk) => {
-    complaints = (complaints + chunk).slice(-2000);
+    stderr = (stderr + chunk).slice(-2000);
   });
   createInterface({ input: load.child.stdout }).on('line', (line) => {
-    const said = parsed(line);
-    if (said === null) complaints += line;
-    else if (said.measuring === true) begun.resolve();
-    else if (said.measured === true) over.resolve();
-    else if (said.bin !== undefined) bins.push([said.bin, said.tookMs]);
-    else last = said;
+    const message = parseLine(line);
+    if (message === null) stderr += line;
+    else if (message.measuring === true) begun.resolve();
+    else if (message.measured === true) over.resolve();
+    else if (message.bin !== undefined) bins.push([message.bin, message.tookMs]);
+    else last = message;
   });
-  const result = limited(load, spec).then((status) => {
-    const error = new Error(`the load generator exited with status ${status}: ${complaints}`);
+  const result = waitWithTimeout(load, spec).then((status) => {
+    const error = new Error(`the load generator exited with status ${status}: ${stderr}`);
     begun.reject(error);
     over.reject(error);
     if (status !== 0 || last === null) throw error;
@@ -47,7 +47,7 @@ export function startLoad(tool, spec) {
 }
 
 /** Returns `null` for a line that is not JSON, such as a library's log output. */
-function parsed(line) {
+function parseLine(line) {
   try {
     return JSON.parse(line);
   } catch {
@@ -57,16 +57,16 @@ function parsed(line) {
 
 /** Creates a deferred promise whose rejection may go unhandled. */
 function promise() {
-  const one = {};
-  one.promise = new Promise((resolve, reject) => {
-    one.resolve = resolve;
-    one.reject = reject;
+  const deferred = {};
+  deferred.promise = new Promise((resolve, reject) => {
+    deferred.resolve = resolve;
+    deferred.reject = reject;
   });
-  one.promise.catch(() => {});
-  return one;
+  deferred.promise.catch(() => {});
+  return deferred;
 }
 
-async function limited(load, { secs = 0, warm = 0, op }) {
+async function waitWithTimeout(load, { secs = 0, warm = 0, op }) {
   // An open-ended run has no timeout, because the caller stops it.
   const endless = secs === 0 && op !== 'fill';
   const timer = endless ? null : setTimeout(load.kill, (secs + warm) * 1000 + slackMs);
@@ -84,7 +84,7 @@ async function limited(load, { secs = 0, warm = 0, op }) {
 export async function runLoad(tool, spec, pids) {
   const load = startLoad(tool, spec);
   await load.measuring;
-  const cores = coresSince(pids);
+  const cores = startCpuMeter(pids);
   await load.measured;
   const nodeCores = cores();
   const { bins, ...result } = await load.result;
@@ -99,7 +99,7 @@ export async function fill(tool, spec) {
 }
 
 /** Summarises the latencies of the 100 ms bins whose end time in ms satisfies `isWanted`. */
-export function summaryOf(bins, isWanted) {
+export function summariseBins(bins, isWanted) {
   const wanted = bins.filter(([endMs]) => isWanted(endMs));
   const times = wanted.flatMap(([, of]) => of).sort((a, b) => a - b);
   return {

@@ -2,7 +2,7 @@
 import { createConnection, createServer } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { room } from './dist.mjs';
+import { loadModule } from './dist.mjs';
 import { start } from './processes.mjs';
 
 const ownDoozerd = fileURLToPath(new URL('../../bin/doozerd.js', import.meta.url));
@@ -58,12 +58,12 @@ export function startNode(plan) {
   };
 }
 
-const connect = async (options) => (await room('client/connect')).connect(options);
+const connect = async (options) => (await loadModule('client/connect')).connect(options);
 
 export const connectTo = (...addresses) => connect({ addresses, openTimeoutMs: startMs });
 
 /** Resolves once the node serves a get. */
-export async function answers(node, address) {
+export async function waitUntilServing(node, address) {
   const endMs = performance.now() + startMs;
   for (;;) {
     if (!node.isRunning()) throw new Error(`doozerd exited:\n${node.log().slice(-2000)}`);
@@ -86,10 +86,10 @@ export async function answers(node, address) {
  * Polls every `everyMs` until the condition holds. @throws Error with the message `what` after
  * `limitMs`.
  */
-export async function until(what, isSo, { limitMs = 60_000, everyMs = 50 } = {}) {
+export async function until(what, condition, { limitMs = 60_000, everyMs = 50 } = {}) {
   const endMs = performance.now() + limitMs;
   for (;;) {
-    if (await isSo()) return;
+    if (await condition()) return;
     if (performance.now() > endMs) throw new Error(`timed out after ${limitMs / 1000} s: ${what}`);
     await pause(everyMs);
   }

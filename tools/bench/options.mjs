@@ -58,15 +58,15 @@ const bounds = {
  */
 export function parseOptions(words, names) {
   const { values, positionals } = parse(words);
-  const numbers = Object.keys(bounds).map((name) => [name, numberOf(name, values[name])]);
+  const numbers = Object.keys(bounds).map((name) => [name, parseNumber(name, values[name])]);
   const { rounds, secs, failovers, every, 'files-part': filesPart } = Object.fromEntries(numbers);
   if (values.load !== undefined && !['go', 'node'].includes(values.load)) {
     throw new Error(`Invalid --load "${values.load}": expected go or node`);
   }
   return {
     ...{ rounds, secs, failovers, every, filesPart },
-    cases: casesOf(values.micro ? 'micro' : values.cases, names),
-    builds: buildsOf(values, positionals),
+    cases: parseCases(values.micro ? 'micro' : values.cases, names),
+    builds: parseBuilds(values, positionals),
     peers: values.peers,
     together: values.together,
     load: values.load ?? null,
@@ -84,35 +84,35 @@ function parse(words) {
   }
 }
 
-function numberOf(name, text) {
+function parseNumber(name, text) {
   const n = Number(text);
-  const [least, most] = bounds[name];
-  if (text.trim() === '' || !(n >= least && n <= most)) {
-    throw new Error(`Invalid --${name} "${text}": expected a number from ${least} to ${most}`);
+  const [min, max] = bounds[name];
+  if (text.trim() === '' || !(n >= min && n <= max)) {
+    throw new Error(`Invalid --${name} "${text}": expected a number from ${min} to ${max}`);
   }
   return n;
 }
 
-function casesOf(text, names) {
+function parseCases(text, names) {
   if (text === undefined) return names;
-  const wanted = text.split(',').map((name) => name.trim());
-  const unknown = wanted.find((name) => !names.includes(name));
+  const selected = text.split(',').map((name) => name.trim());
+  const unknown = selected.find((name) => !names.includes(name));
   if (unknown !== undefined) {
     throw new Error(`Unknown case "${unknown}": choose from ${names.join(', ')}`);
   }
-  return wanted;
+  return selected;
 }
 
 /**
  * Returns one build, or two named A and B. A null `folder` means this checkout. `nodeArgs` are
  * Node.js options for doozerd, and `env` is added to its environment.
  */
-function buildsOf(values, positionals) {
+function parseBuilds(values, positionals) {
   const { paired, dist } = values;
   const [second, extra] = positionals;
-  const nodeArgs = wordsOf(values['node-args']);
-  const argsOfSecond = wordsOf(values['node-args-b']);
-  const envOfSecond = envOf(wordsOf(values['env-b']));
+  const nodeArgs = splitArgs(values['node-args']);
+  const argsOfSecond = splitArgs(values['node-args-b']);
+  const envOfSecond = parseEnv(splitArgs(values['env-b']));
   if (paired === undefined) {
     if (second !== undefined) throw new Error(`Unexpected argument "${second}"\n\n${usage}`);
     if (argsOfSecond.length > 0 || values['env-b'] !== '') {
@@ -130,9 +130,9 @@ function buildsOf(values, positionals) {
   ];
 }
 
-const wordsOf = (text) => text.split(' ').filter((word) => word !== '');
+const splitArgs = (text) => text.split(' ').filter((word) => word !== '');
 
-function envOf(words) {
+function parseEnv(words) {
   const bad = words.find((word) => !/^\w+=/.test(word));
   if (bad !== undefined) throw new Error(`Invalid --env-b "${bad}": expected NAME=VALUE`);
   return Object.fromEntries(

@@ -12,10 +12,10 @@ const folders = new Set();
  * With `setpriv` from util-linux, the kernel kills the children when this process dies for any
  * reason.
  */
-const tether = spawnSync('setpriv', ['--pdeathsig', 'KILL', 'true']).status === 0;
+const hasSetpriv = spawnSync('setpriv', ['--pdeathsig', 'KILL', 'true']).status === 0;
 
-/** Creates a temporary directory, which `remove` or `endAll` deletes. */
-export function scratchFolder() {
+/** Creates a temporary directory, which `remove` or `cleanUp` deletes. */
+export function createScratchDirectory() {
   const folder = mkdtempSync(join(tmpdir(), 'doozer-bench-'));
   folders.add(folder);
   return folder;
@@ -34,13 +34,13 @@ export function remove(folder) {
  * `log` is the file that receives its output. Without it, stdout is a pipe (`child.stdout`), and
  * stdin is a pipe that closes when this process exits.
  */
-export function start(command, words, { log, cwd, env = {}, ipc = false } = {}) {
+export function start(command, args, { log, cwd, env = {}, ipc = false } = {}) {
   if (isEnding) throw new Error('cannot start a process during shutdown');
   const fd = log === undefined ? null : openSync(log, 'a');
   const stdio = fd === null ? ['pipe', 'pipe', 'pipe'] : ['ignore', fd, fd];
-  const [program, ...rest] = tether
-    ? ['setpriv', '--pdeathsig', 'KILL', command, ...words]
-    : [command, ...words];
+  const [program, ...rest] = hasSetpriv
+    ? ['setpriv', '--pdeathsig', 'KILL', command, ...args]
+    : [command, ...args];
   const child = spawn(program, rest.map(String), {
     cwd,
     env: { ...process.env, ...env },
@@ -51,13 +51,13 @@ export function start(command, words, { log, cwd, env = {}, ipc = false } = {}) 
   const isRunning = () => child.exitCode === null && child.signalCode === null;
   const ended = new Promise((resolve) => {
     const settle = () => {
-      running.delete(one);
+      running.delete(handle);
       resolve(child.exitCode);
     };
     child.once('close', settle);
     child.once('error', settle);
   });
-  const one = {
+  const handle = {
     child,
     pid: child.pid,
     ended,
@@ -66,23 +66,23 @@ export function start(command, words, { log, cwd, env = {}, ipc = false } = {}) 
     signal: (name) => {
       if (!isRunning()) return;
       // Signal descendants too, in case the child is a launcher.
-      for (const pid of familyOf(child.pid).reverse()) sendTo(pid, name);
+      for (const pid of listProcessTree(child.pid).reverse()) sendTo(pid, name);
     },
     /** Sends SIGTERM, then SIGKILL after `patienceMs`. */
     end: async (patienceMs = 10_000) => {
-      one.signal('SIGTERM');
-      one.signal('SIGCONT');
-      const timer = setTimeout(() => one.signal('SIGKILL'), patienceMs);
+      handle.signal('SIGTERM');
+      handle.signal('SIGCONT');
+      const timer = setTimeout(() => handle.signal('SIGKILL'), patienceMs);
       await ended;
       clearTimeout(timer);
     },
     kill: async () => {
-      one.signal('SIGKILL');
+      handle.signal('SIGKILL');
       await ended;
     },
   };
-  running.add(one);
-  return one;
+  running.add(handle);
+  return handle;
 }
 
 function sendTo(pid, name) {
@@ -94,7 +94,7 @@ function sendTo(pid, name) {
 }
 
 /** Returns `pid` followed by the pids of all its descendants. */
-export function familyOf(pid) {
+export function listProcessTree(pid) {
   const family = [pid];
   for (const member of family) {
     try {
@@ -108,42 +108,42 @@ export function familyOf(pid) {
 }
 
 /** Kills all remaining processes and removes all temporary directories. */
-export async function endAll() {
+export async function cleanUp() {
   isEnding = true;
-  await Promise.all([...running].map((one) => one.kill()));
+  await Promise.all([...running].map((handle) => handle.kill()));
   for (const folder of folders) remove(folder);
 }
 
 /** Installs handlers that clean up before exiting on a signal or an uncaught exception. */
-export function endOnSignals() {
+export function cleanUpOnSignals() {
   for (const [name, number] of [
     ['SIGINT', 2],
     ['SIGTERM', 15],
     ['SIGHUP', 1],
   ]) {
     process.once(name, async () => {
-      await endAll();
+      await cleanUp();
       process.exit(128 + number);
     });
   }
   process.once('uncaughtException', async (error) => {
     console.error(error);
-    await endAll();
+    await cleanUp();
     process.exit(1);
   });
 }
 
 /** Runs a program to completion and returns its stdout. */
-export async function output(command, words, options = {}) {
-  const one = start(command, words, options);
+export async function runForOutput(command, args, options = {}) {
+  const handle = start(command, args, options);
   const chunks = [];
-  const complaints = [];
-  one.child.stdout.on('data', (chunk) => chunks.push(chunk));
-  one.child.stderr.on('data', (chunk) => complaints.push(chunk));
-  const status = await one.ended;
+  const stderrChunks = [];
+  handle.child.stdout.on('data', (chunk) => chunks.push(chunk));
+  handle.child.stderr.on('data', (chunk) => stderrChunks.push(chunk));
+  const status = await handle.ended;
   if (status !== 0) {
-    const said = Buffer.concat(complaints).toString().slice(-2000);
-    throw new Error(`${command} exited with ${status ?? one.child.signalCode}: ${said}`);
+    const stderr = Buffer.concat(stderrChunks).toString().slice(-2000);
+    throw new Error(`${command} exited with ${status ?? handle.child.signalCode}: ${stderr}`);
   }
   return Buffer.concat(chunks).toString();
 }

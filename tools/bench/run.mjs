@@ -13,17 +13,17 @@ const faultsMax = 3;
  * @returns { name, about, metrics, samples, faults } for each case, with the measurements and
  * errors keyed by contender. A contender that fails is set up again for the next round.
  */
-export async function runCases({ cases, contenders, options, scratch, tools }, tell, done) {
+export async function runCases({ cases, contenders, options, scratch, tools }, log, done) {
   const results = [];
-  for (const one of cases) {
-    const taking = contenders.filter(({ system }) => one.systems.includes(system));
-    const runs = taking.map((contender) => {
-      const rounds = one.rounds?.(options, contender) ?? options.rounds;
-      return new Run(one, { options, scratch, tools, contender }, rounds, tell);
+  for (const benchCase of cases) {
+    const participants = contenders.filter(({ system }) => benchCase.systems.includes(system));
+    const runs = participants.map((contender) => {
+      const rounds = benchCase.rounds?.(options, contender) ?? options.rounds;
+      return new CaseRun(benchCase, { options, scratch, tools, contender }, rounds, log);
     });
     await (options.together ? runTogether(runs) : runCase(runs));
     const byName = (what) => Object.fromEntries(runs.map((run) => [run.name, run[what]]));
-    const { name, about, metrics } = one;
+    const { name, about, metrics } = benchCase;
     results.push({ name, about, metrics, samples: byName('samples'), faults: byName('faults') });
     done(results);
   }
@@ -52,21 +52,21 @@ async function runTogether(runs) {
 }
 
 /** The rounds of one contender in one case. */
-class Run {
+class CaseRun {
   samples = [];
   faults = [];
   rounds;
   #case;
   #stage;
-  #tell;
+  #log;
   /** { round, close } while the case is open. */
   #handle = null;
 
-  constructor(one, stage, rounds, tell) {
-    this.#case = one;
+  constructor(benchCase, stage, rounds, log) {
+    this.#case = benchCase;
     this.#stage = stage;
     this.rounds = rounds;
-    this.#tell = tell;
+    this.#log = log;
   }
 
   get name() {
@@ -90,7 +90,7 @@ class Run {
       const figures = await this.#handle.round(n);
       this.samples.push({ round: n, ...figures });
       const { name, metrics } = this.#case;
-      this.#tell(`${name} ${n + 1}/${this.rounds} ${this.name}: ${lineOf(metrics, figures)}`);
+      this.#log(`${name} ${n + 1}/${this.rounds} ${this.name}: ${formatRound(metrics, figures)}`);
     } catch (error) {
       this.#failed(error);
       await this.close();
@@ -109,11 +109,11 @@ class Run {
 
   #failed(error) {
     this.faults.push(String(error?.message ?? error).trim());
-    this.#tell(`${this.#case.name}: ${this.name} failed: ${error?.stack ?? error}`);
+    this.#log(`${this.#case.name}: ${this.name} failed: ${error?.stack ?? error}`);
   }
 }
 
-function lineOf(metrics, figures) {
+function formatRound(metrics, figures) {
   const known = metrics.filter(({ key }) => figures[key] !== undefined);
   const parts = known.map(
     ({ key, unit }) => `${key} ${Math.round(figures[key] * 100) / 100} ${unit}`,

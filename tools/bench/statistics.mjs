@@ -34,7 +34,7 @@ export const quantile = (sorted, part) =>
   sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))] ?? 0;
 
 /** Formats a number with about three significant digits, and thousands separators. */
-export function short(n) {
+export function formatNumber(n) {
   if (!Number.isFinite(n)) return '-';
   const size = Math.abs(n);
   if (size >= 100) return String(Math.round(n)).replace(/\B(?=(\d{3})+$)/g, ',');

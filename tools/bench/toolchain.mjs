@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { output } from './processes.mjs';
+import { runForOutput } from './processes.mjs';
 
 const packages = [
   'etcd-server',
@@ -23,19 +23,19 @@ const has = (command, ...words) => spawnSync(command, words).status === 0;
 
 /** Installs any missing packages, printing the command first. */
 export async function installPeers() {
-  const isThere = (name) => has('dpkg', '-s', name);
-  const missing = packages.filter((name) => !isThere(name));
+  const isInstalled = (name) => has('dpkg', '-s', name);
+  const missing = packages.filter((name) => !isInstalled(name));
   if (missing.length === 0) return;
   const words = ['install', '-y', '--no-install-recommends', ...missing];
   console.error(`bench: apt-get ${words.join(' ')}`);
-  await output('apt-get', words, { env: { DEBIAN_FRONTEND: 'noninteractive' } });
+  await runForOutput('apt-get', words, { env: { DEBIAN_FRONTEND: 'noninteractive' } });
 }
 
 /**
  * @param {{ scratch: string, peers: boolean, load: 'go' | 'node' | null }} plan
  * @returns The command and display name of each load generator, keyed by system.
  */
-export async function makeTools({ scratch, peers, load }) {
+export async function prepareLoadTools({ scratch, peers, load }) {
   const program = join(scratch, 'peerload');
   const withGo = load !== 'node' && (peers || has('go', 'version'));
   if (load === 'go' && !withGo) throw new Error('--load go requires Go, which is not installed');
@@ -67,12 +67,12 @@ async function buildGo(program, withEtcd) {
   const folder = fileOf('./peers/peerload');
   const tags = withEtcd ? ['-tags', 'etcd'] : [];
   const env = { GO111MODULE: 'off', GOPATH: goPath, GOFLAGS: '' };
-  await output('go', ['build', ...tags, '-o', program, '.'], { cwd: folder, env });
+  await runForOutput('go', ['build', ...tags, '-o', program, '.'], { cwd: folder, env });
 }
 
 async function buildJava(scratch) {
   const words = ['-proc:none', '-implicit:none', '-cp', javaPath, '-d', scratch];
-  await output('javac', [...words, fileOf('./peers/ZkLoad.java')]);
+  await runForOutput('javac', [...words, fileOf('./peers/ZkLoad.java')]);
   if (!existsSync(join(scratch, 'ZkLoad.class')))
     throw new Error('javac did not produce ZkLoad.class');
 }

@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib';
 import { load } from './load.mjs';
 
-const { headerBytes, recordsFrom, ringSlotBytes } = await load('server/wal/layout');
+const { headerBytes, recordsOffset, ringSlotBytes } = await load('server/wal/layout');
 const { recordBytes, recordHeaderBytes } = await load('server/wal/record');
 
 const envelopeBytes = 24;
@@ -25,10 +25,10 @@ export function regionsOf(path, bytes) {
     add('piece', header.length, trailer.at - header.length);
   }
   if (!isSegment) return regions;
-  for (let at = headerBytes; at < recordsFrom; at += ringSlotBytes) {
+  for (let at = headerBytes; at < recordsOffset; at += ringSlotBytes) {
     if (file.readUInt32LE(at) !== 0) add('slot', at, 40);
   }
-  for (let at = recordsFrom; at + recordHeaderBytes <= file.length && file[at + 12] !== 0; ) {
+  for (let at = recordsOffset; at + recordHeaderBytes <= file.length && file[at + 12] !== 0; ) {
     const length = recordBytes(file.readUInt32LE(at + 8));
     add('record', at, length);
     at += length;

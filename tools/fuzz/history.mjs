@@ -4,7 +4,7 @@ import { load } from './load.mjs';
 import { concat, encodeText } from './mutate.mjs';
 
 const { soleMembership } = await load('base/index');
-const { changeOf } = await load('protocol/change');
+const { toChange } = await load('protocol/change');
 const { encodeEnvelope } = await load('protocol/index');
 const tree = await load('core/tree/index');
 
@@ -38,7 +38,7 @@ const commandsOf = (behaviourVersion) => [
       lineage,
       name: 'test',
       behaviourVersion,
-      limits: tree.usualLimits,
+      limits: tree.defaultTreeLimits,
       files: [set('/ctl/cal/0', nodeId), set(`/ctl/node/${nodeId}/addr`, '10.0.0.1:8046')],
     },
   ],
@@ -85,7 +85,7 @@ const commandsOf = (behaviourVersion) => [
 export function entriesOf(behaviourVersion = tree.newestVersion) {
   const hasAuthors = behaviourVersion >= tree.authorsVersion;
   const commands = commandsOf(behaviourVersion).map(([command, seq = 0], n) => {
-    const by = hasAuthors && n > 0 ? tree.authorOf(tree.operatorName, '10.0.0.7') : null;
+    const by = hasAuthors && n > 0 ? tree.internAuthor(tree.operatorName, '10.0.0.7') : null;
     const bytes = encodeEnvelope({
       origin: { node: nodeId, boot: 1, n },
       session: seq > 0 ? sessionId : 0,
@@ -106,7 +106,7 @@ export function entriesOf(behaviourVersion = tree.newestVersion) {
 }
 
 export const applyAll = (entries, state = tree.emptyTree()) =>
-  entries.reduce((before, entry) => tree.apply(before, changeOf(entry)).state, state);
+  entries.reduce((before, entry) => tree.apply(before, toChange(entry)).state, state);
 
 export const metaOf = ({ appliedIndex, appliedTerm, clusterTime }) => ({
   index: appliedIndex,
@@ -119,7 +119,7 @@ export const metaOf = ({ appliedIndex, appliedTerm, clusterTime }) => ({
 export const snapshotOf = (state) => concat([...tree.encodeSnapshot(state)]);
 
 export function decodeSnapshot(chunks) {
-  const decoder = tree.snapshotDecoder();
+  const decoder = tree.createSnapshotDecoder();
   for (const chunk of chunks) decoder.push(chunk);
   return decoder.finish();
 }
@@ -128,5 +128,9 @@ export function decodeSnapshot(chunks) {
 export function checkState(state) {
   tree.checkTree(state);
   const restored = decodeSnapshot([snapshotOf(state)]);
-  ensureEqual(tree.digestText(restored), tree.digestText(state), 'a snapshot restores the state');
+  ensureEqual(
+    tree.formatStateDigest(restored),
+    tree.formatStateDigest(state),
+    'a snapshot restores the state',
+  );
 }

@@ -3,10 +3,10 @@ import { ensureEqual } from './check.mjs';
 import { applyAll, checkState, entriesOf, metaOf, nodeId, silentLogger } from './history.mjs';
 import { load } from './load.mjs';
 
-const { Node, usualOptions } = await load('server/node/index');
+const { Node, defaultNodeOptions } = await load('server/node/index');
 const { decodeEntry, encodeEntry } = await load('protocol/index');
-const { Server, Unfinished, Unsent } = await load('server/api/rpc/index');
-const { memoryLog } = await load('server/wal/index');
+const { Server, PartialFrameBudget, UnsentBudget } = await load('server/api/rpc/index');
+const { createMemoryLog } = await load('server/wal/index');
 
 const state = applyAll(entriesOf());
 const ignore = () => {};
@@ -88,10 +88,10 @@ export async function serve(Connection, messages) {
   const logger = silentLogger;
   const clock = manualClock();
   const random = { bytes: (count) => new Uint8Array(count), seed: () => 1 };
-  const { recovered, snapshots, ...memory } = memoryLog();
+  const { recovered, snapshots, ...memory } = createMemoryLog();
   const log = { ...memory.log, save: async ({ entries }) => entries.forEach(checkEntry) };
   const node = new Node(
-    { ...usualOptions, id: nodeId, clusterName: 'test', historyRevisions: 100 },
+    { ...defaultNodeOptions, id: nodeId, clusterName: 'test', historyRevisions: 100 },
     {
       ...{ clock, random, logger, log, snapshots, state, links: noLinks },
       recovered: {
@@ -99,7 +99,11 @@ export async function serve(Connection, messages) {
         hardState: { term: 1, votedFor: nodeId },
         snapshot: metaOf(state),
       },
-      events: { fatal: (error) => errors.push(error), toldRemoved: ignore, lineageKnown: ignore },
+      events: {
+        fatal: (error) => errors.push(error),
+        onRemovalNotice: ignore,
+        lineageKnown: ignore,
+      },
     },
   );
   const about = { address: () => '10.0.0.1:8046', version: 'fuzz' };
@@ -109,7 +113,7 @@ export async function serve(Connection, messages) {
   while (!server.ready()) await clock.advance(10);
 
   const wire = recordingWire();
-  const shared = { unsent: new Unsent(), unfinished: new Unfinished({ clock }) };
+  const shared = { unsent: new UnsentBudget(), unfinished: new PartialFrameBudget({ clock }) };
   const connection = new Connection({ server, clock, logger, ...shared }, wire);
   for (const bytes of messages) {
     if (wire.isClosed) break;

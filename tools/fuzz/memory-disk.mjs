@@ -52,8 +52,8 @@ export function memoryDisk(contents = new Map()) {
     async remove(path) {
       for (const it of within(path)) files.delete(it);
     },
-    makeFolder: nothing,
-    syncFolder: nothing,
+    makeDirectory: nothing,
+    syncDirectory: nothing,
     lock: async () => ({ release: nothing }),
   };
 }

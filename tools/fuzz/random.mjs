@@ -1,10 +1,12 @@
 import { load } from './load.mjs';
 
-const { prng } = await load('base/prng');
+const { createPrng } = await load('base/prng');
 
 /** Returns one of the independent random streams of a case. */
 export function createRandom(seed, number, stream) {
-  const { below } = prng(prng(seed).below(2 ** 32) + Math.imul(2 * number + stream, 0x2545f491));
+  const { below } = createPrng(
+    createPrng(seed).below(2 ** 32) + Math.imul(2 * number + stream, 0x2545f491),
+  );
   return {
     below,
     oneIn: (count) => below(count) === 0,

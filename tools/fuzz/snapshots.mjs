@@ -3,9 +3,9 @@ import { applyAll, entriesOf, snapshotOf } from './history.mjs';
 import { load } from './load.mjs';
 import { concat, mutateBytes, valueMutator } from './mutate.mjs';
 
-const { DigestSum, noDigest } = await load('core/tree/digest');
+const { DigestSum, zeroDigest } = await load('core/tree/digest');
 const { emptyTree, newestVersion } = await load('core/tree/index');
-const { leaseDigest, savedReply } = await load('core/tree/lease');
+const { leaseDigest, createSavedReply } = await load('core/tree/lease');
 
 const states = [emptyTree()];
 for (let version = 1; version <= newestVersion; version++) {
@@ -34,12 +34,12 @@ const mutateValue = valueMutator(descriptions);
 
 /** Encodes a description with the correct digest, whatever it says. */
 function encode({ files, leases, ...header }) {
-  const [filesDigest, leasesDigest] = [new DigestSum(noDigest), new DigestSum(noDigest)];
+  const [filesDigest, leasesDigest] = [new DigestSum(zeroDigest), new DigestSum(zeroDigest)];
   for (const file of files) filesDigest.add(file.path, file);
   for (const lease of leases) {
     leasesDigest.addDigest(leaseDigest(lease));
     for (const { seq, reply } of lease.session?.replies ?? []) {
-      leasesDigest.addDigest(savedReply(lease.id, seq, reply).digest);
+      leasesDigest.addDigest(createSavedReply(lease.id, seq, reply).digest);
     }
   }
   const asMap = (items) => ({

@@ -1,18 +1,18 @@
 // doozer(1) and doozerd(8): the programs' help texts, plus sections that are too long for the help.
 import {
-  argumentsOf,
   doozerdFlagTable,
   doozerdNotes,
   doozerFlagTable,
   doozerNotes,
   type Flag,
+  formatArguments,
   restoreFlags,
-  type Verb,
+  type Subcommand,
   verbs,
 } from '../../src/cli/index.ts';
-import { body, bold, definition, escaped, italic, page, type Section, seeAlso } from './roff.ts';
+import { body, bold, definition, escapeRoff, italic, page, type Section, seeAlso } from './roff.ts';
 
-const doozerManner = `Options may be written with one dash or two, as "-x value" or "-x=value". A negative number needs no quoting as an
+const doozerDescription = `Options may be written with one dash or two, as "-x value" or "-x=value". A negative number needs no quoting as an
 argument, because options end at the first argument, except for access, backup and run.
 
 Bodies are read from standard input. A body of more than 1 MiB is rejected before anything is sent.
@@ -81,17 +81,17 @@ const flagList = (flags: readonly Flag[], longDashes: '-' | '--'): string =>
     .map(({ byDefault, name, text, value, verbs: users }) => {
       const flag = bold(`${name.length === 1 ? '-' : longDashes}${name}`);
       const term = value === null ? flag : `${flag} ${italic(value)}`;
-      const whose = users === undefined ? '' : `${users.join(', ')}: `;
-      const else_ = byDefault === undefined ? '' : ` (default: ${byDefault})`;
-      return definition(term, `${whose}${text}${else_}.`);
+      const commandPrefix = users === undefined ? '' : `${users.join(', ')}: `;
+      const defaultSuffix = byDefault === undefined ? '' : ` (default: ${byDefault})`;
+      return definition(term, `${commandPrefix}${text}${defaultSuffix}.`);
     })
     .join('\n');
 
-const command = (verb: Verb): string =>
-  `.SS ${escaped(`${verb.name} ${argumentsOf(verb)}`.trimEnd())}\n${body(verb.help)}`;
+const command = (verb: Subcommand): string =>
+  `.SS ${escapeRoff(`${verb.name} ${formatArguments(verb)}`.trimEnd())}\n${body(verb.help)}`;
 
 /** Separates the paragraphs about the environment from the rest of the notes. */
-function notesOf(notes: string): { readonly environment: string; readonly manner: string } {
+function splitNotes(notes: string): { readonly environment: string; readonly manner: string } {
   const paragraphs = notes.trim().split(/\n{2,}/);
   const isEnvironment = (text: string): boolean => text.startsWith('Environment:\n');
   return {
@@ -105,15 +105,15 @@ function notesOf(notes: string): { readonly environment: string; readonly manner
 
 const synopsis = (name: string, rest: string): Section => [
   'SYNOPSIS',
-  `${bold(name)} ${escaped(rest)}`,
+  `${bold(name)} ${escapeRoff(rest)}`,
 ];
 
 export function doozerPage(version: string): string {
-  const { environment, manner } = notesOf(doozerNotes);
+  const { environment, manner } = splitNotes(doozerNotes);
   const head = { name: 'doozer', section: 1, summary: 'read and write a doozer cluster', version };
   return page(head, [
     synopsis('doozer', '[options] COMMAND [options] [args]'),
-    ['DESCRIPTION', body(`${manner}\n\n${doozerManner}`)],
+    ['DESCRIPTION', body(`${manner}\n\n${doozerDescription}`)],
     ['OPTIONS', flagList(doozerFlagTable, '--')],
     ['COMMANDS', verbs.map(command).join('\n')],
     ['EXIT STATUS', body(doozerStatuses)],
@@ -125,7 +125,7 @@ export function doozerPage(version: string): string {
 }
 
 export function doozerdPage(version: string): string {
-  const { environment, manner } = notesOf(doozerdNotes);
+  const { environment, manner } = splitNotes(doozerdNotes);
   const head = { name: 'doozerd', section: 8, summary: 'run a node of a doozer cluster', version };
   return page(head, [
     synopsis('doozerd', '[options]'),

@@ -97,7 +97,7 @@ of characters including slashes. "/**" matches everything, including "/", but "/
 
 Files are returned in tree order: depth first, with the names in a directory in byte order.`;
 
-const habits = `To list a directory or walk a glob, send REV, then request offsets 0, 1, 2 and so on at that rev until you get RANGE.
+const howTo = `To list a directory or walk a glob, send REV, then request offsets 0, 1, 2 and so on at that rev until you get RANGE.
 
 To watch, send WAIT at rev r. When it returns revision n, send WAIT at n + 1. After TOO_LATE, read the state again at the
 current revision and continue from the next one.
@@ -121,17 +121,17 @@ export const protocolPage = (version: string): string =>
       ['REQUEST', body(request)],
       ['RESPONSE', body(response)],
       ['ORDER', body(order)],
-      ['VERBS', numbered(doozerVerbs, verbTexts)],
-      ['ERRORS', numbered(doozerErrors, errorTexts)],
+      ['VERBS', numberedList(doozerVerbs, verbTexts)],
+      ['ERRORS', numberedList(doozerErrors, errorTexts)],
       ['REVISIONS', body(revisions)],
       ['PATHS AND GLOBS', body(paths)],
-      ['HOW TO', body(habits)],
+      ['HOW TO', body(howTo)],
       ['EXAMPLE', body(bytes)],
       seeAlso('doozer(1)', 'doozerd(8)', 'doozer-uri(7)'),
     ],
   );
 
-function numbered<Name extends string>(
+function numberedList<Name extends string>(
   numbers: Readonly<Record<Name, number>>,
   texts: Readonly<Record<Name, string>>,
 ): string {

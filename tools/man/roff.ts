@@ -5,13 +5,13 @@
 // which case they become a list.
 
 /** The maximum width of the generated source, above which linters warn. */
-const columns = 78;
+const sourceWidthMax = 78;
 
 /**
  * Escapes text for troff, so that quotes, dashes and tildes stay ASCII and can be pasted into a
  * shell.
  */
-export const escaped = (text: string): string =>
+export const escapeRoff = (text: string): string =>
   text
     .replaceAll('\\', '\\e')
     .replaceAll('-', '\\-')
@@ -21,20 +21,20 @@ export const escaped = (text: string): string =>
     .replaceAll('~', '\\(ti')
     .replaceAll(/^\./gm, '\\&.');
 
-export const bold = (text: string): string => `\\fB${escaped(text)}\\fR`;
-export const italic = (text: string): string => `\\fI${escaped(text)}\\fR`;
+export const bold = (text: string): string => `\\fB${escapeRoff(text)}\\fR`;
+export const italic = (text: string): string => `\\fI${escapeRoff(text)}\\fR`;
 
 /** Formats a list item. `term` must already be troff markup. */
 export const definition = (term: string, meaning: string): string =>
-  `.TP\n${term}\n${filled(meaning)}`;
+  `.TP\n${term}\n${fillParagraph(meaning)}`;
 
 /** Escapes a paragraph and wraps it to the maximum source width. */
-export function filled(text: string): string {
+export function fillParagraph(text: string): string {
   const lines: string[] = [];
   let line = '';
-  for (const word of text.split(/\s+/).filter(Boolean).map(escaped)) {
+  for (const word of text.split(/\s+/).filter(Boolean).map(escapeRoff)) {
     if (line === '') line = word;
-    else if (line.length + 1 + word.length <= columns) line += ` ${word}`;
+    else if (line.length + 1 + word.length <= sourceWidthMax) line += ` ${word}`;
     else {
       lines.push(line);
       line = word;
@@ -48,14 +48,14 @@ export function body(text: string): string {
   const parts = text
     .replace(/^\n+|\s+$/g, '')
     .split(/\n{2,}/)
-    .flatMap((paragraph) => runsOf(paragraph.split('\n')));
+    .flatMap((paragraph) => convertRuns(paragraph.split('\n')));
   return parts
     .map((run, i) => (i === 0 && run.startsWith('.PP\n') ? run.slice(4) : run))
     .join('\n');
 }
 
 /** Splits a paragraph into runs of indented and unindented lines, and converts each run. */
-function runsOf(lines: readonly string[]): string[] {
+function convertRuns(lines: readonly string[]): string[] {
   const runs: { indented: boolean; lines: string[] }[] = [];
   for (const line of lines) {
     const indented = line.startsWith('  ');
@@ -64,12 +64,12 @@ function runsOf(lines: readonly string[]): string[] {
     else runs.push({ indented, lines: [line] });
   }
   return runs.map((run) => {
-    if (!run.indented) return `.PP\n${filled(run.lines.join(' '))}`;
-    return listOf(run.lines) ?? literal(run.lines);
+    if (!run.indented) return `.PP\n${fillParagraph(run.lines.join(' '))}`;
+    return convertList(run.lines) ?? literal(run.lines);
   });
 }
 
-function listOf(lines: readonly string[]): string | null {
+function convertList(lines: readonly string[]): string | null {
   const items: { term: string; meaning: string }[] = [];
   for (const line of lines) {
     const [, term, meaning] = /^ {2}(\S.*?) {2,}(\S.*)$/.exec(line) ?? [];
@@ -82,7 +82,7 @@ function listOf(lines: readonly string[]): string | null {
 }
 
 const literal = (lines: readonly string[]): string => {
-  const inside = lines.map((line) => escaped(line.slice(2)));
+  const inside = lines.map((line) => escapeRoff(line.slice(2)));
   return ['.PP', '.RS 4', '.nf', ...inside, '.fi', '.RE'].join('\n');
 };
 
@@ -102,7 +102,7 @@ export function page(
 ): string {
   const title = name.toUpperCase().replaceAll('-', '\\-');
   const all: readonly Section[] = [
-    ['NAME', `${escaped(name)} \\- ${escaped(summary)}`],
+    ['NAME', `${escapeRoff(name)} \\- ${escapeRoff(summary)}`],
     ...sections,
   ];
   return [

@@ -24,11 +24,11 @@ export async function batch({
   told,
 }) {
   let next = from;
-  const seats = workers ?? availableParallelism();
-  const seat = () =>
+  const workerCount = workers ?? availableParallelism();
+  const runWorker = () =>
     new Promise((done, fail) => {
       const child = fork(worker, [dist], { execArgv: ['--max-semi-space-size=32'] });
-      const goOn = () => {
+      const dispatch = () => {
         const count = Math.min(lot, mayGoOn(next));
         if (count <= 0) return child.disconnect();
         child.send({ from: next, count, stopAtFirst, wanted });
@@ -36,7 +36,7 @@ export async function batch({
       };
       child.on('message', (message) => {
         if (message !== 'ready') told(message);
-        goOn();
+        dispatch();
       });
       child.on('error', fail);
       child.on('exit', (code) => {
@@ -44,6 +44,6 @@ export async function batch({
         else fail(new Error(`a worker exited with status ${code}`));
       });
     });
-  await Promise.all(Array.from({ length: seats }, seat));
+  await Promise.all(Array.from({ length: workerCount }, runWorker));
   return next;
 }

@@ -10,7 +10,7 @@ export async function load(dist) {
 
 // Node drains microtasks between immediates, so a whole batch of steps needs only one event loop
 // iteration.
-const lot = 64;
+const stepsPerIteration = 64;
 
 /** Steps until the run is over. */
 export function drive(run) {
@@ -19,12 +19,12 @@ export function drive(run) {
     const step = () => {
       if (!over && !run.step()) over = true;
     };
-    const turn = () => {
+    const scheduleBatch = () => {
       if (over) return done();
-      for (let i = 0; i < lot; i++) setImmediate(step);
-      setImmediate(turn);
+      for (let i = 0; i < stepsPerIteration; i++) setImmediate(step);
+      setImmediate(scheduleBatch);
     };
-    turn();
+    scheduleBatch();
   });
 }
 
@@ -32,12 +32,12 @@ export function drive(run) {
 export async function runSeed({ sim }, seed, { wanted, ...options } = {}) {
   const plan = sim.drawPlan(seed, wanted);
   const run = new sim.Run(plan, options);
-  const unheard = (error) => run.fail(error);
-  process.on('unhandledRejection', unheard);
+  const onUnhandledRejection = (error) => run.fail(error);
+  process.on('unhandledRejection', onUnhandledRejection);
   try {
     await drive(run);
   } finally {
-    process.off('unhandledRejection', unheard);
+    process.off('unhandledRejection', onUnhandledRejection);
   }
   return run.outcome();
 }

@@ -3,8 +3,8 @@ import { load, runSeed } from './drive.mjs';
 
 // Errors are routine in simulated runs, and capturing their stack traces is expensive.
 Error.stackTraceLimit = 0;
-const rooms = await load(process.argv[2] ?? 'dist');
-const { addCounts } = rooms.sim;
+const build = await load(process.argv[2] ?? 'dist');
+const { addCounts } = build.sim;
 
 process.on('message', async ({ from, count, stopAtFirst, wanted }) => {
   const counts = {};
@@ -13,7 +13,7 @@ process.on('message', async ({ from, count, stopAtFirst, wanted }) => {
   let madeUpMs = 0;
   let runs = 0;
   for (let seed = from; seed < from + count; seed++) {
-    const outcome = await runSeed(rooms, seed, { wanted });
+    const outcome = await runSeed(build, seed, { wanted });
     runs++;
     addCounts(counts, outcome.happened);
     actions += outcome.actions;

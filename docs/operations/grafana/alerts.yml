@@ -53,7 +53,9 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          { summary: "The disk of {{ $labels.instance }} is almost full or will fill up within a day. Next: free disk space" }
+          {
+            summary: "The disk of {{ $labels.instance }} is almost full or will fill up within a day. Next: free disk space",
+          }
       - alert: DoozerClockDiffers
         expr: abs(doozer_clock_seconds{job="doozer"} - timestamp(doozer_clock_seconds{job="doozer"})) > 2
         for: 5m

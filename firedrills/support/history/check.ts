@@ -1,31 +1,31 @@
-import { textOf, utf8 } from '../../../src/base/index.ts';
+import { decodeUtf8, utf8 } from '../../../src/base/index.ts';
 import type { Path } from '../../../src/core/paths/index.ts';
 import {
-  agrees,
+  type ClientEvent,
   checkWatch,
-  differAt,
-  faultOf,
+  createCounts,
+  findEventMismatch,
+  findFirstDifference,
+  shownBody as formatValue,
   type History,
+  type HistoryOperation,
+  matchesPartially,
   NaiveTree,
-  noCounts,
-  type Operation,
-  Outcomes,
-  type Shown,
-  shownBody as shown,
+  OutcomeChecker,
   Violation,
-  Writes,
+  WriteChecker,
 } from '../../../src/sim/index.ts';
 import type { FinalState } from './read-finals.ts';
 
 /** Only the drill writes below this directory. */
-const drillFolder = '/drill/';
+const drillDirectory = '/drill/';
 /**
  * A node without a quorum responds to REV after 5 s with its local revision. A response that took
  * at least this long may therefore be stale.
  */
 export const localRevMs = 4900;
 
-export type Recorded = {
+export type RecordedRun = {
   readonly history: Pick<History, 'operations' | 'notDone' | 'watches'>;
   /** The final state of each node that was read. */
   readonly finals: readonly FinalState[];
@@ -42,22 +42,26 @@ export type Recorded = {
  *
  * @throws Violation for the first rule that is broken.
  */
-export function check({ history, finals, baseline, newest }: Recorded): void {
+export function check({ history, finals, baseline, newest }: RecordedRun): void {
   const tree = replay({ history, finals, baseline, newest });
   for (const final of finals) checkFinal(final, tree, baseline);
-  boundAnswers(history.operations, newest);
-  const writes = new Writes({ history, tree, isShared: (path) => !path.startsWith(drillFolder) });
-  for (const { kind, path, body, revision } of tree.matching(`${drillFolder}**`, 1)) {
+  boundRevisions(history.operations, newest);
+  const writes = new WriteChecker({
+    history,
+    tree,
+    isShared: (path) => !path.startsWith(drillDirectory),
+  });
+  for (const { kind, path, body, revision } of tree.matching(`${drillDirectory}**`, 1)) {
     if (kind !== 'set') continue;
     const command = { kind, path: path as Path, body: utf8(body), guard: -1 };
     const reply = { kind: 'applied', revision: revision as never } as const;
     writes.ran({ command, reply, session: 0, by: null, before: revision - 1, after: revision });
   }
-  new Outcomes({
+  new OutcomeChecker({
     history,
     tree,
     writes,
-    counts: noCounts(),
+    counts: createCounts(),
     endOfRange: (revision) => revision,
     mayBeStale: ({ tookMs }) => tookMs >= localRevMs,
     keepsFloor: (client) => client.startsWith('lib'),
@@ -72,16 +76,16 @@ export function check({ history, finals, baseline, newest }: Recorded): void {
 }
 
 /** Rebuilds the tree. All sources must report the same change for each revision. */
-function replay({ history, finals, baseline, newest }: Recorded): NaiveTree {
-  const changes = new Map<number, Shown>();
-  const take = (who: string, change: Shown): void => {
+function replay({ history, finals, baseline, newest }: RecordedRun): NaiveTree {
+  const changes = new Map<number, ClientEvent>();
+  const take = (source: string, change: ClientEvent): void => {
     const other = changes.get(change.revision);
-    const isNews = other === undefined || (other.by === undefined && change.by !== undefined);
-    if (isNews) changes.set(change.revision, change);
-    else if (!agrees(change, other)) {
+    const isNew = other === undefined || (other.by === undefined && change.by !== undefined);
+    if (isNew) changes.set(change.revision, change);
+    else if (!matchesPartially(change, other)) {
       throw new Violation(
         'stateMachine',
-        `${who} reports ${shown(change)}, but others report ${shown(other)}`,
+        `${source} reports ${formatValue(change)}, but others report ${formatValue(other)}`,
       );
     }
   };
@@ -107,24 +111,27 @@ function replay({ history, finals, baseline, newest }: Recorded): NaiveTree {
  * result of the history.
  */
 function checkFinal({ node, oldest, changes, files }: FinalState, tree: NaiveTree, from: number) {
-  const fault = faultOf(changes, tree, { glob: '/**', from: oldest, to: tree.revision });
+  const fault = findEventMismatch(changes, tree, { glob: '/**', from: oldest, to: tree.revision });
   if (fault !== null) throw new Violation('revision', `${node} ${fault}`);
-  const isOfDrill = ({ path, revision }: { path: string; revision: number }): boolean =>
-    revision > from || path.startsWith(drillFolder);
-  const made = tree.walk('/**').map(([path, { body, changed }]) => {
-    return { path, body: textOf(body), revision: changed };
+  const isFromDrill = ({ path, revision }: { path: string; revision: number }): boolean =>
+    revision > from || path.startsWith(drillDirectory);
+  const replayed = tree.walk('/**').map(([path, { body, changed }]) => {
+    return { path, body: decodeUtf8(body), revision: changed };
   });
-  const [wanted, held] = [made.filter(isOfDrill), files.filter(isOfDrill)];
-  const at = differAt(wanted, held);
+  const [expected, actual] = [replayed.filter(isFromDrill), files.filter(isFromDrill)];
+  const at = findFirstDifference(expected, actual);
   if (at === -1) return;
-  throw new Violation('model', `${node} has ${shown(held[at])} instead of ${shown(wanted[at])}`);
+  throw new Violation(
+    'model',
+    `${node} has ${formatValue(actual[at])} instead of ${formatValue(expected[at])}`,
+  );
 }
 
 /**
  * Sets an upper bound on each operation's revision: it is lower than that of any write that started
  * after the response.
  */
-function boundAnswers(operations: readonly Operation[], newest: number): void {
+function boundRevisions(operations: readonly HistoryOperation[], newest: number): void {
   const moments = operations.flatMap((operation) => [
     { at: operation.beganAt, operation, isEnd: false },
     { at: operation.endedAt ?? Number.POSITIVE_INFINITY, operation, isEnd: true },

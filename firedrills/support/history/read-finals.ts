@@ -1,11 +1,11 @@
-import { textOf } from '../../../src/base/index.ts';
+import { decodeUtf8 } from '../../../src/base/index.ts';
 import {
   type Client,
   ClusterError,
   connect,
   oldestRevision,
 } from '../../../src/client/connect/index.ts';
-import { type Shown, shown } from '../../../src/sim/index.ts';
+import { type ClientEvent, shown } from '../../../src/sim/index.ts';
 
 /** The history and files of one node at the end of a drill. */
 export type FinalState = {
@@ -13,8 +13,8 @@ export type FinalState = {
   /** The first revision in `changes`. */
   readonly oldest: number;
   /** One change per revision from `oldest` onwards. */
-  readonly changes: readonly Shown[];
-  readonly files: readonly Pick<Shown, 'path' | 'body' | 'revision'>[];
+  readonly changes: readonly ClientEvent[];
+  readonly files: readonly Pick<ClientEvent, 'path' | 'body' | 'revision'>[];
 };
 
 const withinMs = 60_000;
@@ -26,7 +26,7 @@ const attempts = 5;
  *
  * @throws if they cannot all be read from that one node.
  */
-export async function readFinal(
+export async function readFinalState(
   address: string,
   baseline: number,
   newest: number,
@@ -37,10 +37,10 @@ export async function readFinal(
     try {
       // The library may fail over to another node, which invalidates the attempt.
       const node = await client.self();
-      const { oldest, changes } = await history(client, baseline, newest);
+      const { oldest, changes } = await readHistory(client, baseline, newest);
       const files = [];
       for await (const { path, body, revision } of client.walk('/**', { revision: newest })) {
-        files.push({ path, body: textOf(body), revision });
+        files.push({ path, body: decodeUtf8(body), revision });
       }
       const isSame = (await client.status()).address === address && (await client.self()) === node;
       if (isSame) return { node, oldest, changes, files };
@@ -55,12 +55,12 @@ export async function readFinal(
   throw new Error(`cannot read the history of ${address}: ${reason}`);
 }
 
-async function history(
+async function readHistory(
   client: Client,
   from: number,
   newest: number,
-): Promise<{ oldest: number; changes: Shown[] }> {
-  const changes: Shown[] = [];
+): Promise<{ oldest: number; changes: ClientEvent[] }> {
+  const changes: ClientEvent[] = [];
   try {
     const signal = AbortSignal.timeout(withinMs);
     for await (const event of client.watch('/**', { from, signal })) {
@@ -70,7 +70,7 @@ async function history(
   } catch (error) {
     const oldest = error instanceof ClusterError ? oldestRevision(error) : null;
     if (oldest === null || oldest <= from) throw error;
-    return history(client, oldest, newest);
+    return readHistory(client, oldest, newest);
   }
   throw new Error(
     `no revision ${newest} within ${withinMs} ms; the last was ${changes.at(-1)?.revision}`,

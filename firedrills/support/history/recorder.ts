@@ -1,4 +1,9 @@
-import { type Asked, History, type Told, toldOf } from '../../../src/sim/index.ts';
+import {
+  type ClientRequest,
+  type ClientResponse,
+  History,
+  toldOf,
+} from '../../../src/sim/index.ts';
 import { nowMs } from '../wait.ts';
 
 /**
@@ -17,17 +22,21 @@ export class Recorder extends History {
    * Runs and records an operation. @throws any error that is not a cluster response, which
    * indicates a bug in the drill or library.
    */
-  async ask(client: string, asked: Asked, answer: (asked: Asked) => Promise<Told>): Promise<Told> {
+  async record(
+    client: string,
+    asked: ClientRequest,
+    execute: (asked: ClientRequest) => Promise<ClientResponse>,
+  ): Promise<ClientResponse> {
     const operation = this.began(client, asked);
-    const told = await answer(asked).catch(toldOf);
+    const told = await execute(asked).catch(toldOf);
     this.ended(operation, told);
-    if (isAgreed(asked, told)) this.lastSuccessMs = nowMs();
+    if (isQuorumSuccess(asked, told)) this.lastSuccessMs = nowMs();
     return told;
   }
 }
 
 /** Returns true if the operation succeeded and needed a quorum. */
-export const isAgreed = (asked: Asked, told: Told | null): boolean =>
+export const isQuorumSuccess = (asked: ClientRequest, told: ClientResponse | null): boolean =>
   told !== null &&
   told.kind !== 'refused' &&
   told.kind !== 'unknown' &&

@@ -2,19 +2,19 @@ import type { ChildProcess } from 'node:child_process';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Scratch } from '../processes.ts';
 import { until } from '../wait.ts';
-import { endWith, startLogged } from './program.ts';
+import { startLogged, stopProcess } from './program.ts';
 
 /** Responses are delayed by up to this long, so that some requests are always in flight. */
-const answerMsMax = 30;
+const responseDelayMsMax = 30;
 
 /** A server behind a gateway, and the `doozer register` process that registers it. */
 export class Backend {
   readonly address: string;
   readonly #port: number;
   #server: Server | null = null;
-  #answers = 0;
+  #responses = 0;
   /** The number of client requests received through a gateway. */
-  #asked = 0;
+  #proxiedRequests = 0;
   #registrar: ChildProcess | null = null;
 
   constructor(port: number) {
@@ -23,7 +23,7 @@ export class Backend {
   }
 
   start(): Promise<void> {
-    const server = createServer((request, response) => this.#answer(request, response));
+    const server = createServer((request, response) => this.#respond(request, response));
     this.#server = server;
     return new Promise((resolve, reject) => {
       server.once('error', reject);
@@ -51,26 +51,26 @@ export class Backend {
   }
 
   /** Waits for the next request from a gateway. */
-  async isAsked(): Promise<void> {
-    const before = this.#asked;
+  async waitForRequest(): Promise<void> {
+    const before = this.#proxiedRequests;
     const what = `${this.address} to receive a request again`;
-    await until(what, 20_000, () => (this.#asked > before ? true : null));
+    await until(what, 20_000, () => (this.#proxiedRequests > before ? true : null));
   }
 
   /** Keeps the server registered as an instance of `service` until `deregister` is called. */
   register(scratch: Scratch, uri: string, service: string, length: string): void {
-    const words = ['register', '-length', length, '-check', 'http:/', service, this.address];
-    this.#registrar = startLogged(scratch, uri, words, `register-${this.#port}`);
+    const argv = ['register', '-length', length, '-check', 'http:/', service, this.address];
+    this.#registrar = startLogged(scratch, uri, argv, `register-${this.#port}`);
   }
 
   /** Stops `doozer register`, which deregisters the server if the cluster is reachable. */
-  async leave(): Promise<void> {
-    await endWith(this.#registrar, 'SIGTERM');
+  async deregister(): Promise<void> {
+    await stopProcess(this.#registrar, 'SIGTERM');
   }
 
-  #answer(request: IncomingMessage, response: ServerResponse): void {
-    const afterMs = this.#answers++ % answerMsMax;
-    if (request.headers['x-forwarded-for'] !== undefined) this.#asked++;
+  #respond(request: IncomingMessage, response: ServerResponse): void {
+    const afterMs = this.#responses++ % responseDelayMsMax;
+    if (request.headers['x-forwarded-for'] !== undefined) this.#proxiedRequests++;
     request.resume();
     request.once('end', () => setTimeout(() => response.end(this.address), afterMs));
   }

@@ -3,12 +3,12 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts, type Scratch } from '../processes.ts';
 import { until } from '../wait.ts';
-import { endWith, startLogged } from './program.ts';
+import { startLogged, stopProcess } from './program.ts';
 
 const readyWithinMs = 20_000;
 
 /** The response of a gateway's `/services` route. */
-type Told = {
+type ServicesResponse = {
   readonly ageMs: number | null;
   readonly services: Readonly<Record<string, readonly Instance[]>>;
 };
@@ -46,42 +46,46 @@ export class DrillGateway {
   /** Starts the process, waits until it has a table, and returns the elapsed time. */
   async start(): Promise<number> {
     const name = `gateway-${this.dnsPort}`;
-    const words = [
+    const argv = [
       'gateway',
       ...['-l', this.http],
       ...['-dns', `127.0.0.1:${this.dnsPort}`],
       ...['-admin', this.#admin],
       ...['-table', this.#tableFile],
     ];
-    this.#process = startLogged(this.#scratch, this.#uri, words, name);
+    this.#process = startLogged(this.#scratch, this.#uri, argv, name);
     const { tookMs } = await until(`${name} to be ready`, readyWithinMs, async () =>
-      (await this.#ask('/readyz')).ok ? true : null,
+      (await this.#fetchAdmin('/readyz')).ok ? true : null,
     );
     return tookMs;
   }
 
   kill(): Promise<void> {
-    return endWith(this.#process, 'SIGKILL');
+    return stopProcess(this.#process, 'SIGKILL');
   }
 
   /** Waits until the gateway lists exactly these instances of `service`. */
-  async knows(service: string, addresses: readonly string[], withinMs: number): Promise<void> {
-    const wanted = [...addresses].sort().join(' ');
-    await until(`a gateway to list ${wanted} for "${service}"`, withinMs, async () => {
-      const { services } = await this.told();
-      const there = (services[service] ?? []).filter(({ gone }) => !gone);
-      const known = there.map(({ instance }) => instance?.address ?? '');
-      if (known.sort().join(' ') === wanted) return true;
+  async waitForInstances(
+    service: string,
+    addresses: readonly string[],
+    withinMs: number,
+  ): Promise<void> {
+    const expected = [...addresses].sort().join(' ');
+    await until(`a gateway to list ${expected} for "${service}"`, withinMs, async () => {
+      const { services } = await this.getServices();
+      const live = (services[service] ?? []).filter(({ gone }) => !gone);
+      const known = live.map(({ instance }) => instance?.address ?? '');
+      if (known.sort().join(' ') === expected) return true;
       throw new Error(known.join(' ') || 'none');
     });
   }
 
-  async told(): Promise<Told> {
-    const response = await this.#ask('/services');
-    return (await response.json()) as Told;
+  async getServices(): Promise<ServicesResponse> {
+    const response = await this.#fetchAdmin('/services');
+    return (await response.json()) as ServicesResponse;
   }
 
-  #ask(path: string): Promise<Response> {
+  #fetchAdmin(path: string): Promise<Response> {
     return fetch(`http://${this.#admin}${path}`, { signal: AbortSignal.timeout(2000) });
   }
 }

@@ -10,13 +10,13 @@ import type { Scratch } from '../processes.ts';
 export function startLogged(
   scratch: Scratch,
   uri: string,
-  words: readonly string[],
+  argv: readonly string[],
   name: string,
   via: readonly string[] = [],
 ): ChildProcess {
-  const child = scratch.client(uri, words, via);
+  const child = scratch.client(uri, argv, via);
   const log = createWriteStream(join(scratch.folder, `${name}.log`), { flags: 'a' });
-  const write = (said: Buffer) => log.write(`${new Date().toISOString()} ${said}`);
+  const write = (chunk: Buffer) => log.write(`${new Date().toISOString()} ${chunk}`);
   child.stdout?.on('data', write);
   child.stderr?.on('data', write);
   return child;
@@ -25,7 +25,7 @@ export function startLogged(
 /**
  * Sends `signal` and waits for the process to exit. Pass `null` if it has already been signalled.
  */
-export async function endWith(
+export async function stopProcess(
   child: ChildProcess | null,
   signal: 'SIGTERM' | 'SIGKILL' | null,
 ): Promise<void> {

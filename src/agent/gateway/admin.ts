@@ -1,25 +1,25 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Registry } from 'prom-client';
-import { type InternalErrors, isOwnHost, limits } from '../../base/index.ts';
-import { listedJson } from '../../core/services/index.ts';
-import { addressOf, listenOn, plain } from '../../io/system/index.ts';
+import { type InternalErrors, isLocalHostName, limits } from '../../base/index.ts';
+import { listedToJson } from '../../core/services/index.ts';
+import { getBoundAddress, listenOn, sendText } from '../../io/system/index.ts';
 import { hopName } from './proxy/head.ts';
-import type { Table } from './table.ts';
+import type { GatewayTable } from './table.ts';
 
 /** The admin port, which serves health checks, metrics and the service table. */
 export class AdminPort {
   readonly #server: Server;
-  readonly #table: Table;
+  readonly #table: GatewayTable;
   readonly #registry: Registry;
 
-  constructor(table: Table, registry: Registry, errors: InternalErrors) {
+  constructor(table: GatewayTable, registry: Registry, errors: InternalErrors) {
     this.#table = table;
     this.#registry = registry;
     this.#server = createServer((request, response) => {
-      this.#answer(request, response).catch((error: unknown) => {
+      this.#handle(request, response).catch((error: unknown) => {
         errors.report('admin', error, request.method ?? '');
         if (response.headersSent) response.destroy();
-        else plain(response, 500, "Internal error: see the gateway's log.\n");
+        else sendText(response, 500, "Internal error: see the gateway's log.\n");
       });
     });
     this.#server.maxConnections = limits.adminConnectionsMax;
@@ -28,7 +28,7 @@ export class AdminPort {
   /** Resolves with the bound address. @throws the errors of `listenOn`. */
   async listen(address: string): Promise<string> {
     await listenOn(this.#server, address);
-    return addressOf(this.#server);
+    return getBoundAddress(this.#server);
   }
 
   close(): void {
@@ -36,41 +36,45 @@ export class AdminPort {
     this.#server.closeAllConnections();
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     request.resume();
     const { headers, method = '', url = '' } = request;
     // Any client that may register an instance can register this port. Every release of the gateway sets this header.
     if (headers['cdn-loop']?.includes(hopName)) {
-      return plain(response, 403, 'The admin port does not accept requests through a gateway.\n');
+      return sendText(
+        response,
+        403,
+        'The admin port does not accept requests through a gateway.\n',
+      );
     }
     // Prevents DNS rebinding, which would let any web page read this port.
-    if (!isOwnHost(headers.host ?? '')) {
-      return plain(response, 403, 'The Host header must be an IP address or localhost.\n');
+    if (!isLocalHostName(headers.host ?? '')) {
+      return sendText(response, 403, 'The Host header must be an IP address or localhost.\n');
     }
-    if (method !== 'GET' && method !== 'HEAD') return plain(response, 405, '');
+    if (method !== 'GET' && method !== 'HEAD') return sendText(response, 405, '');
     switch (url.replace(/\?.*$/, '')) {
       case '/livez':
-        return plain(response, 200, 'live\n');
+        return sendText(response, 200, 'live\n');
       case '/readyz':
         return this.#table.isKnown
-          ? plain(response, 200, 'ready\n')
-          : plain(response, 503, 'no table yet\n');
+          ? sendText(response, 200, 'ready\n')
+          : sendText(response, 503, 'no table yet\n');
       case '/metrics':
-        return plain(response, 200, await this.#registry.metrics(), this.#registry.contentType);
+        return sendText(response, 200, await this.#registry.metrics(), this.#registry.contentType);
       case '/services':
-        return this.#services(response);
+        return this.#sendServices(response);
       default:
-        return plain(response, 404, 'Not found. Try /services, /metrics, /livez or /readyz.\n');
+        return sendText(response, 404, 'Not found. Try /services, /metrics, /livez or /readyz.\n');
     }
   }
 
-  #services(response: ServerResponse): void {
+  #sendServices(response: ServerResponse): void {
     const { ageMs, cluster, isKnown } = this.#table;
-    if (!isKnown) return plain(response, 503, 'no table yet\n');
+    if (!isKnown) return sendText(response, 503, 'no table yet\n');
     const services = Object.fromEntries(
-      this.#table.list().map(([name, instances]) => [name, instances.map(listedJson)]),
+      this.#table.list().map(([name, instances]) => [name, instances.map(listedToJson)]),
     );
     const text = JSON.stringify({ ageMs: ageMs && Math.round(ageMs), cluster, services });
-    plain(response, 200, `${text}\n`, 'application/json');
+    sendText(response, 200, `${text}\n`, 'application/json');
   }
 }

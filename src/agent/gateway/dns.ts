@@ -2,13 +2,19 @@ import { createSocket, type Socket as Datagrams, type RemoteInfo } from 'node:dg
 import { createServer, isIP, type Server, type Socket } from 'node:net';
 import { ClusterError, InternalErrors, limits } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
-import { addressOf, codeOf, listenOn, parseHostPort, systemClock } from '../../io/system/index.ts';
-import type { Directory } from './directory.ts';
+import {
+  getBoundAddress,
+  listenOn,
+  parseHostPort,
+  systemClock,
+  systemErrorCode,
+} from '../../io/system/index.ts';
 import { bareAnswer, dnsCodes, readQuery, writeAnswer } from './dns-wire/index.ts';
+import type { ServiceDirectory } from './service-directory.ts';
 import { Zone } from './zone.ts';
 
-type DnsParts = {
-  readonly directory: Directory;
+type DnsDeps = {
+  readonly directory: ServiceDirectory;
   readonly domain: string;
   readonly logger: Logger;
   /** Shared so that exceptions are counted in the metric. If absent, they are only logged. */
@@ -17,21 +23,21 @@ type DnsParts = {
 
 /** Serves DNS queries for services over UDP and TCP. */
 export class DnsServer {
-  readonly #parts: DnsParts;
+  readonly #deps: DnsDeps;
   readonly #zone: Zone;
   readonly #errors: InternalErrors;
-  readonly #datagrams: Datagrams[] = [];
+  readonly #udpSockets: Datagrams[] = [];
   readonly #servers: Server[] = [];
   /** Open connections, least recently active first. */
   readonly #sockets = new Set<Socket>();
   readonly #ips: string[] = [];
   /** Response counts by transport and response code. */
-  readonly #answers = { udp: new Map<number, number>(), tcp: new Map<number, number>() };
+  readonly #responseCounts = { udp: new Map<number, number>(), tcp: new Map<number, number>() };
 
-  constructor(parts: DnsParts) {
-    this.#parts = parts;
-    const { directory, domain, logger } = parts;
-    this.#errors = parts.errors ?? new InternalErrors({ clock: systemClock(), logger });
+  constructor(deps: DnsDeps) {
+    this.#deps = deps;
+    const { directory, domain, logger } = deps;
+    this.#errors = deps.errors ?? new InternalErrors({ clock: systemClock(), logger });
     this.#zone = new Zone({ directory, domain, servers: () => this.#ips, random: Math.random });
   }
 
@@ -48,7 +54,7 @@ export class DnsServer {
         throw withAdvice(text, error);
       });
       try {
-        this.#datagrams.push(await this.#receive(addressOf(server)));
+        this.#udpSockets.push(await this.#bindUdp(getBoundAddress(server)));
         break;
       } catch (error) {
         await new Promise((closed) => server.close(closed));
@@ -57,10 +63,10 @@ export class DnsServer {
       }
     }
     server.on('error', ({ message }) => {
-      this.#parts.logger.error({ address: text, reason: message }, 'failed to accept a connection');
+      this.#deps.logger.error({ address: text, reason: message }, 'failed to accept a connection');
     });
     this.#servers.push(server);
-    const address = addressOf(server);
+    const address = getBoundAddress(server);
     const { host } = parseHostPort(address);
     if (isIP(host) > 0 && !/^(?:0\.0\.0\.0|::)$/.test(host)) this.#ips.push(host);
     return address;
@@ -69,17 +75,18 @@ export class DnsServer {
   /** Yields the number of responses by transport and response code. */
   *counts(): Generator<readonly [over: 'udp' | 'tcp', code: string, count: number], void> {
     for (const over of ['udp', 'tcp'] as const) {
-      for (const [code, count] of this.#answers[over]) yield [over, nameOf(code), count];
+      for (const [code, count] of this.#responseCounts[over])
+        yield [over, responseCodeName(code), count];
     }
   }
 
   close(): void {
-    for (const socket of this.#datagrams) socket.close();
+    for (const socket of this.#udpSockets) socket.close();
     for (const server of this.#servers) server.close();
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  async #receive(address: string): Promise<Datagrams> {
+  async #bindUdp(address: string): Promise<Datagrams> {
     const { host, port } = parseHostPort(address);
     const family = isIP(host);
     const socket = createSocket({
@@ -95,7 +102,7 @@ export class DnsServer {
       });
     });
     socket.on('error', ({ message }) => {
-      this.#parts.logger.error({ address, reason: message }, 'failed to read a DNS query over UDP');
+      this.#deps.logger.error({ address, reason: message }, 'failed to read a DNS query over UDP');
     });
     socket.on('message', (message, from) => {
       this.#errors.guard(
@@ -119,7 +126,7 @@ export class DnsServer {
     const answer = this.#resolve(message, over === 'udp');
     if (answer === null) return null;
     const code = (answer[3] ?? 0) & 0x0f;
-    const counts = this.#answers[over];
+    const counts = this.#responseCounts[over];
     counts.set(code, (counts.get(code) ?? 0) + 1);
     return answer;
   }
@@ -142,10 +149,10 @@ export class DnsServer {
 
   /** Serves any number of length-prefixed queries on a TCP connection (RFC 7766). */
   #serve(socket: Socket): void {
-    const [longest] = this.#sockets;
-    if (longest !== undefined && this.#sockets.size >= limits.dnsConnectionsMax) {
-      this.#sockets.delete(longest);
-      longest.destroy();
+    const [idlest] = this.#sockets;
+    if (idlest !== undefined && this.#sockets.size >= limits.dnsConnectionsMax) {
+      this.#sockets.delete(idlest);
+      idlest.destroy();
     }
     this.#sockets.add(socket);
     let rest: Buffer = Buffer.alloc(0);
@@ -180,20 +187,20 @@ export class DnsServer {
   }
 }
 
-const nameOf = (code: number): string =>
-  Object.entries(dnsCodes).find(([, its]) => its === code)?.[0] ?? String(code);
+const responseCodeName = (code: number): string =>
+  Object.entries(dnsCodes).find(([, value]) => value === code)?.[0] ?? String(code);
 
 /** Adds advice to a listen error, because port 53 is often in use or privileged. */
 function withAdvice(text: string, error: unknown): unknown {
   const cause = error instanceof ClusterError ? error.cause : error;
-  const another = 'use another port, such as 127.0.0.1:8053, and point the resolver at it';
-  if (codeOf(cause) === 'EADDRINUSE') {
-    const why = `the address is in use, perhaps by systemd-resolved or dnsmasq; ${another}`;
-    return new ClusterError('ERR_ADDRESS_IN_USE', `Cannot serve DNS on "${text}": ${why}`, {
+  const advice = 'use another port, such as 127.0.0.1:8053, and point the resolver at it';
+  if (systemErrorCode(cause) === 'EADDRINUSE') {
+    const reason = `the address is in use, perhaps by systemd-resolved or dnsmasq; ${advice}`;
+    return new ClusterError('ERR_ADDRESS_IN_USE', `Cannot serve DNS on "${text}": ${reason}`, {
       cause,
     });
   }
-  if (codeOf(cause) !== 'EACCES') return error;
-  const why = `this user may not bind that port; give the program CAP_NET_BIND_SERVICE, or ${another}`;
+  if (systemErrorCode(cause) !== 'EACCES') return error;
+  const why = `this user may not bind that port; give the program CAP_NET_BIND_SERVICE, or ${advice}`;
   return new ClusterError('ERR_BAD_ARGUMENT', `Cannot serve DNS on "${text}": ${why}`, { cause });
 }

@@ -2,6 +2,6 @@
 // `startGateway`. Both serve from a local table that follows the cluster and is cached on disk, so
 // requests never wait for the cluster once a table is loaded, and an outage leaves the last known
 // table in use. An exception fails only the request or stored file that caused it.
-export type { Directory } from './directory.ts';
+export type { ServiceDirectory } from './service-directory.ts';
 export type { Gateway, GatewayOptions } from './start.ts';
 export { startGateway } from './start.ts';

@@ -1,6 +1,9 @@
 import { Counter, Gauge, Registry } from 'prom-client';
 
-type Values = readonly (readonly [labels: { readonly [label: string]: string }, value: number])[];
+type MetricSamples = readonly (readonly [
+  labels: { readonly [label: string]: string },
+  value: number,
+])[];
 
 /** A metric as docs/operations/metrics.md lists it. `read` is called at each scrape. */
 export type Metric = {
@@ -8,14 +11,14 @@ export type Metric = {
   readonly kind: 'gauge' | 'counter';
   readonly help: string;
   readonly labels?: readonly string[];
-  readonly read: () => Values;
+  readonly read: () => MetricSamples;
 };
 
 /**
  * Creates the Prometheus registry. Values are kept as plain numbers and copied into it at each
  * scrape.
  */
-export function registryOf(metrics: readonly Metric[]): Registry {
+export function createRegistry(metrics: readonly Metric[]): Registry {
   const registry = new Registry();
   for (const { help, kind, labels = [], name, read } of metrics) {
     const Kind = (kind === 'gauge' ? Gauge : Counter) as typeof Gauge;
@@ -28,7 +31,7 @@ export function registryOf(metrics: readonly Metric[]): Registry {
         metric.reset();
         const values = read();
         // The counter was just reset, so incrementing it sets its value.
-        for (const [its, value] of values) metric.inc(its, value);
+        for (const [labelValues, value] of values) metric.inc(labelValues, value);
         // A metric without labels would otherwise be reported as 0.
         if (values.length === 0) metric.remove({});
       },
@@ -38,7 +41,7 @@ export function registryOf(metrics: readonly Metric[]): Registry {
 }
 
 /** Formats a metric as a row of docs/operations/metrics.md. */
-export function rowOf({ help, kind, labels = [], name }: Metric): string {
+export function formatMetricRow({ help, kind, labels = [], name }: Metric): string {
   const shown = labels.map((label) => `\`${label}\``).join(', ');
   return `| \`${name}\` | ${kind} | ${shown} | ${help} |`.replaceAll(' |  | ', ' | | ');
 }

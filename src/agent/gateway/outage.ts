@@ -1,13 +1,13 @@
 import { limits } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
-import { knock } from './knock.ts';
-import type { Table } from './table.ts';
+import { probePort } from './probe-port.ts';
+import type { GatewayTable } from './table.ts';
 
-const lookMs = 1000;
+const pollIntervalMs = 1000;
 
-type OutageParts = {
-  readonly table: Table;
+type OutageDeps = {
+  readonly table: GatewayTable;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Returns the reason why the cluster cannot be followed, if known. */
@@ -19,46 +19,46 @@ type OutageParts = {
  * if the cluster does not respond at startup, logs when the table becomes stale or current, and
  * probes addresses that have long been unconfirmed.
  */
-export async function bridgeOutages(parts: OutageParts, signal: AbortSignal): Promise<void> {
-  const { clock, table } = parts;
+export async function handleOutages(deps: OutageDeps, signal: AbortSignal): Promise<void> {
+  const { clock, table } = deps;
   await pause(clock, limits.tableWaitMs, signal);
   let probeAtMs = 0;
   let wasCurrent = true;
   while (!signal.aborted) {
-    if (table.isUnproven && clock.now() >= probeAtMs) {
-      table.useOnly(await answering(table.addresses(), signal));
+    if (table.isStale && clock.now() >= probeAtMs) {
+      table.useOnly(await findReachable(table.addresses(), signal));
       probeAtMs = clock.now() + limits.tableProbeMs;
     }
     if (!table.isKnown) table.useSaved();
     const isCurrent = table.ageMs !== null && table.ageMs < limits.tableOldMs;
-    if (isCurrent !== wasCurrent) tell(parts, isCurrent);
+    if (isCurrent !== wasCurrent) logFreshness(deps, isCurrent);
     wasCurrent = isCurrent;
-    await pause(clock, lookMs, signal);
+    await pause(clock, pollIntervalMs, signal);
   }
 }
 
-function tell({ logger, reason, table }: OutageParts, isCurrent: boolean): void {
+function logFreshness({ logger, reason, table }: OutageDeps, isCurrent: boolean): void {
   if (isCurrent) return logger.info({}, 'the table is current again');
   const ageSeconds = table.ageMs === null ? null : Math.round(table.ageMs / 1000);
-  const what = table.isKnown
+  const message = table.isKnown
     ? 'the cluster is not responding; using the last known table'
     : 'the cluster is not responding and there is no table yet';
-  logger.error({ ageSeconds, reason: reason() ?? 'no response yet' }, what);
+  logger.error({ ageSeconds, reason: reason() ?? 'no response yet' }, message);
 }
 
 /** Returns the addresses that accept connections. */
-async function answering(
+async function findReachable(
   addresses: ReadonlySet<string>,
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
-  const found = new Set<string>();
-  const left = addresses.values();
-  const tryThem = async (): Promise<void> => {
-    for (const address of left) {
+  const reachable = new Set<string>();
+  const remaining = addresses.values();
+  const probeRemaining = async (): Promise<void> => {
+    for (const address of remaining) {
       if (signal.aborted) return;
-      if ((await knock(address, limits.tableProbeAnswerMs)) === 'open') found.add(address);
+      if ((await probePort(address, limits.tableProbeAnswerMs)) === 'open') reachable.add(address);
     }
   };
-  await Promise.all(Array.from({ length: limits.tableProbesMax }, tryThem));
-  return found;
+  await Promise.all(Array.from({ length: limits.tableProbesMax }, probeRemaining));
+  return reachable;
 }

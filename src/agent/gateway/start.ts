@@ -5,14 +5,14 @@ import { pinoLogger, systemClock } from '../../io/system/index.ts';
 import { AdminPort } from './admin.ts';
 import { type CertificateFiles, CertificateSet } from './certificates.ts';
 import { DnsServer } from './dns.ts';
-import { follow } from './follow.ts';
-import { type Metric, registryOf } from './metrics.ts';
-import { bridgeOutages } from './outage.ts';
+import { createRegistry, type Metric } from './metrics.ts';
+import { handleOutages } from './outage.ts';
 import { implicitPolicy } from './proxy/implicit.ts';
 import { proxyMetrics } from './proxy/metrics.ts';
 import { HttpProxy } from './proxy/proxy.ts';
-import { trustIn } from './proxy/trust.ts';
-import { Table } from './table.ts';
+import { trustedProxyTest } from './proxy/trust.ts';
+import { syncTable } from './sync-table.ts';
+import { GatewayTable } from './table.ts';
 import { TableFile } from './table-file.ts';
 
 export type GatewayOptions = {
@@ -59,8 +59,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const clock = systemClock();
   const { logger = pinoLogger('info', {}, options.logForm) } = options;
   const errors = new InternalErrors({ clock, logger });
-  const table = new Table({ clock, logger, errors, domain });
-  const isTrusted = trustIn(options.trusted);
+  const table = new GatewayTable({ clock, logger, errors, domain });
+  const isTrusted = trustedProxyTest(options.trusted);
   const allowsImplicit = implicitPolicy(options.implicit);
   const certificates = options.tls && new CertificateSet(options.tls.certificates, clock, logger);
   const proxy = new HttpProxy({
@@ -73,7 +73,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   });
   const dns = new DnsServer({ directory: table, domain, logger, errors });
   const metrics = [...gatewayMetrics(table, dns, errors), ...proxyMetrics(proxy)];
-  const admin = new AdminPort(table, registryOf(metrics), errors);
+  const admin = new AdminPort(table, createRegistry(metrics), errors);
   const stopped = new AbortController();
   const file = new TableFile(options.tableFile, clock, logger);
   const stop = async (): Promise<void> => {
@@ -85,11 +85,11 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   };
   const places: string[] = [];
   try {
-    for (const place of options.http) places.push(await proxy.listen(place));
-    for (const place of options.tls?.places ?? []) {
-      places.push(await proxy.listen(place, certificates));
+    for (const address of options.http) places.push(await proxy.listen(address));
+    for (const address of options.tls?.places ?? []) {
+      places.push(await proxy.listen(address, certificates));
     }
-    for (const place of options.dns) places.push(await dns.listen(place));
+    for (const address of options.dns) places.push(await dns.listen(address));
     places.push(await listenAdmin(admin, options, logger));
   } catch (error) {
     await stop();
@@ -100,11 +100,11 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   let reason: string | null = null;
   const { signal } = stopped;
   const following = Promise.all([
-    follow(table, clock, cluster, signal, (trouble) => {
-      reason = trouble?.message ?? null;
+    syncTable(table, clock, cluster, signal, (error) => {
+      reason = error?.message ?? null;
     }),
-    file.keep(table, signal),
-    bridgeOutages({ table, clock, logger, reason: () => reason }, signal),
+    file.saveOnChange(table, signal),
+    handleOutages({ table, clock, logger, reason: () => reason }, signal),
   ]);
   logger.info({ listening: places, domain }, 'gateway started');
   return {
@@ -141,7 +141,7 @@ async function listenAdmin(
 }
 
 // biome-ignore format: one table row per line.
-export const gatewayMetrics = (table: Table, dns: DnsServer, errors: InternalErrors): readonly Metric[] => [
+export const gatewayMetrics = (table: GatewayTable, dns: DnsServer, errors: InternalErrors): readonly Metric[] => [
   { name: 'doozer_gateway_ready', kind: 'gauge', help: '1 if the gateway has a table, as reported by /readyz', read: () => [[{}, table.isKnown ? 1 : 0]] },
   { name: 'doozer_gateway_table_age_seconds', kind: 'gauge', help: 'Time since the cluster last confirmed the table', read: () => (table.ageMs === null ? [] : [[{}, table.ageMs / 1000]]) },
   { name: 'doozer_gateway_services', kind: 'gauge', help: 'Services in the table', read: () => [[{}, table.list().length]] },

@@ -3,15 +3,15 @@ import { basename, dirname, join } from 'node:path';
 import { errorMessage, limits } from '../../base/index.ts';
 import { onAbort, pause } from '../../io/async/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
-import { codeOf } from '../../io/system/index.ts';
-import type { Table } from './table.ts';
-import { readTable, type SavedTable, tableText } from './table-text.ts';
+import { systemErrorCode } from '../../io/system/index.ts';
+import type { GatewayTable } from './table.ts';
+import { formatTable, parseTable, type SavedTable } from './table-format.ts';
 
 /**
  * The age at which a temporary file is assumed to be left over from a killed process, and is
  * removed.
  */
-const leftMs = 60_000;
+const staleTemporaryMs = 60_000;
 /** The maximum fraction of time spent writing. */
 const writingShare = 0.05;
 
@@ -23,7 +23,7 @@ export class TableFile {
   readonly #path: string;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  #trouble = '';
+  #lastError = '';
 
   constructor(path: string, clock: Clock, logger: Logger) {
     this.#path = path;
@@ -33,25 +33,25 @@ export class TableFile {
 
   /** Returns the saved table, or `null` if it is missing or unusable. Logs why it is unusable. */
   async read(): Promise<SavedTable | null> {
-    await this.#tidy();
-    let why: string;
+    await this.#removeStaleTemporaries();
+    let reason: string;
     try {
-      const table = readTable(await readFile(this.#path, 'utf8'));
+      const table = parseTable(await readFile(this.#path, 'utf8'));
       if (typeof table !== 'string') return table;
-      why = table;
+      reason = table;
     } catch (error) {
-      if (codeOf(error) === 'ENOENT') return null;
-      why = errorMessage(error);
+      if (systemErrorCode(error) === 'ENOENT') return null;
+      reason = errorMessage(error);
     }
-    this.#logger.error({ file: this.#path, reason: why }, 'ignoring the saved table');
+    this.#logger.error({ file: this.#path, reason }, 'ignoring the saved table');
     return null;
   }
 
   /** Writes the table after each change until `signal` aborts, and then once more. */
-  async keep(table: Table, signal: AbortSignal): Promise<void> {
+  async saveOnChange(table: GatewayTable, signal: AbortSignal): Promise<void> {
     let changed = new AbortController();
     const wake = (): void => changed.abort();
-    const unlisten = table.onChange(wake);
+    const unsubscribe = table.onChange(wake);
     onAbort(signal, wake);
     while (!signal.aborted) {
       await pause(this.#clock, limits.tableSignMs, changed.signal);
@@ -63,45 +63,45 @@ export class TableFile {
       const tookMs = this.#clock.now() - startMs;
       await pause(this.#clock, Math.max(limits.tableWriteMs, tookMs / writingShare), signal);
     }
-    unlisten();
+    unsubscribe();
     await this.#write(table);
   }
 
-  async #write(table: Table): Promise<void> {
+  async #write(table: GatewayTable): Promise<void> {
     const saved = table.saved(Date.now());
-    let trouble = '';
+    let failure = '';
     try {
-      if (saved !== null) await replaceFile(this.#path, tableText(saved));
+      if (saved !== null) await replaceFile(this.#path, formatTable(saved));
     } catch (error) {
-      trouble = errorMessage(error);
+      failure = errorMessage(error);
     }
-    if (trouble === this.#trouble) return;
-    this.#trouble = trouble;
+    if (failure === this.#lastError) return;
+    this.#lastError = failure;
     const file = this.#path;
-    if (trouble === '') this.#logger.info({ file }, 'saving the table works again');
-    else this.#logger.error({ file, reason: trouble }, 'failed to save the table');
+    if (failure === '') this.#logger.info({ file }, 'saving the table works again');
+    else this.#logger.error({ file, reason: failure }, 'failed to save the table');
   }
 
-  async #tidy(): Promise<void> {
-    const folder = dirname(this.#path);
-    const names = await readdir(folder).catch(() => []);
+  async #removeStaleTemporaries(): Promise<void> {
+    const directory = dirname(this.#path);
+    const names = await readdir(directory).catch(() => []);
     for (const name of names) {
-      if (!name.startsWith(`${basename(this.#path)}.`) || !name.endsWith(ending)) continue;
-      const path = join(folder, name);
+      if (!name.startsWith(`${basename(this.#path)}.`) || !name.endsWith(temporarySuffix)) continue;
+      const path = join(directory, name);
       const { mtimeMs } = await stat(path).catch(() => ({ mtimeMs: Number.POSITIVE_INFINITY }));
-      if (Date.now() - mtimeMs > leftMs) await unlink(path).catch(() => undefined);
+      if (Date.now() - mtimeMs > staleTemporaryMs) await unlink(path).catch(() => undefined);
     }
   }
 }
 
-const ending = '.new';
+const temporarySuffix = '.new';
 
 /**
  * Replaces a file atomically. The temporary name includes the pid, because several gateways may
  * share the file.
  */
 async function replaceFile(path: string, text: string): Promise<void> {
-  const temporary = `${path}.${process.pid}${ending}`;
+  const temporary = `${path}.${process.pid}${temporarySuffix}`;
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const file = await open(temporary, 'w', 0o600);
   try {

@@ -1,23 +1,23 @@
 import { InternalErrors, limits } from '../../base/index.ts';
-import { applyTo, type Changes, type WalkedFile } from '../../client/index.ts';
-import { nameOf, parsePath } from '../../core/paths/index.ts';
+import { applyServiceChange, type Changes, type WalkedFile } from '../../client/index.ts';
+import { baseName, parsePath } from '../../core/paths/index.ts';
 import {
   anyHost,
   type Endpoint,
   type HostRoutes,
   type ListedInstance,
+  matchRoute,
   parseRoutes,
   type Route,
-  routeIn,
   type ServiceFile,
   ServiceTable,
   serviceOfHost,
 } from '../../core/services/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
-import type { Directory } from './directory.ts';
-import type { SavedTable, TableCluster } from './table-text.ts';
+import type { ServiceDirectory } from './service-directory.ts';
+import type { SavedTable, TableCluster } from './table-format.ts';
 
-type TableParts = {
+type TableDeps = {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Shared so that exceptions are counted in the metric. If absent, they are only logged. */
@@ -27,20 +27,20 @@ type TableParts = {
 };
 
 type HostFile = { readonly file: ServiceFile; readonly routes: HostRoutes };
-type Half = 'services' | 'routes';
+type TableSection = 'services' | 'routes';
 
 /**
  * The gateway's copy of the services and routes. It keeps the last state received until the cluster
  * sends a newer one.
  */
-export class Table implements Directory {
-  readonly #parts: TableParts;
+export class GatewayTable implements ServiceDirectory {
+  readonly #deps: TableDeps;
   readonly #errors: InternalErrors;
   #services: ServiceTable;
   readonly #hosts = new Map<string, HostFile>();
   readonly #listeners = new Set<() => void>();
   /** The sections that the current cluster has not sent yet. */
-  #untold: ReadonlySet<Half> = new Set(['services', 'routes']);
+  #pendingSections: ReadonlySet<TableSection> = new Set(['services', 'routes']);
   #isKnown = false;
   #cluster: TableCluster | null = null;
   /** On the local clock, or `null` if the table was never confirmed. */
@@ -49,13 +49,13 @@ export class Table implements Directory {
    * The addresses that responded to the last probe. `null` if no probe applies, so all addresses
    * are used.
    */
-  #answering: ReadonlySet<string> | null = null;
+  #reachable: ReadonlySet<string> | null = null;
   /** Caches endpoint lists filtered by `#reachable`. */
-  #used = new WeakMap<readonly Endpoint[], readonly Endpoint[]>();
+  #filtered = new WeakMap<readonly Endpoint[], readonly Endpoint[]>();
 
-  constructor(parts: TableParts) {
-    this.#parts = parts;
-    this.#errors = parts.errors ?? new InternalErrors(parts);
+  constructor(deps: TableDeps) {
+    this.#deps = deps;
+    this.#errors = deps.errors ?? new InternalErrors(deps);
     this.#services = new ServiceTable(this.#errors);
   }
 
@@ -69,36 +69,36 @@ export class Table implements Directory {
 
   /** The time since a cluster last confirmed the table, or `null` if none ever did. */
   get ageMs(): number | null {
-    return this.#confirmedAtMs === null ? null : this.#parts.clock.now() - this.#confirmedAtMs;
+    return this.#confirmedAtMs === null ? null : this.#deps.clock.now() - this.#confirmedAtMs;
   }
 
   endpoints(service: string): readonly Endpoint[] | null {
     // A recent probe is better evidence than a stale health state.
-    if (this.#answering !== null) return this.usable(service, null);
-    return this.#services.endpoints(service, this.#parts.clock.now());
+    if (this.#reachable !== null) return this.usable(service, null);
+    return this.#services.endpoints(service, this.#deps.clock.now());
   }
 
   usable(service: string, tag: string | null): readonly Endpoint[] | null {
-    const all = this.#services.usable(service, this.#parts.clock.now(), tag);
-    if (all === null || this.#answering === null) return all;
-    const used = this.#used.get(all) ?? all.filter(({ address }) => this.#isUsed(address));
-    this.#used.set(all, used);
+    const all = this.#services.usable(service, this.#deps.clock.now(), tag);
+    if (all === null || this.#reachable === null) return all;
+    const used = this.#filtered.get(all) ?? all.filter(({ address }) => this.#isReachable(address));
+    this.#filtered.set(all, used);
     return used;
   }
 
   address(service: string, instance: string): string | null {
     const address = this.#services.addressOf(service, instance);
-    return address !== null && this.#isUsed(address) ? address : null;
+    return address !== null && this.#isReachable(address) ? address : null;
   }
 
   /** Uses the host's own routes, else the service that the host names, else the default routes. */
   route(host: string, path: string, allowsImplicit: () => boolean): Route | null {
     const own = this.#hosts.get(host);
-    if (own !== undefined) return routeIn(own.routes, path);
-    const service = serviceOfHost(host, this.#parts.domain);
+    if (own !== undefined) return matchRoute(own.routes, path);
+    const service = serviceOfHost(host, this.#deps.domain);
     if (service !== null) return allowsImplicit() ? { service, tag: null } : null;
     const others = this.#hosts.get(anyHost);
-    return others === undefined ? null : routeIn(others.routes, path);
+    return others === undefined ? null : matchRoute(others.routes, path);
   }
 
   onChange(call: () => void): () => void {
@@ -108,7 +108,7 @@ export class Table implements Directory {
 
   /** Returns every service with its instances, sorted by name in byte order. */
   list(): readonly (readonly [name: string, instances: readonly ListedInstance[]])[] {
-    this.#settle();
+    this.#expireInstances();
     return [...this.#services.names()].sort().map((name) => [name, this.#services.instances(name)]);
   }
 
@@ -116,7 +116,7 @@ export class Table implements Directory {
    * Loads a saved table. It is not served until the cluster has updated it or `useSaved` is called.
    */
   load({ cluster, confirmedAtMs, lapsing, routes, services }: SavedTable, atMs: number): void {
-    const now = this.#parts.clock.now();
+    const now = this.#deps.clock.now();
     this.#cluster = cluster;
     this.#confirmedAtMs = now - Math.max(0, atMs - confirmedAtMs);
     for (const file of services) this.#services.set(file);
@@ -133,7 +133,7 @@ export class Table implements Directory {
   useSaved(): void {
     if (this.#confirmedAtMs === null) return;
     this.#isKnown = true;
-    this.#tell();
+    this.#notify();
   }
 
   /**
@@ -143,7 +143,7 @@ export class Table implements Directory {
   saved(atMs: number): SavedTable | null {
     const { ageMs } = this;
     if (this.#cluster === null || ageMs === null || !this.#isKnown) return null;
-    this.#settle();
+    this.#expireInstances();
     return {
       cluster: this.#cluster,
       confirmedAtMs: Math.round(atMs - ageMs),
@@ -156,7 +156,7 @@ export class Table implements Directory {
   /**
    * True if the table has been unconfirmed for so long that its addresses may have been reassigned.
    */
-  get isUnproven(): boolean {
+  get isStale(): boolean {
     return (this.ageMs ?? 0) > limits.tableTrustMs;
   }
 
@@ -166,42 +166,42 @@ export class Table implements Directory {
   }
 
   /** Restricts a stale table to these addresses until the cluster confirms it again. */
-  useOnly(answering: ReadonlySet<string>): void {
-    if (!this.isUnproven) return;
-    this.#answering = answering;
-    this.#used = new WeakMap();
-    this.#tell();
+  useOnly(reachable: ReadonlySet<string>): void {
+    if (!this.isStale) return;
+    this.#reachable = reachable;
+    this.#filtered = new WeakMap();
+    this.#notify();
   }
 
   /** Starts following this cluster, from which nothing has been received yet. */
-  begin(cluster: TableCluster): void {
+  setCluster(cluster: TableCluster): void {
     const before = this.#cluster;
     if (before !== null && (before.id !== cluster.id || before.epoch !== cluster.epoch)) {
       const { epoch, id, name } = cluster;
-      this.#parts.logger.info(
+      this.#deps.logger.info(
         { cluster: name, id, epoch },
         'switching the table to another cluster',
       );
     }
     this.#cluster = cluster;
-    this.#untold = new Set(['services', 'routes']);
+    this.#pendingSections = new Set(['services', 'routes']);
   }
 
-  takeServices(change: Changes): void {
+  applyServices(change: Changes): void {
     // Start empty, so that the instances of a stale table do not get the grace period of recently
     // deleted ones.
-    if (change.kind === 'all' && this.isUnproven) this.#services = new ServiceTable(this.#errors);
-    applyTo(this.#services, change, this.#parts.clock.now());
-    this.#took('services', change);
+    if (change.kind === 'all' && this.isStale) this.#services = new ServiceTable(this.#errors);
+    applyServiceChange(this.#services, change, this.#deps.clock.now());
+    this.#onApplied('services', change);
   }
 
-  takeRoutes(change: Changes): void {
+  applyRoutes(change: Changes): void {
     if (change.kind === 'all') {
       this.#hosts.clear();
-      for (const file of change.files) this.#setHost(routesOf(file));
-    } else if (change.kind === 'set') this.#setHost(routesOf(change));
-    else this.#hosts.delete(hostOf(change.path));
-    this.#took('routes', change);
+      for (const file of change.files) this.#setHost(toRouteFile(file));
+    } else if (change.kind === 'set') this.#setHost(toRouteFile(change));
+    else this.#hosts.delete(routeFileHost(change.path));
+    this.#onApplied('routes', change);
   }
 
   /**
@@ -209,40 +209,42 @@ export class Table implements Directory {
    * that time.
    */
   confirm(atMs: number): void {
-    if (this.#untold.size > 0) return;
+    if (this.#pendingSections.size > 0) return;
     this.#confirmedAtMs = Math.max(atMs, this.#confirmedAtMs ?? atMs);
-    this.#answering = null;
+    this.#reachable = null;
   }
 
   /**
    * Expires instances whose grace period has ended, even in services that no request has looked up.
    */
-  #settle(): void {
-    const now = this.#parts.clock.now();
+  #expireInstances(): void {
+    const now = this.#deps.clock.now();
     for (const name of this.#services.names()) this.#services.endpoints(name, now);
   }
 
-  #isUsed(address: string): boolean {
-    return this.#answering?.has(address) ?? true;
+  #isReachable(address: string): boolean {
+    return this.#reachable?.has(address) ?? true;
   }
 
-  #took(half: Half, { kind }: Changes): void {
-    if (kind === 'all' && this.#untold.has(half)) {
-      this.#untold = new Set([...this.#untold].filter((other) => other !== half));
-      if (this.#untold.size === 0) this.#isKnown = true;
-      this.confirm(this.#parts.clock.now());
+  #onApplied(section: TableSection, { kind }: Changes): void {
+    if (kind === 'all' && this.#pendingSections.has(section)) {
+      this.#pendingSections = new Set(
+        [...this.#pendingSections].filter((other) => other !== section),
+      );
+      if (this.#pendingSections.size === 0) this.#isKnown = true;
+      this.confirm(this.#deps.clock.now());
     }
-    this.#tell();
+    this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const call of this.#listeners)
       this.#errors.guard('proxy', 'table changed', call, () => {});
   }
 
   #setHost(file: ServiceFile): void {
     const { body, path } = file;
-    const host = hostOf(path);
+    const host = routeFileHost(path);
     const isTooMany = !this.#hosts.has(host) && this.#hosts.size >= limits.routeHostsMax;
     const read = isTooMany
       ? `there are more than ${limits.routeHostsMax} hosts`
@@ -252,22 +254,26 @@ export class Table implements Directory {
           () => parseRoutes(body),
           () => 'an internal error occurred while reading it',
         );
-    const isRead = typeof read !== 'string';
+    const isValid = typeof read !== 'string';
     if (host !== host.toLowerCase()) {
-      this.#parts.logger.error(
+      this.#deps.logger.error(
         { path, reason: 'the host name must be lower case' },
         'ignoring routes',
       );
       return;
     }
-    if (!isRead) this.#parts.logger.error({ path, reason: read }, 'ignoring routes');
+    if (!isValid) this.#deps.logger.error({ path, reason: read }, 'ignoring routes');
     // Store empty routes for an invalid file, so that the host's requests fail instead of using the
     // default routes.
-    if (!isTooMany) this.#hosts.set(host, { file, routes: isRead ? read : new Map() });
+    if (!isTooMany) this.#hosts.set(host, { file, routes: isValid ? read : new Map() });
   }
 }
 
-const routesOf = ({ body, by, path }: Pick<WalkedFile, 'path' | 'body' | 'by'>): ServiceFile => ({
+const toRouteFile = ({
+  body,
+  by,
+  path,
+}: Pick<WalkedFile, 'path' | 'body' | 'by'>): ServiceFile => ({
   path,
   body,
   lease: 0,
@@ -275,7 +281,7 @@ const routesOf = ({ body, by, path }: Pick<WalkedFile, 'path' | 'body' | 'by'>):
 });
 
 /** Returns the host that a file under /route configures. */
-function hostOf(file: string): string {
+function routeFileHost(file: string): string {
   const path = parsePath(file);
-  return path === null ? '' : nameOf(path);
+  return path === null ? '' : baseName(path);
 }

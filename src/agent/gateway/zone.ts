@@ -1,6 +1,5 @@
 import { limits } from '../../base/index.ts';
-import { type Endpoint, ipBytes } from '../../core/services/index.ts';
-import type { Directory } from './directory.ts';
+import { type Endpoint, parseIp } from '../../core/services/index.ts';
 import {
   addressRecord,
   bareAnswer,
@@ -10,16 +9,17 @@ import {
   dnsCodes,
   dnsTypes,
   hostInfoRecord,
+  joinRecords,
   nameServerRecord,
   readQuery,
-  recordsOf,
   serviceRecord,
-  startRecord,
+  soaRecord,
   writeAnswer,
 } from './dns-wire/index.ts';
+import type { ServiceDirectory } from './service-directory.ts';
 
-export type ZoneParts = {
-  readonly directory: Pick<Directory, 'isKnown' | 'endpoints' | 'address'>;
+export type ZoneDeps = {
+  readonly directory: Pick<ServiceDirectory, 'isKnown' | 'endpoints' | 'address'>;
   /** Lower case, without a leading or trailing dot. */
   readonly domain: string;
   /** Returns the known addresses of this server, which are served as ns.DOMAIN. */
@@ -28,46 +28,46 @@ export type ZoneParts = {
   readonly random: () => number;
 };
 
-type Found = {
+type WeightedAnswer = {
   readonly answer: DnsAnswer;
   /** The weight of each record, or empty if all are equal. */
   readonly weights: readonly number[];
 };
 /** The cached answers for a name, by query type. */
-type Kept = {
-  readonly answers: Map<number, Found>;
+type ZoneCacheEntry = {
+  readonly answers: Map<number, WeightedAnswer>;
   readonly service: string;
   /** The entry is valid while the service has this same endpoint list. */
   readonly endpoints: readonly Endpoint[];
 };
-type Place = { readonly ip: readonly number[]; readonly port: number };
+type IpAndPort = { readonly ip: readonly number[]; readonly port: number };
 
-const keptTypes = new Set<number>([dnsTypes.A, dnsTypes.AAAA, dnsTypes.SRV]);
+const cachedTypes = new Set<number>([dnsTypes.A, dnsTypes.AAAA, dnsTypes.SRV]);
 const noWeights: readonly number[] = [];
 
 /** Resolves queries for service names. */
 export class Zone {
-  readonly #parts: ZoneParts;
-  readonly #ending: string;
-  readonly #kept = new Map<string, Kept>();
+  readonly #deps: ZoneDeps;
+  readonly #suffix: string;
+  readonly #cache = new Map<string, ZoneCacheEntry>();
 
-  constructor(parts: ZoneParts) {
-    this.#parts = parts;
-    this.#ending = `.${parts.domain}`;
+  constructor(deps: ZoneDeps) {
+    this.#deps = deps;
+    this.#suffix = `.${deps.domain}`;
   }
 
   /** Returns the encoded response, or `null` if the message must be ignored. */
   answer(message: Uint8Array, isDatagram: boolean): Uint8Array | null {
     const query = readQuery(message);
     if (query === null) return null;
-    const { answer, weights } = this.#find(query);
-    const first = this.#pick(answer, weights);
+    const { answer, weights } = this.#resolve(query);
+    const first = this.#pickFirstRecord(answer, weights);
     return writeAnswer(message, query, answer, first, isDatagram, Buffer.allocUnsafe);
   }
 
-  #pick({ records: { ends } }: DnsAnswer, weights: readonly number[]): number {
+  #pickFirstRecord({ records: { ends } }: DnsAnswer, weights: readonly number[]): number {
     if (ends.length < 2) return 0;
-    const { random } = this.#parts;
+    const { random } = this.#deps;
     if (weights.length === 0) return Math.floor(random() * ends.length);
     let left = random() * weights.reduce((sum, weight) => sum + weight, 0);
     for (const [i, weight] of weights.entries()) {
@@ -77,110 +77,115 @@ export class Zone {
     return 0;
   }
 
-  #find(query: DnsQuery): Found {
+  #resolve(query: DnsQuery): WeightedAnswer {
     const { class: kind, fault, name, type } = query;
-    if (fault !== dnsCodes.NOERROR) return plain(bareAnswer(fault));
-    const { directory, domain } = this.#parts;
-    const isAnswered = kind === dnsClasses.IN || kind === dnsClasses.ANY;
-    const kept = this.#kept.get(name);
-    const holds = kept !== undefined && kept.endpoints === directory.endpoints(kept.service);
-    const known = holds && isAnswered ? kept.answers.get(type) : undefined;
+    if (fault !== dnsCodes.NOERROR) return unweighted(bareAnswer(fault));
+    const { directory, domain } = this.#deps;
+    const isSupportedClass = kind === dnsClasses.IN || kind === dnsClasses.ANY;
+    const cached = this.#cache.get(name);
+    const isCacheValid =
+      cached !== undefined && cached.endpoints === directory.endpoints(cached.service);
+    const known = isCacheValid && isSupportedClass ? cached.answers.get(type) : undefined;
     if (known !== undefined) return known;
-    const isOurs = name === domain || name.endsWith(this.#ending);
-    const isCopy = type === dnsTypes.AXFR || type === dnsTypes.IXFR;
-    if (!isOurs || isCopy || !isAnswered) return plain(bareAnswer(dnsCodes.REFUSED));
-    const inner = name === domain ? '' : name.slice(0, -this.#ending.length);
-    const [service = null, ...before] = inner.endsWith('.service')
+    const isOurs = name === domain || name.endsWith(this.#suffix);
+    const isTransfer = type === dnsTypes.AXFR || type === dnsTypes.IXFR;
+    if (!isOurs || isTransfer || !isSupportedClass) return unweighted(bareAnswer(dnsCodes.REFUSED));
+    const inner = name === domain ? '' : name.slice(0, -this.#suffix.length);
+    const [service = null, ...subLabels] = inner.endsWith('.service')
       ? inner.split('.').reverse().slice(1)
       : [];
-    if (service === null) return plain(this.#ofZone(query, inner));
+    if (service === null) return unweighted(this.#resolveFixedName(query, inner));
     // Resolvers would cache an NXDOMAIN.
-    if (!directory.isKnown) return plain(bareAnswer(dnsCodes.SERVFAIL));
+    if (!directory.isKnown) return unweighted(bareAnswer(dnsCodes.SERVFAIL));
     const endpoints = directory.endpoints(service);
-    if (endpoints === null) return plain(this.#nothing(query, dnsCodes.NXDOMAIN));
-    const found = this.#ofService(query, service, before, endpoints);
+    if (endpoints === null) return unweighted(this.#negativeAnswer(query, dnsCodes.NXDOMAIN));
+    const result = this.#resolveService(query, service, subLabels, endpoints);
     // Cache only existing names and common types, because clients can invent any number of others.
-    if (found.answer.code === dnsCodes.NOERROR && keptTypes.has(type)) {
-      if (this.#kept.size >= limits.dnsNamesKeptMax) this.#kept.clear();
-      const answers = holds ? kept.answers : new Map<number, Found>();
-      this.#kept.set(name, { service, endpoints, answers: answers.set(type, found) });
+    if (result.answer.code === dnsCodes.NOERROR && cachedTypes.has(type)) {
+      if (this.#cache.size >= limits.dnsNamesKeptMax) this.#cache.clear();
+      const answers = isCacheValid ? cached.answers : new Map<number, WeightedAnswer>();
+      this.#cache.set(name, { service, endpoints, answers: answers.set(type, result) });
     }
-    return found;
+    return result;
   }
 
   /** Resolves the zone's fixed names, which do not depend on the table. */
-  #ofZone(query: DnsQuery, inner: string): DnsAnswer {
-    const { domain, servers } = this.#parts;
+  #resolveFixedName(query: DnsQuery, inner: string): DnsAnswer {
+    const { domain, servers } = this.#deps;
     const server = `ns.${domain}`;
     if (inner === '') {
-      return this.#only(query, {
-        [dnsTypes.SOA]: [startRecord(query, domain, server)],
+      return this.#selectRecords(query, {
+        [dnsTypes.SOA]: [soaRecord(query, domain, server)],
         [dnsTypes.NS]: [nameServerRecord(query, domain, server)],
       });
     }
-    if (inner === 'ns') return this.#only(query, addressesOf(query, servers().flatMap(bytesOf)));
+    if (inner === 'ns')
+      return this.#selectRecords(
+        query,
+        addressRecordsByType(query, servers().flatMap(parseIpAsList)),
+      );
     // An empty non-terminal: the name has no records, but names below it exist.
-    if (inner === 'service') return this.#only(query, {});
-    return this.#nothing(query, dnsCodes.NXDOMAIN);
+    if (inner === 'service') return this.#selectRecords(query, {});
+    return this.#negativeAnswer(query, dnsCodes.NXDOMAIN);
   }
 
   /** `subLabels` are the labels to the left of the service name, from right to left. */
-  #ofService(
+  #resolveService(
     query: DnsQuery,
     service: string,
-    before: readonly string[],
+    subLabels: readonly string[],
     endpoints: readonly Endpoint[],
-  ): Found {
-    const [first, port, ...more] = before;
-    if (more.length > 0) return plain(this.#nothing(query, dnsCodes.NXDOMAIN));
-    if (first === undefined) return this.#ofEndpoints(query, service, endpoints, null);
+  ): WeightedAnswer {
+    const [first, port, ...more] = subLabels;
+    if (more.length > 0) return unweighted(this.#negativeAnswer(query, dnsCodes.NXDOMAIN));
+    if (first === undefined) return this.#resolveEndpoints(query, service, endpoints, null);
     if (first === '_tcp') {
-      const having = endpoints.filter(({ ports }) =>
-        port === undefined ? Object.keys(ports).length > 0 : portOf(ports, port) !== null,
+      const withPort = endpoints.filter(({ ports }) =>
+        port === undefined ? Object.keys(ports).length > 0 : findNamedPort(ports, port) !== null,
       );
-      if (having.length === 0) return plain(this.#nothing(query, dnsCodes.NXDOMAIN));
-      if (port === undefined) return plain(this.#only(query, {}));
-      return this.#ofEndpoints(query, service, having, port);
+      if (withPort.length === 0) return unweighted(this.#negativeAnswer(query, dnsCodes.NXDOMAIN));
+      if (port === undefined) return unweighted(this.#selectRecords(query, {}));
+      return this.#resolveEndpoints(query, service, withPort, port);
     }
-    const place = placeOf(this.#parts.directory.address(service, first));
-    if (place === null || port !== undefined) {
-      return plain(this.#nothing(query, dnsCodes.NXDOMAIN));
+    const parsed = parseIpAndPort(this.#deps.directory.address(service, first));
+    if (parsed === null || port !== undefined) {
+      return unweighted(this.#negativeAnswer(query, dnsCodes.NXDOMAIN));
     }
-    return plain(this.#only(query, addressesOf(query, [place.ip])));
+    return unweighted(this.#selectRecords(query, addressRecordsByType(query, [parsed.ip])));
   }
 
   /** `port` is the label of a named port, or `null` for the port of the instance's address. */
-  #ofEndpoints(
+  #resolveEndpoints(
     query: DnsQuery,
     service: string,
     endpoints: readonly Endpoint[],
     port: string | null,
-  ): Found {
-    const places = endpoints.flatMap((endpoint) => {
-      const place = placeOf(endpoint.address);
-      const its = port === null ? place?.port : portOf(endpoint.ports, port);
-      return place === null || its === null || its === undefined
+  ): WeightedAnswer {
+    const targets = endpoints.flatMap((endpoint) => {
+      const parsed = parseIpAndPort(endpoint.address);
+      const portNumber = port === null ? parsed?.port : findNamedPort(endpoint.ports, port);
+      return parsed === null || portNumber === null || portNumber === undefined
         ? []
-        : [{ ...place, port: its, endpoint }];
+        : [{ ...parsed, port: portNumber, endpoint }];
     });
     const { type } = query;
-    if (type === dnsTypes.SRV && places.length > 0) {
-      const target = (id: string): string => `${id}.${service}.service.${this.#parts.domain}`;
-      const records = places.map(({ endpoint: { id, weight }, port: its }) =>
-        serviceRecord(query, query.name, { port: its, target: target(id), weight }),
+    if (type === dnsTypes.SRV && targets.length > 0) {
+      const target = (id: string): string => `${id}.${service}.service.${this.#deps.domain}`;
+      const records = targets.map(({ endpoint: { id, weight }, port: portNumber }) =>
+        serviceRecord(query, query.name, { port: portNumber, target: target(id), weight }),
       );
-      const additional = places.map(({ endpoint: { id }, ip }) =>
+      const additional = targets.map(({ endpoint: { id }, ip }) =>
         addressRecord(query, target(id), ip),
       );
       return {
-        answer: { ...positive, records: recordsOf(records), additional: recordsOf(additional) },
-        weights: weightsOf(places.map(({ endpoint: { weight } }) => weight)),
+        answer: { ...positive, records: joinRecords(records), additional: joinRecords(additional) },
+        weights: unequalWeights(targets.map(({ endpoint: { weight } }) => weight)),
       };
     }
     // Several instances may share an address.
     const byAddress = new Map<string, { readonly ip: readonly number[]; weight: number }>();
     const length = type === dnsTypes.A ? 4 : 16;
-    for (const { endpoint, ip } of port === null ? places : []) {
+    for (const { endpoint, ip } of port === null ? targets : []) {
       if (ip.length !== length && type !== dnsTypes.ANY) continue;
       const known = byAddress.get(ip.join());
       if (known === undefined) byAddress.set(ip.join(), { ip, weight: endpoint.weight });
@@ -188,47 +193,50 @@ export class Zone {
     }
     const all = [...byAddress.values()];
     return {
-      answer: this.#only(
+      answer: this.#selectRecords(
         query,
-        addressesOf(
+        addressRecordsByType(
           query,
           all.map(({ ip }) => ip),
         ),
       ),
-      weights: weightsOf(all.map(({ weight }) => weight)),
+      weights: unequalWeights(all.map(({ weight }) => weight)),
     };
   }
 
   /** Answers for an existing name with the records in `sets` that have the queried type. */
-  #only(query: DnsQuery, sets: Readonly<Record<number, readonly Uint8Array[]>>): DnsAnswer {
+  #selectRecords(
+    query: DnsQuery,
+    sets: Readonly<Record<number, readonly Uint8Array[]>>,
+  ): DnsAnswer {
     const { name, type } = query;
     if (type === dnsTypes.ANY)
-      return { ...positive, records: recordsOf([hostInfoRecord(query, name)]) };
+      return { ...positive, records: joinRecords([hostInfoRecord(query, name)]) };
     const records = sets[type] ?? [];
     return records.length > 0
-      ? { ...positive, records: recordsOf(records) }
-      : this.#nothing(query, dnsCodes.NOERROR);
+      ? { ...positive, records: joinRecords(records) }
+      : this.#negativeAnswer(query, dnsCodes.NOERROR);
   }
 
-  #nothing(query: DnsQuery, code: number): DnsAnswer {
-    const { domain } = this.#parts;
+  #negativeAnswer(query: DnsQuery, code: number): DnsAnswer {
+    const { domain } = this.#deps;
     return {
       ...positive,
       code,
-      authority: recordsOf([startRecord(query, domain, `ns.${domain}`)]),
+      authority: joinRecords([soaRecord(query, domain, `ns.${domain}`)]),
     };
   }
 }
 
 const positive: DnsAnswer = { ...bareAnswer(dnsCodes.NOERROR), isOurs: true };
 
-const plain = (answer: DnsAnswer): Found => ({ answer, weights: noWeights });
+const unweighted = (answer: DnsAnswer): WeightedAnswer => ({ answer, weights: noWeights });
 
 /** Returns no weights if all are equal, which allows a cheaper uniform draw. */
-const weightsOf = (weights: readonly number[]): readonly number[] =>
+const unequalWeights = (weights: readonly number[]): readonly number[] =>
   weights.every((weight) => weight === weights[0]) ? noWeights : weights;
 
-function addressesOf(
+function addressRecordsByType(
   query: DnsQuery,
   ips: readonly (readonly number[])[],
 ): Readonly<Record<number, readonly Uint8Array[]>> {
@@ -238,18 +246,18 @@ function addressesOf(
 }
 
 /** Finds a named port by its DNS label, ignoring case. */
-function portOf(ports: Endpoint['ports'], asked: string): number | null {
-  const found = Object.entries(ports).find(([name]) => `_${name.toLowerCase()}` === asked);
-  return found?.[1] ?? null;
+function findNamedPort(ports: Endpoint['ports'], label: string): number | null {
+  const result = Object.entries(ports).find(([name]) => `_${name.toLowerCase()}` === label);
+  return result?.[1] ?? null;
 }
 
-function placeOf(address: string | null): Place | null {
+function parseIpAndPort(address: string | null): IpAndPort | null {
   const [, host = '', port] = /^\[?(.*?)\]?:([0-9]+)$/.exec(address ?? '') ?? [];
-  const ip = ipBytes(host);
+  const ip = parseIp(host);
   return ip === null ? null : { ip, port: Number(port) };
 }
 
-const bytesOf = (ip: string): (readonly number[])[] => {
-  const bytes = ipBytes(ip);
+const parseIpAsList = (ip: string): (readonly number[])[] => {
+  const bytes = parseIp(ip);
   return bytes === null ? [] : [bytes];
 };

@@ -1,47 +1,47 @@
 import { type ClientRequest, get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
 import { connect, isIP, type Socket } from 'node:net';
-import { limits, shown, trimmed } from '../../base/index.ts';
+import { limits, trimBlanks, truncateForMessage } from '../../base/index.ts';
 import { bareHost, hostOf, portOf } from '../../io/system/index.ts';
 import { networkReasons } from '../../io/tls/index.ts';
-import { isOwn } from './place.ts';
+import { isOwnAddress } from './address.ts';
 
 /** A health check. */
-export type Check =
+export type HealthCheck =
   | { readonly kind: 'tcp' }
   | { readonly kind: 'http' | 'https'; readonly path: string };
 
 /** `code` is the system's error code, if a socket error caused the failure. */
 type CheckFailure = { readonly reason: string; readonly code: string | undefined };
 
-const kinds = 'expected tcp, http:/path, https:/path or none';
+const expectedChecks = 'expected tcp, http:/path, https:/path or none';
 
 /**
  * Parses a check. Returns `null` for `none`. @throws TypeError that explains what is wrong with
  * `text`.
  */
-export function parseCheck(text: string): Check | null {
-  const given = trimmed(text);
+export function parseCheck(text: string): HealthCheck | null {
+  const given = trimBlanks(text);
   if (given === 'none') return null;
   if (given === 'tcp') return { kind: 'tcp' };
-  const wrong = (why: string): TypeError =>
-    new TypeError(`Invalid check ${JSON.stringify(shown(text))}: ${why}`);
+  const invalid = (reason: string): TypeError =>
+    new TypeError(`Invalid check ${JSON.stringify(truncateForMessage(text))}: ${reason}`);
   const [, kind, rest = ''] = /^(https?)(?::(.*))?$/s.exec(given) ?? [];
   if (kind !== 'http' && kind !== 'https') {
     if (/^https?:/i.test(given))
-      throw wrong(`use ${given.replace(/^\w+/, (it) => it.toLowerCase())}`);
-    if (given.startsWith('/')) throw wrong(`use http:${given}`);
+      throw invalid(`use ${given.replace(/^\w+/, (it) => it.toLowerCase())}`);
+    if (given.startsWith('/')) throw invalid(`use http:${given}`);
     if (/^tcp:/i.test(given))
-      throw wrong('a check always uses the service\'s address; use "tcp" alone');
-    throw wrong(kinds);
+      throw invalid('a check always uses the service\'s address; use "tcp" alone');
+    throw invalid(expectedChecks);
   }
-  const [, ofUrl] = /^\/\/[^/?#]*(.*)$/s.exec(rest) ?? [];
-  if (ofUrl !== undefined) {
-    throw wrong(`a check always uses the service's address; use ${kind}:${ofUrl || '/'}`);
+  const [, urlPath] = /^\/\/[^/?#]*(.*)$/s.exec(rest) ?? [];
+  if (urlPath !== undefined) {
+    throw invalid(`a check always uses the service's address; use ${kind}:${urlPath || '/'}`);
   }
-  if (!rest.startsWith('/')) throw wrong(`the path is missing; use ${kind}:/${rest}`);
+  if (!rest.startsWith('/')) throw invalid(`the path is missing; use ${kind}:/${rest}`);
   if (!/^[!-"$-~]+$/.test(rest)) {
-    throw wrong(
+    throw invalid(
       'the path must be ASCII without spaces or "#"; percent-encode other characters, as in %20',
     );
   }
@@ -56,31 +56,37 @@ type CheckOptions = { readonly name?: string; readonly signal?: AbortSignal };
  * certificates and does not follow redirects. `name` overrides the HOST:PORT in the `Host` header.
  */
 export async function runCheck(
-  check: Check,
+  check: HealthCheck,
   address: string,
   options: CheckOptions = {},
 ): Promise<string | null> {
-  const failure = await whyNotWell(check, address, options);
+  const failure = await attemptCheck(check, address, options);
   if (failure === null) return null;
   const { code, reason: why } = failure;
-  if (code !== 'ECONNREFUSED' || !isOwn(address)) return why;
+  if (code !== 'ECONNREFUSED' || !isOwnAddress(address)) return why;
   // Add a hint for a service that listens only on loopback, because a manual test on this machine
   // would succeed.
-  const here = await whyNotWell({ kind: 'tcp' }, `localhost:${portOf(address)}`, options);
-  return here === null ? `${why}; it listens only on 127.0.0.1, so make it listen on 0.0.0.0` : why;
+  const loopbackFailure = await attemptCheck(
+    { kind: 'tcp' },
+    `localhost:${portOf(address)}`,
+    options,
+  );
+  return loopbackFailure === null
+    ? `${why}; it listens only on 127.0.0.1, so make it listen on 0.0.0.0`
+    : why;
 }
 
-async function whyNotWell(
-  check: Check,
+async function attemptCheck(
+  check: HealthCheck,
   address: string,
   { name = address, signal }: CheckOptions,
 ): Promise<CheckFailure | null> {
   const { checkTimeoutMs } = limits;
-  const what = check.kind === 'tcp' ? address : `GET ${check.path}`;
+  const label = check.kind === 'tcp' ? address : `GET ${check.path}`;
   return new Promise((resolve) => {
-    const started = check.kind === 'tcp' ? connecting(address) : asking(check, address, name);
-    const end = (why: string | null, code?: string): void => {
-      resolve(why === null ? null : { reason: `${what}: ${why}`, code });
+    const started = check.kind === 'tcp' ? openTcp(address) : sendGet(check, address, name);
+    const end = (reason: string | null, code?: string): void => {
+      resolve(reason === null ? null : { reason: `${label}: ${reason}`, code });
     };
     const stop = (): void => void started.destroy();
     const timer = setTimeout(() => {
@@ -89,7 +95,9 @@ async function whyNotWell(
     }, checkTimeoutMs);
     if (signal?.aborted === true) stop();
     signal?.addEventListener('abort', stop, { once: true });
-    started.on('error', (error: NodeJS.ErrnoException) => end(reasonOf(error), error.code));
+    started.on('error', (error: NodeJS.ErrnoException) =>
+      end(describeNetworkError(error), error.code),
+    );
     started.once('close', () => {
       clearTimeout(timer);
       signal?.removeEventListener('abort', stop);
@@ -105,17 +113,17 @@ async function whyNotWell(
       started.once('response', (response: IncomingMessage) => {
         const { statusCode = 0 } = response;
         end(statusCode >= 200 && statusCode < 400 ? null : `status ${statusCode}`);
-        readSome(response, stop);
+        drainBody(response, stop);
       });
     }
   });
 }
 
-const connecting = (address: string): Socket =>
+const openTcp = (address: string): Socket =>
   connect({ host: bareHost(hostOf(address)), port: portOf(address) });
 
-function asking(
-  { kind, path }: Extract<Check, { readonly path: string }>,
+function sendGet(
+  { kind, path }: Extract<HealthCheck, { readonly path: string }>,
   address: string,
   name: string,
 ): ClientRequest {
@@ -137,7 +145,7 @@ function asking(
 /**
  * Reads the body to its end, up to a limit, so that the service does not see an aborted request.
  */
-function readSome(response: IncomingMessage, stop: () => void): void {
+function drainBody(response: IncomingMessage, stop: () => void): void {
   let left: number = limits.checkAnswerBytesMax;
   response.on('error', stop);
   response.on('data', (chunk: Buffer) => {
@@ -146,5 +154,5 @@ function readSome(response: IncomingMessage, stop: () => void): void {
   });
 }
 
-const reasonOf = ({ code = '', message }: NodeJS.ErrnoException): string =>
+const describeNetworkError = ({ code = '', message }: NodeJS.ErrnoException): string =>
   networkReasons[code] ?? message;

@@ -3,12 +3,13 @@
 // lets only one machine run a program, and ends the program's tenure before the lock's lease can
 // expire. Both reconnect through `stayConnected`, so they survive outages and the replacement of
 // the cluster.
-export type { Check } from './check.ts';
+
+export { parseAdvertisedAddress, parseServiceAddress } from './address.ts';
+export type { HealthCheck } from './check.ts';
 export { parseCheck, runCheck } from './check.ts';
-export { keepChecking } from './keep-checking.ts';
 export type { RegisterPlan } from './keep-registered.ts';
 export { keepRegistered } from './keep-registered.ts';
-export type { OnePlan } from './one.ts';
-export { One } from './one.ts';
-export { advertisedPlace, servicePlace } from './place.ts';
+export { monitorHealth } from './monitor-health.ts';
+export type { SingletonLockOptions } from './singleton-lock.ts';
+export { SingletonLock } from './singleton-lock.ts';
 export { stayConnected } from './stay-connected.ts';

@@ -2,9 +2,9 @@ import { type ClusterError, errorMessage } from '../../base/index.ts';
 import type { ConnectOptions } from '../../client/connect/index.ts';
 import type { Client, InstanceOptions, Registration } from '../../client/index.ts';
 import { onAbort } from '../../io/async/index.ts';
-import { type Check, runCheck } from './check.ts';
-import { keepChecking } from './keep-checking.ts';
-import { located, whyOnlyHere } from './place.ts';
+import { reachabilityWarning, resolveAddress } from './address.ts';
+import { type HealthCheck, runCheck } from './check.ts';
+import { monitorHealth } from './monitor-health.ts';
 import { stayConnected } from './stay-connected.ts';
 
 /** Options for registering a service on its behalf, from a separate process. */
@@ -17,14 +17,14 @@ export type RegisterPlan = {
   readonly place: string;
   /** The HOST:PORT at which clients reach the service. */
   readonly advertised: string;
-  readonly check: Check | null;
+  readonly check: HealthCheck | null;
   /**
    * Set if the caller checks the service itself. Receives the function through which to report its
    * state.
    */
   readonly watch?: (report: Registration['report']) => void;
   /** Called after each registration. The signal aborts when that registration ends. */
-  readonly beside?: (client: Client, id: string, over: AbortSignal) => void;
+  readonly beside?: (client: Client, id: string, connectionSignal: AbortSignal) => void;
   /** Receives one line for each change. */
   readonly note: (line: string) => void;
 };
@@ -38,75 +38,81 @@ export type RegisterPlan = {
  */
 export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): Promise<void> {
   const { advertised, check, cluster, instance, note, service } = plan;
-  let now: Pick<InstanceOptions, 'address' | 'state' | 'reason'> = {
-    address: await located(advertised),
+  let current: Pick<InstanceOptions, 'address' | 'state' | 'reason'> = {
+    address: await resolveAddress(advertised),
   };
-  let at = await located(plan.place);
-  const why = whyOnlyHere(now.address);
+  let checkAddress = await resolveAddress(plan.place);
+  const why = reachabilityWarning(current.address);
   if (why !== null) note(why);
   let registration: Registration | null = null;
   let wasRegistered = false;
-  const refused = new AbortController();
-  const ended = AbortSignal.any([signal, refused.signal]);
+  const rejected = new AbortController();
+  const ended = AbortSignal.any([signal, rejected.signal]);
 
   const checkOnce = async (): Promise<string | null> => {
     try {
-      at = await located(plan.place, at);
-      const address = await located(advertised, now.address);
-      if (address !== now.address) {
-        now = { ...now, address };
+      checkAddress = await resolveAddress(plan.place, checkAddress);
+      const address = await resolveAddress(advertised, current.address);
+      if (address !== current.address) {
+        current = { ...current, address };
         registration?.move(address);
         note(`${service} moved to ${address}`);
       }
-      return check && (await runCheck(check, at, { name: plan.place, signal: ended }));
+      return check && (await runCheck(check, checkAddress, { name: plan.place, signal: ended }));
     } catch (error) {
       return errorMessage(error);
     }
   };
 
-  const work = async (client: Client, over: AbortSignal): Promise<void> => {
-    const own = await client.register(service, { ...instance, ...now }, { signal: over });
+  const work = async (client: Client, connectionSignal: AbortSignal): Promise<void> => {
+    const own = await client.register(
+      service,
+      { ...instance, ...current },
+      { signal: connectionSignal },
+    );
     registration = own;
     // The address and state may have changed during the request.
-    own.move(now.address);
-    own.report(now.state ?? 'passing', now.reason);
+    own.move(current.address);
+    own.report(current.state ?? 'passing', current.reason);
     wasRegistered = true;
-    note(`${service} is registered as ${own.id} at ${now.address}`);
-    plan.beside?.(client, own.id, AbortSignal.any([over, own.lost]));
+    note(`${service} is registered as ${own.id} at ${current.address}`);
+    plan.beside?.(client, own.id, AbortSignal.any([connectionSignal, own.lost]));
     await new Promise<void>((resolve) => {
-      for (const end of [over, own.lost]) onAbort(end, resolve);
+      for (const end of [connectionSignal, own.lost]) onAbort(end, resolve);
     });
     registration = null;
     if (signal.aborted) await own.close();
-    else if (!over.aborted) throw own.lost.reason;
+    else if (!connectionSignal.aborted) throw own.lost.reason;
   };
 
-  let isAway = false;
-  const trouble = (why: ClusterError | null): void => {
+  let isDisconnected = false;
+  const onError = (reason: ClusterError | null): void => {
     // A supervised service keeps running, so keep retrying: the cluster may accept it later.
-    const isFinal = !wasRegistered && plan.watch === undefined && why?.retry === 'never';
-    if (isFinal) return refused.abort(why);
-    if (why !== null) note(`cannot use the cluster for ${service}: ${why.message}; retrying`);
-    else if (isAway) note(`the cluster of ${service} is available again`);
-    isAway = why !== null;
+    const isFinal = !wasRegistered && plan.watch === undefined && reason?.retry === 'never';
+    if (isFinal) return rejected.abort(reason);
+    if (reason !== null) note(`cannot use the cluster for ${service}: ${reason.message}; retrying`);
+    else if (isDisconnected) note(`the cluster of ${service} is available again`);
+    isDisconnected = reason !== null;
   };
 
   // Wait for the first result, so that a service that is not up yet is never registered as passing.
-  const first = new Promise<void>((known) => {
+  const firstResult = new Promise<void>((resolveFirst) => {
     const report: Registration['report'] = (state, reason = '') => {
-      const isFirst = now.state === undefined;
-      const isNews = state === 'failing' || (state === 'passing' && !isFirst);
-      now = { ...now, state, reason };
+      const isFirst = current.state === undefined;
+      const shouldLog = state === 'failing' || (state === 'passing' && !isFirst);
+      current = { ...current, state, reason };
       registration?.report(state, reason);
-      if (isNews)
+      if (shouldLog)
         note(state === 'failing' ? `${service} is failing: ${reason}` : `${service} is healthy`);
-      known();
+      resolveFirst();
     };
     // Run the loop even with `watch`, because it also detects address changes.
-    void keepChecking(checkOnce, plan.watch ? () => undefined : report, ended).finally(known);
+    void monitorHealth(checkOnce, plan.watch ? () => undefined : report, ended).finally(
+      resolveFirst,
+    );
     plan.watch?.(report);
   });
-  await first;
-  await stayConnected(cluster, ended, work, trouble);
-  if (refused.signal.aborted) throw refused.signal.reason;
+  await firstResult;
+  await stayConnected(cluster, ended, work, onError);
+  if (rejected.signal.aborted) throw rejected.signal.reason;
 }

@@ -4,14 +4,14 @@ import { type ConnectOptions, connect } from '../../client/connect/index.ts';
 import type { Client } from '../../client/index.ts';
 
 /** The interval and the timeout of the check that the cluster still responds. */
-const lookMs = 5000;
-const answerMs = 2000;
-const againMs = 1000;
+const checkIntervalMs = 5000;
+const checkTimeoutMs = 2000;
+const retryDelayMs = 1000;
 /**
  * The delay after an authentication failure. Nodes throttle a machine that sends many wrong
  * secrets.
  */
-const refusedMs = 5000;
+const accessDeniedDelayMs = 5000;
 
 /**
  * Runs `work` with a connected client until `signal` aborts. If a different cluster appears at the
@@ -26,28 +26,28 @@ export async function stayConnected(
   options: ConnectOptions,
   signal: AbortSignal,
   work: (client: Client, over: AbortSignal) => Promise<void>,
-  trouble: (why: ClusterError | null) => void,
+  onError: (failure: ClusterError | null) => void,
 ): Promise<void> {
-  let told: string | null = null;
-  const tell = (why: ClusterError | null): void => {
-    const news = why?.code ?? 'none';
-    if (news !== told && !signal.aborted) trouble(why);
-    told = news;
+  let reportedCode: string | null = null;
+  const report = (failure: ClusterError | null): void => {
+    const code = failure?.code ?? 'none';
+    if (code !== reportedCode && !signal.aborted) onError(failure);
+    reportedCode = code;
   };
   let wasConnected = false;
   while (!signal.aborted) {
     let client: Client | null = null;
-    let pauseMs = againMs;
+    let pauseMs = retryDelayMs;
     try {
       client = await connect({ ...options, signal });
       // Reconnecting alone does not clear an earlier failure of `work`.
-      if (!wasConnected) tell(null);
-      await whileItAnswers(client, options, signal, work, tell);
+      if (!wasConnected) report(null);
+      await runUntilReplaced(client, options, signal, work, report);
     } catch (error) {
       if (signal.aborted) return;
       if (!(error instanceof ClusterError)) throw error;
-      tell(error);
-      if (error.code === 'ERR_ACCESS_DENIED') pauseMs = refusedMs;
+      report(error);
+      if (error.code === 'ERR_ACCESS_DENIED') pauseMs = accessDeniedDelayMs;
     } finally {
       wasConnected = client !== null;
       await client?.close();
@@ -56,16 +56,16 @@ export async function stayConnected(
   }
 }
 
-async function whileItAnswers(
+async function runUntilReplaced(
   client: Client,
   options: ConnectOptions,
   signal: AbortSignal,
   work: (client: Client, over: AbortSignal) => Promise<void>,
-  tell: (why: ClusterError | null) => void,
+  report: (failure: ClusterError | null) => void,
 ): Promise<void> {
   const over = new AbortController();
   const ended = AbortSignal.any([signal, over.signal]);
-  const watching = untilReplaced(client, options, ended, tell).then(() => over.abort());
+  const watching = untilReplaced(client, options, ended, report).then(() => over.abort());
   try {
     await work(client, ended);
   } catch (error) {
@@ -82,26 +82,26 @@ async function untilReplaced(
   client: Client,
   options: ConnectOptions,
   ended: AbortSignal,
-  tell: (why: ClusterError | null) => void,
+  report: (failure: ClusterError | null) => void,
 ): Promise<void> {
   while (!ended.aborted) {
-    await pause(lookMs, ended);
+    await pause(checkIntervalMs, ended);
     if (ended.aborted) return;
-    const why = await whySilent(client, ended);
+    const failure = await ping(client, ended);
     if (ended.aborted) return;
-    tell(why);
-    if (why === null) continue;
+    report(failure);
+    if (failure === null) continue;
     const other = await connect({ ...options, signal: ended }).catch(() => null);
     await other?.close();
-    if (other !== null && (await whySilent(client, ended)) !== null) return;
+    if (other !== null && (await ping(client, ended)) !== null) return;
   }
 }
 
 const pause = (ms: number, signal: AbortSignal): Promise<void> =>
   sleep(ms, undefined, { signal }).catch(() => undefined);
 
-const whySilent = (client: Client, signal: AbortSignal): Promise<ClusterError | null> =>
-  client.open({ timeoutMs: answerMs, signal }).then(
+const ping = (client: Client, signal: AbortSignal): Promise<ClusterError | null> =>
+  client.open({ timeoutMs: checkTimeoutMs, signal }).then(
     () => null,
     (error: unknown) => {
       if (error instanceof ClusterError) return error;

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { chmodSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { RunFolder } from './folder.ts';
+import type { RunDirectory } from './run-directory.ts';
 
 /** Directories that every user can enter, in order of preference. */
 const sharedParents = ['/var/run', '/tmp'];
@@ -9,7 +9,7 @@ const sharedParents = ['/var/run', '/tmp'];
 const pointer = 'alive-path';
 
 /** Returns the value of `$DOOZER_ALIVE` for the latest start. */
-export const aliveFile = (folder: RunFolder): string =>
+export const aliveFile = (folder: RunDirectory): string =>
   folder.read(pointer) || join(folder.path, 'alive');
 
 /**
@@ -17,7 +17,7 @@ export const aliveFile = (folder: RunFolder): string =>
  * started by root may switch to a user who cannot enter the run directory. Its file is therefore
  * writable by all, under a random name in a directory that only root can list.
  */
-export function createAliveFile(folder: RunFolder): string {
+export function createAliveFile(folder: RunDirectory): string {
   removeAliveFile(folder);
   for (const parent of process.getuid?.() === 0 ? sharedParents : []) {
     try {
@@ -35,7 +35,7 @@ export function createAliveFile(folder: RunFolder): string {
   return aliveFile(folder);
 }
 
-export function removeAliveFile(folder: RunFolder): void {
+export function removeAliveFile(folder: RunDirectory): void {
   const file = folder.read(pointer);
   if (!file) return;
   folder.write(pointer, '');

@@ -2,55 +2,56 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { assert, errorCodeOf } from '../../base/index.ts';
-import { isAlive, processAt } from './processes.ts';
+import { isAlive, readProcess } from './processes.ts';
 
 /**
  * An exclusive machine-wide name. It is held until its process and all that inherit `fd` have
  * exited.
  */
-export type Claim = {
+export type NameClaim = {
   /** `null` if the system has no abstract sockets. */
   readonly fd: number | null;
   readonly release: () => void;
 };
 
 /** The names that ensure that a run has at most one supervisor and one program. */
-export const keeperName = (mark: string): string => nameOf('keeper', mark);
-export const programName = (mark: string): string => nameOf('program', mark);
+export const supervisorClaimName = (mark: string): string => claimName('keeper', mark);
+export const programClaimName = (mark: string): string => claimName('program', mark);
 
 /**
  * Use the maximum length, because older Node versions pad a shorter name with zeros and newer ones
  * do not.
  */
 const nameLength = 107;
-const nameOf = (what: string, mark: string): string => `${what} ${mark} `.padEnd(nameLength, '-');
+const claimName = (role: string, mark: string): string =>
+  `${role} ${mark} `.padEnd(nameLength, '-');
 
 /** The claim returned on systems that lack or forbid abstract sockets. */
-const noNames: Claim = { fd: null, release: () => undefined };
+const unsupportedClaim: NameClaim = { fd: null, release: () => undefined };
 
 /**
  * Claims `name` by binding an abstract socket, which the kernel releases on exit. Returns `null` if
  * the name is taken.
  */
-export async function claim(name: string): Promise<Claim | null> {
-  if (process.platform !== 'linux') return noNames;
+export async function claim(name: string): Promise<NameClaim | null> {
+  if (process.platform !== 'linux') return unsupportedClaim;
   const server = createServer((socket) => socket.destroy());
-  const refusal = await new Promise<unknown>((resolve) => {
+  const listenError = await new Promise<unknown>((resolve) => {
     server.once('error', resolve);
     server.listen(`\0${name}`, () => resolve(null));
   });
-  if (errorCodeOf(refusal) === 'EADDRINUSE') return null;
-  if (refusal !== null) return noNames;
+  if (errorCodeOf(listenError) === 'EADDRINUSE') return null;
+  if (listenError !== null) return unsupportedClaim;
   server.unref();
-  return { fd: fdOf(server), release: () => void server.close() };
+  return { fd: getServerFd(server), release: () => void server.close() };
 }
 
 /**
  * Mutual exclusion for systems without abstract sockets. Each candidate creates a file in `directory` and then looks for the
  * file of another running process, so of two candidates at least one sees the other. Returns `null` then: retry later.
  */
-export function claimByFile(directory: string): Claim | null {
-  const own = `claim.${process.pid}.${processAt(process.pid)?.start}`;
+export function claimByFile(directory: string): NameClaim | null {
+  const own = `claim.${process.pid}.${readProcess(process.pid)?.start}`;
   const remove = (file: string): void => rmSync(join(directory, file), { force: true });
   try {
     writeFileSync(join(directory, own), '', { mode: 0o600 });
@@ -70,7 +71,7 @@ export function claimByFile(directory: string): Claim | null {
 }
 
 /** Node has no public API for this. */
-function fdOf(server: Server): number {
+function getServerFd(server: Server): number {
   const { _handle: handle } = server as unknown as { readonly _handle?: { readonly fd?: unknown } };
   assert(typeof handle?.fd === 'number', 'a listening server has a file descriptor');
   return handle.fd;

@@ -1,24 +1,30 @@
 import { statfsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Claim, claim, claimByFile, keeperName, programName } from './claim.ts';
-import type { RunFolder } from './folder.ts';
+import {
+  claim,
+  claimByFile,
+  type NameClaim,
+  programClaimName,
+  supervisorClaimName,
+} from './claim.ts';
 import { forwardSignals } from './forward.ts';
-import { type KeptView, keptViews } from './keep/views.ts';
-import { Keeper, type Order, type RunPlan } from './keeper.ts';
-import { isStopPending } from './process-one.ts';
+import { isStopPending } from './init-shell.ts';
+import { type KeptView, readKeptViews } from './keep/views.ts';
 import {
   ageMs,
-  endRun,
+  findProgramProcesses,
+  findShellChild,
+  findSocketHolders,
   hasProc,
-  holdersOf,
-  mainProcessIn,
-  type Process,
-  processAt,
-  processesOf,
-  signalTo,
+  type ProcessInfo,
+  readProcess,
+  signalIfAlive,
+  terminateRun,
 } from './processes.ts';
-import { shellOf } from './program.ts';
+import { findWrapperShell } from './program.ts';
 import { type RunRecord, readRecord, writeRecord } from './record.ts';
+import type { RunDirectory } from './run-directory.ts';
+import { type RunOrder, type RunPlan, Supervisor } from './supervisor.ts';
 
 /** The current status of a run. */
 export type RunView = {
@@ -38,20 +44,20 @@ export type RunView = {
 };
 
 /** Returns the status of a run, or `null` if it was never started. */
-export function viewOf(folder: RunFolder): RunView | null {
-  const record = readRecord(folder);
-  if (record === null && !folder.read('keeper')) return null;
-  const main = mainProcessOf(folder.mark());
-  const keepers = keepersOf(folder);
+export function readRunView(runDirectory: RunDirectory): RunView | null {
+  const record = readRecord(runDirectory);
+  if (record === null && !runDirectory.read('keeper')) return null;
+  const main = findMainProcess(runDirectory.mark());
+  const keepers = findSupervisors(runDirectory);
   const all = main === null ? keepers : [main, ...keepers];
   return {
-    name: folder.name,
+    name: runDirectory.name,
     record,
     program: main && { pid: main.pid, ageMs: ageMs(main) },
     keepers: keepers.map(({ pid }) => pid),
     stopped: all.flatMap(({ isStopped, pid }) => (isStopped ? [pid] : [])),
-    isDiskFull: statfsSync(folder.path).bavail === 0,
-    kept: keptViews(folder),
+    isDiskFull: statfsSync(runDirectory.path).bavail === 0,
+    kept: readKeptViews(runDirectory),
   };
 }
 
@@ -59,20 +65,23 @@ export function viewOf(folder: RunFolder): RunView | null {
  * Returns the child of the wrapper shell, or a remaining process of the program if the shell is
  * gone.
  */
-function mainProcessOf(mark: string): Process | null {
-  const shell = shellOf(mark);
-  if (shell !== null) return mainProcessIn(shell) ?? shell;
-  return (hasProc ? holdersOf(programName(mark)) : processesOf(mark, null))[0] ?? null;
+function findMainProcess(mark: string): ProcessInfo | null {
+  const shell = findWrapperShell(mark);
+  if (shell !== null) return findShellChild(shell) ?? shell;
+  return (
+    (hasProc ? findSocketHolders(programClaimName(mark)) : findProgramProcesses(mark, null))[0] ??
+    null
+  );
 }
 
 /**
  * Returns the live supervisor and watchdog. Omits a supervisor that has finished and may only be
  * blocked on a paused terminal.
  */
-const keepersOf = (folder: RunFolder): readonly Process[] =>
+const findSupervisors = (runDirectory: RunDirectory): readonly ProcessInfo[] =>
   ['keeper', 'second'].flatMap((file) => {
-    const [pid, start, beat] = folder.read(file)?.split(' ') ?? [];
-    const found = beat === 'end' ? null : processAt(Number(pid));
+    const [pid, start, heartbeat] = runDirectory.read(file)?.split(' ') ?? [];
+    const found = heartbeat === 'end' ? null : readProcess(Number(pid));
     return found !== null && found.start === start ? [found] : [];
   });
 
@@ -80,23 +89,23 @@ const keepersOf = (folder: RunFolder): readonly Process[] =>
  * Supervises a run whose directory exists, and resolves with the exit status. Returns `null` if the
  * run already has a supervisor. `takeSignals` receives the function that stops the run.
  */
-export async function keep(
+export async function supervise(
   plan: RunPlan,
   takeSignals: (stop: () => void) => void,
 ): Promise<number | null> {
-  const name = await claimKeeper(plan.folder);
+  const name = await claimSupervisor(plan.folder);
   if (name === null) return null;
   const mark = plan.folder.mark();
   const endForwarding = forwardSignals((signal) => {
-    const shell = shellOf(mark);
-    const main = shell && mainProcessIn(shell);
-    if (main !== null) signalTo(main, signal);
+    const shell = findWrapperShell(mark);
+    const main = shell && findShellChild(shell);
+    if (main !== null) signalIfAlive(main, signal);
   });
   try {
-    const keeper = new Keeper(plan);
-    takeSignals(() => keeper.stop());
-    if (isStopPending()) keeper.stop();
-    return await keeper.run();
+    const supervisor = new Supervisor(plan);
+    takeSignals(() => supervisor.stop());
+    if (isStopPending()) supervisor.stop();
+    return await supervisor.run();
   } finally {
     endForwarding();
     name.release();
@@ -107,13 +116,13 @@ export async function keep(
  * Returns `null` if another supervisor holds the claim. Retries, because one that was just killed
  * may still be exiting.
  */
-async function claimKeeper(folder: RunFolder): Promise<Claim | null> {
+async function claimSupervisor(runDirectory: RunDirectory): Promise<NameClaim | null> {
   for (let attempt = 0; attempt < 20; attempt++) {
-    const [other] = folder.read('keeper')?.split(' ') ?? [];
-    const isThere = keepersOf(folder).some(({ pid }) => pid === Number(other));
-    if (isThere) return null;
-    const socket = await claim(keeperName(folder.mark()));
-    const name = socket?.fd === null ? claimByFile(folder.path) : socket;
+    const [other] = runDirectory.read('keeper')?.split(' ') ?? [];
+    const isRunning = findSupervisors(runDirectory).some(({ pid }) => pid === Number(other));
+    if (isRunning) return null;
+    const socket = await claim(supervisorClaimName(runDirectory.mark()));
+    const name = socket?.fd === null ? claimByFile(runDirectory.path) : socket;
     if (name !== null) return name;
     // Random, so that two candidates do not keep colliding.
     await sleep(25 + Math.random() * 50);
@@ -122,13 +131,14 @@ async function claimKeeper(folder: RunFolder): Promise<Claim | null> {
 }
 
 /** Returns true if a supervisor or a watchdog is running. */
-export const isKept = (folder: RunFolder): boolean => keepersOf(folder).length > 0;
+export const isSupervised = (runDirectory: RunDirectory): boolean =>
+  findSupervisors(runDirectory).length > 0;
 
 /** A program without a health check counts as started after running this long. */
 const startedMs = 1000;
 
 /** Returns why a restarted program is not healthy yet, or `null` if it is. */
-function whyUnwell(record: RunRecord | null, shell: Process): string | null {
+function unhealthyReason(record: RunRecord | null, shell: ProcessInfo): string | null {
   if (record?.state !== 'running') return 'it has not started yet';
   const { health } = record;
   if (health !== null)
@@ -141,52 +151,57 @@ function whyUnwell(record: RunRecord | null, shell: Process): string | null {
  * again, or with a reason if the program died or `stopMs` elapsed. If both supervisor and watchdog
  * are gone, this process stops the program itself, and a restart fails.
  */
-export async function order(
-  folder: RunFolder,
-  wanted: Exclude<Order, 'run'>,
+export async function sendOrder(
+  runDirectory: RunDirectory,
+  requested: Exclude<RunOrder, 'run'>,
   { graceMs, stopMs }: { readonly graceMs: number; readonly stopMs: number },
 ): Promise<string | null> {
-  const mark = folder.mark();
-  const before = shellOf(mark);
-  folder.write('order', wanted);
+  const mark = runDirectory.mark();
+  const before = findWrapperShell(mark);
+  runDirectory.write('order', requested);
   // A suspended supervisor would not read the order.
-  for (const one of keepersOf(folder)) signalTo(one, 'SIGCONT');
+  for (const one of findSupervisors(runDirectory)) signalIfAlive(one, 'SIGCONT');
   const endMs = performance.now() + stopMs;
-  let why = 'it has not exited yet';
+  let reason = 'it has not exited yet';
   while (performance.now() < endMs) {
-    const now = shellOf(mark);
-    if (wanted === 'restart') {
-      const death = deathSinceOrder(folder);
+    const now = findWrapperShell(mark);
+    if (requested === 'restart') {
+      const death = deathSinceOrder(runDirectory);
       if (death !== null) return `it ${death}`;
-      if (!isKept(folder)) return 'it is no longer supervised';
-      const unwell =
-        now !== null && now.pid !== before?.pid ? whyUnwell(readRecord(folder), now) : why;
-      if (unwell === null) return null;
-      why = unwell;
-    } else if (!isKept(folder)) {
-      const name = now && (await claimKeeper(folder));
+      if (!isSupervised(runDirectory)) return 'it is no longer supervised';
+      const unhealthy =
+        now !== null && now.pid !== before?.pid
+          ? unhealthyReason(readRecord(runDirectory), now)
+          : reason;
+      if (unhealthy === null) return null;
+      reason = unhealthy;
+    } else if (!isSupervised(runDirectory)) {
+      const name = now && (await claimSupervisor(runDirectory));
       if (now !== null && name === null) continue;
-      const record = readRecord(folder);
+      const record = readRecord(runDirectory);
       const first = now && { shell: now, signal: record?.stopSignal ?? 'SIGTERM' };
-      const left = await endRun({ leader: now, first, mark, name: programName(mark) }, graceMs);
+      const survivors = await terminateRun(
+        { leader: now, first, mark, name: programClaimName(mark) },
+        graceMs,
+      );
       name?.release();
       if (now !== null && record !== null) {
-        writeRecord(folder, { ...record, state: 'ended', since: new Date().toISOString() });
+        writeRecord(runDirectory, { ...record, state: 'ended', since: new Date().toISOString() });
       }
-      return left.length === 0 ? null : `process ${left[0]?.pid} does not exit`;
+      return survivors.length === 0 ? null : `process ${survivors[0]?.pid} does not exit`;
     }
     await sleep(100);
   }
-  return why;
+  return reason;
 }
 
 /**
  * Returns why the program died after the supervisor carried out a restart order, or `null` if it
  * did not die.
  */
-function deathSinceOrder(folder: RunFolder): string | null {
-  const death = readRecord(folder)?.lastDeath ?? null;
-  const isDone = folder.read('order') === 'run';
-  const isNew = death !== null && Date.parse(death.at) >= folder.writtenAtMs('order');
+function deathSinceOrder(runDirectory: RunDirectory): string | null {
+  const death = readRecord(runDirectory)?.lastDeath ?? null;
+  const isDone = runDirectory.read('order') === 'run';
+  const isNew = death !== null && Date.parse(death.at) >= runDirectory.writtenAtMs('order');
   return isDone && isNew ? death.why : null;
 }

@@ -1,4 +1,9 @@
-import { type Process, processesOf, sendSignal, withEnvironment } from './processes.ts';
+import {
+  findProgramProcesses,
+  type ProcessInfo,
+  sendSignal,
+  withEnvironment,
+} from './processes.ts';
 
 /**
  * A program that was started in its own session with `mark` in its environment, and all processes that it started. A process
@@ -7,7 +12,7 @@ import { type Process, processesOf, sendSignal, withEnvironment } from './proces
 export class Descendants {
   readonly #leader: number;
   readonly #mark: string;
-  #known: readonly Process[] = [];
+  #known: readonly ProcessInfo[] = [];
 
   constructor(leader: number, mark: string) {
     this.#leader = leader;
@@ -38,8 +43,8 @@ export class Descendants {
    * Returns the members that run under a nested `doozer lock` or `elect`, which appends its own mark to ours and forwards
    * signals itself. Many programs abort their clean shutdown at a second signal.
    */
-  #nested(members: readonly Process[]): ReadonlySet<number> {
-    let marked: readonly Process[];
+  #nested(members: readonly ProcessInfo[]): ReadonlySet<number> {
+    let marked: readonly ProcessInfo[];
     try {
       marked = withEnvironment(members, `${this.#mark} doozer-hold-`);
     } catch {
@@ -53,9 +58,9 @@ export class Descendants {
   }
 
   /** Returns `null` if the system cannot list processes. Only the process group is reachable then. */
-  #scan(): readonly Process[] | null {
+  #scan(): readonly ProcessInfo[] | null {
     try {
-      this.#known = processesOf(this.#mark, { pid: this.#leader }, this.#known);
+      this.#known = findProgramProcesses(this.#mark, { pid: this.#leader }, this.#known);
       return this.#known;
     } catch {
       return null;

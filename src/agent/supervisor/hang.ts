@@ -1,10 +1,10 @@
 import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../../base/index.ts';
-import type { Pace } from './pace.ts';
+import type { StallDetector } from './stall-detector.ts';
 
 /** How to detect that a program hangs. */
-export type HangSigns = {
+export type HangOptions = {
   /** A liveness probe. Resolves with the reason for a failure, or `null`. */
   readonly ask: (() => Promise<string | null>) | null;
   /** The program must touch its alive file at least this often. */
@@ -14,44 +14,48 @@ export type HangSigns = {
 };
 
 /** `ageMs` is the program's age when monitoring began. */
-type Judged = { readonly ageMs: number; readonly pace: Pace; readonly signal: AbortSignal };
+type HangContext = {
+  readonly ageMs: number;
+  readonly pace: StallDetector;
+  readonly signal: AbortSignal;
+};
 
 /**
  * Starts the configured detectors. Each resolves with the reason why the program hangs, or with
  * `null` when `signal` aborts.
  */
-export const hanging = (
-  { ask, startMs, watchdogMs }: HangSigns,
+export const detectHangs = (
+  { ask, startMs, watchdogMs }: HangOptions,
   aliveFile: string,
-  judged: Judged,
+  context: HangContext,
 ): readonly Promise<string | null>[] => [
-  ...(ask === null ? [] : [untilSilent(ask, startMs, judged)]),
-  ...(watchdogMs === null ? [] : [untilUntouched(aliveFile, watchdogMs, startMs, judged)]),
+  ...(ask === null ? [] : [untilUnresponsive(ask, startMs, context)]),
+  ...(watchdogMs === null ? [] : [untilUntouched(aliveFile, watchdogMs, startMs, context)]),
 ];
 
 /**
  * Probes repeatedly, and resolves with the reason after enough consecutive failures, or with `null`
  * when `signal` aborts. Failures while this process itself was stalled do not count.
  */
-export async function untilSilent(
-  ask: NonNullable<HangSigns['ask']>,
+export async function untilUnresponsive(
+  ask: NonNullable<HangOptions['ask']>,
   startMs: number,
-  { ageMs, pace, signal }: Judged,
+  { ageMs, pace, signal }: HangContext,
 ): Promise<string | null> {
   const countsFromMs = performance.now() + startMs - ageMs;
-  let hasAnswered = false;
+  let hasResponded = false;
   let failures = 0;
   while (!signal.aborted) {
-    const askedAtMs = performance.now();
-    const why = await ask();
-    if (why === null) {
-      hasAnswered = true;
+    const probedAtMs = performance.now();
+    const failure = await ask();
+    if (failure === null) {
+      hasResponded = true;
       failures = 0;
-    } else if (pace.isOnTimeSince(askedAtMs) && (hasAnswered || askedAtMs >= countsFromMs)) {
+    } else if (pace.isOnTimeSince(probedAtMs) && (hasResponded || probedAtMs >= countsFromMs)) {
       failures += 1;
-      if (failures >= limits.checksFailedMax) return why;
+      if (failures >= limits.checksFailedMax) return failure;
     }
-    await pause(why === null ? limits.checkEveryMs : limits.checkAgainMs, signal);
+    await pause(failure === null ? limits.checkEveryMs : limits.checkAgainMs, signal);
   }
   return null;
 }
@@ -61,25 +65,25 @@ export async function untilUntouched(
   file: string,
   watchdogMs: number,
   startMs: number,
-  { ageMs, pace, signal }: Judged,
+  { ageMs, pace, signal }: HangContext,
 ): Promise<string | null> {
   const everyMs = Math.min(1000, watchdogMs / 4);
   const countsFromMs = performance.now() + startMs - ageMs;
   let touched = touchedAt(file);
   let wasTouched = false;
-  let silentMs = 0;
+  let untouchedMs = 0;
   while (!signal.aborted) {
-    const lookedAtMs = performance.now();
+    const checkedAtMs = performance.now();
     await pause(everyMs, signal);
     const now = touchedAt(file);
     if (now !== touched) {
       touched = now;
       wasTouched = true;
-      silentMs = 0;
-    } else if (pace.isOnTimeSince(lookedAtMs) && (wasTouched || lookedAtMs >= countsFromMs)) {
-      silentMs += performance.now() - lookedAtMs;
-      if (silentMs >= watchdogMs) {
-        return `it did not touch $DOOZER_ALIVE for ${(silentMs / 1000).toFixed(1)} s`;
+      untouchedMs = 0;
+    } else if (pace.isOnTimeSince(checkedAtMs) && (wasTouched || checkedAtMs >= countsFromMs)) {
+      untouchedMs += performance.now() - checkedAtMs;
+      if (untouchedMs >= watchdogMs) {
+        return `it did not touch $DOOZER_ALIVE for ${(untouchedMs / 1000).toFixed(1)} s`;
       }
     }
   }

@@ -1,5 +1,5 @@
 import { PortOwner } from './port-owner.ts';
-import type { Process } from './processes.ts';
+import type { ProcessInfo } from './processes.ts';
 import type { HealthState, RunRecord } from './record.ts';
 
 type CheckResult = Exclude<HealthState, 'unknown'>;
@@ -36,7 +36,7 @@ export class Health {
 
   /** Calls `onChange` at once and on each change until `signal`. `result` is null before the first check. */
   watch(
-    findOwn: () => readonly Process[],
+    findOwn: () => readonly ProcessInfo[],
     signal: AbortSignal,
     onChange: (health: RunRecord['health'], result: CheckResult | null) => void,
   ): void {

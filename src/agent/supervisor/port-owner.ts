@@ -3,10 +3,14 @@ import { createReadStream } from 'node:fs';
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
-import { limits, shown } from '../../base/index.ts';
-import { allProcesses, hasProc, isAlive, type Process } from './processes.ts';
+import { limits, truncateForMessage } from '../../base/index.ts';
+import { allProcesses, hasProc, isAlive, type ProcessInfo } from './processes.ts';
 
-type Listener = { readonly pid: number; readonly name: string; readonly isInContainer?: boolean };
+type ListeningProcess = {
+  readonly pid: number;
+  readonly name: string;
+  readonly isInContainer?: boolean;
+};
 
 /** Processes that listen on behalf of a container or virtual machine that the program has started. */
 const forwarder =
@@ -15,7 +19,7 @@ const forwarder =
 const containerClient = /^(?:docker|podman|nerdctl)/;
 
 /** A container is not a descendant of the `docker run` that started it. */
-const mayServeProgram = ({ isInContainer, name }: Listener): boolean =>
+const mayServeProgram = ({ isInContainer, name }: ListeningProcess): boolean =>
   isInContainer === true || forwarder.test(name);
 
 /** Verifies that a successful health check was answered by the program, not by another process. */
@@ -37,7 +41,10 @@ export class PortOwner {
   }
 
   /** Takes the result of a check, and returns why the program is unhealthy, or null. */
-  async verify(failure: string | null, findOwn: () => readonly Process[]): Promise<string | null> {
+  async verify(
+    failure: string | null,
+    findOwn: () => readonly ProcessInfo[],
+  ): Promise<string | null> {
     if (failure !== null) {
       this.#isStillOurs = null;
       this.#wasTaken &&= await acceptsConnections(this.#port);
@@ -56,7 +63,7 @@ export class PortOwner {
     }
     const other = listeners.find((one) => this.#wasTaken || !mayServeProgram(one));
     if (other !== undefined) {
-      return `port ${this.#port} is held by process ${other.pid} (${shown(other.name)}), not by the program`;
+      return `port ${this.#port} is held by process ${other.pid} (${truncateForMessage(other.name)}), not by the program`;
     }
     // The listener belongs to another user and is invisible, or the port is forwarded.
     if (this.#wasTaken) return `port ${this.#port} was in use before the program started`;
@@ -69,14 +76,14 @@ export class PortOwner {
  * Returns one of `processes` that listens elsewhere or runs a container. The holder of the port is then
  * taken for a proxy in front of it.
  */
-async function findServer(processes: readonly Process[]): Promise<Process | undefined> {
+async function findServer(processes: readonly ProcessInfo[]): Promise<ProcessInfo | undefined> {
   if (!hasProc) {
     const listeners = await listenersFromLsof('-iTCP');
     return processes.find(({ pid }) => listeners.some((one) => one.pid === pid));
   }
   const sockets = [...(await tcpListeners(null)), ...(await unixListeners())];
   for (const one of processes) {
-    if (containerClient.test(await nameOf(one.pid)) || (await holdsAny(one.pid, sockets)))
+    if (containerClient.test(await readProcessName(one.pid)) || (await holdsAny(one.pid, sockets)))
       return one;
   }
   return undefined;
@@ -94,14 +101,14 @@ function acceptsConnections(port: number): Promise<boolean> {
 }
 
 /** Returns the processes that listen on a TCP port, as far as this user may see them. */
-async function findListeners(port: number): Promise<readonly Listener[]> {
+async function findListeners(port: number): Promise<readonly ListeningProcess[]> {
   if (!hasProc) return listenersFromLsof(`-iTCP:${port}`);
   const sockets = await tcpListeners(port);
-  const listeners: Listener[] = [];
+  const listeners: ListeningProcess[] = [];
   for (const { pid } of sockets.length === 0 ? [] : allProcesses()) {
     if (!(await holdsAny(pid, sockets))) continue;
     const isInContainer = (await pidNamespace(pid)) !== (await pidNamespace('self'));
-    listeners.push({ pid, name: await nameOf(pid), isInContainer });
+    listeners.push({ pid, name: await readProcessName(pid), isInContainer });
   }
   return listeners;
 }
@@ -114,7 +121,7 @@ async function holdsAny(pid: number, sockets: readonly string[]): Promise<boolea
   return links.some((link) => sockets.includes(link));
 }
 
-const nameOf = async (pid: number): Promise<string> =>
+const readProcessName = async (pid: number): Promise<string> =>
   (await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => '')).trim();
 
 const pidNamespace = (pid: number | 'self'): Promise<string> =>
@@ -153,7 +160,7 @@ async function socketsIn(
   return sockets;
 }
 
-function listenersFromLsof(filter: string): Promise<readonly Listener[]> {
+function listenersFromLsof(filter: string): Promise<readonly ListeningProcess[]> {
   const args = ['-nP', filter, '-sTCP:LISTEN', '-Fpc'];
   const env = { ...process.env, PATH: `${process.env['PATH'] ?? '/usr/bin'}:/usr/sbin` };
   return new Promise((resolve) => {

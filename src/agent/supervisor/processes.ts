@@ -1,10 +1,10 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../../base/index.ts';
-import { pidsWithArgument, pidsWithEnvironment, processesOfPs } from './ps.ts';
+import { listProcessesWithPs, pidsWithArgument, pidsWithEnvironment } from './ps.ts';
 
 /** A live process. Pids are reused, so only `pid` and `start` together identify it. */
-export type Process = {
+export type ProcessInfo = {
   readonly pid: number;
   readonly parent: number;
   readonly group: number;
@@ -23,11 +23,11 @@ export const hasProc = existsSync('/proc/self/stat');
  * How long a process may take to exit after SIGKILL. A survivor is stuck in the kernel or belongs
  * to another user.
  */
-const killedMs = 5000;
+const killTimeoutMs = 5000;
 
-export function processAt(pid: number): Process | null {
-  if (!hasProc) return pid > 0 ? (processesOfPs(pid)[0] ?? null) : null;
-  const stat = textAt(`/proc/${pid}/stat`);
+export function readProcess(pid: number): ProcessInfo | null {
+  if (!hasProc) return pid > 0 ? (listProcessesWithPs(pid)[0] ?? null) : null;
+  const stat = tryReadText(`/proc/${pid}/stat`);
   // The second field is the name in parentheses, which may contain any character.
   const [state = 'X', parent, group, session, ...rest] = stat
     .slice(stat.lastIndexOf(')') + 2)
@@ -40,50 +40,51 @@ export function processAt(pid: number): Process | null {
   return { ...ids, start, isStopped };
 }
 
-export const isAlive = ({ pid, start }: Pick<Process, 'pid' | 'start'>): boolean =>
-  processAt(pid)?.start === start;
+export const isAlive = ({ pid, start }: Pick<ProcessInfo, 'pid' | 'start'>): boolean =>
+  readProcess(pid)?.start === start;
 
-export function allProcesses(): readonly Process[] {
-  if (!hasProc) return processesOfPs();
+export function allProcesses(): readonly ProcessInfo[] {
+  if (!hasProc) return listProcessesWithPs();
   return readdirSync('/proc').flatMap((name) => {
-    const found = /^[0-9]+$/.test(name) ? processAt(Number(name)) : null;
+    const found = /^[0-9]+$/.test(name) ? readProcess(Number(name)) : null;
     return found === null ? [] : [found];
   });
 }
 
 /** Returns how long a process has run. With /proc, clock changes do not affect the result. */
-export function ageMs({ start }: Pick<Process, 'start'>): number {
+export function ageMs({ start }: Pick<ProcessInfo, 'start'>): number {
   // `ps` rounds the start down to a second. Never report more than the real age.
   if (!hasProc) return Math.max(0, Date.now() - (Number(start) + 1) * 1000);
   // The start time is in hundredths of a second since boot on every system that Node supports.
-  return Number.parseFloat(textAt('/proc/uptime')) * 1000 - Number(start) * 10;
+  return Number.parseFloat(tryReadText('/proc/uptime')) * 1000 - Number(start) * 10;
 }
 
 /** Returns a process that has `word` among its arguments, or `null`. */
-export function processWith(word: string): Process | null {
+export function findProcessByArgument(word: string): ProcessInfo | null {
   if (!hasProc) {
     const [pid] = pidsWithArgument(word);
-    return pid === undefined ? null : processAt(pid);
+    return pid === undefined ? null : readProcess(pid);
   }
-  const isIt = ({ pid }: Process) => textAt(`/proc/${pid}/cmdline`).split('\0').includes(word);
-  return allProcesses().find(isIt) ?? null;
+  const hasArgument = ({ pid }: ProcessInfo) =>
+    tryReadText(`/proc/${pid}/cmdline`).split('\0').includes(word);
+  return allProcesses().find(hasArgument) ?? null;
 }
 
 /**
  * Returns the processes of a program: those with `mark` in their environment, those in the session of `leader` (which runs, or
  * did a moment ago), those of `known` that still run, and the descendants of all these. Never includes this process.
  */
-export function processesOf(
+export function findProgramProcesses(
   mark: string,
-  leader: Pick<Process, 'pid'> | null,
-  known: readonly Process[] = [],
-): readonly Process[] {
+  leader: Pick<ProcessInfo, 'pid'> | null,
+  known: readonly ProcessInfo[] = [],
+): readonly ProcessInfo[] {
   const all = allProcesses();
   const own = new Set(hasProc ? [] : pidsWithEnvironment(mark));
   const starts = new Map(known.map(({ pid, start }) => [pid, start]));
   for (const { pid, session, start } of all) {
     const isMember = session === leader?.pid || starts.get(pid) === start;
-    if (isMember || (hasProc && textAt(`/proc/${pid}/environ`).includes(mark))) own.add(pid);
+    if (isMember || (hasProc && tryReadText(`/proc/${pid}/environ`).includes(mark))) own.add(pid);
   }
   own.delete(process.pid);
   for (let count = -1; count !== own.size; ) {
@@ -94,8 +95,12 @@ export function processesOf(
 }
 
 /** Returns those of `processes` that have `text` in their environment. */
-export function withEnvironment(processes: readonly Process[], text: string): readonly Process[] {
-  if (hasProc) return processes.filter(({ pid }) => textAt(`/proc/${pid}/environ`).includes(text));
+export function withEnvironment(
+  processes: readonly ProcessInfo[],
+  text: string,
+): readonly ProcessInfo[] {
+  if (hasProc)
+    return processes.filter(({ pid }) => tryReadText(`/proc/${pid}/environ`).includes(text));
   const pids = new Set(pidsWithEnvironment(text));
   return processes.filter(({ pid }) => pids.has(pid));
 }
@@ -104,16 +109,16 @@ export function withEnvironment(processes: readonly Process[], text: string): re
  * Returns the processes that hold the abstract socket `name`, even if they cleared their
  * environment.
  */
-export function holdersOf(name: string): readonly Process[] {
-  const line = textAt('/proc/net/unix')
+export function findSocketHolders(name: string): readonly ProcessInfo[] {
+  const line = tryReadText('/proc/net/unix')
     .split('\n')
     .find((one) => one.endsWith(` @${name}`));
   if (line === undefined) return [];
   const socket = `socket:[${line.split(/\s+/)[6]}]`;
-  const holds = ({ pid }: Process): boolean => {
+  const holds = ({ pid }: ProcessInfo): boolean => {
     try {
-      const folder = `/proc/${pid}/fd`;
-      return readdirSync(folder).some((fd) => linkAt(`${folder}/${fd}`) === socket);
+      const directory = `/proc/${pid}/fd`;
+      return readdirSync(directory).some((fd) => tryReadLink(`${directory}/${fd}`) === socket);
     } catch {
       return false;
     }
@@ -122,10 +127,10 @@ export function holdersOf(name: string): readonly Process[] {
 }
 
 /** A program's wrapper shell, and the signal that asks the program to exit. */
-export type MainStop = { readonly shell: Process; readonly signal: NodeJS.Signals };
+export type MainStop = { readonly shell: ProcessInfo; readonly signal: NodeJS.Signals };
 
 /** Returns the program's main process, the only child of its wrapper shell. */
-export const mainProcessIn = (shell: Process): Process | null =>
+export const findShellChild = (shell: ProcessInfo): ProcessInfo | null =>
   allProcesses().find(({ parent }) => parent === shell.pid) ?? null;
 
 /** Signals only the main process and waits up to `timeoutMs` for its exit. Returns its id, if it was signalled. */
@@ -135,11 +140,11 @@ async function stopMain(
   hurry?: AbortSignal,
 ): Promise<number | undefined> {
   const endMs = performance.now() + timeoutMs;
-  let main: Process | null = null;
+  let main: ProcessInfo | null = null;
   for (let pauseMs = 2; isAlive(shell); pauseMs = Math.min(100, pauseMs * 1.5)) {
     if (main === null) {
       // A shell that was just started has no child yet.
-      main = mainProcessIn(shell);
+      main = findShellChild(shell);
       if (main !== null) sendSignal(main.pid, signal);
     }
     if (performance.now() >= endMs || hurry?.aborted === true) break;
@@ -152,37 +157,37 @@ async function stopMain(
  * Ends the processes that `find` returns, until it returns none: `first` is asked to exit, then the others get SIGTERM, and all
  * get SIGKILL after `graceMs` or when `hurry` aborts. Resolves with those that survive.
  */
-async function endProcesses(
-  find: (known: readonly Process[]) => readonly Process[],
+async function terminateProcesses(
+  find: (known: readonly ProcessInfo[]) => readonly ProcessInfo[],
   graceMs: number,
   hurry?: AbortSignal,
   first?: MainStop | null,
-): Promise<readonly Process[]> {
-  const began = performance.now();
-  let left = find([]);
+): Promise<readonly ProcessInfo[]> {
+  const startedAtMs = performance.now();
+  let remaining = find([]);
   if (graceMs > 0) {
     // A stopped process handles no signal.
-    for (const { pid } of left) sendSignal(pid, 'SIGCONT');
+    for (const { pid } of remaining) sendSignal(pid, 'SIGCONT');
     let main: number | undefined;
     if (first) {
       // The main process may be a script that waits for a child without forwarding the signal.
       const reservedMs = Math.min(limits.runRestMs, graceMs / 5);
       main = await stopMain(first, graceMs - reservedMs, hurry);
-      left = find(left);
+      remaining = find(remaining);
     }
-    for (const { pid } of left) if (pid !== main) sendSignal(pid, 'SIGTERM');
+    for (const { pid } of remaining) if (pid !== main) sendSignal(pid, 'SIGTERM');
   }
   let killedAt: number | null = null;
-  for (let pauseMs = 2; left.length > 0; pauseMs = Math.min(100, pauseMs * 1.5)) {
+  for (let pauseMs = 2; remaining.length > 0; pauseMs = Math.min(100, pauseMs * 1.5)) {
     const now = performance.now();
-    if (killedAt === null && (now - began >= graceMs || hurry?.aborted === true)) {
+    if (killedAt === null && (now - startedAtMs >= graceMs || hurry?.aborted === true)) {
       killedAt = now;
       pauseMs = 2;
     }
-    if (killedAt !== null && now - killedAt > killedMs) return left;
-    if (killedAt !== null) for (const one of left) sendSignal(one.pid, 'SIGKILL');
+    if (killedAt !== null && now - killedAt > killTimeoutMs) return remaining;
+    if (killedAt !== null) for (const one of remaining) sendSignal(one.pid, 'SIGKILL');
     await sleep(pauseMs);
-    left = find(left);
+    remaining = find(remaining);
   }
   return [];
 }
@@ -191,25 +196,30 @@ async function endProcesses(
  * Terminates a run's processes, and then any process that escaped detection but still holds the
  * inherited claim `name`. Resolves with the survivors.
  */
-export async function endRun(
+export async function terminateRun(
   run: {
-    readonly leader: Process | null;
+    readonly leader: ProcessInfo | null;
     readonly mark: string;
     readonly name: string;
     readonly first?: MainStop | null;
   },
   graceMs: number,
   hurry?: AbortSignal,
-): Promise<readonly Process[]> {
+): Promise<readonly ProcessInfo[]> {
   const { first, leader, mark, name } = run;
-  const find = (known: readonly Process[]) => processesOf(mark, leader, known);
-  const left = await endProcesses(find, graceMs, hurry, first);
+  const find = (known: readonly ProcessInfo[]) => findProgramProcesses(mark, leader, known);
+  const remaining = await terminateProcesses(find, graceMs, hurry, first);
   const restMs = Math.min(graceMs, limits.runRestMs);
-  return left.length > 0 ? left : endProcesses(() => holdersOf(name), restMs, hurry);
+  return remaining.length > 0
+    ? remaining
+    : terminateProcesses(() => findSocketHolders(name), restMs, hurry);
 }
 
 /** Signals a process, unless it has exited or its pid has been reused. */
-export function signalTo(one: Pick<Process, 'pid' | 'start'>, signal: NodeJS.Signals): void {
+export function signalIfAlive(
+  one: Pick<ProcessInfo, 'pid' | 'start'>,
+  signal: NodeJS.Signals,
+): void {
   if (isAlive(one)) sendSignal(one.pid, signal);
 }
 
@@ -223,7 +233,7 @@ export function sendSignal(pid: number, signal: NodeJS.Signals | 0): boolean {
   }
 }
 
-const linkAt = (path: string): string => {
+const tryReadLink = (path: string): string => {
   try {
     return readlinkSync(path);
   } catch {
@@ -232,7 +242,7 @@ const linkAt = (path: string): string => {
 };
 
 /** Returns an empty string if the process is gone or belongs to another user. */
-function textAt(path: string): string {
+function tryReadText(path: string): string {
   try {
     // Node reads this encoding fastest.
     return readFileSync(path, 'utf8');

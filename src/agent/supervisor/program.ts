@@ -2,25 +2,31 @@ import type { SpawnOptions } from 'node:child_process';
 import { closeSync, openSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Claim } from './claim.ts';
+import type { NameClaim } from './claim.ts';
 import { throughShell } from './environment.ts';
-import type { RunFolder } from './folder.ts';
 import type { OutputFds } from './output/output.ts';
-import { hasProc, isAlive, type Process, processAt, processWith } from './processes.ts';
-import { spawned } from './spawned.ts';
+import {
+  findProcessByArgument,
+  hasProc,
+  isAlive,
+  type ProcessInfo,
+  readProcess,
+} from './processes.ts';
+import type { RunDirectory } from './run-directory.ts';
+import { trySpawn } from './try-spawn.ts';
 
 /** How a program exited. `status` is as a shell reports it, or `null` if it is unknown. */
-export type Ending = { readonly status: number | null; readonly why: string };
+export type ProgramExit = { readonly status: number | null; readonly why: string };
 
 /** A program started by this supervisor or by a previous one. */
-export type Program = {
+export type SupervisedProgram = {
   /** The wrapper shell, which leads the program's session, or `null` if it is gone. */
-  readonly shell: Process | null;
-  readonly ended: Promise<Ending>;
+  readonly shell: ProcessInfo | null;
+  readonly ended: Promise<ProgramExit>;
 };
 
 /** The exit status for a configuration error (EX_CONFIG). The program is not restarted after it. */
-export const wrongConfiguration = 78;
+export const configErrorStatus = 78;
 
 /**
  * The wrapper shell records the exit status, because a successor supervisor is not the parent and
@@ -40,32 +46,36 @@ const shellScript = (launcher: string): string =>
   ].join('; ');
 
 /** How often to poll a program that another supervisor started. */
-const lookMs = hasProc ? 50 : 1000;
+const pollIntervalMs = hasProc ? 50 : 1000;
 
 /** The content of the file `status` once the exit has been recorded. */
-const seen = 'seen';
+const statusRecorded = 'seen';
 /** The content of that file while the program runs. */
-const begun = 'begun';
+const statusRunning = 'begun';
 /** The content of the file `signal` until the shell overwrites it with a message such as "Killed". */
 const noSignal = 'none';
 
 /** The argument that identifies a run's wrapper shell in the process list. */
-const shellWord = (mark: string): string => `program-of-${mark}`;
+const shellArgument = (mark: string): string => `program-of-${mark}`;
 
 export type ProgramPlan = {
-  readonly folder: RunFolder;
+  readonly folder: RunDirectory;
   readonly mark: string;
   readonly words: readonly string[];
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
 };
 
-export function startProgram(plan: ProgramPlan, claim: Claim, output: OutputFds): Program {
+export function startProgram(
+  plan: ProgramPlan,
+  claim: NameClaim,
+  output: OutputFds,
+): SupervisedProgram {
   const { cwd, folder, mark, words } = plan;
   const { env, launcher } = throughShell(plan.env, words);
   const signalFd = openSignalFile(folder);
-  folder.write('status', begun);
-  const args = [`${folder.path}/status`, shellWord(mark), ...words];
+  folder.write('status', statusRunning);
+  const args = [`${folder.path}/status`, shellArgument(mark), ...words];
   const options: SpawnOptions = {
     cwd,
     env,
@@ -73,26 +83,26 @@ export function startProgram(plan: ProgramPlan, claim: Claim, output: OutputFds)
     detached: true,
     stdio: ['ignore', output.stdout, signalFd, claim.fd ?? 'ignore', output.stderr],
   };
-  let shell: Process | null = null;
-  const ended = new Promise<Ending>((resolve) => {
-    const whyNot = ({ message }: Error): void => {
-      const why = isFolder(cwd) ? message : `its directory ${cwd} does not exist`;
-      resolve({ status: null, why: `cannot start: ${why}` });
+  let shell: ProcessInfo | null = null;
+  const ended = new Promise<ProgramExit>((resolve) => {
+    const onSpawnError = ({ message }: Error): void => {
+      const reason = isDirectory(cwd) ? message : `its directory ${cwd} does not exist`;
+      resolve({ status: null, why: `cannot start: ${reason}` });
     };
     const title = `doozer run ${folder.name}`;
-    const child = spawned(
+    const child = trySpawn(
       ['/bin/sh', '-c', shellScript(launcher), title, ...args],
       options,
-      whyNot,
+      onSpawnError,
     );
-    child?.once('exit', (status) => resolve(endingOf(status, folder)));
-    shell = child?.pid === undefined ? null : processAt(child.pid);
+    child?.once('exit', (status) => resolve(toProgramExit(status, folder)));
+    shell = child?.pid === undefined ? null : readProcess(child.pid);
   });
   if (signalFd !== 'ignore') closeSync(signalFd);
   return { shell, ended };
 }
 
-function openSignalFile(folder: RunFolder): number | 'ignore' {
+function openSignalFile(folder: RunDirectory): number | 'ignore' {
   try {
     return folder.write('signal', noSignal) ? openSync(`${folder.path}/signal`, 'r+') : 'ignore';
   } catch {
@@ -100,39 +110,41 @@ function openSignalFile(folder: RunFolder): number | 'ignore' {
   }
 }
 
-const isFolder = (path: string): boolean =>
+const isDirectory = (path: string): boolean =>
   statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 
 /** Returns a run's wrapper shell, or `null` if it is not running. */
-export const shellOf = (mark: string): Process | null => processWith(shellWord(mark));
+export const findWrapperShell = (mark: string): ProcessInfo | null =>
+  findProcessByArgument(shellArgument(mark));
 
 /** Adopts a program that a previous supervisor started. */
-export const programIn = (shell: Process, folder: RunFolder): Program => ({
+export const adoptProgram = (shell: ProcessInfo, folder: RunDirectory): SupervisedProgram => ({
   shell,
-  ended: endOf(shell, folder),
+  ended: waitForExit(shell, folder),
 });
 
 /** Returns how the last program exited, unless a supervisor has already recorded that. */
-export function unseenEnding(folder: RunFolder): Ending | null {
+export function readUnrecordedExit(folder: RunDirectory): ProgramExit | null {
   const status = folder.read('status');
-  if (status === null || status === '' || status === seen) return null;
-  return endingOf(status === begun ? null : Number(status), folder);
+  if (status === null || status === '' || status === statusRecorded) return null;
+  return toProgramExit(status === statusRunning ? null : Number(status), folder);
 }
 
-export const endingSeen = (folder: RunFolder): boolean => folder.write('status', seen);
+export const markExitRecorded = (folder: RunDirectory): boolean =>
+  folder.write('status', statusRecorded);
 
-async function endOf(shell: Process, folder: RunFolder): Promise<Ending> {
-  while (isAlive(shell)) await sleep(lookMs);
-  return unseenEnding(folder) ?? endingOf(null, folder);
+async function waitForExit(shell: ProcessInfo, folder: RunDirectory): Promise<ProgramExit> {
+  while (isAlive(shell)) await sleep(pollIntervalMs);
+  return readUnrecordedExit(folder) ?? toProgramExit(null, folder);
 }
 
-const endingOf = (status: number | null, folder: RunFolder): Ending => ({
+const toProgramExit = (status: number | null, folder: RunDirectory): ProgramExit => ({
   status,
-  why: whyEnded(status, folder.read('signal') ?? ''),
+  why: describeExit(status, folder.read('signal') ?? ''),
 });
 
 /** A shell gives the same status for `exit 137` and for SIGKILL, but prints a `report` only for the signal. */
-function whyEnded(status: number | null, report: string): string {
+function describeExit(status: number | null, report: string): string {
   if (status === null)
     return 'was killed together with its wrapper shell, or its machine went down';
   const signal = Object.entries(constants.signals).find(([, number]) => number === status - 128);
@@ -149,7 +161,7 @@ function whyEnded(status: number | null, report: string): string {
     0: 'exited with status 0; a supervised program must stay in the foreground',
     126: 'cannot be run (status 126)',
     127: 'was not found, or its interpreter was not (status 127)',
-    [wrongConfiguration]: `exited with status ${wrongConfiguration}: its configuration is invalid`,
+    [configErrorStatus]: `exited with status ${configErrorStatus}: its configuration is invalid`,
   };
   return reasons[status] ?? `exited with status ${status}`;
 }

@@ -5,7 +5,7 @@ import { spawnSync } from 'node:child_process';
 const attemptsMax = 3;
 
 /** Returns all processes, or only the one with `pid`. Zombies are left out. */
-export function processesOfPs(pid?: number) {
+export function listProcessesWithPs(pid?: number) {
   const selection = pid === undefined ? ['-A'] : ['-p', String(pid)];
   return ps(selection, ['pid', 'ppid', 'pgid', 'stat', 'lstart']).flatMap((line) => {
     const [id, parent, group, state = 'Z', ...date] = line.split(/\s+/);

@@ -1,4 +1,4 @@
-import type { RunFolder } from './folder.ts';
+import type { RunDirectory } from './run-directory.ts';
 
 /** The stored status of a run, which `doozer run NAME` displays. */
 export type RunRecord = {
@@ -47,11 +47,11 @@ export type Death = {
 
 const file = 'run.json';
 
-export const writeRecord = (folder: RunFolder, record: RunRecord): boolean =>
+export const writeRecord = (folder: RunDirectory, record: RunRecord): boolean =>
   folder.write(file, JSON.stringify(record));
 
 /** Returns `null` if the record is missing or unreadable. */
-export function readRecord(folder: RunFolder): RunRecord | null {
+export function readRecord(folder: RunDirectory): RunRecord | null {
   // Retry, because a concurrent write can tear the read.
   for (let attempt = 0; attempt < 3; attempt++) {
     try {

@@ -1,43 +1,43 @@
 // `doozer access change`: replaces a client's permissions and keeps its secrets.
 import { decodeText, utf8 } from '../../base/index.ts';
-import { accessFolder } from '../../core/paths/index.ts';
+import { accessDirectory } from '../../core/paths/index.ts';
 import { formatAccess, parseAccess, type SecretHash } from '../../protocol/index.ts';
-import { Complaint } from '../complaint.ts';
-import type { VerbContext } from '../verb.ts';
-import { namedClients, rightsText } from './clients.ts';
-import { nameGiven, noteLocalFiles, rightsGiven } from './given.ts';
+import { CliError } from '../cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { parseClientName, parsePermissions, warnAboutLocalFiles } from './arguments.ts';
+import { formatPermissions, listNamedClients } from './clients.ts';
 import { changedConcurrently, unknownClient } from './renew.ts';
 
-export async function change(context: VerbContext, text: string): Promise<void> {
-  const name = nameGiven(text);
-  const rights = rightsGiven(context, name);
+export async function changeAccess(context: CommandContext, text: string): Promise<void> {
+  const name = parseClientName(text);
+  const permissions = parsePermissions(context, name);
   const client = await context.connect();
-  const path = `${accessFolder}/${name}`;
+  const path = `${accessDirectory}/${name}`;
   const file = await client.get(path);
   if (file === null) {
-    const names = (await namedClients(client)).map((other) => other.name);
+    const names = (await listNamedClients(client)).map((other) => other.name);
     throw unknownClient(name, names);
   }
   const before = parseAccess(file.body);
   const secrets = before?.secrets ?? recoverSecrets(file.body);
   if (secrets === null) {
-    throw new Complaint(
+    throw new CliError(
       `Error: cannot read the secrets in ${path}; run "doozer access remove ${name}", then add the client again`,
     );
   }
   const { put, when } = await import('../../client/connect/index.ts');
   const { succeeded } = await client.transact({
     compares: [when.changed(path, '=', file.revision)],
-    ifTrue: [put(path, formatAccess({ ...rights, secrets }))],
+    ifTrue: [put(path, formatAccess({ ...permissions, secrets }))],
   });
   if (!succeeded) throw changedConcurrently(name);
-  await context.print(`${name} ${rightsText(rights)}\n`, { name, ...rights });
+  await context.print(`${name} ${formatPermissions(permissions)}\n`, { name, ...permissions });
   context.note(
     before === null
       ? `${path} was invalid and has been repaired; the client's secret works again`
-      : `previous permissions: ${rightsText(before)}`,
+      : `previous permissions: ${formatPermissions(before)}`,
   );
-  noteLocalFiles(context);
+  warnAboutLocalFiles(context);
 }
 
 /** Extracts the secrets from a file that a manual edit made invalid, so that the client keeps its secret. */

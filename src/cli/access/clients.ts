@@ -1,6 +1,6 @@
 // Reads and formats the named clients, each of which has its own secret and permissions.
 import type { Client } from '../../client/index.ts';
-import { accessFolder, seenFolder } from '../../core/paths/index.ts';
+import { accessDirectory, seenDirectory } from '../../core/paths/index.ts';
 import {
   type AccessEntry,
   isAccessName,
@@ -8,15 +8,15 @@ import {
   parseSeen,
   readAccess,
 } from '../../protocol/index.ts';
-import { columns, spanText } from '../operators/table.ts';
+import { formatElapsed, formatTable } from '../operators/table.ts';
 import type { Json } from '../output.ts';
 
-export type Rights = Pick<AccessEntry, 'read' | 'write'>;
+export type ClientPermissions = Pick<AccessEntry, 'read' | 'write'>;
 
 export type NamedClient = {
   readonly name: string;
   /** `null` if the client's file is invalid, in which case it has no permissions. */
-  readonly rights: Rights | null;
+  readonly rights: ClientPermissions | null;
   /** The reason why the client's file is ignored, or `null` if it is valid. */
   readonly trouble: string | null;
   /** The number of valid secrets. */
@@ -26,21 +26,21 @@ export type NamedClient = {
 };
 
 /** Lists the named clients. `timeoutMs` overrides the default timeout of each request. */
-export async function namedClients(client: Client, timeoutMs?: number): Promise<NamedClient[]> {
-  const within = timeoutMs === undefined ? {} : { timeoutMs };
+export async function listNamedClients(client: Client, timeoutMs?: number): Promise<NamedClient[]> {
+  const requestOptions = timeoutMs === undefined ? {} : { timeoutMs };
   const seen = new Map<string, LastSeen | null>();
-  for await (const { path, body } of client.walk(`${seenFolder}/*`, within)) {
-    seen.set(path.slice(seenFolder.length + 1), parseSeen(body));
+  for await (const { path, body } of client.walk(`${seenDirectory}/*`, requestOptions)) {
+    seen.set(path.slice(seenDirectory.length + 1), parseSeen(body));
   }
-  const found: NamedClient[] = [];
-  for await (const { path, body } of client.walk(`${accessFolder}/*`, within)) {
-    const name = path.slice(accessFolder.length + 1);
+  const clients: NamedClient[] = [];
+  for await (const { path, body } of client.walk(`${accessDirectory}/*`, requestOptions)) {
+    const name = path.slice(accessDirectory.length + 1);
     const entry = isAccessName(name) ? readAccess(body) : 'its name is not a valid client name';
     const [rights, trouble] = typeof entry === 'string' ? [null, entry] : [entry, null];
     const secrets = rights?.secrets.length ?? 0;
-    found.push({ name, rights, trouble, secrets, seen: seen.get(name) ?? null });
+    clients.push({ name, rights, trouble, secrets, seen: seen.get(name) ?? null });
   }
-  return found;
+  return clients;
 }
 
 export const clientJson = ({ name, rights, secrets, seen, trouble }: NamedClient): Json => ({
@@ -55,14 +55,14 @@ export const clientJson = ({ name, rights, secrets, seen, trouble }: NamedClient
 });
 
 /** Formats the clients as a table, with one pattern per line so that it fits a terminal. */
-export function clientTable(clients: readonly NamedClient[], nowMs: number): string {
+export function formatClientTable(clients: readonly NamedClient[], nowMs: number): string {
   const rows = clients.flatMap(({ name, rights, seen }) => {
     const { read, write } = rights ?? { read: [], write: [] };
     const first = [
       name,
       read[0] ?? '-',
       write[0] ?? '-',
-      seen === null ? 'never' : `${spanText(nowMs - Date.parse(seen.at))} ago`,
+      seen === null ? 'never' : `${formatElapsed(nowMs - Date.parse(seen.at))} ago`,
       seen?.address ?? '-',
     ];
     const more = Array.from({ length: Math.max(read.length, write.length) - 1 }, (_, i) => [
@@ -72,11 +72,11 @@ export function clientTable(clients: readonly NamedClient[], nowMs: number): str
     ]);
     return [first, ...more];
   });
-  return columns([['NAME', 'READ', 'WRITE', 'LAST SEEN', 'FROM'], ...rows]);
+  return formatTable([['NAME', 'READ', 'WRITE', 'LAST SEEN', 'FROM'], ...rows]);
 }
 
 /** Describes the permissions in words. Write permission implies read permission. */
-export function rightsText({ read, write }: Rights): string {
+export function formatPermissions({ read, write }: ClientPermissions): string {
   const reads = read.filter((pattern) => !write.includes(pattern));
   if (write.length === 0) return `may read ${reads.join(', ')}`;
   const both = `read and write ${write.join(', ')}`;
@@ -84,23 +84,23 @@ export function rightsText({ read, write }: Rights): string {
 }
 
 /** Returns the name with the smallest edit distance to `text`, or `null` if `names` is empty. */
-export function nearest(text: string, names: readonly string[]): string | null {
+export function closestName(text: string, names: readonly string[]): string | null {
   const [first] = names
-    .map((name) => ({ name, changes: changesBetween(text, name) }))
+    .map((name) => ({ name, changes: levenshteinDistance(text, name) }))
     .sort((a, b) => a.changes - b.changes);
   return first?.name ?? null;
 }
 
 /** Returns the Levenshtein distance between two strings. */
-function changesBetween(a: string, b: string): number {
-  let above = Array.from({ length: b.length + 1 }, (_, i) => i);
+function levenshteinDistance(a: string, b: string): number {
+  let previousRow = Array.from({ length: b.length + 1 }, (_, i) => i);
   for (let i = 1; i <= a.length; i++) {
     const row = [i];
     for (let j = 1; j <= b.length; j++) {
-      const replaced = (above[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      row.push(Math.min(replaced, (above[j] ?? 0) + 1, (row[j - 1] ?? 0) + 1));
+      const replaced = (previousRow[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
+      row.push(Math.min(replaced, (previousRow[j] ?? 0) + 1, (row[j - 1] ?? 0) + 1));
     }
-    above = row;
+    previousRow = row;
   }
-  return above[b.length] ?? 0;
+  return previousRow[b.length] ?? 0;
 }

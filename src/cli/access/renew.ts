@@ -3,22 +3,22 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { accessFolder, seenFolder } from '../../core/paths/index.ts';
+import { accessDirectory, seenDirectory } from '../../core/paths/index.ts';
 import {
   type AccessEntry,
   formatAccess,
   formatSeen,
   type LastSeen,
-  msOf,
   parseAccess,
   parseSeen,
+  parseTimestamp,
   type SecretHash,
 } from '../../protocol/index.ts';
-import { Complaint, status } from '../complaint.ts';
-import { spanText } from '../operators/table.ts';
-import type { VerbContext } from '../verb.ts';
-import { namedClients, nearest } from './clients.ts';
-import { nameGiven } from './given.ts';
+import { CliError, status } from '../cli-error.ts';
+import { formatElapsed } from '../operators/table.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { parseClientName } from './arguments.ts';
+import { closestName, listNamedClients } from './clients.ts';
 
 /** The random part of a secret, which is written in hex after the name. */
 const secretBytes = 16;
@@ -27,7 +27,10 @@ const secretBytes = 16;
  * Generates a secret that starts with the client's name, and the salted hash that the cluster
  * stores.
  */
-export function newSecret(name: string): { readonly secret: string; readonly hash: SecretHash } {
+export function generateSecret(name: string): {
+  readonly secret: string;
+  readonly hash: SecretHash;
+} {
   const secret = `${name}.${randomBytes(secretBytes).toString('hex')}`;
   const salt = randomBytes(secretBytes).toString('hex');
   const sha256 = createHash('sha256').update(`${salt}${secret}`).digest('hex');
@@ -35,27 +38,27 @@ export function newSecret(name: string): { readonly secret: string; readonly has
 }
 
 /** Creates the error for an unknown client, with a suggestion from `names`. */
-export function unknownClient(name: string, names: readonly string[]): Complaint {
-  const near = nearest(name, names);
+export function unknownClient(name: string, names: readonly string[]): CliError {
+  const near = closestName(name, names);
   const hint = near === null ? 'no clients have been added' : `the nearest name is ${near}`;
-  return new Complaint(`Error: there is no client ${name}; ${hint}`, status.not);
+  return new CliError(`Error: there is no client ${name}; ${hint}`, status.not);
 }
 
-export async function renew(context: VerbContext, text: string): Promise<void> {
+export async function renew(context: CommandContext, text: string): Promise<void> {
   const client = await context.connect();
-  const found = await clientCalled(client, text);
-  const { name, entry, seen } = found;
+  const stored = await readClient(client, text);
+  const { name, entry, seen } = stored;
   const { accessSecretsMax: max } = limits;
   if (entry.secrets.length >= max) {
-    throw new Complaint(
+    throw new CliError(
       `Error: ${name} already has the maximum of ${max} secrets; run "doozer access drop-old ${name}" first`,
       status.mismatch,
     );
   }
-  const { secret, hash } = newSecret(name);
+  const { secret, hash } = generateSecret(name);
   // The last recorded connection used a secret that now becomes the old one.
   const before = seen && { ...seen, old: { at: seen.at, address: seen.address } };
-  await change(client, found, [...entry.secrets, hash], before);
+  await writeSecrets(client, stored, [...entry.secrets, hash], before);
   await context.print(`${secret}\n`, { name, secret });
   context.note(
     `${name} now has two secrets with the same permissions; once all its processes use the new one, run: doozer access drop-old ${name}`,
@@ -63,26 +66,26 @@ export async function renew(context: VerbContext, text: string): Promise<void> {
   context.note('the secret will not be shown again; clients pass it as sk= in the URI');
 }
 
-export async function dropOld(context: VerbContext, text: string): Promise<void> {
+export async function dropOld(context: CommandContext, text: string): Promise<void> {
   const client = await context.connect();
-  const found = await clientCalled(client, text);
-  const { name, entry, seen } = found;
+  const stored = await readClient(client, text);
+  const { name, entry, seen } = stored;
   const newest = entry.secrets.slice(-1);
   const dropped = entry.secrets.length - newest.length;
   if (dropped === 0) {
-    throw new Complaint(
+    throw new CliError(
       `Error: ${name} has no old secret; "doozer access renew ${name}" creates a new one`,
       status.not,
     );
   }
-  const inUse = seen && useOfOld(seen);
+  const inUse = seen && describeOldSecretUse(seen);
   if (inUse !== null && !context.isForced) {
-    throw new Complaint(
+    throw new CliError(
       `Error: the old secret of ${name} was used ${inUse}; give that client the new one first, or use -force to revoke it anyway`,
       status.mismatch,
     );
   }
-  await change(client, found, newest, seen && { ...seen, old: null });
+  await writeSecrets(client, stored, newest, seen && { ...seen, old: null });
   await context.print(`${name} has no old secret any more\n`, { name, dropped });
 }
 
@@ -90,16 +93,16 @@ export async function dropOld(context: VerbContext, text: string): Promise<void>
  * Describes the last use of the old secret if it was recent or no newer secret was used since.
  * Otherwise returns `null`.
  */
-function useOfOld({ at, old }: LastSeen): string | null {
+function describeOldSecretUse({ at, old }: LastSeen): string | null {
   if (old === null) return null;
-  const agoMs = Date.now() - msOf(old.at);
+  const agoMs = Date.now() - parseTimestamp(old.at);
   const isLast = old.at === at;
   if (!isLast && agoMs >= limits.accessSeenMs) return null;
   const since = isLast ? ', and the new one has not been used since' : '';
-  return `${spanText(agoMs)} ago from ${old.address}${since}`;
+  return `${formatElapsed(agoMs)} ago from ${old.address}${since}`;
 }
 
-type Found = {
+type StoredClient = {
   readonly name: string;
   readonly revision: number;
   readonly entry: AccessEntry;
@@ -107,43 +110,43 @@ type Found = {
 };
 
 /** @throws CliError if the client does not exist or its file is invalid. */
-async function clientCalled(client: Client, text: string): Promise<Found> {
-  const name = nameGiven(text);
-  const file = await client.get(`${accessFolder}/${name}`);
+async function readClient(client: Client, text: string): Promise<StoredClient> {
+  const name = parseClientName(text);
+  const file = await client.get(`${accessDirectory}/${name}`);
   if (file === null) {
-    const names = (await namedClients(client)).map((other) => other.name);
+    const names = (await listNamedClients(client)).map((other) => other.name);
     throw unknownClient(name, names);
   }
   const entry = parseAccess(file.body);
   if (entry === null) {
-    throw new Complaint(
-      `Error: ${accessFolder}/${name} is invalid; repair it with "doozer access change ${name}"`,
+    throw new CliError(
+      `Error: ${accessDirectory}/${name} is invalid; repair it with "doozer access change ${name}"`,
     );
   }
-  const seen = await client.get(`${seenFolder}/${name}`);
+  const seen = await client.get(`${seenDirectory}/${name}`);
   return { name, revision: file.revision, entry, seen: seen && parseSeen(seen.body) };
 }
 
-async function change(
+async function writeSecrets(
   client: Client,
-  { name, entry, revision }: Found,
+  { name, entry, revision }: StoredClient,
   secrets: readonly SecretHash[],
   seen: LastSeen | null,
 ): Promise<void> {
   const { put, when } = await import('../../client/connect/index.ts');
-  const file = `${accessFolder}/${name}`;
+  const file = `${accessDirectory}/${name}`;
   const { succeeded } = await client.transact({
     compares: [when.changed(file, '=', revision)],
     ifTrue: [
       put(file, formatAccess({ ...entry, secrets })),
-      ...(seen === null ? [] : [put(`${seenFolder}/${name}`, formatSeen(seen))]),
+      ...(seen === null ? [] : [put(`${seenDirectory}/${name}`, formatSeen(seen))]),
     ],
   });
   if (!succeeded) throw changedConcurrently(name);
 }
 
-export const changedConcurrently = (name: string): Complaint =>
-  new Complaint(
+export const changedConcurrently = (name: string): CliError =>
+  new CliError(
     `Error: another command has just changed ${name}: check "doozer access", then retry`,
     status.mismatch,
   );

@@ -1,20 +1,20 @@
-import type { Vault } from '../../server/backup/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import type { BackupStore } from '../../server/backup/index.ts';
+import { CliError, status } from '../cli-error.ts';
 import { isOn } from '../go-flags.ts';
-import { type Action, vaultAt } from './action.ts';
+import { type BackupAction, openBackupStoreAt } from './action.ts';
 
 /** Lists the unencrypted objects of an encrypted store. With `-yes`, encrypts them. */
-export const encrypt: Action = {
+export const encrypt: BackupAction = {
   args: ['store'],
   run: async (context, [url = '']) => {
-    const vault = await vaultAt(url, context);
-    const { key, store } = vault;
-    if (key === null) throw new Complaint('Error: encrypt needs -backup-key FILE', status.usage);
+    const backupStore = await openBackupStoreAt(url, context);
+    const { key, store } = backupStore;
+    if (key === null) throw new CliError('Error: encrypt needs -backup-key FILE', status.usage);
     const { encryptObject, unencryptedObjects } = await import('../../server/backup/index.ts');
     const { keptObjectBytesMax } = await import('../../agent/supervisor/index.ts');
     const isConfirmed = isOn(context.flags, 'yes');
     let remaining = 0;
-    for await (const name of unencryptedObjects(store, await dataPrefixes(vault))) {
+    for await (const name of unencryptedObjects(store, await dataPrefixes(backupStore))) {
       const outcome = isConfirmed
         ? await encryptObject(store, name, key, keptObjectBytesMax)
         : 'unencrypted';
@@ -36,11 +36,11 @@ export const encrypt: Action = {
 };
 
 /** Verifies that the store uses the key, and returns the prefixes of its data objects. */
-async function dataPrefixes(vault: Vault): Promise<readonly string[]> {
+async function dataPrefixes(backupStore: BackupStore): Promise<readonly string[]> {
   const { keptDataPrefixes } = await import('../../agent/supervisor/index.ts');
-  const kept = await keptDataPrefixes(vault.store, vault.key?.fingerprint ?? null);
+  const kept = await keptDataPrefixes(backupStore.store, backupStore.key?.fingerprint ?? null);
   if (kept !== null) return kept;
-  const { checkStore, clustersIn } = await import('../../server/backup/index.ts');
-  await checkStore(vault);
-  return (await clustersIn(vault.store)).map((cluster) => `${cluster}/`);
+  const { checkStore, listClusterIds } = await import('../../server/backup/index.ts');
+  await checkStore(backupStore);
+  return (await listClusterIds(backupStore.store)).map((cluster) => `${cluster}/`);
 }

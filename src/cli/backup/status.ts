@@ -2,17 +2,17 @@
 // the store.
 import { limits } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
-import { healthsOf, type Survey, survey } from '../operators/survey.ts';
-import { spanText } from '../operators/table.ts';
-import { titled, wrapped } from '../operators/wrapped.ts';
-import type { Action } from './action.ts';
+import { collectHealth, type Survey, survey } from '../operators/survey.ts';
+import { formatElapsed } from '../operators/table.ts';
+import { formatTitledRows, wrapText } from '../operators/wrap-text.ts';
+import type { BackupAction } from './action.ts';
 
-export const backupStatus: Action = {
+export const backupStatus: BackupAction = {
   args: [],
   run: async (context) => {
-    const found = backupStatusOf(await survey(context));
-    await context.print(textOf(found), found);
-    return statusFor[found.verdict];
+    const found = summariseBackup(await survey(context));
+    await context.print(formatBackupStatus(found), found);
+    return exitStatuses[found.verdict];
   },
 };
 
@@ -20,16 +20,16 @@ export const backupStatus: Action = {
  * `unhealthy` means that no new data is being backed up; `degraded` that the backup needs
  * attention.
  */
-type Verdict = 'healthy' | 'degraded' | 'unhealthy';
+type BackupVerdict = 'healthy' | 'degraded' | 'unhealthy';
 
-const statusFor = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfies Record<
-  Verdict,
+const exitStatuses = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfies Record<
+  BackupVerdict,
   number
 >;
 
 export type BackupStatus = {
   readonly cluster: string;
-  readonly verdict: Verdict;
+  readonly verdict: BackupVerdict;
   readonly store: string | null;
   /** The commit time and the age of the latest backed-up change, or `null` if unknown. */
   readonly newest: string | null;
@@ -49,12 +49,12 @@ export type BackupStatus = {
   readonly problems: readonly { readonly at: readonly string[]; readonly what: string }[];
 };
 
-type Copying = NonNullable<Health['backup']> & Pick<Health, 'address' | 'clockMs'>;
+type CopierStatus = NonNullable<Health['backup']> & Pick<Health, 'address' | 'clockMs'>;
 
-export function backupStatusOf({ best, answers }: Survey): BackupStatus {
+export function summariseBackup({ best, answers: rows }: Survey): BackupStatus {
   // Replicas do not take part in backups.
-  const healths = healthsOf(answers).filter(({ replica }) => !replica);
-  const copiers = healths.flatMap(({ backup, address, clockMs }): Copying[] =>
+  const healths = collectHealth(rows).filter(({ replica }) => !replica);
+  const copiers = healths.flatMap(({ backup, address, clockMs }): CopierStatus[] =>
     backup === null ? [] : [{ ...backup, address, clockMs }],
   );
   const newestFirst = copiers.toSorted((a, b) => (b.newestMs ?? 0) - (a.newestMs ?? 0));
@@ -64,18 +64,18 @@ export function backupStatusOf({ best, answers }: Survey): BackupStatus {
   const newestMs = known?.newestMs ?? null;
   // Nodes of 0.2.0 do not report an overdue upload as a problem.
   const isBehind = (working?.behindMs ?? 0) >= limits.backupTakeoverMs;
-  const problems = problemsOf(healths, copiers);
+  const problems = findProblems(healths, copiers);
   const verdict =
     working === undefined ? 'unhealthy' : problems.length > 0 || isBehind ? 'degraded' : 'healthy';
   return {
     cluster: best.clusterName,
     verdict,
     store: copiers.find(({ store }) => store !== '')?.store ?? null,
-    newest: isoOf(newestMs),
+    newest: toIsoTime(newestMs),
     ageMs: newestMs === null ? null : Math.max(0, (known?.clockMs ?? Date.now()) - newestMs),
     behindMs: known?.behindMs ?? null,
     copiedBy: working?.address ?? null,
-    proved: isoOf(proofs[0]?.provedMs ?? null),
+    proved: toIsoTime(proofs[0]?.provedMs ?? null),
     // Only the copier that ran the restore knows its duration.
     restoreMs: proofs.find(({ restoreMs }) => restoreMs !== null)?.restoreMs ?? null,
     keyFingerprint: known?.keyFingerprint ?? null,
@@ -83,19 +83,19 @@ export function backupStatusOf({ best, answers }: Survey): BackupStatus {
   };
 }
 
-const isoOf = (ms: number | null): string | null =>
+const toIsoTime = (ms: number | null): string | null =>
   ms === null ? null : new Date(ms).toISOString();
 
 /** The first protocol version with backups. */
-const tellsSince = 6;
+const backupProtocolMin = 6;
 
-function problemsOf(
+function findProblems(
   healths: readonly Health[],
-  copiers: readonly Copying[],
+  copiers: readonly CopierStatus[],
 ): BackupStatus['problems'] {
   const stores = new Set(copiers.flatMap(({ store }) => (store === '' ? [] : [store])));
   const idle = healths
-    .filter(({ backup, protocol }) => backup === null && protocol >= tellsSince)
+    .filter(({ backup, protocol }) => backup === null && protocol >= backupProtocolMin)
     .map(({ address }) => address);
   const isWaiting = healths.every(({ life }) => life === 'joining');
   // Several nodes may report the same problem.
@@ -105,7 +105,7 @@ function problemsOf(
       if (what !== null) troubles.set(what, [...(troubles.get(what) ?? []), address]);
     }
   }
-  const isNobody = !copiers.some(({ state }) => state === 'copying');
+  const hasNoCopier = !copiers.some(({ state }) => state === 'copying');
   const found: BackupStatus['problems'][number][] = [];
   const add = (what: string, at: readonly string[] = []) => found.push({ at, what });
   for (const [what, at] of troubles) add(what, at);
@@ -122,45 +122,48 @@ function problemsOf(
       'started without -backup, so it cannot restore if all data directories are lost; start it with the same -backup as the others',
       idle,
     );
-  } else if (isNobody && troubles.size === 0)
+  } else if (hasNoCopier && troubles.size === 0)
     add('no node is writing the backup yet; check again in ten seconds');
   if (stores.size > 1)
     add(`the nodes use different stores (${[...stores].join(', ')}); give them all the same one`);
   return found;
 }
 
-function textOf(it: BackupStatus): string {
-  const head = `the backup of cluster ${it.cluster} is ${it.verdict}`;
-  const answers: [string, string][] = [];
-  if (it.store !== null) {
-    answers.push(
-      ['newest copy', newestText(it)],
-      ['copied', `${it.copiedBy === null ? 'by no node' : `by ${it.copiedBy}`}, to ${it.store}`],
-      ['proved', provedText(it)],
-      ['key', keyText(it)],
+function formatBackupStatus(status: BackupStatus): string {
+  const head = `the backup of cluster ${status.cluster} is ${status.verdict}`;
+  const rows: [string, string][] = [];
+  if (status.store !== null) {
+    rows.push(
+      ['newest copy', formatLatestCopy(status)],
+      [
+        'copied',
+        `${status.copiedBy === null ? 'by no node' : `by ${status.copiedBy}`}, to ${status.store}`,
+      ],
+      ['proved', formatVerification(status)],
+      ['key', formatKey(status)],
     );
   }
-  for (const { at, what } of it.problems) {
-    answers.push(['wrong', at.length === 0 ? what : `at ${at.join(', ')}: ${what}`]);
+  for (const { at, what } of status.problems) {
+    rows.push(['wrong', at.length === 0 ? what : `at ${at.join(', ')}: ${what}`]);
   }
-  if (it.problems.length === 0) answers.push(['next', 'nothing']);
-  return `${wrapped(head, 0)}\n\n${titled(answers)}`;
+  if (status.problems.length === 0) rows.push(['next', 'nothing']);
+  return `${wrapText(head, 0)}\n\n${formatTitledRows(rows)}`;
 }
 
-function newestText({ newest, ageMs, behindMs }: BackupStatus): string {
+function formatLatestCopy({ newest, ageMs, behindMs }: BackupStatus): string {
   if (newest === null) return 'none is known';
-  const age = `${spanText(ageMs)} old (${newest})`;
+  const age = `${formatElapsed(ageMs)} old (${newest})`;
   if (behindMs === 0) return `${age}; up to date`;
-  return `${age}; changes of the last ${spanText(behindMs)} may be missing`;
+  return `${age}; changes of the last ${formatElapsed(behindMs)} may be missing`;
 }
 
-function provedText({ proved, restoreMs }: BackupStatus): string {
+function formatVerification({ proved, restoreMs }: BackupStatus): string {
   if (proved === null) return 'not yet: no test restore has run';
   const took = restoreMs === null ? '' : `, within ${Math.ceil(restoreMs / 1000)} s`;
-  return `by a test restore ${spanText(Date.now() - Date.parse(proved))} ago${took}`;
+  return `by a test restore ${formatElapsed(Date.now() - Date.parse(proved))} ago${took}`;
 }
 
-const keyText = ({ keyFingerprint }: BackupStatus): string =>
+const formatKey = ({ keyFingerprint }: BackupStatus): string =>
   keyFingerprint === null
     ? 'none: anyone who can read the store can read all data'
     : `${keyFingerprint}: keep a copy of the key file elsewhere, since nothing can be restored without it`;

@@ -1,22 +1,22 @@
 // `doozer backup init` and `list`: initialise a backup store and list its contents.
 
-import { bytesText } from '../../base/index.ts';
-import type { StoredCluster, StoredEpoch, Vault } from '../../server/backup/index.ts';
-import { columns } from '../operators/table.ts';
+import { formatByteSize } from '../../base/index.ts';
+import type { BackupStore, StoredCluster, StoredEpoch } from '../../server/backup/index.ts';
+import { formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output.ts';
-import { type Action, vaultAt } from './action.ts';
+import { type BackupAction, openBackupStoreAt } from './action.ts';
 
-export const init: Action = {
+export const init: BackupAction = {
   args: ['store'],
   run: async (context, [url = '']) => {
-    const vault = await vaultAt(url, context);
-    const { store } = vault;
+    const backupStore = await openBackupStoreAt(url, context);
+    const { store } = backupStore;
     const { clustersWithData, initStore } = await import('../../server/backup/index.ts');
-    const { holdsClaims, verifyStore } = await import('../../io/object-store/index.ts');
+    const { supportsExclusiveClaims, verifyStore } = await import('../../io/object-store/index.ts');
     // Read first, because an unreachable store gives a clearer error on a read than on a claim.
     await store.read('doozer-backup');
     await verifyStore(store);
-    const marker = await initStore(vault, await holdsClaims(store));
+    const marker = await initStore(backupStore, await supportsExclusiveClaims(store));
     const clusterIds = await clustersWithData(store);
     const lines = [
       `${store.name} takes backups`,
@@ -36,28 +36,32 @@ export const init: Action = {
   },
 };
 
-export const list: Action = {
+export const list: BackupAction = {
   args: ['store'],
   run: async (context, [url = '']) => {
-    const vault = await vaultAt(url, context);
-    const { checkReadable, hasMarker, lostMarkerText, storedClusters } = await import(
+    const backupStore = await openBackupStoreAt(url, context);
+    const { checkReadable, hasMarker, lostMarkerText, listClusters } = await import(
       '../../server/backup/index.ts'
     );
-    await checkReadable(vault);
-    if (!(await hasMarker(vault))) context.note(lostMarkerText(vault));
-    const found: Held[] = [];
-    for (const cluster of await storedClusters(vault)) {
-      for (const epoch of cluster.epochs) found.push(await heldOf(vault, cluster, epoch));
+    await checkReadable(backupStore);
+    if (!(await hasMarker(backupStore))) context.note(lostMarkerText(backupStore));
+    const listings: EpochListing[] = [];
+    for (const cluster of await listClusters(backupStore)) {
+      for (const epoch of cluster.epochs)
+        listings.push(await describeEpoch(backupStore, cluster, epoch));
     }
-    if (context.isJson) await context.terminal.write(found.map(jsonLine).join(''));
-    else if (found.length > 0) await context.terminal.write(tableOf(found));
-    else context.note(`${vault.store.name} contains no backups yet; start the nodes with -backup`);
+    if (context.isJson) await context.terminal.write(listings.map(jsonLine).join(''));
+    else if (listings.length > 0) await context.terminal.write(formatEpochTable(listings));
+    else
+      context.note(
+        `${backupStore.store.name} contains no backups yet; start the nodes with -backup`,
+      );
     return undefined;
   },
 };
 
 /** One epoch of a cluster, as `list` prints it. */
-type Held = {
+type EpochListing = {
   readonly cluster: string;
   readonly clusterId: string;
   readonly epoch: number;
@@ -68,25 +72,29 @@ type Held = {
   readonly bytes: number;
 };
 
-async function heldOf(vault: Vault, cluster: StoredCluster, epoch: StoredEpoch): Promise<Held> {
-  const { extentOf, textOfMs } = await import('../../server/backup/index.ts');
-  const extent = await extentOf(vault, epoch);
+async function describeEpoch(
+  backupStore: BackupStore,
+  cluster: StoredCluster,
+  epoch: StoredEpoch,
+): Promise<EpochListing> {
+  const { readExtent, formatWallTime } = await import('../../server/backup/index.ts');
+  const extent = await readExtent(backupStore, epoch);
   return {
     cluster: cluster.clusterName,
     clusterId: cluster.clusterId,
     epoch: epoch.claim.lineage.epoch,
     state: epoch.state,
-    from: extent && textOfMs(extent.firstMs),
-    to: extent && textOfMs(extent.lastMs),
+    from: extent && formatWallTime(extent.firstMs),
+    to: extent && formatWallTime(extent.lastMs),
     bytes: extent?.bytes ?? 0,
   };
 }
 
-const tableOf = (found: readonly Held[]): string =>
-  columns([
+const formatEpochTable = (listings: readonly EpochListing[]): string =>
+  formatTable([
     ['CLUSTER', 'ID', 'EPOCH', 'STATE', 'FROM', 'TO', 'SIZE'],
-    ...found.map(({ cluster, clusterId, epoch, state, from, to, bytes }) => {
+    ...listings.map(({ cluster, clusterId, epoch, state, from, to, bytes }) => {
       const times = [from ?? '-', to ?? '-'];
-      return [cluster || '-', clusterId, String(epoch), state, ...times, bytesText(bytes)];
+      return [cluster || '-', clusterId, String(epoch), state, ...times, formatByteSize(bytes)];
     }),
   ]);

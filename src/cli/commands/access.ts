@@ -1,29 +1,35 @@
-import { accessFolder, seenFolder } from '../../core/paths/index.ts';
+import { accessDirectory, seenDirectory } from '../../core/paths/index.ts';
 import { formatAccess, parseAccess } from '../../protocol/index.ts';
-import { change } from '../access/change.ts';
-import { clientJson, clientTable, namedClients, rightsText } from '../access/clients.ts';
 import {
-  hasRightsGiven,
-  nameGiven,
-  noteLocalFiles,
-  refuseStray,
-  rightsGiven,
-} from '../access/given.ts';
-import { dropOld, newSecret, renew, unknownClient } from '../access/renew.ts';
-import { Complaint, status } from '../complaint.ts';
+  hasPermissionFlags,
+  parseClientName,
+  parsePermissions,
+  rejectStrayArguments,
+  warnAboutLocalFiles,
+} from '../access/arguments.ts';
+import { changeAccess } from '../access/change.ts';
+import {
+  clientJson,
+  formatClientTable,
+  formatPermissions,
+  listNamedClients,
+} from '../access/clients.ts';
+import { dropOld, generateSecret, renew, unknownClient } from '../access/renew.ts';
+import { CliError, status } from '../cli-error.ts';
 import { jsonLine } from '../output.ts';
 import { forceFlag } from '../shared-flags.ts';
-import type { Verb, VerbContext } from '../verb.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 
-const actions: Readonly<Record<string, (context: VerbContext, text: string) => Promise<void>>> = {
-  add,
-  change,
-  remove,
-  renew,
-  'drop-old': dropOld,
-};
+const actions: Readonly<Record<string, (context: CommandContext, text: string) => Promise<void>>> =
+  {
+    add,
+    change: changeAccess,
+    remove,
+    renew,
+    'drop-old': dropOld,
+  };
 
-export const access: Verb = {
+export const access: Subcommand = {
   name: 'access',
   args: ['[action]', '[client...]'],
   hasActions: true,
@@ -63,28 +69,28 @@ renew {"name", "secret"}; and drop-old {"name", "dropped"}.`,
     const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
     if (action === undefined) {
       const line = `doozer: unknown action "${name}"; use ${Object.keys(actions).join(', ')}, or omit it to list the clients`;
-      throw new Complaint(line, status.usage);
+      throw new CliError(line, status.usage);
     }
-    const takesRights = action === add || action === change;
-    if (takesRights) refuseStray(words);
-    else if (hasRightsGiven(context)) {
+    const takesPermissions = action === add || action === changeAccess;
+    if (takesPermissions) rejectStrayArguments(words);
+    else if (hasPermissionFlags(context)) {
       const line = `doozer: access ${name} takes no -read or -write; use: doozer access change NAME -read GLOB -write GLOB`;
-      throw new Complaint(line, status.usage);
+      throw new CliError(line, status.usage);
     }
     const [text] = words;
     if (text !== undefined && words.length === 1) {
       await action(context, text);
       return status.done;
     }
-    const use = `doozer access ${name} NAME${takesRights ? ' -read GLOB -write GLOB' : ''}`;
-    throw new Complaint(`doozer: wrong number of arguments; use: ${use}`, status.usage);
+    const use = `doozer access ${name} NAME${takesPermissions ? ' -read GLOB -write GLOB' : ''}`;
+    throw new CliError(`doozer: wrong number of arguments; use: ${use}`, status.usage);
   },
 };
 
-async function print({ connect, isJson, note, terminal }: VerbContext): Promise<number> {
-  const clients = await namedClients(await connect());
+async function print({ connect, isJson, note, terminal }: CommandContext): Promise<number> {
+  const clients = await listNamedClients(await connect());
   if (isJson) await terminal.write(clients.map((one) => jsonLine(clientJson(one))).join(''));
-  else if (clients.length > 0) await terminal.write(clientTable(clients, Date.now()));
+  else if (clients.length > 0) await terminal.write(formatClientTable(clients, Date.now()));
   else note(`no clients have been added; see "doozer help access"`);
   for (const { name, secrets, trouble } of clients) {
     if (secrets > 1) {
@@ -94,58 +100,58 @@ async function print({ connect, isJson, note, terminal }: VerbContext): Promise<
     }
     if (trouble !== null) {
       note(
-        `${name} has no permissions because ${accessFolder}/${name} is invalid: ${trouble}; repair it with "doozer access change"`,
+        `${name} has no permissions because ${accessDirectory}/${name} is invalid: ${trouble}; repair it with "doozer access change"`,
       );
     }
   }
   return status.done;
 }
 
-async function add(context: VerbContext, text: string): Promise<void> {
-  const name = nameGiven(text);
-  const { read, write } = rightsGiven(context, name);
-  const { secret, hash } = newSecret(name);
-  const file = `${accessFolder}/${name}`;
+async function add(context: CommandContext, text: string): Promise<void> {
+  const name = parseClientName(text);
+  const { read, write } = parsePermissions(context, name);
+  const { secret, hash } = generateSecret(name);
+  const file = `${accessDirectory}/${name}`;
   const client = await context.connect();
-  const others = await namedClients(client);
+  const others = await listNamedClients(client);
   const { del, get, put, when } = await import('../../client/connect/index.ts');
   const decision = await client.transact({
     compares: [when.absent(file)],
     // Any last-seen record belongs to an earlier client with this name.
     ifTrue: [
       put(file, formatAccess({ read, write, secrets: [hash] })),
-      del(`${seenFolder}/${name}`),
+      del(`${seenDirectory}/${name}`),
     ],
     ifFalse: [get(file)],
   });
   if (!decision.succeeded) {
-    const rights = parseAccess(decision.results[0]?.body ?? new Uint8Array(0));
-    const what = rights === null ? '' : `, and ${rightsText(rights)}`;
-    throw new Complaint(
+    const permissions = parseAccess(decision.results[0]?.body ?? new Uint8Array(0));
+    const what = permissions === null ? '' : `, and ${formatPermissions(permissions)}`;
+    throw new CliError(
       `Error: ${name} already exists${what}; choose another name, or use "doozer access change ${name}"`,
       status.mismatch,
     );
   }
   const { note } = context;
   await context.print(`${secret}\n`, { name, read, write, secret });
-  note(`${name} ${rightsText({ read, write })}`);
-  noteLocalFiles(context);
+  note(`${name} ${formatPermissions({ read, write })}`);
+  warnAboutLocalFiles(context);
   if (others.length === 0) {
     note('this is the first named client, so clients without a secret no longer have access');
   }
   note('the secret will not be shown again; clients pass it as sk= in the URI');
 }
 
-async function remove(context: VerbContext, text: string): Promise<void> {
+async function remove(context: CommandContext, text: string): Promise<void> {
   const client = await context.connect();
-  const names = (await namedClients(client)).map(({ name }) => name);
+  const names = (await listNamedClients(client)).map(({ name }) => name);
   // A manually written file may have an invalid name.
-  const name = names.includes(text) ? text : nameGiven(text);
+  const name = names.includes(text) ? text : parseClientName(text);
   const { del, when } = await import('../../client/connect/index.ts');
-  const file = `${accessFolder}/${name}`;
+  const file = `${accessDirectory}/${name}`;
   const { succeeded } = await client.transact({
     compares: [when.exists(file)],
-    ifTrue: [del(file), del(`${seenFolder}/${name}`)],
+    ifTrue: [del(file), del(`${seenDirectory}/${name}`)],
   });
   if (!succeeded) throw unknownClient(name, names);
   await context.print(`${name} has no right any more\n`, { removed: name });

@@ -1,13 +1,13 @@
-import type { Action } from '../backup/action.ts';
+import type { BackupAction } from '../backup/action.ts';
 import { encrypt } from '../backup/encrypt.ts';
 import { get, put } from '../backup/files.ts';
 import { backupStatus } from '../backup/status.ts';
 import { init, list } from '../backup/store.ts';
-import { Complaint, status } from '../complaint.ts';
+import { CliError, status } from '../cli-error.ts';
 import { atFlag, backupKeyFlag, yesFlag } from '../shared-flags.ts';
-import type { Verb } from '../verb.ts';
+import type { Subcommand } from '../subcommand.ts';
 
-const actions: Readonly<Record<string, Action>> = {
+const actions: Readonly<Record<string, BackupAction>> = {
   init,
   status: backupStatus,
   list,
@@ -18,7 +18,7 @@ const actions: Readonly<Record<string, Action>> = {
 
 const names = Object.keys(actions);
 
-export const backup: Verb = {
+export const backup: Subcommand = {
   name: 'backup',
   args: ['action', '[store]', '[glob]'],
   hasActions: true,
@@ -62,7 +62,7 @@ With -json:
     const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
     if (action === undefined) {
       const line = `doozer: unknown action "${name}"; use one of: ${names.join(', ')}`;
-      throw new Complaint(line, status.usage);
+      throw new CliError(line, status.usage);
     }
     if (args.length !== action.args.length) {
       const use = [
@@ -71,7 +71,7 @@ With -json:
         '[options]',
         ...action.args.map((arg) => arg.toUpperCase()),
       ];
-      throw new Complaint(`doozer: wrong number of arguments; use: ${use.join(' ')}`, status.usage);
+      throw new CliError(`doozer: wrong number of arguments; use: ${use.join(' ')}`, status.usage);
     }
     return action.run(context, args);
   },

@@ -1,21 +1,21 @@
 import { isIP, SocketAddress } from 'node:net';
-import { bytesText, plainAddress, shown } from '../../base/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import { formatByteSize, plainAddress, truncateForMessage } from '../../base/index.ts';
+import { CliError, status } from '../cli-error.ts';
 import { isOn } from '../go-flags.ts';
 import {
-  atAll,
+  type ClientConnection,
   type ClientGroup,
-  type Connected,
-  connectionsOf,
-  groupsOf,
+  groupConnections,
+  onAllNodes,
+  sampleConnections,
 } from '../operators/connections.ts';
-import { columns, spanText } from '../operators/table.ts';
-import type { Verb, VerbContext } from '../verb.ts';
+import { formatElapsed, formatTable } from '../operators/table.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 /** Selects all connections from an address or, with a port, a single one. */
-type From = { readonly address: string; readonly port: number | null };
+type ClientSelector = { readonly address: string; readonly port: number | null };
 
-export const clients: Verb = {
+export const clients: Subcommand = {
   name: 'clients',
   args: ['[address]'],
   flags: [{ name: 'close', value: null, text: 'close the connections instead of listing them' }],
@@ -43,54 +43,58 @@ With -json, each line is {"address", "port", "node", "protocol", "program", "nam
 "requestsPerSecond", "waits", "unsentBytes"}. Without <address>, "connections" and "nodes" replace "port", "node" and
 "requests".`,
   run: async (context, [text = null]) => {
-    const from = text === null ? null : fromOf(text);
+    const from = text === null ? null : parseSelector(text);
     if (isOn(context.flags, 'close')) return close(context, from);
-    const { found, isWhole } = await atAll(context, connectionsOf);
-    const whole = isWhole ? status.done : status.failed;
+    const { found, isWhole } = await onAllNodes(context, sampleConnections);
+    const exitStatus = isWhole ? status.done : status.failed;
     if (from === null) {
-      const groups = groupsOf(found);
+      const groups = groupConnections(found);
       await printAll(context, groups, groupTitles, groupRow);
-      return whole;
+      return exitStatus;
     }
     const chosen = found
       .filter(({ address, port }) => address === from.address && (from.port ?? port) === port)
       .sort((a, b) => b.requestsPerSecond - a.requestsPerSecond || b.openMs - a.openMs);
-    if (chosen.length === 0) return nobody(context, from, whole);
+    if (chosen.length === 0) return reportNoConnections(context, from, exitStatus);
     await printAll(context, chosen, connectionTitles, connectionRow);
-    return whole;
+    return exitStatus;
   },
 };
 
-async function close(context: VerbContext, from: From | null): Promise<number> {
+async function close(context: CommandContext, from: ClientSelector | null): Promise<number> {
   if (from === null) {
-    throw new Complaint('Error: -close needs an address, such as 10.0.0.7 or 10.0.0.7:41234');
+    throw new CliError('Error: -close needs an address, such as 10.0.0.7 or 10.0.0.7:41234');
   }
   const { address, port } = from;
   const options = port === null ? {} : { port };
-  const { found, isWhole } = await atAll(context, (client) =>
+  const { found, isWhole } = await onAllNodes(context, (client) =>
     client.admin.disconnect(address, options),
   );
-  const whole = isWhole ? status.done : status.failed;
-  if (found.length === 0) return nobody(context, from, whole);
+  const exitStatus = isWhole ? status.done : status.failed;
+  if (found.length === 0) return reportNoConnections(context, from, exitStatus);
   const plural = found.length === 1 ? '' : 's';
-  const line = `closed ${found.length} connection${plural} from ${textOf(from)}\n`;
+  const line = `closed ${found.length} connection${plural} from ${formatSelector(from)}\n`;
   await context.print(line, { ...from, closed: found.length });
-  return whole;
+  return exitStatus;
 }
 
-function nobody(context: VerbContext, from: From, whole: number): number {
-  context.note(`doozer: no connections from ${textOf(from)}`);
-  return whole === status.done ? status.not : whole;
+function reportNoConnections(
+  context: CommandContext,
+  from: ClientSelector,
+  exitStatus: number,
+): number {
+  context.note(`doozer: no connections from ${formatSelector(from)}`);
+  return exitStatus === status.done ? status.not : exitStatus;
 }
 
 /** Parses an IP address with an optional port. @throws CliError */
-function fromOf(text: string): From {
+function parseSelector(text: string): ClientSelector {
   const [, bracketed, plain, port] = /^(?:\[(.*)\]|([^:]*)):([0-9]{1,5})$/.exec(text) ?? [];
   const host = bracketed ?? plain ?? text.replace(/^\[(.*)\]$/, '$1');
   const family = isIP(host);
   if (family === 0 || Number(port ?? 0) > 65_535) {
-    throw new Complaint(
-      `Error: invalid client address "${shown(text)}": expected an IP address, such as 10.0.0.7 or 10.0.0.7:41234`,
+    throw new CliError(
+      `Error: invalid client address "${truncateForMessage(text)}": expected an IP address, such as 10.0.0.7 or 10.0.0.7:41234`,
     );
   }
   // An IPv6 address has many spellings, so convert it to the one that the nodes use.
@@ -98,18 +102,18 @@ function fromOf(text: string): From {
   return { address: plainAddress(address), port: port === undefined ? null : Number(port) };
 }
 
-const textOf = ({ address, port }: From): string => {
+const formatSelector = ({ address, port }: ClientSelector): string => {
   if (port === null) return address;
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 };
 
-async function printAll<T extends ClientGroup | Connected>(
-  context: VerbContext,
+async function printAll<T extends ClientGroup | ClientConnection>(
+  context: CommandContext,
   all: readonly T[],
   titles: readonly string[],
   row: (one: T) => readonly string[],
 ): Promise<void> {
-  if (!context.isJson) return context.print(columns([titles, ...all.map(row)]), null);
+  if (!context.isJson) return context.print(formatTable([titles, ...all.map(row)]), null);
   for (const one of all) await context.print('', { ...one });
 }
 
@@ -117,20 +121,24 @@ const common = ['REQUESTS/S', 'WAITS', 'UNSENT', 'OPEN', 'SECRET', 'PROTOCOL', '
 const groupTitles = ['ADDRESS', 'CONNECTIONS', ...common];
 const connectionTitles = ['FROM', 'NODE', ...common];
 
-const groupRow = (it: ClientGroup): string[] => [
-  it.address,
-  String(it.connections),
-  ...commonCells(it),
+const groupRow = (row: ClientGroup): string[] => [
+  row.address,
+  String(row.connections),
+  ...commonCells(row),
 ];
 
-const connectionRow = (it: Connected): string[] => [textOf(it), it.node, ...commonCells(it)];
+const connectionRow = (row: ClientConnection): string[] => [
+  formatSelector(row),
+  row.node,
+  ...commonCells(row),
+];
 
-const commonCells = (it: ClientGroup | Connected): string[] => [
-  it.requestsPerSecond.toFixed(it.requestsPerSecond < 10 ? 1 : 0),
-  String(it.waits),
-  bytesText(it.unsentBytes),
-  spanText(it.openMs),
-  it.name || '-',
-  it.protocol || '-',
-  it.program || '-',
+const commonCells = (row: ClientGroup | ClientConnection): string[] => [
+  row.requestsPerSecond.toFixed(row.requestsPerSecond < 10 ? 1 : 0),
+  String(row.waits),
+  formatByteSize(row.unsentBytes),
+  formatElapsed(row.openMs),
+  row.name || '-',
+  row.protocol || '-',
+  row.program || '-',
 ];

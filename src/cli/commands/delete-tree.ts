@@ -1,16 +1,16 @@
 // `del -recursive`: deletes a directory tree.
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import { CliError, status } from '../cli-error.ts';
 import { isOn } from '../go-flags.ts';
-import { pathArgument } from '../path-argument.ts';
-import { showing } from '../progress.ts';
-import type { VerbContext } from '../verb.ts';
+import { checkPathArgument } from '../path-argument.ts';
+import { withProgress } from '../progress.ts';
+import type { CommandContext } from '../subcommand.ts';
 
-type Seen = { readonly path: string; readonly revision: number };
+type ListedFile = { readonly path: string; readonly revision: number };
 
 /** The maximum number of concurrently changed files that the error message lists. */
-const namedMax = 10;
+const reportedPathsMax = 10;
 /**
  * The maximum number of consecutive listings that may lose their revision without returning a file.
  */
@@ -21,41 +21,44 @@ const attemptsMax = 5;
  * may be newer than `guard`.
  */
 export async function deleteTree(
-  context: VerbContext,
+  context: CommandContext,
   given: string,
   guard: number,
 ): Promise<number> {
   const { note, print } = context;
-  const path = pathArgument(given).replace(/(?<=.)\/+$/, '');
+  const path = checkPathArgument(given).replace(/(?<=.)\/+$/, '');
   if (/^\/ctl(\/|$)/.test(path)) {
-    throw new Complaint(
+    throw new CliError(
       `Error: ${path} is managed by the cluster; delete its files one by one, without -recursive`,
     );
   }
   const client = await context.connect();
-  const seen = await showing(context.terminal, (show) =>
-    filesAt(client, path, (count) => show(() => `${count} files found`)),
+  const listed = await withProgress(context.terminal, (show) =>
+    listFiles(client, path, (count) => show(() => `${count} files found`)),
   );
-  const newer = guard === -1 ? undefined : seen.find(({ revision }) => revision > guard);
+  const newer = guard === -1 ? undefined : listed.find(({ revision }) => revision > guard);
   if (newer !== undefined) {
-    throw new Complaint(
+    throw new CliError(
       `Error: ${newer.path} was written at revision ${newer.revision}, after ${guard}; nothing was deleted (REV_MISMATCH)`,
       status.mismatch,
     );
   }
-  if (seen.length === 0) {
+  if (listed.length === 0) {
     note(`doozer: no files at ${path}`);
     return status.done;
   }
-  await confirm(context, path, seen.length);
-  const changed = await deleteAll(context, client, seen);
-  const deleted = seen.length - changed.length;
+  await confirm(context, path, listed.length);
+  const changed = await deleteAll(context, client, listed);
+  const deleted = listed.length - changed.length;
   await print('', { path, deleted, changed });
-  note(`doozer: ${counted(deleted)} deleted; "doozer history ${path}" shows how to restore them`);
-  const more = changed.length > namedMax ? ` and ${changed.length - namedMax} more` : '';
+  note(
+    `doozer: ${formatFileCount(deleted)} deleted; "doozer history ${path}" shows how to restore them`,
+  );
+  const more =
+    changed.length > reportedPathsMax ? ` and ${changed.length - reportedPathsMax} more` : '';
   if (changed.length > 0) {
     note(
-      `doozer: not deleted because of a concurrent write: ${changed.slice(0, namedMax).join(', ')}${more}`,
+      `doozer: not deleted because of a concurrent write: ${changed.slice(0, reportedPathsMax).join(', ')}${more}`,
     );
     return status.mismatch;
   }
@@ -66,21 +69,21 @@ export async function deleteTree(
   return status.mismatch;
 }
 
-const counted = (count: number): string => `${count} file${count === 1 ? '' : 's'}`;
+const formatFileCount = (count: number): string => `${count} file${count === 1 ? '' : 's'}`;
 
 /**
  * Lists the files at and below `path`, except the cluster's own. If the listing loses its revision, it
  * resumes at a later one: each file is deleted under its own guard, so they need no common revision.
  */
-async function filesAt(
+async function listFiles(
   client: Client,
   path: string,
-  found: (count: number) => void,
-): Promise<Seen[]> {
+  onProgress: (count: number) => void,
+): Promise<ListedFile[]> {
   const top = await client.stat(path);
   if (top === null) return [];
   if (top.kind === 'file') return [{ path, revision: top.revision }];
-  const seen: Seen[] = [];
+  const listed: ListedFile[] = [];
   let after: string | undefined;
   for (let attempts = 1; ; attempts++) {
     try {
@@ -89,11 +92,11 @@ async function filesAt(
         attempts = 0;
         if (file.path.startsWith('/ctl/')) continue;
         // Keep only the path and the revision, so that the values can be garbage-collected.
-        seen.push({ path: file.path, revision: file.revision });
-        found(seen.length);
-        if (seen.length > limits.deletedTogetherMax) throw tooMany(path);
+        listed.push({ path: file.path, revision: file.revision });
+        onProgress(listed.length);
+        if (listed.length > limits.deletedTogetherMax) throw tooMany(path);
       }
-      return seen;
+      return listed;
     } catch (error) {
       const isLost = error instanceof ClusterError && error.code === 'ERR_COMPACTED';
       if (!isLost || attempts >= attemptsMax) throw error;
@@ -101,14 +104,14 @@ async function filesAt(
   }
 }
 
-const tooMany = (path: string): Complaint =>
-  new Complaint(
+const tooMany = (path: string): CliError =>
+  new CliError(
     `Error: ${path} has more than ${limits.deletedTogetherMax} files; delete its subdirectories one at a time`,
   );
 
 /** @throws CliError if the user declines, or if there is no terminal and -yes was not given. */
 async function confirm(
-  { flags, terminal }: VerbContext,
+  { flags, terminal }: CommandContext,
   path: string,
   count: number,
 ): Promise<void> {
@@ -116,12 +119,12 @@ async function confirm(
   const parts = Math.ceil(count / limits.transactionOperationsMax);
   const how = parts === 1 ? '' : `, in ${parts} steps`;
   if (terminal.ask === undefined) {
-    throw new Complaint(
-      `Error: ${counted(count)} at ${path} would be deleted${how}, and there is no terminal to confirm this; add -yes`,
+    throw new CliError(
+      `Error: ${formatFileCount(count)} at ${path} would be deleted${how}, and there is no terminal to confirm this; add -yes`,
     );
   }
-  const answer = await terminal.ask(`Delete ${counted(count)} at ${path}${how}? [y/N] `);
-  if (!/^y(es)?$/i.test(answer.trim())) throw new Complaint('doozer: nothing was deleted');
+  const answer = await terminal.ask(`Delete ${formatFileCount(count)} at ${path}${how}? [y/N] `);
+  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('doozer: nothing was deleted');
 }
 
 /**
@@ -129,32 +132,32 @@ async function confirm(
  * they changed.
  */
 async function deleteAll(
-  { note, terminal }: VerbContext,
+  { note, terminal }: CommandContext,
   client: Client,
-  seen: readonly Seen[],
+  listed: readonly ListedFile[],
 ): Promise<string[]> {
   const size = limits.transactionOperationsMax;
   const changed: string[] = [];
   let done = 0;
   try {
-    await showing(terminal, async (show) => {
-      for (; done < seen.length; done += size) {
-        changed.push(...(await deletePart(client, seen.slice(done, done + size))));
-        show(() => `${done} of ${seen.length} files deleted`);
+    await withProgress(terminal, async (show) => {
+      for (; done < listed.length; done += size) {
+        changed.push(...(await deleteBatch(client, listed.slice(done, done + size))));
+        show(() => `${done} of ${listed.length} files deleted`);
       }
     });
   } catch (error) {
     if (done > 0)
-      note(`doozer: ${done} of ${counted(seen.length)} were deleted before this error:`);
+      note(`doozer: ${done} of ${formatFileCount(listed.length)} were deleted before this error:`);
     throw error;
   }
   return changed;
 }
 
-async function deletePart(client: Client, part: readonly Seen[]): Promise<string[]> {
+async function deleteBatch(client: Client, batch: readonly ListedFile[]): Promise<string[]> {
   const { del } = await import('../../client/connect/index.ts');
   const changed: string[] = [];
-  let left = part;
+  let left = batch;
   while (left.length > 0) {
     try {
       await client.transact({
@@ -163,7 +166,7 @@ async function deletePart(client: Client, part: readonly Seen[]): Promise<string
       break;
     } catch (error) {
       if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') throw error;
-      const newer = await newerOf(client, left);
+      const newer = await findChangedPaths(client, left);
       if (newer.size === 0) throw error;
       changed.push(...newer);
       left = left.filter(({ path }) => !newer.has(path));
@@ -172,7 +175,10 @@ async function deletePart(client: Client, part: readonly Seen[]): Promise<string
   return changed;
 }
 
-async function newerOf(client: Client, files: readonly Seen[]): Promise<ReadonlySet<string>> {
+async function findChangedPaths(
+  client: Client,
+  files: readonly ListedFile[],
+): Promise<ReadonlySet<string>> {
   const newer = new Set<string>();
   for (const { path, revision } of files) {
     const now = await client.stat(path);

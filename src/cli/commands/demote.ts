@@ -1,19 +1,19 @@
-import { Complaint, status } from '../complaint.ts';
+import { CliError, status } from '../cli-error.ts';
 import {
   checkQuorum,
+  findMember,
+  getLeaderView,
+  getVoters,
   isVoterIn,
-  leadersView,
-  memberNamed,
   printChange,
   slotsFolder,
   targetHelp,
-  votersOf,
   waitUntil,
 } from '../operators/members.ts';
 import { forceFlag, timeoutFlag } from '../shared-flags.ts';
-import type { Verb } from '../verb.ts';
+import type { Subcommand } from '../subcommand.ts';
 
-export const demote: Verb = {
+export const demote: Subcommand = {
   name: 'demote',
   args: ['node'],
   flags: [timeoutFlag, forceFlag],
@@ -28,20 +28,20 @@ reject the change.
 ${targetHelp}
 With -json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.`,
   run: async (context, [text = '']) => {
-    const before = await leadersView(context);
-    const target = memberNamed(text, before.members, ({ part }) => part === 'voter');
+    const before = await getLeaderView(context);
+    const target = findMember(text, before.members, ({ part }) => part === 'voter');
     const { address, id, slot } = target;
-    if (target.part !== 'voter') throw new Complaint(`Error: ${id} is not a voter`, status.not);
+    if (target.part !== 'voter') throw new CliError(`Error: ${id} is not a voter`, status.not);
     if (slot === null) {
-      throw new Complaint(`Error: ${id} has no slot, so it is already being demoted`);
+      throw new CliError(`Error: ${id} has no slot, so it is already being demoted`);
     }
-    const staying = votersOf(before).filter((voter) => voter.id !== id);
+    const staying = getVoters(before).filter((voter) => voter.id !== id);
     checkQuorum(`demote ${id}`, staying, context.isForced);
     const client = await context.connect();
     const path = `${slotsFolder}/${slot}`;
     const held = await client.get(path);
     if (held === null || Buffer.from(held.body).toString() !== id) {
-      throw new Complaint(`Error: slot ${slot} is no longer held by ${id}; try again`);
+      throw new CliError(`Error: slot ${slot} is no longer held by ${id}; try again`);
     }
     await client.delete(path, held.revision);
     const after = await waitUntil(

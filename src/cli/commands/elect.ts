@@ -1,11 +1,11 @@
-import { status } from '../complaint.ts';
+import { status } from '../cli-error.ts';
 import { lastGiven } from '../go-flags.ts';
-import { folderOf, holdHelp, runUnder, whoAmI } from '../hold.ts';
+import { describeThisProcess, holdHelp, resolveHoldDirectory, runWithHold } from '../hold.ts';
 import { bytesField } from '../output.ts';
 import { graceFlag, lengthFlag, timeoutFlag } from '../shared-flags.ts';
-import type { Verb, VerbContext } from '../verb.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 
-export const elect: Verb = {
+export const elect: Subcommand = {
   name: 'elect',
   args: ['name', '[program...]'],
   usage: '<name> [-- <program> [args]]',
@@ -37,10 +37,10 @@ The program's environment contains:
 
 ${holdHelp.replace('as above', 'as "doozer help lock" shows')}`,
   run: async (context, [name = '', ...words]) => {
-    const folder = folderOf(name, '/election');
+    const folder = resolveHoldDirectory(name, '/election');
     if (words.length === 0) return printLeader(context, folder);
-    const value = lastGiven(context.flags, 'value') ?? whoAmI();
-    return runUnder(context, words, {
+    const value = lastGiven(context.flags, 'value') ?? describeThisProcess();
+    return runWithHold(context, words, {
       verb: 'elect',
       name: `leadership "${folder}"`,
       prefix: 'DOOZER_LEADER',
@@ -50,7 +50,10 @@ ${holdHelp.replace('as above', 'as "doozer help lock" shows')}`,
   },
 };
 
-async function printLeader({ connect, note, print }: VerbContext, folder: string): Promise<number> {
+async function printLeader(
+  { connect, note, print }: CommandContext,
+  folder: string,
+): Promise<number> {
   const client = await connect();
   const leader = await client.leader(folder);
   if (leader === null) {

@@ -2,16 +2,16 @@ import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { writtenByField } from '../../protocol/native/index.ts';
 import { type Json, jsonLine } from '../output.ts';
-import { canBe, slashHint } from '../path-argument.ts';
-import { showing } from '../progress.ts';
+import { isAbsolutePath, slashHint } from '../path-argument.ts';
+import { withProgress } from '../progress.ts';
 import { byHelp } from '../records.ts';
 import { revisionFlag } from '../shared-flags.ts';
-import type { Verb } from '../verb.ts';
+import type { Subcommand } from '../subcommand.ts';
 
 /** The number of lines that are buffered for one write. */
-const linesTogether = 256;
+const linesPerWrite = 256;
 
-export const find: Verb = {
+export const find: Subcommand = {
   name: 'find',
   args: ['path'],
   flags: [revisionFlag],
@@ -36,11 +36,11 @@ ${byHelp}`,
     // No progress line is needed when the list itself goes to the terminal.
     const screen = terminal.isForPeople === true ? {} : terminal;
     try {
-      await showing(screen, async (show) => {
-        for await (const found of tree(client, path, at)) {
-          lines.push(isJson ? jsonLine(found) : `${found.path}\n`);
+      await withProgress(screen, async (show) => {
+        for await (const entry of walkTree(client, path, at)) {
+          lines.push(isJson ? jsonLine(entry) : `${entry.path}\n`);
           count++;
-          if (lines.length >= linesTogether) await print();
+          if (lines.length >= linesPerWrite) await print();
           show(() => `${count} found`);
         }
       });
@@ -56,31 +56,35 @@ ${byHelp}`,
   },
 };
 
-type Found = { readonly path: string; readonly [key: string]: Json };
+type TreeEntry = { readonly path: string; readonly [key: string]: Json };
 
 /**
  * Yields `path` and everything below it. Directories are not stored, so they are derived from the
  * file paths.
  */
-async function* tree(client: Client, path: string, revision: number): AsyncGenerator<Found> {
-  const found = canBe(path) ? await client.stat(path, { revision }) : null;
-  if (found === null)
+async function* walkTree(
+  client: Client,
+  path: string,
+  revision: number,
+): AsyncGenerator<TreeEntry> {
+  const entry = isAbsolutePath(path) ? await client.stat(path, { revision }) : null;
+  if (entry === null)
     throw new ClusterError('ERR_NO_ENTRY', `"${path}" does not exist${slashHint(path)}`);
-  if (found.kind === 'file') {
-    const { by, kind, revision: last, size } = found;
+  if (entry.kind === 'file') {
+    const { by, kind, revision: last, size } = entry;
     return yield { path, kind, revision: last, size, ...writtenByField(by) };
   }
   yield { path, kind: 'directory' };
   const folder = path === '/' ? '' : path;
-  let above = '';
+  let previousPath = '';
   for await (const file of client.walk(`${folder}/**`, { revision })) {
     const directories = file.path.split('/').slice(0, -1);
     for (let depth = folder.split('/').length; depth < directories.length; depth++) {
       const directory = directories.slice(0, depth + 1).join('/');
       // The walk is depth-first, so a directory is new unless it contains the previous file.
-      if (!above.startsWith(`${directory}/`)) yield { path: directory, kind: 'directory' };
+      if (!previousPath.startsWith(`${directory}/`)) yield { path: directory, kind: 'directory' };
     }
-    above = file.path;
+    previousPath = file.path;
     const { body, by, path: at, revision: last } = file;
     yield { path: at, kind: 'file', revision: last, size: body.length, ...writtenByField(by) };
   }

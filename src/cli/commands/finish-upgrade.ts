@@ -1,6 +1,6 @@
-import type { Verb } from '../verb.ts';
+import type { Subcommand } from '../subcommand.ts';
 
-export const finishUpgrade: Verb = {
+export const finishUpgrade: Subcommand = {
   name: 'finish-upgrade',
   args: [],
   summary: "enable a new release's behaviour once all nodes run it",

@@ -1,14 +1,14 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { ClusterError } from '../../base/index.ts';
-import { whyNoName } from '../../core/services/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import { checkServiceName } from '../../core/services/index.ts';
+import { CliError, status } from '../cli-error.ts';
 import { allGiven, lastGiven } from '../go-flags.ts';
 import { adminFlag } from '../shared-flags.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
-import type { Verb, VerbContext } from '../verb.ts';
 
-export const gateway: Verb = {
+export const gateway: Subcommand = {
   name: 'gateway',
   args: [],
   flags: [
@@ -68,19 +68,19 @@ TCP load balancer or NAT, where all clients look private, use -implicit none.`,
     const running = await startGateway({
       cluster: await connectOptions(),
       http: allGiven(flags, 'l'),
-      tls: tlsGiven(flags),
+      tls: parseTlsFlags(flags),
       trusted: allGiven(flags, 'trust'),
       implicit: allGiven(flags, 'implicit'),
       dns: allGiven(flags, 'dns'),
-      tableFile: lastGiven(flags, 'table') ?? usualTable(terminal.env),
+      tableFile: lastGiven(flags, 'table') ?? defaultTableFile(terminal.env),
       admin,
       adminFallback: lastGiven(flags, 'admin') === null,
-      domain: domainGiven(lastGiven(flags, 'domain') ?? 'doozer'),
+      domain: parseDomain(lastGiven(flags, 'domain') ?? 'doozer'),
       logForm: process.stderr.isTTY ? 'pretty' : 'json',
     }).catch((error: unknown) => {
       // Report a bad address or certificate like any other command-line error.
       if (!(error instanceof ClusterError)) throw error;
-      throw new Complaint(`Error: ${error.message}`);
+      throw new CliError(`Error: ${error.message}`);
     });
     await new Promise<void>((resolve) => {
       terminal.takeSignals((signal) => {
@@ -93,7 +93,7 @@ TCP load balancer or NAT, where all clients look private, use -implicit none.`,
   },
 };
 
-function tlsGiven(flags: VerbContext['flags']) {
+function parseTlsFlags(flags: CommandContext['flags']) {
   const places = allGiven(flags, 'tls');
   const [certFiles, keyFiles] = [allGiven(flags, 'tlscert'), allGiven(flags, 'tlskey')];
   if (places.length + certFiles.length + keyFiles.length === 0) return null;
@@ -102,10 +102,10 @@ function tlsGiven(flags: VerbContext['flags']) {
     keyFile: keyFiles[i] ?? keyFiles[0] ?? '',
   }));
   if (places.length === 0 || !first?.certFile || !first.keyFile) {
-    throw new Complaint('Error: -tls, -tlscert and -tlskey must be given together', status.usage);
+    throw new CliError('Error: -tls, -tlscert and -tlskey must be given together', status.usage);
   }
   if (keyFiles.length !== 1 && keyFiles.length !== certFiles.length) {
-    throw new Complaint(
+    throw new CliError(
       `Error: got ${certFiles.length} -tlscert and ${keyFiles.length} -tlskey; give one key for each certificate, in the same order, or one key for all`,
       status.usage,
     );
@@ -113,7 +113,10 @@ function tlsGiven(flags: VerbContext['flags']) {
   return { places, certificates: [first, ...others] as const };
 }
 
-function usualTable({ STATE_DIRECTORY: ofUnit, XDG_STATE_HOME: ofUser }: Terminal['env']): string {
+function defaultTableFile({
+  STATE_DIRECTORY: ofUnit,
+  XDG_STATE_HOME: ofUser,
+}: Terminal['env']): string {
   // systemd separates multiple directories with colons.
   const folder = ofUnit ? ofUnit.split(':', 1)[0] : null;
   return join(
@@ -125,10 +128,10 @@ function usualTable({ STATE_DIRECTORY: ofUnit, XDG_STATE_HOME: ofUser }: Termina
 /** Leaves room for instance names below the domain within the length limit of DNS names. */
 const domainCharactersMax = 100;
 
-function domainGiven(text: string): string {
+function parseDomain(text: string): string {
   const domain = text.toLowerCase().replace(/^\.|\.$/g, '');
-  const isDomain = domain.split('.').every((part) => whyNoName(part) === null);
+  const isDomain = domain.split('.').every((part) => checkServiceName(part) === null);
   if (isDomain && domain.length <= domainCharactersMax) return domain;
-  const wanted = `expected a domain of at most ${domainCharactersMax} characters, such as doozer or cluster.example`;
-  throw new Complaint(`Error: -domain ${JSON.stringify(text)}: ${wanted}`);
+  const expected = `expected a domain of at most ${domainCharactersMax} characters, such as doozer or cluster.example`;
+  throw new CliError(`Error: -domain ${JSON.stringify(text)}: ${expected}`);
 }

@@ -1,6 +1,6 @@
-import type { Verb } from '../verb.ts';
+import type { Subcommand } from '../subcommand.ts';
 
-export const help: Verb = {
+export const help: Subcommand = {
   name: 'help',
   args: ['[command]'],
   summary: 'show help for a command',

@@ -1,17 +1,17 @@
 import type { Event } from '../../client/index.ts';
-import { timeText } from '../../protocol/native/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import { formatTimestamp } from '../../protocol/native/index.ts';
+import { CliError, status } from '../cli-error.ts';
 import { allGiven, lastGiven } from '../go-flags.ts';
-import { oldestOf, timeAt } from '../known-history.ts';
-import { columns, spanText } from '../operators/table.ts';
-import { pathArgument } from '../path-argument.ts';
+import { formatElapsed, formatTable } from '../operators/table.ts';
+import { checkPathArgument } from '../path-argument.ts';
 import { byHelp, recordJson } from '../records.ts';
+import { findOldestRevision, timeAt } from '../retained-history.ts';
 import { atFlag } from '../shared-flags.ts';
-import type { Verb, VerbContext } from '../verb.ts';
-import { parseWhen, whenWanted } from '../when.ts';
-import { printAsItWas } from './as-it-was.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { expectedTimeFormats, parseWhen } from '../when.ts';
+import { printPastFiles } from './history-at.ts';
 
-export const history: Verb = {
+export const history: Subcommand = {
   name: 'history',
   args: ['path'],
   flags: [
@@ -46,36 +46,38 @@ With -json, prints one line per change, in the format of "doozer watch".
 ${byHelp}`,
   run: async (context, [given = '']) => {
     const { connect, isJson, note, print } = context;
-    const path = pathArgument(given);
+    const path = checkPathArgument(given);
     const at = lastGiven(context.flags, 'at');
-    if (at !== null) return printAsItWas(context, path, at);
-    const isChosen = choiceOf(context);
+    if (at !== null) return printPastFiles(context, path, at);
+    const matchesFilter = createEventFilter(context);
     const client = await connect();
     const to = await client.rev();
-    const from = to === 0 ? 1 : await oldestOf(client);
+    const from = to === 0 ? 1 : await findOldestRevision(client);
     const isGlob = /[*?]/.test(path);
     const root = path.replace(/\/+$/, '');
-    const isWanted = (event: Event): boolean =>
+    const matchesPath = (event: Event): boolean =>
       event.kind !== 'nop' && (isGlob || event.path === root || event.path.startsWith(`${root}/`));
     const rows: string[][] = [];
     let count = 0;
     const deleted: Event[] = [];
     for await (const event of client.watch(isGlob ? path : `${root || '/'}**`, { from, to })) {
-      if (!isWanted(event) || !isChosen(event)) continue;
+      if (!matchesPath(event) || !matchesFilter(event)) continue;
       count++;
       if (event.kind === 'delete') deleted.push(event);
       else deleted.length = 0;
       if (isJson) await print('', recordJson(event));
-      else rows.push(rowOf(event));
+      else rows.push(toRow(event));
     }
-    if (!isJson) await print(columns(rows), null);
+    if (!isJson) await print(formatTable(rows), null);
     if (count === 0) note(`doozer: no matching changes to ${path} in the retained history`);
-    const way = wayBack(isGlob ? path : root, deleted);
-    if (way !== null) note(`doozer: to restore it, run: ${way}`);
+    const command = restoreCommand(isGlob ? path : root, deleted);
+    if (command !== null) note(`doozer: to restore it, run: ${command}`);
     if (from > 1) {
       const sinceMs = await timeAt(client, from, to);
       const when =
-        sinceMs === null ? '' : `: ${spanText(Date.now() - sinceMs)} ago, at ${timeText(sinceMs)}`;
+        sinceMs === null
+          ? ''
+          : `: ${formatElapsed(Date.now() - sinceMs)} ago, at ${formatTimestamp(sinceMs)}`;
       note(`doozer: the retained history starts at revision ${from}${when}`);
     }
     return status.done;
@@ -86,7 +88,7 @@ ${byHelp}`,
  * Returns the command that restores the most recently deleted files, given their delete events, or
  * `null`.
  */
-function wayBack(path: string, deleted: readonly Event[]): string | null {
+function restoreCommand(path: string, deleted: readonly Event[]): string | null {
   const [first] = deleted;
   // The cluster itself deletes only leased files, such as locks and service instances, which should
   // not be restored.
@@ -100,29 +102,29 @@ function wayBack(path: string, deleted: readonly Event[]): string | null {
 }
 
 /** Creates the filter for -by and -since. */
-function choiceOf({ flags }: VerbContext): (event: Event) => boolean {
+function createEventFilter({ flags }: CommandContext): (event: Event) => boolean {
   const names = allGiven(flags, 'by');
   const since = lastGiven(flags, 'since');
-  const sinceMs = since === null ? 0 : timeOf(since);
+  const sinceMs = since === null ? 0 : parseSince(since);
   // The cluster's own changes have no timestamp, so they count as being as recent as the change
   // before them.
-  let isLate = since === null;
+  let isRecent = since === null;
   return ({ by }) => {
-    isLate ||= (by?.time ?? 0) >= sinceMs;
+    isRecent ||= (by?.time ?? 0) >= sinceMs;
     return (
-      isLate && (names.length === 0 || names.some((it) => it === by?.name || it === by?.address))
+      isRecent && (names.length === 0 || names.some((it) => it === by?.name || it === by?.address))
     );
   };
 }
 
-function timeOf(text: string): number {
+function parseSince(text: string): number {
   const ms = parseWhen(text);
   if (ms !== null) return ms;
-  throw new Complaint(`Error: invalid -since "${text}": expected ${whenWanted}`);
+  throw new CliError(`Error: invalid -since "${text}": expected ${expectedTimeFormats}`);
 }
 
-const rowOf = ({ body, by, kind, path, revision }: Event): string[] => [
-  by ? timeText(by.time) : '-',
+const toRow = ({ body, by, kind, path, revision }: Event): string[] => [
+  by ? formatTimestamp(by.time) : '-',
   String(revision),
   kind === 'set' ? `written, ${body.length} bytes` : 'deleted',
   path,

@@ -1,19 +1,19 @@
-import { keyForms, limits, shown } from '../../base/index.ts';
+import { keyForms, limits, truncateForMessage } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
-import { heldKeysFile, keysFolder } from '../../core/paths/index.ts';
-import { leftIn, nextKeyOf, parseKeySpace } from '../../protocol/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import { heldKeysFile, keysDirectory } from '../../core/paths/index.ts';
+import { parseKeySpace, peekNextKey, remainingKeys } from '../../protocol/index.ts';
+import { CliError, status } from '../cli-error.ts';
 import { isOn, lastGiven } from '../go-flags.ts';
-import { numberOf, numberValidator } from '../numbers.ts';
-import { columns } from '../operators/table.ts';
+import { getNumberFlag, numberValidator } from '../numbers.ts';
+import { formatTable } from '../operators/table.ts';
 import { type Json, jsonLine } from '../output.ts';
 import { startFlag } from '../shared-flags.ts';
-import type { Verb, VerbContext } from '../verb.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 /** The number of keys that are buffered for one write. */
-const linesAtOnce = 10_000;
+const linesPerWrite = 10_000;
 
-export const keys: Verb = {
+export const keys: Subcommand = {
   name: 'keys',
   args: ['[space]'],
   flags: [
@@ -67,14 +67,14 @@ With -json: {"keys": [KEY, ...]}; with -status, {"space", "form", "sets", "next"
   run: async (context, [space]) => {
     const { flags } = context;
     if (space === undefined || isOn(flags, 'status')) return print(context, space);
-    const [begin, count] = [numberOf(flags, 'begin'), numberOf(flags, 'n')];
+    const [begin, count] = [getNumberFlag(flags, 'begin'), getNumberFlag(flags, 'n')];
     const { keysOfSetMax: max } = limits;
     if (count !== null && (count < 1 || count > max)) {
-      const way = count < 1 ? '' : '; for more, run the command several times';
-      throw new Complaint(`Error: -n must be from 1 to ${max}, not ${count}${way}`);
+      const hint = count < 1 ? '' : '; for more, run the command several times';
+      throw new CliError(`Error: -n must be from 1 to ${max}, not ${count}${hint}`);
     }
     const client = await context.connect();
-    const from = client.keys(space, optionsOf(flags));
+    const from = client.keys(space, parseSpaceOptions(flags));
     if (begin !== null) {
       await from.begin(begin);
       if (count === null) {
@@ -84,20 +84,20 @@ With -json: {"keys": [KEY, ...]}; with -status, {"space", "form", "sets", "next"
     }
     const taken = await from.take(count ?? 1);
     if (context.isJson) await context.terminal.write(jsonLine({ keys: taken }));
-    for (let at = 0; at < taken.length && !context.isJson; at += linesAtOnce) {
-      await context.terminal.write(`${taken.slice(at, at + linesAtOnce).join('\n')}\n`);
+    for (let at = 0; at < taken.length && !context.isJson; at += linesPerWrite) {
+      await context.terminal.write(`${taken.slice(at, at + linesPerWrite).join('\n')}\n`);
     }
     return status.done;
   },
 };
 
-function optionsOf(flags: VerbContext['flags']) {
+function parseSpaceOptions(flags: CommandContext['flags']) {
   const text = lastGiven(flags, 'form');
-  const [skip, start] = [numberOf(flags, 'skip'), numberOf(flags, 'start')];
+  const [skip, start] = [getNumberFlag(flags, 'skip'), getNumberFlag(flags, 'start')];
   const form = keyForms.find((known) => known === text);
   if (text !== null && form === undefined) {
-    throw new Complaint(
-      `Error: invalid -form "${shown(text)}": expected one of ${keyForms.join(', ')}`,
+    throw new CliError(
+      `Error: invalid -form "${truncateForMessage(text)}": expected one of ${keyForms.join(', ')}`,
     );
   }
   return {
@@ -107,7 +107,7 @@ function optionsOf(flags: VerbContext['flags']) {
   };
 }
 
-type Space = {
+type KeySpaceStatus = {
   readonly space: string;
   readonly form: string;
   readonly sets: number;
@@ -117,43 +117,43 @@ type Space = {
   readonly held: boolean;
 };
 
-async function print(context: VerbContext, wanted: string | undefined): Promise<number> {
-  const all = await spacesOf(await context.connect());
-  const spaces = all.filter(({ space }) => wanted === undefined || space === wanted);
+async function print(context: CommandContext, name: string | undefined): Promise<number> {
+  const all = await listSpaces(await context.connect());
+  const spaces = all.filter(({ space }) => name === undefined || space === name);
   if (context.isJson) {
     await context.terminal.write(spaces.map((one): string => jsonLine(one as Json)).join(''));
-  } else if (spaces.length > 0) await context.terminal.write(tableOf(spaces));
+  } else if (spaces.length > 0) await context.terminal.write(formatSpaceTable(spaces));
   if (spaces.length > 0) return status.done;
   const names = all.map(({ space }) => space).join(', ');
-  if (wanted === undefined) context.note('there are no key spaces; see "doozer help keys"');
+  if (name === undefined) context.note('there are no key spaces; see "doozer help keys"');
   else
     context.note(
-      `there is no key space ${shown(wanted)}${names && `; existing spaces: ${shown(names)}`}`,
+      `there is no key space ${truncateForMessage(name)}${names && `; existing spaces: ${truncateForMessage(names)}`}`,
     );
-  return wanted === undefined ? status.done : status.not;
+  return name === undefined ? status.done : status.not;
 }
 
-async function spacesOf(client: Client): Promise<Space[]> {
+async function listSpaces(client: Client): Promise<KeySpaceStatus[]> {
   const files: WalkedFile[] = [];
-  for await (const file of client.walk(`${keysFolder}/*`)) files.push(file);
+  for await (const file of client.walk(`${keysDirectory}/*`)) files.push(file);
   const heldAt = files.find(({ path }) => path === heldKeysFile)?.revision ?? 0;
-  return files.flatMap(({ body, path, revision }): Space[] => {
+  return files.flatMap(({ body, path, revision }): KeySpaceStatus[] => {
     const space = parseKeySpace(body);
     if (space === null) return [];
     const { form, sets } = space;
-    const left = leftIn(space);
+    const left = remainingKeys(space);
     const isCounted = Number.isFinite(left);
     return [
       {
-        ...{ space: path.slice(keysFolder.length + 1), form, sets, next: nextKeyOf(space) },
+        ...{ space: path.slice(keysDirectory.length + 1), form, sets, next: peekNextKey(space) },
         ...{ left: isCounted ? left : null, held: isCounted && revision < heldAt },
       },
     ];
   });
 }
 
-const tableOf = (spaces: readonly Space[]): string =>
-  columns([
+const formatSpaceTable = (spaces: readonly KeySpaceStatus[]): string =>
+  formatTable([
     ['SPACE', 'FORM', 'SETS', 'NEXT', 'LEFT'],
     ...spaces.map(({ form, held, left, next, sets, space }) => [
       ...[space, form, String(sets), held ? 'held' : String(next ?? '-')],

@@ -1,23 +1,23 @@
 import { ClusterError, parseMembershipRefusal } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
-import { Complaint } from '../complaint.ts';
+import { CliError } from '../cli-error.ts';
 import {
   checkQuorum,
-  handOver,
-  isThere,
+  findMember,
+  getVoters,
+  isRecentlyActive,
   type Member,
-  memberNamed,
-  NotYet,
   printChange,
+  RetryableCliError,
+  retryWithLeaderView,
   targetHelp,
-  votersOf,
+  transferAndWait,
   waitUntil,
-  whenThere,
 } from '../operators/members.ts';
 import { forceFlag, timeoutFlag } from '../shared-flags.ts';
-import type { Verb, VerbContext } from '../verb.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 
-export const kick: Verb = {
+export const kick: Subcommand = {
   name: 'kick',
   args: ['node'],
   flags: [timeoutFlag, forceFlag],
@@ -32,11 +32,15 @@ reject the change.
 ${targetHelp}
 With -json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "voters": COUNT}.`,
   run: async (context, [text = '']) => {
-    const before = await whenThere(context, 'another membership change to finish', settled);
-    const target = memberNamed(text, before.members);
-    const staying = votersOf(before).filter(({ id }) => id !== target.id);
+    const before = await retryWithLeaderView(
+      context,
+      'another membership change to finish',
+      requireNoPendingChange,
+    );
+    const target = findMember(text, before.members);
+    const staying = getVoters(before).filter(({ id }) => id !== target.id);
     if (target.part === 'voter') checkQuorum(`kick ${target.id}`, staying, context.isForced);
-    if (target.id === before.nodeId) await handOver(context, before.nodeId, null);
+    if (target.id === before.nodeId) await transferAndWait(context, before.nodeId, null);
     await remove(context, target);
     const after = await waitUntil(
       context,
@@ -47,7 +51,7 @@ With -json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "voter
     const line = `${id} at ${address} is out${slot === null ? '' : `; slot ${slot} is empty`}`;
     const change = { kicked: id, address, emptySlot: slot };
     await printChange(context, after, line, change, target.part === 'voter');
-    if (isThere(target)) {
+    if (isRecentlyActive(target)) {
       context.note(
         'If its process is still running, it will rejoin as a spare under a new id. Stop it, then kick that id.',
       );
@@ -55,10 +59,10 @@ With -json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "voter
   },
 };
 
-const underWay = 'Error: another membership change is in progress; try again';
+const changePendingMessage = 'Error: another membership change is in progress; try again';
 
-function settled(health: Health): Health {
-  if (health.changePending) throw new NotYet(underWay);
+function requireNoPendingChange(health: Health): Health {
+  if (health.changePending) throw new RetryableCliError(changePendingMessage);
   return health;
 }
 
@@ -66,7 +70,7 @@ function settled(health: Health): Health {
  * Requests the removal. An unknown outcome is not an error, because the caller then polls for the
  * result.
  */
-async function remove(context: VerbContext, { id }: Member): Promise<void> {
+async function remove(context: CommandContext, { id }: Member): Promise<void> {
   const client = await context.connect();
   try {
     await client.changeMembership({ kind: 'remove', id }, null);
@@ -76,7 +80,7 @@ async function remove(context: VerbContext, { id }: Member): Promise<void> {
       error.code === 'ERR_MEMBERSHIP_REFUSED' &&
       parseMembershipRefusal(error.message) === 'changePending'
     ) {
-      throw new Complaint(underWay);
+      throw new CliError(changePendingMessage);
     }
     if (error.effect === 'none') throw error;
   }

@@ -2,34 +2,34 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, limits, parseDuration } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { statusOfSignal } from '../child.ts';
-import { Complaint, status } from '../complaint.ts';
+import { CliError, status } from '../cli-error.ts';
 import { durationText } from '../durations.ts';
 import { parseLease } from '../numbers.ts';
-import type { EndingSignal } from '../signals.ts';
-import type { Verb, VerbContext } from '../verb.ts';
+import type { TerminatingSignal } from '../signals.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 /** Keep-alives per lease length, so that the lease survives two late ones in a row. */
-const signsPerLength = 3;
+const keepAlivesPerLength = 3;
 /** The delay before retrying a keep-alive that failed. */
-const pauseMs = 200;
+const retryDelayMs = 200;
 
-type Act = Verb['run'];
+type LeaseAction = Subcommand['run'];
 
-const acts: Readonly<Record<string, Act>> = {
+const actions: Readonly<Record<string, LeaseAction>> = {
   grant: async ({ connect, print }, [, word = '']) => {
-    const lengthMs = lengthArgument(word);
+    const lengthMs = parseLengthArgument(word);
     const client = await connect();
     const { id } = await client.grant(lengthMs, { keep: false });
     await print(`${id}\n`, { lease: id, lengthMs });
   },
-  keep: (context, [, word = '']) => keep(context, leaseArgument(word)),
+  keep: (context, [, word = '']) => keepAlive(context, parseLeaseArgument(word)),
   revoke: async ({ connect }, [, word = '']) => {
-    const id = leaseArgument(word);
+    const id = parseLeaseArgument(word);
     const client = await connect();
-    await client.revoke(id).catch(notThere);
+    await client.revoke(id).catch(rethrowMissingLease);
   },
   show: async ({ connect, print }, [, word = '']) => {
-    const id = leaseArgument(word);
+    const id = parseLeaseArgument(word);
     const client = await connect();
     const report = await client.lease(id);
     if (report === null) throw noSuchLease(id);
@@ -40,10 +40,10 @@ const acts: Readonly<Record<string, Act>> = {
   },
 };
 
-export const lease: Verb = {
+export const lease: Subcommand = {
   name: 'lease',
   args: ['act', 'word'],
-  words: { act: Object.keys(acts) },
+  words: { act: Object.keys(actions) },
   usage: 'grant <length> | keep <id> | revoke <id> | show <id>',
   summary: 'grant, keep alive, revoke or show a lease',
   help: `Files that were written with a lease (-lease with add and set, or in a transaction) are deleted when the lease ends,
@@ -63,9 +63,9 @@ The exit status is 1 if the lease does not exist. With -json, grant prints {"lea
   doozer lease keep $id`,
   run: async (context, words) => {
     const [act = ''] = words;
-    const run = Object.hasOwn(acts, act) ? acts[act] : undefined;
+    const run = Object.hasOwn(actions, act) ? actions[act] : undefined;
     if (run !== undefined) return run(context, words);
-    throw new Complaint(
+    throw new CliError(
       `doozer: unknown lease action "${act}"; use grant, keep, revoke or show`,
       status.usage,
     );
@@ -73,10 +73,10 @@ The exit status is 1 if the lease does not exist. With -json, grant prints {"lea
 };
 
 /** Sends keep-alives until a signal arrives or the lease ends. */
-async function keep({ connect, terminal }: VerbContext, id: number): Promise<number> {
+async function keepAlive({ connect, terminal }: CommandContext, id: number): Promise<number> {
   const stop = new AbortController();
-  let signalled: EndingSignal = 'SIGINT';
-  const untake = terminal.takeSignals((signal) => {
+  let signalled: TerminatingSignal = 'SIGINT';
+  const releaseSignals = terminal.takeSignals((signal) => {
     signalled = signal;
     stop.abort();
   });
@@ -86,52 +86,52 @@ async function keep({ connect, terminal }: VerbContext, id: number): Promise<num
     const report = await client.lease(id, { signal });
     if (report === null) throw noSuchLease(id);
     while (true) {
-      const leftMs = await renewed(client, id, signal);
-      const restMs = leftMs === null ? pauseMs : report.lengthMs / signsPerLength;
+      const leftMs = await tryRenew(client, id, signal);
+      const restMs = leftMs === null ? retryDelayMs : report.lengthMs / keepAlivesPerLength;
       await sleep(restMs, null, { signal });
     }
   } catch (error) {
     if (signal.aborted) return statusOfSignal(signalled);
     throw error;
   } finally {
-    untake();
+    releaseSignals();
   }
 }
 
 /** Renews the lease and returns its remaining time, or `null` after a transient error. */
-async function renewed(client: Client, id: number, signal: AbortSignal): Promise<number | null> {
+async function tryRenew(client: Client, id: number, signal: AbortSignal): Promise<number | null> {
   try {
     const leftMs = await client.renew(id, { signal });
     if (leftMs === null) throw noSuchLease(id);
     return leftMs;
   } catch (error) {
-    const mayPass = error instanceof ClusterError && error.retry !== 'never';
-    if (signal.aborted || !mayPass) throw error;
+    const isTransient = error instanceof ClusterError && error.retry !== 'never';
+    if (signal.aborted || !isTransient) throw error;
     return null;
   }
 }
 
-function lengthArgument(text: string): number {
+function parseLengthArgument(text: string): number {
   const ms = parseDuration(text);
   const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
   if (ms !== null && ms >= min && ms <= max) return Math.ceil(ms);
-  throw new Complaint(
+  throw new CliError(
     `Error: invalid length "${text}": expected a duration from ${durationText(min)} to ${durationText(max)}, such as 30s`,
   );
 }
 
-function leaseArgument(text: string): number {
+function parseLeaseArgument(text: string): number {
   const id = parseLease(text);
   if (id !== null) return id;
-  throw new Complaint(`Error: invalid lease "${text}": expected a positive integer`);
+  throw new CliError(`Error: invalid lease "${text}": expected a positive integer`);
 }
 
-const noSuchLease = (id: number): Complaint =>
-  new Complaint(`Error: lease ${id} does not exist: it has ended or was never granted`, status.not);
+const noSuchLease = (id: number): CliError =>
+  new CliError(`Error: lease ${id} does not exist: it has ended or was never granted`, status.not);
 
-function notThere(error: unknown): never {
+function rethrowMissingLease(error: unknown): never {
   if (error instanceof ClusterError && error.code === 'ERR_NO_LEASE') {
-    throw new Complaint(`Error: ${error.message}`, status.not);
+    throw new CliError(`Error: ${error.message}`, status.not);
   }
   throw error;
 }

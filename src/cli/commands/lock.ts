@@ -1,8 +1,8 @@
-import { folderOf, holdHelp, runUnder, whoAmI } from '../hold.ts';
+import { describeThisProcess, holdHelp, resolveHoldDirectory, runWithHold } from '../hold.ts';
 import { graceFlag, lengthFlag, timeoutFlag } from '../shared-flags.ts';
-import type { Verb } from '../verb.ts';
+import type { Subcommand } from '../subcommand.ts';
 
-export const lock: Verb = {
+export const lock: Subcommand = {
   name: 'lock',
   args: ['name', 'program...'],
   usage: '<name> -- <program> [args]',
@@ -24,12 +24,12 @@ The program's environment contains:
 
 ${holdHelp}`,
   run: (context, [name = '', ...words]) => {
-    const folder = folderOf(name, '/lock');
-    return runUnder(context, words, {
+    const folder = resolveHoldDirectory(name, '/lock');
+    return runWithHold(context, words, {
       verb: 'lock',
       name: `lock "${folder}"`,
       prefix: 'DOOZER_LOCK',
-      take: (client, options) => client.lock(folder, { ...options, body: whoAmI() }),
+      take: (client, options) => client.lock(folder, { ...options, body: describeThisProcess() }),
       release: (held) => held.release(),
     });
   },

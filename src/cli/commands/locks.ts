@@ -1,16 +1,16 @@
-import { programName, textOf } from '../../base/index.ts';
+import { decodeUtf8, programName } from '../../base/index.ts';
 import type { WalkedFile } from '../../client/index.ts';
 import { writtenByField } from '../../protocol/native/index.ts';
-import { status } from '../complaint.ts';
-import { folderOf } from '../hold.ts';
-import { columns, spanText } from '../operators/table.ts';
+import { status } from '../cli-error.ts';
+import { resolveHoldDirectory } from '../hold.ts';
+import { formatElapsed, formatTable } from '../operators/table.ts';
 import { bytesField } from '../output.ts';
-import type { Verb } from '../verb.ts';
+import type { Subcommand } from '../subcommand.ts';
 
 /** Matches the files that `client.lock` creates for holders and waiters. */
-const place = /^(.*)\/[0-9]{16}$/;
+const lockFilePattern = /^(.*)\/[0-9]{16}$/;
 
-export const locks: Verb = {
+export const locks: Subcommand = {
   name: 'locks',
   args: ['[name]'],
   summary: 'list lock holders and waiters',
@@ -27,13 +27,13 @@ Exit status 1 if no lock is held.
 With -json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
 "by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known.`,
   run: async ({ connect, isJson, note, print }, [name]) => {
-    const folder = name === undefined ? '/lock' : folderOf(name, '/lock');
+    const folder = name === undefined ? '/lock' : resolveHoldDirectory(name, '/lock');
     const client = await connect();
     const rows: string[][] = [];
     let last = '';
     let count = 0;
     for await (const file of client.walk(`${folder}/**`)) {
-      const lock = place.exec(file.path)?.[1];
+      const lock = lockFilePattern.exec(file.path)?.[1];
       if (lock === undefined) continue;
       const isHeld = lock !== last;
       last = lock;
@@ -41,23 +41,24 @@ With -json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value
       if (isJson) {
         const value = bytesField('value', file.body);
         await print('', { path: file.path, held: isHeld, ...value, ...writtenByField(file.by) });
-      } else rows.push(rowOf(file, isHeld));
+      } else rows.push(toRow(file, isHeld));
     }
     if (count === 0) {
       note(`doozer: no locks are held below ${folder}`);
       return status.not;
     }
-    if (!isJson) await print(columns([['PATH', 'STATE', 'FOR', 'PROCESS', 'BY'], ...rows]), null);
+    if (!isJson)
+      await print(formatTable([['PATH', 'STATE', 'FOR', 'PROCESS', 'BY'], ...rows]), null);
     return status.done;
   },
 };
 
-function rowOf({ body, by, path }: WalkedFile, isHeld: boolean): string[] {
+function toRow({ body, by, path }: WalkedFile, isHeld: boolean): string[] {
   return [
     path,
     isHeld ? 'held' : 'waits',
-    spanText(by ? Date.now() - by.time : null),
-    programName(textOf(body)) || '-',
+    formatElapsed(by ? Date.now() - by.time : null),
+    programName(decodeUtf8(body)) || '-',
     !by ? '-' : [by.name, by.address].filter((part) => part !== '').join(' at '),
   ];
 }

@@ -1,12 +1,12 @@
 import { ClusterError, type LogLevel, logLevels, parseLogLevel } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import { CliError, status } from '../cli-error.ts';
 import { errorText } from '../errors.ts';
-import { type Member, memberNamed } from '../operators/members.ts';
-import { atNode, survey } from '../operators/survey.ts';
-import type { Verb, VerbContext } from '../verb.ts';
+import { findMember, type Member } from '../operators/members.ts';
+import { survey, withNodeClient } from '../operators/survey.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 
-export const logLevel: Verb = {
+export const logLevel: Subcommand = {
   name: 'log-level',
   args: ['[level]', '[node]'],
   words: { level: logLevels },
@@ -17,7 +17,7 @@ On the node's machine, SIGUSR2 toggles debug logging. Exit status 2 if a node di
 
 Prints the id, address and level of each node. With -json: {"node": ID, "address": ADDRESS, "level": LEVEL}.`,
   run: async (context, [text = null, where = null]) => {
-    const level = text === null ? null : levelOf(text);
+    const level = text === null ? null : parseLevelArgument(text);
     if (where === null) {
       const client = await context.connect();
       const { nodeId, address } = await client.status();
@@ -25,31 +25,29 @@ Prints the id, address and level of each node. With -json: {"node": ID, "address
       return status.done;
     }
     const { members } = (await survey(context)).best;
-    const targets = where === 'all' ? members : [memberNamed(where, members)];
+    const targets = where === 'all' ? members : [findMember(where, members)];
     let worst: number = status.done;
     for (const target of targets) {
-      if (!(await changeAt(context, target, level))) worst = status.failed;
+      if (!(await setLevelAt(context, target, level))) worst = status.failed;
     }
     return worst;
   },
 };
 
-function levelOf(text: string): LogLevel {
+function parseLevelArgument(text: string): LogLevel {
   const level = parseLogLevel(text);
   if (level !== null) return level;
-  throw new Complaint(
-    `Error: invalid log level "${text}": expected one of ${logLevels.join(', ')}`,
-  );
+  throw new CliError(`Error: invalid log level "${text}": expected one of ${logLevels.join(', ')}`);
 }
 
-async function changeAt(
-  context: VerbContext,
+async function setLevelAt(
+  context: CommandContext,
   target: Pick<Member, 'id' | 'address'>,
   level: LogLevel | null,
 ): Promise<boolean> {
   const work = (client: Client) => client.logLevel(level);
   try {
-    await show(context, target, await atNode(context, target.address, work));
+    await show(context, target, await withNodeClient(context, target.address, work));
     return true;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
@@ -61,7 +59,7 @@ async function changeAt(
 }
 
 const show = (
-  context: VerbContext,
+  context: CommandContext,
   { id, address }: Pick<Member, 'id' | 'address'>,
   level: LogLevel,
 ): Promise<void> => context.print(`${id}  ${address}  ${level}\n`, { node: id, address, level });

@@ -1,9 +1,9 @@
-import { isSilent } from '../operators/members.ts';
+import { isUnresponsive } from '../operators/members.ts';
 import { survey } from '../operators/survey.ts';
-import { columns, spanText } from '../operators/table.ts';
-import type { Verb } from '../verb.ts';
+import { formatElapsed, formatTable } from '../operators/table.ts';
+import type { Subcommand } from '../subcommand.ts';
 
-export const members: Verb = {
+export const members: Subcommand = {
   name: 'members',
   args: [],
   summary: 'list the members of the cluster',
@@ -23,12 +23,12 @@ With -json, each line is {"node": ID, "address": ADDRESS, "part": PART, "slot": 
     if (isJson) for (const row of rows) await print('', row);
     else {
       const lines = rows.map((row) => [row.node, row.address, row.part, row.slot ?? '-']);
-      await print(columns(lines), null);
+      await print(formatTable(lines), null);
     }
     // Only the leader receives heartbeats from all members.
-    const silent = best.role === 'leader' ? best.members.filter(isSilent) : [];
+    const silent = best.role === 'leader' ? best.members.filter(isUnresponsive) : [];
     for (const { address, id, silentMs } of silent) {
-      const since = silentMs === null ? '' : ` for ${spanText(silentMs)}`;
+      const since = silentMs === null ? '' : ` for ${formatElapsed(silentMs)}`;
       note(
         `doozer: ${id} at ${address} has not responded${since}; to remove it permanently, run: doozer kick ${id}`,
       );

@@ -1,23 +1,23 @@
 import type { Client, Health } from '../../client/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import { CliError, status } from '../cli-error.ts';
 import {
   checkQuorum,
-  isThere,
+  findMember,
+  getVoters,
+  isRecentlyActive,
   isVoterIn,
   type Member,
-  memberNamed,
-  NotYet,
   printChange,
+  RetryableCliError,
+  retryWithLeaderView,
   slotsFolder,
   targetHelp,
-  votersOf,
   waitUntil,
-  whenThere,
 } from '../operators/members.ts';
 import { forceFlag, timeoutFlag } from '../shared-flags.ts';
-import type { Verb, VerbContext } from '../verb.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 
-export const promote: Verb = {
+export const promote: Subcommand = {
   name: 'promote',
   args: ['node', '[slot]'],
   flags: [timeoutFlag, forceFlag],
@@ -31,17 +31,21 @@ checks.
 
 ${targetHelp}
 With -json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or null, "voters": COUNT}.`,
-  run: async (context, [text = '', wanted = null]) => {
-    if (wanted !== null) checkSlot(wanted);
-    const { before, target } = await whenThere(context, `${text} to join the cluster`, (health) => {
-      const found = memberNamed(text, health.members, isThere);
-      checkMayVote(context, found, health, wanted);
-      return { before: health, target: found };
-    });
+  run: async (context, [text = '', requestedSlot = null]) => {
+    if (requestedSlot !== null) checkSlot(requestedSlot);
+    const { before, target } = await retryWithLeaderView(
+      context,
+      `${text} to join the cluster`,
+      (health) => {
+        const found = findMember(text, health.members, isRecentlyActive);
+        checkMayVote(context, found, health, requestedSlot);
+        return { before: health, target: found };
+      },
+    );
     const client = await context.connect();
-    const slot = wanted ?? target.slot ?? (await freeSlot(client));
+    const slot = requestedSlot ?? target.slot ?? (await findFreeSlot(client));
     const former = before.members.find((member) => member.slot === slot && member.id !== target.id);
-    const others = votersOf(before).filter(({ id }) => id !== former?.id && id !== target.id);
+    const others = getVoters(before).filter(({ id }) => id !== former?.id && id !== target.id);
     checkQuorum(`promote ${target.id}`, [...others, target], context.isForced);
     if (target.slot !== slot) {
       const path = `${slotsFolder}/${slot}`;
@@ -70,43 +74,43 @@ With -json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or 
 
 function checkSlot(name: string): void {
   if (name.startsWith('-')) {
-    throw new Complaint(
+    throw new CliError(
       `Error: invalid slot "${name}"; options must come before the first argument`,
       status.usage,
     );
   }
   if (/^[A-Za-z0-9._-]{1,64}$/.test(name)) return;
-  throw new Complaint(
+  throw new CliError(
     `Error: invalid slot "${name}": expected a name such as 0, of up to 64 letters, digits, ".", "_" and "-"`,
   );
 }
 
 function checkMayVote(
-  context: VerbContext,
+  context: CommandContext,
   target: Member,
   before: Health,
-  wanted: string | null,
+  requestedSlot: string | null,
 ): void {
-  if (isVoterIn(before, target.id) && (wanted === null || wanted === target.slot)) {
-    throw new Complaint(
+  if (isVoterIn(before, target.id) && (requestedSlot === null || requestedSlot === target.slot)) {
+    throw new CliError(
       `Error: ${target.id} is already a voter, in slot ${target.slot ?? 'none'}`,
       status.not,
     );
   }
   if (isVoterIn(before, target.id)) {
-    throw new Complaint(
+    throw new CliError(
       `Error: ${target.id} is a voter in slot ${target.slot ?? 'none'}; demote it first`,
     );
   }
-  if (!context.isForced && !isThere(target)) {
-    throw new NotYet(
+  if (!context.isForced && !isRecentlyActive(target)) {
+    throw new RetryableCliError(
       `Error: ${target.id} at ${target.address} is unresponsive and cannot become a voter; start it first, or use -force to assign the slot anyway`,
     );
   }
 }
 
 /** Returns an empty slot, or the lowest unused slot number. */
-async function freeSlot(client: Client): Promise<string> {
+async function findFreeSlot(client: Client): Promise<string> {
   const taken = new Set<string>();
   for await (const { path, body } of client.walk(`${slotsFolder}/*`)) {
     const name = path.slice(slotsFolder.length + 1);

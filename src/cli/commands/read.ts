@@ -1,14 +1,14 @@
 // Commands that read from the cluster: `get`, `stat`, `rev` and `self`.
 import type { FileContent } from '../../client/index.ts';
-import { writtenByField, writtenByText } from '../../protocol/native/index.ts';
-import { Complaint, status } from '../complaint.ts';
-import { errorAt } from '../errors.ts';
+import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts';
+import { CliError, status } from '../cli-error.ts';
+import { withErrorPath } from '../errors.ts';
 import { bytesField } from '../output.ts';
-import { canBe, notePath, slashHint } from '../path-argument.ts';
+import { isAbsolutePath, slashHint, warnIfInvalidPath } from '../path-argument.ts';
 import { byHelp } from '../records.ts';
-import type { Verb } from '../verb.ts';
+import type { Subcommand } from '../subcommand.ts';
 
-export const get: Verb = {
+export const get: Subcommand = {
   name: 'get',
   args: ['path', '[more...]'],
   usage: '<path>...',
@@ -22,27 +22,28 @@ With -json, each line is {"path": PATH, "revision": REV, "created": REV, "lease"
 UTF-8 is in "bodyBase64" instead. For a missing file, all numbers are 0 and "body" is null.
 ${byHelp}`,
   run: async ({ connect, isJson, note, print }, paths) => {
-    const late = paths.length > 1 ? paths.find((path) => path.startsWith('-')) : undefined;
-    if (late !== undefined) {
-      const line = `doozer: invalid path "${late}"; options must come before the first argument`;
-      throw new Complaint(line, status.usage);
+    const misplacedOption =
+      paths.length > 1 ? paths.find((path) => path.startsWith('-')) : undefined;
+    if (misplacedOption !== undefined) {
+      const line = `doozer: invalid path "${misplacedOption}"; options must come before the first argument`;
+      throw new CliError(line, status.usage);
     }
-    for (const path of paths) notePath({ note }, path);
+    for (const path of paths) warnIfInvalidPath({ note }, path);
     const client = await connect();
     // Read multiple paths at one revision, so that the output is a consistent snapshot.
     const at = paths.length === 1 ? {} : { revision: await client.rev() };
     for (const path of paths) {
-      const read = canBe(path) ? client.get(path, at) : Promise.resolve(null);
+      const read = isAbsolutePath(path) ? client.get(path, at) : Promise.resolve(null);
       const file = await read.catch((error: unknown) => {
-        throw paths.length === 1 ? error : errorAt(path, error);
+        throw paths.length === 1 ? error : withErrorPath(path, error);
       });
       const body = file?.body ?? new Uint8Array(0);
-      if (isJson || body.length > 0) await print(body, describe(path, file));
+      if (isJson || body.length > 0) await print(body, fileToJson(path, file));
     }
   },
 };
 
-function describe(path: string, file: FileContent | null) {
+function fileToJson(path: string, file: FileContent | null) {
   const { body, by, created, lease, revision } = file ?? noFile;
   return {
     path,
@@ -56,7 +57,7 @@ function describe(path: string, file: FileContent | null) {
 
 const noFile = { revision: 0, created: 0, lease: 0, body: null, by: null } as const;
 
-export const stat: Verb = {
+export const stat: Subcommand = {
   name: 'stat',
   args: ['path'],
   summary: 'print the metadata of a file or directory',
@@ -69,23 +70,23 @@ With -json, a file is {"path": PATH, "kind": "file", "revision": REV, "size": LE
 ${byHelp}`,
   run: async ({ connect, print, terminal }, [path = '']) => {
     const client = await connect();
-    const found = canBe(path) ? await client.stat(path) : null;
-    if (found === null) {
-      throw new Complaint(`No such file or directory: ${path}${slashHint(path)}`);
+    const entry = isAbsolutePath(path) ? await client.stat(path) : null;
+    if (entry === null) {
+      throw new CliError(`No such file or directory: ${path}${slashHint(path)}`);
     }
-    if (found.kind === 'directory') {
-      await print(`d ${found.count}\n`, { path, ...found });
+    if (entry.kind === 'directory') {
+      await print(`d ${entry.count}\n`, { path, ...entry });
       return;
     }
-    const { by, ...file } = found;
+    const { by, ...file } = entry;
     const line = `${file.revision} ${file.size}\n`;
     // Scripts parse the one-line format, so the writer is shown only on a terminal.
-    const author = by && terminal.isForPeople === true ? `by ${writtenByText(by)}\n` : '';
+    const author = by && terminal.isForPeople === true ? `by ${formatWrittenBy(by)}\n` : '';
     await print(`${line}${author}`, { path, ...file, ...writtenByField(by) });
   },
 };
 
-export const rev: Verb = {
+export const rev: Subcommand = {
   name: 'rev',
   args: [],
   summary: 'print the current revision',
@@ -97,7 +98,7 @@ export const rev: Verb = {
   },
 };
 
-export const self: Verb = {
+export const self: Subcommand = {
   name: 'self',
   args: [],
   summary: 'print the id of the connected node',

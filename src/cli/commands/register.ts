@@ -1,6 +1,6 @@
-import { status } from '../complaint.ts';
+import { status } from '../cli-error.ts';
 import { allGiven, lastGiven } from '../go-flags.ts';
-import { complaining, instanceOf } from '../instance.ts';
+import { parseInstanceFlags, withUsageErrors } from '../instance.ts';
 import {
   advertiseFlag,
   checkFlag,
@@ -10,9 +10,9 @@ import {
   portFlag,
   tagFlag,
 } from '../shared-flags.ts';
-import type { Verb } from '../verb.ts';
+import type { Subcommand } from '../subcommand.ts';
 
-export const register: Verb = {
+export const register: Subcommand = {
   name: 'register',
   args: ['service', 'address'],
   flags: [lengthFlag, checkFlag, advertiseFlag, idFlag, tagFlag, portFlag, metaFlag],
@@ -36,12 +36,17 @@ again at each check.`,
     const { note, terminal } = context;
     // Imported lazily, like all networking code.
     const registrar = await import('../../agent/registration/index.ts');
-    const plan = await complaining(async () => {
+    const plan = await withUsageErrors(async () => {
       const given = lastGiven(context.flags, 'advertise');
-      const place = registrar.servicePlace(address, given !== null);
-      const advertised = given === null ? place : registrar.advertisedPlace(given, place);
+      const place = registrar.parseServiceAddress(address, given !== null);
+      const advertised = given === null ? place : registrar.parseAdvertisedAddress(given, place);
       const check = registrar.parseCheck(lastGiven(context.flags, 'check') ?? 'tcp');
-      const instance = instanceOf(context, service, advertised, allGiven(context.flags, 'port'));
+      const instance = parseInstanceFlags(
+        context,
+        service,
+        advertised,
+        allGiven(context.flags, 'port'),
+      );
       return {
         service,
         place,
@@ -52,13 +57,13 @@ again at each check.`,
       };
     });
     const stop = new AbortController();
-    const untake = terminal.takeSignals(() => stop.abort());
+    const releaseSignals = terminal.takeSignals(() => stop.abort());
     try {
-      await complaining(() =>
+      await withUsageErrors(() =>
         registrar.keepRegistered({ ...plan, note: (line) => note(`doozer: ${line}`) }, stop.signal),
       );
     } finally {
-      untake();
+      releaseSignals();
     }
     return status.done;
   },

@@ -2,34 +2,40 @@ import { realpathSync, write } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
-import type { RunFolder, RunView } from '../../agent/supervisor/index.ts';
+import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
 import {
   ClusterError,
   errorMessage,
   limits,
   lineForShell,
   parseDuration,
-  shown,
+  truncateForMessage,
 } from '../../base/index.ts';
-import { whyNoName } from '../../core/services/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import { checkServiceName } from '../../core/services/index.ts';
+import { CliError, status } from '../cli-error.ts';
 import { durationText } from '../durations.ts';
 import { allGiven, isOn, lastGiven } from '../go-flags.ts';
-import { columns } from '../operators/table.ts';
-import { titled } from '../operators/wrapped.ts';
-import { withoutSecrets } from '../process-name.ts';
-import { checksOf, givenStartMs } from '../run/checks.ts';
+import { formatTable } from '../operators/table.ts';
+import { formatTitledRows } from '../operators/wrap-text.ts';
+import { maskSecrets } from '../process-name.ts';
+import { createChecks, givenStartMs } from '../run/checks.ts';
 import { choose } from '../run/choose.ts';
-import { checkCluster, clusterOf } from '../run/cluster.ts';
-import { keptOf } from '../run/kept.ts';
-import { misused } from '../run/misused.ts';
-import { wishOf } from '../run/options.ts';
-import { isEmpty, type Others, othersOf, othersRows, quickly } from '../run/others.ts';
+import { checkCluster, createClusterPlan } from '../run/cluster.ts';
+import {
+  type ClusterRunState,
+  clusterRunRows,
+  isEmpty,
+  readClusterRunState,
+  withTemporaryClient,
+} from '../run/cluster-state.ts';
+import { createDataSync } from '../run/kept.ts';
+import { parseRunAction } from '../run/options.ts';
 import { checkProgram } from '../run/program-file.ts';
 import { restartAll } from '../run/restarts.ts';
-import { screenOf, stateText } from '../run/screen.ts';
+import { formatRunState, formatRunStatus } from '../run/screen.ts';
 import { parseStopSignal } from '../run/stop-signal.ts';
-import { holdsSecret, leftOut, lineOfUnit, unitOf } from '../run/unit.ts';
+import { containsSecret, formatUnit, omittedVariables, removeUnitFlag } from '../run/unit.ts';
+import { runUsageError } from '../run/usage-error.ts';
 import {
   advertiseFlag,
   backupKeyFlag,
@@ -42,12 +48,12 @@ import {
   startFlag,
   tagFlag,
 } from '../shared-flags.ts';
-import type { Verb, VerbContext } from '../verb.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 
-const graceMsByDefault = 10_000;
-const stopMsByDefault = 90_000;
+const defaultGraceMs = 10_000;
+const defaultStopMs = 90_000;
 
-export const run: Verb = {
+export const run: Subcommand = {
   name: 'run',
   args: ['[name]', '[program...]'],
   usage: '[name] [-- program [args]]',
@@ -194,96 +200,108 @@ inconsistent, or if a choice is needed. With -json it prints {"name", "record", 
   run: async (context, [name, ...words]) => {
     const { flags } = context;
     const runs = await import('../../agent/supervisor/index.ts');
-    const state = resolve(lastGiven(flags, 'state') ?? runs.stateFolder(context.terminal.env));
-    const wish = wishOf(flags);
-    if (name === undefined && wish === 'look') return list(context, state);
+    const state = resolve(lastGiven(flags, 'state') ?? runs.stateDirectory(context.terminal.env));
+    const action = parseRunAction(flags);
+    if (name === undefined && action === 'look') return list(context, state);
     if (name === undefined || name === '--') {
       const program = words.length === 0 ? 'node server.js' : lineForShell(words);
-      throw misused(`missing name; for example: doozer run -local web -- ${shown(program)}`);
+      throw runUsageError(
+        `missing name; for example: doozer run -local web -- ${truncateForMessage(program)}`,
+      );
     }
-    const why = whyNoName(name);
-    if (why !== null) throw misused(`invalid run name "${shown(name)}": ${why}`);
-    const folder = new runs.RunFolder(state, name);
-    if (folder.isOfAnother()) {
-      const way = `try: sudo doozer run -state ${state} ${name}`;
-      throw new Complaint(
-        `Error: ${name} belongs to another user on this machine; ${way}`,
+    const reason = checkServiceName(name);
+    if (reason !== null)
+      throw runUsageError(`invalid run name "${truncateForMessage(name)}": ${reason}`);
+    const folder = new runs.RunDirectory(state, name);
+    if (folder.belongsToOtherUser()) {
+      const hint = `try: sudo doozer run -state ${state} ${name}`;
+      throw new CliError(
+        `Error: ${name} belongs to another user on this machine; ${hint}`,
         status.not,
       );
     }
-    if (wish === 'choose') {
-      if (words.length > 0) throw misused('-choose takes the name of a run, and no program');
+    if (action === 'choose') {
+      if (words.length > 0) throw runUsageError('-choose takes the name of a run, and no program');
       return choose(context, folder, lastGiven(flags, 'choose') ?? '');
     }
-    const order = wish === 'stop' || wish === 'restart' ? wish : undefined;
-    if (order === undefined && (wish === 'start' || words.length > 0)) {
+    const order = action === 'stop' || action === 'restart' ? action : undefined;
+    if (order === undefined && (action === 'start' || words.length > 0)) {
       return start(context, folder, words);
     }
     if (words.length > 0) {
-      throw misused(`-${order} takes no program; use: doozer run -${order} ${name}`);
+      throw runUsageError(`-${order} takes no program; use: doozer run -${order} ${name}`);
     }
-    const view = runs.viewOf(folder);
+    const view = runs.readRunView(folder);
     const isShared = view === null || view.record?.among !== undefined;
-    const others = isShared && order !== 'stop' ? await askOthers(context, name) : null;
+    const others = isShared && order !== 'stop' ? await queryClusterState(context, name) : null;
     const isKnown = others !== null && typeof others !== 'string' && !isEmpty(others);
-    if (order === 'restart' && isKnown) return restartThem(context, name, others);
-    if (view === null && order === undefined && isKnown) return showOthers(context, name, others);
+    if (order === 'restart' && isKnown) return restartEverywhere(context, name, others);
+    if (view === null && order === undefined && isKnown)
+      return showRemoteRun(context, name, others);
     if (view === null) {
       const where = `for this user on this machine (${folder.path})`;
-      throw new Complaint(`Error: there is no run "${name}" ${where}`, status.not);
+      throw new CliError(`Error: there is no run "${name}" ${where}`, status.not);
     }
     return order === undefined ? show(context, folder, view, others) : give(context, folder, order);
   },
 };
 
 /** The cluster settings of a `-local` run. */
-const alone = { place: null, join: null, env: {} };
+const localOnly = { place: null, join: null, env: {} };
 
-const useLine = 'doozer run -local NAME -- PROGRAM';
+const usageExample = 'doozer run -local NAME -- PROGRAM';
 
-async function start(context: VerbContext, folder: RunFolder, words: readonly string[]) {
+async function start(context: CommandContext, folder: RunDirectory, words: readonly string[]) {
   const { flags, terminal } = context;
   const [separator, ...program] = words;
   const [file] = program;
   if (separator !== '--' || file === undefined) {
     const typed = separator === undefined || separator === '--' ? 'PROGRAM' : words.join(' ');
     const how = isOn(flags, 'local') ? '-local ' : isOn(flags, 'one') ? '-one ' : '-port 8080 ';
-    throw misused(
-      `missing "--" and program; for example: doozer run ${how}${folder.name} -- ${shown(typed)}`,
+    throw runUsageError(
+      `missing "--" and program; for example: doozer run ${how}${folder.name} -- ${truncateForMessage(typed)}`,
     );
   }
-  const times = timesOf(context);
+  const times = parseStopTimes(context);
   const { graceMs } = times;
   const stopSignal = parseStopSignal(flags);
-  const cluster = isOn(flags, 'local') ? alone : await clusterOf(context, folder, times);
-  const checks = await checksOf(flags, cluster.place);
-  const kept = await keptOf(context, folder, cluster.env);
-  const { hasProc, isKept, isSuccessor, isWatched, keep, leaveProcessOne, unitName } = await import(
-    '../../agent/supervisor/index.ts'
-  );
-  const cwd = workingFolder(terminal.env);
+  const cluster = isOn(flags, 'local')
+    ? localOnly
+    : await createClusterPlan(context, folder, times);
+  const checks = await createChecks(flags, cluster.place);
+  const kept = await createDataSync(context, folder, cluster.env);
+  const {
+    hasProc,
+    isSupervised,
+    isSuccessor,
+    isRestartedExternally,
+    supervise,
+    execInitShell,
+    unitName,
+  } = await import('../../agent/supervisor/index.ts');
+  const cwd = getWorkingDirectory(terminal.env);
   if (!isSuccessor()) {
     checkProgram(file, terminal.env['PATH'], cwd);
     if (isOn(flags, 'unit')) return printUnit(context, folder, cwd, times.stopMs);
     if (isOn(flags, 'one')) await checkCluster(context);
   }
-  const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
-  makeFolder(folder);
+  const restartCommand = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+  createStateDirectory(folder);
   // Write the order first, so that a successor still finds it if this supervisor is killed while
   // starting.
-  if (!isSuccessor() && !isKept(folder)) folder.write('order', 'run');
-  if (!(await leaveProcessOne(again))) {
-    const way = 'start the container with --init, or use Node 22.15 or later';
-    context.note(`doozer: orphaned processes will remain as zombies in this container; ${way}`);
+  if (!isSuccessor() && !isSupervised(folder)) folder.write('order', 'run');
+  if (!(await execInitShell(restartCommand))) {
+    const hint = 'start the container with --init, or use Node 22.15 or later';
+    context.note(`doozer: orphaned processes will remain as zombies in this container; ${hint}`);
   }
   // Not process.stdout, which would block this process on a stopped terminal.
   const print = promisify(write);
-  let untake = (): void => undefined;
-  const ended = await keep(
+  let releaseSignals = (): void => undefined;
+  const ended = await supervise(
     {
       folder,
       program,
-      begunBy: { line: process.argv.slice(2).map(withoutSecrets), unit: unitName() },
+      begunBy: { line: process.argv.slice(2).map(maskSecrets), unit: unitName() },
       cwd,
       graceMs,
       stopSignal,
@@ -292,65 +310,70 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
       join: cluster.join,
       unwellMs: Math.max(limits.runUnwellMs, givenStartMs(flags) ?? 0),
       kept,
-      again: hasProc && !isWatched() ? again : null,
+      again: hasProc && !isRestartedExternally() ? restartCommand : null,
       print: async (bytes, stream) =>
         (await print(stream === 'stdout' ? 1 : 2, bytes)).bytesWritten,
     },
     (stop) => {
       // Closing the terminal must not stop a supervised program.
-      untake = terminal.takeSignals((signal) => signal !== 'SIGHUP' && stop());
+      releaseSignals = terminal.takeSignals((signal) => signal !== 'SIGHUP' && stop());
     },
   )
     .catch((error: unknown) => {
       // For example, the store belongs to another run.
       if (!(error instanceof ClusterError)) throw error;
-      throw new Complaint(`Error: ${error.message}`);
+      throw new CliError(`Error: ${error.message}`);
     })
-    .finally(() => untake());
+    .finally(() => releaseSignals());
   if (ended !== null) return ended;
   // The watchdog started this supervisor, but another one took over first.
   if (isSuccessor()) return status.done;
   const what = `${folder.name} is already running on this machine`;
   const way = `"doozer run ${folder.name}" shows it, and "doozer run -stop ${folder.name}" stops it`;
-  throw new Complaint(`Error: ${what}: ${way}`);
+  throw new CliError(`Error: ${what}: ${way}`);
 }
 
-async function printUnit(context: VerbContext, folder: RunFolder, cwd: string, stopMs: number) {
+async function printUnit(
+  context: CommandContext,
+  folder: RunDirectory,
+  cwd: string,
+  stopMs: number,
+) {
   const { env } = context.terminal;
   const { name } = folder;
-  const { viewOf } = await import('../../agent/supervisor/index.ts');
-  const view = viewOf(folder);
+  const { readRunView } = await import('../../agent/supervisor/index.ts');
+  const view = readRunView(folder);
   if (view !== null && view.keepers.length > 0 && !view.record?.unit) {
-    const way = `before you start the unit: doozer run -stop ${name}`;
-    context.note(`doozer: ${name} is running; stop it ${way}`);
+    const hint = `before you start the unit: doozer run -stop ${name}`;
+    context.note(`doozer: ${name} is running; stop it ${hint}`);
   }
-  const line = [process.execPath, ...lineOfUnit(process.argv.slice(1))];
-  const text = unitOf({ name, line, cwd, env, stopMs });
-  if (holdsSecret({ env, line })) {
+  const line = [process.execPath, ...removeUnitFlag(process.argv.slice(1))];
+  const text = formatUnit({ name, line, cwd, env, stopMs });
+  if (containsSecret({ env, line })) {
     context.note(
       'doozer: the unit contains a secret, and units are world-readable; use chmod 0600, or move DOOZER_URI to an EnvironmentFile=',
     );
   }
   const stores = [...allGiven(context.flags, 'keep'), ...allGiven(context.flags, 'from')];
-  const missing = stores.some((store) => store.includes('=s3:')) ? leftOut({ env }) : [];
+  const missing = stores.some((store) => store.includes('=s3:')) ? omittedVariables({ env }) : [];
   if (missing.length > 0) {
-    const way =
+    const hint =
       'write them to a file that only root can read, and reference it with EnvironmentFile=';
-    context.note(`doozer: the unit omits ${missing.join(', ')}; ${way}`);
+    context.note(`doozer: the unit omits ${missing.join(', ')}; ${hint}`);
   }
   await context.print(text, { name, unit: text });
   return status.done;
 }
 
-function makeFolder(folder: RunFolder): void {
+function createStateDirectory(folder: RunDirectory): void {
   try {
     folder.make();
   } catch (error) {
     // After an earlier run, most state files already have their space, so a full disk need not
     // prevent the start.
     if (folder.read('keeper')) return;
-    const way = 'use -state DIR to choose another directory';
-    throw new Complaint(`Error: cannot create the state directory: ${errorMessage(error)}; ${way}`);
+    const hint = 'use -state DIR to choose another directory';
+    throw new CliError(`Error: cannot create the state directory: ${errorMessage(error)}; ${hint}`);
   }
 }
 
@@ -358,7 +381,7 @@ function makeFolder(folder: RunFolder): void {
  * Returns the working directory without resolving symlinks, so that each start follows a link that
  * a deployment has changed.
  */
-function workingFolder(env: VerbContext['terminal']['env']): string {
+function getWorkingDirectory(env: CommandContext['terminal']['env']): string {
   const before = env['DOOZER_RUN_CWD'];
   if (before !== undefined) return before;
   const folder = process.cwd();
@@ -371,33 +394,40 @@ function workingFolder(env: VerbContext['terminal']['env']): string {
 }
 
 /** Returns `-grace` and `-stop-time`, or their defaults. */
-function timesOf({ flags, graceMs: grace }: VerbContext) {
+function parseStopTimes({ flags, graceMs: grace }: CommandContext) {
   const text = lastGiven(flags, 'stop-time');
-  const stopMs = text === null ? stopMsByDefault : parseDuration(text);
+  const stopMs = text === null ? defaultStopMs : parseDuration(text);
   if (stopMs === null || stopMs <= 0) {
-    throw misused(`invalid -stop-time ${shown(text ?? '')}: expected a duration, such as 90s`);
+    throw runUsageError(
+      `invalid -stop-time ${truncateForMessage(text ?? '')}: expected a duration, such as 90s`,
+    );
   }
-  const graceMs = grace ?? Math.min(graceMsByDefault, stopMs / 2);
+  const graceMs = grace ?? Math.min(defaultGraceMs, stopMs / 2);
   if (graceMs >= 0 && graceMs < stopMs) return { graceMs, stopMs };
-  throw misused(
+  throw runUsageError(
     `-grace ${durationText(graceMs)}: must be less than -stop-time, ${durationText(stopMs)}`,
   );
 }
 
 /** Queries the run's cluster-wide state. Returns an error message if the query fails. */
-const askOthers = (context: VerbContext, name: string): Promise<Others | string> =>
-  quickly(context, (client) => othersOf(client, name)).catch((error: unknown) => {
-    if (error instanceof ClusterError) return `cannot be queried: ${error.message}`;
-    throw error;
-  });
+const queryClusterState = (
+  context: CommandContext,
+  name: string,
+): Promise<ClusterRunState | string> =>
+  withTemporaryClient(context, (client) => readClusterRunState(client, name)).catch(
+    (error: unknown) => {
+      if (error instanceof ClusterError) return `cannot be queried: ${error.message}`;
+      throw error;
+    },
+  );
 
 async function show(
-  context: VerbContext,
-  folder: RunFolder,
+  context: CommandContext,
+  folder: RunDirectory,
   view: RunView,
-  others: Others | string | null,
+  others: ClusterRunState | string | null,
 ): Promise<number> {
-  const { choicesOf, lastLines } = await import('../../agent/supervisor/index.ts');
+  const { choiceCommands, lastLines } = await import('../../agent/supervisor/index.ts');
   const shownNow = {
     ...view,
     folder: folder.path,
@@ -405,72 +435,87 @@ async function show(
     lines: lastLines(folder),
     others,
   };
-  await context.print(screenOf(shownNow, choicesOf), shownNow);
-  const isWell = view.program !== null && view.keepers.length > 0 && view.stopped.length === 0;
+  await context.print(formatRunStatus(shownNow, choiceCommands), shownNow);
+  const isRunning = view.program !== null && view.keepers.length > 0 && view.stopped.length === 0;
   if (view.record?.state === 'standby') {
     return typeof others === 'string' ? status.not : status.done;
   }
   if (view.kept.some(({ isConsistent, question }) => !isConsistent || question)) return status.not;
-  return isWell && view.record?.health?.state !== 'failing' ? status.done : status.not;
+  return isRunning && view.record?.health?.state !== 'failing' ? status.done : status.not;
 }
 
 /** Prints the status of a run that exists only on other machines. */
-async function showOthers(context: VerbContext, name: string, others: Others): Promise<number> {
+async function showRemoteRun(
+  context: CommandContext,
+  name: string,
+  others: ClusterRunState,
+): Promise<number> {
   const next = ['next', `on the machine that runs it: \`doozer run ${name}\``] as const;
   const text = `${name} is not supervised on ${hostname()}, but on other machines\n\n`;
-  await context.print(text + titled([...othersRows(others), next]), { name, others });
+  await context.print(text + formatTitledRows([...clusterRunRows(others), next]), { name, others });
   return others.instances.some(({ state }) => state === 'failing') ? status.not : status.done;
 }
 
 /** Restarts the program on all machines, one at a time. */
-async function restartThem(context: VerbContext, name: string, others: Others): Promise<number> {
-  const { stopMs } = timesOf(context);
-  const ids = await quickly(context, (client) =>
+async function restartEverywhere(
+  context: CommandContext,
+  name: string,
+  others: ClusterRunState,
+): Promise<number> {
+  const { stopMs } = parseStopTimes(context);
+  const ids = await withTemporaryClient(context, (client) =>
     restartAll(client, name, others, stopMs, context.note),
   );
   await context.print(`${name} was started anew\n`, { name, restarted: true, ids });
   return status.done;
 }
 
-async function list(context: VerbContext, state: string): Promise<number> {
+async function list(context: CommandContext, state: string): Promise<number> {
   const runs = await import('../../agent/supervisor/index.ts');
-  const folders = runs.runNames(state).map((name) => new runs.RunFolder(state, name));
-  const others = folders.filter((folder) => folder.isOfAnother());
+  const folders = runs.runNames(state).map((name) => new runs.RunDirectory(state, name));
+  const others = folders.filter((folder) => folder.belongsToOtherUser());
   for (const { name } of others) context.note(`${name} belongs to another user`);
-  const views = folders.flatMap((one) => (others.includes(one) ? [] : (runs.viewOf(one) ?? [])));
+  const views = folders.flatMap((one) =>
+    others.includes(one) ? [] : (runs.readRunView(one) ?? []),
+  );
   if (views.length === 0)
-    context.note(`no runs on this machine (${state}); start one with: ${useLine}`);
-  else await context.print(columns(views.map((view) => [view.name, stateText(view)])), views);
+    context.note(`no runs on this machine (${state}); start one with: ${usageExample}`);
+  else
+    await context.print(formatTable(views.map((view) => [view.name, formatRunState(view)])), views);
   return status.done;
 }
 
 async function give(
-  context: VerbContext,
-  folder: RunFolder,
+  context: CommandContext,
+  folder: RunDirectory,
   order: 'stop' | 'restart',
 ): Promise<number> {
-  const { isKept, order: give, viewOf } = await import('../../agent/supervisor/index.ts');
-  const times = timesOf(context);
+  const {
+    isSupervised,
+    sendOrder: give,
+    readRunView,
+  } = await import('../../agent/supervisor/index.ts');
+  const times = parseStopTimes(context);
   const { name } = folder;
-  if (order === 'restart' && !isKept(folder)) {
-    const way = `"doozer run ${name}" shows what to do`;
-    throw new Complaint(`Error: cannot restart ${name}: it has no supervisor; ${way}`, status.not);
+  if (order === 'restart' && !isSupervised(folder)) {
+    const hint = `"doozer run ${name}" shows what to do`;
+    throw new CliError(`Error: cannot restart ${name}: it has no supervisor; ${hint}`, status.not);
   }
-  if (viewOf(folder)?.program === null && !isKept(folder)) {
+  if (readRunView(folder)?.program === null && !isSupervised(folder)) {
     await context.print(`${name} does not run\n`, { name, stopped: false });
     return status.done;
   }
-  const isSaved = order === 'stop' && viewOf(folder)?.program !== null;
-  const why = await give(folder, order, times);
-  if (why !== null) {
-    const missed = order === 'stop' ? 'was not stopped' : 'is unhealthy after its restart';
-    throw new Complaint(
-      `Error: ${name} ${missed}: ${why}; see "doozer run ${name}"`,
+  const isSaved = order === 'stop' && readRunView(folder)?.program !== null;
+  const reason = await give(folder, order, times);
+  if (reason !== null) {
+    const failure = order === 'stop' ? 'was not stopped' : 'is unhealthy after its restart';
+    throw new CliError(
+      `Error: ${name} ${failure}: ${reason}; see "doozer run ${name}"`,
       status.failed,
       { effect: 'unknown' },
     );
   }
-  for (const { folder: data, problem } of isSaved ? (viewOf(folder)?.kept ?? []) : []) {
+  for (const { folder: data, problem } of isSaved ? (readRunView(folder)?.kept ?? []) : []) {
     if (problem !== null) context.note(`NOT SAVED: ${data}: ${problem}`);
   }
   const done = order === 'stop' ? 'is stopped' : 'was started anew';

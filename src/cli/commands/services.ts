@@ -1,31 +1,31 @@
-import { ClusterError, shown } from '../../base/index.ts';
-import { applyTo, type Client } from '../../client/index.ts';
+import { ClusterError, truncateForMessage } from '../../base/index.ts';
+import { applyServiceChange, type Client } from '../../client/index.ts';
 import {
+  checkServiceName,
+  defaultWeight,
   type ListedInstance,
-  listedJson,
+  listedFromJson,
   listedState,
-  readListed,
+  listedToJson,
   ServiceTable,
-  serviceFolder,
-  servicesFolder,
-  usualWeight,
+  serviceDirectory,
+  servicesDirectory,
   weightFile,
   weightMax,
-  whyNoName,
 } from '../../core/services/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import { CliError, status } from '../cli-error.ts';
 import { lastGiven } from '../go-flags.ts';
-import { columns, spanText } from '../operators/table.ts';
+import { formatElapsed, formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output.ts';
 import { adminFlag } from '../shared-flags.ts';
-import type { Verb, VerbContext } from '../verb.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 /** The timeout for fetching a gateway's service table. */
-const gatewayMs = 5000;
+const gatewayTimeoutMs = 5000;
 
 type Services = ReadonlyMap<string, readonly ListedInstance[]>;
 
-export const services: Verb = {
+export const services: Subcommand = {
   name: 'services',
   args: ['[service]', '[instance]'],
   flags: [
@@ -56,29 +56,33 @@ With -json, each instance is {"service", "id", "state", "instance", "weight", "s
 Exit status 1 if the service or instance does not exist.`,
   run: async (context, [service, instance]) => {
     for (const name of [service, instance]) {
-      const why = name === undefined ? null : whyNoName(name);
-      if (why !== null) throw new Complaint(`Error: invalid name "${shown(name ?? '')}": ${why}`);
+      const reason = name === undefined ? null : checkServiceName(name);
+      if (reason !== null)
+        throw new CliError(`Error: invalid name "${truncateForMessage(name ?? '')}": ${reason}`);
     }
     const weight = lastGiven(context.flags, 'weight');
-    if (weight !== null) return weigh(context, weight, service, instance);
-    const all = await known(context, service);
+    if (weight !== null) return setWeight(context, weight, service, instance);
+    const all = await loadServices(context, service);
     if (service === undefined) return printAll(context, all);
-    return printOne(context, service, chosen(all, service, instance));
+    return printOne(context, service, selectInstances(all, service, instance));
   },
 };
 
 /**
  * Reads the services from the cluster, or from the local gateway if the cluster does not respond.
  */
-async function known(context: VerbContext, service: string | undefined): Promise<Services> {
+async function loadServices(
+  context: CommandContext,
+  service: string | undefined,
+): Promise<Services> {
   try {
-    return await read(await context.connect(), service);
+    return await readServices(await context.connect(), service);
   } catch (error) {
     if (!(error instanceof ClusterError) || error.retry === 'never') throw error;
     const admin = lastGiven(context.flags, 'admin') ?? '127.0.0.1:8047';
-    const answer = await askGateway(admin);
+    const answer = await fetchGatewayTable(admin);
     if (answer === null) throw error;
-    const age = answer.ageMs === null ? 'before it started' : `${spanText(answer.ageMs)} ago`;
+    const age = answer.ageMs === null ? 'before it started' : `${formatElapsed(answer.ageMs)} ago`;
     context.note(
       `doozer: the cluster does not respond (${error.message}); showing what the gateway at ${admin} cached ${age}`,
     );
@@ -86,25 +90,27 @@ async function known(context: VerbContext, service: string | undefined): Promise
   }
 }
 
-async function read(client: Client, service: string | undefined): Promise<Services> {
+async function readServices(client: Client, service: string | undefined): Promise<Services> {
   const table = new ServiceTable();
   const files = [];
-  const folder = service === undefined ? `${servicesFolder}/*` : serviceFolder(service);
+  const folder = service === undefined ? `${servicesDirectory}/*` : serviceDirectory(service);
   for await (const file of client.walk(`${folder}/*`)) files.push(file);
-  applyTo(table, { kind: 'all', files }, 0);
+  applyServiceChange(table, { kind: 'all', files }, 0);
   return new Map([...table.names()].sort().map((name) => [name, table.instances(name)]));
 }
 
 /** Fetches the gateway's service table, or returns `null` if that fails. */
-async function askGateway(
+async function fetchGatewayTable(
   admin: string,
 ): Promise<{ readonly ageMs: number | null; readonly services: Services } | null> {
   try {
-    const signal = AbortSignal.timeout(gatewayMs);
+    const signal = AbortSignal.timeout(gatewayTimeoutMs);
     const answer = await fetch(`http://${admin}/services`, { signal, redirect: 'error' });
     if (!answer.ok) return null;
     const { ageMs, services: listed } = (await answer.json()) as GatewayTable;
-    const all = Object.entries(listed).map(([name, its]) => [name, its.map(readListed)] as const);
+    const all = Object.entries(listed).map(
+      ([name, its]) => [name, its.map(listedFromJson)] as const,
+    );
     return { ageMs, services: new Map(all) };
   } catch {
     return null;
@@ -112,88 +118,92 @@ async function askGateway(
 }
 type GatewayTable = {
   readonly ageMs: number | null;
-  readonly services: Readonly<Record<string, readonly ReturnType<typeof listedJson>[]>>;
+  readonly services: Readonly<Record<string, readonly ReturnType<typeof listedToJson>[]>>;
 };
 
 /**
  * Selects a service's instances, or one of them. @throws CliError that lists the existing names.
  */
-function chosen(
+function selectInstances(
   all: Services,
   service: string,
   instance: string | undefined,
 ): readonly ListedInstance[] {
   const instances = all.get(service);
   if (instances === undefined) {
-    const others = all.size === 0 ? '; "doozer services" lists them' : namesOf([...all.keys()]);
-    throw new Complaint(`Error: there is no service "${service}"${others}`, status.not);
+    const others =
+      all.size === 0 ? '; "doozer services" lists them' : formatAvailable([...all.keys()]);
+    throw new CliError(`Error: there is no service "${service}"${others}`, status.not);
   }
   if (instance === undefined) return instances;
   const one = instances.filter(({ id }) => id === instance);
   if (one.length > 0) return one;
-  const others = namesOf(instances.map(({ id }) => id));
-  throw new Complaint(`Error: "${service}" has no instance "${instance}"${others}`, status.not);
+  const others = formatAvailable(instances.map(({ id }) => id));
+  throw new CliError(`Error: "${service}" has no instance "${instance}"${others}`, status.not);
 }
 
-const namesOf = (names: readonly string[]): string => `; available: ${shown(names.join(', '))}`;
+const formatAvailable = (names: readonly string[]): string =>
+  `; available: ${truncateForMessage(names.join(', '))}`;
 
-async function weigh(
-  context: VerbContext,
+async function setWeight(
+  context: CommandContext,
   text: string,
   service: string | undefined,
   instance: string | undefined,
 ): Promise<number> {
   const weight = /^[0-9]{1,4}$/.test(text) ? Number(text) : weightMax + 1;
   if (weight > weightMax) {
-    throw new Complaint(`Error: -weight must be from 0 to ${weightMax}, not "${shown(text)}"`);
+    throw new CliError(
+      `Error: -weight must be from 0 to ${weightMax}, not "${truncateForMessage(text)}"`,
+    );
   }
   if (service === undefined || instance === undefined) {
     const use = `doozer services -weight ${weight} SERVICE INSTANCE`;
-    throw new Complaint(`Error: -weight needs an instance: ${use}`, status.usage);
+    throw new CliError(`Error: -weight needs an instance: ${use}`, status.usage);
   }
   const client = await context.connect();
-  chosen(await read(client, service), service, instance);
+  selectInstances(await readServices(client, service), service, instance);
   const path = weightFile(service, instance);
-  if (weight === usualWeight) await client.delete(path, -1);
+  if (weight === defaultWeight) await client.delete(path, -1);
   else await client.set(path, String(weight), -1);
   const now = weight === 0 ? 'is out: it gets no new requests' : `has weight ${weight}`;
   await context.print(`${service} ${instance} ${now}\n`, { service, id: instance, weight });
   return status.done;
 }
 
-async function printAll(context: VerbContext, all: Services): Promise<number> {
+async function printAll(context: CommandContext, all: Services): Promise<number> {
   if (context.isJson) {
     for (const [service, instances] of all) await printJson(context, service, instances);
   } else if (all.size === 0) context.note('there are no services; see "doozer help register"');
   else {
     const rows = [...all].map(([name, instances]) => serviceRow(name, instances));
-    const isWell = (row: readonly string[]): number => (row.at(-1) === '' ? 0 : 1);
-    rows.sort((a, b) => isWell(a) - isWell(b));
-    await context.terminal.write(columns([['SERVICE', 'PASSING', 'FOR', 'TROUBLE'], ...rows]));
+    const problemRank = (row: readonly string[]): number => (row.at(-1) === '' ? 0 : 1);
+    rows.sort((a, b) => problemRank(a) - problemRank(b));
+    await context.terminal.write(formatTable([['SERVICE', 'PASSING', 'FOR', 'TROUBLE'], ...rows]));
   }
   return status.done;
 }
 
 async function printOne(
-  context: VerbContext,
+  context: CommandContext,
   service: string,
   instances: readonly ListedInstance[],
 ): Promise<number> {
   if (context.isJson) await printJson(context, service, instances);
   else {
     const titles = ['INSTANCE', 'ADDRESS', 'STATE', 'FOR', 'WEIGHT', 'TAGS', 'WHY'];
-    await context.terminal.write(columns([titles, ...instances.map(instanceRow)]));
+    await context.terminal.write(formatTable([titles, ...instances.map(instanceRow)]));
   }
   return status.done;
 }
 
 async function printJson(
-  { terminal }: VerbContext,
+  { terminal }: CommandContext,
   service: string,
   instances: readonly ListedInstance[],
 ): Promise<void> {
   const lines = instances.map((each) => {
-    const { instance, ...rest } = listedJson(each);
+    const { instance, ...rest } = listedToJson(each);
     const { id, ...more } = rest;
     return jsonLine({
       service,
@@ -209,18 +219,18 @@ async function printJson(
 function serviceRow(name: string, instances: readonly ListedInstance[]): string[] {
   const passing = instances.filter((each) => listedState(each) === 'passing');
   const [first, ...more] = instances.filter(
-    (each) => listedState(each) !== 'passing' || each.weightTrouble !== undefined,
+    (each) => listedState(each) !== 'passing' || each.weightError !== undefined,
   );
   const newestMs = Math.max(...instances.map(({ sinceMs }) => sinceMs ?? 0));
-  const trouble =
+  const problem =
     first === undefined
       ? ''
-      : `${first.id} ${listedState(first)}${plain(reasonOf(first), ': ')}${more.length > 0 ? `, and ${more.length} more` : ''}`;
+      : `${first.id} ${listedState(first)}${sanitise(describeProblem(first), ': ')}${more.length > 0 ? `, and ${more.length} more` : ''}`;
   return [
     name,
     `${passing.length} of ${instances.length}`,
-    spanText(newestMs === 0 ? null : Date.now() - newestMs),
-    trouble,
+    formatElapsed(newestMs === 0 ? null : Date.now() - newestMs),
+    problem,
   ];
 }
 
@@ -230,19 +240,19 @@ function instanceRow(each: ListedInstance): string[] {
     id,
     instance?.address ?? '-',
     listedState(each),
-    spanText(sinceMs === null ? null : Date.now() - sinceMs),
+    formatElapsed(sinceMs === null ? null : Date.now() - sinceMs),
     String(weight),
-    plain(instance?.tags.join(',') ?? '') || '-',
-    plain(reasonOf(each)),
+    sanitise(instance?.tags.join(',') ?? '') || '-',
+    sanitise(describeProblem(each)),
   ];
 }
 
-const reasonOf = ({ instance, trouble, weightTrouble }: ListedInstance): string =>
-  trouble ?? [instance?.reason, weightTrouble].filter(Boolean).join('; ');
+const describeProblem = ({ instance, trouble, weightError }: ListedInstance): string =>
+  trouble ?? [instance?.reason, weightError].filter(Boolean).join('; ');
 
 /**
  * Removes control characters from text that an instance supplied, so that it cannot control the
  * terminal or fake a row.
  */
-const plain = (text: string, before = ''): string =>
-  text === '' ? '' : before + shown(text.replaceAll(/[\p{C}\p{Z}]+/gu, ' '));
+const sanitise = (text: string, before = ''): string =>
+  text === '' ? '' : before + truncateForMessage(text.replaceAll(/[\p{C}\p{Z}]+/gu, ' '));

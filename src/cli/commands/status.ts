@@ -1,25 +1,25 @@
-import { bytesText } from '../../base/index.ts';
+import { formatByteSize } from '../../base/index.ts';
 import {
   type ClusterStatus,
-  clusterStatusOf,
+  type ClusterVerdict,
   type MemberStatus,
-  type Problem,
-  type Verdict,
+  type StatusProblem,
+  summariseCluster,
 } from '../operators/cluster-status.ts';
 import { checkFiles, type FileCheck } from '../operators/invalid-files.ts';
-import { oldSecretsOfClients, oldSecretText } from '../operators/old-secrets.ts';
+import { formatOldSecret, oldSecretsOfClients } from '../operators/old-secrets.ts';
 import type { ReplicaStatus } from '../operators/replicas.ts';
 import { survey } from '../operators/survey.ts';
-import { columns, spanText } from '../operators/table.ts';
-import { titled, wrapped } from '../operators/wrapped.ts';
-import type { Verb } from '../verb.ts';
+import { formatElapsed, formatTable } from '../operators/table.ts';
+import { formatTitledRows, wrapText } from '../operators/wrap-text.ts';
+import type { Subcommand } from '../subcommand.ts';
 
-const statusFor = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfies Record<
-  Verdict,
+const exitStatuses = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfies Record<
+  ClusterVerdict,
   number
 >;
 
-export const clusterStatus: Verb = {
+export const clusterStatus: Subcommand = {
   name: 'status',
   args: [],
   summary: 'print the health of the cluster',
@@ -43,15 +43,15 @@ because there is no leader, too few voters keep up, no node responds, or the mem
 With -json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
 "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "members", "replicas", "oldSecrets" and "memory".`,
   run: async (context) => {
-    const nodes = clusterStatusOf(await survey(context));
+    const nodes = summariseCluster(await survey(context));
     // Files cannot be read without a leader.
-    const found = nodes.writes ? withFiles(nodes, await checkFiles(context)) : nodes;
-    await context.print(textOf(found), found);
-    return statusFor[found.verdict];
+    const found = nodes.writes ? addFileProblems(nodes, await checkFiles(context)) : nodes;
+    await context.print(formatStatus(found), found);
+    return exitStatuses[found.verdict];
   },
 };
 
-function withFiles(nodes: ClusterStatus, files: FileCheck): ClusterStatus {
+function addFileProblems(nodes: ClusterStatus, files: FileCheck): ClusterStatus {
   const { clients, invalidCount: count, problems } = files;
   const invalid = `${count} access or route ${count === 1 ? 'file is' : 'files are'} invalid`;
   return {
@@ -62,40 +62,43 @@ function withFiles(nodes: ClusterStatus, files: FileCheck): ClusterStatus {
   };
 }
 
-function textOf(it: ClusterStatus): string {
-  const verdict = it.why.length === 0 ? it.verdict : `${it.verdict}: ${it.why.join('; ')}`;
-  const answers: [string, string][] = [
-    ['writes', writesText(it)],
-    ['may be lost', lossesText(it)],
-    ...it.oldSecrets.map((one): [string, string] => ['old secret', oldSecretText(one)]),
-    ...alikeOnce(it.problems).flatMap(({ next, forMs, cause, at }, i): [string, string][] => [
-      [i === 0 ? 'next' : 'then', next],
-      [
-        'because',
-        `${at.length === 0 ? '' : `${at.join(', ')}: `}${cause}${forMs === null ? '' : `, for ${spanText(forMs)}`}`,
+function formatStatus(status: ClusterStatus): string {
+  const verdict =
+    status.why.length === 0 ? status.verdict : `${status.verdict}: ${status.why.join('; ')}`;
+  const rows: [string, string][] = [
+    ['writes', formatWrites(status)],
+    ['may be lost', formatFailureTolerance(status)],
+    ...status.oldSecrets.map((one): [string, string] => ['old secret', formatOldSecret(one)]),
+    ...groupProblems(status.problems).flatMap(
+      ({ next, forMs, cause, at }, i): [string, string][] => [
+        [i === 0 ? 'next' : 'then', next],
+        [
+          'because',
+          `${at.length === 0 ? '' : `${at.join(', ')}: `}${cause}${forMs === null ? '' : `, for ${formatElapsed(forMs)}`}`,
+        ],
       ],
-    ]),
+    ),
   ];
-  if (it.problems.length === 0) {
-    const next = it.upgradeWaits
+  if (status.problems.length === 0) {
+    const next = status.upgradeWaits
       ? 'nothing; once you are sure that you will not downgrade, run `doozer finish-upgrade`'
       : 'nothing';
-    answers.push(['next', next]);
+    rows.push(['next', next]);
   }
-  const summary = `${wrapped(`cluster ${it.cluster} is ${verdict}`, 0)}\n\n${titled(answers)}`;
-  if (it.members.length === 0) return summary;
+  const summary = `${wrapText(`cluster ${status.cluster} is ${verdict}`, 0)}\n\n${formatTitledRows(rows)}`;
+  if (status.members.length === 0) return summary;
   return `${summary}
-${wrapped(leaderText(it), 0)}
+${wrapText(formatLeader(status), 0)}
 
-${columns([['SLOT', 'NODE', 'ADDRESS', 'PART', 'STATE', 'LAG', 'HEARD'], ...it.members.map(memberRow)])}
-${columns([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...it.members.filter(({ reason }) => reason === null).map(machineRow)])}${replicasText(it.replicas)}${memoryText(it)}`;
+${formatTable([['SLOT', 'NODE', 'ADDRESS', 'PART', 'STATE', 'LAG', 'HEARD'], ...status.members.map(memberRow)])}
+${formatTable([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...status.members.filter(({ reason }) => reason === null).map(machineRow)])}${formatReplicas(status.replicas)}${formatMemory(status)}`;
 }
 
 /**
  * Merges problems with the same cause and remedy into one that lists all the affected addresses.
  */
-export function alikeOnce(problems: readonly Problem[]) {
-  const found = new Map<string, Problem[]>();
+export function groupProblems(problems: readonly StatusProblem[]) {
+  const found = new Map<string, StatusProblem[]>();
   for (const problem of problems) {
     const key = `${problem.cause}\n${problem.next}`;
     found.set(key, [...(found.get(key) ?? []), problem]);
@@ -107,17 +110,17 @@ export function alikeOnce(problems: readonly Problem[]) {
 }
 
 /** Printed last, so that the lines before it stay where scripts expect them. */
-function memoryText({ memory }: ClusterStatus): string {
+function formatMemory({ memory }: ClusterStatus): string {
   if (memory === null) return '';
   const { usedBytes, quotaBytes } = memory;
   const percent = Math.floor((100 * usedBytes) / quotaBytes);
-  return `\nmemory: the data uses ${bytesText(usedBytes)} of the ${bytesText(quotaBytes)} quota (${percent} %)\n`;
+  return `\nmemory: the data uses ${formatByteSize(usedBytes)} of the ${formatByteSize(quotaBytes)} quota (${percent} %)\n`;
 }
 
-const replicasText = (replicas: readonly ReplicaStatus[]): string =>
+const formatReplicas = (replicas: readonly ReplicaStatus[]): string =>
   replicas.length === 0
     ? ''
-    : `\n${columns([['REPLICA', 'READS FROM', 'BEHIND', 'LAG', 'VERSION'], ...replicas.map(replicaRow)])}`;
+    : `\n${formatTable([['REPLICA', 'READS FROM', 'BEHIND', 'LAG', 'VERSION'], ...replicas.map(replicaRow)])}`;
 
 /** Returns true if the cluster commits and only its memory quota rejects writes. */
 function isOnlyFull({ problems }: ClusterStatus): boolean {
@@ -125,29 +128,29 @@ function isOnlyFull({ problems }: ClusterStatus): boolean {
   return has('memory-full') && !['no-leader', 'no-commit', 'disk-full', 'superseded'].some(has);
 }
 
-function writesText(it: ClusterStatus): string {
-  const { writes, sinceCommitMs } = it;
-  if (isOnlyFull(it)) return 'NO new data: deletes and overwrites are committed';
+function formatWrites(status: ClusterStatus): string {
+  const { writes, sinceCommitMs } = status;
+  if (isOnlyFull(status)) return 'NO new data: deletes and overwrites are committed';
   if (!writes) return 'NO: writes are not being committed';
   if (sinceCommitMs === null) return 'are committed';
-  const isLately = sinceCommitMs < 60_000;
-  const since = isLately ? `${(sinceCommitMs / 1000).toFixed(1)} s` : spanText(sinceCommitMs);
+  const isRecent = sinceCommitMs < 60_000;
+  const since = isRecent ? `${(sinceCommitMs / 1000).toFixed(1)} s` : formatElapsed(sinceCommitMs);
   return `are committed, the last one ${since} ago`;
 }
 
-function lossesText(it: ClusterStatus): string {
-  const { writes, failureTolerance: count, members } = it;
+function formatFailureTolerance(status: ClusterStatus): string {
+  const { writes, failureTolerance: count, members } = status;
   const voters = members.filter(({ part }) => part === 'voter' || part === 'leader').length;
-  if (!writes && !isOnlyFull(it)) return 'none: the cluster is already unavailable';
+  if (!writes && !isOnlyFull(status)) return 'none: the cluster is already unavailable';
   if (count === 0) return 'none now: writes stop if another voter fails';
   return `${count} of ${voters} voters`;
 }
 
-function leaderText(it: ClusterStatus): string {
-  const leader = it.members.find(({ node }) => node === it.leader);
+function formatLeader(status: ClusterStatus): string {
+  const leader = status.members.find(({ node }) => node === status.leader);
   const led = leader === undefined ? 'no leader' : `led by ${leader.node} at ${leader.address}`;
-  const pending = it.changePending ? ', members are changing' : '';
-  return `${led}, term ${it.term}, commit ${it.commitIndex}, revision ${it.revision}${pending}`;
+  const pending = status.changePending ? ', members are changing' : '';
+  return `${led}, term ${status.term}, commit ${status.commitIndex}, revision ${status.revision}${pending}`;
 }
 
 const memberRow = (member: MemberStatus): string[] => [
@@ -157,7 +160,7 @@ const memberRow = (member: MemberStatus): string[] => [
   member.part,
   member.state,
   member.lag === null ? '-' : String(member.lag),
-  spanText(member.silentMs),
+  formatElapsed(member.silentMs),
 ];
 
 const replicaRow = (replica: ReplicaStatus): string[] => [
@@ -170,9 +173,9 @@ const replicaRow = (replica: ReplicaStatus): string[] => [
 
 const machineRow = (member: MemberStatus): string[] => [
   member.address,
-  spanText(member.uptimeMs),
-  bytesText(member.diskFreeBytes),
-  bytesText(member.dataBytes),
+  formatElapsed(member.uptimeMs),
+  formatByteSize(member.diskFreeBytes),
+  formatByteSize(member.dataBytes),
   member.syncMs === null ? '-' : `${member.syncMs} ms`,
   member.clockAheadMs === null ? '-' : `${(member.clockAheadMs / 1000).toFixed(1)} s`,
   member.version ?? '-',

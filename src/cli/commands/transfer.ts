@@ -1,18 +1,18 @@
-import { Complaint } from '../complaint.ts';
+import { CliError } from '../cli-error.ts';
 import {
-  handOver,
-  isSilent,
-  leadersView,
+  findMember,
+  getLeaderView,
+  isUnresponsive,
   type Member,
-  memberNamed,
   targetHelp,
+  transferAndWait,
 } from '../operators/members.ts';
 import { forceFlag, timeoutFlag } from '../shared-flags.ts';
-import type { Verb } from '../verb.ts';
+import type { Subcommand } from '../subcommand.ts';
 
 const isVoting = ({ part }: Member): boolean => part === 'voter';
 
-export const transfer: Verb = {
+export const transfer: Subcommand = {
   name: 'transfer',
   args: ['[node]'],
   flags: [timeoutFlag, forceFlag],
@@ -23,18 +23,25 @@ delayed briefly, but none are lost.
 ${targetHelp}
 With -json: {"leader": ID, "before": ID, "term": TERM}.`,
   run: async (context, [text = null]) => {
-    const before = await leadersView(context);
-    const target = text === null ? null : memberNamed(text, before.members, isVoting);
+    const before = await getLeaderView(context);
+    const target = text === null ? null : findMember(text, before.members, isVoting);
     if (target !== null && target.part !== 'voter') {
-      throw new Complaint(`Error: ${target.id} is not a voter, so it cannot become the leader`);
+      throw new CliError(`Error: ${target.id} is not a voter, so it cannot become the leader`);
     }
-    if (target !== null && target.id !== before.nodeId && isSilent(target) && !context.isForced) {
-      throw new Complaint(
+    if (
+      target !== null &&
+      target.id !== before.nodeId &&
+      isUnresponsive(target) &&
+      !context.isForced
+    ) {
+      throw new CliError(
         `Error: ${target.id} at ${target.address} is unresponsive; use -force to try anyway`,
       );
     }
     const isDone = target?.id === before.nodeId;
-    const after = isDone ? before : await handOver(context, before.nodeId, target?.id ?? null);
+    const after = isDone
+      ? before
+      : await transferAndWait(context, before.nodeId, target?.id ?? null);
     const leader = after.leader ?? before.nodeId;
     await context.print(`${leader} leads${isDone ? ' already' : ''}\n`, {
       leader,

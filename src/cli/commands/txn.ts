@@ -1,12 +1,12 @@
 import { decodeText, limits } from '../../base/index.ts';
 import type { Decision, Operation } from '../../client/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import { CliError, status } from '../cli-error.ts';
 import { bytesField, type Json, jsonLine } from '../output.ts';
 import { quote } from '../quoted.ts';
+import type { Subcommand } from '../subcommand.ts';
 import { parseTransaction } from '../txn-text.ts';
-import type { Verb } from '../verb.ts';
 
-export const txn: Verb = {
+export const txn: Subcommand = {
   name: 'txn',
   args: [],
   summary: 'compare and write several files atomically',
@@ -46,28 +46,28 @@ get adds "body", or "bodyBase64" if the body is not UTF-8.
   get /config/colour
   END`,
   run: async ({ connect, isJson, terminal }) => {
-    const text = textOfInput(await terminal.readInput(limits.frameBytesMax));
+    const text = decodeInput(await terminal.readInput(limits.frameBytesMax));
     const transaction = parseTransaction(text, await import('../../client/connect/index.ts'));
     const client = await connect();
     const decision: Decision = await client.transact(transaction);
     const operations = decision.succeeded ? transaction.ifTrue : transaction.ifFalse;
     const lines = operations.map((operation, i) => {
       const result = decision.results[i];
-      return isJson ? jsonLine(jsonOf(operation, result)) : lineOf(operation, result);
+      return isJson ? jsonLine(resultToJson(operation, result)) : formatResult(operation, result);
     });
     if (lines.length > 0) await terminal.write(lines.join(''));
     return decision.succeeded ? status.done : status.not;
   },
 };
 
-function textOfInput(bytes: Uint8Array): string {
+function decodeInput(bytes: Uint8Array): string {
   const text = decodeText(bytes);
   if (text !== null) return text;
-  throw new Complaint('Error: the transaction is not valid UTF-8; write other bytes as \\xNN');
+  throw new CliError('Error: the transaction is not valid UTF-8; write other bytes as \\xNN');
 }
 
 /** The result of any kind of operation. */
-type Result =
+type AnyOperationResult =
   | {
       readonly revision: number;
       readonly path?: string;
@@ -77,14 +77,14 @@ type Result =
   | null
   | undefined;
 
-function lineOf(operation: Operation, result: Result): string {
-  const { body, name, path, revision, sum } = partsOf(operation, result);
+function formatResult(operation: Operation, result: AnyOperationResult): string {
+  const { body, name, path, revision, sum } = resultFields(operation, result);
   const more = body !== null ? ` ${quote(body)}` : sum !== null ? ` ${sum}` : '';
   return `${name} ${path} ${revision}${more}\n`;
 }
 
-function jsonOf(operation: Operation, result: Result): Json {
-  const { body, name, path, revision, sum } = partsOf(operation, result);
+function resultToJson(operation: Operation, result: AnyOperationResult): Json {
+  const { body, name, path, revision, sum } = resultFields(operation, result);
   return {
     operation: name,
     path,
@@ -95,15 +95,15 @@ function jsonOf(operation: Operation, result: Result): Json {
 }
 
 /** Extracts the fields that are printed for an operation. */
-function partsOf(operation: Operation, result: Result) {
+function resultFields(operation: Operation, result: AnyOperationResult) {
   return {
     name: operation.kind === 'delete' ? 'del' : operation.kind,
-    path: result?.path ?? pathOf(operation),
+    path: result?.path ?? operationPath(operation),
     revision: result?.revision ?? 0,
     body: result?.body ?? null,
     sum: result?.value ?? null,
   };
 }
 
-const pathOf = (operation: Operation): string =>
+const operationPath = (operation: Operation): string =>
   operation.kind === 'create' ? operation.prefix : operation.path;

@@ -1,12 +1,12 @@
-import { Complaint } from '../complaint.ts';
+import { CliError } from '../cli-error.ts';
 import { durationText, signalAfter } from '../durations.ts';
-import { noteSlash } from '../path-argument.ts';
-import { goesOnHelp, whileNoting } from '../reachable.ts';
-import { globAndRecordHelp, recordJson, recordOf } from '../records.ts';
+import { warnIfRelative } from '../path-argument.ts';
+import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
+import { formatRecord, globAndRecordHelp, recordJson } from '../records.ts';
 import { revisionFlag, timeoutFlag } from '../shared-flags.ts';
-import type { Verb } from '../verb.ts';
+import type { Subcommand } from '../subcommand.ts';
 
-export const wait: Verb = {
+export const wait: Subcommand = {
   name: 'wait',
   args: ['glob'],
   flags: [revisionFlag, timeoutFlag],
@@ -15,11 +15,11 @@ export const wait: Verb = {
 at that revision, which may be anywhere in the retained history. With -t, gives up after that time with exit status 2.
 
 If the connected node fails, the command continues on another one.
-${goesOnHelp}
+${reconnectHelp}
 
 ${globAndRecordHelp}`,
   run: async ({ connect, note, print, revision, terminal, timeoutMs }, [glob = '']) => {
-    noteSlash({ note }, glob);
+    warnIfRelative({ note }, glob);
     // The timeout includes connecting, because the user expects it to bound the whole command.
     const deadline = timeoutMs > 0 ? signalAfter(timeoutMs) : null;
     const signal = deadline ?? terminal.interrupted;
@@ -29,12 +29,12 @@ ${globAndRecordHelp}`,
       const from = revision ?? (await client.rev({ signal }));
       isWatched = true;
       const wait = () => client.wait(glob, from, { signal });
-      const event = await whileNoting({ client, note }, wait);
-      await print(recordOf(event), recordJson(event));
+      const event = await withReachabilityReports({ client, note }, wait);
+      await print(formatRecord(event), recordJson(event));
     } catch (error) {
       if (deadline?.aborted !== true) throw error;
       const what = isWatched ? 'nothing changed' : 'the cluster did not respond';
-      throw new Complaint(`Error: wait timeout: ${what} within ${durationText(timeoutMs)}`);
+      throw new CliError(`Error: wait timeout: ${what} within ${durationText(timeoutMs)}`);
     }
   },
 };

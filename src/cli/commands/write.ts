@@ -2,15 +2,15 @@
 
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { Complaint, status } from '../complaint.ts';
+import { CliError, status } from '../cli-error.ts';
 import { isOn } from '../go-flags.ts';
-import { numberOf, revisionArgument } from '../numbers.ts';
-import { pathArgument } from '../path-argument.ts';
+import { getNumberFlag, parseRevisionArgument } from '../numbers.ts';
+import { checkPathArgument } from '../path-argument.ts';
 import { leaseFlag, yesFlag } from '../shared-flags.ts';
-import type { Verb, VerbContext } from '../verb.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
 import { deleteTree } from './delete-tree.ts';
 
-export const add: Verb = {
+export const add: Subcommand = {
   name: 'add',
   args: ['path'],
   flags: [leaseFlag],
@@ -23,7 +23,7 @@ Prints the new revision. With -json: {"path": PATH, "revision": REV}.`,
   run: (context, [path = '']) => write(context, path, 0),
 };
 
-export const set: Verb = {
+export const set: Subcommand = {
   name: 'set',
   args: ['path', 'rev'],
   flags: [leaseFlag],
@@ -38,19 +38,19 @@ A body of more than 1 MiB is rejected before anything is sent.
 
 With -lease, the file is deleted when that lease ends.
 Prints the new revision. With -json: {"path": PATH, "revision": REV}.`,
-  run: async (context, [path = '', rev = '']) => write(context, path, revisionArgument(rev)),
+  run: async (context, [path = '', rev = '']) => write(context, path, parseRevisionArgument(rev)),
 };
 
 /** Writes standard input to the file at `path`. */
 async function write(
-  { connect, flags, note, print, terminal }: VerbContext,
+  { connect, flags, note, print, terminal }: CommandContext,
   path: string,
   guard: number,
 ): Promise<undefined> {
-  pathArgument(path);
+  checkPathArgument(path);
   const client = await connect();
   const body = await terminal.readInput(limits.valueBytesMax);
-  const lease = numberOf(flags, 'lease');
+  const lease = getNumberFlag(flags, 'lease');
   const warning = body.length === 0 ? await checkEmptyBody(client, path, guard) : null;
   const revision = await client.set(path, body, guard, lease === null ? {} : { lease });
   if (warning !== null) note(warning);
@@ -67,7 +67,7 @@ async function checkEmptyBody(client: Client, path: string, guard: number): Prom
   if (guard === 0) return null;
   const [current, file] = await Promise.all([client.revision(), statIfAllowed(client, path)]);
   if (guard > current) {
-    throw new Complaint(
+    throw new CliError(
       `Error: standard input is empty and the cluster is only at revision ${current}, so nothing was written; to store ${guard} as the value, run: printf ${guard} | doozer set ${path} -1`,
     );
   }
@@ -82,7 +82,7 @@ const statIfAllowed = (client: Client, path: string) =>
     throw error;
   });
 
-export const del: Verb = {
+export const del: Subcommand = {
   name: 'del',
   args: ['path', '[rev]'],
   usage: '<path> <rev>',
@@ -102,37 +102,37 @@ are kept and listed on standard error, and the exit status is 1.
 With -json, -recursive prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]}.`,
   run: async (context, [path = '', rev = null]) => {
     if (isOn(context.flags, 'recursive')) {
-      return deleteTree(context, path, rev === null ? -1 : revisionArgument(rev));
+      return deleteTree(context, path, rev === null ? -1 : parseRevisionArgument(rev));
     }
     if (rev === null) {
-      throw new Complaint(
+      throw new CliError(
         'doozer: wrong number of arguments; use: doozer del [options] <path> <rev>, where -1 is any revision',
         status.usage,
       );
     }
-    const guard = revisionArgument(rev);
-    pathArgument(path);
+    const guard = parseRevisionArgument(rev);
+    checkPathArgument(path);
     const client = await context.connect();
     await client.delete(path, guard);
     return status.done;
   },
 };
 
-export const touch: Verb = {
+export const touch: Subcommand = {
   name: 'touch',
   args: ['path'],
   summary: 'give a file a new revision',
   help: `Rewrites the file at <path> with its current body, which notifies its watchers. A missing file is created empty.
 Fails with REV_MISMATCH and exit status 1 if another client writes the file at the same time.`,
   run: async ({ connect }, [path = '']) => {
-    pathArgument(path);
+    checkPathArgument(path);
     const client = await connect();
     const file = await client.get(path);
     await client.set(path, file?.body ?? new Uint8Array(0), file?.revision ?? 0);
   },
 };
 
-export const nop: Verb = {
+export const nop: Subcommand = {
   name: 'nop',
   args: [],
   summary: 'advance the revision without changing any file',

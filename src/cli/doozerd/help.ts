@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { limits } from '../../base/index.ts';
 import { type NumberSpec, nodeOptions } from '../../server/daemon/config/index.ts';
-import { type Flag, kindsOf, optionOf } from '../flag-table.ts';
+import { type Flag, toCommanderOption, toFlagKinds } from '../flag-table.ts';
 import type { FlagKinds } from '../go-flags.ts';
 
 /** Units for formatting, largest first. */
@@ -167,7 +167,7 @@ export const doozerdFlagTable: readonly Flag[] = flags.map(([name, value, text])
   byDefault: (doozerdDefaults as Readonly<Record<string, string>>)[name],
 }));
 
-export const doozerdFlags: FlagKinds = kindsOf(doozerdFlagTable);
+export const doozerdFlags: FlagKinds = toFlagKinds(doozerdFlagTable);
 
 export const doozerdNotes = `
 Options take one dash or two, as "-x v" or "-x=v".
@@ -209,6 +209,6 @@ export function doozerdUsage(): string {
       // Commander prints long names with two dashes, but doozerd has always used one.
       optionTerm: (option) => option.flags.replace(/^--/, '-'),
     });
-  for (const flag of doozerdFlagTable) program.addOption(optionOf(flag));
+  for (const flag of doozerdFlagTable) program.addOption(toCommanderOption(flag));
   return program.helpInformation() + doozerdNotes;
 }

@@ -2,17 +2,17 @@ import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { AssertionError, ClusterError, limits } from '../../base/index.ts';
 import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
-import { Complaint } from '../complaint.ts';
+import { CliError } from '../cli-error.ts';
 import { ignoreDebugSignal } from '../debug-signal.ts';
 import { oneLine } from '../errors.ts';
 import { escaping } from '../escaping.ts';
 import { isOn, parseGoFlags } from '../go-flags.ts';
-import { nearest } from '../nearest.ts';
 import { hideSecrets, nameProcess } from '../process-name.ts';
 import { noSignals } from '../signals.ts';
+import { suggestName } from '../suggest-name.ts';
 import { processTerminal, type Terminal } from '../terminal.ts';
 import { releaseVersion } from '../version.ts';
-import { folderCommands, runFolderCommand } from './folder.ts';
+import { dataDirectoryCommands, runDataDirectoryCommand } from './doozerd-data-directory.ts';
 import { doozerdFlags, doozerdUsage } from './help.ts';
 import { badFlag, daemonOptions } from './options.ts';
 import { runRestore } from './restore.ts';
@@ -25,7 +25,7 @@ export async function runDoozerd(argv: readonly string[]): Promise<void> {
   nameProcess('doozerd');
   const terminal = processTerminal(noSignals);
   process.on('uncaughtException', (error) => {
-    terminal.complain(lastWords(error));
+    terminal.printError(formatFatalError(error));
     process.exit(1);
   });
   // The clock's timers are unreferenced, and during a restore nothing else may be keeping the
@@ -53,11 +53,12 @@ export async function doozerd(
       return 0;
     }
     if (argv[0] === 'restore') return await runRestore(argv.slice(1), terminal);
-    if (folderCommands.has(argv[0] ?? '')) return await runFolderCommand(argv, terminal);
+    if (dataDirectoryCommands.has(argv[0] ?? ''))
+      return await runDataDirectoryCommand(argv, terminal);
     const flags = parseGoFlags(argv, doozerdFlags);
     if (flags.kind === 'bad') throw badFlag(flags.reason);
     if (isOn(flags, 'h')) {
-      terminal.complain(doozerdUsage().trimEnd());
+      terminal.printError(doozerdUsage().trimEnd());
       return 0;
     }
     if (isOn(flags, 'v')) {
@@ -66,18 +67,18 @@ export async function doozerd(
     }
     const [stray] = flags.rest;
     if (stray !== undefined) {
-      const near = nearest(stray, [...folderCommands, 'restore']);
+      const near = suggestName(stray, [...dataDirectoryCommands, 'restore']);
       const hint = near === null ? '' : `: did you mean "doozerd ${near}"?`;
       throw badFlag(`unexpected argument "${stray}"${hint}`);
     }
     await run(daemonOptions(flags, terminal.env, releaseVersion()));
     return 0;
   } catch (error) {
-    if (error instanceof Complaint) {
-      terminal.complain(error.message);
+    if (error instanceof CliError) {
+      terminal.printError(error.message);
       return error.status;
     }
-    terminal.complain(lastWords(error));
+    terminal.printError(formatFatalError(error));
     return 1;
   }
 }
@@ -86,7 +87,7 @@ export async function doozerd(
 async function runDaemon(options: DaemonOptions): Promise<void> {
   // Imported lazily, so that help and usage errors print immediately.
   const { startDaemon } = await import('../../server/daemon/index.ts');
-  const signals = new Signals(options.tls !== null);
+  const signals = new DaemonSignals(options.tls !== null);
   const logForm = process.stderr.isTTY ? 'pretty' : 'json';
   const daemon = await startDaemon({ ...options, logForm });
   signals.stopWith(daemon);
@@ -98,11 +99,11 @@ async function runDaemon(options: DaemonOptions): Promise<void> {
  * node has started, exits immediately. SIGHUP reloads the certificates; without TLS it stops the
  * node only if it was started on a terminal.
  */
-class Signals {
+class DaemonSignals {
   #daemon: Daemon | null = null;
   #stopping = false;
   /** Toggled by each SIGUSR2 that arrives before the node has started. */
-  #isMoreWanted = false;
+  #isDebugRequested = false;
 
   constructor(hasCertificates: boolean) {
     // Check now, because `isatty` returns false once the terminal has been closed.
@@ -118,7 +119,7 @@ class Signals {
       else if (terminals.length > 0 && !this.#stopping) this.#received(129);
     });
     process.on('SIGUSR2', () => {
-      this.#isMoreWanted = !this.#isMoreWanted;
+      this.#isDebugRequested = !this.#isDebugRequested;
     });
     for (const [name, number] of [
       ['SIGTERM', 15],
@@ -130,32 +131,32 @@ class Signals {
 
   stopWith(daemon: Daemon): void {
     this.#daemon = daemon;
-    const usual = daemon.logLevel() === 'debug' ? 'info' : daemon.logLevel();
-    const change = (): void => {
-      daemon.setLogLevel(daemon.logLevel() === 'debug' ? usual : 'debug');
+    const normalLevel = daemon.logLevel() === 'debug' ? 'info' : daemon.logLevel();
+    const toggleDebug = (): void => {
+      daemon.setLogLevel(daemon.logLevel() === 'debug' ? normalLevel : 'debug');
     };
-    if (this.#isMoreWanted) change();
-    process.on('SIGUSR2', change);
+    if (this.#isDebugRequested) toggleDebug();
+    process.on('SIGUSR2', toggleDebug);
   }
 
-  #received(statusAtOnce: number): void {
-    if (this.#daemon === null || this.#stopping) process.exit(statusAtOnce);
+  #received(immediateStatus: number): void {
+    if (this.#daemon === null || this.#stopping) process.exit(immediateStatus);
     this.#stopping = true;
-    const impatience = setTimeout(() => {
+    const shutdownTimer = setTimeout(() => {
       const words = `shutdown did not finish within ${limits.stopMs / 1000} s; exiting immediately, which is safe`;
       process.stderr.write(`doozerd: ${words}\n`);
       process.exit(1);
     }, limits.stopMs);
-    impatience.unref();
+    shutdownTimer.unref();
     this.#daemon.stop().catch((error: unknown) => {
-      process.stderr.write(`${lastWords(error)}\n`);
+      process.stderr.write(`${formatFatalError(error)}\n`);
       process.exit(1);
     });
   }
 }
 
 /** Formats a fatal error, with its stack trace if the error is unexpected. */
-function lastWords(error: unknown): string {
+function formatFatalError(error: unknown): string {
   if (error instanceof AssertionError)
     return oneLine(`doozerd: assertion failed: ${error.message}`);
   if (!(error instanceof Error)) return oneLine(`doozerd: ${String(error)}`);

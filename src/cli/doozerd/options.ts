@@ -10,10 +10,10 @@ import {
   resolveConfig,
 } from '../../server/daemon/config/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
-import { Complaint, withHelp } from '../complaint.ts';
+import { CliError, formatUsageError } from '../cli-error.ts';
 import { parseSpan } from '../durations.ts';
 import { allGiven, isOn, lastGiven, type ParsedFlags, parseGoBoolean } from '../go-flags.ts';
-import { variable } from '../variables.ts';
+import { readEnvVariable } from '../variables.ts';
 import { formatFlagNumber } from './help.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -39,18 +39,19 @@ export function daemonOptions(
     ...config,
     ...(lastGiven(flags, 'w') === null && { web: 'default', webExplicit: false }),
     ...(lastGiven(flags, 'data') === null && {
-      dataFolder: `./${config.clusterName}.doozer/${place}`,
+      dataDirectory: `./${config.clusterName}.doozer/${place}`,
     }),
     version,
   };
 }
 
-const reject = (line: string): Complaint => new Complaint(`doozerd: ${line}`, 1);
+const reject = (line: string): CliError => new CliError(`doozerd: ${line}`, 1);
 
 /** Creates the error for a malformed command line, which exits with status 2 as in Go. */
-export const badFlag = (reason: string): Complaint => new Complaint(withHelp('doozerd', reason), 2);
+export const badFlag = (reason: string): CliError =>
+  new CliError(formatUsageError('doozerd', reason), 2);
 
-const badValue = (flag: string, text: string, expected: string): Complaint =>
+const badValue = (flag: string, text: string, expected: string): CliError =>
   badFlag(`invalid value "${text}" for flag -${flag}: expected ${expected}`);
 
 function createFrontEnd(flags: ParsedFlags): FrontEnd {
@@ -95,7 +96,7 @@ function readOption(
     // A replica does not use the boot cluster, so it ignores a URI that is set for the whole machine.
     const isIgnored = name === 'bootUri' && isOn(flags, 'replica');
     const inherited =
-      spec.variable === undefined || isIgnored ? null : variable(env, spec.variable);
+      spec.variable === undefined || isIgnored ? null : readEnvVariable(env, spec.variable);
     const value = text ?? inherited ?? undefined;
     return value === undefined || meansNone(name, value) ? undefined : value;
   }

@@ -1,14 +1,14 @@
 // `doozerd restore`: creates a data directory from a backup.
 import { ClusterError, lineForShell } from '../../base/index.ts';
 import { parseAddress } from '../../client/discovery/index.ts';
-import type { RestoredFolder } from '../../server/daemon/index.ts';
-import { progressTold, wantedAt } from '../backup/wanted.ts';
-import { Complaint } from '../complaint.ts';
-import { type Flag, kindsOf } from '../flag-table.ts';
-import { isOn, lastGiven, type ParsedFlags, parseSpreadFlags } from '../go-flags.ts';
-import { heldLines } from '../held-keys.ts';
+import type { RestoreSummary } from '../../server/daemon/index.ts';
+import { parseRestorePoint, throttleProgress } from '../backup/restore-point.ts';
+import { CliError } from '../cli-error.ts';
+import { type Flag, toFlagKinds } from '../flag-table.ts';
+import { isOn, lastGiven, type ParsedFlags, parseInterspersedFlags } from '../go-flags.ts';
+import { describeHeldSpaces } from '../held-keys.ts';
 import type { Terminal } from '../terminal.ts';
-import { tlsVariables, variable } from '../variables.ts';
+import { readEnvVariable, tlsVariables } from '../variables.ts';
 import { doozerdDefaults } from './help.ts';
 
 export const restoreFlags: readonly Flag[] = [
@@ -30,11 +30,12 @@ export const restoreFlags: readonly Flag[] = [
 ];
 
 const usage = 'doozerd restore DIR -from STORE -c NAME [-at TIME | -at REVISION] [-replace]';
-const wrong = (reason: string): Complaint => new Complaint(`doozerd: ${reason}; use: ${usage}`, 2);
+const usageError = (reason: string): CliError =>
+  new CliError(`doozerd: ${reason}; use: ${usage}`, 2);
 
 /** Resolves with the exit status. */
 export async function runRestore(words: readonly string[], terminal: Terminal): Promise<number> {
-  const { folder, flags } = read(words);
+  const { folder, flags } = parseArguments(words);
   if (isOn(flags, 'h')) {
     const lines = restoreFlags.map(({ name, value, text }) => {
       return `  -${`${name} ${value ?? ''}`.padEnd(18)} ${text}\n`;
@@ -43,15 +44,15 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
     return 0;
   }
   const [url, cluster] = [lastGiven(flags, 'from'), lastGiven(flags, 'c')];
-  if (!folder || !url || !cluster) throw wrong('a directory, -from and -c are required');
+  if (!folder || !url || !cluster) throw usageError('a directory, -from and -c are required');
   const [replaces, isForced] = [isOn(flags, 'replace'), isOn(flags, 'force')];
   // Otherwise a hurried operator could start a second cluster with the same name.
-  if (isForced && !replaces) throw wrong('-force needs -replace');
-  const tell = (line: string) => terminal.complain(`doozerd: ${line}`);
-  const wanted = wantedAt(lastGiven(flags, 'at'), tell, wrong);
+  if (isForced && !replaces) throw usageError('-force needs -replace');
+  const report = (line: string) => terminal.printError(`doozerd: ${line}`);
+  const wanted = parseRestorePoint(lastGiven(flags, 'at'), report, usageError);
   const address = parseAddress(lastGiven(flags, 'l') ?? doozerdDefaults.l);
   if (address === null)
-    throw wrong(`invalid -l "${lastGiven(flags, 'l')}": expected HOST or HOST:PORT`);
+    throw usageError(`invalid -l "${lastGiven(flags, 'l')}": expected HOST or HOST:PORT`);
   const { env } = terminal;
   const tls = tlsVariables(env);
   const { restoreInto } = await import('../../server/daemon/index.ts');
@@ -64,30 +65,33 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
       address,
       replaces,
       isForced,
-      secret: variable(env, 'DOOZER_RWSECRET') ?? '',
+      secret: readEnvVariable(env, 'DOOZER_RWSECRET') ?? '',
       tls: tls.caFile === undefined ? null : tls,
-      progress: progressTold(tell),
+      progress: throttleProgress(report),
     });
-    if (done.clockWarning !== null) tell(`warning: ${done.clockWarning}`);
-    await terminal.write(textOf(folder, done, replaces));
+    if (done.clockWarning !== null) report(`warning: ${done.clockWarning}`);
+    await terminal.write(formatRestoreReport(folder, done, replaces));
     return 0;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    tell(error.message);
+    report(error.message);
     return 1;
   }
 }
 
 /** Parses the arguments. The directory may come before or after the options. */
-function read(words: readonly string[]): { folder: string | undefined; flags: ParsedFlags } {
-  const found = parseSpreadFlags(words, { ...kindsOf(restoreFlags), h: 'switch' });
-  if (found.kind === 'bad') throw wrong(found.reason);
-  const [folder, more] = found.rest;
-  if (more !== undefined) throw wrong(`unexpected argument "${more}"`);
-  return { folder, flags: found };
+function parseArguments(words: readonly string[]): {
+  folder: string | undefined;
+  flags: ParsedFlags;
+} {
+  const parsed = parseInterspersedFlags(words, { ...toFlagKinds(restoreFlags), h: 'switch' });
+  if (parsed.kind === 'bad') throw usageError(parsed.reason);
+  const [folder, more] = parsed.rest;
+  if (more !== undefined) throw usageError(`unexpected argument "${more}"`);
+  return { folder, flags: parsed };
 }
 
-function textOf(folder: string, done: RestoredFolder, replaces: boolean): string {
+function formatRestoreReport(folder: string, done: RestoreSummary, replaces: boolean): string {
   const { clusterName, clusterId, epoch, revision, revisionAfter, files, wallMs, damage } = done;
   const data = lineForShell(['-data', folder]);
   const start = lineForShell(['doozerd', '-c', clusterName, '-data', folder]);
@@ -97,7 +101,7 @@ function textOf(folder: string, done: RestoredFolder, replaces: boolean): string
     replaces
       ? `becomes   epoch ${epoch} of that cluster, from revision ${revisionAfter} on`
       : `becomes   an independent cluster, ${clusterId}, from revision ${revisionAfter} on`,
-    ...heldLines(done.heldSpaces).map((text) => `keys      ${text}`),
+    ...describeHeldSpaces(done.heldSpaces).map((text) => `keys      ${text}`),
     replaces
       ? `next      start this node as before with ${data}, and the others with empty data directories and -a`
       : `next      ${start} -l 127.0.0.1:PORT`,

@@ -2,20 +2,20 @@ import { limits } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import {
   type Alarm,
-  bringBack,
+  type ClusterAlarm,
   type ClusterView,
-  type Judged,
-  judge,
-  judgedNames,
+  clusterAlarmNames,
+  evaluateCluster,
+  formatRestartAdvice,
   votersNamedBy,
 } from '../../core/health/index.ts';
 import { type OldSecretStatus, oldSecretsOfNodes } from './old-secrets.ts';
-import { type ReplicaStatus, replicasIn } from './replicas.ts';
-import type { Answer, Survey } from './survey.ts';
-import { healthsOf } from './survey.ts';
+import { listReplicas, type ReplicaStatus } from './replicas.ts';
+import type { NodeResponse, Survey } from './survey.ts';
+import { collectHealth } from './survey.ts';
 
 /** `unhealthy` means that writes fail; `degraded` that the cluster works but needs attention. */
-export type Verdict = 'healthy' | 'degraded' | 'unhealthy';
+export type ClusterVerdict = 'healthy' | 'degraded' | 'unhealthy';
 
 export type MemberStatus = {
   readonly node: string;
@@ -53,11 +53,11 @@ export type MemberStatus = {
 /**
  * `at` is the address of the node that reports the problem, or `null` for a cluster-wide problem.
  */
-export type Problem = Judged & { readonly at: string | null };
+export type StatusProblem = ClusterAlarm & { readonly at: string | null };
 
 export type ClusterStatus = {
   readonly cluster: string;
-  readonly verdict: Verdict;
+  readonly verdict: ClusterVerdict;
   /** Short reasons why the cluster is not healthy. */
   readonly why: readonly string[];
   /** True if writes are being committed. */
@@ -67,7 +67,7 @@ export type ClusterStatus = {
   /** How many more voters can fail without losing the majority. */
   readonly failureTolerance: number;
   /** Ordered by severity, each with its remedy. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly StatusProblem[];
   readonly leader: string | null;
   readonly term: number;
   readonly commitIndex: number;
@@ -84,63 +84,63 @@ export type ClusterStatus = {
 };
 
 /** Combines the responses of all nodes into the status of the cluster. */
-export function clusterStatusOf({ best, answers }: Survey): ClusterStatus {
-  const others = healthsOf(answers).filter((health) => isOfOther(best, health));
-  const healths = healthsOf(answers).filter((health) => !others.includes(health));
+export function summariseCluster({ best, answers }: Survey): ClusterStatus {
+  const others = collectHealth(answers).filter((health) => belongsToOtherCluster(best, health));
+  const healths = collectHealth(answers).filter((health) => !others.includes(health));
   const commitIndex = Math.max(...healths.map((health) => health.commitIndex));
-  const leads = best.role === 'leader';
+  const hasLeader = best.role === 'leader';
   const members = best.members
     .map((member) => memberStatus(member, { best, answers, commitIndex }))
     .sort(bySlot);
   const view: ClusterView = {
     ...best,
-    leaderAddress: leads ? best.address : null,
+    leaderAddress: hasLeader ? best.address : null,
     // Without a leader, no node tracks all the others, so treat those that responded to the survey
     // as live.
     members: best.members.map((member) => {
-      const answer = answerOf(answers, member);
-      const trouble = answer.kind === 'none' ? answer.reason : null;
-      if (leads) return { ...member, trouble };
-      return { ...member, trouble, silentMs: trouble === null ? 0 : null, behindMs: null };
+      const answer = getMemberResponse(answers, member);
+      const problem = answer.kind === 'none' ? answer.reason : null;
+      if (hasLeader) return { ...member, trouble: problem };
+      return { ...member, trouble: problem, silentMs: problem === null ? 0 : null, behindMs: null };
     }),
   };
-  const judgement = judge(view);
+  const judgement = evaluateCluster(view);
   const reported = judgement.alarms.flatMap(({ name }) => votersNamedBy(name, view));
   const { writes, failureTolerance } = judgement;
   const alarms = judgement.alarms.map((alarm) => ({
     ...alarm,
-    next: nextAfter(alarm, members, view),
+    next: adviceForAlarm(alarm, members, view),
   }));
-  const replicas = replicasIn(answers, commitIndex);
+  const replicas = listReplicas(answers, commitIndex);
   const problems = [
-    ...twoClusters(best, others),
-    ...alarms.map((alarm): Problem => ({ ...alarm, at: null })),
-    ...unanswered(members, reported),
-    ...returning(leads, members, reported),
+    ...twoClustersProblem(best, others),
+    ...alarms.map((alarm): StatusProblem => ({ ...alarm, at: null })),
+    ...unresponsiveMemberProblems(members, reported),
+    ...catchingUpProblems(hasLeader, members, reported),
     ...members.flatMap((one) =>
-      alarmsAt(
+      alarmProblems(
         one.address,
         one.alarms.filter((alarm) => !isJudged(alarm)),
       ),
     ),
-    ...unansweredReplicas(replicas),
-    ...replicas.flatMap((one) => alarmsAt(one.address, one.alarms)),
-    ...clocksApart(members),
+    ...unresponsiveReplicaProblems(replicas),
+    ...replicas.flatMap((one) => alarmProblems(one.address, one.alarms)),
+    ...clockSkewProblems(members),
   ];
-  const why = [
+  const reason = [
     ...(others.length === 0 ? [] : ['there are two clusters with this name']),
-    ...reasons(leads, members, best.emptySlots, alarms),
-    ...returning(leads, members, reported).map(({ cause }) => cause),
+    ...summaryReasons(hasLeader, members, best.emptySlots, alarms),
+    ...catchingUpProblems(hasLeader, members, reported).map(({ cause }) => cause),
   ];
   return {
     cluster: best.clusterName,
-    verdict: writes ? (why.length === 0 ? 'healthy' : 'degraded') : 'unhealthy',
-    why,
+    verdict: writes ? (reason.length === 0 ? 'healthy' : 'degraded') : 'unhealthy',
+    why: reason,
     writes,
     sinceCommitMs: best.sinceCommitMs,
     failureTolerance,
     problems,
-    leader: leads ? best.nodeId : null,
+    leader: hasLeader ? best.nodeId : null,
     term: best.term,
     commitIndex,
     revision: Math.max(...healths.map((health) => health.revision)),
@@ -161,10 +161,10 @@ export function clusterStatusOf({ best, answers }: Survey): ClusterStatus {
  * Returns true if the node shares no member with `best`. Two clusters were then bootstrapped, and
  * clients may reach either.
  */
-const isOfOther = (best: Health, { members }: Health): boolean =>
+const belongsToOtherCluster = (best: Health, { members }: Health): boolean =>
   members.length > 0 && !members.some(({ id }) => best.members.some((one) => one.id === id));
 
-function twoClusters(best: Health, others: readonly Health[]): readonly Problem[] {
+function twoClustersProblem(best: Health, others: readonly Health[]): readonly StatusProblem[] {
   if (others.length === 0) return [];
   const addresses = [...new Set(others.map(({ address }) => address))].join(', ');
   return [
@@ -182,7 +182,7 @@ function memberStatus(
   member: Health['members'][number],
   { best, answers, commitIndex }: Survey & { readonly commitIndex: number },
 ): MemberStatus {
-  const answer = answerOf(answers, member);
+  const answer = getMemberResponse(answers, member);
   const own = answer.kind === 'health' ? answer.health : null;
   const index = own?.appliedIndex ?? member.matchedIndex;
   return {
@@ -207,17 +207,17 @@ function memberStatus(
 }
 
 /** Returns the member's response, unless a different node now responds at its address. */
-function answerOf(
-  answers: ReadonlyMap<string, Answer>,
+function getMemberResponse(
+  answers: ReadonlyMap<string, NodeResponse>,
   member: { readonly id: string; readonly address: string },
-): Answer {
+): NodeResponse {
   const answer = answers.get(member.address) ?? { kind: 'none', reason: 'not queried' };
   if (answer.kind === 'none' || answer.health.nodeId === member.id) return answer;
   return { kind: 'none', reason: `${answer.health.nodeId} responds at that address` };
 }
 
 /** Returns the clock offset between two nodes, less the uncertainty caused by network delay. */
-function clockAheadMs(one: Answer, other: Answer | undefined): number | null {
+function clockAheadMs(one: NodeResponse, other: NodeResponse | undefined): number | null {
   if (one.kind === 'none' || other === undefined || other.kind === 'none') return null;
   if (one.clock === null || other.clock === null) return null;
   const apartMs = one.clock.aheadMs - other.clock.aheadMs;
@@ -226,7 +226,7 @@ function clockAheadMs(one: Answer, other: Answer | undefined): number | null {
   return Math.round(apartMs - Math.sign(apartMs) * withinMs);
 }
 
-const isJudged = ({ name }: Alarm): boolean => judgedNames.some((judged) => judged === name);
+const isJudged = ({ name }: Alarm): boolean => clusterAlarmNames.some((judged) => judged === name);
 
 /**
  * Returns true if a new node with an empty data directory responds at the member's address, so a
@@ -238,11 +238,11 @@ const isReplaced = (one: MemberStatus, members: readonly MemberStatus[]): boolea
     ({ address, node, reason }) => reason === null && address === one.address && node !== one.node,
   );
 
-const kickOf = ({ node }: MemberStatus): string =>
+const kickAdvice = ({ node }: MemberStatus): string =>
   `if it is permanently lost, run \`doozer kick ${node}\``;
 
-function nextAfter(
-  { name, next }: Judged,
+function adviceForAlarm(
+  { name, next }: ClusterAlarm,
   members: readonly MemberStatus[],
   view: ClusterView,
 ): string {
@@ -252,49 +252,51 @@ function nextAfter(
   const replaced = silent.filter((one) => isReplaced(one, members));
   // `replaced` is also empty if the voter responds to us and only the leader cannot reach it.
   const others = replaced.length === 0 || replaced.length < silent.length ? [next] : [];
-  return [...replaced.map(kickOf), ...others].join('; ');
+  return [...replaced.map(kickAdvice), ...others].join('; ');
 }
 
 /**
  * Reports members that did not respond to the survey, although the leader has not flagged them as
  * unresponsive.
  */
-function unanswered(
+function unresponsiveMemberProblems(
   members: readonly MemberStatus[],
   reported: readonly string[],
-): readonly Problem[] {
+): readonly StatusProblem[] {
   const silent = members.filter(({ node, reason }) => reason !== null && !reported.includes(node));
   return silent.map((one) => ({
     name: 'no-answer',
     cause: `${one.node} at ${one.address} does not respond: ${one.reason}`,
-    next: isReplaced(one, members) ? kickOf(one) : nextFor(one),
+    next: isReplaced(one, members) ? kickAdvice(one) : adviceForMember(one),
     forMs: null,
     at: null,
   }));
 }
 
-function nextFor(one: MemberStatus): string {
+function adviceForMember(one: MemberStatus): string {
   const { address, part, silentMs } = one;
   if (silentMs !== null && silentMs < limits.memberThereMs) {
     return 'it is running and reaches the leader, but is unreachable from here; on its machine, check the firewall and `ip address`';
   }
   const isVoter = part === 'leader' || part === 'voter';
-  return isVoter ? bringBack(address) : `${kickOf(one)}; otherwise, ${bringBack(address)}`;
+  return isVoter
+    ? formatRestartAdvice(address)
+    : `${kickAdvice(one)}; otherwise, ${formatRestartAdvice(address)}`;
 }
 
 /**
  * Reports voters that respond but have not caught up yet. Until they have, the operator must not
  * stop another voter.
  */
-const returning = (
-  leads: boolean,
+const catchingUpProblems = (
+  hasLeader: boolean,
   members: readonly MemberStatus[],
   reported: readonly string[],
-): readonly Problem[] =>
+): readonly StatusProblem[] =>
   members
     .filter(
       ({ behindMs, node, part, reason, silentMs }) =>
-        leads &&
+        hasLeader &&
         part === 'voter' &&
         reason === null &&
         Math.max(silentMs ?? limits.memberThereMs, behindMs ?? 0) >= limits.memberThereMs &&
@@ -308,25 +310,27 @@ const returning = (
       at: address,
     }));
 
-const unansweredReplicas = (replicas: readonly ReplicaStatus[]): readonly Problem[] =>
+const unresponsiveReplicaProblems = (
+  replicas: readonly ReplicaStatus[],
+): readonly StatusProblem[] =>
   replicas
     .filter(({ reason }) => reason !== null)
     .map(({ address, reason }) => ({
       name: 'no-answer',
       cause: `the replica at ${address} does not respond: ${reason}`,
-      next: bringBack(address),
+      next: formatRestartAdvice(address),
       forMs: null,
       at: null,
     }));
 
-const alarmsAt = (address: string, alarms: readonly Alarm[]): readonly Problem[] =>
+const alarmProblems = (address: string, alarms: readonly Alarm[]): readonly StatusProblem[] =>
   alarms.map((alarm) => ({ ...alarm, forMs: null, at: address }));
 
-const isApart = ({ clockAheadMs: ms }: MemberStatus): boolean =>
+const hasClockSkew = ({ clockAheadMs: ms }: MemberStatus): boolean =>
   ms !== null && Math.abs(ms) >= limits.clocksApartMs;
 
-const clocksApart = (members: readonly MemberStatus[]): readonly Problem[] =>
-  members.filter(isApart).map(({ address, clockAheadMs: ms }) => ({
+const clockSkewProblems = (members: readonly MemberStatus[]): readonly StatusProblem[] =>
+  members.filter(hasClockSkew).map(({ address, clockAheadMs: ms }) => ({
     name: 'clock-differs',
     cause: `its clock is ${Math.round(Math.abs(ms ?? 0) / 1000)} s ${(ms ?? 0) > 0 ? 'ahead of' : 'behind'} the leader's, so its log timestamps and certificate expiry checks are off`,
     next: `at ${address}: \`timedatectl status\``,
@@ -335,34 +339,34 @@ const clocksApart = (members: readonly MemberStatus[]): readonly Problem[] =>
   }));
 
 /** Alarms that the summary describes in its own words. */
-const countedElsewhere: readonly string[] = ['no-leader', 'voter-silent', 'slot-empty'];
+const summarisedAlarms: readonly string[] = ['no-leader', 'voter-silent', 'slot-empty'];
 
-function reasons(
-  leads: boolean,
+function summaryReasons(
+  hasLeader: boolean,
   members: readonly MemberStatus[],
   emptySlots: readonly string[],
-  judged: readonly Judged[],
+  judged: readonly ClusterAlarm[],
 ): string[] {
   const silent = members.filter(({ reason }) => reason !== null);
   const unheard = members.filter(
     ({ reason, part, silentMs }) =>
-      leads && reason === null && part === 'voter' && (silentMs ?? 0) >= limits.memberQuietMs,
+      hasLeader && reason === null && part === 'voter' && (silentMs ?? 0) >= limits.memberQuietMs,
   );
   const other = members.filter(({ reason, state }) => reason === null && state !== 'ready');
   const own = members
     .map(({ node, alarms }) => ({ node, names: alarms.filter((alarm) => !isJudged(alarm)) }))
     .filter(({ names }) => names.length > 0);
   return [
-    ...(leads ? [] : ['no responding node is the leader']),
+    ...(hasLeader ? [] : ['no responding node is the leader']),
     ...judged
-      .filter(({ name }) => !countedElsewhere.includes(name))
+      .filter(({ name }) => !summarisedAlarms.includes(name))
       .map(({ cause }) => cause.split(': ', 1)[0] ?? cause),
     ...silent.map(({ node }) => `${node} does not respond`),
     ...unheard.map(({ node }) => `the leader has not heard from ${node}`),
     ...other.map(({ node, state }) => `${node} is ${state}`),
     ...emptySlots.map((slot) => `slot ${slot} is empty`),
     ...own.map(({ node, names }) => `${node} has ${names.map(({ name }) => name).join(', ')}`),
-    ...members.filter(isApart).map(({ node }) => `the clock of ${node} differs`),
+    ...members.filter(hasClockSkew).map(({ node }) => `the clock of ${node} differs`),
   ];
 }
 

@@ -2,17 +2,17 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { ConnectionReport } from '../../protocol/native/index.ts';
-import type { VerbContext } from '../verb.ts';
-import { atNode, survey } from './survey.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { survey, withNodeClient } from './survey.ts';
 
 /** A client connection, with its request rate and the address of the node that serves it. */
-export type Connected = ConnectionReport & {
+export type ClientConnection = ConnectionReport & {
   readonly node: string;
   readonly requestsPerSecond: number;
 };
 
 /** Connections of one program from one address, to all nodes. */
-export type ClientGroup = Pick<Connected, 'address' | 'protocol' | 'program' | 'name'> & {
+export type ClientGroup = Pick<ClientConnection, 'address' | 'protocol' | 'program' | 'name'> & {
   readonly connections: number;
   readonly requestsPerSecond: number;
   readonly waits: number;
@@ -23,11 +23,11 @@ export type ClientGroup = Pick<Connected, 'address' | 'protocol' | 'program' | '
 };
 
 /** The period over which requests are counted. */
-const lookMs = 1000;
+const sampleMs = 1000;
 
 /** Runs `work` on every member and replica, and reports the nodes on which it failed. */
-export async function atAll<T>(
-  context: VerbContext,
+export async function onAllNodes<T>(
+  context: CommandContext,
   work: (client: Client, address: string) => Promise<readonly T[]>,
 ): Promise<{ readonly found: readonly T[]; readonly isWhole: boolean }> {
   const { answers } = await survey(context);
@@ -35,44 +35,49 @@ export async function atAll<T>(
   await (await context.connect()).close();
   const asked = new Set<string>();
   let isWhole = true;
-  const miss = (address: string, reason: string): readonly T[] => {
+  const skip = (address: string, reason: string): readonly T[] => {
     isWhole = false;
     context.note(`doozer: skipping ${address}: ${reason}`);
     return [];
   };
   const all = [...answers].map(async ([address, answer]) => {
-    if (answer.kind === 'none') return miss(address, answer.reason);
+    if (answer.kind === 'none') return skip(address, answer.reason);
     // One node may be known by two addresses.
     if (asked.has(answer.health.nodeId)) return [];
     asked.add(answer.health.nodeId);
     try {
-      return await atNode(context, address, (client) => work(client, address));
+      return await withNodeClient(context, address, (client) => work(client, address));
     } catch (error) {
       if (!(error instanceof ClusterError) || error.code === 'ERR_ACCESS_DENIED') throw error;
       if (error.code === 'ERR_UNKNOWN_VERB')
-        return miss(address, 'its release is too old for this command');
-      return miss(address, error.message);
+        return skip(address, 'its release is too old for this command');
+      return skip(address, error.message);
     }
   });
   return { found: (await Promise.all(all)).flat(), isWhole };
 }
 
 /** Lists a node's connections, sampling twice to measure their request rates. */
-export async function connectionsOf({ admin }: Client, node: string): Promise<Connected[]> {
-  const before = new Map((await admin.connections()).map((it) => [placeOf(it), it]));
-  await pause(lookMs);
-  return (await admin.connections()).map((it) => {
-    const earlier = before.get(placeOf(it));
-    return { ...it, node, requestsPerSecond: rateOf(it, earlier ?? null) };
+export async function sampleConnections(
+  { admin }: Client,
+  node: string,
+): Promise<ClientConnection[]> {
+  const before = new Map(
+    (await admin.connections()).map((connection) => [connectionKey(connection), connection]),
+  );
+  await pause(sampleMs);
+  return (await admin.connections()).map((connection) => {
+    const earlier = before.get(connectionKey(connection));
+    return { ...connection, node, requestsPerSecond: requestRate(connection, earlier ?? null) };
   });
 }
 
-const placeOf = ({ address, port }: ConnectionReport): string => `${address} ${port}`;
+const connectionKey = ({ address, port }: ConnectionReport): string => `${address} ${port}`;
 
-function rateOf(now: ConnectionReport, earlier: ConnectionReport | null): number {
+function requestRate(now: ConnectionReport, earlier: ConnectionReport | null): number {
   // A younger connection on the same port is a different one.
   const since = earlier !== null && earlier.openMs <= now.openMs ? earlier : null;
-  const ms = Math.max(lookMs, now.openMs - (since?.openMs ?? 0));
+  const ms = Math.max(sampleMs, now.openMs - (since?.openMs ?? 0));
   return ((now.requests - (since?.requests ?? 0)) * 1000) / ms;
 }
 
@@ -80,19 +85,24 @@ function rateOf(now: ConnectionReport, earlier: ConnectionReport | null): number
  * Groups connections by address and program. Sorts by the address's connection count, then by the
  * group's, descending.
  */
-export function groupsOf(all: readonly Connected[]): ClientGroup[] {
-  const groups = new Map<string, Connected[]>();
+export function groupConnections(all: readonly ClientConnection[]): ClientGroup[] {
+  const groups = new Map<string, ClientConnection[]>();
   const ofAddress = new Map<string, number>();
-  for (const it of all) {
-    const key = JSON.stringify([it.address, it.protocol, it.program, it.name]);
+  for (const connection of all) {
+    const key = JSON.stringify([
+      connection.address,
+      connection.protocol,
+      connection.program,
+      connection.name,
+    ]);
     const group = groups.get(key) ?? [];
     groups.set(key, group);
-    group.push(it);
-    ofAddress.set(it.address, (ofAddress.get(it.address) ?? 0) + 1);
+    group.push(connection);
+    ofAddress.set(connection.address, (ofAddress.get(connection.address) ?? 0) + 1);
   }
   const total = ({ address }: ClientGroup): number => ofAddress.get(address) ?? 0;
   return [...groups.values()]
-    .map(groupOf)
+    .map(summariseGroup)
     .sort(
       (a, b) =>
         total(b) - total(a) ||
@@ -101,20 +111,21 @@ export function groupsOf(all: readonly Connected[]): ClientGroup[] {
     );
 }
 
-function groupOf(all: readonly Connected[]): ClientGroup {
-  const [first] = all as [Connected, ...Connected[]];
+function summariseGroup(all: readonly ClientConnection[]): ClientGroup {
+  const [first] = all as [ClientConnection, ...ClientConnection[]];
   const { address, name, program, protocol } = first;
-  const sum = (of: (it: Connected) => number): number => all.reduce((n, it) => n + of(it), 0);
+  const sum = (of: (connection: ClientConnection) => number): number =>
+    all.reduce((n, connection) => n + of(connection), 0);
   return {
     address,
     protocol,
     program,
     name,
     connections: all.length,
-    requestsPerSecond: sum((it) => it.requestsPerSecond),
-    waits: sum((it) => it.waits),
-    unsentBytes: sum((it) => it.unsentBytes),
-    openMs: all.reduce((most, it) => Math.max(most, it.openMs), 0),
+    requestsPerSecond: sum((connection) => connection.requestsPerSecond),
+    waits: sum((connection) => connection.waits),
+    unsentBytes: sum((connection) => connection.unsentBytes),
+    openMs: all.reduce((most, connection) => Math.max(most, connection.openMs), 0),
     nodes: [...new Set(all.map(({ node }) => node))].sort(),
   };
 }

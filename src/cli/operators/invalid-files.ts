@@ -1,12 +1,18 @@
 // Finds the access and route files that nodes and gateways ignore, for `doozer status`.
-import { ClusterError, decodeText, escapeControls, limits, shown } from '../../base/index.ts';
+import {
+  ClusterError,
+  decodeText,
+  escapeControls,
+  limits,
+  truncateForMessage,
+} from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { accessFolder } from '../../core/paths/index.ts';
-import { parseRouteFile, routesFolder, servicesFolder } from '../../core/services/index.ts';
+import { accessDirectory } from '../../core/paths/index.ts';
+import { parseRouteFile, routesDirectory, servicesDirectory } from '../../core/services/index.ts';
 import { isAccessName } from '../../protocol/index.ts';
-import { type NamedClient, namedClients } from '../access/clients.ts';
-import type { VerbContext } from '../verb.ts';
-import type { Problem } from './cluster-status.ts';
+import { listNamedClients, type NamedClient } from '../access/clients.ts';
+import type { CommandContext } from '../subcommand.ts';
+import type { StatusProblem } from './cluster-status.ts';
 
 const timeoutMs = 2000;
 const reportedMax = 10;
@@ -14,12 +20,12 @@ const reportedMax = 10;
 export type FileCheck = {
   readonly clients: readonly NamedClient[];
   readonly invalidCount: number;
-  readonly problems: readonly Problem[];
+  readonly problems: readonly StatusProblem[];
 };
 
 /** Checks the files that the caller may read. */
-export async function checkFiles({ connect }: VerbContext): Promise<FileCheck> {
-  const unchecked: Problem[] = [];
+export async function checkFiles({ connect }: CommandContext): Promise<FileCheck> {
+  const unchecked: StatusProblem[] = [];
   const read = async <T>(what: string, list: (client: Client) => Promise<T[]>): Promise<T[]> => {
     try {
       return await list(await connect());
@@ -32,8 +38,8 @@ export async function checkFiles({ connect }: VerbContext): Promise<FileCheck> {
     }
   };
   const [clients, routes] = await Promise.all([
-    read(accessFolder, (client) => namedClients(client, timeoutMs)),
-    read(routesFolder, invalidRoutes),
+    read(accessDirectory, (client) => listNamedClients(client, timeoutMs)),
+    read(routesDirectory, invalidRoutes),
   ]);
   const access = clients.flatMap(invalidAccess);
   return {
@@ -43,7 +49,7 @@ export async function checkFiles({ connect }: VerbContext): Promise<FileCheck> {
   };
 }
 
-const problem = (name: string, cause: string, next: string): Problem => ({
+const problem = (name: string, cause: string, next: string): StatusProblem => ({
   name,
   cause: escapeControls(cause),
   next,
@@ -51,24 +57,24 @@ const problem = (name: string, cause: string, next: string): Problem => ({
   at: null,
 });
 
-function invalidAccess({ name, trouble }: NamedClient): Problem[] {
+function invalidAccess({ name, trouble }: NamedClient): StatusProblem[] {
   if (trouble === null) return [];
-  const cause = `${accessFolder}/${shown(name)} is invalid, so this client has no access: ${trouble}`;
+  const cause = `${accessDirectory}/${truncateForMessage(name)} is invalid, so this client has no access: ${trouble}`;
   const next = isAccessName(name)
     ? `set its permissions again: \`doozer access change ${name} -read GLOB -write GLOB\``
     : 'remove the client: `doozer access remove NAME`';
   return [problem('invalid-access', cause, next)];
 }
 
-async function invalidRoutes(client: Client): Promise<Problem[]> {
-  const problems: Problem[] = [];
+async function invalidRoutes(client: Client): Promise<StatusProblem[]> {
+  const problems: StatusProblem[] = [];
   let usesRoutes = false;
   let count = 0;
-  for await (const { path, body } of client.walk(`${routesFolder}/*`, { timeoutMs })) {
-    const routes = parseRouteFile(path.slice(routesFolder.length + 1), body);
+  for await (const { path, body } of client.walk(`${routesDirectory}/*`, { timeoutMs })) {
+    const routes = parseRouteFile(path.slice(routesDirectory.length + 1), body);
     usesRoutes ||= /^\s*\{\s*\W?\//.test(decodeText(body.subarray(0, 64)) ?? '');
     if (typeof routes === 'string') {
-      const cause = `${shown(path)} is invalid, so gateways have no routes for this host: ${routes}`;
+      const cause = `${truncateForMessage(path)} is invalid, so gateways have no routes for this host: ${routes}`;
       const next = 'correct the file, or delete it and add the routes again with `doozer route`';
       problems.push(problem('invalid-routes', cause, next));
     }
@@ -76,6 +82,6 @@ async function invalidRoutes(client: Client): Promise<Problem[]> {
   }
   if (usesRoutes || problems.length === 0) return problems;
   // /route is not reserved: a cluster without services may keep unrelated data there.
-  for await (const _ of client.walk(`${servicesFolder}/*/*`, { timeoutMs })) return problems;
+  for await (const _ of client.walk(`${servicesDirectory}/*/*`, { timeoutMs })) return problems;
   return [];
 }

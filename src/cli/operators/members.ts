@@ -1,11 +1,11 @@
 import { ClusterError, limits, majority, type NodeId } from '../../base/index.ts';
 import { parseAddress } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
-import { Complaint } from '../complaint.ts';
+import { CliError } from '../cli-error.ts';
 import { durationText } from '../durations.ts';
-import type { VerbContext } from '../verb.ts';
-import { atNode } from './survey.ts';
-import { spanText } from './table.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { withNodeClient } from './survey.ts';
+import { formatElapsed } from './table.ts';
 
 export type Member = Health['members'][number];
 
@@ -18,8 +18,8 @@ the change may still take effect.
 export const slotsFolder = '/ctl/cal';
 
 /** The default of -t for membership changes. */
-const takesEffectMs = 15_000;
-const lookEveryMs = 100;
+const defaultChangeTimeoutMs = 15_000;
+const pollIntervalMs = 100;
 /** A progress message is printed after this long. */
 const noteAfterMs = 2000;
 /** Longer than an election takes. */
@@ -31,39 +31,39 @@ const leaderWithinMs = 5000;
  *
  * @throws CliError if no leader responds within `leaderWithinMs`.
  */
-export async function leadersView(context: VerbContext): Promise<Health> {
+export async function getLeaderView(context: CommandContext): Promise<Health> {
   const endMs = performance.now() + leaderWithinMs;
   const client = await context.connect();
   for (;;) {
-    const seen = await askLeader(context, client);
-    if (!(seen instanceof Error)) return seen;
-    if (performance.now() + lookEveryMs >= endMs) throw seen;
-    await new Promise((done) => setTimeout(done, lookEveryMs));
+    const view = await queryLeader(context, client);
+    if (!(view instanceof Error)) return view;
+    if (performance.now() + pollIntervalMs >= endMs) throw view;
+    await new Promise((done) => setTimeout(done, pollIntervalMs));
   }
 }
 
 /** Queries the leader that the connected node knows of. Returns the error if that fails. */
-async function askLeader(context: VerbContext, client: Client): Promise<Health | Error> {
+async function queryLeader(context: CommandContext, client: Client): Promise<Health | Error> {
   const health = await client.health();
   if (health.role === 'leader') return health;
   const leader = health.members.find(({ id }) => id === health.leader);
   if (leader === undefined) {
-    return new Complaint(
+    return new CliError(
       'Error: no leader is known, because there is no majority; "doozer status" shows which members are down',
     );
   }
   try {
-    const seen = await atNode(context, leader.address, (there) => there.health());
-    if (seen.role === 'leader') return seen;
+    const view = await withNodeClient(context, leader.address, (there) => there.health());
+    if (view.role === 'leader') return view;
   } catch (error) {
     if (error instanceof ClusterError) return error;
     throw error;
   }
-  return new Complaint('Error: the leader is changing; try again');
+  return new CliError('Error: the leader is changing; try again');
 }
 
 /** An error that may resolve itself soon, so `retryWithLeaderView` retries it. */
-export class NotYet extends Complaint {}
+export class RetryableCliError extends CliError {}
 
 /**
  * Finds a member by id, id prefix or address. After a node is restarted with an empty data
@@ -71,7 +71,7 @@ export class NotYet extends Complaint {}
  *
  * @throws CliError that lists the candidates, or RetryableCliError if the result may change soon.
  */
-export function memberNamed(
+export function findMember(
   text: string,
   members: readonly Member[],
   isLikely: (member: Member) => boolean = () => true,
@@ -81,22 +81,23 @@ export function memberNamed(
     ({ id, address }) => id === text || address.toLowerCase() === wantedAddress,
   );
   const wanted = text.toUpperCase();
-  const like = exact.length > 0 ? exact : members.filter(({ id }) => id.startsWith(wanted));
-  const likely = like.filter(isLikely);
-  const [only] = likely.length === 1 ? likely : like;
-  if (only !== undefined && (like.length === 1 || likely.length === 1) && text !== '') return only;
-  const list = (some: readonly Member[]) => some.map(placeOf).join(', ');
-  if (like.length > 1) {
-    const line = `Error: "${text}" is ambiguous: it matches ${list(like)}`;
-    throw exact.length > 0 ? new NotYet(`${line}; give the id`) : new Complaint(line);
+  const matches = exact.length > 0 ? exact : members.filter(({ id }) => id.startsWith(wanted));
+  const likely = matches.filter(isLikely);
+  const [only] = likely.length === 1 ? likely : matches;
+  if (only !== undefined && (matches.length === 1 || likely.length === 1) && text !== '')
+    return only;
+  const list = (some: readonly Member[]) => some.map(formatMember).join(', ');
+  if (matches.length > 1) {
+    const line = `Error: "${text}" is ambiguous: it matches ${list(matches)}`;
+    throw exact.length > 0 ? new RetryableCliError(`${line}; give the id`) : new CliError(line);
   }
   const line = `Error: no member "${text}"; the members are ${list(members)} (replicas are not members)`;
-  throw /[.:]|^.{16}$/.test(text) ? new NotYet(line) : new Complaint(line);
+  throw /[.:]|^.{16}$/.test(text) ? new RetryableCliError(line) : new CliError(line);
 }
 
-const placeOf = (member: Member): string => {
+const formatMember = (member: Member): string => {
   const { address, id, silentMs } = member;
-  return `${id} at ${address}${isSilent(member) ? `, unresponsive for ${spanText(silentMs)}` : ''}`;
+  return `${id} at ${address}${isUnresponsive(member) ? `, unresponsive for ${formatElapsed(silentMs)}` : ''}`;
 };
 
 /**
@@ -104,34 +105,34 @@ const placeOf = (member: Member): string => {
  * `RetryableCliError`, for example because a new node has not joined yet. Reports on standard error
  * what it is waiting for.
  */
-export async function whenThere<T>(
-  context: VerbContext,
+export async function retryWithLeaderView<T>(
+  context: CommandContext,
   what: string,
   find: (health: Health) => T,
 ): Promise<T> {
-  const withinMs = waitMsOf(context);
+  const withinMs = changeTimeoutMs(context);
   const endMs = performance.now() + withinMs;
-  for (let isTold = false; ; isTold = true) {
-    const health = await leadersView(context);
+  for (let isReported = false; ; isReported = true) {
+    const health = await getLeaderView(context);
     try {
       return find(health);
     } catch (error) {
-      if (!(error instanceof NotYet)) throw error;
-      if (!isTold) context.note(`doozer: waiting for ${what}, up to ${durationText(withinMs)}`);
-      if (performance.now() + lookEveryMs >= endMs) throw error;
+      if (!(error instanceof RetryableCliError)) throw error;
+      if (!isReported) context.note(`doozer: waiting for ${what}, up to ${durationText(withinMs)}`);
+      if (performance.now() + pollIntervalMs >= endMs) throw error;
     }
-    await new Promise((done) => setTimeout(done, lookEveryMs));
+    await new Promise((done) => setTimeout(done, pollIntervalMs));
   }
 }
 
-const waitMsOf = ({ timeoutMs }: VerbContext): number =>
-  timeoutMs === 0 ? takesEffectMs : timeoutMs;
+const changeTimeoutMs = ({ timeoutMs }: CommandContext): number =>
+  timeoutMs === 0 ? defaultChangeTimeoutMs : timeoutMs;
 
 /** Returns true if the member responded recently enough to be given a role. */
-export const isThere = ({ silentMs }: Member): boolean =>
+export const isRecentlyActive = ({ silentMs }: Member): boolean =>
   silentMs !== null && silentMs < limits.memberThereMs;
 
-export const isSilent = ({ silentMs }: Member): boolean =>
+export const isUnresponsive = ({ silentMs }: Member): boolean =>
   silentMs === null || silentMs >= limits.memberQuietMs;
 
 /**
@@ -141,25 +142,25 @@ export const isSilent = ({ silentMs }: Member): boolean =>
  * @throws CliError that names the unresponsive voters.
  */
 export function checkQuorum(what: string, voters: readonly Member[], isForced: boolean): void {
-  if (voters.length === 0) throw new Complaint(`Error: cannot ${what}: no voters would remain`);
-  const answering = voters.filter((voter) => !isSilent(voter));
+  if (voters.length === 0) throw new CliError(`Error: cannot ${what}: no voters would remain`);
+  const answering = voters.filter((voter) => !isUnresponsive(voter));
   const needed = majority(voters.length);
   if (isForced || answering.length >= needed) return;
-  const silent = voters.filter(isSilent).map(({ id, address }) => `${id} at ${address}`);
-  throw new Complaint(
+  const silent = voters.filter(isUnresponsive).map(({ id, address }) => `${id} at ${address}`);
+  throw new CliError(
     `Error: cannot ${what}: ${needed} of the resulting ${voters.length} voters must respond, but ${silent.join(', ')} ${silent.length === 1 ? 'is' : 'are'} unresponsive; use -force to try anyway`,
   );
 }
 
 /** Prints a membership change, and warns if it leaves exactly two voters. */
 export async function printChange(
-  { note, print }: VerbContext,
+  { note, print }: CommandContext,
   after: Health,
   line: string,
   change: { readonly [key: string]: string | null },
   isOfVoters = true,
 ): Promise<undefined> {
-  const voters = votersOf(after).length;
+  const voters = getVoters(after).length;
   await print(`${line}\n`, { ...change, voters });
   if (voters === 2 && isOfVoters)
     note('Two voters cannot tolerate a failure: writes stop if either one is lost.');
@@ -171,31 +172,31 @@ export async function printChange(
  * @throws CliError with effect `unknown` on timeout, since the change may still happen.
  */
 export async function waitUntil(
-  context: VerbContext,
+  context: CommandContext,
   what: string,
   holds: (health: Health) => boolean,
 ): Promise<Health> {
-  const withinMs = waitMsOf(context);
-  const beganMs = performance.now();
-  const endMs = beganMs + withinMs;
-  let isTold = false;
+  const withinMs = changeTimeoutMs(context);
+  const startMs = performance.now();
+  const endMs = startMs + withinMs;
+  let isReported = false;
   const client = await context.connect();
   for (;;) {
     const leftMs = endMs - performance.now();
     const health = leftMs <= 0 ? null : await healthWithin(client, leftMs);
     if (health !== null && holds(health)) return health;
-    if (!isTold && performance.now() - beganMs >= noteAfterMs) {
+    if (!isReported && performance.now() - startMs >= noteAfterMs) {
       context.note(`doozer: waiting for ${what}, up to ${durationText(withinMs)}`);
-      isTold = true;
+      isReported = true;
     }
-    if (performance.now() + lookEveryMs >= endMs) {
-      throw new Complaint(
+    if (performance.now() + pollIntervalMs >= endMs) {
+      throw new CliError(
         `Error: ${what} has not taken effect within ${durationText(withinMs)}, but still may; see "doozer status"`,
         undefined,
         { effect: 'unknown' },
       );
     }
-    await new Promise((done) => setTimeout(done, lookEveryMs));
+    await new Promise((done) => setTimeout(done, pollIntervalMs));
   }
 }
 
@@ -209,7 +210,7 @@ const healthWithin = (client: Client, timeoutMs: number): Promise<Health | null>
 export const isVoterIn = (health: Health, id: string): boolean =>
   health.members.some((member) => member.id === id && member.part === 'voter');
 
-export const votersOf = (health: Health): Member[] =>
+export const getVoters = (health: Health): Member[] =>
   health.members.filter(({ part }) => part === 'voter');
 
 /**
@@ -217,8 +218,8 @@ export const votersOf = (health: Health): Member[] =>
  *
  * @throws the errors of `Client.transferLeadership`, or CliError on timeout.
  */
-export async function handOver(
-  context: VerbContext,
+export async function transferAndWait(
+  context: CommandContext,
   from: NodeId,
   to: NodeId | null,
 ): Promise<Health> {

@@ -1,10 +1,10 @@
 // Reports replaced secrets that are still accepted, and the clients that use them.
 import type { Health } from '../../client/index.ts';
-import { msOf } from '../../protocol/index.ts';
+import { parseTimestamp } from '../../protocol/index.ts';
 import type { NamedClient } from '../access/clients.ts';
-import { spanText } from './table.ts';
+import { formatElapsed } from './table.ts';
 
-type User = {
+type SecretUser = {
   /** Empty if the client does not report a name. */
   readonly program: string;
   readonly address: string;
@@ -16,7 +16,7 @@ export type OldSecretStatus = {
   /** The environment variable that holds the secret, or the name of its client. */
   readonly secret: string;
   /** Most recently seen first. */
-  readonly users: readonly User[];
+  readonly users: readonly SecretUser[];
   readonly next: string;
 };
 
@@ -30,14 +30,14 @@ export function oldSecretsOfNodes(
   healths: readonly Health[],
   nodes: readonly string[],
 ): OldSecretStatus[] {
-  const told = healths.flatMap(({ oldSecrets }) => oldSecrets ?? []);
+  const reports = healths.flatMap(({ oldSecrets }) => oldSecrets ?? []);
   return (['rw', 'ro'] as const).flatMap((which) => {
-    const same = told.filter(({ secret }) => secret === which);
+    const same = reports.filter(({ secret }) => secret === which);
     if (same.length === 0) return [];
-    const users = merged(same.flatMap((one) => one.users));
+    const users = mergeUsers(same.flatMap((one) => one.users));
     const secret = variables[which];
     const behind = users.map(({ address }) => address).filter((at) => nodes.includes(at));
-    return [{ secret, users, next: nextFor(secret, behind, users.length > 0) }];
+    return [{ secret, users, next: nextRotationStep(secret, behind, users.length > 0) }];
   });
 }
 
@@ -45,7 +45,7 @@ export function oldSecretsOfNodes(
  * Returns the next step of the rotation. `behind` lists the nodes that do not have the new secret
  * yet.
  */
-function nextFor(secret: string, behind: readonly string[], isUsed: boolean): string {
+function nextRotationStep(secret: string, behind: readonly string[], isUsed: boolean): string {
   if (behind.length > 0) {
     return `first restart ${behind.join(' and ')} with both secrets; until then, clients need the old one`;
   }
@@ -54,8 +54,8 @@ function nextFor(secret: string, behind: readonly string[], isUsed: boolean): st
 }
 
 /** Merges duplicates, since one program may connect to several nodes. */
-function merged(all: readonly User[]): User[] {
-  const users = new Map<string, User>();
+function mergeUsers(all: readonly SecretUser[]): SecretUser[] {
+  const users = new Map<string, SecretUser>();
   for (const user of all) {
     const key = `${user.address} ${user.program}`;
     const { connections = 0, agoMs = user.agoMs } = users.get(key) ?? {};
@@ -69,11 +69,11 @@ function merged(all: readonly User[]): User[] {
 }
 
 export const oldSecretsOfClients = (clients: readonly NamedClient[]): OldSecretStatus[] =>
-  clients.filter(({ secrets }) => secrets > 1).map(statusOf);
+  clients.filter(({ secrets }) => secrets > 1).map(clientSecretStatus);
 
-function statusOf({ name, seen }: NamedClient): OldSecretStatus {
+function clientSecretStatus({ name, seen }: NamedClient): OldSecretStatus {
   const old = seen?.old ?? null;
-  const agoMs = old === null ? 0 : Math.max(0, Date.now() - msOf(old.at));
+  const agoMs = old === null ? 0 : Math.max(0, Date.now() - parseTimestamp(old.at));
   return {
     secret: name,
     users: old === null ? [] : [{ program: '', address: old.address, connections: 0, agoMs }],
@@ -83,14 +83,15 @@ function statusOf({ name, seen }: NamedClient): OldSecretStatus {
 
 const shownMax = 5;
 
-export function oldSecretText({ secret, users, next }: OldSecretStatus): string {
-  const shown = users.slice(0, shownMax).map(userText);
+export function formatOldSecret({ secret, users, next }: OldSecretStatus): string {
+  const shown = users.slice(0, shownMax).map(formatUser);
   const more = users.length > shownMax ? [`${users.length - shownMax} more (-json)`] : [];
-  const who = users.length === 0 ? 'not used so far' : `used by ${[...shown, ...more].join(', ')}`;
-  return `${secret}, ${who}; ${next}`;
+  const usage =
+    users.length === 0 ? 'not used so far' : `used by ${[...shown, ...more].join(', ')}`;
+  return `${secret}, ${usage}; ${next}`;
 }
 
-function userText({ program, address, connections, agoMs }: User): string {
-  const when = connections > 0 ? 'now' : `${spanText(agoMs)} ago`;
+function formatUser({ program, address, connections, agoMs }: SecretUser): string {
+  const when = connections > 0 ? 'now' : `${formatElapsed(agoMs)} ago`;
   return `${program === '' ? 'a client' : program} at ${address} ${when}`;
 }

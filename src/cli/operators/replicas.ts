@@ -1,6 +1,6 @@
 import type { Health } from '../../client/index.ts';
 import type { Alarm } from '../../core/health/index.ts';
-import type { Answer } from './survey.ts';
+import type { NodeResponse } from './survey.ts';
 
 /** The status of a replica, as reported by itself or by its source. */
 export type ReplicaStatus = {
@@ -20,22 +20,27 @@ export type ReplicaStatus = {
 };
 
 /** Lists the replicas depth-first, so that each follows its source. */
-export function replicasIn(
-  answers: ReadonlyMap<string, Answer>,
+export function listReplicas(
+  answers: ReadonlyMap<string, NodeResponse>,
   commitIndex: number,
 ): readonly ReplicaStatus[] {
-  const found: ReplicaStatus[] = [];
-  const add = (address: string, told: string | null, index: number | null, depth: number): void => {
-    if (found.some((one) => one.address === address)) return;
+  const statuses: ReplicaStatus[] = [];
+  const add = (
+    address: string,
+    reportedSource: string | null,
+    index: number | null,
+    depth: number,
+  ): void => {
+    if (statuses.some((one) => one.address === address)) return;
     const answer = answers.get(address);
     const health = answer?.kind === 'health' ? answer.health : null;
-    const has = health?.appliedIndex ?? index;
-    found.push({
+    const appliedIndex = health?.appliedIndex ?? index;
+    statuses.push({
       address,
-      source: health?.replica?.source ?? told,
+      source: health?.replica?.source ?? reportedSource,
       depth,
       ageMs: health?.replica?.ageMs ?? null,
-      lag: has === null ? null : Math.max(0, commitIndex - has),
+      lag: appliedIndex === null ? null : Math.max(0, commitIndex - appliedIndex),
       reason: answer?.kind === 'none' ? answer.reason : null,
       version: health?.version ?? null,
       alarms: health?.alarms ?? [],
@@ -49,5 +54,5 @@ export function replicasIn(
   for (const health of healths) if (!health.replica) addReaders(health, 0);
   // Add the replicas that have no path to a member, including cycles.
   for (const { address, replica } of healths) if (replica) add(address, null, null, 0);
-  return found;
+  return statuses;
 }

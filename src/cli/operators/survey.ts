@@ -1,20 +1,20 @@
 import { ClusterError } from '../../base/index.ts';
 import { parseUri } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
-import type { VerbContext } from '../verb.ts';
+import type { CommandContext } from '../subcommand.ts';
 
 /** The timeout for each node. Nodes are queried in parallel. */
-const askMs = 2000;
+const queryTimeoutMs = 2000;
 
 /** A node's response, or the reason why there was none. */
-export type Answer =
-  | { readonly kind: 'health'; readonly health: Health; readonly clock: ClockSeen | null }
+export type NodeResponse =
+  | { readonly kind: 'health'; readonly health: Health; readonly clock: ClockOffset | null }
   | { readonly kind: 'none'; readonly reason: string };
 
 /**
  * How far the node's clock is ahead of the local one, and the uncertainty caused by network delay.
  */
-export type ClockSeen = { readonly aheadMs: number; readonly withinMs: number };
+export type ClockOffset = { readonly aheadMs: number; readonly withinMs: number };
 
 /** The responses of all known nodes, by address. */
 export type Survey = {
@@ -23,16 +23,16 @@ export type Survey = {
    * index.
    */
   readonly best: Health;
-  readonly answers: ReadonlyMap<string, Answer>;
+  readonly answers: ReadonlyMap<string, NodeResponse>;
 };
 
 /** Runs `work` with a client that connects only to the node at `address`. */
-export async function atNode<T>(
-  context: VerbContext,
+export async function withNodeClient<T>(
+  context: CommandContext,
   address: string,
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
-  const client = await context.connectTo(address, askMs);
+  const client = await context.connectTo(address, queryTimeoutMs);
   try {
     return await work(client);
   } finally {
@@ -50,50 +50,52 @@ const roundsMax = 8;
  *
  * @throws if no node responds.
  */
-export async function survey(context: VerbContext): Promise<Survey> {
-  const answer = await healthOf(await context.connect(), {});
+export async function survey(context: CommandContext): Promise<Survey> {
+  const answer = await queryHealth(await context.connect(), {});
   const { health: first } = answer;
-  const answers = new Map<string, Answer>([[first.address, answer]]);
+  const answers = new Map<string, NodeResponse>([[first.address, answer]]);
   for (let round = 0; round < roundsMax; round++) {
-    const named = healthsOf(answers).flatMap(({ members, replicas }) => [
+    const named = collectHealth(answers).flatMap(({ members, replicas }) => [
       ...members,
       ...(replicas ?? []),
     ]);
-    const known = [...named.map(({ address }) => address), ...addressesIn(context.uri)];
-    const unasked = new Set(known.filter((address) => !answers.has(address)));
-    if (unasked.size === 0) break;
-    const asked = [...unasked].map(
-      async (address) => [address, await ask(context, address)] as const,
+    const known = [...named.map(({ address }) => address), ...uriAddresses(context.uri)];
+    const unqueried = new Set(known.filter((address) => !answers.has(address)));
+    if (unqueried.size === 0) break;
+    const asked = [...unqueried].map(
+      async (address) => [address, await queryNode(context, address)] as const,
     );
     for (const [address, answer] of await Promise.all(asked)) answers.set(address, answer);
   }
-  const members = healthsOf(answers).filter(({ replica }) => !replica);
-  return { best: bestOf(members, first), answers };
+  const members = collectHealth(answers).filter(({ replica }) => !replica);
+  return { best: mostUpToDate(members, first), answers };
 }
 
-function addressesIn(text: string): readonly string[] {
+function uriAddresses(text: string): readonly string[] {
   const uri = parseUri(text);
   return uri.kind === 'uri' ? uri.addresses : [];
 }
 
-export const healthsOf = (answers: ReadonlyMap<string, Answer>): Health[] =>
+export const collectHealth = (answers: ReadonlyMap<string, NodeResponse>): Health[] =>
   [...answers.values()].flatMap((answer) => (answer.kind === 'health' ? [answer.health] : []));
 
-async function ask(context: VerbContext, address: string): Promise<Answer> {
+async function queryNode(context: CommandContext, address: string): Promise<NodeResponse> {
   try {
-    return await atNode(context, address, (client) => healthOf(client, { timeoutMs: askMs }));
+    return await withNodeClient(context, address, (client) =>
+      queryHealth(client, { timeoutMs: queryTimeoutMs }),
+    );
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     return { kind: 'none', reason: shortReason(error, address) };
   }
 }
 
-async function healthOf(client: Client, options: { readonly timeoutMs?: number }) {
-  const beganMs = Date.now();
+async function queryHealth(client: Client, options: { readonly timeoutMs?: number }) {
+  const startMs = Date.now();
   const health = await client.health(options);
-  const withinMs = Math.abs(Date.now() - beganMs) / 2;
+  const withinMs = Math.abs(Date.now() - startMs) / 2;
   const { clockMs } = health;
-  const clock = clockMs === null ? null : { aheadMs: clockMs - beganMs - withinMs, withinMs };
+  const clock = clockMs === null ? null : { aheadMs: clockMs - startMs - withinMs, withinMs };
   return { kind: 'health', health, clock } as const;
 }
 
@@ -104,7 +106,7 @@ const shortReason = ({ message }: ClusterError, address: string): string =>
     .replace(`${address} refused this client: `, '')
     .replace('Cannot get the node health: ', '');
 
-function bestOf(healths: readonly Health[], first: Health): Health {
+function mostUpToDate(healths: readonly Health[], first: Health): Health {
   const better = (a: Health, b: Health): Health => {
     if (a.term !== b.term) return a.term > b.term ? a : b;
     if ((a.role === 'leader') !== (b.role === 'leader')) return a.role === 'leader' ? a : b;

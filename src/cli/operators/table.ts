@@ -1,7 +1,7 @@
 import { escapeControls } from '../../base/index.ts';
 
 /** Formats rows as aligned columns, two spaces apart. The last column is not padded. */
-export function columns(cells: readonly (readonly string[])[]): string {
+export function formatTable(cells: readonly (readonly string[])[]): string {
   // A line feed in stored text would look like another row.
   const rows = cells.map((row) => row.map((cell) => escapeControls(cell)));
   const widths: number[] = [];
@@ -22,7 +22,7 @@ export function columns(cells: readonly (readonly string[])[]): string {
  * Formats an elapsed time with at most two units. A negative time, which clock skew can cause,
  * prints as 0s.
  */
-export function spanText(ms: number | null): string {
+export function formatElapsed(ms: number | null): string {
   if (ms === null) return '-';
   const seconds = Math.max(0, Math.floor(ms / 1000));
   if (seconds < 60) return `${seconds}s`;

@@ -1,9 +1,9 @@
 import type { RunPlan } from '../../agent/supervisor/index.ts';
-import { errorMessage, parseDuration, shown } from '../../base/index.ts';
+import { errorMessage, parseDuration, truncateForMessage } from '../../base/index.ts';
 import { allGiven, isOn, lastGiven, type ParsedFlags } from '../go-flags.ts';
-import { misused } from './misused.ts';
+import { runUsageError } from './usage-error.ts';
 
-const startMsByDefault = 300_000;
+const defaultStartMs = 300_000;
 
 /** Returns the program's main `-port`, ignoring the NAME=PORT values that are only registered. */
 export const mainPort = (flags: Pick<ParsedFlags, 'given'>): string | null =>
@@ -11,7 +11,7 @@ export const mainPort = (flags: Pick<ParsedFlags, 'given'>): string | null =>
 
 /** Returns `-start`, or `null` if it was not given. @throws CliError */
 export const givenStartMs = (flags: Pick<ParsedFlags, 'given'>): number | null =>
-  durationOf(flags, 'start');
+  getDurationFlag(flags, 'start');
 
 /**
  * Builds the health checks from `-port`, `-check`, `-alive`, `-watchdog` and `-start`. `place` is
@@ -19,52 +19,56 @@ export const givenStartMs = (flags: Pick<ParsedFlags, 'given'>): number | null =
  *
  * @throws CliError
  */
-export async function checksOf(
+export async function createChecks(
   flags: Pick<ParsedFlags, 'given'>,
   place: string | null,
 ): Promise<Pick<RunPlan, 'watchHealth' | 'hangSigns' | 'port'>> {
   const [check, alive] = ['check', 'alive'].map((name) => lastGiven(flags, name));
   const port = mainPort(flags);
-  const watchdogMs = durationOf(flags, 'watchdog');
-  const startMs = givenStartMs(flags) ?? startMsByDefault;
+  const watchdogMs = getDurationFlag(flags, 'watchdog');
+  const startMs = givenStartMs(flags) ?? defaultStartMs;
   const hangSigns = { ask: null, watchdogMs, startMs };
   if (port === null) {
     const stray = check ? '-check' : alive ? '-alive' : null;
     if (stray === null) return { watchHealth: null, hangSigns, port: null };
-    throw misused(`${stray} needs the program's port, such as -port 8080`);
+    throw runUsageError(`${stray} needs the program's port, such as -port 8080`);
   }
   if (!/^[0-9]{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535) {
-    throw misused(`invalid -port ${shown(port)}: expected a number from 1 to 65535, such as 8080`);
+    throw runUsageError(
+      `invalid -port ${truncateForMessage(port)}: expected a number from 1 to 65535, such as 8080`,
+    );
   }
   // Imported lazily, because it is slow to load.
-  const { keepChecking, parseCheck, runCheck } = await import('../../agent/registration/index.ts');
+  const { monitorHealth, parseCheck, runCheck } = await import('../../agent/registration/index.ts');
   // Some programs listen on 127.0.0.1, others on ::1.
   const here = `localhost:${port}`;
-  const askerOf = (text: string, at: string) => {
+  const createProbe = (text: string, at: string) => {
     try {
       const parsed = parseCheck(text);
       return parsed && (() => runCheck(parsed, at));
     } catch (error) {
-      throw misused(errorMessage(error));
+      throw runUsageError(errorMessage(error));
     }
   };
-  const isWell = askerOf(check ?? 'tcp', place ?? here);
+  const readinessProbe = createProbe(check ?? 'tcp', place ?? here);
   return {
     watchHealth:
-      isWell &&
+      readinessProbe &&
       ((report, verify, signal) => {
-        const tell = (state: string, reason?: string) =>
+        const reportState = (state: string, reason?: string) =>
           report(state === 'passing' ? state : 'failing', reason);
-        return keepChecking(async () => verify(await isWell()), tell, signal);
+        return monitorHealth(async () => verify(await readinessProbe()), reportState, signal);
       }),
-    port: isWell && Number(port),
-    hangSigns: { ...hangSigns, ask: alive ? askerOf(alive, here) : null },
+    port: readinessProbe && Number(port),
+    hangSigns: { ...hangSigns, ask: alive ? createProbe(alive, here) : null },
   };
 }
 
-function durationOf(flags: Pick<ParsedFlags, 'given'>, name: string): number | null {
+function getDurationFlag(flags: Pick<ParsedFlags, 'given'>, name: string): number | null {
   const text = lastGiven(flags, name);
   const ms = text === null ? null : parseDuration(text);
   if (text === null || (ms !== null && ms > 0)) return ms;
-  throw misused(`invalid -${name} ${shown(text)}: expected a duration, such as 30s`);
+  throw runUsageError(
+    `invalid -${name} ${truncateForMessage(text)}: expected a duration, such as 30s`,
+  );
 }

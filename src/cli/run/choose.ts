@@ -1,38 +1,40 @@
-import type { RunFolder } from '../../agent/supervisor/index.ts';
-import { shown } from '../../base/index.ts';
-import { Complaint, status } from '../complaint.ts';
-import type { VerbContext } from '../verb.ts';
-import { misused } from './misused.ts';
+import type { RunDirectory } from '../../agent/supervisor/index.ts';
+import { truncateForMessage } from '../../base/index.ts';
+import { CliError, status } from '../cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { runUsageError } from './usage-error.ts';
 
 /** `-choose`: answers the supervisor's open question about a kept directory. */
 export async function choose(
-  context: VerbContext,
-  folder: RunFolder,
+  context: CommandContext,
+  folder: RunDirectory,
   given: string,
 ): Promise<number> {
-  const { choiceNames, isKept, viewOf, writeAnswer } = await import(
+  const { choiceNames, isSupervised, readRunView, writeAnswer } = await import(
     '../../agent/supervisor/index.ts'
   );
   const { name } = folder;
   const choice = choiceNames.find((one) => one === given);
   if (choice === undefined) {
-    throw misused(`-choose ${shown(given)}: expected one of ${choiceNames.join(', ')}`);
+    throw runUsageError(
+      `-choose ${truncateForMessage(given)}: expected one of ${choiceNames.join(', ')}`,
+    );
   }
-  const views = isKept(folder) ? (viewOf(folder)?.kept ?? []) : [];
+  const views = isSupervised(folder) ? (readRunView(folder)?.kept ?? []) : [];
   const questions = views.flatMap(({ question }) => question ?? []);
   if (questions.length === 0) {
-    throw new Complaint(`Error: ${name} is not waiting for a choice on this machine`, status.not);
+    throw new CliError(`Error: ${name} is not waiting for a choice on this machine`, status.not);
   }
   const effects = questions.flatMap((question) => {
     const option = question.options.find((one) => one.choice === choice);
     if (option === undefined) return [];
     if (writeAnswer(folder, question, choice)) return [option.effect];
-    throw new Complaint(`Error: cannot write to ${folder.path}: is the disk full?`);
+    throw new CliError(`Error: cannot write to ${folder.path}: is the disk full?`);
   });
   if (effects.length === 0) {
     const offered = new Set(questions.flatMap(({ options }) => options.map((one) => one.choice)));
     const message = `Error: "${choice}" is not a choice for ${name} now; use ${[...offered].join(' or ')}`;
-    throw new Complaint(message, status.not);
+    throw new CliError(message, status.not);
   }
   const lines = effects.map((effect) => `${name} will ${effect}\n`).join('');
   await context.print(`${lines}"doozer run ${name}" shows the result\n`, { name, choice });

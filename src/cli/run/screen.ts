@@ -1,45 +1,48 @@
 import { join } from 'node:path';
-import type { choicesOf, RunView } from '../../agent/supervisor/index.ts';
+import type { choiceCommands, RunView } from '../../agent/supervisor/index.ts';
 import { lineForShell } from '../../base/index.ts';
-import { spanText } from '../operators/table.ts';
-import { titled, wrapped } from '../operators/wrapped.ts';
-import { type Others, othersRows } from './others.ts';
+import { formatElapsed } from '../operators/table.ts';
+import { formatTitledRows, wrapText } from '../operators/wrap-text.ts';
+import { type ClusterRunState, clusterRunRows } from './cluster-state.ts';
 
-type Death = NonNullable<NonNullable<RunView['record']>['lastDeath']>;
+type ProgramExit = NonNullable<NonNullable<RunView['record']>['lastDeath']>;
 
-export type Shown = RunView & {
+export type RunStatus = RunView & {
   readonly folder: string;
   readonly host: string;
   /** The last lines of the program's output. */
   readonly lines: readonly string[];
   /** The run's cluster-wide state, the reason why it is unavailable, or `null` for a local run. */
-  readonly others: Others | string | null;
+  readonly others: ClusterRunState | string | null;
 };
 
 /** Formats the status of a run: its state, machine, uptime, last exit and suggested next step. */
-export function screenOf(it: Shown, listChoices: typeof choicesOf): string {
-  const { folder, host, keepers, lines, name, others, record } = it;
+export function formatRunStatus(run: RunStatus, listChoices: typeof choiceCommands): string {
+  const { folder, host, keepers, lines, name, others, record } = run;
   const last = record?.lastDeath ?? null;
   const rows: (readonly [string, string])[] = [];
   if (record !== null) {
     rows.push(['folder', record.cwd]);
-    if (record.health !== null) rows.push(['health', healthText(record.health)]);
+    if (record.health !== null) rows.push(['health', formatHealth(record.health)]);
   }
   if (typeof others === 'string') rows.push(['cluster', others]);
-  else if (others !== null) rows.push(...othersRows(others));
-  rows.push(['died', last === null ? 'never' : deathText(last, record?.deaths ?? 0)]);
+  else if (others !== null) rows.push(...clusterRunRows(others));
+  rows.push(['died', last === null ? 'never' : formatLastExit(last, record?.deaths ?? 0)]);
   if (last !== null) rows.push(['because', `it ${last.why}`]);
-  if (it.isDiskFull) {
+  if (run.isDiskFull) {
     rows.push(['disk', `FULL: output may be lost; free up space for ${folder}`]);
   }
-  for (const one of it.kept) {
-    rows.push(['data', keptText(one)]);
+  for (const one of run.kept) {
+    rows.push(['data', formatKeptDirectory(one)]);
     for (const { command, effect } of keepers.length > 0 ? listChoices(folder, one) : [])
       rows.push(['choice', `to ${effect}: \`${command}\``]);
   }
-  rows.push(['next', nextText(it)]);
+  rows.push(['next', formatNextStep(run)]);
   const program = record === null ? '' : `program      ${lineForShell(record.program)}\n`;
-  const parts = [`${wrapped(`${name} on ${host} ${stateText(it)}`, 0)}\n`, program + titled(rows)];
+  const parts = [
+    `${wrapText(`${name} on ${host} ${formatRunState(run)}`, 0)}\n`,
+    program + formatTitledRows(rows),
+  ];
   if (last !== null && last.lines.length > 0) parts.push(block('before it died', last.lines));
   if (lines.length > 0) parts.push(block(`the end of ${join(folder, 'output')}`, lines));
   return parts.join('\n');
@@ -49,10 +52,10 @@ const block = (title: string, lines: readonly string[]): string =>
   `${title}:\n${lines.map((line) => `  ${line}\n`).join('')}`;
 
 /** Summarises the run's state in a few words. */
-export function stateText({ keepers, kept, program, record, stopped }: RunView): string {
+export function formatRunState({ keepers, kept, program, record, stopped }: RunView): string {
   if (program !== null) {
     const how = stopped.includes(program.pid) ? 'STANDS STILL' : 'runs';
-    const is = `${how} for ${spanText(program.ageMs)}, process ${program.pid}`;
+    const is = `${how} for ${formatElapsed(program.ageMs)}, process ${program.pid}`;
     if (keepers.length === 0) return `${is}, and has NO SUPERVISOR`;
     return record?.state === 'stopping' ? `is being stopped, process ${program.pid}` : is;
   }
@@ -63,13 +66,21 @@ export function stateText({ keepers, kept, program, record, stopped }: RunView):
       return 'DOES NOT RUN: waiting for its data';
     }
     const inMs = next === null ? 0 : -sinceMs(next);
-    return `DOES NOT RUN, and will restart ${inMs < 1000 ? 'now' : `in ${spanText(inMs)}`}`;
+    return `DOES NOT RUN, and will restart ${inMs < 1000 ? 'now' : `in ${formatElapsed(inMs)}`}`;
   }
   if (record?.state === 'misconfigured') return 'was GIVEN UP: its configuration is wrong';
   return record?.state === 'ended' ? 'was stopped' : 'DOES NOT RUN, and has no supervisor';
 }
 
-function nextText({ keepers, kept, name, others, program, record, stopped }: Shown): string {
+function formatNextStep({
+  keepers,
+  kept,
+  name,
+  others,
+  program,
+  record,
+  stopped,
+}: RunStatus): string {
   if (stopped.length > 0) {
     return `resume its suspended processes (${stopped.length}): \`kill -CONT ${stopped.join(' ')}\``;
   }
@@ -102,17 +113,17 @@ function nextText({ keepers, kept, name, others, program, record, stopped }: Sho
 
 const isPortTaken = (line: string): boolean => /EADDRINUSE|address already in use/i.test(line);
 
-const healthText = ({
+const formatHealth = ({
   reason,
   since,
   state,
 }: NonNullable<NonNullable<RunView['record']>['health']>): string => {
-  const span = spanText(sinceMs(since));
+  const span = formatElapsed(sinceMs(since));
   if (state === 'unknown') return `not healthy yet, for ${span}${reason && `: ${reason}`}`;
   return state === 'passing' ? `well, for ${span}` : `FAILS, for ${span}: ${reason}`;
 };
 
-function keptText({
+function formatKeptDirectory({
   consistentAt,
   isCommand = false,
   isCopy,
@@ -122,9 +133,9 @@ function keptText({
   savedAt,
   store,
 }: RunView['kept'][number]): string {
-  const age = savedAt === null ? 'NOT SAVED yet' : `saved ${spanText(sinceMs(savedAt))} ago`;
+  const age = savedAt === null ? 'NOT SAVED yet' : `saved ${formatElapsed(sinceMs(savedAt))} ago`;
   const fallback = consistentAt
-    ? `the last consistent save is ${spanText(sinceMs(consistentAt))} old`
+    ? `the last consistent save is ${formatElapsed(sinceMs(consistentAt))} old`
     : 'there is no consistent save';
   const torn = isConsistent ? '' : `, NOT CONSISTENT: the directory changes too fast; ${fallback}`;
   const trouble = problem === null ? '' : `; PROBLEM: ${problem}`;
@@ -133,10 +144,10 @@ function keptText({
   return `${folder}, ${age} in ${store}${torn}${trouble}`;
 }
 
-function deathText({ at, ranMs }: Death, count: number): string {
-  const ran = ranMs === null ? '' : `, after running for ${spanText(ranMs)}`;
+function formatLastExit({ at, ranMs }: ProgramExit, count: number): string {
+  const ran = ranMs === null ? '' : `, after running for ${formatElapsed(ranMs)}`;
   const times = count < 2 ? '' : `; ${count} times since the run started`;
-  return `${spanText(sinceMs(at))} ago${ran}${times}`;
+  return `${formatElapsed(sinceMs(at))} ago${ran}${times}`;
 }
 
 const sinceMs = (time: string): number => Date.now() - Date.parse(time);

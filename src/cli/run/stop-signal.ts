@@ -1,7 +1,7 @@
 import { constants } from 'node:os';
-import { shown } from '../../base/index.ts';
+import { truncateForMessage } from '../../base/index.ts';
 import { lastGiven, type ParsedFlags } from '../go-flags.ts';
-import { misused } from './misused.ts';
+import { runUsageError } from './usage-error.ts';
 
 /** These suspend or resume a process, and cannot ask it to exit. */
 const jobControl = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU', 'SIGCONT'];
@@ -17,7 +17,7 @@ export function parseStopSignal(flags: Pick<ParsedFlags, 'given'>): NodeJS.Signa
       [known, known.slice('SIG'.length), String(number)].includes(word),
     ) ?? [];
   if (name !== undefined && !jobControl.includes(name)) return name as NodeJS.Signals;
-  throw misused(
-    `-stop-signal "${shown(text)}" is not a signal that ends a program; use one such as TERM, INT or QUIT`,
+  throw runUsageError(
+    `-stop-signal "${truncateForMessage(text)}" is not a signal that ends a program; use one such as TERM, INT or QUIT`,
   );
 }

@@ -12,7 +12,7 @@ export type UnitPlan = {
 };
 
 /** Variables that are copied into the unit, because systemd would not set them. */
-const carried = [
+const copiedVariables = [
   ...['PATH', 'XDG_STATE_HOME', 'DOOZER_URI', 'DOOZER_BOOT_URI'],
   ...['DOOZER_TLSCA', 'DOOZER_TLSCERT', 'DOOZER_TLSKEY'],
 ];
@@ -20,21 +20,23 @@ const carried = [
 const spareSeconds = 10;
 
 /** Removes `-unit` from the command line, leaving the program's own arguments unchanged. */
-export function lineOfUnit(words: readonly string[]): string[] {
+export function removeUnitFlag(words: readonly string[]): string[] {
   const end = words.indexOf('--');
   const isOfProgram = (i: number): boolean => end >= 0 && i > end;
   return words.filter((each, i) => isOfProgram(i) || !/^--?unit(?:=.*)?$/.test(each));
 }
 
 /** Returns true if the unit would contain a secret. */
-export const holdsSecret = ({ env, line }: Pick<UnitPlan, 'env' | 'line'>): boolean =>
-  [...line, ...carried.map((name) => env[name] ?? '')].some((text) => /[?&;]sk=[^&;]/.test(text));
+export const containsSecret = ({ env, line }: Pick<UnitPlan, 'env' | 'line'>): boolean =>
+  [...line, ...copiedVariables.map((name) => env[name] ?? '')].some((text) =>
+    /[?&;]sk=[^&;]/.test(text),
+  );
 
 /**
  * Returns the store-related variables that are omitted from the unit, because most of them are
  * secrets.
  */
-export const leftOut = ({ env }: Pick<UnitPlan, 'env'>): readonly string[] =>
+export const omittedVariables = ({ env }: Pick<UnitPlan, 'env'>): readonly string[] =>
   Object.keys(env).filter((name) => /^(?:AWS_|DOOZER_S3_|(?:HTTPS?|NO)_PROXY$)/i.test(name));
 
 /**
@@ -42,7 +44,7 @@ export const leftOut = ({ env }: Pick<UnitPlan, 'env'>): readonly string[] =>
  * would signal all processes at once, give up after five starts, and stop all processes when one is
  * killed for lack of memory.
  */
-export function unitOf({
+export function formatUnit({
   cwd,
   env,
   line,
@@ -50,9 +52,11 @@ export function unitOf({
   stopMs,
   user = userInfo().username,
 }: UnitPlan): string {
-  const variables = carried.flatMap((key) => {
+  const variables = copiedVariables.flatMap((key) => {
     const value = env[key];
-    return value === undefined || value === '' ? [] : [`Environment=${word(`${key}=${value}`)}`];
+    return value === undefined || value === ''
+      ? []
+      : [`Environment=${quoteForSystemd(`${key}=${value}`)}`];
   });
   return `[Unit]
 Description=${name}, kept alive by doozer run
@@ -67,7 +71,7 @@ WorkingDirectory=${cwd.replaceAll('%', '%%')}
 ${variables.join('\n')}
 Environment=DOOZER_RUN_UNIT=%n
 SyslogIdentifier=%N
-ExecStart=${line.map((each) => word(each).replaceAll('$', () => '$$')).join(' ')}
+ExecStart=${line.map((each) => quoteForSystemd(each).replaceAll('$', () => '$$')).join(' ')}
 KillMode=mixed
 Restart=always
 RestartSec=1
@@ -83,7 +87,7 @@ WantedBy=multi-user.target
 /**
  * Quotes an argument for systemd, where "%" starts a specifier and quoted strings use C escapes.
  */
-function word(text: string): string {
+function quoteForSystemd(text: string): string {
   const plain = text.replaceAll('%', '%%');
   if (/^[\w@%+=:,./$-]+$/.test(plain)) return plain;
   const escaped = plain.replace(/["\\]|\p{Cc}/gu, (one) =>

@@ -1,6 +1,6 @@
 import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
-import { wakefulNow } from '../../base/index.ts';
+import { createSuspendAwareClock } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 
 const steadyMs = () => performance.now();
@@ -12,7 +12,7 @@ const steadyMs = () => performance.now();
 export const processClock: Clock = {
   now:
     process.platform === 'linux'
-      ? wakefulNow({ steadyMs, wallMs: Date.now, bootSeconds: uptime })
+      ? createSuspendAwareClock({ steadyMs, wallMs: Date.now, bootSeconds: uptime })
       : steadyMs,
   after: (ms, then) => {
     const timer = setTimeout(then, ms).unref();

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import { ClusterError, prng } from '../../base/index.ts';
+import { ClusterError, createPrng } from '../../base/index.ts';
 import type { TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 import { clientTls } from '../../io/tls/index.ts';
 import { locate, NotAnnouncedError, parseAddress, parseUri } from '../discovery/index.ts';
-import { aTime, Client, type ClientOptions } from '../index.ts';
+import { Client, type ClientOptions, checkDuration } from '../index.ts';
 import { processClock } from './clock.ts';
 import { webSocketDial } from './dial.ts';
 import {
@@ -18,7 +18,7 @@ import {
 const openTimeoutMs = 5000;
 
 /** The resolved client options and TLS settings. */
-type Resolved = {
+type ResolvedOptions = {
   readonly client: ClientOptions;
   readonly tls: (() => TlsTexts) | null;
 };
@@ -45,10 +45,10 @@ export async function connect(where: string | ConnectOptions, extra?: unknown): 
   }
   const options = captureConnectOptions(given);
   const { openTimeoutMs: timeoutMs = openTimeoutMs, signal } = options;
-  const endMs = performance.now() + aTime(timeoutMs, 'openTimeoutMs');
+  const endMs = performance.now() + checkDuration(timeoutMs, 'openTimeoutMs');
   const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));
-  const { client: wanted, tls } = await resolved(options, leftMs);
-  const client = openClient(wanted, tls);
+  const { client: clientOptions, tls } = await resolveOptions(options, leftMs);
+  const client = openClient(clientOptions, tls);
   try {
     await client.open({ timeoutMs: leftMs(), ...(signal && { signal }) });
     return client;
@@ -59,7 +59,10 @@ export async function connect(where: string | ConnectOptions, extra?: unknown): 
 }
 
 /** Resolves the addresses, cluster name and secret from the URI and the boot cluster. */
-async function resolved(options: ConnectOptions, leftMs: () => number): Promise<Resolved> {
+async function resolveOptions(
+  options: ConnectOptions,
+  leftMs: () => number,
+): Promise<ResolvedOptions> {
   const {
     addresses: given = [],
     bootUri,
@@ -70,25 +73,26 @@ async function resolved(options: ConnectOptions, leftMs: () => number): Promise<
     uri: text,
     ...rest
   } = options;
-  const addresses = addressesOf(given);
-  const prefer = addressesOf(near);
+  const addresses = parseAddresses(given);
+  const prefer = parseAddresses(near);
   if (text === undefined) {
     if (addresses.length === 0)
       throw new TypeError('A client needs an address, but "addresses" is empty');
-    return { client: { ...rest, addresses, prefer }, tls: tlsOf(tlsOption ?? false, {}) };
+    return { client: { ...rest, addresses, prefer }, tls: resolveTls(tlsOption ?? false, {}) };
   }
-  const uri = uriOf(text);
-  const ofBoot = bootUri === undefined || uri.clusterName === null ? null : uriOf(bootUri);
-  const bootFiles = ofBoot?.tls ?? null;
+  const uri = parseUriOrThrow(text);
+  const parsedBootUri =
+    bootUri === undefined || uri.clusterName === null ? null : parseUriOrThrow(bootUri);
+  const bootFiles = parsedBootUri?.tls ?? null;
   if (uri.tls === null && bootFiles === null && tlsOption !== undefined && tlsOption !== false) {
     throw new TypeError('Invalid uri: with TLS it must begin with "doozers:?"');
   }
   if (uri.tls !== null && tlsOption === false) {
     throw new TypeError('Invalid uri: without TLS it must begin with "doozer:?"');
   }
-  const tls = uri.tls === null ? null : tlsOf(tlsOption ?? true, uri.tls);
-  const told = { ...rest, prefer: [...prefer, ...uri.prefer] };
-  const withSecret = uri.secret === null ? told : { secret: uri.secret, ...told };
+  const tls = uri.tls === null ? null : resolveTls(tlsOption ?? true, uri.tls);
+  const baseOptions = { ...rest, prefer: [...prefer, ...uri.prefer] };
+  const withSecret = uri.secret === null ? baseOptions : { secret: uri.secret, ...baseOptions };
   if (uri.clusterName === null || bootUri === undefined) {
     if (uri.addresses.length + addresses.length === 0) {
       throw new TypeError(
@@ -99,14 +103,14 @@ async function resolved(options: ConnectOptions, leftMs: () => number): Promise<
   }
   const { clusterName } = uri;
   const bounds = signal && { signal };
-  const ofBootCluster = (error: unknown): never => {
+  const rethrowBootError = (error: unknown): never => {
     if (error instanceof ClusterError && !(error instanceof NotAnnouncedError)) {
       error.message += `; this error is from the boot cluster, while looking up "${clusterName}"`;
     }
     throw error;
   };
   // The TLS files and the secret in the boot cluster's own URI take precedence.
-  const tlsOfBoot = typeof tlsOption === 'object' ? { ...tlsOption, ...bootFiles } : tlsOption;
+  const bootTls = typeof tlsOption === 'object' ? { ...tlsOption, ...bootFiles } : tlsOption;
   const boot = await connect({
     ...rest,
     // The expected name and lineage are those of the target cluster, not the boot cluster.
@@ -115,12 +119,12 @@ async function resolved(options: ConnectOptions, leftMs: () => number): Promise<
     uri: bootUri,
     openTimeoutMs: leftMs(),
     ...bounds,
-    ...(bootFiles !== null && tlsOfBoot !== undefined && { tls: tlsOfBoot }),
-    ...(ofBoot?.secret && { secret: ofBoot.secret }),
-  }).catch(ofBootCluster);
+    ...(bootFiles !== null && bootTls !== undefined && { tls: bootTls }),
+    ...(parsedBootUri?.secret && { secret: parsedBootUri.secret }),
+  }).catch(rethrowBootError);
   try {
     const within = { ...bounds, timeoutMs: leftMs() };
-    const located = await locate(boot, clusterName, within).catch(ofBootCluster);
+    const located = await locate(boot, clusterName, within).catch(rethrowBootError);
     return { client: { clusterName, ...withSecret, addresses: located }, tls };
   } finally {
     await boot.close();
@@ -128,9 +132,9 @@ async function resolved(options: ConnectOptions, leftMs: () => number): Promise<
 }
 
 /** Resolves the `tls` option. Files that it omits are taken from the URI. */
-function tlsOf(
+function resolveTls(
   option: NonNullable<ConnectOptions['tls']>,
-  ofUri: TlsFiles,
+  uriFiles: TlsFiles,
 ): (() => TlsTexts) | null {
   if (option === false) return null;
   if (!['boolean', 'object', 'function'].includes(typeof option)) {
@@ -139,10 +143,10 @@ function tlsOf(
     );
   }
   if (typeof option === 'function') return checkedTlsTexts(option);
-  return clientTls(option === true ? ofUri : captureTlsFiles(option, ofUri));
+  return clientTls(option === true ? uriFiles : captureTlsFiles(option, uriFiles));
 }
 
-function addressesOf(given: readonly string[]): string[] {
+function parseAddresses(given: readonly string[]): string[] {
   if (!Array.isArray(given)) {
     throw new TypeError(`The addresses must be an array, not ${JSON.stringify(given)}`);
   }
@@ -153,7 +157,7 @@ function addressesOf(given: readonly string[]): string[] {
   });
 }
 
-function uriOf(text: string) {
+function parseUriOrThrow(text: string) {
   if (typeof text !== 'string') throw new TypeError(`The URI must be a string, not ${typeof text}`);
   const uri = parseUri(text);
   if (uri.kind === 'invalid') throw new TypeError(`Invalid uri: ${uri.reason}`);
@@ -164,22 +168,22 @@ function uriOf(text: string) {
  * Returns the program name shown in connection lists: the script and its directory, since many
  * scripts are called index.js.
  */
-const programOf = ([, script = '']: readonly string[]): string =>
+const getProgramName = ([, script = '']: readonly string[]): string =>
   script.split(/[\\/]/).slice(-2).join('/') || 'doozer';
 
 /**
  * Creates a client over real sockets. An interval keeps the process alive until the client is
  * closed, because the client's timers do not and there is no socket between two connections.
  */
-function openClient(options: ClientOptions, tls: Resolved['tls']): Client {
-  const parts = {
+function openClient(options: ClientOptions, tls: ResolvedOptions['tls']): Client {
+  const deps = {
     dial: webSocketDial(tls),
     clock: processClock,
-    prng: prng(randomBytes(4).readUInt32LE()),
-    closed: () => clearInterval(anchor),
+    prng: createPrng(randomBytes(4).readUInt32LE()),
+    closed: () => clearInterval(keepProcessAlive),
     warn: (text: string) => process.emitWarning(text, 'DoozerWarning'),
   };
-  const client = new Client(parts, { client: programOf(process.argv), ...options });
-  const anchor = setInterval(() => undefined, 2 ** 30);
+  const client = new Client(deps, { client: getProgramName(process.argv), ...options });
+  const keepProcessAlive = setInterval(() => undefined, 2 ** 30);
   return client;
 }

@@ -12,7 +12,7 @@ import {
 /** The URL path of the native protocol. */
 const clientPath = '/client';
 /** The timeout of the closing handshake, which a suspended node never completes. */
-const closeMs = 250;
+const closeTimeoutMs = 250;
 
 /** Dials over WebSockets. If `tls` is given, it is called for each connection. */
 export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
@@ -36,7 +36,7 @@ export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
       socket.once('upgrade', (response) => {
         socket.once('open', () => {
           socket.off('error', failed);
-          opened(socketOver(socket, response.socket));
+          opened(wrapWebSocket(socket, response.socket));
         });
       });
     }).catch((error: Error) => {
@@ -47,23 +47,26 @@ export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
 });
 
 function unreachable(address: string, error: NodeJS.ErrnoException): ClusterError {
-  const noAnswer = error.message.includes('timed out') ? 'no response' : null;
+  const timeoutReason = error.message.includes('timed out') ? 'no response' : null;
   const reason =
-    handshakeReason(error) ?? noAnswer ?? networkReasons[error.code ?? ''] ?? systemReason(error);
+    handshakeReason(error) ??
+    timeoutReason ??
+    networkReasons[error.code ?? ''] ??
+    systemReason(error);
   return new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: ${reason || 'failed'}`, {
     cause: error,
   });
 }
 
-function socketOver(socket: WebSocket, stream: Duplex): Socket {
+function wrapWebSocket(socket: WebSocket, stream: Duplex): Socket {
   let reason: string | null = null;
   let closed: ((reason: string) => void) | null = null;
-  let over = false;
+  let isClosed = false;
   // The first frame can arrive with the handshake response, before a listener is attached.
-  let early: Buffer[] | null = [];
+  let earlyFrames: Buffer[] | null = [];
   let listener: ((bytes: Uint8Array) => void) | null = null;
   socket.on('message', (data: Buffer) => {
-    if (listener === null) early?.push(data);
+    if (listener === null) earlyFrames?.push(data);
     else listener(data);
   });
   let progressed: (() => void) | null = null;
@@ -72,7 +75,7 @@ function socketOver(socket: WebSocket, stream: Duplex): Socket {
     reason = error.message;
   });
   socket.on('close', (code, text) => {
-    over = true;
+    isClosed = true;
     closed?.(reason ?? (text.length > 0 ? text.toString('utf8') : `closed with code ${code}`));
   });
   return {
@@ -82,19 +85,19 @@ function socketOver(socket: WebSocket, stream: Duplex): Socket {
     },
     onMessage: (handler) => {
       listener = handler;
-      for (const data of early ?? []) handler(data);
-      early = null;
+      for (const data of earlyFrames ?? []) handler(data);
+      earlyFrames = null;
     },
     onProgress: (handler) => {
       progressed = handler;
     },
     onClose: (handler) => {
       closed = handler;
-      if (over) handler(reason ?? 'closed');
+      if (isClosed) handler(reason ?? 'closed');
     },
     close: () => {
       socket.close(1000);
-      const timer = setTimeout(() => socket.terminate(), closeMs);
+      const timer = setTimeout(() => socket.terminate(), closeTimeoutMs);
       socket.once('close', () => clearTimeout(timer));
     },
   };

@@ -76,8 +76,8 @@ export function checkSecondArgument(extra: unknown): void {
  * Returns the files of the `tls` option. Files that it omits are taken from the URI. @throws
  * TypeError.
  */
-export function captureTlsFiles(option: TlsFiles, ofUri: TlsFiles): TlsFiles {
-  return captureOptions({ ...ofUri, ...option }, fileRules);
+export function captureTlsFiles(option: TlsFiles, uriFiles: TlsFiles): TlsFiles {
+  return captureOptions({ ...uriFiles, ...option }, fileRules);
 }
 
 /** Checks each result of the `tls` function: with a misspelled `ca`, the public CAs would be trusted instead. */

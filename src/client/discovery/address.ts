@@ -1,4 +1,4 @@
-import { trimmed } from '../../base/index.ts';
+import { trimBlanks } from '../../base/index.ts';
 
 /** The default port of a node. */
 export const defaultPort = 8046;
@@ -11,7 +11,7 @@ export const defaultWebPort = 8000;
  * zone is meaningful on one machine only.
  */
 export function parseAddress(text: string, otherPort: number = defaultPort): string | null {
-  const { host, port } = split(trimmed(text), otherPort);
+  const { host, port } = splitHostPort(trimBlanks(text), otherPort);
   return port > 0 && isHost(host) ? `${host}:${port}` : null;
 }
 
@@ -20,13 +20,13 @@ export function parseAddress(text: string, otherPort: number = defaultPort): str
  * interfaces, and an IPv6 host may have a zone.
  */
 export function parseListenAddress(text: string, otherPort: number = defaultPort): string | null {
-  const { host, port } = split(trimmed(text), otherPort);
+  const { host, port } = splitHostPort(trimBlanks(text), otherPort);
   if (host === '') return text.includes(':') && port >= 0 ? `0.0.0.0:${port}` : null;
   return port >= 0 && isHost(host.replace(/%[^%\]]+\]$/, ']')) ? `${host}:${port}` : null;
 }
 
 /** Like `parseAddress`, for an address advertised to other machines. Rejects wildcard hosts. */
-export function parseSharedAddress(text: string): string | null {
+export function parseAdvertisedAddress(text: string): string | null {
   const address = parseAddress(text);
   return address !== null && /^(0[.]0[.]0[.]0|\[::\]):/.test(address) ? null : address;
 }
@@ -35,7 +35,10 @@ export function parseSharedAddress(text: string): string | null {
 export const isClusterName = (text: string): boolean => /^[A-Za-z0-9.\-_:@+=~,]{1,255}$/.test(text);
 
 /** Returns port -1 if the text is malformed or the port is outside 0 to 65,535. */
-function split(text: string, otherPort: number): { readonly host: string; readonly port: number } {
+function splitHostPort(
+  text: string,
+  otherPort: number,
+): { readonly host: string; readonly port: number } {
   const isBare = !text.startsWith('[') && text.split(':').length > 2;
   const [, host = '', port] = /^(\[.*\]|[^:]*)(?::([0-9]{1,5}))?$/.exec(
     isBare ? `[${text}]` : text,

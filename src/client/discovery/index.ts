@@ -7,11 +7,11 @@ export {
   isHostName,
   isOrigin,
   parseAddress,
+  parseAdvertisedAddress,
   parseListenAddress,
-  parseSharedAddress,
 } from './address.ts';
+export type { BootClient, BootRecord, BootRecords } from './boot-records.ts';
+export { readBootRecords } from './boot-records.ts';
 export { locate, NotAnnouncedError } from './locate.ts';
-export type { BootClient, NameEntry, Names } from './names.ts';
-export { readNames } from './names.ts';
 export type { ClusterUri, InvalidUri } from './uri.ts';
-export { cleanUri, parseUri, uriAt } from './uri.ts';
+export { cleanUri, parseUri, uriWithAddress } from './uri.ts';

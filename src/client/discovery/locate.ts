@@ -1,5 +1,5 @@
-import { ClusterError, textOf } from '../../base/index.ts';
-import { nameServiceFolder, parsePath } from '../../core/paths/index.ts';
+import { ClusterError, decodeUtf8 } from '../../base/index.ts';
+import { nameServiceDirectory, parsePath } from '../../core/paths/index.ts';
 import type { CallOptions, Client } from '../index.ts';
 import { parseAddress } from './address.ts';
 
@@ -16,15 +16,15 @@ export async function locate(
   options: CallOptions = {},
 ): Promise<string[]> {
   const addresses = new Set<string>();
-  const folder = name.includes('/') ? null : parsePath(`${nameServiceFolder}/${name}`);
-  if (folder === null) {
+  const directory = name.includes('/') ? null : parsePath(`${nameServiceDirectory}/${name}`);
+  if (directory === null) {
     throw new ClusterError(
       'ERR_UNREACHABLE',
       `${JSON.stringify(name)} is not a valid cluster name`,
     );
   }
-  for await (const { body } of boot.walk(`${folder}/*`, options)) {
-    const address = parseAddress(textOf(body));
+  for await (const { body } of boot.walk(`${directory}/*`, options)) {
+    const address = parseAddress(decodeUtf8(body));
     if (address !== null) addresses.add(address);
   }
   if (addresses.size > 0) return [...addresses];

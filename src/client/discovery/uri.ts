@@ -1,4 +1,4 @@
-import { trimmed } from '../../base/index.ts';
+import { trimBlanks } from '../../base/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { parseAddress } from './address.ts';
 
@@ -54,7 +54,7 @@ export function parseUri(given: string): ClusterUri | InvalidUri {
     );
   }
   const files: { -readonly [key in keyof TlsFiles]: string } = {};
-  const found = { ca: new Set<string>(), prefer: new Set<string>() };
+  const addressSets = { ca: new Set<string>(), prefer: new Set<string>() };
   let clusterName: string | null = null;
   let secret: string | null = null;
   for (const part of text.slice(isTls ? tlsPrefix.length : prefix.length).split(/[&;]/)) {
@@ -69,7 +69,7 @@ export function parseUri(given: string): ClusterUri | InvalidUri {
         const shown = value.replace(/[?/]?sk=.*$/s, '...');
         return invalid(`"${shown}" is not a valid address: use HOST or HOST:PORT`);
       }
-      found[key].add(address);
+      addressSets[key].add(address);
     } else if (key === 'cn') clusterName ??= value;
     else if (key === 'sk') secret ??= value;
     else if (isTlsKey(key)) {
@@ -80,7 +80,7 @@ export function parseUri(given: string): ClusterUri | InvalidUri {
     }
   }
   if (clusterName === '') return invalid('the cluster name after "cn=" is empty');
-  const [addresses, prefer] = [[...found.ca], [...found.prefer]];
+  const [addresses, prefer] = [[...addressSets.ca], [...addressSets.prefer]];
   if (addresses.length === 0 && clusterName === null) {
     return invalid('it needs an address, as in "doozer:?ca=127.0.0.1:8046"');
   }
@@ -94,7 +94,7 @@ export function parseUri(given: string): ClusterUri | InvalidUri {
  * Returns the given valid URI with `address` as its only node. Other parameters, such as the
  * secret, are kept.
  */
-export function uriAt(given: string, address: string): string {
+export function uriWithAddress(given: string, address: string): string {
   const uri = cleanUri(given);
   const query = uri.indexOf('?') + 1;
   const rest = uri
@@ -110,8 +110,8 @@ export function uriAt(given: string, address: string): string {
  * URI.
  */
 export function cleanUri(given: string): string {
-  const text = trimmed(given).replace(/^\ufffd\ufffd(?=doozer)/, '');
-  const parts = text.split(',').map(trimmed);
+  const text = trimBlanks(given).replace(/^\ufffd\ufffd(?=doozer)/, '');
+  const parts = text.split(',').map(trimBlanks);
   const isPlain = parts.every((part) => /^(\[[0-9a-f:.]+\]|[a-z0-9._-]+)(:[0-9]+)?$/i.test(part));
   return isPlain ? `${prefix}${parts.map((address) => `ca=${address}`).join('&')}` : text;
 }

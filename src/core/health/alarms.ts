@@ -25,34 +25,34 @@ export type AlarmListener = (alarm: Alarm, state: 'raised' | 'cleared') => void;
  */
 export class Alarms {
   readonly #listener: AlarmListener;
-  readonly #standing = new Map<string, Alarm>();
+  readonly #active = new Map<string, Alarm>();
 
   constructor(listener: AlarmListener = () => undefined) {
     this.#listener = listener;
   }
 
-  get standing(): readonly Alarm[] {
-    return [...this.#standing.values()];
+  get active(): readonly Alarm[] {
+    return [...this.#active.values()];
   }
 
   /** Does nothing if the alarm is already active with the same cause. */
   raise(alarm: Alarm): void {
-    if (this.#standing.get(alarm.name)?.cause === alarm.cause) return;
-    if (this.#standing.has(alarm.name) || this.#standing.size < limits.alarmsMax) {
-      this.#standing.set(alarm.name, alarm);
+    if (this.#active.get(alarm.name)?.cause === alarm.cause) return;
+    if (this.#active.has(alarm.name) || this.#active.size < limits.alarmsMax) {
+      this.#active.set(alarm.name, alarm);
     }
     this.#listener(alarm, 'raised');
   }
 
   clear(name: string): void {
-    const alarm = this.#standing.get(name);
+    const alarm = this.#active.get(name);
     if (alarm === undefined) return;
-    this.#standing.delete(name);
+    this.#active.delete(name);
     this.#listener(alarm, 'cleared');
   }
 
   /** Raises `alarms` and clears the other alarms named in `kinds`. */
-  settle(kinds: Iterable<string>, alarms: readonly Alarm[]): void {
+  reconcile(kinds: Iterable<string>, alarms: readonly Alarm[]): void {
     const names = new Set(alarms.map(({ name }) => name));
     for (const kind of kinds) if (!names.has(kind)) this.clear(kind);
     for (const alarm of alarms) this.raise(alarm);

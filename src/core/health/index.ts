@@ -3,5 +3,15 @@
 // Both are pure, so `doozer status`, the metrics and the web view always agree.
 export type { Alarm, AlarmListener } from './alarms.ts';
 export { Alarms } from './alarms.ts';
-export type { ClusterView, Judged, JudgedMember, Judgement } from './judgement.ts';
-export { bringBack, judge, judgedNames, votersNamedBy } from './judgement.ts';
+export type {
+  ClusterAlarm,
+  ClusterEvaluation,
+  ClusterView,
+  MemberHealth,
+} from './cluster-evaluation.ts';
+export {
+  clusterAlarmNames,
+  evaluateCluster,
+  formatRestartAdvice,
+  votersNamedBy,
+} from './cluster-evaluation.ts';

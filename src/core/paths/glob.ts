@@ -29,7 +29,7 @@ export class Glob {
     const last = Math.max(text.lastIndexOf('*'), text.lastIndexOf('?'));
     this.#tail = first === -1 ? '' : text.slice(last + 1);
     this.#middle = new Wildcards(first === -1 ? '' : text.slice(first, last + 1));
-    this.prefix = directoryOf(this.head);
+    this.prefix = getLiteralDirectory(this.head);
   }
 
   matches(path: Path): boolean {
@@ -70,7 +70,7 @@ export const compileGlob = (text: string): Glob | null =>
   isGlobText(text) ? new Glob(text) : null;
 
 /** Returns the deepest directory that `head` spells out completely. */
-function directoryOf(head: string): Path {
+function getLiteralDirectory(head: string): Path {
   const at = head.lastIndexOf('/');
   return at <= 0 ? rootPath : (head.slice(0, at) as Path);
 }

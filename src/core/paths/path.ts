@@ -1,4 +1,4 @@
-import { asciiAt, assert, type Brand } from '../../base/index.ts';
+import { assert, type Brand, decodeAsciiRange } from '../../base/index.ts';
 
 /** An absolute path: `/`, or one or more `/NAME` segments. Validated once, on input. */
 export type Path = Brand<string, 'Path'>;
@@ -12,17 +12,17 @@ export const rootPath = '/' as Path;
 const nameCharacters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_:@+=~,';
 const slash = 0x2f;
 /** Describes the path syntax in error messages. */
-export const pathForm =
+export const pathSyntaxHint =
   'a path is "/" or names of letters, digits and ". - _ : @ + = ~ ,", each after one "/"';
 
-function tableOf(characters: string): Uint8Array {
+function createCharacterTable(characters: string): Uint8Array {
   const table = new Uint8Array(128);
   for (let i = 0; i < characters.length; i++) table[characters.charCodeAt(i)] = 1;
   return table;
 }
 
-const inName = tableOf(nameCharacters);
-const inGlobName = tableOf(`${nameCharacters}*?`);
+const nameTable = createCharacterTable(nameCharacters);
+const globNameTable = createCharacterTable(`${nameCharacters}*?`);
 
 /**
  * Returns true for the root, or for non-empty names of characters in `table`, each preceded by one
@@ -41,7 +41,7 @@ function isAbsolute(text: string, table: Uint8Array): boolean {
 }
 
 /** Returns true if `text` is a valid path when `*` and `?` are also allowed in names. */
-export const isGlobText = (text: string): boolean => isAbsolute(text, inGlobName);
+export const isGlobText = (text: string): boolean => isAbsolute(text, globNameTable);
 
 /**
  * Validates a path. Returns `null` if it is not absolute, or has an empty name or an invalid
@@ -49,32 +49,32 @@ export const isGlobText = (text: string): boolean => isAbsolute(text, inGlobName
  * length, because that limit is a cluster setting.
  */
 export const parsePath = (text: string): Path | null =>
-  isAbsolute(text, inName) ? (text as Path) : null;
+  isAbsolute(text, nameTable) ? (text as Path) : null;
 
 /** Like `parsePath`, but asserts that the path is valid. */
 export function path(text: string): Path {
-  assert(isAbsolute(text, inName), `a path is "/" or names after slashes, not "${text}"`);
+  assert(isAbsolute(text, nameTable), `a path is "/" or names after slashes, not "${text}"`);
   return text as Path;
 }
 
 /** Returns the parent directory, or `null` for the root. */
-export function parentOf(path: Path): Path | null {
+export function parentPath(path: Path): Path | null {
   if (path === rootPath) return null;
   const at = path.lastIndexOf('/');
   return at === 0 ? rootPath : (path.slice(0, at) as Path);
 }
 
 /** Returns the last segment, which is empty for the root. */
-export const nameOf = (path: Path): string => path.slice(path.lastIndexOf('/') + 1);
+export const baseName = (path: Path): string => path.slice(path.lastIndexOf('/') + 1);
 
 /** Joins a directory and a name. `name` must come from a validated path. */
-export const childOf = (parent: Path, name: string): Path =>
+export const joinPath = (parent: Path, name: string): Path =>
   (parent === rootPath ? `/${name}` : `${parent}/${name}`) as Path;
 
 /** Returns all ancestors of `path`, from its parent up to the root. */
-export function ancestorsOf(path: Path): Path[] {
+export function ancestorPaths(path: Path): Path[] {
   const ancestors: Path[] = [];
-  for (let at = parentOf(path); at !== null; at = parentOf(at)) ancestors.push(at);
+  for (let at = parentPath(path); at !== null; at = parentPath(at)) ancestors.push(at);
   return ancestors;
 }
 
@@ -119,7 +119,7 @@ export function commonPrefixLength(a: string, b: string): number {
 }
 
 /** Like `comparePaths`, but reads the first path from bytes without creating a string. */
-export function comparePathAt(bytes: Uint8Array, at: number, length: number, b: Path): number {
+export function comparePathBytes(bytes: Uint8Array, at: number, length: number, b: Path): number {
   const both = Math.min(length, b.length);
   for (let i = 0; i < both; i++) {
     const x = bytes[at + i] ?? 0;
@@ -130,29 +130,29 @@ export function comparePathAt(bytes: Uint8Array, at: number, length: number, b: 
 }
 
 /** A path stored as a range of bytes. */
-export type PathPlace = {
+export type PathBytes = {
   readonly bytes: Uint8Array;
   readonly at: number;
   readonly length: number;
 };
 
 /** Decodes a byte range that is known to contain a valid path. */
-export const pathAt = ({ bytes, at, length }: PathPlace): Path =>
-  asciiAt(bytes, at, length) as Path;
+export const decodePathBytes = ({ bytes, at, length }: PathBytes): Path =>
+  decodeAsciiRange(bytes, at, length) as Path;
 
 /**
  * Returns true if `next` is a valid path in the same directory as `last` and sorts after it.
  * `nameAt` is the offset of the last segment within `last`. Avoiding strings here halves the time
  * to load a snapshot.
  */
-export function isNextBeside(last: PathPlace, nameAt: number, next: PathPlace): boolean {
+export function isLaterSibling(last: PathBytes, nameAt: number, next: PathBytes): boolean {
   const both = Math.min(last.length, next.length);
   let i = 0;
   while (i < both && last.bytes[last.at + i] === next.bytes[next.at + i]) i++;
   if (i < nameAt || i === next.length) return false;
   if (i < last.length && (next.bytes[next.at + i] ?? 0) < (last.bytes[last.at + i] ?? 0))
     return false;
-  for (; i < next.length; i++) if (inName[next.bytes[next.at + i] ?? 0] !== 1) return false;
+  for (; i < next.length; i++) if (nameTable[next.bytes[next.at + i] ?? 0] !== 1) return false;
   return true;
 }
 

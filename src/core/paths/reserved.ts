@@ -1,5 +1,5 @@
 import { type NodeId, parseNodeId } from '../../base/index.ts';
-import { childOf, isBelow, nameOf, type Path, parentOf, path } from './path.ts';
+import { baseName, isBelow, joinPath, type Path, parentPath, path } from './path.ts';
 
 /*
  * The layout of /ctl:
@@ -21,27 +21,28 @@ import { childOf, isBelow, nameOf, type Path, parentOf, path } from './path.ts';
  * original doozerd, clients may write the other files, of which only /ctl/epoch affects behaviour.
  */
 
-export const controlFolder: Path = path('/ctl');
+export const controlDirectory: Path = path('/ctl');
 export const clusterNameFile: Path = path('/ctl/name');
-export const nodesFolder: Path = path('/ctl/node');
-export const slotsFolder: Path = path('/ctl/cal');
-export const nameServiceFolder: Path = path('/ctl/ns');
-export const bootFolder: Path = path('/ctl/boot');
-const keptFolder: Path = path('/ctl/kept');
+export const nodesDirectory: Path = path('/ctl/node');
+export const slotsDirectory: Path = path('/ctl/cal');
+export const nameServiceDirectory: Path = path('/ctl/ns');
+export const bootDirectory: Path = path('/ctl/boot');
+const dataHoldersRoot: Path = path('/ctl/kept');
 /** Leases granted before the current epoch are not renewed. */
 export const epochFile: Path = path('/ctl/epoch');
 export const errorFile: Path = path('/ctl/err');
 /** Only operators can read this directory and the next. */
-export const accessFolder: Path = path('/ctl/access');
-export const seenFolder: Path = path('/ctl/seen');
+export const accessDirectory: Path = path('/ctl/access');
+export const seenDirectory: Path = path('/ctl/seen');
 /** Only key requests can write here. */
-export const keysFolder: Path = path('/ctl/keys');
+export const keysDirectory: Path = path('/ctl/keys');
 /** Cannot collide with a key space, because their names are lower case. */
 export const heldKeysFile: Path = path('/ctl/keys/HELD');
 
-export const isInKeys = (file: Path): boolean => file === keysFolder || isBelow(file, keysFolder);
+export const isInKeys = (file: Path): boolean =>
+  file === keysDirectory || isBelow(file, keysDirectory);
 /** `space` must be a single path segment. */
-export const keySpaceFile = (space: string): Path => childOf(keysFolder, space);
+export const keySpaceFile = (space: string): Path => joinPath(keysDirectory, space);
 
 /** The files that a node publishes in /ctl/node/ID. */
 export const nodeFileNames = [
@@ -55,31 +56,32 @@ export const nodeFileNames = [
 ] as const;
 
 /** Returns true for a file directly in /ctl/cal. */
-export const isSlot = (file: Path): boolean => parentOf(file) === slotsFolder;
+export const isSlot = (file: Path): boolean => parentPath(file) === slotsDirectory;
 /** Returns true for /ctl/cal and its descendants, where writes are validated. */
 export const isInSlots = (file: Path): boolean =>
-  file === slotsFolder || isBelow(file, slotsFolder);
+  file === slotsDirectory || isBelow(file, slotsDirectory);
 /** `name` must be a single path segment, such as `0`. */
-export const slotPath = (name: string): Path => path(`${slotsFolder}/${name}`);
-export const slotName = (slot: Path): string => nameOf(slot);
+export const slotPath = (name: string): Path => path(`${slotsDirectory}/${name}`);
+export const slotName = (slot: Path): string => baseName(slot);
 
-export const nodeFolder = (id: NodeId): Path => childOf(nodesFolder, id);
+export const nodeDirectoryPath = (id: NodeId): Path => joinPath(nodesDirectory, id);
 /** `name` must be a single path segment, such as `addr`. */
-export const nodeFile = (id: NodeId, name: string): Path => path(`${nodesFolder}/${id}/${name}`);
+export const nodeFile = (id: NodeId, name: string): Path => path(`${nodesDirectory}/${id}/${name}`);
 /** Returns the ID in /ctl/node/ID, or `null` for any other path. */
-export const nodeOfFolder = (folder: Path): NodeId | null =>
-  parentOf(folder) === nodesFolder ? parseNodeId(nameOf(folder)) : null;
+export const parseNodeDirectory = (directory: Path): NodeId | null =>
+  parentPath(directory) === nodesDirectory ? parseNodeId(baseName(directory)) : null;
 
 /** Returns the directory where the members of `cluster` announce their addresses. */
-export const nameServiceFolderOf = (cluster: string): Path =>
-  path(`${nameServiceFolder}/${cluster}`);
+export const nameServiceClusterPath = (cluster: string): Path =>
+  path(`${nameServiceDirectory}/${cluster}`);
 export const nameServiceFile = (cluster: string, id: NodeId): Path =>
-  path(`${nameServiceFolder}/${cluster}/${id}`);
-export const bootFile = (cluster: string): Path => path(`${bootFolder}/${cluster}`);
+  path(`${nameServiceDirectory}/${cluster}/${id}`);
+export const bootFile = (cluster: string): Path => path(`${bootDirectory}/${cluster}`);
 /**
  * Returns the directory that lists the nodes, running or not, that have `cluster`'s data on disk.
  * The original doozerd has no such directory.
  */
-export const keptFolderOf = (cluster: string): Path => path(`${keptFolder}/${cluster}`);
-export const keptFile = (cluster: string, id: string): Path =>
-  path(`${keptFolder}/${cluster}/${id}`);
+export const dataHoldersDirectory = (cluster: string): Path =>
+  path(`${dataHoldersRoot}/${cluster}`);
+export const dataHolderFile = (cluster: string, id: string): Path =>
+  path(`${dataHoldersRoot}/${cluster}/${id}`);

@@ -1,8 +1,8 @@
 // Formats Raft state and messages as text. Scenarios, logs and the simulator share this format.
 import type { Membership, NodeId } from '../../base/index.ts';
-import { textOf } from '../../base/index.ts';
+import { decodeUtf8 } from '../../base/index.ts';
 import type { RaftState } from './state.ts';
-import { effective, leaderOf } from './state.ts';
+import { effectiveMembership, getLeader } from './state.ts';
 import type { Entry, Message, Position, Progress, VoteAnswer } from './types.ts';
 
 export const describePosition = ({ index, term }: Position): string => `${index}@${term}`;
@@ -32,7 +32,7 @@ const shownBytesMax = 16;
 
 function describeBytes(bytes: Uint8Array): string {
   if (bytes.length > shownBytesMax) return `${bytes.length} bytes`;
-  return JSON.stringify(textOf(bytes));
+  return JSON.stringify(decodeUtf8(bytes));
 }
 
 export function describeMessage(m: Message): string {
@@ -44,7 +44,7 @@ export function describeMessage(m: Message): string {
       return `${head} last=${describePosition(m.last)}${m.transfer ? ' transfer' : ''}`;
     case 'preVoteReply':
     case 'voteReply':
-      return `${head} ${describeAnswer(m)}`;
+      return `${head} ${describeVoteAnswer(m)}`;
     case 'appendRequest': {
       const entries = m.entries.map(describeEntry).join(', ');
       return `${head} previous=${describePosition(m.previous)} commit=${m.commit} [${entries}]`;
@@ -72,17 +72,17 @@ export function describeMessage(m: Message): string {
   }
 }
 
-function describeAnswer({ granted, doubt }: VoteAnswer): string {
+function describeVoteAnswer({ granted, doubt }: VoteAnswer): string {
   if (!granted) return 'refused';
   return doubt === null ? 'granted' : `granted in doubt of ${describePosition(doubt)}`;
 }
 
 /** Formats the state as one line, plus one line per follower if this node is the leader. */
 export function describeState(raft: RaftState): string {
-  const { at, membership } = effective(raft);
+  const { at, membership } = effectiveMembership(raft);
   const parts = [
     `${raft.id} ${raft.role.kind} term=${raft.term}`,
-    `leader=${leaderOf(raft) ?? 'none'} vote=${raft.votedFor ?? 'none'}`,
+    `leader=${getLeader(raft) ?? 'none'} vote=${raft.votedFor ?? 'none'}`,
     `commit=${raft.commitIndex} applied=${raft.appliedIndex} durable=${raft.durableIndex}`,
     `last=${describePosition(raft.log.last)} first=${raft.log.firstIndex}`,
     `${describeMembership(membership)} at=${describePosition(at)}`,

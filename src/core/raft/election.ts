@@ -4,13 +4,13 @@ import {
   isMember,
   isVoter,
   type LogIndex,
-  membersOf,
+  listMembers,
+  listVoters,
   type NodeId,
   type Term,
-  votersOf,
 } from '../../base/index.ts';
 import { comparePositions } from './log.ts';
-import { noticeGivenUp, promise, reply, request } from './output.ts';
+import { queueAfterPersist, queueReply, queueRequest, reportAbandonedEntries } from './output.ts';
 import { type VoteOutcome, voteOutcome } from './quorum.ts';
 import {
   becomeCandidate,
@@ -22,16 +22,16 @@ import {
 import type { RaftState } from './state.ts';
 import {
   committedMembership,
-  effective,
-  isAloneInDoubt,
-  lastThrough,
-  leaderOf,
+  effectiveMembership,
+  getLeader,
+  isSoleSuspectVoter,
+  lastOwnMembershipPosition,
   mayCampaign,
-  memberAt,
+  membershipAtIndex,
 } from './state.ts';
 import type { Message, Position, VoteAnswer } from './types.ts';
 
-type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
+type MessageOf<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
 /**
  * When the link to the leader closes, a follower campaigns early and retries this many times at
@@ -50,13 +50,13 @@ export function tickElection(raft: RaftState): void {
   drawElectionTimeout(raft);
   if (mayCampaign(raft)) {
     skipTerms(raft);
-    askForPreVotes(raft);
+    requestPreVotes(raft);
     return;
   }
   // This node may not campaign, but it still has to drop a leader that has timed out.
   becomeFollower(raft, raft.term, null);
-  tellIfAlone(raft);
-  lookForMembers(raft);
+  reportIfSoleSuspectVoter(raft);
+  checkOwnMembership(raft);
 }
 
 /**
@@ -75,19 +75,19 @@ export function skipTerms(raft: RaftState): void {
  * the peers are reachable.
  */
 export function onCampaign(raft: RaftState): void {
-  if (leaderOf(raft) !== null || !mayCampaign(raft) || isElectionOpen(raft)) return;
+  if (getLeader(raft) !== null || !mayCampaign(raft) || isElectionPending(raft)) return;
   skipTerms(raft);
-  askForPreVotes(raft);
+  requestPreVotes(raft);
 }
 
 /**
  * Reports, once, that a suspect sole voter is stuck: no election can succeed until an unknown peer
  * makes contact or an operator intervenes.
  */
-function tellIfAlone(raft: RaftState): void {
+function reportIfSoleSuspectVoter(raft: RaftState): void {
   const { suspect } = raft;
-  if (suspect === null || raft.isAloneTold || !isAloneInDoubt(raft)) return;
-  raft.isAloneTold = true;
+  if (suspect === null || raft.hasReportedAlone || !isSoleSuspectVoter(raft)) return;
+  raft.hasReportedAlone = true;
   raft.outbox.notices.push({ kind: 'aloneInDoubt', suspect });
 }
 
@@ -114,14 +114,14 @@ function tickHint(raft: RaftState): void {
   // Retry at most once per heartbeat interval, with new jitter so that two nodes do not keep
   // colliding.
   hint.ticksLeft = raft.options.heartbeatTicks + drawHintJitter(raft);
-  if (!isElectionOpen(raft)) askForPreVotes(raft);
+  if (!isElectionPending(raft)) requestPreVotes(raft);
 }
 
 /**
  * Returns true if this node is a candidate that no voter has rejected yet, so it only needs to
  * wait.
  */
-function isElectionOpen({ role }: RaftState): boolean {
+function isElectionPending({ role }: RaftState): boolean {
   return role.kind === 'candidate' && [...role.answers.values()].every(({ granted }) => granted);
 }
 
@@ -134,58 +134,67 @@ function drawHintJitter({ options }: RaftState): number {
  * Asks the known members whether this node has been removed. A node that may not campaign cannot
  * learn that from the reply to a vote request.
  */
-function lookForMembers(raft: RaftState): void {
+function checkOwnMembership(raft: RaftState): void {
   const known = new Set([
-    ...membersOf(effective(raft).membership),
-    ...membersOf(committedMembership(raft).membership),
+    ...listMembers(effectiveMembership(raft).membership),
+    ...listMembers(committedMembership(raft).membership),
   ]);
   for (const id of known) {
     if (id === raft.id) continue;
-    request(raft, id, { kind: 'lookFor', term: raft.term, memberIndex: memberAt(raft).index });
+    queueRequest(raft, id, {
+      kind: 'lookFor',
+      term: raft.term,
+      memberIndex: lastOwnMembershipPosition(raft).index,
+    });
   }
 }
 
 // --- pre-vote ---------------------------------------------------------------------------------
 
-function askForPreVotes(raft: RaftState): void {
+function requestPreVotes(raft: RaftState): void {
   becomePreCandidate(raft);
   const message: Message = {
     kind: 'preVoteRequest',
     term: (raft.term + 1) as Term,
     last: raft.log.last,
-    memberIndex: memberAt(raft).index,
+    memberIndex: lastOwnMembershipPosition(raft).index,
   };
-  for (const id of otherVoters(raft)) request(raft, id, message);
-  notePreVote(raft, raft.id, answerTo(raft, raft.log.last));
+  for (const id of otherVoters(raft)) queueRequest(raft, id, message);
+  recordPreVote(raft, raft.id, evaluateCandidateLog(raft, raft.log.last));
 }
 
 const otherVoters = (raft: RaftState): NodeId[] =>
-  votersOf(effective(raft).membership).filter((id) => id !== raft.id);
+  listVoters(effectiveMembership(raft).membership).filter((id) => id !== raft.id);
 
 /** Replies to a pre-vote request without changing the term, the vote or the election timer. */
-export function onPreVoteRequest(raft: RaftState, from: NodeId, m: Of<'preVoteRequest'>): void {
-  const isOpen = m.term > raft.term && !isHeldByLeader(raft, from);
-  const answer = isOpen ? answerTo(raft, m.last) : refusal;
-  if (isOpen && !answer.granted && isVoter(effective(raft).membership, from)) raft.timesSought++;
+export function onPreVoteRequest(
+  raft: RaftState,
+  from: NodeId,
+  m: MessageOf<'preVoteRequest'>,
+): void {
+  const isOpen = m.term > raft.term && !hasLiveLeader(raft, from);
+  const answer = isOpen ? evaluateCandidateLog(raft, m.last) : rejectedVote;
+  if (isOpen && !answer.granted && isVoter(effectiveMembership(raft).membership, from))
+    raft.timesSought++;
   // A rejection carries this node's term, so that a stale candidate can catch up (canonical#279).
   const term = answer.granted ? m.term : raft.term;
-  reply(raft, from, { kind: 'preVoteReply', term, ...answer });
+  queueReply(raft, from, { kind: 'preVoteReply', term, ...answer });
 }
 
-export function onPreVoteReply(raft: RaftState, from: NodeId, m: Of<'preVoteReply'>): void {
+export function onPreVoteReply(raft: RaftState, from: NodeId, m: MessageOf<'preVoteReply'>): void {
   if (raft.role.kind !== 'preCandidate') return;
   if (m.granted && m.term !== raft.term + 1) return;
-  notePreVote(raft, from, m);
+  recordPreVote(raft, from, m);
 }
 
-function notePreVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void {
+function recordPreVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void {
   if (raft.role.kind !== 'preCandidate') return;
   const { answers } = raft.role;
-  keepBest(answers, from, answer);
-  switch (outcomeOf(raft, answers)) {
+  recordBestAnswer(answers, from, answer);
+  switch (tallyVotes(raft, answers)) {
     case 'won':
     case 'wonByAll':
-      askForVotes(raft, false);
+      requestVotes(raft, false);
       break;
     case 'lost':
       becomeFollower(raft, raft.term, null);
@@ -195,16 +204,16 @@ function notePreVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void {
   }
 }
 
-type Answers = Extract<RaftState['role'], { kind: 'candidate' }>['answers'];
+type VoteAnswers = Extract<RaftState['role'], { kind: 'candidate' }>['answers'];
 
 /**
  * Tallies the votes. A unanimous vote of suspect voters does not win if this node knows of a newer
  * membership than its log contains, because voters of that membership may still have the lost
  * entries. This node then needs a regular quorum, or one of those voters becomes leader.
  */
-function outcomeOf(raft: RaftState, answers: Answers): VoteOutcome {
-  const { toldOfMembershipAt: toldAt, log } = raft;
-  const outcome = voteOutcome(effective(raft).membership, answers);
+function tallyVotes(raft: RaftState, answers: VoteAnswers): VoteOutcome {
+  const { reportedMembershipAt: toldAt, log } = raft;
+  const outcome = voteOutcome(effectiveMembership(raft).membership, answers);
   const isOutdated = toldAt !== null && comparePositions(log.last, toldAt) < 0;
   return outcome === 'wonByAll' && isOutdated ? 'open' : outcome;
 }
@@ -213,7 +222,11 @@ function outcomeOf(raft: RaftState, answers: Answers): VoteOutcome {
  * Records the most favourable reply from each voter. A rejection that arrives after a grant is
  * stale, and so is a doubt that the voter has already cleared.
  */
-function keepBest(answers: Answers, from: NodeId, { granted, doubt }: VoteAnswer): void {
+function recordBestAnswer(
+  answers: VoteAnswers,
+  from: NodeId,
+  { granted, doubt }: VoteAnswer,
+): void {
   const known = answers.get(from);
   const isBetter =
     known === undefined ||
@@ -224,7 +237,7 @@ function keepBest(answers: Answers, from: NodeId, { granted, doubt }: VoteAnswer
 
 // --- vote -------------------------------------------------------------------------------------
 
-function askForVotes(raft: RaftState, transfer: boolean): void {
+function requestVotes(raft: RaftState, transfer: boolean): void {
   becomeCandidate(raft);
   const { term } = raft;
   const { last } = raft.log;
@@ -233,26 +246,27 @@ function askForVotes(raft: RaftState, transfer: boolean): void {
     term,
     last,
     transfer,
-    memberIndex: memberAt(raft).index,
+    memberIndex: lastOwnMembershipPosition(raft).index,
   };
   // Send only after the term is durable. A candidate that lost the term in a crash could campaign
   // in it again with a shorter log, and count votes that were granted to its longer one.
-  for (const id of otherVoters(raft)) promise(raft, id, message);
+  for (const id of otherVoters(raft)) queueAfterPersist(raft, id, message);
 }
 
 /**
  * Handles a vote request. A node casts one vote per term and persists it before replying (Raft
  * 5.2).
  */
-export function onVoteRequest(raft: RaftState, from: NodeId, m: Of<'voteRequest'>): void {
-  const isFree = raft.votedFor === null && leaderOf(raft) === null;
+export function onVoteRequest(raft: RaftState, from: NodeId, m: MessageOf<'voteRequest'>): void {
+  const isFree = raft.votedFor === null && getLeader(raft) === null;
   // Grant the vote if votedFor is null or the candidate, and the candidate's log is at least as up
   // to date (Raft 5.4.1). Learners vote too, because the candidate may know of a promotion that
   // this node has not seen.
-  const answer = isFree || raft.votedFor === from ? answerTo(raft, m.last) : refusal;
+  const answer =
+    isFree || raft.votedFor === from ? evaluateCandidateLog(raft, m.last) : rejectedVote;
   const { term } = raft;
   if (!answer.granted) {
-    reply(raft, from, { kind: 'voteReply', term, ...answer });
+    queueReply(raft, from, { kind: 'voteReply', term, ...answer });
     return;
   }
   if (raft.votedFor === null) {
@@ -266,29 +280,30 @@ export function onVoteRequest(raft: RaftState, from: NodeId, m: Of<'voteRequest'
     const soonest = raft.options.heartbeatTicks + drawHintJitter(raft);
     if (hint.ticksLeft < soonest) hint.ticksLeft = soonest;
   }
-  promise(raft, from, { kind: 'voteReply', term, ...answer });
+  queueAfterPersist(raft, from, { kind: 'voteReply', term, ...answer });
 }
 
-export function onVoteReply(raft: RaftState, from: NodeId, m: Of<'voteReply'>): void {
-  noteVote(raft, from, m);
+export function onVoteReply(raft: RaftState, from: NodeId, m: MessageOf<'voteReply'>): void {
+  recordVote(raft, from, m);
 }
 
 /** Counts a candidate's vote for itself once that vote is durable. */
 export function onVotePersisted(raft: RaftState): void {
-  if (!raft.outbox.hardStateChanged) noteVote(raft, raft.id, answerTo(raft, raft.log.last));
+  if (!raft.outbox.hardStateChanged)
+    recordVote(raft, raft.id, evaluateCandidateLog(raft, raft.log.last));
 }
 
-function noteVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void {
+function recordVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void {
   if (raft.role.kind !== 'candidate') return;
   const { answers } = raft.role;
-  keepBest(answers, from, answer);
-  switch (outcomeOf(raft, answers)) {
+  recordBestAnswer(answers, from, answer);
+  switch (tallyVotes(raft, answers)) {
     case 'won':
-      giveUpDoubt(raft, raft.suspect, true);
+      clearSuspectAfterElection(raft, raft.suspect, true);
       becomeLeader(raft);
       break;
     case 'wonByAll':
-      giveUpDoubt(raft, highestDoubt(answers), false);
+      clearSuspectAfterElection(raft, highestDoubt(answers), false);
       becomeLeader(raft);
       break;
     case 'lost':
@@ -304,12 +319,16 @@ function noteVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void {
  * not persisted: if the node restarts before this term's no-op is durable, it is suspect again and
  * only needs another election.
  */
-function giveUpDoubt(raft: RaftState, through: Position | null, neverHeld: boolean): void {
+function clearSuspectAfterElection(
+  raft: RaftState,
+  through: Position | null,
+  neverHeld: boolean,
+): void {
   raft.suspect = null;
-  if (through !== null) noticeGivenUp(raft, through, neverHeld);
+  if (through !== null) reportAbandonedEntries(raft, through, neverHeld);
 }
 
-function highestDoubt(answers: Answers): Position | null {
+function highestDoubt(answers: VoteAnswers): Position | null {
   let highest: Position | null = null;
   for (const { doubt } of answers.values()) {
     if (doubt === null) continue;
@@ -319,11 +338,11 @@ function highestDoubt(answers: Answers): Position | null {
 }
 
 /** Handles a leadership transfer: campaigns immediately and skips the pre-vote (thesis 3.10). */
-export function onTimeoutNow(raft: RaftState, from: NodeId, m: Of<'timeoutNow'>): void {
-  if (leaderOf(raft) !== from || raft.suspect !== null || !mayCampaign(raft)) return;
+export function onTimeoutNow(raft: RaftState, from: NodeId, m: MessageOf<'timeoutNow'>): void {
+  if (getLeader(raft) !== from || raft.suspect !== null || !mayCampaign(raft)) return;
   const { last } = raft.log;
   if (m.last.index !== last.index || m.last.term !== last.term) return;
-  askForVotes(raft, true);
+  requestVotes(raft, true);
 }
 
 // --- vote eligibility and removed nodes ---
@@ -333,31 +352,32 @@ export function onTimeoutNow(raft: RaftState, from: NodeId, m: Of<'timeoutNow'>)
  * grants no vote, except on a transfer, so a rejoining node cannot disrupt the cluster. A request
  * from that leader is exempt, because it must have stepped down (hashicorp/raft#606).
  */
-export function isHeldByLeader(raft: RaftState, from: NodeId): boolean {
-  const leader = leaderOf(raft);
+export function hasLiveLeader(raft: RaftState, from: NodeId): boolean {
+  const leader = getLeader(raft);
   if (leader === raft.id) return true;
   if (leader === null || leader === from || !raft.isSticky) return false;
   return raft.ticksQuiet < raft.options.electionTimeoutTicks;
 }
 
-const refusal: VoteAnswer = { granted: false, doubt: null };
+const rejectedVote: VoteAnswer = { granted: false, doubt: null };
 
 /**
  * Grants the vote if a log ending at `last` is at least as up to date as the local log. The grant
  * carries a doubt if this node may have acknowledged entries beyond `last` and then lost them.
  */
-function answerTo({ log, suspect }: RaftState, last: Position): VoteAnswer {
-  if (comparePositions(last, log.last) < 0) return refusal;
+function evaluateCandidateLog({ log, suspect }: RaftState, last: Position): VoteAnswer {
+  if (comparePositions(last, log.last) < 0) return rejectedVote;
   const isInDoubt = suspect !== null && comparePositions(last, suspect) < 0;
   return { granted: true, doubt: isInDoubt ? suspect : null };
 }
 
 /** The messages that can get a `removed` reply. */
-export type Asking = Extract<Message, { readonly memberIndex: LogIndex }>;
-export const isAsking = (m: Message): m is Asking => 'memberIndex' in m;
+export type MemberIndexMessage = Extract<Message, { readonly memberIndex: LogIndex }>;
+export const hasMemberIndex = (m: Message): m is MemberIndexMessage => 'memberIndex' in m;
 
 /** Returns an upper bound on the terms in the sender's log. */
-const lastTermOf = (m: Asking): Term => (m.kind === 'lookFor' ? m.term : m.last.term);
+const getSenderTermBound = (m: MemberIndexMessage): Term =>
+  m.kind === 'lookFor' ? m.term : m.last.term;
 
 /**
  * Replies `removed` if this node has applied a final (non-joint) membership that excludes `from`
@@ -369,12 +389,13 @@ const lastTermOf = (m: Asking): Term => (m.kind === 'lookFor' ? m.term : m.last.
  *
  * @returns true if the reply was sent.
  */
-export function tellIfRemoved(raft: RaftState, from: NodeId, m: Asking): boolean {
-  const { at, membership } = lastThrough(raft, raft.appliedIndex);
+export function replyIfRemoved(raft: RaftState, from: NodeId, m: MemberIndexMessage): boolean {
+  const { at, membership } = membershipAtIndex(raft, raft.appliedIndex);
   if (membership.voters.length === 0 || isJoint(membership)) return false;
-  if (at.index < m.memberIndex && at.term <= lastTermOf(m)) return false;
-  if (isMember(membership, from) || isMember(effective(raft).membership, from)) return false;
-  reply(raft, from, { kind: 'removed', term: raft.term, membershipAt: at });
+  if (at.index < m.memberIndex && at.term <= getSenderTermBound(m)) return false;
+  if (isMember(membership, from) || isMember(effectiveMembership(raft).membership, from))
+    return false;
+  queueReply(raft, from, { kind: 'removed', term: raft.term, membershipAt: at });
   return true;
 }
 
@@ -382,8 +403,8 @@ export function tellIfRemoved(raft: RaftState, from: NodeId, m: Asking): boolean
  * Handles a peer's claim that this node was removed. The driver confirms the claim independently
  * before acting on it.
  */
-export function onRemoved(raft: RaftState, from: NodeId, m: Of<'removed'>): void {
-  const { index, term } = memberAt(raft);
+export function onRemoved(raft: RaftState, from: NodeId, m: MessageOf<'removed'>): void {
+  const { index, term } = lastOwnMembershipPosition(raft);
   if (m.membershipAt.index < index && m.membershipAt.term <= term) return;
-  raft.outbox.notices.push({ kind: 'toldRemoved', by: from, membershipAt: m.membershipAt });
+  raft.outbox.notices.push({ kind: 'onRemovalNotice', by: from, membershipAt: m.membershipAt });
 }

@@ -2,7 +2,7 @@
 import type { LogIndex, NodeId, Term } from '../../base/index.ts';
 import { assert, nextIndex } from '../../base/index.ts';
 import type { RaftState } from './state.ts';
-import { effective, isEstablished } from './state.ts';
+import { effectiveMembership, isEstablishedLeader } from './state.ts';
 import type { Position, Progress } from './types.ts';
 
 /**
@@ -18,7 +18,7 @@ export type StepMark = {
   last: Position;
 };
 
-export function markOf(raft: RaftState): StepMark {
+export function createStepMark(raft: RaftState): StepMark {
   const mark: StepMark = {
     term: raft.term,
     votedFor: null,
@@ -27,10 +27,10 @@ export function markOf(raft: RaftState): StepMark {
     isLeader: false,
     last: raft.log.last,
   };
-  return remark(mark, raft);
+  return updateStepMark(mark, raft);
 }
 
-export function remark(mark: StepMark, raft: RaftState): StepMark {
+export function updateStepMark(mark: StepMark, raft: RaftState): StepMark {
   mark.term = raft.term;
   mark.votedFor = raft.votedFor;
   mark.commitIndex = raft.commitIndex;
@@ -84,12 +84,12 @@ function checkIndexes(raft: RaftState): void {
 }
 
 function checkMemberships(raft: RaftState): void {
-  const { at } = effective(raft);
+  const { at } = effectiveMembership(raft);
   if (at.index > raft.log.base.index) {
     assert(raft.log.holds(at), 'R10: the effective membership must be in the log');
   }
   // Only a leader is sure to know that the joint entry before a final entry is committed.
-  if (!isEstablished(raft)) return;
+  if (!isEstablishedLeader(raft)) return;
   const before = raft.memberships.at(-2);
   if (before !== undefined) {
     assert(before.at.index <= raft.commitIndex, 'R10: at most one membership may be uncommitted');
@@ -126,7 +126,7 @@ export function checkLog(raft: RaftState): void {
   const { log, memberships } = raft;
   let term = log.base.term;
   let time = log.base.time;
-  let standing = 0;
+  let membershipEntries = 0;
   for (let i = log.firstIndex; i <= log.lastIndex; i = nextIndex(i)) {
     const entry = log.at(i);
     assert(entry !== null && entry.index === i, 'the log has no gap');
@@ -135,12 +135,12 @@ export function checkLog(raft: RaftState): void {
     term = entry.term;
     time = entry.time;
     if (entry.kind !== 'membership') continue;
-    standing++;
+    membershipEntries++;
     const isKnown = memberships.some(
       ({ at, membership }) => at.index === i && at.term === term && membership === entry.membership,
     );
     assert(isKnown, 'R10: every membership entry in the log must be tracked');
   }
   const inLog = memberships.filter(({ at }) => at.index > log.base.index).length;
-  assert(inLog === standing, 'R10: every tracked membership must be in the log');
+  assert(inLog === membershipEntries, 'R10: every tracked membership must be in the log');
 }

@@ -114,10 +114,10 @@ export class Log {
    * exceed `bytesMax`.
    */
   window(from: LogIndex, through: LogIndex, countMax: number, bytesMax: number): Entry[] {
-    const most = Math.min(through, from + countMax - 1);
+    const lastAllowed = Math.min(through, from + countMax - 1);
     let upto = from;
     let bytes = 0;
-    while (upto <= most) {
+    while (upto <= lastAllowed) {
       bytes += entryBytes(must(this.at(upto), 'window must be within the log'));
       if (bytes > bytesMax && upto > from) break;
       upto = nextIndex(upto);
@@ -163,7 +163,7 @@ export class Log {
       this.#startAt(this.firstIndex);
     } else {
       this.#packed.splice(0, this.#packedSlot(this.firstIndex));
-      this.#packed[0]?.forget(through);
+      this.#packed[0]?.releaseThrough(through);
     }
   }
 
@@ -191,8 +191,8 @@ export class Log {
     while (low < high) {
       // A shift would overflow, because an index can exceed 32 bits.
       const middle = Math.ceil((low + high) / 2);
-      const there = must(this.termAt(middle as LogIndex), 'the log has no gap');
-      if (there <= term) low = middle;
+      const middleTerm = must(this.termAt(middle as LogIndex), 'the log has no gap');
+      if (middleTerm <= term) low = middle;
       else high = middle - 1;
     }
     return logIndex(low);
@@ -219,8 +219,8 @@ export class Log {
   }
 }
 
-export const lesser = (a: LogIndex, b: LogIndex): LogIndex => logIndex(Math.min(a, b));
-export const greater = (a: LogIndex, b: LogIndex): LogIndex => logIndex(Math.max(a, b));
+export const minIndex = (a: LogIndex, b: LogIndex): LogIndex => logIndex(Math.min(a, b));
+export const maxIndex = (a: LogIndex, b: LogIndex): LogIndex => logIndex(Math.max(a, b));
 
 /** Orders logs by how up to date they are: by last term, then by length (Raft 5.4.1). */
 export function comparePositions(a: Position, b: Position): number {

@@ -3,34 +3,39 @@
 import type { Membership, NodeId } from '../../base/index.ts';
 import {
   assert,
-  finalOf,
   isJoint,
   isLearner,
   isMember,
   isVoter,
-  membersOf,
+  listMembers,
+  toFinalMembership,
 } from '../../base/index.ts';
-import { answerDone, refuseRef } from './output.ts';
-import { isCaughtUp, isHeard } from './progress.ts';
+import { completeRequest, rejectRequest } from './output.ts';
+import { isCaughtUp, isRecentlyActive } from './progress.ts';
 import { hasQuorum } from './quorum.ts';
 import type { Leader } from './replication.ts';
 import { appendAsLeader, commitByCounting, syncProgress } from './replication.ts';
 import { becomeFollower } from './roles.ts';
 import type { RaftState } from './state.ts';
-import { committedMembership, effective, isChangePending, isEstablished } from './state.ts';
+import {
+  committedMembership,
+  effectiveMembership,
+  isChangePending,
+  isEstablishedLeader,
+} from './state.ts';
 import type { Entry, Input, MembershipChange, RefusalReason } from './types.ts';
 
-type Of<K extends MembershipChange['kind']> = Extract<MembershipChange, { kind: K }>;
+type ChangeOf<K extends MembershipChange['kind']> = Extract<MembershipChange, { kind: K }>;
 
 /** The membership that a change would append, or the reason why nothing is appended. */
-type Plan =
+type ChangePlan =
   | { readonly kind: 'append'; readonly membership: Membership }
   | { readonly kind: 'done' }
   | { readonly kind: 'refused'; readonly reason: RefusalReason; readonly detail: string };
 
-const done: Plan = { kind: 'done' };
-const append = (membership: Membership): Plan => ({ kind: 'append', membership });
-const refused = (reason: RefusalReason, detail: string): Plan => ({
+const done: ChangePlan = { kind: 'done' };
+const append = (membership: Membership): ChangePlan => ({ kind: 'append', membership });
+const refused = (reason: RefusalReason, detail: string): ChangePlan => ({
   kind: 'refused',
   reason,
   detail,
@@ -43,10 +48,10 @@ export function onChangeMembership(
   const plan = planIfAllowed(raft, input);
   switch (plan.kind) {
     case 'done':
-      answerDone(raft, input.ref);
+      completeRequest(raft, input.ref);
       break;
     case 'refused':
-      refuseRef(raft, input.ref, plan.reason, plan.detail);
+      rejectRequest(raft, input.ref, plan.reason, plan.detail);
       break;
     case 'append': {
       const { index, term } = appendMembership(raft, plan.membership, input.time);
@@ -59,18 +64,18 @@ export function onChangeMembership(
 function planIfAllowed(
   raft: RaftState,
   { change, ifMembershipAt }: Extract<Input, { kind: 'changeMembership' }>,
-): Plan {
+): ChangePlan {
   if (raft.role.kind !== 'leader')
     return refused('notLeader', 'only the leader can change the membership');
   if (raft.transfer !== null)
     return refused('transferring', 'a leadership transfer is in progress');
   // R11: without this check, two leaders could each append a change that the other's quorum never
   // sees.
-  if (!isEstablished(raft))
+  if (!isEstablishedLeader(raft))
     return refused('notReady', 'the leader has not committed an entry in its term yet');
   if (isChangePending(raft))
     return refused('changePending', 'another membership change is in progress');
-  const { at } = effective(raft);
+  const { at } = effectiveMembership(raft);
   const isStale =
     ifMembershipAt !== null &&
     (ifMembershipAt.index !== at.index || ifMembershipAt.term !== at.term);
@@ -79,8 +84,8 @@ function planIfAllowed(
   return plan(raft, raft.role, change);
 }
 
-function plan(raft: RaftState, leader: Leader, change: MembershipChange): Plan {
-  const { membership } = effective(raft);
+function plan(raft: RaftState, leader: Leader, change: MembershipChange): ChangePlan {
+  const { membership } = effectiveMembership(raft);
   switch (change.kind) {
     case 'add':
       return planAdd(raft, membership, change);
@@ -99,10 +104,10 @@ function plan(raft: RaftState, leader: Leader, change: MembershipChange): Plan {
 
 // --- changes of learners and addresses: one final entry -----------------------------------------
 
-function planAdd(raft: RaftState, m: Membership, { id, address }: Of<'add'>): Plan {
+function planAdd(raft: RaftState, m: Membership, { id, address }: ChangeOf<'add'>): ChangePlan {
   if (isMember(m, id)) return planSetAddress(m, { kind: 'setAddress', id, address });
   const { membersMax } = raft.options;
-  if (membersOf(m).length >= membersMax)
+  if (listMembers(m).length >= membersMax)
     return refused('tooMany', `a cluster can have at most ${membersMax} members`);
   return append({
     ...m,
@@ -111,7 +116,7 @@ function planAdd(raft: RaftState, m: Membership, { id, address }: Of<'add'>): Pl
   });
 }
 
-function planSetAddress(m: Membership, { id, address }: Of<'setAddress'>): Plan {
+function planSetAddress(m: Membership, { id, address }: ChangeOf<'setAddress'>): ChangePlan {
   if (!isMember(m, id)) return notAMember(id);
   if (m.addresses.get(id) === address) return done;
   return append({ ...m, addresses: new Map([...m.addresses, [id, address]]) });
@@ -119,7 +124,12 @@ function planSetAddress(m: Membership, { id, address }: Of<'setAddress'>): Plan 
 
 // --- changes of voters: a joint entry -----------------------------------------------------------
 
-function planPromote(raft: RaftState, leader: Leader, m: Membership, { id }: Of<'promote'>): Plan {
+function planPromote(
+  raft: RaftState,
+  leader: Leader,
+  m: Membership,
+  { id }: ChangeOf<'promote'>,
+): ChangePlan {
   if (isVoter(m, id)) return done;
   if (!isLearner(m, id)) return notAMember(id);
   const { votersMax } = raft.options;
@@ -133,7 +143,12 @@ function planPromote(raft: RaftState, leader: Leader, m: Membership, { id }: Of<
   });
 }
 
-function planDemote(raft: RaftState, leader: Leader, m: Membership, change: Of<'demote'>): Plan {
+function planDemote(
+  raft: RaftState,
+  leader: Leader,
+  m: Membership,
+  change: ChangeOf<'demote'>,
+): ChangePlan {
   const { id, park } = change;
   if (!isMember(m, id)) return notAMember(id);
   const parked = park ? [...without(m.parked, id), id] : without(m.parked, id);
@@ -148,7 +163,12 @@ function planDemote(raft: RaftState, leader: Leader, m: Membership, change: Of<'
   });
 }
 
-function planRemove(raft: RaftState, leader: Leader, m: Membership, { id }: Of<'remove'>): Plan {
+function planRemove(
+  raft: RaftState,
+  leader: Leader,
+  m: Membership,
+  { id }: ChangeOf<'remove'>,
+): ChangePlan {
   if (!isMember(m, id)) return done;
   const parked = without(m.parked, id);
   if (isLearner(m, id)) {
@@ -159,7 +179,12 @@ function planRemove(raft: RaftState, leader: Leader, m: Membership, { id }: Of<'
   return planVoters(raft, leader, m, { voters, learners: m.learners, learnersNext: [], parked });
 }
 
-function planReplace(raft: RaftState, leader: Leader, m: Membership, change: Of<'replace'>): Plan {
+function planReplace(
+  raft: RaftState,
+  leader: Leader,
+  m: Membership,
+  change: ChangeOf<'replace'>,
+): ChangePlan {
   const { out, keep } = change;
   if (isVoter(m, change.in) && !isVoter(m, out)) return done;
   if (!isVoter(m, out)) return notAMember(out);
@@ -173,13 +198,18 @@ function planReplace(raft: RaftState, leader: Leader, m: Membership, change: Of<
   });
 }
 
-type Target = Pick<Membership, 'voters' | 'learners' | 'learnersNext' | 'parked'>;
+type TargetMembership = Pick<Membership, 'voters' | 'learners' | 'learnersNext' | 'parked'>;
 
 /**
  * Plans the joint entry that leads to `target`, provided that the voters it depends on are
  * available.
  */
-function planVoters(raft: RaftState, leader: Leader, m: Membership, target: Target): Plan {
+function planVoters(
+  raft: RaftState,
+  leader: Leader,
+  m: Membership,
+  target: TargetMembership,
+): ChangePlan {
   if (target.voters.length === 0)
     return refused('lastVoter', 'a cluster must keep at least one voter');
   if (!target.voters.includes(raft.id)) {
@@ -190,26 +220,26 @@ function planVoters(raft: RaftState, leader: Leader, m: Membership, target: Targ
   }
   // A quorum of two voters needs both. If one has just died, the cluster would stall with the
   // change half done.
-  const depended = target.voters.filter(
+  const requiredVoters = target.voters.filter(
     (id) => target.voters.length === 2 || !m.voters.includes(id),
   );
-  for (const id of depended) {
+  for (const id of requiredVoters) {
     if (id !== raft.id && !isReady(raft, leader, id)) {
       return refused('notCaughtUp', `${id} is unresponsive or has not caught up`);
     }
   }
   // The joint entry also needs a majority of the new voters. Without one, the change could never
   // finish.
-  const answers = (id: NodeId) => id === raft.id || isAnswering(raft, leader, id);
+  const answers = (id: NodeId) => id === raft.id || isResponsive(raft, leader, id);
   if (!hasQuorum({ ...m, voters: target.voters, outgoing: null }, answers)) {
     return refused('notCaughtUp', 'too few of the remaining voters are responding');
   }
   return append({ ...target, outgoing: m.voters, addresses: m.addresses });
 }
 
-function isAnswering(raft: RaftState, leader: Leader, id: NodeId): boolean {
+function isResponsive(raft: RaftState, leader: Leader, id: NodeId): boolean {
   const progress = leader.progress.get(id);
-  return progress !== undefined && isHeard(progress, raft.options.electionTimeoutTicks);
+  return progress !== undefined && isRecentlyActive(progress, raft.options.electionTimeoutTicks);
 }
 
 function isReady(raft: RaftState, leader: Leader, id: NodeId): boolean {
@@ -217,7 +247,7 @@ function isReady(raft: RaftState, leader: Leader, id: NodeId): boolean {
   return progress !== undefined && isCaughtUp(progress, raft.options.electionTimeoutTicks);
 }
 
-const notAMember = (id: NodeId): Plan =>
+const notAMember = (id: NodeId): ChangePlan =>
   refused('notAMember', `${id} is not a member, or does not have the required role`);
 const without = (ids: readonly NodeId[], id: NodeId): NodeId[] => ids.filter((it) => it !== id);
 
@@ -225,9 +255,12 @@ const without = (ids: readonly NodeId[], id: NodeId): NodeId[] => ids.filter((it
 
 function appendMembership(raft: RaftState, membership: Membership, time: Entry['time']): Entry {
   assert(raft.role.kind === 'leader', 'only the leader can change the membership');
-  assert(isEstablished(raft), 'R11: a membership change requires a commit in the current term');
   assert(
-    effective(raft).at.index <= raft.commitIndex,
+    isEstablishedLeader(raft),
+    'R11: a membership change requires a commit in the current term',
+  );
+  assert(
+    effectiveMembership(raft).at.index <= raft.commitIndex,
     'R10: at most one membership may be uncommitted',
   );
   const entry = appendAsLeader(raft, { kind: 'membership', membership }, time);
@@ -242,16 +275,16 @@ function appendMembership(raft: RaftState, membership: Membership, time: Entry['
  * the joint entry is committed, and no sooner (camunda#60086). Steps down if this node is not a
  * voter in the committed membership.
  */
-export function settleMembership(raft: RaftState): void {
+export function advanceMembershipChange(raft: RaftState): void {
   if (raft.role.kind !== 'leader') return;
-  const { at, membership } = effective(raft);
+  const { at, membership } = effectiveMembership(raft);
   if (at.index > raft.commitIndex) return;
   if (isJoint(membership)) {
     // The log must not grow during a leadership transfer, because the target has to match its last
     // entry.
-    if (raft.transfer !== null || !isEstablished(raft)) return;
-    appendMembership(raft, finalOf(membership), raft.log.lastTime);
-  } else if (isEstablished(raft) && !isVoter(committedMembership(raft).membership, raft.id)) {
+    if (raft.transfer !== null || !isEstablishedLeader(raft)) return;
+    appendMembership(raft, toFinalMembership(membership), raft.log.lastTime);
+  } else if (isEstablishedLeader(raft) && !isVoter(committedMembership(raft).membership, raft.id)) {
     // This node led only to complete its own removal (thesis 4.2.2) or to bring a voter up to date.
     becomeFollower(raft, raft.term, null);
   }

@@ -2,28 +2,28 @@
 // outbox into an `Output`.
 import type { LogIndex, NodeId } from '../../base/index.ts';
 import { assert, nextIndex, previousIndex } from '../../base/index.ts';
-import { lesser } from './log.ts';
+import { minIndex } from './log.ts';
 import type { RaftState } from './state.ts';
-import { isSoleVoter, isSoleVoterIfCut, leaderOf } from './state.ts';
+import { getLeader, isSoleVoter, isSoleVoterAfterCrash } from './state.ts';
 import type { Envelope, Message, Output, Persist, Position, RefusalReason } from './types.ts';
 
 /** Queues a message that does not depend on durable state. */
-export function request(raft: RaftState, to: NodeId, message: Message): void {
+export function queueRequest(raft: RaftState, to: NodeId, message: Message): void {
   raft.outbox.requests.push({ to, message });
 }
 
 /** Queues a message that is held back while the term or vote is being saved. */
-export function reply(raft: RaftState, to: NodeId, message: Message): void {
+export function queueReply(raft: RaftState, to: NodeId, message: Message): void {
   raft.outbox.replies.push({ to, message });
 }
 
 /** Queues a message that may be sent only after this iteration's save is durable (R8). */
-export function promise(raft: RaftState, to: NodeId, message: Message): void {
+export function queueAfterPersist(raft: RaftState, to: NodeId, message: Message): void {
   raft.outbox.promises.push({ to, message });
 }
 
 /** Queues an acknowledgement to the leader `to` that the log is durable up to `matched`. */
-export function promiseMatched(raft: RaftState, to: NodeId, matched: LogIndex): void {
+export function acknowledgeMatched(raft: RaftState, to: NodeId, matched: LogIndex): void {
   const pending = raft.outbox.acknowledgement;
   if (pending !== null && pending.to === to && pending.term === raft.term) {
     if (pending.matched < matched) pending.matched = matched;
@@ -33,7 +33,7 @@ export function promiseMatched(raft: RaftState, to: NodeId, matched: LogIndex): 
 }
 
 /** Returns true if this node has already acknowledged `matched` to the leader `to` in this term. */
-export function hasPromisedMatched(raft: RaftState, to: NodeId, matched: LogIndex): boolean {
+export function hasAcknowledged(raft: RaftState, to: NodeId, matched: LogIndex): boolean {
   const { acknowledged } = raft.outbox;
   return (
     acknowledged !== null &&
@@ -43,7 +43,7 @@ export function hasPromisedMatched(raft: RaftState, to: NodeId, matched: LogInde
   );
 }
 
-export function refuseRef(
+export function rejectRequest(
   raft: RaftState,
   ref: number,
   reason: RefusalReason,
@@ -52,44 +52,49 @@ export function refuseRef(
   raft.outbox.receipts.push({ ref, kind: 'refused', reason, detail });
 }
 
-export function answerDone(raft: RaftState, ref: number): void {
+export function completeRequest(raft: RaftState, ref: number): void {
   raft.outbox.receipts.push({ ref, kind: 'done' });
 }
 
-export function answerRead(raft: RaftState, ref: number, index: LogIndex | null): void {
+export function completeRead(raft: RaftState, ref: number, index: LogIndex | null): void {
   raft.outbox.reads.push(index === null ? { ref, index: null } : { ref, index });
 }
 
 /**
  * Fails all pending reads so that their callers retry. Used when the leader changes or is unknown.
  */
-export function giveUpReads(raft: RaftState): void {
+export function failPendingReads(raft: RaftState): void {
   const { reads } = raft;
-  for (const { readers } of reads.rounds) for (const reader of readers) giveUp(raft, reader);
-  for (const reader of reads.joining) giveUp(raft, reader);
-  for (const { refs } of reads.asked) for (const ref of refs) answerRead(raft, ref, null);
-  for (const ref of reads.waiting) answerRead(raft, ref, null);
+  for (const { readers } of reads.rounds) for (const reader of readers) failRead(raft, reader);
+  for (const reader of reads.joining) failRead(raft, reader);
+  for (const { refs } of reads.requested) for (const ref of refs) completeRead(raft, ref, null);
+  for (const ref of reads.waiting) completeRead(raft, ref, null);
   reads.rounds = [];
   reads.joining = [];
-  reads.asked = [];
+  reads.requested = [];
   reads.waiting = [];
 }
 
-function giveUp(raft: RaftState, reader: RaftState['reads']['joining'][number]): void {
-  if (reader.kind === 'local') answerRead(raft, reader.ref, null);
-  else reply(raft, reader.from, { kind: 'readReply', term: raft.term, n: reader.n, index: null });
+function failRead(raft: RaftState, reader: RaftState['reads']['joining'][number]): void {
+  if (reader.kind === 'local') completeRead(raft, reader.ref, null);
+  else
+    queueReply(raft, reader.from, { kind: 'readReply', term: raft.term, n: reader.n, index: null });
 }
 
-export function noticeRole(raft: RaftState): void {
+export function reportRole(raft: RaftState): void {
   const { role, term } = raft;
-  raft.outbox.notices.push({ kind: 'role', role: role.kind, term, leader: leaderOf(raft) });
+  raft.outbox.notices.push({ kind: 'role', role: role.kind, term, leader: getLeader(raft) });
 }
 
 /**
  * Reports that any entries a voter once had between the end of this log and `through` are
  * abandoned.
  */
-export function noticeGivenUp(raft: RaftState, through: Position, neverHeld: boolean): void {
+export function reportAbandonedEntries(
+  raft: RaftState,
+  through: Position,
+  neverHeld: boolean,
+): void {
   raft.outbox.notices.push({ kind: 'givenUp', after: raft.log.last, through, neverHeld });
 }
 
@@ -102,7 +107,7 @@ export function noticeGivenUp(raft: RaftState, through: Position, neverHeld: boo
  *
  * @returns true if `through` identifies the pending save.
  */
-export function notePersisted(raft: RaftState, through: Position): boolean {
+export function recordPersisted(raft: RaftState, through: Position): boolean {
   const { outbox, log } = raft;
   const { saving } = outbox;
   if (saving === null || saving.index !== through.index || saving.term !== through.term) {
@@ -110,7 +115,7 @@ export function notePersisted(raft: RaftState, through: Position): boolean {
   }
   outbox.saving = null;
   if (!log.holds(through)) return true;
-  const durable = lesser(through.index, previousIndex(outbox.unsavedFrom));
+  const durable = minIndex(through.index, previousIndex(outbox.unsavedFrom));
   if (durable > raft.durableIndex) raft.durableIndex = durable;
   return true;
 }
@@ -118,7 +123,7 @@ export function notePersisted(raft: RaftState, through: Position): boolean {
 /**
  * Records a truncation: entries from `index` onwards are no longer durable or waiting to be saved.
  */
-export function noteTruncated(raft: RaftState, index: LogIndex): void {
+export function recordTruncation(raft: RaftState, index: LogIndex): void {
   const { outbox } = raft;
   if (index < outbox.unsavedFrom) {
     outbox.unsavedFrom = index;
@@ -128,20 +133,20 @@ export function noteTruncated(raft: RaftState, index: LogIndex): void {
 }
 
 /** Drains the outbox into an `Output`. Returns `null` if there is nothing to do. */
-export function collect(raft: RaftState): Output | null {
+export function collectOutput(raft: RaftState): Output | null {
   const { outbox } = raft;
   assert(outbox.saving === null, 'N1: take must not be called while a save is pending');
-  if (outbox.acknowledgement !== null) promiseAcknowledgement(raft);
-  const hasTermNews = outbox.hardStateChanged;
+  if (outbox.acknowledgement !== null) flushAcknowledgement(raft);
+  const isHardStateChanged = outbox.hardStateChanged;
   const persist = collectPersist(raft);
   const committed = collectCommitted(raft);
   const { requests, replies, promises, receipts, reads, notices } = outbox;
-  const isQuiet =
+  const isEmpty =
     persist === null &&
     committed.length === 0 &&
     requests.length + replies.length + promises.length === 0 &&
     receipts.length + reads.length + notices.length === 0;
-  if (isQuiet) return null;
+  if (isEmpty) return null;
   outbox.requests = [];
   outbox.replies = [];
   outbox.promises = [];
@@ -150,8 +155,8 @@ export function collect(raft: RaftState): Output | null {
   outbox.notices = [];
   return {
     persist,
-    sendNow: joined(requests, hasTermNews ? [] : replies),
-    sendAfterPersist: joined(promises, hasTermNews ? replies : []),
+    sendNow: concatEnvelopes(requests, isHardStateChanged ? [] : replies),
+    sendAfterPersist: concatEnvelopes(promises, isHardStateChanged ? replies : []),
     committed,
     receipts,
     reads,
@@ -159,16 +164,16 @@ export function collect(raft: RaftState): Output | null {
   };
 }
 
-const joined = (a: Envelope[], b: Envelope[]): Envelope[] =>
+const concatEnvelopes = (a: Envelope[], b: Envelope[]): Envelope[] =>
   b.length === 0 ? a : a.length === 0 ? b : [...a, ...b];
 
-function promiseAcknowledgement(raft: RaftState): void {
+function flushAcknowledgement(raft: RaftState): void {
   const { acknowledgement } = raft.outbox;
   if (acknowledgement === null) return;
   raft.outbox.acknowledged = acknowledgement;
   const { to, term, matched } = acknowledgement;
   assert(matched <= raft.log.lastIndex, 'R8: only entries in the log can be acknowledged');
-  promise(raft, to, { kind: 'appendReply', term, matched });
+  queueAfterPersist(raft, to, { kind: 'appendReply', term, matched });
   raft.outbox.acknowledgement = null;
 }
 
@@ -187,7 +192,7 @@ function collectPersist(raft: RaftState): Persist | null {
     truncateFrom,
     entries: hasEntries ? log.slice(outbox.unsavedFrom, upto) : [],
     through,
-    alone: isSoleVoter(raft) || isSoleVoterIfCut(raft),
+    alone: isSoleVoter(raft) || isSoleVoterAfterCrash(raft),
   };
   outbox.snapshot = null;
   outbox.hardStateChanged = false;

@@ -4,9 +4,9 @@ import type { Entry } from './types.ts';
 /** Copying a larger command costs more than keeping its entry object. */
 const commandBytesMax = 4096;
 
-type Command = Extract<Entry, { kind: 'command' }>;
+type CommandEntry = Extract<Entry, { kind: 'command' }>;
 
-const isSmall = (entry: Entry): entry is Command =>
+const isSmall = (entry: Entry): entry is CommandEntry =>
   entry.kind === 'command' && entry.bytes.length <= commandBytesMax;
 
 /**
@@ -22,7 +22,7 @@ export class PackedEntries {
   readonly #terms: Term[];
   readonly #times: ClusterTime[];
   /** Entries other than small commands, by index. */
-  readonly #whole = new Map<LogIndex, Entry>();
+  readonly #unpacked = new Map<LogIndex, Entry>();
 
   constructor(entries: readonly Entry[]) {
     this.first = must(entries[0], 'cannot pack an empty list of entries').index;
@@ -37,15 +37,15 @@ export class PackedEntries {
         this.#bytes.set(entry.bytes, at);
         at += entry.bytes.length;
       } else {
-        this.#whole.set(entry.index, entry);
+        this.#unpacked.set(entry.index, entry);
       }
     }
   }
 
   /** Returns the entry at `index`. For a small command, each call allocates a new object. */
   at(index: LogIndex): Entry {
-    const whole = this.#whole.get(index);
-    if (whole !== undefined) return whole;
+    const unpacked = this.#unpacked.get(index);
+    if (unpacked !== undefined) return unpacked;
     const nth = index - this.first;
     const term = must(this.#terms[nth], 'the index must be within the packed entries');
     const bytes = this.#bytes.subarray(this.#ends[nth - 1] ?? 0, this.#ends[nth]);
@@ -53,7 +53,7 @@ export class PackedEntries {
   }
 
   /** Releases the unpacked entries up to and including `through`, which will not be read again. */
-  forget(through: LogIndex): void {
-    for (const index of this.#whole.keys()) if (index <= through) this.#whole.delete(index);
+  releaseThrough(through: LogIndex): void {
+    for (const index of this.#unpacked.keys()) if (index <= through) this.#unpacked.delete(index);
   }
 }

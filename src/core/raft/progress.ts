@@ -9,7 +9,7 @@ const noBoot = 0 as BootNumber;
  * Creates the progress of a follower that has not replied yet, assuming that its log ends where the
  * leader's does.
  */
-export const newProgress = (lastIndex: LogIndex): Progress => ({
+export const createProgress = (lastIndex: LogIndex): Progress => ({
   matched: noIndex,
   next: nextIndex(lastIndex),
   boot: noBoot,
@@ -32,10 +32,10 @@ export const newProgress = (lastIndex: LogIndex): Progress => ({
  *
  * @returns false if the reply is from an older boot, whose acknowledged entries may have been lost.
  */
-export function hear(p: Progress, boot: BootNumber, commitIndex: LogIndex): boolean {
+export function recordReply(p: Progress, boot: BootNumber, commitIndex: LogIndex): boolean {
   if (boot < p.boot) return false;
   if (boot > p.boot) {
-    if (p.boot !== noBoot) forget(p);
+    if (p.boot !== noBoot) resetProgress(p);
     p.boot = boot;
   }
   p.ticksQuiet = 0;
@@ -47,7 +47,7 @@ export function hear(p: Progress, boot: BootNumber, commitIndex: LogIndex): bool
   return true;
 }
 
-function forget(p: Progress): void {
+function resetProgress(p: Progress): void {
   // The previous match index is still the best place to start probing.
   p.next = nextIndex(p.matched);
   p.matched = noIndex;
@@ -60,14 +60,14 @@ function forget(p: Progress): void {
 
 /** Records that the follower has durably stored the log up to `matched`. */
 export function acknowledge(p: Progress, matched: LogIndex, firstIndex: LogIndex): void {
-  const news = matched > p.matched;
-  if (news) p.matched = matched;
+  const isAdvance = matched > p.matched;
+  if (isAdvance) p.matched = matched;
   if (p.next <= p.matched) p.next = nextIndex(p.matched);
   switch (p.flow.mode) {
     case 'probe':
       // A reply that neither advances `matched` nor responds to the probe does not show where to
       // resume.
-      if (news || matched === p.next - 1) toReplicate(p);
+      if (isAdvance || matched === p.next - 1) toReplicate(p);
       break;
     case 'replicate': {
       const flow = p.flow;
@@ -91,7 +91,7 @@ export function acknowledge(p: Progress, matched: LogIndex, firstIndex: LogIndex
  * Finishes a catch-up round once the follower reaches its target, and starts the next (thesis
  * 4.2.1).
  */
-export function finishRound(p: Progress, commitIndex: LogIndex): void {
+export function finishCatchUpRound(p: Progress, commitIndex: LogIndex): void {
   if (!p.active || p.matched < p.roundTarget) return;
   p.roundDone = true;
   p.roundTarget = commitIndex;
@@ -103,7 +103,7 @@ export function finishRound(p: Progress, commitIndex: LogIndex): void {
  *
  * @returns false if the rejection is stale and was ignored.
  */
-export function refuse(p: Progress, previous: LogIndex, agreeing: LogIndex): boolean {
+export function recordRejection(p: Progress, previous: LogIndex, agreeing: LogIndex): boolean {
   switch (p.flow.mode) {
     case 'probe':
       if (p.next - 1 !== previous) return false;
@@ -145,8 +145,8 @@ export function toSnapshot(p: Progress, pending: LogIndex, commitIndex: LogIndex
  * that started after its first reply.
  */
 export function isCaughtUp(p: Progress, electionTimeoutTicks: number): boolean {
-  return isHeard(p, electionTimeoutTicks) && p.flow.mode === 'replicate' && p.roundDone;
+  return isRecentlyActive(p, electionTimeoutTicks) && p.flow.mode === 'replicate' && p.roundDone;
 }
 
-export const isHeard = (p: Progress, electionTimeoutTicks: number): boolean =>
+export const isRecentlyActive = (p: Progress, electionTimeoutTicks: number): boolean =>
   p.active && p.ticksQuiet < electionTimeoutTicks;

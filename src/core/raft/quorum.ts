@@ -1,7 +1,7 @@
 // Quorum calculations. A joint membership needs a majority of both voter sets (thesis 4.3).
 import type { LogIndex, Membership, NodeId } from '../../base/index.ts';
-import { majority, noIndex, votersOf } from '../../base/index.ts';
-import { lesser } from './log.ts';
+import { listVoters, majority, noIndex } from '../../base/index.ts';
+import { minIndex } from './log.ts';
 import type { VoteAnswer } from './types.ts';
 
 /**
@@ -25,20 +25,20 @@ export function hasQuorum(m: Membership, agrees: (id: NodeId) => boolean): boole
  * Returns true if the agreeing voters intersect every quorum. With an even number of voters, half
  * is enough.
  */
-function meetsEveryQuorum(m: Membership, agrees: (id: NodeId) => boolean): boolean {
-  const meets = (voters: readonly NodeId[]): boolean =>
+function intersectsEveryQuorum(m: Membership, agrees: (id: NodeId) => boolean): boolean {
+  const intersects = (voters: readonly NodeId[]): boolean =>
     voters.length > 0 && !hasMajority(voters, (id) => !agrees(id));
-  return meets(m.voters) && (m.outgoing === null || meets(m.outgoing));
+  return intersects(m.voters) && (m.outgoing === null || intersects(m.outgoing));
 }
 
 /** Returns the highest index that a quorum has stored. */
-export function quorumIndex(m: Membership, matchedOf: (id: NodeId) => LogIndex): LogIndex {
-  const index = majorityIndex(m.voters, matchedOf);
-  return m.outgoing === null ? index : lesser(index, majorityIndex(m.outgoing, matchedOf));
+export function quorumIndex(m: Membership, getMatched: (id: NodeId) => LogIndex): LogIndex {
+  const index = majorityIndex(m.voters, getMatched);
+  return m.outgoing === null ? index : minIndex(index, majorityIndex(m.outgoing, getMatched));
 }
 
-function majorityIndex(voters: readonly NodeId[], matchedOf: (id: NodeId) => LogIndex): LogIndex {
-  const held = voters.map(matchedOf).sort((a, b) => b - a);
+function majorityIndex(voters: readonly NodeId[], getMatched: (id: NodeId) => LogIndex): LogIndex {
+  const held = voters.map(getMatched).sort((a, b) => b - a);
   return held[majority(voters.length) - 1] ?? noIndex;
 }
 
@@ -61,12 +61,12 @@ export function voteOutcome(m: Membership, answers: ReadonlyMap<NodeId, VoteAnsw
     return answer?.granted === true && answer.doubt === null;
   };
   const isGranted = (id: NodeId) => answers.get(id)?.granted === true;
-  if (hasQuorum(m, isGranted) && meetsEveryQuorum(m, isSure)) return 'won';
-  const voters = votersOf(m);
+  if (hasQuorum(m, isGranted) && intersectsEveryQuorum(m, isSure)) return 'won';
+  const voters = listVoters(m);
   const areAll = (agrees: (id: NodeId) => boolean) => voters.length > 1 && voters.every(agrees);
   if (areAll(isGranted)) return 'wonByAll';
   const mayBeAll = areAll((id) => answers.get(id)?.granted !== false);
   const mayBe = (agrees: (id: NodeId) => boolean) => (id: NodeId) => !answers.has(id) || agrees(id);
-  const mayWin = hasQuorum(m, mayBe(isGranted)) && meetsEveryQuorum(m, mayBe(isSure));
+  const mayWin = hasQuorum(m, mayBe(isGranted)) && intersectsEveryQuorum(m, mayBe(isSure));
   return mayBeAll || mayWin ? 'open' : 'lost';
 }

@@ -7,20 +7,20 @@ import {
 } from '../../base/index.ts';
 import { describeState } from './describe.ts';
 import type { StepMark } from './invariants.ts';
-import { checkLog, checkRaft, checkStep, markOf, remark } from './invariants.ts';
-import { collect } from './output.ts';
+import { checkLog, checkRaft, checkStep, createStepMark, updateStepMark } from './invariants.ts';
+import { collectOutput } from './output.ts';
 import { isCaughtUp } from './progress.ts';
-import { askLeader, beginRound } from './reads.ts';
+import { requestReadIndex, startReadRound } from './reads.ts';
 import { sendAppends, sendHeartbeats } from './replication.ts';
 import { drawElectionTimeout } from './roles.ts';
 import type { RaftState } from './state.ts';
 import {
-  effective,
+  createRaftState,
+  effectiveMembership,
+  getLeader,
   isChangePending,
-  isEstablished,
+  isEstablishedLeader,
   isSoleVoter,
-  leaderOf,
-  newState,
 } from './state.ts';
 import { step } from './step.ts';
 import type {
@@ -49,16 +49,16 @@ export class Raft {
 
   constructor(options: RaftOptions) {
     checkOptions(options);
-    this.#state = newState(options);
+    this.#state = createRaftState(options);
     // A sole voter cannot disrupt another node, so it campaigns on its first tick.
     if (!isSoleVoter(this.#state)) drawElectionTimeout(this.#state);
-    this.#mark = markOf(this.#state);
+    this.#mark = createStepMark(this.#state);
     checkRaft(this.#state);
   }
 
   /** Processes one input. The resulting work is queued for the next `take`. */
   step(input: Input): void {
-    remark(this.#mark, this.#state);
+    updateStepMark(this.#mark, this.#state);
     step(this.#state, input);
     checkStep(this.#mark, this.#state);
   }
@@ -72,13 +72,13 @@ export class Raft {
   take(): Output | null {
     const state = this.#state;
     if (state.role.kind === 'leader') {
-      const hasRound = beginRound(state, state.role);
+      const hasRound = startReadRound(state, state.role);
       if (hasRound || state.heartbeatDue) sendHeartbeats(state, state.role);
       sendAppends(state, state.role);
     } else {
-      askLeader(state);
+      requestReadIndex(state);
     }
-    const output = collect(state);
+    const output = collectOutput(state);
     checkRaft(state);
     return output;
   }
@@ -92,7 +92,7 @@ export class Raft {
   }
 
   get leader(): NodeId | null {
-    return leaderOf(this.#state);
+    return getLeader(this.#state);
   }
 
   get commitIndex(): LogIndex {
@@ -123,7 +123,7 @@ export class Raft {
 
   /** The effective membership, whether or not it is committed (R10). */
   get membership(): Membership {
-    return effective(this.#state).membership;
+    return effectiveMembership(this.#state).membership;
   }
 
   get transferring(): boolean {
@@ -148,9 +148,9 @@ export class Raft {
       last,
       firstIndex,
       membership,
-      membershipAt: effective(state).at,
+      membershipAt: effectiveMembership(state).at,
       changePending: isChangePending(state),
-      established: isEstablished(state),
+      established: isEstablishedLeader(state),
       transferring,
       suspect: state.suspect,
       progress,

@@ -1,15 +1,15 @@
 // Linearizable reads (ReadIndex, thesis 6.4). One round of heartbeats confirms leadership for all
 // waiting reads. A read can only join a round that is sent after the read arrives.
 import type { NodeId } from '../../base/index.ts';
-import { answerRead, giveUpReads, reply, request } from './output.ts';
+import { completeRead, failPendingReads, queueReply, queueRequest } from './output.ts';
 import { hasQuorum } from './quorum.ts';
 import type { Leader } from './replication.ts';
-import { progressOf } from './replication.ts';
-import type { RaftState, Reader } from './state.ts';
-import { effective, isEstablished, isSoleVoter } from './state.ts';
+import { acceptReply } from './replication.ts';
+import type { RaftState, ReadWaiter } from './state.ts';
+import { effectiveMembership, isEstablishedLeader, isSoleVoter } from './state.ts';
 import type { Message, Progress } from './types.ts';
 
-type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
+type MessageOf<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
 /** The maximum number of rounds in flight. Further reads wait and share the next round. */
 const roundsMax = 8;
@@ -20,14 +20,14 @@ const roundsMax = 8;
 export function onRead(raft: RaftState, ref: number): void {
   if (raft.role.kind === 'leader') raft.reads.joining.push({ kind: 'local', ref });
   else if (raft.role.kind === 'follower' && raft.role.leader !== null) raft.reads.waiting.push(ref);
-  else answerRead(raft, ref, null);
+  else completeRead(raft, ref, null);
 }
 
 // --- the leader ---------------------------------------------------------------------------------
 
-export function onReadRequest(raft: RaftState, from: NodeId, m: Of<'readRequest'>): void {
+export function onReadRequest(raft: RaftState, from: NodeId, m: MessageOf<'readRequest'>): void {
   if (raft.role.kind !== 'leader' || m.term !== raft.term) {
-    reply(raft, from, { kind: 'readReply', term: raft.term, n: m.n, index: null });
+    queueReply(raft, from, { kind: 'readReply', term: raft.term, n: m.n, index: null });
     return;
   }
   // A reply to a follower's latest request also covers its earlier ones, so keep one item per
@@ -47,112 +47,112 @@ export function onReadRequest(raft: RaftState, from: NodeId, m: Of<'readRequest'
  *
  * @returns true if heartbeats must be sent for a new round.
  */
-export function beginRound(raft: RaftState, leader: Leader): boolean {
+export function startReadRound(raft: RaftState, leader: Leader): boolean {
   const { reads } = raft;
   // After a membership change, a pending round may already have a quorum, and no further reply
   // would trigger this check.
-  if (reads.rounds.length > 0) finishRounds(raft, leader);
+  if (reads.rounds.length > 0) finishReadRounds(raft, leader);
   if (reads.joining.length === 0 || reads.rounds.length >= roundsMax) return false;
-  if (!isEstablished(raft)) return false;
+  if (!isEstablishedLeader(raft)) return false;
   reads.round++;
   reads.rounds.push({ round: reads.round, index: raft.commitIndex, readers: reads.joining });
   reads.joining = [];
   if (!isSoleVoter(raft)) return true;
-  finishRounds(raft, leader);
+  finishReadRounds(raft, leader);
   return false;
 }
 
 export function onRoundAcknowledged(
   raft: RaftState,
   sender: { readonly from: NodeId; readonly boot: Progress['boot'] },
-  m: Of<'heartbeatReply'>,
+  m: MessageOf<'heartbeatReply'>,
 ): void {
   if (raft.role.kind !== 'leader') return;
-  const progress = progressOf(raft, raft.role, sender);
+  const progress = acceptReply(raft, raft.role, sender);
   if (progress === null || m.round <= progress.roundAcked) return;
   progress.roundAcked = m.round;
-  finishRounds(raft, raft.role);
+  finishReadRounds(raft, raft.role);
 }
 
 /**
  * Completes every round that a quorum has acknowledged. Acknowledging a later round also counts.
  */
-function finishRounds(raft: RaftState, leader: Leader): void {
+function finishReadRounds(raft: RaftState, leader: Leader): void {
   const { rounds } = raft.reads;
-  const { membership } = effective(raft);
+  const { membership } = effectiveMembership(raft);
   let finished = 0;
   for (const { round, index, readers } of rounds) {
-    const isHeard = (id: NodeId) =>
+    const hasAcknowledgedRound = (id: NodeId) =>
       id === raft.id || (leader.progress.get(id)?.roundAcked ?? 0) >= round;
-    if (!hasQuorum(membership, isHeard)) break;
+    if (!hasQuorum(membership, hasAcknowledgedRound)) break;
     finished++;
-    for (const reader of readers) answer(raft, reader, index);
+    for (const reader of readers) replyToReader(raft, reader, index);
   }
   if (finished > 0) rounds.splice(0, finished);
 }
 
-function answer(raft: RaftState, reader: Reader, index: RaftState['commitIndex']): void {
+function replyToReader(raft: RaftState, reader: ReadWaiter, index: RaftState['commitIndex']): void {
   if (reader.kind === 'local') {
-    answerRead(raft, reader.ref, index);
+    completeRead(raft, reader.ref, index);
   } else {
-    reply(raft, reader.from, { kind: 'readReply', term: raft.term, n: reader.n, index });
+    queueReply(raft, reader.from, { kind: 'readReply', term: raft.term, n: reader.n, index });
   }
 }
 
 // --- the follower -------------------------------------------------------------------------------
 
 /** Sends the leader one request for all reads that arrived since the previous request. */
-export function askLeader(raft: RaftState): void {
+export function requestReadIndex(raft: RaftState): void {
   const { reads } = raft;
   if (reads.waiting.length === 0) return;
   if (raft.role.kind !== 'follower' || raft.role.leader === null) {
-    giveUpReads(raft);
+    failPendingReads(raft);
     return;
   }
   reads.n++;
-  reads.asked.push({ n: reads.n, refs: reads.waiting, ticks: 0 });
+  reads.requested.push({ n: reads.n, refs: reads.waiting, ticks: 0 });
   reads.waiting = [];
-  request(raft, raft.role.leader, { kind: 'readRequest', term: raft.term, n: reads.n });
+  queueRequest(raft, raft.role.leader, { kind: 'readRequest', term: raft.term, n: reads.n });
 }
 
-export function onReadReply(raft: RaftState, m: Of<'readReply'>): void {
-  const { asked } = raft.reads;
+export function onReadReply(raft: RaftState, m: MessageOf<'readReply'>): void {
+  const { requested: asked } = raft.reads;
   // An index from another term may be older than what the current leader has committed.
   if (m.index !== null && m.term !== raft.term) return;
   let answered = 0;
   for (const { n, refs } of asked) {
     if (n > m.n) break;
     answered++;
-    for (const ref of refs) answerRead(raft, ref, m.index);
+    for (const ref of refs) completeRead(raft, ref, m.index);
   }
   if (answered > 0) asked.splice(0, answered);
 }
 
 /** Restarts the timeout of pending reads, but not their retry interval. */
-export function prolongReads(raft: RaftState): void {
-  for (const one of raft.reads.asked) one.ticks %= raft.options.heartbeatTicks;
+export function extendReadTimeouts(raft: RaftState): void {
+  for (const pending of raft.reads.requested) pending.ticks %= raft.options.heartbeatTicks;
 }
 
 /** Retries pending requests every heartbeat interval, and fails them after an election timeout. */
 export function tickReads(raft: RaftState): void {
-  const { asked } = raft.reads;
+  const { requested: asked } = raft.reads;
   if (asked.length === 0) return;
   const { heartbeatTicks, electionTimeoutTicks } = raft.options;
   let isDue = false;
-  for (const one of asked) {
-    one.ticks++;
-    isDue ||= one.ticks % heartbeatTicks === 0;
+  for (const pending of asked) {
+    pending.ticks++;
+    isDue ||= pending.ticks % heartbeatTicks === 0;
   }
-  let lost = 0;
+  let expired = 0;
   for (const { ticks, refs } of asked) {
     if (ticks < electionTimeoutTicks) break;
-    lost++;
-    for (const ref of refs) answerRead(raft, ref, null);
+    expired++;
+    for (const ref of refs) completeRead(raft, ref, null);
   }
-  if (lost > 0) asked.splice(0, lost);
+  if (expired > 0) asked.splice(0, expired);
   const newest = asked.at(-1);
   const { role } = raft;
   if (!isDue || newest === undefined || role.kind !== 'follower' || role.leader === null) return;
   // Resend only the latest request, because its reply also covers the earlier ones.
-  request(raft, role.leader, { kind: 'readRequest', term: raft.term, n: newest.n });
+  queueRequest(raft, role.leader, { kind: 'readRequest', term: raft.term, n: newest.n });
 }

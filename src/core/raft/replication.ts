@@ -3,33 +3,39 @@ import type { ClusterTime, LogIndex, NodeId } from '../../base/index.ts';
 import {
   assert,
   clusterTime,
+  listMembers,
   logIndex,
-  membersOf,
   must,
   nextIndex,
   noIndex,
   previousIndex,
 } from '../../base/index.ts';
-import { entryBytes, greater, lesser } from './log.ts';
-import { hasPromisedMatched, noteTruncated, promiseMatched, reply, request } from './output.ts';
+import { entryBytes, maxIndex, minIndex } from './log.ts';
+import {
+  acknowledgeMatched,
+  hasAcknowledged,
+  queueReply,
+  queueRequest,
+  recordTruncation,
+} from './output.ts';
 import {
   acknowledge,
-  finishRound,
-  hear,
-  isHeard,
-  newProgress,
-  refuse,
+  createProgress,
+  finishCatchUpRound,
+  isRecentlyActive,
+  recordRejection,
+  recordReply,
   toProbe,
   toSnapshot,
 } from './progress.ts';
 import { quorumIndex } from './quorum.ts';
 import type { MembershipRecord, RaftState } from './state.ts';
-import { effective } from './state.ts';
+import { effectiveMembership } from './state.ts';
 import type { Entry, EntryPayload, Message, Position, Progress, Role } from './types.ts';
 
 export type Leader = Extract<Role, { kind: 'leader' }>;
-type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
-type Sender = { readonly from: NodeId; readonly boot: Progress['boot'] };
+type MessageOf<K extends Message['kind']> = Extract<Message, { kind: K }>;
+type ReplySender = { readonly from: NodeId; readonly boot: Progress['boot'] };
 
 // --- the local log ---
 
@@ -42,26 +48,30 @@ export function appendEntry(raft: RaftState, entry: Entry): void {
       at: { index: entry.index, term: entry.term },
       membership: entry.membership,
     });
-    noticeMembership(raft);
+    reportMembership(raft);
   }
 }
 
 function truncateFrom(raft: RaftState, index: LogIndex): void {
   assert(index > raft.commitIndex, 'R7: committed entries must not be truncated');
   raft.log.truncateFrom(index);
-  noteTruncated(raft, index);
-  const before = effective(raft);
+  recordTruncation(raft, index);
+  const before = effectiveMembership(raft);
   // Roll the effective membership back with the log, based on the entries that remain
   // (openraft#1808).
-  while (effective(raft).at.index >= index && raft.memberships.length > 1) raft.memberships.pop();
-  if (effective(raft) !== before) noticeMembership(raft);
+  while (effectiveMembership(raft).at.index >= index && raft.memberships.length > 1)
+    raft.memberships.pop();
+  if (effectiveMembership(raft) !== before) reportMembership(raft);
 }
 
-export function noticeMembership(raft: RaftState): void {
-  raft.outbox.notices.push({ kind: 'membership', ...noticeOf(effective(raft)) });
+export function reportMembership(raft: RaftState): void {
+  raft.outbox.notices.push({
+    kind: 'membership',
+    ...toMembershipNotice(effectiveMembership(raft)),
+  });
 }
 
-const noticeOf = ({ at, membership }: MembershipRecord) => ({ membership, at });
+const toMembershipNotice = ({ at, membership }: MembershipRecord) => ({ membership, at });
 
 /** Advances the commit index. A lower index is ignored. */
 export function commitThrough(raft: RaftState, index: LogIndex): void {
@@ -110,8 +120,8 @@ function appendOwn(raft: RaftState, entry: Entry): Entry {
  * 5.4.2; figure 8).
  */
 export function commitByCounting(raft: RaftState, leader: Leader): void {
-  const { membership } = effective(raft);
-  const index = quorumIndex(membership, (id) => matchedOf(raft, leader, id));
+  const { membership } = effectiveMembership(raft);
+  const index = quorumIndex(membership, (id) => getMatched(raft, leader, id));
   if (index <= raft.commitIndex) return;
   // R6: only entries of the current term are committed by counting replicas. Earlier entries commit
   // with them.
@@ -119,7 +129,7 @@ export function commitByCounting(raft: RaftState, leader: Leader): void {
   commitThrough(raft, index);
 }
 
-function matchedOf(raft: RaftState, leader: Leader, id: NodeId): LogIndex {
+function getMatched(raft: RaftState, leader: Leader, id: NodeId): LogIndex {
   // Like any follower, the leader counts only its durable entries (thesis 10.2.1).
   if (id === raft.id) return raft.durableIndex;
   return leader.progress.get(id)?.matched ?? noIndex;
@@ -130,13 +140,13 @@ function matchedOf(raft: RaftState, leader: Leader, id: NodeId): LogIndex {
  * of their removal.
  */
 export function syncProgress(raft: RaftState, leader: Leader): void {
-  const { at, membership } = effective(raft);
-  const members = membersOf(membership);
+  const { at, membership } = effectiveMembership(raft);
+  const members = listMembers(membership);
   for (const id of members) {
     if (id === raft.id) continue;
     const known = leader.progress.get(id);
     if (known === undefined || known.leaving !== null) {
-      const fresh = newProgress(raft.log.lastIndex);
+      const fresh = createProgress(raft.log.lastIndex);
       if (known !== undefined) fresh.boot = known.boot;
       leader.progress.set(id, fresh);
     }
@@ -151,14 +161,14 @@ export function syncProgress(raft: RaftState, leader: Leader): void {
  * batches them.
  */
 export function sendAppends(raft: RaftState, leader: Leader): void {
-  const memo: AppendMemo = { message: null };
+  const cache: AppendCache = { message: null };
   for (const [id, progress] of leader.progress) {
     switch (progress.flow.mode) {
       case 'probe':
-        sendProbe(raft, id, progress, memo);
+        sendProbe(raft, id, progress, cache);
         break;
       case 'replicate':
-        sendStream(raft, id, progress, memo);
+        sendStream(raft, id, progress, cache);
         break;
       case 'snapshot':
         break;
@@ -173,9 +183,9 @@ export function sendAppends(raft: RaftState, leader: Leader): void {
 const probeBytesMax = 16 * 1024;
 
 /** Caches the last request built, so that followers at the same index share it. */
-type AppendMemo = { message: Of<'appendRequest'> | null };
+type AppendCache = { message: MessageOf<'appendRequest'> | null };
 
-function sendProbe(raft: RaftState, id: NodeId, progress: Progress, memo: AppendMemo): void {
+function sendProbe(raft: RaftState, id: NodeId, progress: Progress, cache: AppendCache): void {
   if (progress.flow.mode !== 'probe' || progress.flow.paused) return;
   if (progress.next < raft.log.firstIndex) {
     sendSnapshot(raft, id, progress);
@@ -184,15 +194,15 @@ function sendProbe(raft: RaftState, id: NodeId, progress: Progress, memo: Append
   progress.flow.paused = true;
   const bytes = windowFrom(raft, progress).reduce((sum, entry) => sum + entryBytes(entry), 0);
   if (bytes > probeBytesMax) sendEmptyAppend(raft, id, progress);
-  else sendAppend(raft, id, progress, memo);
+  else sendAppend(raft, id, progress, cache);
 }
 
-function sendStream(raft: RaftState, id: NodeId, progress: Progress, memo: AppendMemo): void {
+function sendStream(raft: RaftState, id: NodeId, progress: Progress, cache: AppendCache): void {
   const { flow } = progress;
   if (flow.mode !== 'replicate') return;
   if (progress.next < raft.log.firstIndex) {
     toProbe(progress, progress.next, false);
-    sendProbe(raft, id, progress, memo);
+    sendProbe(raft, id, progress, cache);
     return;
   }
   const { inFlightMessagesMax, inFlightBytesMax } = raft.options;
@@ -200,7 +210,7 @@ function sendStream(raft: RaftState, id: NodeId, progress: Progress, memo: Appen
   while (progress.next <= raft.log.lastIndex) {
     if (flow.inFlight.length >= inFlightMessagesMax || flow.inFlightBytes >= inFlightBytesMax)
       break;
-    const { entries } = sendAppend(raft, id, progress, memo);
+    const { entries } = sendAppend(raft, id, progress, cache);
     const last = logIndex(progress.next + entries.length - 1);
     let bytes = 0;
     for (const entry of entries) bytes += entryBytes(entry);
@@ -212,9 +222,9 @@ function sendStream(raft: RaftState, id: NodeId, progress: Progress, memo: Appen
   // When idle, send a new commit index immediately, or the last write would wait for a heartbeat.
   // Under load, it is sent with the next entries or the next commit. A follower can only commit
   // entries that were sent to it.
-  const tellable = lesser(raft.commitIndex, previousIndex(progress.next));
-  const isQuiet = raft.commitIndex === raft.log.lastIndex;
-  if (!sentAny && (progress.nudge || (isQuiet && tellable > progress.commitSent))) {
+  const usableCommit = minIndex(raft.commitIndex, previousIndex(progress.next));
+  const isIdle = raft.commitIndex === raft.log.lastIndex;
+  if (!sentAny && (progress.nudge || (isIdle && usableCommit > progress.commitSent))) {
     sendEmptyAppend(raft, id, progress);
   }
   progress.nudge = false;
@@ -227,15 +237,15 @@ function sendAppend(
   raft: RaftState,
   id: NodeId,
   progress: Progress,
-  memo: AppendMemo,
-): Of<'appendRequest'> {
+  cache: AppendCache,
+): MessageOf<'appendRequest'> {
   const previous = previousIndex(progress.next);
-  if (memo.message === null || memo.message.previous.index !== previous) {
+  if (cache.message === null || cache.message.previous.index !== previous) {
     const previousTerm = must(
       raft.log.termAt(previous),
       'the entry before an append must have a known term',
     );
-    memo.message = {
+    cache.message = {
       kind: 'appendRequest',
       term: raft.term,
       previous: { index: previous, term: previousTerm },
@@ -244,8 +254,8 @@ function sendAppend(
     };
   }
   progress.commitSent = raft.commitIndex;
-  request(raft, id, memo.message);
-  return memo.message;
+  queueRequest(raft, id, cache.message);
+  return cache.message;
 }
 
 /** Sends the commit index and checks that the follower has all entries before `next`. */
@@ -255,7 +265,7 @@ function sendEmptyAppend(raft: RaftState, id: NodeId, progress: Progress): void 
   const commit = raft.commitIndex;
   progress.commitSent = commit;
   const previous = { index, term };
-  request(raft, id, { kind: 'appendRequest', term: raft.term, previous, commit, entries: [] });
+  queueRequest(raft, id, { kind: 'appendRequest', term: raft.term, previous, commit, entries: [] });
 }
 
 /**
@@ -272,11 +282,11 @@ function windowFrom(raft: RaftState, { next }: Progress): Entry[] {
  * is responsive.
  */
 function sendSnapshot(raft: RaftState, id: NodeId, progress: Progress): void {
-  if (!isHeard(progress, raft.options.electionTimeoutTicks)) return;
+  if (!isRecentlyActive(progress, raft.options.electionTimeoutTicks)) return;
   const meta = raft.snapshot;
   assert(meta.index >= raft.log.base.index, 'the snapshot must cover the compacted entries');
   toSnapshot(progress, meta.index, raft.commitIndex);
-  request(raft, id, { kind: 'snapshot', term: raft.term, meta });
+  queueRequest(raft, id, { kind: 'snapshot', term: raft.term, meta });
 }
 
 /** Sends a heartbeat to every follower. `round` lets the replies confirm pending reads. */
@@ -288,8 +298,8 @@ export function sendHeartbeats(raft: RaftState, leader: Leader): void {
   for (const [id, { matched }] of leader.progress) {
     // A heartbeat has no log consistency check, so it may only commit entries that the follower has
     // acknowledged.
-    const commit = lesser(matched, raft.commitIndex);
-    request(raft, id, { kind: 'heartbeat', term, commit, newest: raft.commitIndex, round });
+    const commit = minIndex(matched, raft.commitIndex);
+    queueRequest(raft, id, { kind: 'heartbeat', term, commit, newest: raft.commitIndex, round });
   }
 }
 
@@ -297,15 +307,19 @@ export function sendHeartbeats(raft: RaftState, leader: Leader): void {
  * Records a reply and returns the sender's progress. Returns `null` if the sender is unknown or the
  * reply is from an older boot.
  */
-export function progressOf(raft: RaftState, leader: Leader, sender: Sender): Progress | null {
+export function acceptReply(raft: RaftState, leader: Leader, sender: ReplySender): Progress | null {
   const progress = leader.progress.get(sender.from);
   if (progress === undefined) return null;
-  return hear(progress, sender.boot, raft.commitIndex) ? progress : null;
+  return recordReply(progress, sender.boot, raft.commitIndex) ? progress : null;
 }
 
-export function onAppendReply(raft: RaftState, sender: Sender, m: Of<'appendReply'>): void {
+export function onAppendReply(
+  raft: RaftState,
+  sender: ReplySender,
+  m: MessageOf<'appendReply'>,
+): void {
   if (raft.role.kind !== 'leader') return;
-  const progress = progressOf(raft, raft.role, sender);
+  const progress = acceptReply(raft, raft.role, sender);
   if (progress === null) return;
   if (m.matched > raft.log.lastIndex) {
     // The follower has committed entries that the voters have lost. Probing at the leader's last
@@ -315,23 +329,32 @@ export function onAppendReply(raft: RaftState, sender: Sender, m: Of<'appendRepl
   }
   acknowledge(progress, m.matched, raft.log.firstIndex);
   commitByCounting(raft, raft.role);
-  finishRound(progress, raft.commitIndex);
+  finishCatchUpRound(progress, raft.commitIndex);
   const { leaving } = progress;
   if (leaving === null || raft.commitIndex < leaving.finalIndex) return;
-  const knows = progress.matched >= leaving.finalIndex && progress.commitSent >= leaving.finalIndex;
-  if (knows) raft.role.progress.delete(sender.from);
+  const hasSeenRemoval =
+    progress.matched >= leaving.finalIndex && progress.commitSent >= leaving.finalIndex;
+  if (hasSeenRemoval) raft.role.progress.delete(sender.from);
 }
 
-export function onAppendRefusal(raft: RaftState, sender: Sender, m: Of<'appendRefusal'>): void {
+export function onAppendRefusal(
+  raft: RaftState,
+  sender: ReplySender,
+  m: MessageOf<'appendRefusal'>,
+): void {
   if (raft.role.kind !== 'leader') return;
-  const progress = progressOf(raft, raft.role, sender);
+  const progress = acceptReply(raft, raft.role, sender);
   if (progress === null) return;
-  refuse(progress, m.previous, raft.log.lastIndexWithTermAtMost(m.hint.index, m.hint.term));
+  recordRejection(
+    progress,
+    m.previous,
+    raft.log.lastIndexWithTermAtMost(m.hint.index, m.hint.term),
+  );
 }
 
-export function onHeartbeatReply(raft: RaftState, sender: Sender): void {
+export function onHeartbeatReply(raft: RaftState, sender: ReplySender): void {
   if (raft.role.kind !== 'leader') return;
-  const progress = progressOf(raft, raft.role, sender);
+  const progress = acceptReply(raft, raft.role, sender);
   if (progress === null) return;
   const { flow } = progress;
   if (flow.mode === 'probe') flow.paused = false;
@@ -351,20 +374,24 @@ export function tickLeaving(raft: RaftState, leader: Leader): void {
 
 // --- the follower -----------------------------------------------------------------------------
 
-export function onAppendRequest(raft: RaftState, from: NodeId, m: Of<'appendRequest'>): void {
+export function onAppendRequest(
+  raft: RaftState,
+  from: NodeId,
+  m: MessageOf<'appendRequest'>,
+): void {
   const { log } = raft;
   const { index, term } = m.previous;
-  const isOther = (position: Position): boolean => isOverruledBy(raft, position);
-  if (isOther(m.previous) || (index < raft.commitIndex && m.entries.some(isOther))) {
+  const conflicts = (position: Position): boolean => conflictsWithCommitted(raft, position);
+  if (conflicts(m.previous) || (index < raft.commitIndex && m.entries.some(conflicts))) {
     raft.outbox.notices.push({ kind: 'overruled', by: from });
     return;
   }
   // Entries before the base are committed, so they match every leader's log (R7).
   if (index >= log.base.index && log.termAt(index) !== term) {
     // Reply false if the log holds no entry at the previous index with its term (Raft 5.3).
-    const hint = log.lastIndexWithTermAtMost(lesser(index, log.lastIndex), term);
+    const hint = log.lastIndexWithTermAtMost(minIndex(index, log.lastIndex), term);
     const hintTerm = must(log.termAt(hint), 'the two logs must agree at the base');
-    reply(raft, from, {
+    queueReply(raft, from, {
       kind: 'appendRefusal',
       term: raft.term,
       previous: index,
@@ -385,19 +412,23 @@ export function onAppendRequest(raft: RaftState, from: NodeId, m: Of<'appendRequ
   const committed = raft.commitIndex;
   // Adopt the leader's commit index, up to the last entry that this request verified (Raft figure
   // 2).
-  commitThrough(raft, lesser(m.commit, through));
-  const matched = greater(through, raft.commitIndex);
+  commitThrough(raft, minIndex(m.commit, through));
+  const matched = maxIndex(through, raft.commitIndex);
   // A request that only advances the commit index needs no second acknowledgement. If the first was
   // lost, the leader sends another empty append.
-  const isNews = m.entries.length === 0 && raft.commitIndex > committed;
-  if (!isNews || !hasPromisedMatched(raft, from, matched)) promiseMatched(raft, from, matched);
+  const isCommitOnly = m.entries.length === 0 && raft.commitIndex > committed;
+  if (!isCommitOnly || !hasAcknowledged(raft, from, matched))
+    acknowledgeMatched(raft, from, matched);
 }
 
 /**
  * Returns true if a log that contains this position must lack an entry that is committed on this
  * node. Relies on terms never decreasing within a log.
  */
-export function isOverruledBy({ log, commitIndex }: RaftState, { index, term }: Position): boolean {
+export function conflictsWithCommitted(
+  { log, commitIndex }: RaftState,
+  { index, term }: Position,
+): boolean {
   if (index < log.base.index) return term > log.base.term;
   if (index > commitIndex)
     return term < must(log.termAt(commitIndex), 'the commit index must be within the log');
@@ -415,10 +446,10 @@ function appendOrKeep(raft: RaftState, entry: Entry): void {
   appendEntry(raft, entry);
 }
 
-export function onHeartbeat(raft: RaftState, from: NodeId, m: Of<'heartbeat'>): void {
+export function onHeartbeat(raft: RaftState, from: NodeId, m: MessageOf<'heartbeat'>): void {
   // `m.commit` is based on what this node acknowledged, possibly before a restart. A suspect node
   // may have lost those entries and have older ones in their place, so it waits for an append,
   // which checks consistency.
-  if (raft.suspect === null) commitThrough(raft, lesser(m.commit, raft.log.lastIndex));
-  reply(raft, from, { kind: 'heartbeatReply', term: raft.term, round: m.round });
+  if (raft.suspect === null) commitThrough(raft, minIndex(m.commit, raft.log.lastIndex));
+  queueReply(raft, from, { kind: 'heartbeatReply', term: raft.term, round: m.round });
 }

@@ -3,7 +3,7 @@
 import type { NodeId, Term } from '../../base/index.ts';
 import { assert, nextIndex } from '../../base/index.ts';
 import { entryBytes } from './log.ts';
-import { giveUpReads, noticeRole } from './output.ts';
+import { failPendingReads, reportRole } from './output.ts';
 import type { Leader } from './replication.ts';
 import { appendAsLeader, syncProgress } from './replication.ts';
 import type { RaftState } from './state.ts';
@@ -92,7 +92,7 @@ function setRole(raft: RaftState, role: Role): void {
     raft.heartbeatDue = false;
     raft.uncommittedBytes = 0;
   }
-  giveUpReads(raft);
+  failPendingReads(raft);
   raft.role = role;
-  noticeRole(raft);
+  reportRole(raft);
 }

@@ -2,10 +2,10 @@
 // log.
 import type { NodeId } from '../../base/index.ts';
 import { assert, nextIndex } from '../../base/index.ts';
-import { promiseMatched } from './output.ts';
+import { acknowledgeMatched } from './output.ts';
 import { toProbe } from './progress.ts';
 import type { Leader } from './replication.ts';
-import { commitThrough, isOverruledBy, noticeMembership } from './replication.ts';
+import { commitThrough, conflictsWithCommitted, reportMembership } from './replication.ts';
 import type { RaftState } from './state.ts';
 import type { Input, Message, Progress, SnapshotMeta } from './types.ts';
 
@@ -17,7 +17,7 @@ export function onSnapshot(
   from: NodeId,
   { meta }: Extract<Message, { kind: 'snapshot' }>,
 ): void {
-  if (isOverruledBy(raft, meta)) {
+  if (conflictsWithCommitted(raft, meta)) {
     raft.outbox.notices.push({ kind: 'overruled', by: from });
     return;
   }
@@ -25,15 +25,15 @@ export function onSnapshot(
     // If the log contains the snapshot's last entry, keep the entries that follow it (Raft figure
     // 13, step 6).
     if (raft.log.holds(meta)) commitThrough(raft, meta.index);
-    else install(raft, meta);
+    else installSnapshot(raft, meta);
   }
-  promiseMatched(raft, from, raft.commitIndex);
+  acknowledgeMatched(raft, from, raft.commitIndex);
 }
 
 /**
  * Discards the entire log and resets the indexes and membership to `meta` (Raft figure 13, step 7).
  */
-function install(raft: RaftState, meta: SnapshotMeta): void {
+function installSnapshot(raft: RaftState, meta: SnapshotMeta): void {
   const { log, outbox } = raft;
   const after = nextIndex(meta.index);
   // Saved entries beyond the snapshot must also be removed from disk. The snapshot supersedes a
@@ -50,7 +50,7 @@ function install(raft: RaftState, meta: SnapshotMeta): void {
   raft.appliedIndex = meta.index;
   raft.memberships.length = 0;
   raft.memberships.push({ at: meta.membershipAt, membership: meta.membership });
-  noticeMembership(raft);
+  reportMembership(raft);
 }
 
 /** Records that a local snapshot is durable, and compacts the log up to `compactThrough`. */

@@ -59,7 +59,7 @@ export type Outbox = {
 };
 
 /** A waiter for a read barrier: a local read, or a follower's read requests up to number `n`. */
-export type Reader =
+export type ReadWaiter =
   | { readonly kind: 'local'; readonly ref: number }
   | { readonly kind: 'remote'; readonly from: NodeId; readonly n: number };
 
@@ -70,12 +70,12 @@ export type Reader =
 export type ReadRound = {
   readonly round: number;
   readonly index: LogIndex;
-  readonly readers: readonly Reader[];
+  readonly readers: readonly ReadWaiter[];
 };
 
 export type ReadState = {
   /** Leader: readers waiting for the next round. */
-  joining: Reader[];
+  joining: ReadWaiter[];
   /** Leader: rounds awaiting a quorum, oldest first. */
   rounds: ReadRound[];
   /**
@@ -85,7 +85,7 @@ export type ReadState = {
   /** Follower: local reads waiting for the next request to the leader. */
   waiting: number[];
   /** Follower: requests awaiting a reply, oldest first. */
-  asked: { readonly n: number; readonly refs: readonly number[]; ticks: number }[];
+  requested: { readonly n: number; readonly refs: readonly number[]; ticks: number }[];
   /** The number of the latest request. Numbers are unique across restarts. */
   n: number;
 };
@@ -93,7 +93,7 @@ export type ReadState = {
 /** Schedules a few early campaigns after the link to the leader closes. */
 export type LinkHint = { ticksLeft: number; triesLeft: number };
 
-export type Transfer = { readonly to: NodeId; ticks: number; asked: boolean };
+export type LeadershipTransfer = { readonly to: NodeId; ticks: number; requested: boolean };
 
 export type RaftState = {
   readonly options: RaftOptions;
@@ -143,27 +143,27 @@ export type RaftState = {
   heartbeatDue: boolean;
   /** Leader: bytes appended and not committed. */
   uncommittedBytes: number;
-  transfer: Transfer | null;
+  transfer: LeadershipTransfer | null;
   readonly reads: ReadState;
   /** This node may have acknowledged entries up to this position and then lost them. */
   suspect: Position | null;
   /** See the `skipTerms` input. */
   termsToSkip: number;
   /** Whether the `aloneInDoubt` notice has been emitted. */
-  isAloneTold: boolean;
+  hasReportedAlone: boolean;
   /**
    * The number of pre-vote requests from voters with a less up-to-date log since the last contact
    * with a leader.
    */
   timesSought: number;
   /** See the `toldOfMembership` input. */
-  toldOfMembershipAt: Position | null;
+  reportedMembershipAt: Position | null;
   /** This node's tree has diverged. Its log, term and vote are still valid. */
   isDiverged: boolean;
   readonly outbox: Outbox;
 };
 
-export function newState(options: RaftOptions): RaftState {
+export function createRaftState(options: RaftOptions): RaftState {
   const { snapshot, hardState, entries, suspect } = options;
   const base = { index: snapshot.index, term: snapshot.term, time: snapshot.time };
   const log = new Log(base, entries, options.packedEntries);
@@ -199,29 +199,29 @@ export function newState(options: RaftOptions): RaftState {
     heartbeatDue: false,
     uncommittedBytes: 0,
     transfer: null,
-    reads: newReadState(options),
+    reads: createReadState(options),
     suspect: isSuspect ? suspect : null,
     termsToSkip: 0,
-    isAloneTold: false,
+    hasReportedAlone: false,
     timesSought: 0,
-    toldOfMembershipAt: null,
+    reportedMembershipAt: null,
     isDiverged: false,
-    outbox: newOutbox(log.lastIndex),
+    outbox: createOutbox(log.lastIndex),
   };
 }
 
 /** Each boot numbers its read requests within a separate range of this size. */
 const readsPerBoot = 2 ** 32;
 
-function newReadState(options: RaftOptions): ReadState {
+function createReadState(options: RaftOptions): ReadState {
   // A late reply to a request from before a restart must not match a new request, because its index
   // may be stale.
   const n = options.boot * readsPerBoot;
   assert(Number.isSafeInteger(n + readsPerBoot), 'read request numbers must be safe integers');
-  return { joining: [], rounds: [], round: 0, waiting: [], asked: [], n };
+  return { joining: [], rounds: [], round: 0, waiting: [], requested: [], n };
 }
 
-const newOutbox = (lastIndex: LogIndex): Outbox => ({
+const createOutbox = (lastIndex: LogIndex): Outbox => ({
   hardStateChanged: false,
   snapshot: null,
   truncateFrom: null,
@@ -241,12 +241,12 @@ const newOutbox = (lastIndex: LogIndex): Outbox => ({
  * Returns the effective membership: the latest in the snapshot and log, whether or not it is
  * committed (R10).
  */
-export const effective = (raft: RaftState): MembershipRecord =>
+export const effectiveMembership = (raft: RaftState): MembershipRecord =>
   must(raft.memberships.at(-1), 'there must be an effective membership');
 
 /** Returns the last membership known to be committed. */
 export function committedMembership(raft: RaftState): MembershipRecord {
-  const known = lastThrough(raft, raft.commitIndex);
+  const known = membershipAtIndex(raft, raft.commitIndex);
   // The commit index is lost on restart. But only the last membership can be uncommitted, because a
   // leader appends one only after the previous one commits (R10).
   const before = raft.memberships.at(-2);
@@ -254,7 +254,7 @@ export function committedMembership(raft: RaftState): MembershipRecord {
 }
 
 /** Returns the last membership at or before `index`. */
-export function lastThrough(raft: RaftState, index: LogIndex): MembershipRecord {
+export function membershipAtIndex(raft: RaftState, index: LogIndex): MembershipRecord {
   const { memberships } = raft;
   for (let i = memberships.length - 1; i > 0; i--) {
     const record = memberships[i];
@@ -266,7 +266,7 @@ export function lastThrough(raft: RaftState, index: LogIndex): MembershipRecord 
 /**
  * Returns the position of the last membership that includes this node, or index 0 if there is none.
  */
-export function memberAt(raft: RaftState): Position {
+export function lastOwnMembershipPosition(raft: RaftState): Position {
   for (let i = raft.memberships.length - 1; i >= 0; i--) {
     const record = raft.memberships[i];
     if (record !== undefined && isMember(record.membership, raft.id)) return record.at;
@@ -276,15 +276,15 @@ export function memberAt(raft: RaftState): Position {
 
 /** Returns true if the effective membership is uncommitted or joint. */
 export function isChangePending(raft: RaftState): boolean {
-  const { at, membership } = effective(raft);
+  const { at, membership } = effectiveMembership(raft);
   return at.index > raft.commitIndex || isJoint(membership);
 }
 
 /** Returns true if this node is the leader and has committed an entry in its term. */
-export const isEstablished = (raft: RaftState): boolean =>
+export const isEstablishedLeader = (raft: RaftState): boolean =>
   raft.role.kind === 'leader' && raft.commitIndex >= raft.role.termStart;
 
-export function leaderOf(raft: RaftState): NodeId | null {
+export function getLeader(raft: RaftState): NodeId | null {
   if (raft.role.kind === 'leader') return raft.id;
   return raft.role.kind === 'follower' ? raft.role.leader : null;
 }
@@ -301,8 +301,8 @@ const timesSoughtMin = 3;
  *   old copy of its data directory, a learner or removed node may have more entries than any voter.
  */
 export function mayCampaign(raft: RaftState): boolean {
-  if (raft.isDiverged || isAloneInDoubt(raft)) return false;
-  const { membership } = effective(raft);
+  if (raft.isDiverged || isSoleSuspectVoter(raft)) return false;
+  const { membership } = effectiveMembership(raft);
   return (
     isVoter(membership, raft.id) ||
     raft.timesSought >= timesSoughtMin ||
@@ -314,18 +314,18 @@ export function mayCampaign(raft: RaftState): boolean {
  * Returns true if this node appears to be the only voter but may have lost entries. A lost entry
  * may have added other voters, so the node waits for one of them or for the operator.
  */
-export const isAloneInDoubt = (raft: RaftState): boolean =>
+export const isSoleSuspectVoter = (raft: RaftState): boolean =>
   raft.suspect !== null && isSoleVoter(raft);
 
 export const isSoleVoter = (raft: RaftState): boolean =>
-  isSoleVoterIn(effective(raft).membership, raft.id);
+  isSoleVoterIn(effectiveMembership(raft).membership, raft.id);
 
 /**
  * Returns true if this node would be the only voter after losing its non-durable entries. No peer
  * could then clear a suspect mark, so a power failure must not be able to cause one.
  */
-export const isSoleVoterIfCut = (raft: RaftState): boolean =>
-  isSoleVoterIn(lastThrough(raft, raft.durableIndex).membership, raft.id);
+export const isSoleVoterAfterCrash = (raft: RaftState): boolean =>
+  isSoleVoterIn(membershipAtIndex(raft, raft.durableIndex).membership, raft.id);
 
 const isSoleVoterIn = ({ voters, outgoing }: Membership, id: NodeId): boolean =>
   outgoing === null && voters.length === 1 && voters[0] === id;

@@ -3,8 +3,8 @@
 import type { LogIndex, NodeId } from '../../base/index.ts';
 import { assert, isMember } from '../../base/index.ts';
 import {
-  isAsking,
-  isHeldByLeader,
+  hasLiveLeader,
+  hasMemberIndex,
   onCampaign,
   onLinkClosed,
   onPreVoteReply,
@@ -14,20 +14,20 @@ import {
   onVotePersisted,
   onVoteReply,
   onVoteRequest,
+  replyIfRemoved,
   skipTerms,
-  tellIfRemoved,
   tickElection,
 } from './election.ts';
 import { commandBytes, comparePositions } from './log.ts';
-import { onChangeMembership, settleMembership } from './membership.ts';
-import { notePersisted, refuseRef, reply } from './output.ts';
+import { advanceMembershipChange, onChangeMembership } from './membership.ts';
+import { queueReply, recordPersisted, rejectRequest } from './output.ts';
 import { hasQuorum } from './quorum.ts';
 import {
+  extendReadTimeouts,
   onRead,
   onReadReply,
   onReadRequest,
   onRoundAcknowledged,
-  prolongReads,
   tickReads,
 } from './reads.ts';
 import type { Leader } from './replication.ts';
@@ -44,8 +44,8 @@ import {
 import { becomeFollower, followLeader } from './roles.ts';
 import { onCompacted, onSnapshot, onSnapshotSent, tickSnapshots } from './snapshots.ts';
 import type { RaftState } from './state.ts';
-import { effective } from './state.ts';
-import { onTransfer, settleTransfer, tickTransfer } from './transfer.ts';
+import { effectiveMembership } from './state.ts';
+import { advanceTransfer, onTransfer, tickTransfer } from './transfer.ts';
 import type { Input, Message } from './types.ts';
 
 type InputOf<K extends Input['kind']> = Extract<Input, { kind: K }>;
@@ -53,8 +53,8 @@ type InputOf<K extends Input['kind']> = Extract<Input, { kind: K }>;
 export function step(raft: RaftState, input: Input): void {
   dispatch(raft, input);
   // A commit, an acknowledgement or an election can unblock these, so check after every input.
-  settleMembership(raft);
-  settleTransfer(raft);
+  advanceMembershipChange(raft);
+  advanceTransfer(raft);
 }
 
 function dispatch(raft: RaftState, input: Input): void {
@@ -89,7 +89,7 @@ function dispatch(raft: RaftState, input: Input): void {
       raft.termsToSkip = input.count;
       return;
     case 'toldOfMembership':
-      raft.toldOfMembershipAt = input.at;
+      raft.reportedMembershipAt = input.at;
       return;
     case 'diverged':
       return onDiverged(raft, input.on);
@@ -109,9 +109,9 @@ function tickLeader(raft: RaftState, leader: Leader): void {
   for (const progress of leader.progress.values()) progress.ticksQuiet++;
   // A leader that loses contact with a quorum steps down, so that its clients try another node
   // (thesis 6.2). A new leader has one election timeout to get its first replies.
-  const isHeard = (id: NodeId) =>
+  const isResponsive = (id: NodeId) =>
     id === raft.id || (leader.progress.get(id)?.ticksQuiet ?? Infinity) < electionTimeoutTicks;
-  if (!hasQuorum(effective(raft).membership, isHeard)) {
+  if (!hasQuorum(effectiveMembership(raft).membership, isResponsive)) {
     becomeFollower(raft, raft.term, null);
     return;
   }
@@ -132,7 +132,7 @@ function onLinkProgress(raft: RaftState, { peer, direction }: InputOf<'linkProgr
     // Outbound data does not delay incoming heartbeats, and a leader with a stalled disk still
     // reads its sockets.
     if (direction === 'inbound') raft.ticksQuiet = 0;
-    prolongReads(raft);
+    extendReadTimeouts(raft);
   }
 }
 
@@ -142,21 +142,21 @@ function onPropose(raft: RaftState, input: InputOf<'propose'>): void {
   const { ref, commands, time, onlyInTerm } = input;
   assert(commands.length > 0, 'a proposal must contain a command');
   if (raft.role.kind !== 'leader')
-    return refuseRef(raft, ref, 'notLeader', 'this node is not the leader');
+    return rejectRequest(raft, ref, 'notLeader', 'this node is not the leader');
   if (onlyInTerm !== null && onlyInTerm !== raft.term) {
     // A forwarded proposal is valid for one term only, because that term's leader may already have
     // appended it.
-    return refuseRef(raft, ref, 'notLeader', `the proposal was meant for term ${onlyInTerm}`);
+    return rejectRequest(raft, ref, 'notLeader', `the proposal was meant for term ${onlyInTerm}`);
   }
   if (raft.transfer !== null) {
-    return refuseRef(raft, ref, 'transferring', 'a leadership transfer is in progress');
+    return rejectRequest(raft, ref, 'transferring', 'a leadership transfer is in progress');
   }
   let bytes = 0;
   for (const command of commands) bytes += commandBytes(command);
   const { uncommittedBytesMax } = raft.options;
   // Always accept a batch when nothing is uncommitted, or a large batch could never be written.
   if (raft.uncommittedBytes > 0 && raft.uncommittedBytes + bytes > uncommittedBytesMax) {
-    return refuseRef(
+    return rejectRequest(
       raft,
       ref,
       'overloaded',
@@ -175,8 +175,8 @@ function onPropose(raft: RaftState, input: InputOf<'propose'>): void {
 }
 
 function onPersisted(raft: RaftState, input: InputOf<'persisted'>): void {
-  if (!notePersisted(raft, input.through)) return;
-  clearSuspicion(raft);
+  if (!recordPersisted(raft, input.through)) return;
+  clearSuspectIfRecovered(raft);
   onVotePersisted(raft);
   if (raft.role.kind === 'leader') commitByCounting(raft, raft.role);
 }
@@ -185,7 +185,7 @@ function onPersisted(raft: RaftState, input: InputOf<'persisted'>): void {
  * Clears the suspect mark once the lost entries are durable again or superseded by a later leader's
  * log.
  */
-function clearSuspicion(raft: RaftState): void {
+function clearSuspectIfRecovered(raft: RaftState): void {
   const { suspect, log, durableIndex } = raft;
   const term = log.termAt(durableIndex);
   if (suspect === null || term === null) return;
@@ -205,8 +205,8 @@ function onApplied(raft: RaftState, through: LogIndex): void {
  */
 function onDiverged(raft: RaftState, on: boolean): void {
   raft.isDiverged = on;
-  const isAskingForVotes = raft.role.kind === 'preCandidate' || raft.role.kind === 'candidate';
-  if (on && isAskingForVotes) becomeFollower(raft, raft.term, null);
+  const isCampaigning = raft.role.kind === 'preCandidate' || raft.role.kind === 'candidate';
+  if (on && isCampaigning) becomeFollower(raft, raft.term, null);
 }
 
 // --- messages -------------------------------------------------------------------------------------
@@ -214,11 +214,11 @@ function onDiverged(raft: RaftState, on: boolean): void {
 function onMessage(raft: RaftState, input: InputOf<'message'>): void {
   const { from, message } = input;
   if (from === raft.id) return;
-  if (isAsking(message) && tellIfRemoved(raft, from, message)) return;
+  if (hasMemberIndex(message) && replyIfRemoved(raft, from, message)) return;
   if (message.kind === 'preVoteRequest' || message.kind === 'voteRequest') skipTerms(raft);
   if (message.term > raft.term) onLaterTerm(raft, from, message);
-  if (message.term < raft.term && answersLate(raft, from, message)) return;
-  handle(raft, input);
+  if (message.term < raft.term && handleStaleTerm(raft, from, message)) return;
+  handleMessage(raft, input);
 }
 
 /**
@@ -233,7 +233,7 @@ function onLaterTerm(raft: RaftState, from: NodeId, m: Message): void {
       return becomeFollower(raft, m.term, from);
     case 'voteRequest':
       // Ignore a candidate's term while the current leader is live (thesis 4.2.3).
-      if (m.transfer || !isHeldByLeader(raft, from)) becomeFollower(raft, m.term, null);
+      if (m.transfer || !hasLiveLeader(raft, from)) becomeFollower(raft, m.term, null);
       return;
     case 'preVoteReply':
       // A granted pre-vote echoes the proposed term. Only a rejection carries the sender's real
@@ -259,27 +259,27 @@ function onLaterTerm(raft: RaftState, from: NodeId, m: Message): void {
  * Adopts the term only from a member, so that a removed node cannot depose the leader (etcd#9333).
  */
 function followIfMember(raft: RaftState, from: NodeId, term: Message['term']): void {
-  if (isMember(effective(raft).membership, from)) becomeFollower(raft, term, null);
+  if (isMember(effectiveMembership(raft).membership, from)) becomeFollower(raft, term, null);
 }
 
 /**
  * Handles a message from an earlier term: reply false if term < currentTerm (Raft 5.1). Returns
  * true if it needs no further handling.
  */
-function answersLate(raft: RaftState, from: NodeId, m: Message): boolean {
+function handleStaleTerm(raft: RaftState, from: NodeId, m: Message): boolean {
   const { term } = raft;
   switch (m.kind) {
     case 'appendRequest':
     case 'snapshot':
       // Send the stale leader the current term. Otherwise a node whose term has run ahead would
       // reject every leader without any of them finding out.
-      reply(raft, from, { kind: 'appendReply', term, matched: 0 as LogIndex });
+      queueReply(raft, from, { kind: 'appendReply', term, matched: 0 as LogIndex });
       return true;
     case 'heartbeat':
-      reply(raft, from, { kind: 'heartbeatReply', term, round: 0 });
+      queueReply(raft, from, { kind: 'heartbeatReply', term, round: 0 });
       return true;
     case 'voteRequest':
-      reply(raft, from, { kind: 'voteReply', term, granted: false, doubt: null });
+      queueReply(raft, from, { kind: 'voteReply', term, granted: false, doubt: null });
       return true;
     // The handlers of these messages check the term themselves or do not depend on it.
     case 'preVoteRequest':
@@ -298,10 +298,10 @@ function answersLate(raft: RaftState, from: NodeId, m: Message): boolean {
   }
 }
 
-function handle(raft: RaftState, { from, boot, message }: InputOf<'message'>): void {
+function handleMessage(raft: RaftState, { from, boot, message }: InputOf<'message'>): void {
   // Most messages are ignored unless they belong to the current term. The exceptions change neither
   // term nor vote.
-  const isOurs = message.term === raft.term;
+  const isCurrentTerm = message.term === raft.term;
   switch (message.kind) {
     case 'preVoteRequest':
       return onPreVoteRequest(raft, from, message);
@@ -316,22 +316,22 @@ function handle(raft: RaftState, { from, boot, message }: InputOf<'message'>): v
     case 'removed':
       return onRemoved(raft, from, message);
     case 'voteRequest':
-      if (isOurs) onVoteRequest(raft, from, message);
+      if (isCurrentTerm) onVoteRequest(raft, from, message);
       return;
     case 'voteReply':
-      if (isOurs) onVoteReply(raft, from, message);
+      if (isCurrentTerm) onVoteReply(raft, from, message);
       return;
     case 'timeoutNow':
-      if (isOurs) onTimeoutNow(raft, from, message);
+      if (isCurrentTerm) onTimeoutNow(raft, from, message);
       return;
     case 'appendReply':
-      if (isOurs) onAppendReply(raft, { from, boot }, message);
+      if (isCurrentTerm) onAppendReply(raft, { from, boot }, message);
       return;
     case 'appendRefusal':
-      if (isOurs) onAppendRefusal(raft, { from, boot }, message);
+      if (isCurrentTerm) onAppendRefusal(raft, { from, boot }, message);
       return;
     case 'heartbeatReply':
-      if (!isOurs) return;
+      if (!isCurrentTerm) return;
       onHeartbeatReply(raft, { from, boot });
       onRoundAcknowledged(raft, { from, boot }, message);
       return;

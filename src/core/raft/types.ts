@@ -322,7 +322,7 @@ export type Notice =
   /**
    * A peer claims that this node was removed. Confirm this with another node before acting on it.
    */
-  | { readonly kind: 'toldRemoved'; readonly by: NodeId; readonly membershipAt: Position }
+  | { readonly kind: 'onRemovalNotice'; readonly by: NodeId; readonly membershipAt: Position }
   /**
    * This node became leader with a log that ends at `after`, and abandoned the lost entries up to
    * `through`. If `neverHeld` is true, a quorum never stored them, so no acknowledged write is

@@ -7,40 +7,40 @@
 // with a reason and never throws.
 export type { Instance, InstanceState } from './instance.ts';
 export {
-  instanceAddress,
-  instanceText,
+  defaultWeight,
+  formatInstance,
+  normaliseInstanceAddress,
   parseInstance,
   parseWeight,
-  usualWeight,
   weightMax,
 } from './instance.ts';
-export { ipBytes, ipText } from './ip.ts';
+export { formatIp, parseIp } from './ip.ts';
 export type { ListedState } from './listed.ts';
-export { listedJson, listedState, readListed } from './listed.ts';
-export type { ServicePlace } from './names.ts';
+export { listedFromJson, listedState, listedToJson } from './listed.ts';
+export type { ServicePath } from './names.ts';
 export {
+  checkServiceName,
   coversWeights,
   instanceFile,
   isWeightPath,
-  nameLike,
-  placeOf,
-  serviceFolder,
-  servicesFolder,
+  parseServicePath,
+  serviceDirectory,
+  servicesDirectory,
+  toServiceName,
   weightFile,
-  whyNoName,
 } from './names.ts';
 export type { HostRoutes, Route } from './routes.ts';
 export {
   anyHost,
+  formatRoutes,
+  matchRoute,
+  normaliseRouteHost,
+  normaliseRoutePath,
   parseRouteFile,
   parseRoutes,
   routeFile,
-  routeHost,
-  routeIn,
-  routePath,
   routePrefix,
-  routesFolder,
-  routesText,
+  routesDirectory,
   serviceOfHost,
 } from './routes.ts';
 export type { Endpoint, ListedInstance, ServiceFile } from './table.ts';

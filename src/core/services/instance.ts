@@ -3,11 +3,11 @@ import {
   isRecord,
   isTooDeep,
   limits,
-  shown,
   tooDeep,
-  trimmed,
+  trimBlanks,
+  truncateForMessage,
 } from '../../base/index.ts';
-import { ipBytes, ipText } from './ip.ts';
+import { formatIp, parseIp } from './ip.ts';
 
 /** A `draining` instance accepts no new requests and is about to stop. */
 export type InstanceState = 'passing' | 'failing' | 'draining';
@@ -47,7 +47,7 @@ export function parseInstance(body: Uint8Array): Instance | string {
   if (isTooDeep(text)) return tooDeep;
   let json: unknown;
   try {
-    json = JSON.parse(trimmed(text));
+    json = JSON.parse(trimBlanks(text));
   } catch {
     return 'it is not valid JSON, such as {"address":"10.0.0.5:8080"}';
   }
@@ -55,7 +55,7 @@ export function parseInstance(body: Uint8Array): Instance | string {
 }
 
 /** Serialises an instance, omitting fields that have their default values. */
-export function instanceText(instance: Instance): string {
+export function formatInstance(instance: Instance): string {
   const { address, isSingle, isStatic, lengthMs, meta, ports, reason, state, tags, version } =
     instance;
   return JSON.stringify({
@@ -73,41 +73,45 @@ export function instanceText(instance: Instance): string {
 }
 
 /** Returns `text` as canonical IP:PORT, or `null` if it is invalid. */
-export function instanceAddress(text: string): string | null {
-  const [, six, four, digits] = /^(?:\[([^\]]*)\]|([^:]*)):([0-9]{1,5})$/.exec(trimmed(text)) ?? [];
-  const ip = ipBytes(six ?? four ?? '');
+export function normaliseInstanceAddress(text: string): string | null {
+  const [, six, four, digits] =
+    /^(?:\[([^\]]*)\]|([^:]*)):([0-9]{1,5})$/.exec(trimBlanks(text)) ?? [];
+  const ip = parseIp(six ?? four ?? '');
   const port = Number(digits);
   if (ip === null || !isPort(port)) return null;
-  return ip.length === 4 ? `${ipText(ip)}:${port}` : `[${ipText(ip)}]:${port}`;
+  return ip.length === 4 ? `${formatIp(ip)}:${port}` : `[${formatIp(ip)}]:${port}`;
 }
 
 const isPort = (value: unknown): value is number =>
   Number.isInteger(value) && Number(value) > 0 && Number(value) <= 65_535;
-const isText = (value: unknown): value is string => typeof value === 'string';
-const isOneWay = (value: unknown): value is boolean => typeof value === 'boolean';
+const isString = (value: unknown): value is string => typeof value === 'string';
+const isBoolean = (value: unknown): value is boolean => typeof value === 'boolean';
 
 /** For each field, a validator and a description of the expected value. */
 const fields: Readonly<Record<string, readonly [(value: unknown) => boolean, string]>> = {
-  address: [isText, 'a string, such as "10.0.0.5:8080"'],
+  address: [isString, 'a string, such as "10.0.0.5:8080"'],
   ports: [
     (value) => isRecord(value) && Object.values(value).every(isPort),
     'an object of named ports, such as {"metrics":9090}',
   ],
-  tags: [(value) => Array.isArray(value) && value.every(isText), 'a list of strings'],
-  version: [isText, 'a string'],
-  meta: [(value) => isRecord(value) && Object.values(value).every(isText), 'an object of strings'],
-  state: [(value) => isText(value) && states.includes(value), `one of ${states.join(', ')}`],
-  reason: [isText, 'a string'],
-  static: [isOneWay, 'true or false'],
-  single: [isOneWay, 'true or false'],
+  tags: [(value) => Array.isArray(value) && value.every(isString), 'a list of strings'],
+  version: [isString, 'a string'],
+  meta: [
+    (value) => isRecord(value) && Object.values(value).every(isString),
+    'an object of strings',
+  ],
+  state: [(value) => isString(value) && states.includes(value), `one of ${states.join(', ')}`],
+  reason: [isString, 'a string'],
+  static: [isBoolean, 'true or false'],
+  single: [isBoolean, 'true or false'],
   lengthMs: [(value) => Number.isInteger(value) && Number(value) > 0, 'a positive integer'],
 };
 
 function readInstance(json: unknown): Instance | string {
   if (!isRecord(json)) return 'it is not a JSON object, such as {"address":"10.0.0.5:8080"}';
   // Ignore unknown fields, which may come from a later release.
-  for (const [name, [isRight, wanted]] of Object.entries(fields)) {
-    if (json[name] !== undefined && !isRight(json[name])) return `"${name}" must be ${wanted}`;
+  for (const [name, [isValid, expected]] of Object.entries(fields)) {
+    if (json[name] !== undefined && !isValid(json[name])) return `"${name}" must be ${expected}`;
   }
   const { address: given, ...rest } = json as Partial<Instance> & {
     readonly static?: boolean;
@@ -115,9 +119,9 @@ function readInstance(json: unknown): Instance | string {
   };
   if (given === undefined)
     return '"address" is missing; expected for example {"address":"10.0.0.5:8080"}';
-  const address = instanceAddress(given);
+  const address = normaliseInstanceAddress(given);
   if (address === null) {
-    return `"address" must be an IP address and a port, such as "10.0.0.5:8080", not ${JSON.stringify(shown(given))}`;
+    return `"address" must be an IP address and a port, such as "10.0.0.5:8080", not ${JSON.stringify(truncateForMessage(given))}`;
   }
   return {
     address,
@@ -138,9 +142,9 @@ function readInstance(json: unknown): Instance | string {
  * `null` if it is invalid.
  */
 export function parseWeight(body: Uint8Array): number | null {
-  const text = trimmed(decodeText(body) ?? '');
+  const text = trimBlanks(decodeText(body) ?? '');
   return /^[0-9]{1,4}$/.test(text) && Number(text) <= weightMax ? Number(text) : null;
 }
 export const weightMax = 1000;
 /** The weight of an instance without a weight file. */
-export const usualWeight = 100;
+export const defaultWeight = 100;

@@ -1,38 +1,38 @@
 import { utf8 } from '../../base/index.ts';
-import { type InstanceState, instanceText, parseInstance } from './instance.ts';
+import { formatInstance, type InstanceState, parseInstance } from './instance.ts';
 import type { ListedInstance } from './table.ts';
 
 /**
  * Converts a listed instance to JSON. `instance` has the same form as its file, without default
  * values.
  */
-export const listedJson = ({
+export const listedToJson = ({
   id,
   instance,
   isGone,
   sinceMs,
   trouble,
   weight,
-  weightTrouble,
+  weightError,
 }: ListedInstance) => ({
   id,
-  instance: instance === null ? null : (JSON.parse(instanceText(instance)) as unknown),
+  instance: instance === null ? null : (JSON.parse(formatInstance(instance)) as unknown),
   weight,
-  ...(weightTrouble !== undefined && { weightTrouble }),
+  ...(weightError !== undefined && { weightError }),
   sinceMs,
   trouble,
   gone: isGone,
 });
 
 /** The inverse of `listedToJson`. An invalid instance becomes `null`. */
-export function readListed(json: ReturnType<typeof listedJson>): ListedInstance {
-  const { gone, id, instance: its, sinceMs, trouble, weight, weightTrouble } = json;
-  const instance = parseInstance(utf8(JSON.stringify(its)));
+export function listedFromJson(json: ReturnType<typeof listedToJson>): ListedInstance {
+  const { gone, id, instance: encoded, sinceMs, trouble, weight, weightError } = json;
+  const instance = parseInstance(utf8(JSON.stringify(encoded)));
   return {
     id,
     instance: typeof instance === 'string' ? null : instance,
     weight,
-    ...(weightTrouble !== undefined && { weightTrouble }),
+    ...(weightError !== undefined && { weightError }),
     sinceMs,
     trouble,
     isGone: gone,

@@ -1,22 +1,22 @@
-import { childOf, type Glob, nameOf, type Path, parentOf, path } from '../paths/index.ts';
+import { baseName, type Glob, joinPath, type Path, parentPath, path } from '../paths/index.ts';
 
 /**
  * /service/NAME/INSTANCE describes an instance, and /service/NAME/INSTANCE.weight holds the weight
  * set by an operator.
  */
-export const servicesFolder: Path = path('/service');
-const weightEnding = '.weight';
+export const servicesDirectory: Path = path('/service');
+const weightSuffix = '.weight';
 
 /**
  * Validates a service or instance name, which must be a DNS label. Returns a human-readable reason,
  * or `null` if it is valid.
  */
-export function whyNoName(name: string): string | null {
+export function checkServiceName(name: string): string | null {
   if (name === '') return 'it is empty';
   if (name.length > 63)
     return `it has ${name.length} characters, but a DNS label allows at most 63`;
   if (!/^[a-z0-9-]+$/.test(name)) {
-    const like = nameLike(name);
+    const like = toServiceName(name);
     return `it may contain only a-z, 0-9 and "-"${like && `, as in "${like}"`}`;
   }
   return /^-|-$/.test(name) ? 'it may not begin or end with "-"' : null;
@@ -25,7 +25,7 @@ export function whyNoName(name: string): string | null {
 /**
  * Derives a valid name from arbitrary text. Returns an empty string if no usable characters remain.
  */
-export const nameLike = (text: string): string =>
+export const toServiceName = (text: string): string =>
   text
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, '-')
@@ -34,11 +34,11 @@ export const nameLike = (text: string): string =>
     .replace(/-$/, '');
 
 /** These three functions require validated names. */
-export const serviceFolder = (service: string): Path => childOf(servicesFolder, service);
+export const serviceDirectory = (service: string): Path => joinPath(servicesDirectory, service);
 export const instanceFile = (service: string, id: string): Path =>
-  childOf(serviceFolder(service), id);
+  joinPath(serviceDirectory(service), id);
 export const weightFile = (service: string, id: string): Path =>
-  childOf(serviceFolder(service), id + weightEnding);
+  joinPath(serviceDirectory(service), id + weightSuffix);
 
 /**
  * Returns true if `file` is a weight file, or is below a directory that occupies a weight file's
@@ -48,7 +48,7 @@ export const isWeightPath = (file: Path): boolean =>
   /^\/service\/[^/]+\/[^/]*\.weight(?:\/|$)/.test(file);
 
 /** The weight of a service that cannot exist. Only a pattern for the weights of all services matches it. */
-const anyWeight = path(`/service/_/_${weightEnding}`);
+const anyWeight = path(`/service/_/_${weightSuffix}`);
 
 /**
  * Returns true if a write permission extends to the weight files that it matches. A weight
@@ -56,21 +56,21 @@ const anyWeight = path(`/service/_/_${weightEnding}`);
  * all services.
  */
 export const coversWeights = (permission: Glob): boolean =>
-  permission.text.endsWith(weightEnding) || permission.matches(anyWeight);
+  permission.text.endsWith(weightSuffix) || permission.matches(anyWeight);
 
 /** The parsed path of a file below /service. */
-export type ServicePlace = {
+export type ServicePath = {
   readonly service: string;
   readonly id: string;
   readonly isWeight: boolean;
 };
 
 /** Returns `null` unless the path has the form /service/NAME/FILE. The names are not validated. */
-export function placeOf(file: Path): ServicePlace | null {
-  const folder = parentOf(file);
-  if (folder === null || parentOf(folder) !== servicesFolder) return null;
-  const name = nameOf(file);
-  const isWeight = name.endsWith(weightEnding);
-  const id = isWeight ? name.slice(0, -weightEnding.length) : name;
-  return { service: nameOf(folder), id, isWeight };
+export function parseServicePath(file: Path): ServicePath | null {
+  const directory = parentPath(file);
+  if (directory === null || parentPath(directory) !== servicesDirectory) return null;
+  const name = baseName(file);
+  const isWeight = name.endsWith(weightSuffix);
+  const id = isWeight ? name.slice(0, -weightSuffix.length) : name;
+  return { service: baseName(directory), id, isWeight };
 }

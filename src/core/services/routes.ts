@@ -3,12 +3,12 @@ import {
   isRecord,
   isTooDeep,
   limits,
-  shown,
   tooDeep,
-  trimmed,
+  trimBlanks,
+  truncateForMessage,
 } from '../../base/index.ts';
-import { childOf, type Path, path } from '../paths/index.ts';
-import { whyNoName } from './names.ts';
+import { joinPath, type Path, path } from '../paths/index.ts';
+import { checkServiceName } from './names.ts';
 
 /** The target of a route: a service, optionally restricted to the instances with a tag. */
 export type Route = { readonly service: string; readonly tag: string | null };
@@ -20,14 +20,14 @@ export type HostRoutes = ReadonlyMap<string, Route>;
  * /route/HOST holds a host's routes as JSON: `{"/":"web","/api":{"service":"api","tag":"blue"}}`.
  * The host `-` is the default for hosts without a file.
  */
-export const routesFolder: Path = path('/route');
+export const routesDirectory: Path = path('/route');
 export const anyHost = '-';
 /** `host` must already be validated. */
-export const routeFile = (host: string): Path => childOf(routesFolder, host);
+export const routeFile = (host: string): Path => joinPath(routesDirectory, host);
 
 /** Normalises a host name for routing, removing any port. Returns `null` if it is invalid. */
-export function routeHost(text: string): string | null {
-  const host = trimmed(text)
+export function normaliseRouteHost(text: string): string | null {
+  const host = trimBlanks(text)
     .toLowerCase()
     .replace(/:[0-9]*$/, '')
     .replace(/\.$/, '');
@@ -40,9 +40,9 @@ export function routeHost(text: string): string | null {
  * domain `doozer`, for `web.service.doozer`.
  */
 export function serviceOfHost(host: string, domain: string): string | null {
-  const ending = ['.localhost', `.service.${domain}`].find((each) => host.endsWith(each));
-  const name = ending === undefined ? '' : host.slice(0, -ending.length);
-  return whyNoName(name) === null ? name : null;
+  const suffix = ['.localhost', `.service.${domain}`].find((each) => host.endsWith(each));
+  const name = suffix === undefined ? '' : host.slice(0, -suffix.length);
+  return checkServiceName(name) === null ? name : null;
 }
 
 /**
@@ -50,7 +50,7 @@ export function serviceOfHost(host: string, domain: string): string | null {
  * becomes `a` and `//` becomes `/`. Returns `null` if it has `.` or `..` segments, which only some
  * servers resolve.
  */
-export function routePath(target: string): string | null {
+export function normaliseRoutePath(target: string): string | null {
   const [path = ''] = /^[^?]*/.exec(target) ?? [];
   if (/^(?:\/[\w~-][\w.~-]*)*\/?$/.test(path)) return path;
   const read = path
@@ -73,7 +73,7 @@ export function parseRoutes(body: Uint8Array): HostRoutes | string {
   if (isTooDeep(text)) return tooDeep;
   let json: unknown;
   try {
-    json = JSON.parse(trimmed(text));
+    json = JSON.parse(trimBlanks(text));
   } catch {
     return 'it is not valid JSON, such as {"/":"web"}';
   }
@@ -84,15 +84,15 @@ export function parseRoutes(body: Uint8Array): HostRoutes | string {
   for (const [prefix, to] of Object.entries(json)) {
     const path = routePrefix(prefix);
     if (path === null) {
-      return `${JSON.stringify(shown(prefix))} is not a valid path: expected one like "/api", without "?", "#", or "." and ".." segments`;
+      return `${JSON.stringify(truncateForMessage(prefix))} is not a valid path: expected one like "/api", without "?", "#", or "." and ".." segments`;
     }
     const { service, tag = null } = isRecord(to) ? to : { service: to };
     if (typeof service !== 'string' || (tag !== null && typeof tag !== 'string')) {
-      return `${JSON.stringify(shown(prefix))} must map to a service, such as "web" or {"service":"web","tag":"blue"}`;
+      return `${JSON.stringify(truncateForMessage(prefix))} must map to a service, such as "web" or {"service":"web","tag":"blue"}`;
     }
-    const why = whyNoName(service);
-    if (why !== null)
-      return `${JSON.stringify(shown(service))} is not a valid service name: ${why}`;
+    const reason = checkServiceName(service);
+    if (reason !== null)
+      return `${JSON.stringify(truncateForMessage(service))} is not a valid service name: ${reason}`;
     routes.set(path, { service, tag });
   }
   return routes;
@@ -104,9 +104,9 @@ export const parseRouteFile = (host: string, body: Uint8Array): HostRoutes | str
 
 /** Normalises a user-supplied route prefix. Returns `null` if it is invalid. */
 export const routePrefix = (text: string): string | null =>
-  text.startsWith('/') && !/[?#\s]|\p{Surrogate}/u.test(text) ? routePath(text) : null;
+  text.startsWith('/') && !/[?#\s]|\p{Surrogate}/u.test(text) ? normaliseRoutePath(text) : null;
 
-export const routesText = (routes: HostRoutes): string =>
+export const formatRoutes = (routes: HostRoutes): string =>
   JSON.stringify(
     Object.fromEntries(
       [...routes].map(([prefix, { service, tag }]) => [
@@ -120,13 +120,13 @@ export const routesText = (routes: HostRoutes): string =>
  * Returns the route with the longest prefix of `path`, which must be normalised. Prefixes match
  * whole segments, so `/api` matches `/api/x` but not `/apix`.
  */
-export function routeIn(routes: HostRoutes, path: string): Route | null {
+export function matchRoute(routes: HostRoutes, path: string): Route | null {
   let best = '';
   for (const prefix of routes.keys()) {
-    const isOver =
+    const isMatch =
       path.startsWith(prefix) &&
       (prefix.endsWith('/') || path.length === prefix.length || path[prefix.length] === '/');
-    if (isOver && prefix.length > best.length) best = prefix;
+    if (isMatch && prefix.length > best.length) best = prefix;
   }
   return routes.get(best) ?? null;
 }

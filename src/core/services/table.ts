@@ -1,14 +1,14 @@
 import { type InternalErrors, limits, sameBytes } from '../../base/index.ts';
 import { parsePath } from '../paths/index.ts';
 import {
+  defaultWeight,
   type Instance,
   type InstanceState,
   parseInstance,
   parseWeight,
-  usualWeight,
   weightMax,
 } from './instance.ts';
-import { placeOf, whyNoName } from './names.ts';
+import { checkServiceName, parseServicePath } from './names.ts';
 
 /** A file below /service, from a walk, a watch or a table saved on disk. */
 export type ServiceFile = {
@@ -29,7 +29,7 @@ export type ListedInstance = {
   readonly trouble: string | null;
   readonly weight: number;
   /** The reason why its weight file is ignored. Absent if that file is valid or missing. */
-  readonly weightTrouble?: string;
+  readonly weightError?: string;
   /** The time of the last change, in Unix milliseconds. */
   readonly sinceMs: number | null;
   /**
@@ -52,7 +52,7 @@ export type Endpoint = Pick<
   readonly weight: number;
 };
 
-type Entry = {
+type InstanceEntry = {
   readonly file: ServiceFile;
   readonly instance: Instance | null;
   readonly trouble: string | null;
@@ -61,13 +61,16 @@ type Entry = {
 };
 
 /** `endpoints` is the passing subset of `usable`, or all of `usable` if none is passing. */
-type Answer = { readonly usable: readonly Endpoint[]; readonly endpoints: readonly Endpoint[] };
+type EndpointSet = {
+  readonly usable: readonly Endpoint[];
+  readonly endpoints: readonly Endpoint[];
+};
 
-type Service = {
-  readonly entries: Map<string, Entry>;
+type ServiceRecord = {
+  readonly entries: Map<string, InstanceEntry>;
   readonly weights: Map<string, ServiceFile>;
   /** Cached endpoints by tag. They are valid until `answerUntilMs`, unless a file changes. */
-  readonly answers: Map<string | null, Answer>;
+  readonly answers: Map<string | null, EndpointSet>;
   answerUntilMs: number;
 };
 
@@ -82,7 +85,7 @@ const never = Number.POSITIVE_INFINITY;
  * remains a fallback for one more lease length, while there are no others.
  */
 export class ServiceTable {
-  readonly #services = new Map<string, Service>();
+  readonly #services = new Map<string, ServiceRecord>();
   readonly #errors: Pick<InternalErrors, 'report'> | null;
   #files = 0;
 
@@ -109,14 +112,14 @@ export class ServiceTable {
    */
   replace(files: Iterable<ServiceFile>, nowMs: number): Set<string> {
     const changed = new Set<string>();
-    const there = new Set<string>();
+    const present = new Set<string>();
     for (const file of files) {
-      there.add(file.path);
+      present.add(file.path);
       const service = this.set(file);
       if (service !== null) changed.add(service);
     }
     for (const { path } of [...this.files()]) {
-      const service = there.has(path) ? null : this.delete(path, nowMs);
+      const service = present.has(path) ? null : this.delete(path, nowMs);
       if (service !== null) changed.add(service);
     }
     return changed;
@@ -124,14 +127,14 @@ export class ServiceTable {
 
   /** Adds or updates a file. @returns the service whose endpoints may have changed, or `null`. */
   set(given: ServiceFile): string | null {
-    const file = bounded(given);
+    const file = truncateOversized(given);
     const path = parsePath(file.path);
-    const place = path === null ? null : placeOf(path);
-    if (place === null) return null;
-    const { id, isWeight, service: name } = place;
+    const parsed = path === null ? null : parseServicePath(path);
+    if (parsed === null) return null;
+    const { id, isWeight, service: name } = parsed;
     const service = this.#services.get(name) ?? newService();
     const known = isWeight ? undefined : service.entries.get(id);
-    if (known !== undefined && known.goneAtMs === null && saysTheSame(known.file, file)) {
+    if (known !== undefined && known.goneAtMs === null && isUnchanged(known.file, file)) {
       // After an outage all files are delivered again, and almost all are unchanged.
       service.entries.set(id, { ...known, file });
       return null;
@@ -148,9 +151,13 @@ export class ServiceTable {
     return name;
   }
 
-  #parse(service: string, id: string, file: ServiceFile): Pick<Entry, 'instance' | 'trouble'> {
+  #parse(
+    service: string,
+    id: string,
+    file: ServiceFile,
+  ): Pick<InstanceEntry, 'instance' | 'trouble'> {
     try {
-      return judged(service, id, file);
+      return validateInstance(service, id, file);
     } catch (error) {
       this.#errors?.report('file', error, file.path);
       return { instance: null, trouble: 'an internal error occurred while reading it' };
@@ -160,10 +167,10 @@ export class ServiceTable {
   /** Deletes a file. Returns the same as `set`. */
   delete(file: string, nowMs: number): string | null {
     const path = parsePath(file);
-    const place = path === null ? null : placeOf(path);
-    const service = this.#services.get(place?.service ?? '');
-    if (place === null || service === undefined) return null;
-    const { id, isWeight, service: name } = place;
+    const parsed = path === null ? null : parseServicePath(path);
+    const service = this.#services.get(parsed?.service ?? '');
+    if (parsed === null || service === undefined) return null;
+    const { id, isWeight, service: name } = parsed;
     const entry = isWeight ? undefined : service.entries.get(id);
     if (entry?.goneAtMs !== undefined && entry.goneAtMs !== null) return null;
     if (entry !== undefined && mayLinger(entry)) entry.goneAtMs = nowMs;
@@ -202,7 +209,7 @@ export class ServiceTable {
    * With `tag`, only instances with that tag are considered.
    */
   endpoints(name: string, nowMs: number, tag: string | null = null): readonly Endpoint[] | null {
-    return this.#answer(name, nowMs, tag)?.endpoints ?? null;
+    return this.#resolve(name, nowMs, tag)?.endpoints ?? null;
   }
 
   /**
@@ -210,17 +217,17 @@ export class ServiceTable {
    * unresponsive.
    */
   usable(name: string, nowMs: number, tag: string | null): readonly Endpoint[] | null {
-    return this.#answer(name, nowMs, tag)?.usable ?? null;
+    return this.#resolve(name, nowMs, tag)?.usable ?? null;
   }
 
-  #answer(name: string, nowMs: number, tag: string | null): Answer | null {
+  #resolve(name: string, nowMs: number, tag: string | null): EndpointSet | null {
     const service = this.#services.get(name);
     if (service === undefined) return null;
     const { answers, entries } = service;
-    if (answers.size === 0 || nowMs >= service.answerUntilMs) this.#lapse(service, nowMs);
+    if (answers.size === 0 || nowMs >= service.answerUntilMs) this.#evictExpired(service, nowMs);
     this.#dropEmpty(name, service);
     if (entries.size === 0) return null;
-    const answer = answers.get(tag) ?? answerOf(service, tag);
+    const answer = answers.get(tag) ?? computeEndpoints(service, tag);
     answers.set(tag, answer);
     return answer;
   }
@@ -238,15 +245,15 @@ export class ServiceTable {
         id,
         instance,
         trouble,
-        weight: weightOf(weights.get(id)),
-        ...weightTroubleOf(weights.get(id)),
+        weight: getWeight(weights.get(id)),
+        ...getWeightError(weights.get(id)),
         sinceMs: file.atMs,
         isGone: goneAtMs !== null,
       }))
       .sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
-  #lapse(service: Service, nowMs: number): void {
+  #evictExpired(service: ServiceRecord, nowMs: number): void {
     const { answers, entries } = service;
     let untilMs = never;
     for (const [id, { goneAtMs, instance }] of entries) {
@@ -262,69 +269,71 @@ export class ServiceTable {
     service.answerUntilMs = untilMs;
   }
 
-  #dropEmpty(name: string, { entries, weights }: Service): void {
+  #dropEmpty(name: string, { entries, weights }: ServiceRecord): void {
     if (entries.size + weights.size === 0) this.#services.delete(name);
   }
 }
 
-const saysTheSame = (a: ServiceFile, b: ServiceFile): boolean =>
+const isUnchanged = (a: ServiceFile, b: ServiceFile): boolean =>
   (a.lease === 0) === (b.lease === 0) && sameBytes(a.body, b.body);
 
 /** Truncates an oversized file, keeping just enough for it to be rejected. */
-const bounded = (file: ServiceFile): ServiceFile =>
+const truncateOversized = (file: ServiceFile): ServiceFile =>
   file.body.length > limits.serviceFileBytesMax
     ? { ...file, body: file.body.slice(0, limits.serviceFileBytesMax + 1) }
     : file;
 
-const newService = (): Service => ({
+const newService = (): ServiceRecord => ({
   entries: new Map(),
   weights: new Map(),
   answers: new Map(),
   answerUntilMs: never,
 });
 
-function judged(
+function validateInstance(
   service: string,
   id: string,
   file: ServiceFile,
-): Pick<Entry, 'instance' | 'trouble'> {
+): Pick<InstanceEntry, 'instance' | 'trouble'> {
   for (const name of [service, id]) {
-    const why = whyNoName(name);
-    if (why !== null) return { instance: null, trouble: `"${name}" is not a valid name: ${why}` };
+    const reason = checkServiceName(name);
+    if (reason !== null)
+      return { instance: null, trouble: `"${name}" is not a valid name: ${reason}` };
   }
   const instance = parseInstance(file.body);
   if (typeof instance === 'string') return { instance: null, trouble: instance };
   // A plain write detaches a file from its lease, so the instance would never expire.
-  const trouble =
+  const problem =
     file.lease === 0 && !instance.isStatic
       ? 'it has no lease and does not set "static":true'
       : null;
-  return { instance, trouble };
+  return { instance, trouble: problem };
 }
 
-const mayLinger = ({ instance, trouble }: Entry): boolean =>
+const mayLinger = ({ instance, trouble }: InstanceEntry): boolean =>
   instance !== null && trouble === null && instance.state !== 'draining' && !instance.isSingle;
 
-const weightOf = (file: ServiceFile | undefined): number =>
-  (file && parseWeight(file.body)) ?? usualWeight;
+const getWeight = (file: ServiceFile | undefined): number =>
+  (file && parseWeight(file.body)) ?? defaultWeight;
 
-const weightTroubleOf = (file: ServiceFile | undefined): Pick<ListedInstance, 'weightTrouble'> =>
+const getWeightError = (file: ServiceFile | undefined): Pick<ListedInstance, 'weightError'> =>
   file === undefined || parseWeight(file.body) !== null
     ? {}
-    : { weightTrouble: `its weight file is ignored: expected a number from 0 to ${weightMax}` };
+    : { weightError: `its weight file is ignored: expected a number from 0 to ${weightMax}` };
 
 const ranks: Readonly<Record<InstanceState, number>> = { draining: 2, passing: 1, failing: 0 };
 
-function answerOf({ entries, weights }: Service, tag: string | null): Answer {
-  const there = [...entries].filter(([, { goneAtMs }]) => goneAtMs === null);
-  const those = usableOf(there, weights, tag);
-  const usable = those.length > 0 ? those : usableOf([...entries], weights, tag);
+function computeEndpoints({ entries, weights }: ServiceRecord, tag: string | null): EndpointSet {
+  const present = [...entries].filter(([, { goneAtMs }]) => goneAtMs === null);
+  const usablePresent = selectUsable(present, weights, tag);
+  const usable =
+    usablePresent.length > 0 ? usablePresent : selectUsable([...entries], weights, tag);
   const passing = usable.filter(({ state }) => state === 'passing');
   return { usable, endpoints: passing.length > 0 ? passing : usable };
 }
 
-function usableOf(
-  entries: readonly (readonly [string, Entry])[],
+function selectUsable(
+  entries: readonly (readonly [string, InstanceEntry])[],
   weights: ReadonlyMap<string, ServiceFile>,
   tag: string | null,
 ): readonly Endpoint[] {
@@ -332,14 +341,14 @@ function usableOf(
   for (const [id, { instance, trouble }] of entries) {
     if (instance === null || trouble !== null) continue;
     const { address, meta, ports, state, tags, version } = instance;
-    const weight = weightOf(weights.get(id));
+    const weight = getWeight(weights.get(id));
     const other = byAddress.get(address);
     // The instance with the winning state supplies the other fields. Ties go to the lowest id.
-    const isNewer =
+    const wins =
       other === undefined ||
       ranks[state] > ranks[other.state] ||
       (state === other.state && id < other.id);
-    const best = isNewer ? { id, address, meta, ports, state, tags, version } : other;
+    const best = wins ? { id, address, meta, ports, state, tags, version } : other;
     byAddress.set(address, { ...best, weight: Math.min(weight, other?.weight ?? weight) });
   }
   return [...byAddress.values()]

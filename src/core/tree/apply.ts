@@ -9,20 +9,20 @@ import {
   unreachable,
   utf8,
 } from '../../base/index.ts';
-import { errorFile, nodeFolder, parsePath } from '../paths/index.ts';
-import { byNobody } from './authors.ts';
+import { errorFile, nodeDirectoryPath, parsePath } from '../paths/index.ts';
+import { noAuthorship } from './authors.ts';
 import { Draft } from './draft.ts';
 import { badMutation, checkSizes, type Refusal } from './guards.ts';
 import { weighLeasedFile } from './lease.ts';
 import { applyMembership } from './members.ts';
-import { isRefusal, noSuchLease, write } from './operations.ts';
+import { canHoldFile } from './namespace.ts';
+import { applyWrite, isRefusal, noSuchLease } from './operations.ts';
 import { PathMap } from './path-map.ts';
-import { canHoldFile } from './places.ts';
 import { SavedReplies } from './saved-replies.ts';
-import { knownAnswer, remember } from './sessions.ts';
+import { replyWithoutRunning, saveReply } from './sessions.ts';
 import type { TreeState } from './state.ts';
 import { takeKeys } from './take-keys.ts';
-import { transact } from './transaction.ts';
+import { applyTransaction } from './transaction.ts';
 import {
   authorsVersion,
   type Change,
@@ -36,7 +36,7 @@ import {
 } from './types.ts';
 
 /** The result of applying a change. The previous state remains valid and unchanged. */
-export type Applied = {
+export type ApplyResult = {
   readonly state: TreeState;
   /** `null` unless the change was a command. */
   readonly reply: Reply | null;
@@ -50,7 +50,7 @@ export type Applied = {
  *
  * Client input never triggers an assertion: an invalid command is rejected.
  */
-export function apply(state: TreeState, change: Change): Applied {
+export function apply(state: TreeState, change: Change): ApplyResult {
   assert(change.index === state.appliedIndex + 1, 'entries must be applied in order, exactly once');
   const { body } = change;
   switch (body.kind) {
@@ -67,50 +67,50 @@ export function apply(state: TreeState, change: Change): Applied {
   }
 }
 
-function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope): Applied {
+function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope): ApplyResult {
   const { behaviourVersion } = state;
   if (given.command.kind === 'takeKeys' && behaviourVersion < authorsVersion) {
     // Earlier releases decode this command as unreadable, so it must produce the same state here.
-    const why = badMutation('This cluster gives keys from `doozer finish-upgrade` on');
-    return refuse(state, change, unreadable(given), { ...why, code: 'ERR_UNKNOWN_VERB' });
+    const reason = badMutation('This cluster gives keys from `doozer finish-upgrade` on');
+    return refuse(state, change, toUnreadable(given), { ...reason, code: 'ERR_UNKNOWN_VERB' });
   }
   const isReadable =
     (given.by === null || behaviourVersion >= authorsVersion) &&
     (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion);
-  const envelope = isReadable ? given : unreadable(given);
+  const envelope = isReadable ? given : toUnreadable(given);
   const { command } = envelope;
-  const isOfLater = envelope.session !== 0 || isOfSessionsVersion(command);
-  if (isOfLater && behaviourVersion < sessionsVersion) {
-    const why = badMutation(`The cluster follows behaviour version ${behaviourVersion}`);
-    return refuse(state, change, envelope, { ...why, code: 'ERR_UNKNOWN_VERB' });
+  const needsSessions = envelope.session !== 0 || requiresSessionsVersion(command);
+  if (needsSessions && behaviourVersion < sessionsVersion) {
+    const reason = badMutation(`The cluster follows behaviour version ${behaviourVersion}`);
+    return refuse(state, change, envelope, { ...reason, code: 'ERR_UNKNOWN_VERB' });
   }
   const draft = new Draft(state, envelope);
-  const known = knownAnswer(draft, state, envelope);
-  if (known !== null) return finish(draft, state, change, state, known);
+  const cachedReply = replyWithoutRunning(draft, state, envelope);
+  if (cachedReply !== null) return finish(draft, state, change, state, cachedReply);
   const outcome = applyCommand(draft, state, change, envelope);
   if ('note' in outcome) return refuse(state, change, envelope, outcome);
-  if (!remember(draft, state, envelope, outcome)) {
-    return refuse(state, change, envelope, noRoomForReply(state));
+  if (!saveReply(draft, state, envelope, outcome)) {
+    return refuse(state, change, envelope, replyCacheFull(state));
   }
-  return finish(draft, state, change, settledBy(state, command), outcome);
+  return finish(draft, state, change, withSettings(state, command), outcome);
 }
 
 /**
  * Returns what earlier releases decode from an envelope that has an author or an unknown command.
  */
-const unreadable = ({ origin }: CommandEnvelope): CommandEnvelope => ({
-  ...{ origin, session: noSession, seq: 0, ackedBelow: 0, ...byNobody },
+const toUnreadable = ({ origin }: CommandEnvelope): CommandEnvelope => ({
+  ...{ origin, session: noSession, seq: 0, ackedBelow: 0, ...noAuthorship },
   command: { kind: 'unreadable' },
 });
 
-function settledBy(state: TreeState, command: Command): TreeState {
-  if (command.kind === 'found') return founded(state, command);
+function withSettings(state: TreeState, command: Command): TreeState {
+  if (command.kind === 'found') return withBootstrapSettings(state, command);
   if (command.kind !== 'raiseVersion') return state;
   const { behaviourVersion } = command;
   return behaviourVersion > state.behaviourVersion ? { ...state, behaviourVersion } : state;
 }
 
-const isOfSessionsVersion = (command: Command): boolean => {
+const requiresSessionsVersion = (command: Command): boolean => {
   switch (command.kind) {
     case 'create':
     case 'count':
@@ -132,23 +132,23 @@ function refuse(
   change: Change,
   envelope: CommandEnvelope,
   refusal: Refusal,
-): Applied {
+): ApplyResult {
   const draft = new Draft(state, envelope);
   noteRefusal(draft, refusal);
   const { code, detail } = refusal;
   const reply: Reply = { kind: 'refused', code, detail, revision: draft.revision };
-  remember(draft, state, envelope, reply);
+  saveReply(draft, state, envelope, reply);
   return finish(draft, state, change, state, reply);
 }
 
-const noRoomForReply = ({ limits: { sessionReplyBytesMax } }: TreeState): Refusal => ({
+const replyCacheFull = ({ limits: { sessionReplyBytesMax } }: TreeState): Refusal => ({
   code: 'ERR_OVERLOADED',
   note: 'too large',
   detail: `What the session has read and not acknowledged has more than ${sessionReplyBytesMax} bytes`,
 });
 
 /** The fields of the state that ordinary writes do not change. */
-type Settings = Pick<
+type ClusterSettings = Pick<
   TreeState,
   'lineage' | 'name' | 'limits' | 'behaviourVersion' | 'membership' | 'membershipInForce'
 >;
@@ -157,10 +157,10 @@ function finish(
   draft: Draft,
   before: TreeState,
   { index, term, time }: Change,
-  settings: Settings,
+  settings: ClusterSettings,
   reply: Reply | null,
-): Applied {
-  if (before.behaviourVersion >= authorsVersion) draft.endUnused();
+): ApplyResult {
+  if (before.behaviourVersion >= authorsVersion) draft.endUnusedLeases();
   const { events, revision } = draft;
   // Fields are listed explicitly because spreading this large object took a fifth of the time of a
   // write.
@@ -215,7 +215,7 @@ function applyCommand(
     case 'delete':
     case 'create':
     case 'count': {
-      const outcome = write(draft, state, command);
+      const outcome = applyWrite(draft, state, command);
       if (isRefusal(outcome)) return outcome;
       const { revision, value } = outcome;
       return value === null ? { kind: 'applied', revision } : { kind: 'counted', revision, value };
@@ -224,15 +224,16 @@ function applyCommand(
       draft.nop();
       return applied(draft);
     case 'transaction':
-      return transact(draft, state, command);
+      return applyTransaction(draft, state, command);
     case 'takeKeys':
       return takeKeys(draft, state, command);
     case 'grant':
       return grant(draft, state, change, command, envelope.by?.name ?? '');
     case 'revoke': {
       const { detail, code } = noSuchLease(command.lease);
-      if (draft.usableLease(command.lease) === undefined) return quietly(state, code, detail);
-      draft.end(command.lease);
+      if (draft.usableLease(command.lease) === undefined)
+        return refuseWithoutNote(state, code, detail);
+      draft.endLease(command.lease);
       return applied(draft);
     }
     case 'expire':
@@ -240,7 +241,7 @@ function applyCommand(
     case 'checkpoint':
       return checkpoint(draft, state, change, command);
     case 'found':
-      return found(draft, state, command) ?? applied(draft);
+      return bootstrap(draft, state, command) ?? applied(draft);
     case 'publish':
       publish(draft, state, command);
       return applied(draft);
@@ -260,7 +261,7 @@ const applied = ({ revision }: Draft): Reply => ({ kind: 'applied', revision });
  * Builds a refusal that writes no note, because commands that affect only leases never take a
  * revision. `detail` is hashed into the digest, so its wording is frozen (see `Refusal`).
  */
-const quietly = ({ revision }: TreeState, code: ErrorCode, detail: string): Reply => ({
+const refuseWithoutNote = ({ revision }: TreeState, code: ErrorCode, detail: string): Reply => ({
   kind: 'refused',
   code,
   detail,
@@ -277,14 +278,14 @@ function grant(
   const { leasesMax, leaseLengthMsMin, leaseLengthMsMax, sessionWindowMax } = state.limits;
   if (!(lengthMs >= leaseLengthMsMin && lengthMs <= leaseLengthMsMax)) {
     const bounds = `from ${leaseLengthMsMin} to ${leaseLengthMsMax} ms`;
-    return quietly(state, 'ERR_BAD_ARGUMENT', `A lease lasts ${bounds}, not ${lengthMs}`);
+    return refuseWithoutNote(state, 'ERR_BAD_ARGUMENT', `A lease lasts ${bounds}, not ${lengthMs}`);
   }
   if (window > sessionWindowMax) {
-    const why = `A session has at most ${sessionWindowMax} requests in its window, not ${window}`;
-    return quietly(state, 'ERR_BAD_ARGUMENT', why);
+    const reason = `A session has at most ${sessionWindowMax} requests in its window, not ${window}`;
+    return refuseWithoutNote(state, 'ERR_BAD_ARGUMENT', reason);
   }
   if (draft.leases.size >= leasesMax) {
-    return quietly(
+    return refuseWithoutNote(
       state,
       'ERR_OVERLOADED',
       `The cluster has ${leasesMax} leases, the most it keeps`,
@@ -309,10 +310,10 @@ function expire(
   { leases, term }: Extract<Command, { kind: 'expire' }>,
 ): Reply {
   if (change.term !== term) {
-    const why = `The leader of term ${term} is none in term ${change.term}`;
-    return quietly(state, 'ERR_BAD_ARGUMENT', why);
+    const reason = `The leader of term ${term} is none in term ${change.term}`;
+    return refuseWithoutNote(state, 'ERR_BAD_ARGUMENT', reason);
   }
-  for (const id of leases) if (draft.lease(id) !== undefined) draft.end(id);
+  for (const id of leases) if (draft.lease(id) !== undefined) draft.endLease(id);
   return applied(draft);
 }
 
@@ -323,8 +324,8 @@ function checkpoint(
   { leases, term }: Extract<Command, { kind: 'checkpoint' }>,
 ): Reply {
   if (term !== change.term) {
-    const why = `A checkpoint of term ${term} has no effect in term ${change.term}`;
-    return quietly(state, 'ERR_BAD_ARGUMENT', why);
+    const reason = `A checkpoint of term ${term} has no effect in term ${change.term}`;
+    return refuseWithoutNote(state, 'ERR_BAD_ARGUMENT', reason);
   }
   const now = Math.max(state.clusterTime, change.time);
   for (const { lease: id, leftMs } of leases) {
@@ -336,16 +337,16 @@ function checkpoint(
   return applied(draft);
 }
 
-type Found = Extract<Command, { kind: 'found' }>;
+type BootstrapCommand = Extract<Command, { kind: 'found' }>;
 type Publish = Extract<Command, { kind: 'publish' }>;
 
 /** Bootstraps the cluster, at most once. The initial files are written atomically. */
-function found(draft: Draft, state: TreeState, command: Found): Refusal | null {
+function bootstrap(draft: Draft, state: TreeState, command: BootstrapCommand): Refusal | null {
   if (state.lineage !== null) return badMutation(`Cluster "${state.name}" is founded already`);
-  const ruled = founded(state, command);
+  const configured = withBootstrapSettings(state, command);
   const trial = new Draft(state);
   for (const { path, body } of command.files) {
-    const outcome = write(trial, ruled, { kind: 'set', path, body, guard: -1 });
+    const outcome = applyWrite(trial, configured, { kind: 'set', path, body, guard: -1 });
     if (isRefusal(outcome)) return outcome;
   }
   for (const { path, body } of command.files) draft.set(path, body);
@@ -353,9 +354,9 @@ function found(draft: Draft, state: TreeState, command: Found): Refusal | null {
 }
 
 /** Returns the state with the cluster settings of the bootstrap command. */
-const founded = (
+const withBootstrapSettings = (
   state: TreeState,
-  { lineage, name, limits, behaviourVersion }: Found,
+  { lineage, name, limits, behaviourVersion }: BootstrapCommand,
 ): TreeState => ({
   ...state,
   lineage,
@@ -373,7 +374,7 @@ const founded = (
 function publish(draft: Draft, state: TreeState, { node, files }: Publish): void {
   if (!isMember(state.membership, node) && !isMember(state.membershipInForce, node)) return;
   for (const { name, body } of files) {
-    const path = name.includes('/') ? null : parsePath(`${nodeFolder(node)}/${name}`);
+    const path = name.includes('/') ? null : parsePath(`${nodeDirectoryPath(node)}/${name}`);
     if (path === null || checkSizes(state.limits, path, body) !== null) continue;
     if (canHoldFile(draft, path)) draft.set(path, body);
   }

@@ -6,28 +6,28 @@ import type { Author, Authorship } from './types.ts';
 export const operatorName = 'operator';
 
 /** The authorship of changes that the cluster makes itself. */
-export const byNobody: Authorship = { by: null, wallSeconds: 0 };
+export const noAuthorship: Authorship = { by: null, wallSeconds: 0 };
 
 /**
  * Cache size, well above the usual number of concurrent writers. Exceeding it only costs extra
  * objects.
  */
-const knownMax = 4096;
-const known = new Map<string, KnownAuthor>();
+const internedAuthorsMax = 4096;
+const internedAuthors = new Map<string, InternedAuthor>();
 
-class KnownAuthor implements Author {
+class InternedAuthor implements Author {
   readonly name: string;
   readonly address: string;
-  readonly #mark: number;
+  readonly #hash: number;
 
   constructor(name: string, address: string) {
     this.name = name;
     this.address = address;
-    this.#mark = markOfText(`${name}\n${address}`);
+    this.#hash = hashString(`${name}\n${address}`);
   }
 
   get mark(): number {
-    return this.#mark;
+    return this.#hash;
   }
 }
 
@@ -35,11 +35,11 @@ class KnownAuthor implements Author {
  * Returns the hash that represents an author in digests. It is cached because hashing both strings
  * on every write would cost more than the rest of the digest.
  */
-export const markOf = (author: Author): number =>
-  author instanceof KnownAuthor ? author.mark : markOfText(`${author.name}\n${author.address}`);
+export const hashAuthor = (author: Author): number =>
+  author instanceof InternedAuthor ? author.mark : hashString(`${author.name}\n${author.address}`);
 
 /** 32-bit FNV-1a over the character codes. */
-function markOfText(text: string): number {
+function hashString(text: string): number {
   let mark = 0x811c9dc5;
   for (let i = 0; i < text.length; i++) mark = Math.imul(mark ^ text.charCodeAt(i), 0x01000193);
   return mark;
@@ -49,13 +49,13 @@ function markOfText(text: string): number {
  * Returns an interned author, so that a client's writes share one object. This only affects
  * performance.
  */
-export function authorOf(name: string, address: string): Author {
+export function internAuthor(name: string, address: string): Author {
   const key = `${name} ${address}`;
-  const found = known.get(key);
-  if (found !== undefined) return found;
-  if (known.size === knownMax) known.clear();
-  const author = new KnownAuthor(name, address);
-  known.set(key, author);
+  const cached = internedAuthors.get(key);
+  if (cached !== undefined) return cached;
+  if (internedAuthors.size === internedAuthorsMax) internedAuthors.clear();
+  const author = new InternedAuthor(name, address);
+  internedAuthors.set(key, author);
   return author;
 }
 
@@ -93,7 +93,7 @@ export class AuthorReader {
   read(reader: ByteReader): Author | null {
     const kind = reader.byte();
     if (kind === 0) return null;
-    if (kind === 2) this.#last = authorOf(reader.text(), reader.text());
+    if (kind === 2) this.#last = internAuthor(reader.text(), reader.text());
     return kind > 2 || this.#last === null ? reader.fail('invalid author tag') : this.#last;
   }
 }

@@ -1,4 +1,4 @@
-import { assert, copyBytes, noBytes, textAt, utf8 } from '../../base/index.ts';
+import { assert, copyBytes, decodeUtf8Range, noBytes, utf8 } from '../../base/index.ts';
 import type { Slabs } from './slabs.ts';
 
 /** A growable byte buffer. `bytes()` returns a copy of its contents. */
@@ -18,7 +18,7 @@ export class ByteWriter {
    * Calls `read` with the internal buffer and the number of valid bytes, without copying. `read`
    * must not retain the buffer.
    */
-  lent<T>(read: (bytes: Uint8Array, length: number) => T): T {
+  withBuffer<T>(read: (bytes: Uint8Array, length: number) => T): T {
     return read(this.#buffer, this.#length);
   }
 
@@ -64,7 +64,7 @@ export class ByteWriter {
       const code = text.charCodeAt(i);
       if (code > 0x7f) {
         this.#length = before;
-        this.#wideText(text);
+        this.#writeNonAscii(text);
         return;
       }
       buffer[at++] = code;
@@ -72,7 +72,7 @@ export class ByteWriter {
     this.#length = at;
   }
 
-  #wideText(text: string): void {
+  #writeNonAscii(text: string): void {
     const bytes = utf8(text);
     this.number(bytes.length);
     this.raw(bytes);
@@ -116,12 +116,12 @@ export class ByteWriter {
  * the reason and the byte offset. `fail` must throw.
  */
 export class ByteReader {
-  readonly #fail: (what: string, at: number) => never;
+  readonly #fail: (reason: string, at: number) => never;
   #bytes: Uint8Array = noBytes;
   #at = 0;
   #end = 0;
 
-  constructor(fail: (what: string, at: number) => never) {
+  constructor(fail: (reason: string, at: number) => never) {
     this.#fail = fail;
   }
 
@@ -142,8 +142,8 @@ export class ByteReader {
     return this.#end - this.#at;
   }
 
-  fail(what: string): never {
-    return this.#fail(what, this.#at);
+  fail(reason: string): never {
+    return this.#fail(reason, this.#at);
   }
 
   byte(): number {
@@ -169,7 +169,7 @@ export class ByteReader {
 
   text(): string {
     const length = this.number();
-    return textAt(this.#bytes, this.skip(length), length);
+    return decodeUtf8Range(this.#bytes, this.skip(length), length);
   }
 
   /** Skips `length` bytes and returns the offset where they start. */

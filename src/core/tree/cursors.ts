@@ -11,12 +11,12 @@ const recentMax = 64;
 const keyCharactersPerPosition = 32;
 
 /** A scan has examined every path up to and including `after`, and found `offset` items there. */
-export type Position = { readonly offset: number; readonly after: Path | null };
+export type ScanPosition = { readonly offset: number; readonly after: Path | null };
 
 /** A position, and the number of readers that are expected to continue from it. */
 type Mark = { readonly after: Path; readers: number };
 
-const start: Position = { offset: 0, after: null };
+const start: ScanPosition = { offset: 0, after: null };
 
 /** The known positions in one listing of one view. */
 export class Cursor {
@@ -43,7 +43,7 @@ export class Cursor {
   }
 
   /** Returns the furthest known position at or before the item at `offset`. */
-  before(offset: number): Position {
+  before(offset: number): ScanPosition {
     const exact = this.#recent.get(offset);
     if (exact !== undefined) return { offset, after: exact.after };
     const index = Math.min(Math.floor(offset / this.#stride), this.#checkpoints.length - 1);
@@ -65,10 +65,10 @@ export class Cursor {
   }
 
   /** Records where a page ended, replacing the position where it started. */
-  stop(from: Position, { offset, after }: Position): void {
+  stop(from: ScanPosition, { offset, after }: ScanPosition): void {
     if (after === null) return;
-    if (from.offset !== offset) leave(this.#recent, from.offset);
-    remember(this.#recent, offset, after);
+    if (from.offset !== offset) releaseMark(this.#recent, from.offset);
+    addMark(this.#recent, offset, after);
   }
 
   /** Returns the path after which the search for the item that follows `path` may start. */
@@ -78,8 +78,8 @@ export class Cursor {
 
   /** Records that no item lies after `last` and up to `end`. `from`: where that page started. */
   noteGap(from: Path | null, last: Path, end: Path): void {
-    if (from !== null && from !== last) leave(this.#gaps, from);
-    if (comparePaths(end, last) > 0) remember(this.#gaps, last, end);
+    if (from !== null && from !== last) releaseMark(this.#gaps, from);
+    if (comparePaths(end, last) > 0) addMark(this.#gaps, last, end);
   }
 }
 
@@ -87,7 +87,7 @@ export class Cursor {
  * Keeps the further of two positions, so that readers of one listing do not undo each other's
  * progress.
  */
-function remember<K>(marks: Map<K, Mark>, key: K, position: Path): void {
+function addMark<K>(marks: Map<K, Mark>, key: K, position: Path): void {
   const { after, readers } = marks.get(key) ?? { after: position, readers: 0 };
   marks.delete(key);
   marks.set(key, {
@@ -97,7 +97,7 @@ function remember<K>(marks: Map<K, Mark>, key: K, position: Path): void {
   if (marks.size > recentMax) marks.delete(marks.keys().next().value as K);
 }
 
-function leave<K>(marks: Map<K, Mark>, key: K): void {
+function releaseMark<K>(marks: Map<K, Mark>, key: K): void {
   const mark = marks.get(key);
   if (mark !== undefined && --mark.readers === 0) marks.delete(key);
 }
@@ -109,7 +109,7 @@ function leave<K>(marks: Map<K, Mark>, key: K): void {
  * Above `positionsMax` positions in total, the least recently used listing is evicted, and its
  * readers must rescan it once.
  */
-export class Cursors {
+export class CursorCache {
   readonly #positionsMax: number;
   /**
    * Keyed by a view's files, because an entry that changes no file creates a new view of the same

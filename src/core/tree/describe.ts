@@ -1,4 +1,4 @@
-import { textOf, unreachable } from '../../base/index.ts';
+import { decodeUtf8, unreachable } from '../../base/index.ts';
 import type { Event, OperationResult, Reply } from './types.ts';
 
 /** Formats an event for scenarios, logs and the simulator, for example `event set /a @3`. */
@@ -29,5 +29,7 @@ export function describeReply(reply: Reply): string {
 function describeResult(result: OperationResult): string {
   if (result.kind === 'written') return `@${result.revision}`;
   if (result.kind === 'counted') return `${result.value}@${result.revision}`;
-  return result.file === null ? 'missing' : `${textOf(result.file.body)}@${result.file.changed}`;
+  return result.file === null
+    ? 'missing'
+    : `${decodeUtf8(result.file.body)}@${result.file.changed}`;
 }

@@ -1,10 +1,10 @@
-import { wordAt } from '../../base/index.ts';
-import type { Path, PathPlace } from '../paths/index.ts';
-import { markOf } from './authors.ts';
+import { readUint32LE } from '../../base/index.ts';
+import type { Path, PathBytes } from '../paths/index.ts';
+import { hashAuthor } from './authors.ts';
 import type { FileRecord } from './file-record.ts';
 import type { Authorship, Digest, File } from './types.ts';
 
-export const noDigest: Digest = { a: 0, b: 0, c: 0, d: 0 };
+export const zeroDigest: Digest = { a: 0, b: 0, c: 0, d: 0 };
 
 export const addDigests = (x: Digest, y: Digest): Digest => ({
   a: (x.a + y.a) | 0,
@@ -61,7 +61,7 @@ export class DigestSum implements Digest {
   }
 
   get sum(): Digest {
-    return ownDigest(this);
+    return copyDigest(this);
   }
 }
 
@@ -70,10 +70,10 @@ export class DigestSum implements Digest {
  * overwrites.
  */
 export const mixFile = (path: Path, file: Omit<File, 'digest'>): Digest =>
-  mix(path, file.body, file.created, file.changed, file.lease, file);
+  mixFileFields(path, file.body, file.created, file.changed, file.lease, file);
 
 /** Like `mixFile`, but takes the file's fields separately. */
-export function mix(
+export function mixFileFields(
   path: Path,
   body: Uint8Array,
   created: number,
@@ -84,7 +84,7 @@ export function mix(
   mixer.begin();
   mixer.ascii(path);
   mixer.bytes(body);
-  return finished(body.length, created, changed, lease, authorship);
+  return finishFileDigest(body.length, created, changed, lease, authorship);
 }
 
 /**
@@ -92,7 +92,7 @@ export function mix(
  * its path.
  */
 export function mixInPlace(
-  { bytes, at, length }: PathPlace,
+  { bytes, at, length }: PathBytes,
   bodyAt: number,
   end: number,
   file: FileRecord,
@@ -100,10 +100,10 @@ export function mixInPlace(
   mixer.begin();
   mixer.bytes(bytes, at, at + length);
   mixer.bytes(bytes, bodyAt, end);
-  return finished(end - bodyAt, file.created, file.changed, file.lease, file);
+  return finishFileDigest(end - bodyAt, file.created, file.changed, file.lease, file);
 }
 
-function finished(
+function finishFileDigest(
   length: number,
   created: number,
   changed: number,
@@ -111,14 +111,14 @@ function finished(
   { by, wallSeconds }: Authorship,
 ): Digest {
   mixer.block(length, created | 0, changed | 0, lease | 0);
-  mixer.block(0, high(created), high(changed), high(lease));
-  if (by !== null) mixer.block(wallSeconds | 0, high(wallSeconds), markOf(by), 0);
+  mixer.block(0, highBits(created), highBits(changed), highBits(lease));
+  if (by !== null) mixer.block(wallSeconds | 0, highBits(wallSeconds), hashAuthor(by), 0);
   mixer.finish();
   return mixer;
 }
 
-export function digestOfBytes(bytes: Uint8Array): Digest {
-  return ownDigest(mixBytes(bytes, bytes.length));
+export function computeBytesDigest(bytes: Uint8Array): Digest {
+  return copyDigest(mixBytes(bytes, bytes.length));
 }
 
 /**
@@ -133,10 +133,10 @@ export function mixBytes(bytes: Uint8Array, length: number): Digest {
   return mixer;
 }
 
-export const ownDigest = ({ a, b, c, d }: Digest): Digest => ({ a, b, c, d });
+export const copyDigest = ({ a, b, c, d }: Digest): Digest => ({ a, b, c, d });
 
 /** Returns the bits of a safe integer above the low 32. */
-const high = (n: number): number => Math.floor(n / 2 ** 32);
+const highBits = (n: number): number => Math.floor(n / 2 ** 32);
 
 const rotate = (x: number, by: number): number => (x << by) | (x >>> (32 - by));
 
@@ -169,7 +169,12 @@ class Mixer {
     const { length } = text;
     let i = 0;
     for (; i + 16 <= length; i += 16) {
-      this.block(four(text, i), four(text, i + 4), four(text, i + 8), four(text, i + 12));
+      this.block(
+        packWord(text, i),
+        packWord(text, i + 4),
+        packWord(text, i + 8),
+        packWord(text, i + 12),
+      );
     }
     let [k1, k2, k3, k4] = [0, 0, 0, 0];
     for (let n = 0; i < length; i++, n++) {
@@ -187,13 +192,13 @@ class Mixer {
     let { a, b, c, d } = this;
     let i = from;
     for (; i + 16 <= to; i += 16) {
-      a ^= Math.imul(rotate(Math.imul(wordAt(bytes, i), 0x239b961b), 15), 0xab0e9789);
+      a ^= Math.imul(rotate(Math.imul(readUint32LE(bytes, i), 0x239b961b), 15), 0xab0e9789);
       a = (Math.imul((rotate(a, 19) + b) | 0, 5) + 0x561ccd1b) | 0;
-      b ^= Math.imul(rotate(Math.imul(wordAt(bytes, i + 4), 0xab0e9789), 16), 0x38b34ae5);
+      b ^= Math.imul(rotate(Math.imul(readUint32LE(bytes, i + 4), 0xab0e9789), 16), 0x38b34ae5);
       b = (Math.imul((rotate(b, 17) + c) | 0, 5) + 0x0bcaa747) | 0;
-      c ^= Math.imul(rotate(Math.imul(wordAt(bytes, i + 8), 0x38b34ae5), 17), 0xa1e38b93);
+      c ^= Math.imul(rotate(Math.imul(readUint32LE(bytes, i + 8), 0x38b34ae5), 17), 0xa1e38b93);
       c = (Math.imul((rotate(c, 15) + d) | 0, 5) + 0x96cd1c35) | 0;
-      d ^= Math.imul(rotate(Math.imul(wordAt(bytes, i + 12), 0xa1e38b93), 18), 0x239b961b);
+      d ^= Math.imul(rotate(Math.imul(readUint32LE(bytes, i + 12), 0xa1e38b93), 18), 0x239b961b);
       d = (Math.imul((rotate(d, 13) + a) | 0, 5) + 0x32ac3b17) | 0;
     }
     this.a = a;
@@ -243,7 +248,7 @@ class Mixer {
 const mixer = new Mixer();
 
 /** Packs four one-byte characters of `text` into a little-endian word. */
-const four = (text: string, i: number): number =>
+const packWord = (text: string, i: number): number =>
   text.charCodeAt(i) |
   (text.charCodeAt(i + 1) << 8) |
   (text.charCodeAt(i + 2) << 16) |

@@ -1,5 +1,5 @@
 import { must } from '../../base/index.ts';
-import { commonPrefixLength, isBelow, type Path, parentOf, rootPath } from '../paths/index.ts';
+import { commonPrefixLength, isBelow, type Path, parentPath, rootPath } from '../paths/index.ts';
 import { PathMap } from './path-map.ts';
 
 /** Directories up to this depth always have an entry, so ordinary paths take one hash lookup. */
@@ -92,7 +92,7 @@ export class Directories {
 
   /** Returns the lowest existing ancestor of `path`. `path` must not be the root. */
   nearestAbove(path: Path): Path {
-    const parent = must(parentOf(path), 'a path other than the root must have a parent');
+    const parent = must(parentPath(path), 'a path other than the root must have a parent');
     if (this.#entry(parent) !== undefined) return parent;
     if (isDeep(parent)) {
       // Every deep directory has an entry at or below it, so one of the two neighbours leads to it.
@@ -113,7 +113,7 @@ export class Directories {
 
   /** Returns the directories after a file was created at `path`. */
   withFile(path: Path): Directories {
-    const parent = must(parentOf(path), 'the root cannot be a file');
+    const parent = must(parentPath(path), 'the root cannot be a file');
     const count = this.#entry(parent);
     if (count !== undefined) return this.withCount(parent, count + 1);
     const nearest = this.nearestAbove(path);
@@ -126,7 +126,7 @@ export class Directories {
   withoutFile(path: Path): Directories {
     let result: Directories = this;
     for (
-      let at = must(parentOf(path), 'the root cannot be a file');
+      let at = must(parentPath(path), 'the root cannot be a file');
       ;
       at = result.nearestAbove(at)
     ) {

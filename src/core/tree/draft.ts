@@ -8,14 +8,14 @@ import {
   type Revision,
 } from '../../base/index.ts';
 import { type Path, rootPath } from '../paths/index.ts';
-import { byNobody } from './authors.ts';
-import { DigestSum, mix } from './digest.ts';
+import { noAuthorship } from './authors.ts';
+import { DigestSum, mixFileFields } from './digest.ts';
 import type { Directories } from './directories.ts';
-import { KeptEvent, WrittenFile } from './kept.ts';
-import { isForOneFile, type Lease, leaseDigest, leaseKey, mayUse } from './lease.ts';
+import { isSingleFileLease, type Lease, leaseDigest, leaseKey, mayUseLease } from './lease.ts';
 import type { PathMap } from './path-map.ts';
 import type { SavedReply } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
+import { StoredEvent, WrittenFile } from './stored.ts';
 import type { Authorship, Digest, Event, File } from './types.ts';
 import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
 
@@ -42,7 +42,7 @@ export class Draft {
   readonly #authorship: Authorship;
 
   /** @param authorship  recorded on every file and event that this draft writes. */
-  constructor(state: TreeState, authorship: Authorship = byNobody) {
+  constructor(state: TreeState, authorship: Authorship = noAuthorship) {
     const { files, directories, revision, filesDigest, leases, leasesDigest } = state;
     this.fileBytes = state.fileBytes;
     this.leaseBytes = state.leaseBytes;
@@ -90,7 +90,7 @@ export class Draft {
   /** Returns the lease if it exists and the command's author may use it. */
   usableLease(id: LeaseId): Lease | undefined {
     const lease = this.lease(id);
-    return lease !== undefined && mayUse(lease, this.#authorship.by) ? lease : undefined;
+    return lease !== undefined && mayUseLease(lease, this.#authorship.by) ? lease : undefined;
   }
 
   /**
@@ -109,9 +109,9 @@ export class Draft {
     const changed = nextRevision(this.#revision);
     const created = old?.created ?? changed;
     const authorship = this.#authorship;
-    const digest = mix(path, body, created, changed, lease, authorship);
+    const digest = mixFileFields(path, body, created, changed, lease, authorship);
     const file = new WrittenFile(path, body, created, changed, lease, authorship, digest);
-    this.#next('set', path, file, old ?? null);
+    this.#emit('set', path, file, old ?? null);
     this.#files = this.#files.with(path, file);
     this.fileBytes += fileUsage(path, file) - (old === undefined ? 0 : fileUsage(path, old));
     this.#sum ??= new DigestSum(this.#before);
@@ -120,8 +120,8 @@ export class Draft {
     this.#sum.addDigest(file);
     const leaseBefore = old?.lease ?? noLease;
     if (leaseBefore === lease) return;
-    if (leaseBefore !== noLease) this.#untie(path, leaseBefore);
-    if (lease !== noLease) this.#tie(path, lease);
+    if (leaseBefore !== noLease) this.#detach(path, leaseBefore);
+    if (lease !== noLease) this.#attach(path, lease);
   }
 
   /**
@@ -129,14 +129,14 @@ export class Draft {
    */
   delete(path: Path): void {
     const old = this.#files.get(path);
-    this.#next('delete', path, null, old ?? null);
+    this.#emit('delete', path, null, old ?? null);
     if (old === undefined) return;
     this.#files = this.#files.without(path);
     this.fileBytes -= fileUsage(path, old);
     this.#sum ??= new DigestSum(this.#before);
     this.#sum.subtract(path, old);
     this.#directories = this.#directories.withoutFile(path);
-    if (old.lease !== noLease) this.#untie(path, old.lease);
+    if (old.lease !== noLease) this.#detach(path, old.lease);
   }
 
   /** Adds a new lease, which must have no files and no saved replies. */
@@ -156,10 +156,10 @@ export class Draft {
   }
 
   /** Ends a lease and deletes its files, in walk order. */
-  end(id: LeaseId): void {
-    const { files } = this.#must(id);
+  endLease(id: LeaseId): void {
+    const { files } = this.#requireLease(id);
     for (const [path] of files.entries()) this.delete(path);
-    const lease = this.#must(id);
+    const lease = this.#requireLease(id);
     const sum = this.#changedLeases();
     sum.subtractDigest(leaseDigest(lease));
     for (const { digest } of lease.session?.replies ?? []) sum.subtractDigest(digest);
@@ -168,34 +168,34 @@ export class Draft {
   }
 
   /** Ends single-file leases whose file was deleted or moved to another lease. */
-  endUnused(): void {
+  endUnusedLeases(): void {
     if (this.#unused === null) return;
-    for (const id of this.#unused) if (this.lease(id)?.files.size === 0) this.end(id);
+    for (const id of this.#unused) if (this.lease(id)?.files.size === 0) this.endLease(id);
   }
 
   /**
-   * Stores a session's updated replies and acknowledgement. @param gone the replies that were
+   * Stores a session's updated replies and acknowledgement. @param evicted the replies that were
    * evicted.
    */
-  updateSession(lease: Lease, gone: readonly SavedReply[], added: SavedReply | null): void {
+  updateSession(lease: Lease, evicted: readonly SavedReply[], added: SavedReply | null): void {
     const { id } = lease;
     const sum = this.#changedLeases();
-    const old = this.#must(id);
+    const old = this.#requireLease(id);
     if (old.session?.ackedBelow !== lease.session?.ackedBelow) {
       sum.subtractDigest(leaseDigest(old));
       sum.addDigest(leaseDigest(lease));
     }
-    for (const { digest } of gone) sum.subtractDigest(digest);
+    for (const { digest } of evicted) sum.subtractDigest(digest);
     if (added !== null) sum.addDigest(added.digest);
     this.leaseBytes += leaseUsage(lease) - leaseUsage(old);
     this.#leases = this.#leases.with(leaseKey(id), lease);
   }
 
   nop(): void {
-    this.#next('nop', rootPath, null, null);
+    this.#emit('nop', rootPath, null, null);
   }
 
-  #must(id: LeaseId): Lease {
+  #requireLease(id: LeaseId): Lease {
     return must(this.lease(id), 'T4: the lease of a file must exist');
   }
 
@@ -205,8 +205,8 @@ export class Draft {
   }
 
   /** The lease's digest needs no update, because each file's digest already covers its lease id. */
-  #tie(path: Path, id: LeaseId): void {
-    const lease = this.#must(id);
+  #attach(path: Path, id: LeaseId): void {
+    const lease = this.#requireLease(id);
     this.leaseBytes += overheadBytes.leasedFile;
     this.#leases = this.#leases.with(leaseKey(id), {
       ...lease,
@@ -214,18 +214,18 @@ export class Draft {
     });
   }
 
-  #untie(path: Path, id: LeaseId): void {
-    const lease = this.#must(id);
+  #detach(path: Path, id: LeaseId): void {
+    const lease = this.#requireLease(id);
     const files = lease.files.without(path);
     this.leaseBytes -= overheadBytes.leasedFile;
     this.#leases = this.#leases.with(leaseKey(id), { ...lease, files });
-    if (files.size > 0 || !isForOneFile(lease)) return;
+    if (files.size > 0 || !isSingleFileLease(lease)) return;
     this.#unused = appended(this.#unused, id);
   }
 
-  #next(kind: Event['kind'], path: Path, file: File | null, before: File | null): void {
+  #emit(kind: Event['kind'], path: Path, file: File | null, before: File | null): void {
     this.#revision = nextRevision(this.#revision);
-    const event = new KeptEvent(kind, path, this.#revision, file, before, this.#authorship);
+    const event = new StoredEvent(kind, path, this.#revision, file, before, this.#authorship);
     this.#events = appended(this.#events, event);
   }
 }

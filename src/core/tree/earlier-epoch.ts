@@ -1,9 +1,9 @@
 // Adjusts the state that a new epoch inherits from the previous one.
-import { type LeaseId, type LogIndex, logIndex, noIndex, textOf } from '../../base/index.ts';
-import { epochFile, keysFolder } from '../paths/index.ts';
-import { addDigests, noDigest } from './digest.ts';
+import { decodeUtf8, type LeaseId, type LogIndex, logIndex, noIndex } from '../../base/index.ts';
+import { epochFile, keysDirectory } from '../paths/index.ts';
+import { addDigests, zeroDigest } from './digest.ts';
 import { Draft } from './draft.ts';
-import { beginKeysOf, hold, type KeysKnown } from './keys.ts';
+import { advanceKeySpaces, holdKeySpaces, type KeySpaceState } from './keys.ts';
 import { leaseDigest } from './lease.ts';
 import type { TreeState, View } from './state.ts';
 import { leaseUsage } from './usage.ts';
@@ -16,7 +16,7 @@ import { leaseUsage } from './usage.ts';
  */
 export function withoutSessions(state: TreeState): TreeState {
   let { leases } = state;
-  let leasesDigest = noDigest;
+  let leasesDigest = zeroDigest;
   let leaseBytes = 0;
   for (const [key, lease] of state.leases.entries()) {
     const isPlain = lease.session === null && lease.deadline === null;
@@ -38,13 +38,13 @@ export function withoutSessions(state: TreeState): TreeState {
 export function keysInNextEpoch(
   state: TreeState,
   epoch: number,
-  others: readonly KeysKnown[] | null,
+  others: readonly KeySpaceState[] | null,
 ): TreeState {
   const draft = new Draft(state);
   // A file at this path predates key spaces and would block all of them.
-  if (draft.files.has(keysFolder)) draft.delete(keysFolder);
-  if (others === null) hold(draft);
-  else beginKeysOf(epoch, draft, others);
+  if (draft.files.has(keysDirectory)) draft.delete(keysDirectory);
+  if (others === null) holdKeySpaces(draft);
+  else advanceKeySpaces(epoch, draft, others);
   const { directories, events, fileBytes, files, filesDigest, revision } = draft;
   const lastEvent = events.at(-1) ?? state.lastEvent;
   return { ...state, directories, fileBytes, files, filesDigest, revision, lastEvent };
@@ -53,7 +53,7 @@ export function keysInNextEpoch(
 /** Returns the log index at which the epoch starts, or 0 in a cluster's first epoch. */
 function firstIndex({ files }: Pick<View, 'files'>): LogIndex {
   const file = files.get(epochFile);
-  const text = file === undefined ? '' : textOf(file.body);
+  const text = file === undefined ? '' : decodeUtf8(file.body);
   return /^[0-9]{1,15}$/.test(text) ? logIndex(Number(text)) : noIndex;
 }
 
@@ -61,5 +61,5 @@ function firstIndex({ files }: Pick<View, 'files'>): LogIndex {
  * Returns true if the lease was granted in an earlier epoch. Its holder may have revoked it since,
  * and would then keep it alive unknowingly.
  */
-export const isOfEarlierEpoch = (view: Pick<View, 'files'>, lease: LeaseId): boolean =>
+export const isFromEarlierEpoch = (view: Pick<View, 'files'>, lease: LeaseId): boolean =>
   lease < firstIndex(view);

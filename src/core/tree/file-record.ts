@@ -11,7 +11,7 @@ export type FileRecord = Authorship & {
 };
 
 /** @param authors  `null` if the snapshot's behaviour version does not record authors. */
-export function readFile(reader: ByteReader, authors: AuthorReader | null): FileRecord {
+export function readFileRecord(reader: ByteReader, authors: AuthorReader | null): FileRecord {
   const created = revision(reader.number());
   const changed = revision(reader.number());
   const lease = leaseId(reader.number());

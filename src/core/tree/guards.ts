@@ -1,7 +1,7 @@
 import type { ErrorCode } from '../../base/index.ts';
 import { formatRevisionMismatch } from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
-import { isBelowFile, type Places } from './places.ts';
+import { isBelowFile, type Namespace } from './namespace.ts';
 import type { File, GuardRevision, TreeLimits } from './types.ts';
 
 /**
@@ -21,7 +21,7 @@ export type Refusal = {
 /** The pseudo-revision of a directory in the legacy protocol. */
 const directoryRevision = -2;
 /** The guard that makes a write unconditional. */
-const always = -1;
+const unconditional = -1;
 
 /**
  * Checks the path and guard of a set or delete, in the legacy doozerd's order: an ancestor that is
@@ -32,17 +32,17 @@ const always = -1;
  * @param old  the file at `path`, if any.
  */
 export function checkWrite(
-  places: Places,
+  namespace: Namespace,
   path: Path,
   old: File | undefined,
   guard: GuardRevision,
 ): Refusal | null {
   let current: number = old?.changed ?? 0;
   if (old === undefined) {
-    if (places.directories.has(path)) current = directoryRevision;
-    else if (isBelowFile(places, path)) return belowFile(path);
+    if (namespace.directories.has(path)) current = directoryRevision;
+    else if (isBelowFile(namespace, path)) return belowFile(path);
   }
-  if (guard !== always && guard < current) return mismatch(path, current, guard);
+  if (guard !== unconditional && guard < current) return mismatch(path, current, guard);
   return current === directoryRevision ? isDirectoryRefusal(path) : null;
 }
 

@@ -7,7 +7,7 @@ let lastPath: Path | null = null;
 let lastHash = 0;
 
 /** 32-bit FNV-1a. */
-export function hashOf(path: Path): number {
+export function hashPath(path: Path): number {
   if (path === lastPath) return lastHash;
   let hash = 0x811c9dc5;
   for (let i = 0; i < path.length; i++) hash = Math.imul(hash ^ path.charCodeAt(i), 0x01000193);
@@ -17,7 +17,7 @@ export function hashOf(path: Path): number {
 }
 
 /** Like `hashPath`, for a path stored as bytes. */
-export function hashAt(bytes: Uint8Array, at: number, length: number): number {
+export function hashPathBytes(bytes: Uint8Array, at: number, length: number): number {
   let hash = 0x811c9dc5;
   for (let i = at; i < at + length; i++) hash = Math.imul(hash ^ (bytes[i] ?? 0), 0x01000193);
   return hash ^ (hash >>> 15);

@@ -7,31 +7,29 @@
 //
 // The `detail` and `note` of every refusal, and all text written to files, are frozen. They are
 // part of the state digest, so rewording them would make nodes of different releases diverge.
-export type { Applied } from './apply.ts';
+export type { ApplyResult } from './apply.ts';
 export { apply } from './apply.ts';
-export { authorOf, byNobody, operatorName } from './authors.ts';
-export { Cursors } from './cursors.ts';
+export { internAuthor, noAuthorship, operatorName } from './authors.ts';
+export { CursorCache } from './cursors.ts';
 export { describeEvent, describeReply } from './describe.ts';
-export { isOfEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-epoch.ts';
+export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-epoch.ts';
 export { checkTree, checkTreeStep } from './invariants.ts';
-export type { Trace } from './kept.ts';
-export { bytesOfEvent, eventOf, lengthOf, traceOf } from './kept.ts';
 export {
+  extractKeySpaces,
   heldSpaces,
   type KeySpace,
-  type KeysKnown,
-  leftIn,
-  nextKeyOf,
-  onlyKeys,
+  type KeySpaceState,
   parseKeySpace,
+  peekNextKey,
+  remainingKeys,
 } from './keys.ts';
 export type { Lease, Session } from './lease.ts';
-export { isForOneFile, leaseKey, mayUse } from './lease.ts';
+export { isSingleFileLease, leaseKey, mayUseLease } from './lease.ts';
 export { decodeReply, encodeReply } from './replies.ts';
-export type { ChildAt, Scan, Source } from './scans.ts';
+export type { ChildAt, ListingSource, Scan } from './scans.ts';
 export {
-  matchesOf,
-  namesOf,
+  listMatches,
+  listNames,
   scanChild,
   scanEach,
   scanIndex,
@@ -40,12 +38,21 @@ export {
   scanPage,
   scanStat,
 } from './scans.ts';
-export { digestText, encodeSnapshot } from './snapshot.ts';
+export { encodeSnapshot, formatStateDigest } from './snapshot.ts';
 export type { SnapshotDecoder } from './snapshot-decoder.ts';
-export { snapshotDecoder } from './snapshot-decoder.ts';
-export type { SeenDirectories, SeenFiles, SeenLease, TreeState, View, WholeView } from './state.ts';
-export { emptyTree, usualLimits } from './state.ts';
-export { checkKeysAsked } from './take-keys.ts';
+export { createSnapshotDecoder } from './snapshot-decoder.ts';
+export type {
+  TreeState,
+  UnfilteredView,
+  View,
+  VisibleDirectories,
+  VisibleFiles,
+  VisibleLease,
+} from './state.ts';
+export { defaultTreeLimits, emptyTree } from './state.ts';
+export type { CompactEvent } from './stored.ts';
+export { bodyLength, compactEvent, eventBodyBytes, expandEvent } from './stored.ts';
+export { checkKeysRequest } from './take-keys.ts';
 export type {
   Author,
   Authorship,
@@ -73,5 +80,5 @@ export {
   sessionsVersion,
 } from './types.ts';
 export { commandGrowth, overheadBytes, replyGrowth, treeUsage } from './usage.ts';
-export type { Found, Stat } from './views.ts';
+export type { FileMatch, Stat } from './views.ts';
 export { children, fileAt, isDirectory, stat, walk } from './views.ts';

@@ -1,9 +1,9 @@
 import { assert, isMember, must, noLease, parseNodeId } from '../../base/index.ts';
 import { commonPrefixLength, isBelow, type Path, rootPath } from '../paths/index.ts';
-import { DigestSum, noDigest, sameDigest } from './digest.ts';
+import { DigestSum, sameDigest, zeroDigest } from './digest.ts';
 import { directoryAt, newEntries } from './directories.ts';
-import { leaseDigest, leaseKey, savedReply } from './lease.ts';
-import { slotsOf } from './slots.ts';
+import { createSavedReply, leaseDigest, leaseKey } from './lease.ts';
+import { listSlots } from './slots.ts';
 import type { TreeState } from './state.ts';
 import { fileUsage, leaseUsage } from './usage.ts';
 
@@ -24,14 +24,14 @@ export function checkTree(state: TreeState): void {
 }
 
 function checkFiles({ files, filesDigest, revision, leases }: TreeState): void {
-  const sum = new DigestSum(noDigest);
-  let tied = 0;
+  const sum = new DigestSum(zeroDigest);
+  let leasedFiles = 0;
   for (const [path, file] of files.entries()) {
     assert(file.created >= 1, 'T1: the created revision of a file must be at least 1');
     assert(file.created <= file.changed, 'T1: a file cannot change before it is created');
     assert(file.changed <= revision, 'T1: a file cannot be newer than the tree');
     if (file.lease !== noLease) {
-      tied++;
+      leasedFiles++;
       const lease = must(leases.get(leaseKey(file.lease)), 'T4: the lease of a file must exist');
       assert(lease.files.has(path), 'T4: a lease must list each of its files');
     }
@@ -41,31 +41,31 @@ function checkFiles({ files, filesDigest, revision, leases }: TreeState): void {
     sameDigest(sum.sum, filesDigest),
     'T2: the files digest must equal the sum over all files',
   );
-  let known = 0;
-  for (const [, lease] of leases.entries()) known += lease.files.size;
-  assert(known === tied, 'T4: a lease must list only its own files');
+  let listedFiles = 0;
+  for (const [, lease] of leases.entries()) listedFiles += lease.files.size;
+  assert(listedFiles === leasedFiles, 'T4: a lease must list only its own files');
 }
 
 function checkLeases({ leases, leasesDigest, appliedIndex }: TreeState): void {
-  const sum = new DigestSum(noDigest);
+  const sum = new DigestSum(zeroDigest);
   for (const [key, lease] of leases.entries()) {
     assert(key === leaseKey(lease.id), 'T4: a lease must be stored under its id');
     assert(lease.id <= appliedIndex, 'T4: a lease id cannot exceed the applied index');
     sum.addDigest(leaseDigest(lease));
     const { session, id } = lease;
     if (session === null) continue;
-    let least = session.ackedBelow;
+    let minSeq = session.ackedBelow;
     let bytes = 0;
     for (const saved of session.replies) {
-      assert(saved.seq >= least, 'S1: saved replies must be unacknowledged and sorted');
+      assert(saved.seq >= minSeq, 'S1: saved replies must be unacknowledged and sorted');
       assert(
         saved.seq < session.ackedBelow + session.window,
         'S1: saved replies must be within the window',
       );
-      least = saved.seq + 1;
-      const anew = savedReply(id, saved.seq, saved.reply);
-      bytes += anew.bytes;
-      sum.addDigest(anew.digest);
+      minSeq = saved.seq + 1;
+      const recomputed = createSavedReply(id, saved.seq, saved.reply);
+      bytes += recomputed.bytes;
+      sum.addDigest(recomputed.digest);
     }
     assert(
       bytes === session.replyBytes,
@@ -109,7 +109,7 @@ function checkDirectories({ files, directories }: TreeState): void {
 function checkSlots({ files, membership, membershipInForce }: TreeState): void {
   if (membershipInForce.addresses.size === 0) return;
   const seen = new Set<string>();
-  for (const { holder } of slotsOf(files)) {
+  for (const { holder } of listSlots(files)) {
     if (holder === '') continue;
     const id = parseNodeId(holder);
     assert(id !== null, 'T7: a slot must be empty or contain a node id');

@@ -1,6 +1,6 @@
 // Key spaces record which keys have been issued, so that no key is issued twice.
 import { decodeText, type KeyForm, keyForms, utf8 } from '../../base/index.ts';
-import { heldKeysFile, isInKeys, keysFolder, nameOf, type Path } from '../paths/index.ts';
+import { baseName, heldKeysFile, isInKeys, keysDirectory, type Path } from '../paths/index.ts';
 import type { Draft } from './draft.ts';
 import { badMutation, type Refusal } from './guards.ts';
 import { emptyTree, type TreeState } from './state.ts';
@@ -26,9 +26,9 @@ export type KeySpace =
       readonly skip: number;
     };
 
-const countsOfEpoch = 1e12;
+const keysPerEpoch = 1e12;
 
-const counts: { readonly [Form in KeyForm]: readonly string[] } = {
+const integerFields: { readonly [Form in KeyForm]: readonly string[] } = {
   uuid: ['sets'],
   number: ['sets', 'epoch', 'next'],
   short: ['sets', 'next', 'start', 'skip'],
@@ -38,17 +38,17 @@ const counts: { readonly [Form in KeyForm]: readonly string[] } = {
 export function parseKeySpace(body: Uint8Array): KeySpace | null {
   try {
     const space = JSON.parse(decodeText(body) ?? '');
-    const isOne =
+    const isValid =
       keyForms.includes(space.form) &&
-      counts[space.form as KeyForm].every((name) => Number.isSafeInteger(space[name]));
-    return isOne ? space : null;
+      integerFields[space.form as KeyForm].every((name) => Number.isSafeInteger(space[name]));
+    return isValid ? space : null;
   } catch {
     return null;
   }
 }
 
 /** A file written before `/ctl/keys` was reserved may have extra fields, nested to any depth. */
-export const bodyOf = (space: KeySpace): Uint8Array => utf8(stringifyDeep(space));
+export const encodeKeySpace = (space: KeySpace): Uint8Array => utf8(stringifyDeep(space));
 
 /**
  * Returns true if the space is on hold: this cluster started from a copy, another cluster may have
@@ -58,18 +58,18 @@ export const isHeld = ({ files }: Pick<Draft, 'files'>, file: Path): boolean =>
   (files.get(file)?.changed ?? 0) < (files.get(heldKeysFile)?.changed ?? 0);
 
 /** Returns the next key, or `null` for UUIDs, which are not known in advance. */
-export const nextKeyOf = (space: KeySpace): number | null =>
+export const peekNextKey = (space: KeySpace): number | null =>
   space.form === 'uuid'
     ? null
-    : space.next + (space.form === 'number' ? space.epoch * countsOfEpoch : 0);
+    : space.next + (space.form === 'number' ? space.epoch * keysPerEpoch : 0);
 
 /** Returns the number of keys that a space can still issue (infinite for `uuid`). */
-export function leftIn(space: KeySpace): number {
+export function remainingKeys(space: KeySpace): number {
   if (space.form === 'uuid') return Number.POSITIVE_INFINITY;
   // Numbers above 2^53 would be rounded, and restores may have pushed a space past the last epoch.
   const end =
     space.form === 'number'
-      ? Math.min(countsOfEpoch, 2 ** 53 - space.epoch * countsOfEpoch)
+      ? Math.min(keysPerEpoch, 2 ** 53 - space.epoch * keysPerEpoch)
       : Number.MAX_SAFE_INTEGER;
   return Math.max(0, end - space.next);
 }
@@ -80,7 +80,7 @@ export function leftIn(space: KeySpace): number {
  *
  * @param old  the file to delete; omitted for a write.
  */
-export function checkNoKeys(
+export function checkNotKeySpace(
   { behaviourVersion }: Pick<TreeState, 'behaviourVersion'>,
   path: Path,
   old?: File,
@@ -93,27 +93,27 @@ export function checkNoKeys(
 }
 
 /** The part of a state that records issued keys. */
-export type KeysKnown = Pick<TreeState, 'files'>;
+export type KeySpaceState = Pick<TreeState, 'files'>;
 
 /** Returns a copy of the state that contains only the key space files. */
-export function onlyKeys(state: KeysKnown): KeysKnown {
+export function extractKeySpaces(state: KeySpaceState): KeySpaceState {
   let { files } = emptyTree();
   for (const [path, file] of keyFiles(state)) files = files.with(path, file);
   return { files };
 }
 
 /** Returns the names of the spaces that issue no keys until an operator sets their start. */
-export function heldSpaces(state: KeysKnown): string[] {
+export function heldSpaces(state: KeySpaceState): string[] {
   const held: string[] = [];
   for (const [path, { body }] of keyFiles(state)) {
     const space = parseKeySpace(body);
-    if (space !== null && space.form !== 'uuid' && isHeld(state, path)) held.push(nameOf(path));
+    if (space !== null && space.form !== 'uuid' && isHeld(state, path)) held.push(baseName(path));
   }
   return held;
 }
 
-function* keyFiles({ files }: KeysKnown): Generator<readonly [Path, File]> {
-  for (const [path, file] of files.entries(keysFolder)) {
+function* keyFiles({ files }: KeySpaceState): Generator<readonly [Path, File]> {
+  for (const [path, file] of files.entries(keysDirectory)) {
     if (!isInKeys(path)) return;
     yield [path, file];
   }
@@ -124,7 +124,11 @@ function* keyFiles({ files }: KeysKnown): Generator<readonly [Path, File]> {
  * issued. Held spaces stay on hold. Revisions increase across epochs, so the highest revision
  * identifies the latest write.
  */
-export function beginKeysOf(epoch: number, draft: Draft, others: readonly KeysKnown[]): void {
+export function advanceKeySpaces(
+  epoch: number,
+  draft: Draft,
+  others: readonly KeySpaceState[],
+): void {
   const all = [draft, ...others];
   const changedAt = (path: Path): number =>
     Math.max(...all.map(({ files }) => files.get(path)?.changed ?? 0));
@@ -136,23 +140,23 @@ export function beginKeysOf(epoch: number, draft: Draft, others: readonly KeysKn
     }
   }
   const heldAt = changedAt(heldKeysFile);
-  const goesOn = new Map<Path, KeySpace>();
+  const active = new Map<Path, KeySpace>();
   for (const [path, space] of spaces) {
     if (space.form === 'uuid') {
-      if (!draft.files.has(path)) draft.set(path, bodyOf(space));
-    } else if (changedAt(path) < heldAt) draft.set(path, bodyOf(space));
-    else goesOn.set(path, space);
+      if (!draft.files.has(path)) draft.set(path, encodeKeySpace(space));
+    } else if (changedAt(path) < heldAt) draft.set(path, encodeKeySpace(space));
+    else active.set(path, space);
   }
   // The marker holds exactly the spaces that were written before it.
-  if (heldAt > 0) hold(draft);
-  for (const [path, space] of goesOn) draft.set(path, bodyOf(inEpoch(epoch, space)));
+  if (heldAt > 0) holdKeySpaces(draft);
+  for (const [path, space] of active) draft.set(path, encodeKeySpace(inEpoch(epoch, space)));
 }
 
 /**
  * Puts all counter-based spaces on hold until an operator sets their start. The marker's text is
  * part of the digest and must not change.
  */
-export const hold = (draft: Draft): void =>
+export const holdKeySpaces = (draft: Draft): void =>
   // This text is replicated state, so it keeps the page's path of release 0.2.0.
   draft.set(heldKeysFile, utf8('docs/keys.md tells what this is\n'));
 

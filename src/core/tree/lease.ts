@@ -3,7 +3,7 @@ import { type ClusterTime, fileLeaseWindow, type LeaseId, noLease } from '../../
 import type { Path } from '../paths/index.ts';
 import { operatorName } from './authors.ts';
 import { ByteWriter } from './bytes.ts';
-import { mixBytes, ownDigest } from './digest.ts';
+import { copyDigest, mixBytes } from './digest.ts';
 import type { PathMap } from './path-map.ts';
 import { writeReply } from './replies.ts';
 import type { SavedReplies, SavedReply } from './saved-replies.ts';
@@ -49,7 +49,7 @@ export const weighLeasedFile: Weigh<true> = () => undoBytesMax / 8;
 /**
  * T8: returns true if `by` may use the lease. To all other clients the lease appears not to exist.
  */
-export const mayUse = ({ owner }: Pick<Lease, 'owner'>, by: Author | null): boolean =>
+export const mayUseLease = ({ owner }: Pick<Lease, 'owner'>, by: Author | null): boolean =>
   by === null || by.name === '' || by.name === operatorName || by.name === owner;
 
 /**
@@ -57,7 +57,7 @@ export const mayUse = ({ owner }: Pick<Lease, 'owner'>, by: Author | null): bool
  * without it. Such a lease is marked by a special window size and an unused session, because
  * earlier releases must be able to read the log and snapshots, which have no field for it.
  */
-export const isForOneFile = ({ session }: Pick<Lease, 'session'>): boolean =>
+export const isSingleFileLease = ({ session }: Pick<Lease, 'session'>): boolean =>
   session?.window === fileLeaseWindow && session.ackedBelow === 1 && session.replies.length === 0;
 
 /**
@@ -86,15 +86,15 @@ export function leaseDigest({ id, lengthMs, deadline, owner, session }: Lease): 
   scratch.number(session?.ackedBelow ?? 0);
   if (owner !== '' || deadline !== null) scratch.text(owner);
   if (deadline !== null) scratch.number(deadline);
-  return scratch.lent(mixBytes);
+  return scratch.withBuffer(mixBytes);
 }
 
 /** Creates the cache entry for a reply in session `id`. */
-export const savedReply = (id: LeaseId, seq: number, reply: Reply): SavedReply => ({
+export const createSavedReply = (id: LeaseId, seq: number, reply: Reply): SavedReply => ({
   seq,
   reply,
   digest: replyDigest(id, seq, reply),
-  bytes: replyBytesOf(reply),
+  bytes: countReadBytes(reply),
 });
 
 function replyDigest(id: LeaseId, seq: number, reply: Reply): Digest {
@@ -102,10 +102,10 @@ function replyDigest(id: LeaseId, seq: number, reply: Reply): Digest {
   scratch.number(id);
   scratch.number(seq);
   writeReply(scratch, reply);
-  return ownDigest(scratch.lent(mixBytes));
+  return copyDigest(scratch.withBuffer(mixBytes));
 }
 
-function replyBytesOf(reply: Reply): number {
+function countReadBytes(reply: Reply): number {
   if (reply.kind !== 'decided') return 0;
   let sum = 0;
   for (const result of reply.results) {

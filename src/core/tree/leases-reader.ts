@@ -1,13 +1,13 @@
 import { clusterTime, type LeaseId, leaseId } from '../../base/index.ts';
 import { comparePaths, type Path } from '../paths/index.ts';
 import type { ByteReader } from './bytes.ts';
-import { DigestSum, noDigest } from './digest.ts';
+import { DigestSum, zeroDigest } from './digest.ts';
 import {
+  createSavedReply,
   type Lease,
   leaseDigest,
   leaseKey,
   type Session,
-  savedReply,
   weighLease,
   weighLeasedFile,
 } from './lease.ts';
@@ -19,12 +19,12 @@ import type { TreeState } from './state.ts';
 import { authorsVersion, deadlinesVersion } from './types.ts';
 import { leaseUsage, overheadBytes } from './usage.ts';
 
-type Read = { readonly lease: Lease; files: PathMapBuilder<true> | null };
+type DecodedLease = { readonly lease: Lease; files: PathMapBuilder<true> | null };
 
 /** Decodes the leases of a snapshot, then attaches the files that refer to them. */
 export class LeasesReader {
-  readonly #read = new Map<LeaseId, Read>();
-  readonly #sum = new DigestSum(noDigest);
+  readonly #decoded = new Map<LeaseId, DecodedLease>();
+  readonly #sum = new DigestSum(zeroDigest);
   #last: Path | null = null;
   #bytes = 0;
 
@@ -34,7 +34,7 @@ export class LeasesReader {
   }
 
   get size(): number {
-    return this.#read.size;
+    return this.#decoded.size;
   }
 
   read(reader: ByteReader, behaviourVersion: number): void {
@@ -54,7 +54,7 @@ export class LeasesReader {
     const lease: Lease = { id, lengthMs, deadline, owner, files, session };
     this.#sum.addDigest(leaseDigest(lease));
     for (const { digest } of session?.replies ?? []) this.#sum.addDigest(digest);
-    this.#read.set(id, { lease, files: null });
+    this.#decoded.set(id, { lease, files: null });
     this.#bytes += leaseUsage(lease);
   }
 
@@ -62,8 +62,8 @@ export class LeasesReader {
    * Attaches a file to its lease. Paths must arrive in walk order. Returns false if the lease does
    * not exist.
    */
-  tie(path: Path, id: LeaseId): boolean {
-    const read = this.#read.get(id);
+  attach(path: Path, id: LeaseId): boolean {
+    const read = this.#decoded.get(id);
     if (read === undefined) return false;
     read.files ??= new PathMapBuilder<true>();
     read.files.add(path, true);
@@ -73,7 +73,7 @@ export class LeasesReader {
 
   finish(): Pick<TreeState, 'leases' | 'leasesDigest' | 'leaseBytes'> {
     const leases = new PathMapBuilder<Lease>();
-    for (const { lease, files } of this.#read.values()) {
+    for (const { lease, files } of this.#decoded.values()) {
       leases.add(
         leaseKey(lease.id),
         files === null ? lease : { ...lease, files: files.finish(weighLeasedFile) },
@@ -91,13 +91,13 @@ function readSession(reader: ByteReader, id: LeaseId, window: number): Session {
   const ackedBelow = reader.number();
   const replies: SavedReply[] = [];
   let replyBytes = 0;
-  let least = ackedBelow;
+  let minSeq = ackedBelow;
   for (let left = reader.number(); left > 0; left--) {
     const seq = reader.number();
-    if (seq < least || seq >= ackedBelow + window)
+    if (seq < minSeq || seq >= ackedBelow + window)
       reader.fail('saved reply outside the session window');
-    least = seq + 1;
-    const saved = savedReply(id, seq, readReply(reader));
+    minSeq = seq + 1;
+    const saved = createSavedReply(id, seq, readReply(reader));
     replies.push(saved);
     replyBytes += saved.bytes;
   }

@@ -1,7 +1,7 @@
-import { compareText, isJoint, isMember, type Membership, membersOf } from '../../base/index.ts';
-import { isBelow, nodeFolder, type Path } from '../paths/index.ts';
+import { compareText, isJoint, isMember, listMembers, type Membership } from '../../base/index.ts';
+import { isBelow, nodeDirectoryPath, type Path } from '../paths/index.ts';
 import type { Draft } from './draft.ts';
-import { settleSlots } from './slots.ts';
+import { reconcileSlots } from './slots.ts';
 import type { TreeState } from './state.ts';
 
 /**
@@ -13,21 +13,24 @@ export function applyMembership(draft: Draft, state: TreeState, membership: Memb
   if (isJoint(membership)) {
     return { ...state, membershipInForce: membership };
   }
-  settleSlots(draft, state.membership, membership);
-  const before = new Set([...membersOf(state.membership), ...membersOf(state.membershipInForce)]);
-  const gone = [...before].filter((id) => !isMember(membership, id)).sort(compareText);
-  for (const id of gone) {
-    for (const path of pathsBelow(draft, nodeFolder(id))) draft.delete(path);
+  reconcileSlots(draft, state.membership, membership);
+  const before = new Set([
+    ...listMembers(state.membership),
+    ...listMembers(state.membershipInForce),
+  ]);
+  const removed = [...before].filter((id) => !isMember(membership, id)).sort(compareText);
+  for (const id of removed) {
+    for (const path of pathsBelow(draft, nodeDirectoryPath(id))) draft.delete(path);
   }
   return { ...state, membership, membershipInForce: membership };
 }
 
 /** Returns every file below `directory`, in walk order. */
-function pathsBelow({ files }: Draft, folder: Path): Path[] {
+function pathsBelow({ files }: Draft, directory: Path): Path[] {
   const paths: Path[] = [];
-  for (const [path] of files.entries(folder)) {
-    if (path === folder) continue;
-    if (!isBelow(path, folder)) break;
+  for (const [path] of files.entries(directory)) {
+    if (path === directory) continue;
+    if (!isBelow(path, directory)) break;
     paths.push(path);
   }
   return paths;

@@ -1,29 +1,29 @@
 // Applies a single write to a draft, either as a command or within a transaction.
 import {
+  decodeUtf8,
   type LeaseId,
   noBytes,
   noLease,
   type Revision,
-  textOf,
   unreachable,
   utf8,
 } from '../../base/index.ts';
 import { isInSlots, type Path, parsePath, sequencePath } from '../paths/index.ts';
 import type { Draft } from './draft.ts';
 import { badMutation, checkSizes, checkWrite, type Refusal } from './guards.ts';
-import { checkNoKeys } from './keys.ts';
+import { checkNotKeySpace } from './keys.ts';
 import { checkSlot } from './slots.ts';
 import type { TreeState } from './state.ts';
 import type { File, GuardRevision, Write } from './types.ts';
 
 /** `value` is the new value of a counter, and `null` for other writes. */
-export type Written = { readonly revision: Revision; readonly value: number | null };
+export type WriteOutcome = { readonly revision: Revision; readonly value: number | null };
 
 /**
  * Applies the write, or returns a refusal and leaves the draft unchanged. `state` supplies the
  * limits and membership.
  */
-export function write(draft: Draft, state: TreeState, command: Write): Written | Refusal {
+export function applyWrite(draft: Draft, state: TreeState, command: Write): WriteOutcome | Refusal {
   switch (command.kind) {
     case 'set': {
       const { path, body, guard, lease = noLease } = command;
@@ -40,9 +40,9 @@ export function write(draft: Draft, state: TreeState, command: Write): Written |
   }
 }
 
-export const isRefusal = (outcome: Written | Refusal): outcome is Refusal => 'code' in outcome;
+export const isRefusal = (outcome: WriteOutcome | Refusal): outcome is Refusal => 'code' in outcome;
 
-const written = ({ revision }: Draft): Written => ({ revision, value: null });
+const written = ({ revision }: Draft): WriteOutcome => ({ revision, value: null });
 
 function put(
   draft: Draft,
@@ -57,7 +57,7 @@ function put(
     checkSizes(state.limits, path, body) ??
     checkWrite(draft, path, old, guard) ??
     checkSlot(draft, state, path, body) ??
-    checkNoKeys(state, path) ??
+    checkNotKeySpace(state, path) ??
     (lease === 'kept' ? null : checkLease(draft, state, path, old, lease));
   if (refusal === null) draft.set(path, body, lease === 'kept' ? old?.lease : lease, old);
   return refusal;
@@ -69,7 +69,7 @@ function remove(draft: Draft, state: TreeState, path: Path, guard: GuardRevision
     checkSizes(state.limits, path, noBytes) ??
     checkWrite(draft, path, old, guard) ??
     checkSlot(draft, state, path, null) ??
-    checkNoKeys(state, path, old);
+    checkNotKeySpace(state, path, old);
   if (refusal === null) draft.delete(path);
   return refusal;
 }
@@ -98,26 +98,26 @@ function create(
   draft: Draft,
   state: TreeState,
   { prefix, body, lease = noLease }: Extract<Write, { kind: 'create' }>,
-): Written | Refusal {
+): WriteOutcome | Refusal {
   const path = parsePath(sequencePath(prefix, draft.revision + 1));
   if (path === null) return badMutation(`"${prefix}" is not the beginning of a path`);
   // Guard 0 requires the file to be absent. It can only exist if a client wrote that exact name.
   return put(draft, state, path, body, 0, lease) ?? written(draft);
 }
 
-const wholeForm = /^-?[0-9]{1,16}$/;
+const integerPattern = /^-?[0-9]{1,16}$/;
 
 function count(
   draft: Draft,
   state: TreeState,
   { path, delta, guard }: Extract<Write, { kind: 'count' }>,
-): Written | Refusal {
+): WriteOutcome | Refusal {
   const old = draft.files.get(path);
-  const text = old === undefined ? '0' : textOf(old.body);
-  const before = wholeForm.test(text) ? Number(text) : Number.NaN;
+  const text = old === undefined ? '0' : decodeUtf8(old.body);
+  const before = integerPattern.test(text) ? Number(text) : Number.NaN;
   // Check the path and guard before the value, because their errors are more useful.
-  const misplaced = checkWrite(draft, path, old, guard);
-  if (misplaced !== null) return misplaced;
+  const pathRefusal = checkWrite(draft, path, old, guard);
+  if (pathRefusal !== null) return pathRefusal;
   if (!Number.isSafeInteger(before)) return badMutation(`"${path}" does not hold a whole number`);
   const value = before + delta;
   if (!Number.isSafeInteger(delta) || !Number.isSafeInteger(value)) {

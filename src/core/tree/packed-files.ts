@@ -1,26 +1,26 @@
-import { AssertionError, asciiAt, must } from '../../base/index.ts';
-import { comparePathAt, type Path } from '../paths/index.ts';
+import { AssertionError, decodeAsciiRange, must } from '../../base/index.ts';
+import { comparePathBytes, type Path } from '../paths/index.ts';
 import { AuthorReader } from './authors.ts';
 import { ByteReader } from './bytes.ts';
-import { readFile } from './file-record.ts';
-import { hashOf } from './hash.ts';
-import { KeptFile } from './kept.ts';
-import type { Packed } from './path-map.ts';
+import { readFileRecord } from './file-record.ts';
+import { hashPath } from './hash.ts';
+import type { PackedValues } from './path-map.ts';
 import { Slabs } from './slabs.ts';
-import type { Run } from './sorted-paths.ts';
+import type { PathRun } from './sorted-paths.ts';
+import { StoredFile } from './stored.ts';
 import type { Author, File } from './types.ts';
 
 /**
  * Files per block: enough to amortise a block's overhead, and few enough to unpack without a
  * noticeable pause.
  */
-export const blockFiles = 256;
+export const filesPerBlock = 256;
 
 /** Maximum probes per lookup. Clients choose the paths, so they could force hash collisions. */
 export const probesMax = 256;
 
 /** Consecutive files in walk order, in snapshot encoding. */
-export type Block = {
+export type PackedBlock = {
   readonly bytes: Uint8Array;
   /** The start and end offset of each path. The rest of the record follows, up to the next path. */
   readonly places: Uint32Array;
@@ -38,25 +38,25 @@ const reader = new ByteReader((what) => {
  * The files loaded from a snapshot, kept encoded and decoded on demand. Most files of a large tree
  * are rarely read or written, and objects would take twice the memory and time.
  */
-export class PackedFiles implements Packed<File> {
+export class PackedFiles implements PackedValues<File> {
   /** A block becomes `null` once it is unpacked. */
-  readonly #blocks: (Block | null)[];
+  readonly #blocks: (PackedBlock | null)[];
   /**
    * Hash table with linear probing (up to `probesMax`). Each slot holds a file's index plus 1, or 0
    * if empty.
    */
-  readonly #numbers: Int32Array;
+  readonly #hashTable: Int32Array;
   /** 1 for each file that was overwritten or deleted. */
-  readonly #gone: Uint8Array;
+  readonly #removed: Uint8Array;
   readonly #hasAuthors: boolean;
   readonly #slabs = new Slabs();
   #size: number;
 
   /** @param gone  1 for each file whose path is stored here but whose record is not. */
-  constructor(blocks: Block[], numbers: Int32Array, gone: Uint8Array, hasAuthors: boolean) {
+  constructor(blocks: PackedBlock[], numbers: Int32Array, gone: Uint8Array, hasAuthors: boolean) {
     this.#blocks = blocks;
-    this.#numbers = numbers;
-    this.#gone = gone;
+    this.#hashTable = numbers;
+    this.#removed = gone;
     this.#hasAuthors = hasAuthors;
     this.#size = blocks.reduce((sum, { left }) => sum + left, 0);
   }
@@ -66,12 +66,12 @@ export class PackedFiles implements Packed<File> {
   }
 
   find(path: Path): number {
-    const mask = this.#numbers.length - 1;
-    const hash = hashOf(path);
+    const mask = this.#hashTable.length - 1;
+    const hash = hashPath(path);
     for (let probe = 0; probe < probesMax; probe++) {
-      const nth = (this.#numbers[(hash + probe) & mask] ?? 0) - 1;
+      const nth = (this.#hashTable[(hash + probe) & mask] ?? 0) - 1;
       if (nth < 0) return -1;
-      if (this.#gone[nth] === 0 && this.compare(nth, path) === 0) return nth;
+      if (this.#removed[nth] === 0 && this.compare(nth, path) === 0) return nth;
     }
     return -1;
   }
@@ -88,7 +88,7 @@ export class PackedFiles implements Packed<File> {
 
   take(nth: number): File {
     const file = this.value(nth);
-    this.#gone[nth] = 1;
+    this.#removed[nth] = 1;
     this.#block(nth).left--;
     this.#size--;
     return file;
@@ -100,53 +100,53 @@ export class PackedFiles implements Packed<File> {
   }
 
   *unpack(nth: number): Generator<[Path, File]> {
-    const first = nth - (nth % blockFiles);
+    const first = nth - (nth % filesPerBlock);
     const { length } = this.#block(nth).authors;
     for (let each = first; each < first + length; each++) {
-      if (!this.isGone(each)) yield [this.path(each), this.take(each)];
+      if (!this.isRemoved(each)) yield [this.path(each), this.take(each)];
     }
-    this.#blocks[first / blockFiles] = null;
+    this.#blocks[first / filesPerBlock] = null;
   }
 
-  isGone(nth: number): boolean {
-    return this.#gone[nth] === 1;
+  isRemoved(nth: number): boolean {
+    return this.#removed[nth] === 1;
   }
 
   path(nth: number): Path {
     const { bytes, places } = this.#block(nth);
-    const at = 2 * (nth % blockFiles);
+    const at = 2 * (nth % filesPerBlock);
     const from = places[at] ?? 0;
-    return asciiAt(bytes, from, (places[at + 1] ?? 0) - from) as Path;
+    return decodeAsciiRange(bytes, from, (places[at + 1] ?? 0) - from) as Path;
   }
 
   /** Compares the path at this index with `path`, like `comparePaths`. */
   compare(nth: number, path: Path): number {
     const { bytes, places } = this.#block(nth);
-    const at = 2 * (nth % blockFiles);
+    const at = 2 * (nth % filesPerBlock);
     const from = places[at] ?? 0;
-    return comparePathAt(bytes, from, (places[at + 1] ?? 0) - from, path);
+    return comparePathBytes(bytes, from, (places[at + 1] ?? 0) - from, path);
   }
 
   #file(nth: number, slabs: Slabs | null): File {
     const { bytes, places, authors } = this.#block(nth);
-    const at = nth % blockFiles;
+    const at = nth % filesPerBlock;
     reader.begin(bytes, places[2 * at + 1] ?? 0, places[2 * at + 2] ?? 0);
     const author = this.#hasAuthors ? new AuthorReader(authors[at]) : null;
-    const { created, changed, lease, by, wallSeconds } = readFile(reader, author);
+    const { created, changed, lease, by, wallSeconds } = readFileRecord(reader, author);
     const body = slabs === null ? reader.restShared() : reader.restIn(slabs);
-    return new KeptFile(body, created, changed, lease, by, wallSeconds);
+    return new StoredFile(body, created, changed, lease, by, wallSeconds);
   }
 
-  #block(nth: number): Block {
+  #block(nth: number): PackedBlock {
     return must(
-      this.#blocks[Math.floor(nth / blockFiles)] ?? null,
+      this.#blocks[Math.floor(nth / filesPerBlock)] ?? null,
       'a block in use must not have been released',
     );
   }
 }
 
 /** The packed files with indexes from `first` (inclusive) to `end` (exclusive). */
-export class PackedRun implements Run<File> {
+export class PackedRun implements PathRun<File> {
   readonly length: number;
   readonly #files: PackedFiles;
   readonly #first: number;
@@ -167,13 +167,13 @@ export class PackedRun implements Run<File> {
 
   value(nth: number): File | undefined {
     const number = this.#first + nth;
-    return this.#files.isGone(number) ? undefined : this.#files.shared(number);
+    return this.#files.isRemoved(number) ? undefined : this.#files.shared(number);
   }
 
   open(nth: number): [PackedRun, Path[], PackedRun] {
     const [files, first, end] = [this.#files, this.#first, this.#first + this.length];
-    const from = first + nth - ((first + nth) % blockFiles);
-    const to = Math.min(from + blockFiles, end);
+    const from = first + nth - ((first + nth) % filesPerBlock);
+    const to = Math.min(from + filesPerBlock, end);
     const paths = Array.from({ length: to - from }, (_, i) => files.path(from + i));
     return [new PackedRun(files, first, from), paths, new PackedRun(files, to, end)];
   }

@@ -2,7 +2,7 @@ import { assert } from '../../base/index.ts';
 import { comparePaths, type Path } from '../paths/index.ts';
 import { PathMap } from './path-map.ts';
 import { ShardedMap } from './sharded-map.ts';
-import { pieceMax, SortedPaths } from './sorted-paths.ts';
+import { chunkPathsMax, SortedPaths } from './sorted-paths.ts';
 import type { Weigh } from './undo.ts';
 
 /**
@@ -10,8 +10,8 @@ import type { Weigh } from './undo.ts';
  */
 export class PathMapBuilder<V> {
   readonly #values = new ShardedMap<V>();
-  readonly #pieces: Path[][] = [];
-  #piece: Path[] = [];
+  readonly #chunks: Path[][] = [];
+  #chunk: Path[] = [];
   #last: Path | null = null;
 
   get size(): number {
@@ -30,8 +30,8 @@ export class PathMapBuilder<V> {
     );
     this.#last = path;
     this.#values.set(path, value);
-    if (this.#piece.length === pieceMax) this.#endPiece();
-    this.#piece.push(path);
+    if (this.#chunk.length === chunkPathsMax) this.#endChunk();
+    this.#chunk.push(path);
   }
 
   /** Replaces the value of a path that was already added. */
@@ -42,13 +42,13 @@ export class PathMapBuilder<V> {
 
   /** Returns the map. No paths may be added afterwards. */
   finish(weigh?: Weigh<V>): PathMap<V> {
-    if (this.#piece.length > 0) this.#endPiece();
-    return PathMap.of(this.#values, new SortedPaths(this.#pieces), null, weigh);
+    if (this.#chunk.length > 0) this.#endChunk();
+    return PathMap.of(this.#values, new SortedPaths(this.#chunks), null, weigh);
   }
 
-  #endPiece(): void {
+  #endChunk(): void {
     // Copying drops the spare capacity that `push` leaves in an array.
-    this.#pieces.push(this.#piece.slice());
-    this.#piece = [];
+    this.#chunks.push(this.#chunk.slice());
+    this.#chunk = [];
   }
 }

@@ -1,7 +1,7 @@
 import { comparePaths, type Path } from '../paths/index.ts';
 import { ShardedMap } from './sharded-map.ts';
 import { SortedPaths } from './sorted-paths.ts';
-import { Undo, type Weigh } from './undo.ts';
+import { UndoChunk, type Weigh } from './undo.ts';
 
 /**
  * Iteration fetches entries in growing batches. The first is small because most callers read only a
@@ -22,7 +22,7 @@ const weightless = (): number => 0;
 /**
  * Compact, indexed storage for the initial values of a map. Values can be removed but not added.
  */
-export type Packed<V> = {
+export type PackedValues<V> = {
   /** The number of remaining values. */
   readonly size: number;
   /** Returns the index of the value at `path`, or -1. */
@@ -40,21 +40,21 @@ export type Packed<V> = {
  * The storage shared by all versions of a map: the latest paths and values, and the undo log for
  * older versions.
  */
-class Newest<V> {
+class LatestVersion<V> {
   /** The values that are not in `packed`. */
   readonly values: ShardedMap<V>;
   readonly order: SortedPaths<V>;
-  readonly packed: Packed<V> | null;
+  readonly packed: PackedValues<V> | null;
   readonly weigh: Weigh<V>;
   /** The last chunk of the undo log. */
-  undo = new Undo<V>();
+  undo = new UndoChunk<V>();
   /** The total number of writes. */
   writes = 0;
 
   constructor(
     values: ShardedMap<V>,
     order: SortedPaths<V>,
-    packed: Packed<V> | null,
+    packed: PackedValues<V> | null,
     weigh: Weigh<V>,
   ) {
     this.weigh = weigh;
@@ -77,7 +77,7 @@ class Newest<V> {
   /** Sets a value, or deletes it if `value` is `undefined`. */
   put(path: Path, value: V | undefined): void {
     const { values, order } = this;
-    const old = values.get(path) ?? this.#taken(path);
+    const old = values.get(path) ?? this.#takePacked(path);
     if (value !== undefined) {
       values.set(path, value);
       if (old === undefined) order.add(path);
@@ -89,14 +89,14 @@ class Newest<V> {
     this.writes++;
   }
 
-  #taken(path: Path): V | undefined {
+  #takePacked(path: Path): V | undefined {
     const { values, order, packed } = this;
     const nth = packed?.find(path) ?? -1;
     if (packed === null || nth < 0) return undefined;
     const value = packed.take(nth);
     if (packed.isWorn(nth)) {
       order.open(path);
-      for (const [each, its] of packed.unpack(nth)) values.set(each, its);
+      for (const [each, unpacked] of packed.unpack(nth)) values.set(each, unpacked);
     }
     return value;
   }
@@ -116,14 +116,14 @@ class Differences<V> {
    * Records the next write from the undo log. Only the first write to a path holds the old
    * version's value.
    */
-  note(path: Path, was: V | undefined, newest: Newest<V>): void {
+  note(path: Path, was: V | undefined, latest: LatestVersion<V>): void {
     this.writes++;
     if (!this.values.has(path)) {
       this.values.set(path, was);
       this.bytes += differenceBytes + path.length;
-      if (was !== undefined) this.bytes += oldValueBytes + newest.weigh(was);
+      if (was !== undefined) this.bytes += oldValueBytes + latest.weigh(was);
     }
-    if (newest.values.has(path) || this.values.get(path) === undefined) return;
+    if (latest.values.has(path) || this.values.get(path) === undefined) return;
     this.lost.add(path);
   }
 }
@@ -139,20 +139,26 @@ class Differences<V> {
  */
 export class PathMap<V> {
   readonly size: number;
-  readonly #newest: Newest<V>;
+  readonly #latest: LatestVersion<V>;
   /** The total number of writes when this version was the latest. */
   #writes: number;
   /** The undo log position of the first write after this version. */
-  #undo: Undo<V>;
+  #undo: UndoChunk<V>;
   #at: number;
   /**
    * The writes between this version and its log position. Built when an old version is iterated.
    */
   #differences: Differences<V> | null = null;
 
-  private constructor(newest: Newest<V>, size: number, writes: number, undo: Undo<V>, at: number) {
+  private constructor(
+    latest: LatestVersion<V>,
+    size: number,
+    writes: number,
+    undo: UndoChunk<V>,
+    at: number,
+  ) {
     this.size = size;
-    this.#newest = newest;
+    this.#latest = latest;
     this.#writes = writes;
     this.#undo = undo;
     this.#at = at;
@@ -169,15 +175,15 @@ export class PathMap<V> {
   static of<V>(
     values: ShardedMap<V>,
     order: SortedPaths<V>,
-    packed: Packed<V> | null = null,
+    packed: PackedValues<V> | null = null,
     weigh: Weigh<V> = weightless,
   ): PathMap<V> {
-    return PathMap.#now(new Newest(values, order, packed, weigh));
+    return PathMap.#current(new LatestVersion(values, order, packed, weigh));
   }
 
-  static #now<V>(newest: Newest<V>): PathMap<V> {
-    const { size, writes, undo } = newest;
-    return new PathMap(newest, size, writes, undo, undo.paths.length);
+  static #current<V>(latest: LatestVersion<V>): PathMap<V> {
+    const { size, writes, undo } = latest;
+    return new PathMap(latest, size, writes, undo, undo.paths.length);
   }
 
   get(path: Path): V | undefined {
@@ -191,7 +197,7 @@ export class PathMap<V> {
       ({ paths, was } = next);
       for (let i = 0; i < paths.length; i++) if (paths[i] === path) return was[i];
     }
-    return this.#newest.get(path);
+    return this.#latest.get(path);
   }
 
   has(path: Path): boolean {
@@ -200,12 +206,12 @@ export class PathMap<V> {
 
   /** Returns a version in which `path` has `value`. */
   with(path: Path, value: V & NonNullable<unknown>): PathMap<V> {
-    return this.#written(path, value);
+    return this.#write(path, value);
   }
 
   /** Returns a version without `path`. */
   without(path: Path): PathMap<V> {
-    return this.has(path) ? this.#written(path, undefined) : this;
+    return this.has(path) ? this.#write(path, undefined) : this;
   }
 
   /**
@@ -213,9 +219,9 @@ export class PathMap<V> {
    * it.
    */
   isLater(before: PathMap<V>, writes: number): boolean {
-    const isOfLine = this.#newest === before.#newest && before.#differences === null;
+    const sharesStorage = this.#latest === before.#latest && before.#differences === null;
     // Require the same log chunk, so that `before` retains little more than this version does.
-    return isOfLine && this.#undo === before.#undo && this.#writes === before.#writes + writes;
+    return sharesStorage && this.#undo === before.#undo && this.#writes === before.#writes + writes;
   }
 
   /**
@@ -226,20 +232,20 @@ export class PathMap<V> {
     if (this.#differences !== null) return null;
     let [undo, at] = [this.#undo, this.#at + writes];
     for (; undo.next !== null && at >= undo.paths.length; undo = undo.next) at -= undo.paths.length;
-    return new PathMap(this.#newest, this.size, this.#writes + writes, undo, at);
+    return new PathMap(this.#latest, this.size, this.#writes + writes, undo, at);
   }
 
   /** Returns the first path after `position`, which need not be in the map. */
-  nextAfter(place: Path): Path | null {
-    for (const path of this.scan(place, true)) if (path !== null && this.has(path)) return path;
+  nextAfter(position: Path): Path | null {
+    for (const path of this.scan(position, true)) if (path !== null && this.has(path)) return path;
     return null;
   }
 
   /** Returns the last path before `position`, which need not be in the map. */
-  lastBefore(place: Path): Path | null {
-    const lost = this.#isNewest() ? null : this.#gathered().lost.before(place);
-    const { order } = this.#newest;
-    for (let path = order.before(place); path !== null; path = order.before(path)) {
+  lastBefore(position: Path): Path | null {
+    const lost = this.#isLatest() ? null : this.#collectDifferences().lost.before(position);
+    const { order } = this.#latest;
+    for (let path = order.before(position); path !== null; path = order.before(path)) {
       if (lost !== null && comparePaths(path, lost) <= 0) break;
       if (this.has(path)) return path;
     }
@@ -248,16 +254,16 @@ export class PathMap<V> {
 
   /** Yields the entries at or after `from`, in walk order. Writes during the iteration are safe. */
   *entries(from: Path = '/' as Path): Generator<[Path, V], void> {
-    let [place, isAfter] = [from, false];
+    let [position, isAfter] = [from, false];
     for (let count = firstBatch; ; count = Math.min(4 * count, batchMax)) {
       const values: (V | undefined)[] = [];
-      const paths = this.#batch(place, isAfter, count, values);
+      const paths = this.#batch(position, isAfter, count, values);
       for (let i = 0; i < paths.length; i++) {
         const value = values[i];
         if (value !== undefined) yield [paths[i] as Path, value];
       }
       if (paths.length < count) return;
-      [place, isAfter] = [paths[count - 1] as Path, true];
+      [position, isAfter] = [paths[count - 1] as Path, true];
     }
   }
 
@@ -266,8 +272,8 @@ export class PathMap<V> {
    * It may include paths that were created in later versions, so the caller must check each with
    * `get`. Yields `null` for work that did not advance the position.
    */
-  *scan(place: Path, isAfter: boolean): Generator<Path | null, void> {
-    let [from, excludes] = [place, isAfter];
+  *scan(position: Path, isAfter: boolean): Generator<Path | null, void> {
+    let [from, excludes] = [position, isAfter];
     for (let count = firstBatch; ; count = Math.min(4 * count, batchMax)) {
       while (this.lag > detachStepWrites) {
         this.detach(detachStepWrites);
@@ -282,14 +288,14 @@ export class PathMap<V> {
 
   /** Builds the indexes that `get` needs in an old map, and yields after each. */
   *index(): Generator<void, void> {
-    for (let piece = this.#undo.next; piece !== null && piece.next !== null; piece = piece.next) {
-      if (piece.buildIndex()) yield;
+    for (let chunk = this.#undo.next; chunk !== null && chunk.next !== null; chunk = chunk.next) {
+      if (chunk.buildIndex()) yield;
     }
   }
 
   /** The number of later writes that this map retains through the log. */
   get lag(): number {
-    return this.#newest.writes - this.#writes - (this.#differences?.writes ?? 0);
+    return this.#latest.writes - this.#writes - (this.#differences?.writes ?? 0);
   }
 
   /** Estimated memory of what `detach` has copied. */
@@ -299,17 +305,17 @@ export class PathMap<V> {
 
   /** Copies this map's own values out of the next `writesMax` writes of the log, and releases those. */
   detach(writesMax: number): void {
-    if (this.lag > 0) this.#gathered(writesMax);
+    if (this.lag > 0) this.#collectDifferences(writesMax);
   }
 
-  #written(path: Path, value: V | undefined): PathMap<V> {
-    const newest = this.#newest;
-    if (!this.#isNewest()) this.#restore();
-    newest.put(path, value);
-    return PathMap.#now(newest);
+  #write(path: Path, value: V | undefined): PathMap<V> {
+    const latest = this.#latest;
+    if (!this.#isLatest()) this.#restore();
+    latest.put(path, value);
+    return PathMap.#current(latest);
   }
 
-  #isNewest(): boolean {
+  #isLatest(): boolean {
     const { next, paths } = this.#undo;
     return next === null && this.#at === paths.length && this.#differences === null;
   }
@@ -319,12 +325,12 @@ export class PathMap<V> {
    * for rolling back a command that was just rejected.
    */
   #restore(): void {
-    const differences = this.#gathered();
+    const differences = this.#collectDifferences();
     for (const [path, value] of differences.values) {
-      if (this.#newest.values.get(path) !== value) this.#newest.put(path, value);
+      if (this.#latest.values.get(path) !== value) this.#latest.put(path, value);
     }
     // Mark this version as the latest, so that it is not restored a second time.
-    const { undo, writes } = this.#newest;
+    const { undo, writes } = this.#latest;
     this.#undo = undo;
     this.#at = undo.paths.length;
     this.#writes = writes;
@@ -335,22 +341,22 @@ export class PathMap<V> {
    * Returns up to `count` paths from `position` on, or after it. Appends their values to `values`,
    * with `undefined` for paths that were created later.
    */
-  #batch(place: Path, after: boolean, count: number, values: (V | undefined)[] | null): Path[] {
-    const { order } = this.#newest;
-    const differences = this.#isNewest() ? null : this.#gathered();
-    const theirs = order.from(place, after);
-    const lost = differences?.lost.from(place, after) ?? null;
+  #batch(position: Path, after: boolean, count: number, values: (V | undefined)[] | null): Path[] {
+    const { order } = this.#latest;
+    const differences = this.#isLatest() ? null : this.#collectDifferences();
+    const latestPaths = order.from(position, after);
+    const lost = differences?.lost.from(position, after) ?? null;
     const batch: Path[] = [];
     while (batch.length < count) {
-      const path = lesser(theirs.path, lost?.path ?? null);
+      const path = minPath(latestPaths.path, lost?.path ?? null);
       if (path === null) break;
       // A value that is still packed was never overwritten, so it is valid in every version.
       values?.push(
-        (theirs.path === path ? theirs.value : undefined) ??
-          (differences?.values.has(path) ? differences.values.get(path) : this.#newest.get(path)),
+        (latestPaths.path === path ? latestPaths.value : undefined) ??
+          (differences?.values.has(path) ? differences.values.get(path) : this.#latest.get(path)),
       );
       batch.push(path);
-      if (theirs.path === path) theirs.next();
+      if (latestPaths.path === path) latestPaths.next();
       if (lost?.path === path) lost.next();
     }
     return batch;
@@ -360,14 +366,14 @@ export class PathMap<V> {
    * Returns the differences to the current latest version, after processing up to `writesMax` more
    * writes.
    */
-  #gathered(writesMax = Number.POSITIVE_INFINITY): Differences<V> {
+  #collectDifferences(writesMax = Number.POSITIVE_INFINITY): Differences<V> {
     this.#differences ??= new Differences<V>();
     const differences = this.#differences;
     for (let left = writesMax; ; ) {
       const { paths, was, next } = this.#undo;
       for (; this.#at < paths.length; this.#at++) {
         if (left-- === 0) return differences;
-        differences.note(paths[this.#at] as Path, was[this.#at], this.#newest);
+        differences.note(paths[this.#at] as Path, was[this.#at], this.#latest);
       }
       if (next === null) return differences;
       this.#undo = next;
@@ -377,7 +383,7 @@ export class PathMap<V> {
 }
 
 /** Returns whichever path comes first in walk order. */
-function lesser(a: Path | null, b: Path | null): Path | null {
+function minPath(a: Path | null, b: Path | null): Path | null {
   if (a === null || b === null) return a ?? b;
   return comparePaths(a, b) <= 0 ? a : b;
 }

@@ -7,7 +7,7 @@ import {
   leaseId,
   revision,
 } from '../../base/index.ts';
-import { byNobody } from './authors.ts';
+import { noAuthorship } from './authors.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import type { File, OperationResult, Reply } from './types.ts';
 
@@ -142,7 +142,7 @@ function readResult(reader: ByteReader): OperationResult {
       const lease = leaseId(reader.number());
       const body = reader.raw(reader.number());
       // Files read by a transaction are returned without their author.
-      const file: File = { body, created, changed, lease, ...byNobody };
+      const file: File = { body, created, changed, lease, ...noAuthorship };
       return { kind: 'read', file };
     }
     default:

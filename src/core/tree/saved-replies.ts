@@ -15,7 +15,7 @@ export const resultBytes = 64;
 const readFileBytes = 256;
 
 /** Estimates the parts of a response whose size varies, except the values that it read. */
-function detailBytesOf(reply: Reply): number {
+function estimateDetailBytes(reply: Reply): number {
   if (reply.kind === 'refused') return reply.detail.length;
   if (reply.kind !== 'decided') return 0;
   let bytes = 0;
@@ -25,9 +25,9 @@ function detailBytesOf(reply: Reply): number {
   return bytes;
 }
 
-function detailBytesOfAll(replies: readonly SavedReply[]): number {
+function sumDetailBytes(replies: readonly SavedReply[]): number {
   let bytes = 0;
-  for (const { reply } of replies) bytes += detailBytesOf(reply);
+  for (const { reply } of replies) bytes += estimateDetailBytes(reply);
   return bytes;
 }
 
@@ -35,7 +35,7 @@ function detailBytesOfAll(replies: readonly SavedReply[]): number {
  * The shared array may retain this many more acknowledged replies than live ones before it is
  * copied.
  */
-const spare = 64;
+const ackedSlack = 64;
 
 /**
  * An immutable list of replies, sorted by sequence number. Successive versions are ranges of one
@@ -58,7 +58,7 @@ export class SavedReplies {
 
   /** Takes ownership of `replies`, which must be sorted by sequence number. */
   static of(replies: SavedReply[] = []): SavedReplies {
-    return new SavedReplies(replies, 0, replies.length, detailBytesOfAll(replies));
+    return new SavedReplies(replies, 0, replies.length, sumDetailBytes(replies));
   }
 
   get length(): number {
@@ -70,28 +70,29 @@ export class SavedReplies {
   }
 
   find(seq: number): SavedReply | null {
-    const at = this.#place(seq);
+    const at = this.#lowerBound(seq);
     const found = at < this.#to ? this.#shared[at] : undefined;
     return found?.seq === seq ? found : null;
   }
 
   /** Returns the replies with a sequence number below `seq`. */
   below(seq: number): readonly SavedReply[] {
-    return this.#shared.slice(this.#from, this.#place(seq));
+    return this.#shared.slice(this.#from, this.#lowerBound(seq));
   }
 
   /**
    * Returns a list with `added`, whose sequence number must be new, and without `evicted`, which
    * must be a result of `below`.
    */
-  with(added: SavedReply, gone: readonly SavedReply[]): SavedReplies {
-    const from = this.#from + gone.length;
-    const at = this.#place(added.seq);
+  with(added: SavedReply, evicted: readonly SavedReply[]): SavedReplies {
+    const from = this.#from + evicted.length;
+    const at = this.#lowerBound(added.seq);
     const to = this.#to;
     // Fast path for a client that sends one request at a time.
     if (from === to) return SavedReplies.of([added]);
-    const detailBytes = this.detailBytes + detailBytesOf(added.reply) - detailBytesOfAll(gone);
-    const isLean = from <= to - from + spare && gone.every(holdsNothing);
+    const detailBytes =
+      this.detailBytes + estimateDetailBytes(added.reply) - sumDetailBytes(evicted);
+    const isLean = from <= to - from + ackedSlack && evicted.every(hasNoValues);
     if (isLean && at === to && to === this.#shared.length) {
       this.#shared.push(added);
       return new SavedReplies(this.#shared, from, to + 1, detailBytes);
@@ -102,7 +103,7 @@ export class SavedReplies {
   }
 
   /** Returns the index of the first reply whose sequence number is at least `seq`. */
-  #place(seq: number): number {
+  #lowerBound(seq: number): number {
     let [low, high] = [this.#from, this.#to];
     // Fast path: `seq` is usually higher than all saved ones.
     if (high > low && (this.#shared[high - 1] as SavedReply).seq < seq) return high;
@@ -115,4 +116,4 @@ export class SavedReplies {
   }
 }
 
-const holdsNothing = ({ bytes }: SavedReply): boolean => bytes === 0;
+const hasNoValues = ({ bytes }: SavedReply): boolean => bytes === 0;

@@ -2,17 +2,17 @@
 // so that its caller decides when to let other work run.
 import { must } from '../../base/index.ts';
 import {
-  childOf,
   comparePaths,
   endOfSubtree,
   type Glob,
+  joinPath,
   type Path,
   rootPath,
 } from '../paths/index.ts';
-import type { Cursors } from './cursors.ts';
-import { lengthOf } from './kept.ts';
+import type { CursorCache } from './cursors.ts';
 import type { View } from './state.ts';
-import type { Found, Stat } from './views.ts';
+import { bodyLength } from './stored.ts';
+import type { FileMatch, Stat } from './views.ts';
 
 /** Yields the cost of the work since the last yield, where 1 is about one examined file, and returns the result. */
 export type Scan<T> = Generator<number, T, undefined>;
@@ -21,7 +21,7 @@ export type Scan<T> = Generator<number, T, undefined>;
 type Step<T> = { readonly after: Path; readonly item: T | null } | null;
 
 /** The items of a listing, in walk order. */
-export type Source<T> = {
+export type ListingSource<T> = {
   readonly view: View;
   /** Distinguishes the listings of one view. */
   readonly key: string;
@@ -32,14 +32,14 @@ export type Source<T> = {
 };
 
 /** The files that `glob` matches. Only paths that start with its literal prefix are examined. */
-export const matchesOf = (view: View, glob: Glob): Source<Found> => ({
+export const listMatches = (view: View, glob: Glob): ListingSource<FileMatch> => ({
   view,
   key: `g${glob.text}`,
   steps: (after) => matchSteps(view, glob, after),
   positionOf: ({ path }) => path,
 });
 
-function* matchSteps({ files }: View, glob: Glob, after: Path | null): Generator<Step<Found>> {
+function* matchSteps({ files }: View, glob: Glob, after: Path | null): Generator<Step<FileMatch>> {
   const head = glob.head as Path;
   const isResumed = after !== null && comparePaths(after, head) >= 0;
   if (glob.exact !== null) {
@@ -59,11 +59,11 @@ function* matchSteps({ files }: View, glob: Glob, after: Path | null): Generator
 }
 
 /** The names in `directory`; none if it is missing or a file. */
-export const namesOf = (view: View, directory: Path): Source<string> => ({
+export const listNames = (view: View, directory: Path): ListingSource<string> => ({
   view,
   key: `d${directory}`,
   steps: (after) => nameSteps(view, directory, after),
-  positionOf: (name) => endOfSubtree(childOf(directory, name)),
+  positionOf: (name) => endOfSubtree(joinPath(directory, name)),
 });
 
 function* nameSteps({ files }: View, directory: Path, after: Path | null): Generator<Step<string>> {
@@ -106,9 +106,9 @@ export type PageReader<T> = {
 
 /** Reads one page of a listing. Returns false if the listing has ended, true if items may follow. */
 export function* scanPage<T>(
-  source: Source<T>,
+  source: ListingSource<T>,
   reader: PageReader<T>,
-  cursors: Cursors,
+  cursors: CursorCache,
 ): Scan<boolean> {
   const { offset, after = null } = reader;
   if (after !== null) return yield* scanPageAfter(source, reader, after, cursors);
@@ -141,10 +141,10 @@ export function* scanPage<T>(
 }
 
 function* scanPageAfter<T>(
-  source: Source<T>,
+  source: ListingSource<T>,
   reader: PageReader<T>,
   after: Path,
-  cursors: Cursors,
+  cursors: CursorCache,
 ): Scan<boolean> {
   const cursor = cursors.open(source.view.files, source.key);
   let last = after;
@@ -168,7 +168,11 @@ function* scanPageAfter<T>(
 }
 
 /** Returns the item at `offset`, or `null` if the listing is shorter. */
-export function* scanItem<T>(source: Source<T>, offset: number, cursors: Cursors): Scan<T | null> {
+export function* scanItem<T>(
+  source: ListingSource<T>,
+  offset: number,
+  cursors: CursorCache,
+): Scan<T | null> {
   if (offset < 0) return null;
   let found: T | null = null;
   const take = (item: T): boolean => {
@@ -181,7 +185,7 @@ export function* scanItem<T>(source: Source<T>, offset: number, cursors: Cursors
 
 /** Calls `take` with each item after the position `after`, until it returns false. Caches nothing. */
 export function* scanEach<T>(
-  source: Source<T>,
+  source: ListingSource<T>,
   after: Path | null,
   take: (item: T) => boolean,
 ): Scan<void> {
@@ -205,7 +209,7 @@ export function* scanIsDirectory(view: View, path: Path): Scan<boolean> {
   if (count !== 'unknown') return count !== undefined;
   if (path === rootPath) return true;
   let hasName = false;
-  yield* scanEach(namesOf(view, path), null, () => {
+  yield* scanEach(listNames(view, path), null, () => {
     hasName = true;
     return false;
   });
@@ -213,16 +217,16 @@ export function* scanIsDirectory(view: View, path: Path): Scan<boolean> {
 }
 
 /** @param cursors  caches the count of a partly visible directory. */
-export function* scanStat(view: View, path: Path, cursors: Cursors | null): Scan<Stat> {
+export function* scanStat(view: View, path: Path, cursors: CursorCache | null): Scan<Stat> {
   const file = view.files.get(path);
-  if (file !== undefined) return { kind: 'file', length: lengthOf(file), revision: file.changed };
+  if (file !== undefined) return { kind: 'file', length: bodyLength(file), revision: file.changed };
   const known = view.directories.get(path);
   if (known === undefined) return { kind: 'missing' };
-  const count = known === 'unknown' ? yield* scanCount(namesOf(view, path), cursors) : known;
+  const count = known === 'unknown' ? yield* scanCount(listNames(view, path), cursors) : known;
   return count > 0 || path === rootPath ? { kind: 'directory', count } : { kind: 'missing' };
 }
 
-function* scanCount<T>(source: Source<T>, cursors: Cursors | null): Scan<number> {
+function* scanCount<T>(source: ListingSource<T>, cursors: CursorCache | null): Scan<number> {
   if (cursors === null) {
     let count = 0;
     yield* scanEach(source, null, () => ++count > 0);
@@ -246,12 +250,12 @@ export function* scanChild(
   view: View,
   directory: Path,
   offset: number,
-  cursors: Cursors,
+  cursors: CursorCache,
 ): Scan<ChildAt> {
   const count = view.directories.get(directory);
   if (count === undefined) return { kind: view.files.has(directory) ? 'notDirectory' : 'noEntry' };
   if (count !== 'unknown' && offset >= count) return { kind: 'range' };
-  const name = yield* scanItem(namesOf(view, directory), offset, cursors);
+  const name = yield* scanItem(listNames(view, directory), offset, cursors);
   if (name !== null) return { kind: 'name', name };
   return { kind: (yield* scanIsDirectory(view, directory)) ? 'range' : 'noEntry' };
 }

@@ -1,7 +1,7 @@
 // Deduplicates the requests of a session, so that a retried request takes effect only once.
 import { assert, type LeaseId, noSession } from '../../base/index.ts';
 import type { Draft } from './draft.ts';
-import { savedReply } from './lease.ts';
+import { createSavedReply } from './lease.ts';
 import type { TreeState } from './state.ts';
 import type { CommandEnvelope, Reply } from './types.ts';
 
@@ -10,7 +10,7 @@ import type { CommandEnvelope, Reply } from './types.ts';
  * S2: a request runs at most once, and never if it cannot be distinguished from an old one. The
  * refusal texts are frozen (see `Refusal`).
  */
-export function knownAnswer(
+export function replyWithoutRunning(
   draft: Draft,
   { revision }: TreeState,
   { session: id, seq, ackedBelow }: CommandEnvelope,
@@ -21,8 +21,8 @@ export function knownAnswer(
     const detail = `Session ${id} is not there: it ended, or never was`;
     return { kind: 'refused', code: 'ERR_SESSION_LOST', detail, revision };
   }
-  const known = session.replies.find(seq);
-  if (known !== null) return known.reply;
+  const saved = session.replies.find(seq);
+  if (saved !== null) return saved.reply;
   const { window } = session;
   const from = Math.max(session.ackedBelow, ackedBelow);
   if (ackedBelow <= seq && seq >= session.ackedBelow && seq < from + window) return null;
@@ -34,7 +34,7 @@ export function knownAnswer(
  * Caches the reply and evicts those that the client has acknowledged. Returns false if the reply
  * would exceed the session's size limit.
  */
-export function remember(
+export function saveReply(
   draft: Draft,
   { limits: { sessionReplyBytesMax } }: TreeState,
   { session: id, seq, ackedBelow: acked }: CommandEnvelope,
@@ -46,12 +46,12 @@ export function remember(
   const session = lease?.session ?? null;
   if (lease === undefined || session === null) return true;
   const ackedBelow = Math.max(session.ackedBelow, acked);
-  const gone = session.replies.below(ackedBelow);
-  const added = savedReply(lease.id, seq, reply);
+  const evicted = session.replies.below(ackedBelow);
+  const added = createSavedReply(lease.id, seq, reply);
   let replyBytes = session.replyBytes + added.bytes;
-  for (const { bytes } of gone) replyBytes -= bytes;
+  for (const { bytes } of evicted) replyBytes -= bytes;
   if (added.bytes > 0 && replyBytes > sessionReplyBytesMax) return false;
-  const replies = session.replies.with(added, gone);
+  const replies = session.replies.with(added, evicted);
   const { window } = session;
   assert(
     seq >= ackedBelow && replies.length <= window,
@@ -62,7 +62,7 @@ export function remember(
   // Fields are listed explicitly because spreading took a tenth of the time of a write.
   draft.updateSession(
     { id: lease.id, lengthMs, deadline, owner, files, session: next },
-    gone,
+    evicted,
     added,
   );
   return true;

@@ -1,5 +1,5 @@
 import type { Path } from '../paths/index.ts';
-import { hashOf } from './hash.ts';
+import { hashPath } from './hash.ts';
 
 /** Up to this size, all entries are in one `Map` and paths are not hashed. */
 export const unshardedMax = 60_000;
@@ -13,7 +13,7 @@ const shardCount = 256;
 export class ShardedMap<V> {
   readonly #first = new Map<Path, V>();
   /** Set once the first map is full. Each write then moves one of its entries into a shard. */
-  #divided: { readonly shards: Map<Path, V>[]; readonly rest: Iterator<[Path, V]> } | null = null;
+  #sharded: { readonly shards: Map<Path, V>[]; readonly rest: Iterator<[Path, V]> } | null = null;
   #size = 0;
 
   get size(): number {
@@ -21,43 +21,43 @@ export class ShardedMap<V> {
   }
 
   get(path: Path): V | undefined {
-    return this.#mapOf(path).get(path);
+    return this.#mapFor(path).get(path);
   }
 
   has(path: Path): boolean {
-    return this.#mapOf(path).has(path);
+    return this.#mapFor(path).has(path);
   }
 
   set(path: Path, value: V): void {
-    const map = this.#mapOf(path);
+    const map = this.#mapFor(path);
     const before = map.size;
     this.#size += map.set(path, value).size - before;
     if (this.#size > unshardedMax && this.#first.size > 0) this.#moveOne();
   }
 
   delete(path: Path): void {
-    if (this.#mapOf(path).delete(path)) this.#size--;
+    if (this.#mapFor(path).delete(path)) this.#size--;
   }
 
   /** Iterates in no particular order. */
   *[Symbol.iterator](): Generator<[Path, V], void> {
     yield* this.#first;
-    for (const shard of this.#divided?.shards ?? []) yield* shard;
+    for (const shard of this.#sharded?.shards ?? []) yield* shard;
   }
 
-  #mapOf(path: Path): Map<Path, V> {
+  #mapFor(path: Path): Map<Path, V> {
     const first = this.#first;
-    if (this.#divided === null || (first.size > 0 && first.has(path))) return first;
-    return this.#divided.shards[hashOf(path) & (shardCount - 1)] as Map<Path, V>;
+    if (this.#sharded === null || (first.size > 0 && first.has(path))) return first;
+    return this.#sharded.shards[hashPath(path) & (shardCount - 1)] as Map<Path, V>;
   }
 
   #moveOne(): void {
-    this.#divided ??= {
+    this.#sharded ??= {
       shards: Array.from({ length: shardCount }, () => new Map<Path, V>()),
       rest: this.#first.entries(),
     };
-    const [path, value] = this.#divided.rest.next().value as [Path, V];
+    const [path, value] = this.#sharded.rest.next().value as [Path, V];
     this.#first.delete(path);
-    this.#mapOf(path).set(path, value);
+    this.#mapFor(path).set(path, value);
   }
 }

@@ -27,19 +27,19 @@ export class Slabs {
   copy(bytes: Uint8Array, from: number, to: number): Uint8Array {
     const length = to - from;
     if (length === 0) return noBytes;
-    const copy = this.#room(length);
+    const copy = this.#allocate(length);
     copyBytes(bytes, from, to, copy, 0);
     return copy;
   }
 
-  #room(length: number): Uint8Array {
+  #allocate(length: number): Uint8Array {
     if (length >= ownBytesMin) return new Uint8Array(length);
     if (this.#at + length > this.#slab.byteLength) {
       this.#slab = new ArrayBuffer(slabBytes);
       this.#at = 0;
     }
-    const room = new Uint8Array(this.#slab, this.#at, length);
+    const view = new Uint8Array(this.#slab, this.#at, length);
     this.#at += length;
-    return room;
+    return view;
   }
 }

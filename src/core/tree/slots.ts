@@ -1,12 +1,12 @@
 import {
+  decodeUtf8,
   isMember,
   type Membership,
   type NodeId,
   parseNodeId,
-  textOf,
   utf8,
 } from '../../base/index.ts';
-import { isInSlots, isSlot, type Path, slotName, slotsFolder } from '../paths/index.ts';
+import { isInSlots, isSlot, type Path, slotName, slotsDirectory } from '../paths/index.ts';
 import type { Draft } from './draft.ts';
 import type { Refusal } from './guards.ts';
 import type { PathMap } from './path-map.ts';
@@ -17,11 +17,11 @@ import type { File } from './types.ts';
 export type Slot = { readonly path: Path; readonly holder: string };
 
 /** Returns all slots, in walk order. */
-export function slotsOf(files: PathMap<File>): Slot[] {
+export function listSlots(files: PathMap<File>): Slot[] {
   const slots: Slot[] = [];
-  for (const [path, { body }] of files.entries(slotsFolder)) {
+  for (const [path, { body }] of files.entries(slotsDirectory)) {
     if (!isInSlots(path)) break;
-    slots.push({ path, holder: textOf(body) });
+    slots.push({ path, holder: decodeUtf8(body) });
   }
   return slots;
 }
@@ -53,7 +53,7 @@ function checkInSlots(
     return checkVacating(files, state.membershipInForce, path);
   }
   if (!isSlot(path)) return badSlot(path, 'slots are files directly in /ctl/cal');
-  const id = body.length === 16 ? parseNodeId(textOf(body)) : null;
+  const id = body.length === 16 ? parseNodeId(decodeUtf8(body)) : null;
   if (id === null) return badSlot(path, 'a slot is empty or holds the id of a member');
   // Before the first membership entry there are no members to check. Only bootstrap files are
   // written that early.
@@ -62,7 +62,7 @@ function checkInSlots(
       return badSlot(path, `${id} is no member`);
     }
   }
-  const other = slotsOf(files).find((slot) => slot.holder === id && slot.path !== path);
+  const other = listSlots(files).find((slot) => slot.holder === id && slot.path !== path);
   if (other !== undefined) return badSlot(path, `${id} stands in slot ${slotName(other.path)}`);
   return null;
 }
@@ -76,8 +76,10 @@ function checkVacating(files: PathMap<File>, inForce: Membership, path: Path): R
   const body = files.get(path)?.body;
   if (body === undefined || body.length === 0) return null;
   const voters: readonly string[] = inForce.voters;
-  const stays = slotsOf(files).some((slot) => slot.path !== path && voters.includes(slot.holder));
-  return stays ? null : badSlot(path, 'no voter would be left in any slot');
+  const hasOtherVoter = listSlots(files).some(
+    (slot) => slot.path !== path && voters.includes(slot.holder),
+  );
+  return hasOtherVoter ? null : badSlot(path, 'no voter would be left in any slot');
 }
 
 const badSlot = (path: Path, reason: string): Refusal => ({
@@ -92,21 +94,21 @@ const badSlot = (path: Path, reason: string): Refusal => ({
  * first take the vacated slots, then the empty ones, both in walk order. Any remaining voters get
  * no slot.
  */
-export function settleSlots(draft: Draft, before: Membership, after: Membership): void {
-  const slots = slotsOf(draft.files);
-  const keeps = (holder: string): boolean => {
+export function reconcileSlots(draft: Draft, before: Membership, after: Membership): void {
+  const slots = listSlots(draft.files);
+  const keepsSlot = (holder: string): boolean => {
     const id = parseNodeId(holder);
     if (id === null || !isMember(after, id)) return false;
     return !before.voters.includes(id) || after.voters.includes(id);
   };
-  const named = new Set(slots.map((slot) => slot.holder).filter(keeps));
-  const homeless = after.voters.filter((id) => !before.voters.includes(id) && !named.has(id));
+  const named = new Set(slots.map((slot) => slot.holder).filter(keepsSlot));
+  const unassigned = after.voters.filter((id) => !before.voters.includes(id) && !named.has(id));
   const holders = new Map<Path, NodeId | ''>();
   for (const { path, holder } of slots) {
-    if (holder !== '' && !keeps(holder)) holders.set(path, homeless.shift() ?? '');
+    if (holder !== '' && !keepsSlot(holder)) holders.set(path, unassigned.shift() ?? '');
   }
   for (const { path, holder } of slots) {
-    const id = holder === '' ? homeless.shift() : undefined;
+    const id = holder === '' ? unassigned.shift() : undefined;
     if (id !== undefined) holders.set(path, id);
   }
   for (const { path } of slots) {

@@ -9,27 +9,27 @@ import {
   noLease,
   parseClusterId,
   parseNodeId,
+  readUint32LE,
   revision,
   sameBytes,
   term,
-  wordAt,
 } from '../../base/index.ts';
-import { parsePath, pathAt } from '../paths/index.ts';
+import { decodePathBytes, parsePath } from '../paths/index.ts';
 import { AuthorReader } from './authors.ts';
 import { ByteReader } from './bytes.ts';
-import { DigestSum, mixInPlace, noDigest } from './digest.ts';
-import { readFile } from './file-record.ts';
+import { DigestSum, mixInPlace, zeroDigest } from './digest.ts';
+import { readFileRecord } from './file-record.ts';
 import { LeasesReader } from './leases-reader.ts';
-import { PlacesBuilder } from './places-builder.ts';
+import { NamespaceBuilder } from './namespace-builder.ts';
 import {
-  bytesOfDigest,
+  encodeDigest,
   eventKinds,
-  hasBefore,
+  hasPreviousValue,
   newestSnapshotFormat,
   snapshotDigest,
   snapshotFormatFor,
 } from './snapshot.ts';
-import { type TreeState, usualLimits } from './state.ts';
+import { defaultTreeLimits, type TreeState } from './state.ts';
 import {
   type Authorship,
   authorsVersion,
@@ -45,7 +45,7 @@ const recordBytesMax = 64 * 1024 * 1024;
 const digestBytes = 16;
 
 /** The decoded header, including the number of records of each kind that follow. */
-type Header = {
+type SnapshotHeader = {
   readonly state: Omit<
     TreeState,
     'files' | 'directories' | 'filesDigest' | 'leases' | 'leasesDigest' | 'fileBytes' | 'leaseBytes'
@@ -76,7 +76,7 @@ export type SnapshotDecoder = {
   readonly clusterName: () => string | null;
 };
 
-export const snapshotDecoder = (): SnapshotDecoder => {
+export const createSnapshotDecoder = (): SnapshotDecoder => {
   const decoder = new Decoder();
   return {
     push: (bytes) => decoder.push(bytes),
@@ -87,23 +87,23 @@ export const snapshotDecoder = (): SnapshotDecoder => {
 };
 
 class Decoder {
-  readonly #window = new Window();
+  readonly #window = new ChunkWindow();
   /**
    * Reused for all records, because allocating a reader would cost as much as decoding the record.
    */
-  readonly #reader = new ByteReader((what, at) => this.#fail(what, at - this.#window.at));
+  readonly #reader = new ByteReader((reason, at) => this.#fail(reason, at - this.#window.at));
   #version: number | null = null;
   /** The length of the next record, or `null` until its prefix has been read. */
   #length: number | null = null;
   /** The offset of the current record in the snapshot, for error messages. */
   #offset = 0;
-  #header: Header | null = null;
+  #header: SnapshotHeader | null = null;
   /** The previous value of the last event's file, or `undefined` until that record is read. */
   #previous: Uint8Array | null | undefined;
   readonly #authors = new AuthorReader();
   readonly #leases = new LeasesReader();
-  readonly #places = new PlacesBuilder();
-  readonly #sum = new DigestSum(noDigest);
+  readonly #namespace = new NamespaceBuilder();
+  readonly #sum = new DigestSum(zeroDigest);
   #digest: Uint8Array | null = null;
   #fileBytes = 0;
 
@@ -119,18 +119,18 @@ class Decoder {
     const window = this.#window;
     window.add(bytes);
     for (;;) {
-      const wanted = this.#version === null ? 1 : (this.#length ?? 4);
-      if (!window.holds(wanted)) return;
-      this.#read(wanted);
-      window.pass(wanted);
-      this.#offset += wanted;
+      const needed = this.#version === null ? 1 : (this.#length ?? 4);
+      if (!window.ensure(needed)) return;
+      this.#read(needed);
+      window.advance(needed);
+      this.#offset += needed;
     }
   }
 
   finish(): TreeState {
     if (this.#digest === null || this.#window.length > 0) this.#fail('unexpected end of data');
     const state = this.#state();
-    if (!sameBytes(bytesOfDigest(snapshotDigest(state)), this.#digest)) {
+    if (!sameBytes(encodeDigest(snapshotDigest(state)), this.#digest)) {
       this.#fail('digest mismatch');
     }
     return state;
@@ -145,7 +145,7 @@ class Decoder {
         this.#fail(`unknown format ${this.#version}`);
       }
     } else if (this.#length === null) {
-      this.#length = wordAt(bytes, at);
+      this.#length = readUint32LE(bytes, at);
       if (this.#length > recordBytesMax) this.#fail('record too long');
     } else {
       this.#length = null;
@@ -161,7 +161,7 @@ class Decoder {
       this.#previous = readFlag(reader) ? reader.rest() : null;
     } else if (this.#leases.size < header.leases) {
       this.#leases.read(reader, header.state.behaviourVersion);
-    } else if (this.#places.size < header.files) this.#file(reader, header);
+    } else if (this.#namespace.size < header.files) this.#file(reader, header);
     else {
       this.#digest = reader.rest();
       if (this.#digest.length !== digestBytes) reader.fail('the digest is not 16 bytes long');
@@ -169,39 +169,39 @@ class Decoder {
     reader.end();
   }
 
-  #begin(header: Header): Header {
+  #begin(header: SnapshotHeader): SnapshotHeader {
     const { behaviourVersion } = header.state;
     if (this.#version !== snapshotFormatFor(behaviourVersion)) {
       this.#fail(`format ${this.#version} cannot hold behaviour version ${behaviourVersion}`);
     }
-    if (!hasBefore({ behaviourVersion, lastEvent: header.lastEvent })) this.#previous = null;
+    if (!hasPreviousValue({ behaviourVersion, lastEvent: header.lastEvent })) this.#previous = null;
     return header;
   }
 
-  #file(reader: ByteReader, header: Header): void {
+  #file(reader: ByteReader, header: SnapshotHeader): void {
     const length = reader.number();
     const path = { bytes: this.#window.bytes, at: reader.skip(length), length };
-    const fault = this.#places.next(path);
+    const fault = this.#namespace.next(path);
     if (fault !== null) reader.fail(fault);
     const authors = hasAuthors(header) ? this.#authors : null;
-    const record = readFile(reader, authors);
+    const record = readFileRecord(reader, authors);
     const { created, changed, lease } = record;
     if (created < 1 || created > changed || changed > header.state.revision) {
       reader.fail('file revisions out of order');
     }
-    if (lease !== noLease && !this.#leases.tie(pathAt(path), lease)) {
+    if (lease !== noLease && !this.#leases.attach(decodePathBytes(path), lease)) {
       reader.fail('file refers to a missing lease');
     }
     const { left } = reader;
     const bodyAt = reader.skip(left);
-    this.#places.add(path, record, bodyAt, bodyAt + left);
+    this.#namespace.add(path, record, bodyAt, bodyAt + left);
     this.#fileBytes += overheadBytes.file + length + left;
     this.#sum.addDigest(mixInPlace(path, bodyAt, bodyAt + left, record));
   }
 
   #state(): TreeState {
     const header = this.#header ?? this.#fail('unexpected end of data');
-    const { files, directories } = this.#places.finish(hasAuthors(header));
+    const { files, directories } = this.#namespace.finish(hasAuthors(header));
     return {
       ...header.state,
       ...this.#leases.finish(),
@@ -217,7 +217,7 @@ class Decoder {
    * Rebuilds the last event. The body of a `set` is still in the file, and other kinds have no
    * body.
    */
-  #lastEvent({ lastEvent, state }: Header, files: TreeState['files']): Event | null {
+  #lastEvent({ lastEvent, state }: SnapshotHeader, files: TreeState['files']): Event | null {
     if (lastEvent === null) return null;
     const { kind, path } = lastEvent;
     const common = { ...lastEvent, revision: state.revision, previous: this.#previous ?? null };
@@ -228,20 +228,20 @@ class Decoder {
     return { ...common, body: file.body, lease: file.lease };
   }
 
-  #fail(what: string, at = 0): never {
+  #fail(reason: string, at = 0): never {
     throw new ClusterError(
       'ERR_DISK_CORRUPT',
-      `Cannot read the snapshot: ${what} at byte ${this.#offset + at}`,
+      `Cannot read the snapshot: ${reason} at byte ${this.#offset + at}`,
     );
   }
 }
 
-function readHeader(reader: ByteReader): Header {
+function readHeader(reader: ByteReader): SnapshotHeader {
   const behaviourVersion = reader.number();
   const appliedIndex = logIndex(reader.number());
   const appliedTerm = term(reader.number());
   const time = clusterTime(reader.number());
-  const newest = revision(reader.number());
+  const currentRevision = revision(reader.number());
   const lineage = readFlag(reader) ? readLineage(reader) : null;
   const name = reader.text();
   const limits = readLimits(reader, behaviourVersion);
@@ -249,7 +249,8 @@ function readHeader(reader: ByteReader): Header {
   const membershipInForce = readMembership(reader);
   const kind = eventKinds[reader.byte()];
   if (kind === undefined) return reader.fail('unknown event kind');
-  if ((kind === null) !== (newest === 0)) reader.fail('the last event does not match the revision');
+  if ((kind === null) !== (currentRevision === 0))
+    reader.fail('the last event does not match the revision');
   const path = kind === null ? null : (parsePath(reader.text()) ?? reader.fail('malformed path'));
   const by = behaviourVersion >= authorsVersion ? new AuthorReader().read(reader) : null;
   const wallSeconds = by === null ? 0 : reader.number();
@@ -260,7 +261,7 @@ function readHeader(reader: ByteReader): Header {
       appliedIndex,
       appliedTerm,
       clusterTime: time,
-      revision: newest,
+      revision: currentRevision,
       lineage,
       name,
       limits,
@@ -274,7 +275,7 @@ function readHeader(reader: ByteReader): Header {
   };
 }
 
-const hasAuthors = ({ state }: Header): boolean => state.behaviourVersion >= authorsVersion;
+const hasAuthors = ({ state }: SnapshotHeader): boolean => state.behaviourVersion >= authorsVersion;
 
 function readLimits(reader: ByteReader, behaviourVersion: number): TreeLimits {
   const valueBytesMax = reader.number();
@@ -283,7 +284,7 @@ function readLimits(reader: ByteReader, behaviourVersion: number): TreeLimits {
   if (behaviourVersion >= sessionsVersion) {
     for (const name of laterLimits) later[name] = reader.number();
   }
-  return { ...usualLimits, ...later, valueBytesMax, pathBytesMax };
+  return { ...defaultTreeLimits, ...later, valueBytesMax, pathBytesMax };
 }
 
 function readLeasesCount(reader: ByteReader): number {
@@ -322,7 +323,7 @@ function readMembership(reader: ByteReader): Membership {
 }
 
 /** Provides contiguous ranges of chunked input. A range that spans chunks is copied once. */
-class Window {
+class ChunkWindow {
   /** The current chunk, and the read offset in it. */
   bytes: Uint8Array = noBytes;
   at = 0;
@@ -340,14 +341,14 @@ class Window {
    * Returns true if the next `length` bytes have arrived. They are then contiguous in `bytes`,
    * starting at `at`.
    */
-  holds(length: number): boolean {
+  ensure(length: number): boolean {
     if (this.bytes.length - this.at >= length) return true;
     if (this.length < length) return false;
     this.#join(length);
     return true;
   }
 
-  pass(length: number): void {
+  advance(length: number): void {
     this.at += length;
     this.length -= length;
   }
@@ -357,29 +358,29 @@ class Window {
    * in the current chunk.
    */
   #join(length: number): void {
-    const pieces = [this.bytes.subarray(this.at), ...this.#next];
+    const chunks = [this.bytes.subarray(this.at), ...this.#next];
     this.at = 0;
-    const first = pieces.findIndex((piece) => piece.length > 0);
-    const whole = pieces[first] ?? noBytes;
+    const first = chunks.findIndex((chunk) => chunk.length > 0);
+    const whole = chunks[first] ?? noBytes;
     if (whole.length >= length) {
       this.bytes = whole;
-      this.#next = pieces.slice(first + 1);
+      this.#next = chunks.slice(first + 1);
       return;
     }
     const joined = new Uint8Array(length);
     let have = 0;
     let used = 0;
-    for (const piece of pieces) {
-      const part = piece.subarray(0, length - have);
+    for (const chunk of chunks) {
+      const part = chunk.subarray(0, length - have);
       joined.set(part, have);
       have += part.length;
-      if (part.length < piece.length) {
-        pieces[used] = piece.subarray(part.length);
+      if (part.length < chunk.length) {
+        chunks[used] = chunk.subarray(part.length);
         break;
       }
       used++;
     }
     this.bytes = joined;
-    this.#next = pieces.slice(used);
+    this.#next = chunks.slice(used);
   }
 }

@@ -1,7 +1,7 @@
 import { compareText, type Membership } from '../../base/index.ts';
-import { AuthorWriter, byNobody } from './authors.ts';
+import { AuthorWriter, noAuthorship } from './authors.ts';
 import { ByteWriter } from './bytes.ts';
-import { addDigests, digestHex, digestOfBytes } from './digest.ts';
+import { addDigests, computeBytesDigest, digestHex } from './digest.ts';
 import type { Lease } from './lease.ts';
 import { writeReply } from './replies.ts';
 import type { TreeState } from './state.ts';
@@ -58,11 +58,11 @@ export function* encodeSnapshot(state: TreeState): Generator<Uint8Array, void> {
   const writer = new ByteWriter();
   const hasAuthors = state.behaviourVersion >= authorsVersion;
   writer.byte(snapshotFormatFor(state.behaviourVersion));
-  writeRecord(writer, headerOf(state));
-  if (hasBefore(state)) writeBefore(writer, state.lastEvent);
+  writeRecord(writer, encodeHeader(state));
+  if (hasPreviousValue(state)) writePreviousValue(writer, state.lastEvent);
   for (const [, lease] of state.leases.entries()) {
     writeLease(writer, lease, state.behaviourVersion);
-    if (writer.length >= chunkBytes) yield* chunksOf(writer);
+    if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
   }
   const authors = new AuthorWriter();
   for (const [path, file] of state.files.entries()) {
@@ -74,19 +74,19 @@ export function* encodeSnapshot(state: TreeState): Generator<Uint8Array, void> {
     if (hasAuthors) authors.write(writer, file);
     writer.raw(file.body);
     writer.end(from);
-    if (writer.length >= chunkBytes) yield* chunksOf(writer);
+    if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
   }
-  writeRecord(writer, bytesOfDigest(snapshotDigest(state)));
-  yield* chunksOf(writer);
+  writeRecord(writer, encodeDigest(snapshotDigest(state)));
+  yield* takeFullChunks(writer);
   if (writer.length > 0) yield writer.bytes();
 }
 
 /** Returns true if a record with the last event's previous value follows the header. */
-export const hasBefore = (
+export const hasPreviousValue = (
   state: Pick<TreeState, 'behaviourVersion'> & { readonly lastEvent: object | null },
 ): boolean => state.behaviourVersion >= sessionsVersion && state.lastEvent !== null;
 
-function writeBefore(writer: ByteWriter, lastEvent: Event | null): void {
+function writePreviousValue(writer: ByteWriter, lastEvent: Event | null): void {
   const previous = lastEvent?.previous ?? null;
   const from = writer.begin();
   writer.byte(previous === null ? 0 : 1);
@@ -123,7 +123,7 @@ function writeRecord(writer: ByteWriter, bytes: Uint8Array): void {
 }
 
 /** Removes and yields all full chunks. */
-function* chunksOf(writer: ByteWriter): Generator<Uint8Array, void> {
+function* takeFullChunks(writer: ByteWriter): Generator<Uint8Array, void> {
   const whole = Math.floor(writer.length / chunkBytes) * chunkBytes;
   if (whole === 0) return;
   const bytes = writer.take(whole);
@@ -134,22 +134,22 @@ function* chunksOf(writer: ByteWriter): Generator<Uint8Array, void> {
  * Returns the digest of the whole state. It is equal on all nodes at the same index and behaviour
  * version, including nodes that started from a snapshot (T2).
  */
-export function digestOf(state: TreeState): Digest {
+export function computeStateDigest(state: TreeState): Digest {
   const sum = addDigests(state.filesDigest, state.leasesDigest);
-  return addDigests(sum, digestOfBytes(headerOf(state)));
+  return addDigests(sum, computeBytesDigest(encodeHeader(state)));
 }
 
 /** Returns the digest that ends a snapshot. */
 export function snapshotDigest(state: TreeState): Digest {
-  const previous = hasBefore(state) ? (state.lastEvent?.previous ?? null) : null;
-  const digest = digestOf(state);
-  return previous === null ? digest : addDigests(digest, digestOfBytes(previous));
+  const previous = hasPreviousValue(state) ? (state.lastEvent?.previous ?? null) : null;
+  const digest = computeStateDigest(state);
+  return previous === null ? digest : addDigests(digest, computeBytesDigest(previous));
 }
 
 /** Returns the state's digest as 32 hexadecimal digits. */
-export const digestText = (state: TreeState): string => digestHex(digestOf(state));
+export const formatStateDigest = (state: TreeState): string => digestHex(computeStateDigest(state));
 
-export const bytesOfDigest = (digest: Digest): Uint8Array => {
+export const encodeDigest = (digest: Digest): Uint8Array => {
   const bytes = new Uint8Array(16);
   const view = new DataView(bytes.buffer);
   [digest.a, digest.b, digest.c, digest.d].forEach((lane, i) => {
@@ -158,7 +158,7 @@ export const bytesOfDigest = (digest: Digest): Uint8Array => {
   return bytes;
 };
 
-function headerOf(state: TreeState): Uint8Array {
+function encodeHeader(state: TreeState): Uint8Array {
   const { lineage, lastEvent } = state;
   const writer = new ByteWriter();
   writer.number(state.behaviourVersion);
@@ -183,7 +183,7 @@ function headerOf(state: TreeState): Uint8Array {
   writer.byte(eventKinds.indexOf(lastEvent?.kind ?? null));
   if (lastEvent !== null) writer.text(lastEvent.path);
   if (state.behaviourVersion >= authorsVersion) {
-    new AuthorWriter().write(writer, lastEvent ?? byNobody);
+    new AuthorWriter().write(writer, lastEvent ?? noAuthorship);
   }
   // Unused field: behaviour version 1 reserved it for a separate session count.
   writer.number(0);
@@ -193,12 +193,12 @@ function headerOf(state: TreeState): Uint8Array {
 }
 
 function writeMembership(writer: ByteWriter, membership: Membership): void {
-  writeTexts(writer, membership.voters);
+  writeStrings(writer, membership.voters);
   writer.byte(membership.outgoing === null ? 0 : 1);
-  if (membership.outgoing !== null) writeTexts(writer, membership.outgoing);
-  writeTexts(writer, membership.learners);
-  writeTexts(writer, membership.learnersNext);
-  writeTexts(writer, membership.parked);
+  if (membership.outgoing !== null) writeStrings(writer, membership.outgoing);
+  writeStrings(writer, membership.learners);
+  writeStrings(writer, membership.learnersNext);
+  writeStrings(writer, membership.parked);
   // Sort, because the encoding must not depend on the map's insertion order.
   const addresses = [...membership.addresses].sort(([a], [b]) => compareText(a, b));
   writer.number(addresses.length);
@@ -208,7 +208,7 @@ function writeMembership(writer: ByteWriter, membership: Membership): void {
   }
 }
 
-function writeTexts(writer: ByteWriter, texts: readonly string[]): void {
+function writeStrings(writer: ByteWriter, texts: readonly string[]): void {
   writer.number(texts.length);
   for (const text of texts) writer.text(text);
 }

@@ -5,10 +5,10 @@ import { comparePaths, type Path } from '../paths/index.ts';
  * A chunk that exceeds this size is split. The size keeps the chunk count low for a million paths,
  * and insertions cheap.
  */
-export const pieceMax = 256;
+export const chunkPathsMax = 256;
 
 /** A range of paths in walk order that is stored in packed form, mostly with the values. */
-export type Run<V> = {
+export type PathRun<V> = {
   readonly length: number;
   readonly path: (nth: number) => Path;
   /** Compares the path at this index with `path`, like `comparePaths`. */
@@ -19,10 +19,10 @@ export type Run<V> = {
    * Unpacks the paths around this index. Returns the run before them, the paths, and the run after
    * them.
    */
-  readonly open: (nth: number) => [Run<V>, Path[], Run<V>];
+  readonly open: (nth: number) => [PathRun<V>, Path[], PathRun<V>];
 };
 
-type Piece<V> = Path[] | Run<V>;
+type PathChunk<V> = Path[] | PathRun<V>;
 
 /**
  * A mutable set of paths in walk order, stored as a list of short chunks. Overwriting a file does
@@ -30,58 +30,59 @@ type Piece<V> = Path[] | Run<V>;
  */
 export class SortedPaths<V> {
   /** No chunk is empty. */
-  readonly #pieces: Piece<V>[];
+  readonly #chunks: PathChunk<V>[];
 
   /**
    * @param chunks sorted and non-empty, with arrays of at most `chunkPathsMax` paths. The set takes
    * ownership.
    */
-  constructor(pieces: Piece<V>[] = []) {
-    this.#pieces = pieces;
+  constructor(chunks: PathChunk<V>[] = []) {
+    this.#chunks = chunks;
   }
 
   /** Does nothing if the path is already present. */
   add(path: Path): void {
-    const pieces = this.#pieces;
-    const [nth, piece] = this.open(path);
-    const at = firstFrom(piece, path);
-    if (piece[at] === path) return;
-    piece.splice(at, 0, path);
-    if (piece.length <= pieceMax) return;
+    const chunks = this.#chunks;
+    const [nth, chunk] = this.open(path);
+    const at = lowerBound(chunk, path);
+    if (chunk[at] === path) return;
+    chunk.splice(at, 0, path);
+    if (chunk.length <= chunkPathsMax) return;
     // When appending, keep the chunk full, so that sorted input produces full chunks.
-    const half = at === pieceMax && nth === pieces.length - 1 ? pieceMax : pieceMax >>> 1;
-    pieces.splice(nth + 1, 0, piece.splice(half));
+    const half =
+      at === chunkPathsMax && nth === chunks.length - 1 ? chunkPathsMax : chunkPathsMax >>> 1;
+    chunks.splice(nth + 1, 0, chunk.splice(half));
   }
 
   /** The path must be present. */
   delete(path: Path): void {
-    const [nth, piece] = this.open(path);
-    const at = firstFrom(piece, path);
-    assert(piece[at] === path, 'cannot delete a path that is not in the set');
-    if (piece.length > 1) piece.splice(at, 1);
-    else this.#pieces.splice(nth, 1);
+    const [nth, chunk] = this.open(path);
+    const at = lowerBound(chunk, path);
+    assert(chunk[at] === path, 'cannot delete a path that is not in the set');
+    if (chunk.length > 1) chunk.splice(at, 1);
+    else this.#chunks.splice(nth, 1);
   }
 
   /**
    * Returns a cursor at `position`, or just after it if `after` is true. Any modification
    * invalidates the cursor.
    */
-  from(place: Path, after: boolean): PathCursor<V> {
-    const nth = this.#pieceOf(place);
-    const piece = this.#pieces[nth] ?? [];
-    const at = firstFrom(piece, place);
-    return new PathCursor(this.#pieces, nth, after && isAt(piece, at, place) ? at + 1 : at);
+  from(position: Path, after: boolean): PathCursor<V> {
+    const nth = this.#findChunk(position);
+    const chunk = this.#chunks[nth] ?? [];
+    const at = lowerBound(chunk, position);
+    return new PathCursor(this.#chunks, nth, after && isAt(chunk, at, position) ? at + 1 : at);
   }
 
   /** Returns the last path before `position`. */
-  before(place: Path): Path | null {
-    const nth = this.#pieceOf(place);
-    const at = firstFrom(this.#pieces[nth] ?? [], place);
-    if (at > 0) return new PathCursor(this.#pieces, nth, at - 1).path;
-    const previous = this.#pieces[nth - 1];
+  before(position: Path): Path | null {
+    const nth = this.#findChunk(position);
+    const at = lowerBound(this.#chunks[nth] ?? [], position);
+    if (at > 0) return new PathCursor(this.#chunks, nth, at - 1).path;
+    const previous = this.#chunks[nth - 1];
     return previous === undefined
       ? null
-      : new PathCursor(this.#pieces, nth - 1, previous.length - 1).path;
+      : new PathCursor(this.#chunks, nth - 1, previous.length - 1).path;
   }
 
   /**
@@ -89,51 +90,51 @@ export class SortedPaths<V> {
    * if needed.
    */
   open(path: Path): [number, Path[]] {
-    const pieces = this.#pieces;
-    const nth = this.#pieceOf(path);
-    const piece = pieces[nth];
-    if (Array.isArray(piece)) return [nth, piece];
-    if (piece === undefined) {
+    const chunks = this.#chunks;
+    const nth = this.#findChunk(path);
+    const chunk = chunks[nth];
+    if (Array.isArray(chunk)) return [nth, chunk];
+    if (chunk === undefined) {
       const first: Path[] = [];
-      pieces.push(first);
+      chunks.push(first);
       return [nth, first];
     }
-    const at = firstFrom(piece, path);
-    const [before, paths, after] = piece.open(isAt(piece, at, path) ? at : Math.max(0, at - 1));
+    const at = lowerBound(chunk, path);
+    const [before, paths, after] = chunk.open(isAt(chunk, at, path) ? at : Math.max(0, at - 1));
     const opened = [before, paths, after].filter(({ length }) => length > 0);
-    pieces.splice(nth, 1, ...opened);
+    chunks.splice(nth, 1, ...opened);
     return [nth + opened.indexOf(paths), paths];
   }
 
   /**
    * Returns the index of the chunk where `path` belongs: the last one that does not start after it.
    */
-  #pieceOf(path: Path): number {
-    const pieces = this.#pieces;
+  #findChunk(path: Path): number {
+    const chunks = this.#chunks;
     let low = 0;
-    let high = pieces.length;
+    let high = chunks.length;
     while (high - low > 1) {
       const middle = (low + high) >>> 1;
-      if (compareAt(pieces[middle] as Piece<V>, 0, path) <= 0) low = middle;
+      if (compareAt(chunks[middle] as PathChunk<V>, 0, path) <= 0) low = middle;
       else high = middle;
     }
     return low;
   }
 }
 
-const compareAt = <V>(piece: Piece<V>, nth: number, path: Path): number =>
-  Array.isArray(piece) ? comparePaths(piece[nth] as Path, path) : piece.compare(nth, path);
+const compareAt = <V>(chunk: PathChunk<V>, nth: number, path: Path): number =>
+  Array.isArray(chunk) ? comparePaths(chunk[nth] as Path, path) : chunk.compare(nth, path);
 
-const isAt = <V>(piece: Piece<V>, nth: number, path: Path): boolean =>
-  nth < piece.length && compareAt(piece, nth, path) === 0;
+const isAt = <V>(chunk: PathChunk<V>, nth: number, path: Path): boolean =>
+  nth < chunk.length && compareAt(chunk, nth, path) === 0;
 
 /** Returns the index of the first path that is not before `path`. */
-function firstFrom<V>(piece: Piece<V>, path: Path): number {
+function lowerBound<V>(chunk: PathChunk<V>, path: Path): number {
   let low = 0;
-  let high = piece.length;
+  let high = chunk.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (compareAt(piece, middle, path) < 0) low = middle + 1;
+    if (compareAt(chunk, middle, path) < 0) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -141,14 +142,14 @@ function firstFrom<V>(piece: Piece<V>, path: Path): number {
 
 /** Points at a path, or past the end. */
 export class PathCursor<V> {
-  readonly #pieces: readonly Piece<V>[];
+  readonly #chunks: readonly PathChunk<V>[];
   #nth: number;
   #at: number;
   /** `null` past the end. */
   path: Path | null = null;
 
-  constructor(pieces: readonly Piece<V>[], nth: number, at: number) {
-    this.#pieces = pieces;
+  constructor(chunks: readonly PathChunk<V>[], nth: number, at: number) {
+    this.#chunks = chunks;
     this.#nth = nth;
     this.#at = at;
     this.#settle();
@@ -156,8 +157,8 @@ export class PathCursor<V> {
 
   /** The current path's value, if it is stored in a packed run. */
   get value(): V | undefined {
-    const piece = this.#pieces[this.#nth];
-    return piece === undefined || Array.isArray(piece) ? undefined : piece.value(this.#at);
+    const chunk = this.#chunks[this.#nth];
+    return chunk === undefined || Array.isArray(chunk) ? undefined : chunk.value(this.#at);
   }
 
   next(): void {
@@ -166,12 +167,12 @@ export class PathCursor<V> {
   }
 
   #settle(): void {
-    if (this.#at >= (this.#pieces[this.#nth]?.length ?? 0)) {
+    if (this.#at >= (this.#chunks[this.#nth]?.length ?? 0)) {
       this.#nth++;
       this.#at = 0;
     }
-    const piece = this.#pieces[this.#nth];
-    if (piece === undefined) this.path = null;
-    else this.path = Array.isArray(piece) ? (piece[this.#at] as Path) : piece.path(this.#at);
+    const chunk = this.#chunks[this.#nth];
+    if (chunk === undefined) this.path = null;
+    else this.path = Array.isArray(chunk) ? (chunk[this.#at] as Path) : chunk.path(this.#at);
   }
 }

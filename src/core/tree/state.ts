@@ -13,11 +13,11 @@ import {
   type Term,
 } from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
-import { noDigest } from './digest.ts';
+import { zeroDigest } from './digest.ts';
 import { Directories } from './directories.ts';
-import { lengthOf } from './kept.ts';
 import { type Lease, weighLease } from './lease.ts';
 import { PathMap } from './path-map.ts';
+import { bodyLength } from './stored.ts';
 import type { Digest, Event, File, TreeLimits } from './types.ts';
 
 /**
@@ -64,18 +64,18 @@ export type TreeState = {
 };
 
 /** The tree at one revision. */
-export type WholeView = Pick<TreeState, 'revision' | 'files' | 'directories'>;
+export type UnfilteredView = Pick<TreeState, 'revision' | 'files' | 'directories'>;
 
 /** The part of the tree at one revision that a reader has permission to see. */
 export type View = {
   readonly revision: Revision;
-  readonly files: SeenFiles;
-  readonly directories: SeenDirectories;
+  readonly files: VisibleFiles;
+  readonly directories: VisibleDirectories;
   /** Leases have no history, so a view of a past revision contains the current leases. */
-  readonly leases: Pick<PathMap<SeenLease>, 'get'>;
+  readonly leases: Pick<PathMap<VisibleLease>, 'get'>;
 };
 
-export type SeenFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
+export type VisibleFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
   /**
    * See `PathMap.scan`. It may end at the first path that does not start with `within`. It also yields
    * hidden paths, as positions: show a path only if `get` or `has` finds it.
@@ -83,7 +83,7 @@ export type SeenFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
   readonly scan: (place: Path, isAfter: boolean, within: string) => Iterable<Path | null>;
 };
 
-export type SeenDirectories = Pick<Directories, 'index'> & {
+export type VisibleDirectories = Pick<Directories, 'index'> & {
   /**
    * Returns the number of names in a directory. `unknown`: the reader may see only part of it, perhaps
    * nothing, which takes a scan to find out (`scanStat`, `scanIsDirectory`).
@@ -91,12 +91,12 @@ export type SeenDirectories = Pick<Directories, 'index'> & {
   readonly get: (path: Path) => number | 'unknown' | undefined;
 };
 
-export type SeenLease = Omit<Lease, 'files'> & {
+export type VisibleLease = Omit<Lease, 'files'> & {
   readonly files: { readonly size: number; readonly entries: () => Iterable<[Path, true]> };
 };
 
 /** The default limits of a new cluster. */
-export const usualLimits: TreeLimits = {
+export const defaultTreeLimits: TreeLimits = {
   valueBytesMax: limits.valueBytesMax,
   pathBytesMax: limits.pathBytesMax,
   transactionOperationsMax: limits.transactionOperationsMax,
@@ -116,18 +116,18 @@ export function emptyTree(): TreeState {
     appliedIndex: noIndex,
     appliedTerm: noTerm,
     clusterTime: noTime,
-    files: PathMap.empty<File>(lengthOf),
+    files: PathMap.empty<File>(bodyLength),
     directories: Directories.empty(),
-    filesDigest: noDigest,
+    filesDigest: zeroDigest,
     lastEvent: null,
     lineage: null,
     name: '',
-    limits: usualLimits,
+    limits: defaultTreeLimits,
     behaviourVersion: 0,
     membership: emptyMembership,
     membershipInForce: emptyMembership,
     leases: PathMap.empty(weighLease),
-    leasesDigest: noDigest,
+    leasesDigest: zeroDigest,
     fileBytes: 0,
     leaseBytes: 0,
   };

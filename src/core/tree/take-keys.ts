@@ -1,9 +1,16 @@
 // The `takeKeys` command, which issues unique keys. The refusal texts are frozen (see `Refusal`).
-import { type KeyForm, limits, shown } from '../../base/index.ts';
-import { keySpaceFile, keysFolder } from '../paths/index.ts';
+import { type KeyForm, limits, truncateForMessage } from '../../base/index.ts';
+import { keySpaceFile, keysDirectory } from '../paths/index.ts';
 import type { Draft } from './draft.ts';
 import { badMutation, checkWrite, type Refusal } from './guards.ts';
-import { bodyOf, isHeld, type KeySpace, leftIn, nextKeyOf, parseKeySpace } from './keys.ts';
+import {
+  encodeKeySpace,
+  isHeld,
+  type KeySpace,
+  parseKeySpace,
+  peekNextKey,
+  remainingKeys,
+} from './keys.ts';
 import type { TreeState } from './state.ts';
 import type { Command, File, Reply } from './types.ts';
 
@@ -16,29 +23,29 @@ type TakeKeys = Extract<Command, { kind: 'takeKeys' }>;
 
 /** The last epoch whose keys are all below 2^53. */
 const epochMax = 9006;
-const usualSkip = 10_000;
-const nameForm = /^[a-z0-9][a-z0-9._-]{0,62}$/;
+const defaultSkip = 10_000;
+const namePattern = /^[a-z0-9][a-z0-9._-]{0,62}$/;
 
 /**
  * Validates the parts of a request that do not depend on the tree. Returns `null` if they are
  * valid.
  */
-export function checkKeysAsked({
+export function checkKeysRequest({
   begin,
   count,
   space,
 }: Pick<TakeKeys, 'begin' | 'count' | 'space'>): Refusal | null {
-  if (!nameForm.test(space)) return badMutation(wrongName(space));
+  if (!namePattern.test(space)) return badMutation(describeInvalidName(space));
   const { keysOfSetMax: max } = limits;
   if (count > max) {
-    const why = `Cannot take ${count} keys at once, only ${max}: take several sets`;
-    return { ...badMutation(why), code: 'ERR_TOO_LARGE', note: 'too large' };
+    const reason = `Cannot take ${count} keys at once, only ${max}: take several sets`;
+    return { ...badMutation(reason), code: 'ERR_TOO_LARGE', note: 'too large' };
   }
   if (count > 0 || begin !== null) return null;
   return badMutation(`Cannot take 0 keys: ask for 1 to ${max}`);
 }
 
-function wrongName(space: string): string {
+function describeInvalidName(space: string): string {
   const part = [
     [/[A-Z]/, 'a capital letter'],
     [/\//, 'a slash'],
@@ -46,12 +53,12 @@ function wrongName(space: string): string {
   ].find(([form]) => (form as RegExp).test(space))?.[1];
   const has = part === undefined ? '' : ` has ${part}, and`;
   const near = space.toLowerCase().replaceAll(/[^a-z0-9._-]+/g, '-');
-  const better = near
+  const suggestion = near
     .replace(/^[^a-z0-9]+/, '')
     .slice(0, 63)
     .replace(/-+$/, '');
   const rules = 'it begins with a-z or 0-9, and up to 62 of a-z, 0-9, ".", "_" and "-" follow';
-  return `"${shown(space)}"${has} is no name of a key space: ${rules}${better && `; take "${better}"`}`;
+  return `"${truncateForMessage(space)}"${has} is no name of a key space: ${rules}${suggestion && `; take "${suggestion}"`}`;
 }
 
 /**
@@ -62,80 +69,83 @@ export function takeKeys(draft: Draft, state: TreeState, command: TakeKeys): Rep
   const { begin, count, random } = command;
   const file = keySpaceFile(command.space);
   const old = draft.files.get(file);
-  const wrong = checkKeysAsked(command) ?? checkWrite(draft, file, old, -1);
-  if (wrong !== null) return wrong;
-  const known = old === undefined ? newSpace(draft, state, command) : oldSpace(old, command);
-  if ('code' in known) return known;
-  const space = begin === null ? known : begunAt(known, begin, old === undefined, command);
+  const refusal = checkKeysRequest(command) ?? checkWrite(draft, file, old, -1);
+  if (refusal !== null) return refusal;
+  const current = old === undefined ? newSpace(draft, state, command) : existingSpace(old, command);
+  if ('code' in current) return current;
+  const space = begin === null ? current : restartAt(current, begin, old === undefined, command);
   if ('code' in space) return space;
-  if (begin === null && space.form !== 'uuid' && isHeld(draft, file)) return held(space, command);
-  if (count > leftIn(space)) return usedUp(space, command);
+  if (begin === null && space.form !== 'uuid' && isHeld(draft, file))
+    return heldRefusal(space, command);
+  if (count > remainingKeys(space)) return exhaustedRefusal(space, command);
   const { form } = space;
   const sets = space.sets + (count > 0 ? 1 : 0);
   draft.set(
     file,
-    bodyOf(form === 'uuid' ? { ...space, sets } : { ...space, sets, next: space.next + count }),
+    encodeKeySpace(
+      form === 'uuid' ? { ...space, sets } : { ...space, sets, next: space.next + count },
+    ),
   );
   const { revision } = draft;
-  const first = nextKeyOf(space);
+  const first = peekNextKey(space);
   if (first === null) return { kind: 'keys', revision, form, first: revision, random, count };
   return { kind: 'keys', revision, form, first, random: 0, count };
 }
 
-function usedUp(space: KeySpace, { space: name }: TakeKeys): Refusal {
+function exhaustedRefusal(space: KeySpace, { space: name }: TakeKeys): Refusal {
   const hasNext = space.form === 'number' && space.epoch < epochMax;
-  const way = hasNext ? `begin its next epoch with -begin ${space.epoch + 1}, or ` : '';
+  const hint = hasNext ? `begin its next epoch with -begin ${space.epoch + 1}, or ` : '';
   return badMutation(
-    `"${name}" is used up, with ${leftIn(space)} keys left: ${way}take another space`,
+    `"${name}" is used up, with ${remainingKeys(space)} keys left: ${hint}take another space`,
   );
 }
 
 function newSpace(
   { directories }: Draft,
   { lineage }: TreeState,
-  { form: asked, skip, start }: TakeKeys,
+  { form: requested, skip, start }: TakeKeys,
 ): KeySpace | Refusal {
-  const form = asked ?? 'uuid';
+  const form = requested ?? 'uuid';
   const { keySpacesMax: max } = limits;
-  if ((directories.get(keysFolder) ?? 0) >= max) {
-    const why = `The cluster has ${max} key spaces, the most it keeps: take one that is there`;
-    return { ...badMutation(why), code: 'ERR_TOO_LARGE', note: 'too large' };
+  if ((directories.get(keysDirectory) ?? 0) >= max) {
+    const reason = `The cluster has ${max} key spaces, the most it keeps: take one that is there`;
+    return { ...badMutation(reason), code: 'ERR_TOO_LARGE', note: 'too large' };
   }
   if (form !== 'short' && (start !== null || skip !== null)) return onlyShort(form);
   const sets = 0;
   if (form === 'uuid') return { form, sets };
   if (form === 'number') return { form, sets, epoch: lineage?.epoch ?? 1, next: 1 };
   const first = start ?? 1;
-  return { form, sets, next: first, start: first, skip: skip ?? usualSkip };
+  return { form, sets, next: first, start: first, skip: skip ?? defaultSkip };
 }
 
 const onlyShort = (form: KeyForm): Refusal =>
   badMutation(`Only the form short has a start and a skip, not ${form}: ask for short with them`);
 
-function oldSpace({ body }: File, command: TakeKeys): KeySpace | Refusal {
+function existingSpace({ body }: File, command: TakeKeys): KeySpace | Refusal {
   const { begin, form, skip, space: name, start } = command;
   const space = parseKeySpace(body);
   if (space === null) {
     return badMutation(`"${keySpaceFile(name)}" was there before, and is no key space: delete it`);
   }
   if (form !== null && form !== space.form) {
-    const why = `"${name}" has the form ${space.form} for good, not ${form}`;
-    return badMutation(`${why}: ask for ${space.form}, or take another space`);
+    const reason = `"${name}" has the form ${space.form} for good, not ${form}`;
+    return badMutation(`${reason}: ask for ${space.form}, or take another space`);
   }
   if (start === null && skip === null) return space;
   if (space.form !== 'short') return onlyShort(space.form);
   const isSame = (start ?? space.start) === space.start && (skip ?? space.skip) === space.skip;
   if (isSame || begin !== null) return space;
   const why = `"${name}" began at ${space.start} with a skip of ${space.skip}`;
-  const least = `${firstAsked(command)}-begin ${space.next}`;
+  const least = `${formatSpaceFlags(command)}-begin ${space.next}`;
   return badMutation(`${why}: an operator can change it, with ${least} or higher`);
 }
 
 /** Formats the flags with which an operator can give the space the requested start and skip. */
-const firstAsked = ({ skip, start }: TakeKeys): string =>
+const formatSpaceFlags = ({ skip, start }: TakeKeys): string =>
   `${start === null ? '' : `-start ${start} `}${skip === null ? '' : `-skip ${skip} `}`;
 
-function begunAt(
+function restartAt(
   space: KeySpace,
   begin: number,
   isNew: boolean,
@@ -152,8 +162,8 @@ function begunAt(
     }
     case 'short':
       if (!isNew && begin < space.next) {
-        const why = `"${name}" has given ${space.next - 1}: begin above it, not at ${begin}`;
-        return badMutation(why);
+        const reason = `"${name}" has given ${space.next - 1}: begin above it, not at ${begin}`;
+        return badMutation(reason);
       }
       return {
         ...space,
@@ -164,13 +174,13 @@ function begunAt(
   }
 }
 
-function held({ form }: KeySpace, command: TakeKeys): Refusal {
+function heldRefusal({ form }: KeySpace, command: TakeKeys): Refusal {
   const { space } = command;
   const where =
     form === 'number'
       ? 'an epoch N that no other cluster gave keys of'
       : 'a number N above all that were given';
   return badMutation(
-    `"${space}" gives nothing yet: this cluster goes on from a copy, and others may have given its next keys. Say where it begins, at ${where}: doozer keys -form ${form} ${firstAsked(command)}-begin N ${space}`,
+    `"${space}" gives nothing yet: this cluster goes on from a copy, and others may have given its next keys. Say where it begins, at ${where}: doozer keys -form ${form} ${formatSpaceFlags(command)}-begin N ${space}`,
   );
 }

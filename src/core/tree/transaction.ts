@@ -3,7 +3,7 @@
 import { unreachable } from '../../base/index.ts';
 import type { Draft } from './draft.ts';
 import type { Refusal } from './guards.ts';
-import { isRefusal, write } from './operations.ts';
+import { applyWrite, isRefusal } from './operations.ts';
 import type { TreeState } from './state.ts';
 import type { Command, Compare, Operation, OperationResult, Relation, Reply } from './types.ts';
 
@@ -11,10 +11,14 @@ type Transaction = Extract<Command, { kind: 'transaction' }>;
 type Decided = Extract<Reply, { kind: 'decided' }>;
 
 /** After a refusal the draft may contain partial changes and must be discarded. */
-export function transact(draft: Draft, state: TreeState, command: Transaction): Decided | Refusal {
+export function applyTransaction(
+  draft: Draft,
+  state: TreeState,
+  command: Transaction,
+): Decided | Refusal {
   const tooLarge = checkTransaction(state, command);
   if (tooLarge !== null) return tooLarge;
-  const succeeded = command.compares.every((compare) => holds(draft, compare));
+  const succeeded = command.compares.every((compare) => evaluateCompare(draft, compare));
   const operations = succeeded ? command.ifTrue : command.ifFalse;
   const results: OperationResult[] = [];
   let readBytesLeft = state.limits.transactionBytesMax;
@@ -22,11 +26,11 @@ export function transact(draft: Draft, state: TreeState, command: Transaction): 
     if (operation.kind === 'get') {
       const file = draft.files.get(operation.path) ?? null;
       readBytesLeft -= file?.body.length ?? 0;
-      if (readBytesLeft < 0) return tooMuch('What the transaction reads', state);
+      if (readBytesLeft < 0) return tooManyBytes('What the transaction reads', state);
       results.push({ kind: 'read', file });
       continue;
     }
-    const outcome = write(draft, state, operation);
+    const outcome = applyWrite(draft, state, operation);
     if (isRefusal(outcome)) {
       return { ...outcome, detail: `Operation ${i + 1} of the transaction: ${outcome.detail}` };
     }
@@ -52,11 +56,11 @@ function checkTransaction({ limits }: TreeState, command: Transaction): Refusal 
   for (const compare of compares) {
     bytes += compare.path.length + (compare.kind === 'value' ? compare.body.length : 0);
   }
-  for (const operation of [...ifTrue, ...ifFalse]) bytes += sizeOf(operation);
-  return bytes > limits.transactionBytesMax ? tooMuch('The transaction', { limits }) : null;
+  for (const operation of [...ifTrue, ...ifFalse]) bytes += operationBytes(operation);
+  return bytes > limits.transactionBytesMax ? tooManyBytes('The transaction', { limits }) : null;
 }
 
-function sizeOf(operation: Operation): number {
+function operationBytes(operation: Operation): number {
   switch (operation.kind) {
     case 'set':
       return operation.path.length + operation.body.length;
@@ -67,32 +71,32 @@ function sizeOf(operation: Operation): number {
   }
 }
 
-const tooMuch = (what: string, { limits }: Pick<TreeState, 'limits'>): Refusal => ({
+const tooManyBytes = (what: string, { limits }: Pick<TreeState, 'limits'>): Refusal => ({
   code: 'ERR_TOO_LARGE',
   note: 'too large',
   detail: `${what} has more than ${limits.transactionBytesMax} bytes`,
 });
 
-function holds({ files }: Draft, compare: Compare): boolean {
+function evaluateCompare({ files }: Draft, compare: Compare): boolean {
   const file = files.get(compare.path);
   switch (compare.kind) {
     case 'exists':
       return (file !== undefined) === compare.exists;
     case 'changed':
-      return relates((file?.changed ?? 0) - compare.revision, compare.relation);
+      return matchesRelation((file?.changed ?? 0) - compare.revision, compare.relation);
     case 'created':
-      return relates((file?.created ?? 0) - compare.revision, compare.relation);
+      return matchesRelation((file?.created ?? 0) - compare.revision, compare.relation);
     case 'lease':
       return ((file?.lease ?? 0) === compare.lease) === compare.equal;
     case 'value':
       if (file === undefined) return compare.relation === 'unequal';
-      return relates(compareBytes(file.body, compare.body), compare.relation);
+      return matchesRelation(compareBytes(file.body, compare.body), compare.relation);
     default:
       return unreachable(compare);
   }
 }
 
-function relates(difference: number, relation: Relation): boolean {
+function matchesRelation(difference: number, relation: Relation): boolean {
   switch (relation) {
     case 'equal':
       return difference === 0;

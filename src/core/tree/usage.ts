@@ -1,12 +1,12 @@
 // Estimates the memory that a tree occupies, for the quota. The estimate is a function of the state alone, so
 // all nodes of one release report the same figure. It is not part of snapshots or digests.
 import { fileLeaseWindow, limits, noLease } from '../../base/index.ts';
-import { isSlot, keySpaceFile, type Path, rootPath, slotsFolder } from '../paths/index.ts';
+import { isSlot, keySpaceFile, type Path, rootPath, slotsDirectory } from '../paths/index.ts';
 import { isDeep, newEntries } from './directories.ts';
-import { lengthOf } from './kept.ts';
 import type { Lease } from './lease.ts';
 import { resultBytes } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
+import { bodyLength } from './stored.ts';
 import type { Command, File, Operation } from './types.ts';
 
 /** Bytes that each object occupies in addition to its path and value, rounded up from measurements on Node 20. */
@@ -21,7 +21,7 @@ export const overheadBytes = {
 } as const;
 
 export const fileUsage = (path: Path, file: File): number =>
-  overheadBytes.file + path.length + lengthOf(file);
+  overheadBytes.file + path.length + bodyLength(file);
 
 export function leaseUsage({ files, session }: Lease): number {
   const bytes = overheadBytes.lease + files.size * overheadBytes.leasedFile;
@@ -50,7 +50,7 @@ export function commandGrowth(state: TreeState, command: Command | Operation): n
       const old = state.files.get(path);
       if (old === undefined) return newFileBytes(path) + body.length;
       const isTied = lease !== noLease && old.lease === noLease;
-      return Math.max(0, body.length - lengthOf(old)) + (isTied ? overheadBytes.leasedFile : 0);
+      return Math.max(0, body.length - bodyLength(old)) + (isTied ? overheadBytes.leasedFile : 0);
     }
     case 'create':
       return newFileBytes(command.prefix) + smallValueBytes + command.body.length;
@@ -76,12 +76,12 @@ export function replyGrowth({ files }: TreeState, command: Command): number {
   const results = Math.max(command.ifTrue.length, command.ifFalse.length);
   let bytes = Math.max(0, results - smallResults) * resultBytes;
   for (const operation of [...command.ifTrue, ...command.ifFalse]) {
-    if (operation.kind === 'get') bytes += lengthOf(files.get(operation.path));
+    if (operation.kind === 'get') bytes += bodyLength(files.get(operation.path));
   }
   return bytes;
 }
 
-const slotCount = (state: TreeState): number => state.directories.get(slotsFolder) ?? 0;
+const slotCount = (state: TreeState): number => state.directories.get(slotsDirectory) ?? 0;
 
 const smallFileGrowth = (state: TreeState, path: Path): number =>
   state.files.has(path) ? 0 : newFileBytes(path) + smallValueBytes;

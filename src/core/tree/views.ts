@@ -1,6 +1,6 @@
 import type { Revision } from '../../base/index.ts';
 import { endOfSubtree, type Glob, type Path, rootPath } from '../paths/index.ts';
-import type { View, WholeView } from './state.ts';
+import type { UnfilteredView, View } from './state.ts';
 import type { File } from './types.ts';
 
 /** Describes the file or directory at a path. */
@@ -10,14 +10,15 @@ export type Stat =
   | { readonly kind: 'directory'; readonly count: number }
   | { readonly kind: 'missing' };
 
-export type Found = { readonly path: Path; readonly file: File };
+export type FileMatch = { readonly path: Path; readonly file: File };
 
 export const fileAt = (view: Pick<View, 'files'>, path: Path): File | null =>
   view.files.get(path) ?? null;
 
-export const isDirectory = (view: WholeView, path: Path): boolean => view.directories.has(path);
+export const isDirectory = (view: UnfilteredView, path: Path): boolean =>
+  view.directories.has(path);
 
-export function stat(view: WholeView, path: Path): Stat {
+export function stat(view: UnfilteredView, path: Path): Stat {
   const file = view.files.get(path);
   if (file !== undefined) {
     return { kind: 'file', length: file.body.length, revision: file.changed };
@@ -30,7 +31,7 @@ export function stat(view: WholeView, path: Path): Stat {
  * Yields every file that `glob` matches, in walk order. It examines only the paths that start with
  * the glob's literal prefix. Client requests use `listMatches` instead, which can pause.
  */
-export function* walk(view: WholeView, glob: Glob): Generator<Found, void> {
+export function* walk(view: UnfilteredView, glob: Glob): Generator<FileMatch, void> {
   if (glob.exact !== null) {
     const file = view.files.get(glob.exact);
     if (file !== undefined) yield { path: glob.exact, file };
@@ -43,10 +44,10 @@ export function* walk(view: WholeView, glob: Glob): Generator<Found, void> {
   }
 }
 
-type Names = Pick<WholeView, 'files'>;
+type FilesView = Pick<UnfilteredView, 'files'>;
 
 /** Yields the names in a directory in byte order, or nothing if it is missing or a file. */
-export function* children(view: Names, directory: Path): Generator<string, void> {
+export function* children(view: FilesView, directory: Path): Generator<string, void> {
   for (let name = firstChild(view, directory); name !== null; ) {
     yield name;
     name = childAfter(view, directory, name);
@@ -54,23 +55,24 @@ export function* children(view: Names, directory: Path): Generator<string, void>
 }
 
 /** The first name in a directory, or `null`. */
-const firstChild = (view: Names, directory: Path): string | null =>
+const firstChild = (view: FilesView, directory: Path): string | null =>
   childFrom(view, directory, directory);
 
 /** The name that follows `name` in a directory, or `null`. */
-const childAfter = (view: Names, directory: Path, name: string): string | null =>
-  childFrom(view, directory, endOfSubtree(`${folder(directory)}${name}` as Path));
+const childAfter = (view: FilesView, directory: Path, name: string): string | null =>
+  childFrom(view, directory, endOfSubtree(`${directoryPrefix(directory)}${name}` as Path));
 
-const folder = (directory: Path): string => (directory === rootPath ? '/' : `${directory}/`);
+const directoryPrefix = (directory: Path): string =>
+  directory === rootPath ? '/' : `${directory}/`;
 
 /**
  * Returns the child of `directory` that is, or contains, the first file after `position`, or
  * `null`.
  */
-function childFrom({ files }: Names, directory: Path, place: Path): string | null {
-  const above = folder(directory);
-  const next = files.nextAfter(place);
-  if (next === null || !next.startsWith(above)) return null;
-  const end = next.indexOf('/', above.length);
-  return end === -1 ? next.slice(above.length) : next.slice(above.length, end);
+function childFrom({ files }: FilesView, directory: Path, position: Path): string | null {
+  const prefix = directoryPrefix(directory);
+  const next = files.nextAfter(position);
+  if (next === null || !next.startsWith(prefix)) return null;
+  const end = next.indexOf('/', prefix.length);
+  return end === -1 ? next.slice(prefix.length) : next.slice(prefix.length, end);
 }

@@ -1,7 +1,7 @@
 import { assert, must, type Revision } from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
 import type { Event, TreeState, View } from '../tree/index.ts';
-import { Earlier } from './earlier.ts';
+import { DelayedValue } from './delayed-value.ts';
 import { PastEvents } from './past-events.ts';
 import { PastViews } from './past-views.ts';
 import { type PinStep, Pins } from './pins.ts';
@@ -48,8 +48,8 @@ export class History {
   #bytes = 0;
   #eventBytes = 0;
   /** The latest revision and the oldest readable revision, as of earlier sweeps. */
-  #newestThen: Earlier | null = null;
-  #oldestThen = new Earlier(0);
+  #delayedLatest: DelayedValue | null = null;
+  #delayedOldest = new DelayedValue(0);
   #current: TreeState | null = null;
   /** The first revision that is served from the current state. */
   #currentFrom = 0;
@@ -57,7 +57,7 @@ export class History {
   constructor(options: HistoryOptions) {
     assert(options.revisionsMax > 0, 'revisionsMax must be positive');
     this.#options = options;
-    this.#forgetSweeps();
+    this.#resetSweeps();
   }
 
   /**
@@ -73,7 +73,7 @@ export class History {
     this.#oldest = revision;
     this.#bytes = viewBytes + this.#events.sizeAt(revision);
     this.#eventBytes = 0;
-    this.#forgetSweeps();
+    this.#resetSweeps();
     this.#current = state;
     this.#currentFrom = revision;
   }
@@ -101,7 +101,7 @@ export class History {
     this.#current = state;
     this.#pins.update(this.#oldest, this.#bytes - bytesBefore);
     const bytesMax = this.#options.bytesMax - this.#pins.bytes;
-    while (this.#bytes > bytesMax && this.#oldest < newest) this.#forgetView();
+    while (this.#bytes > bytesMax && this.#oldest < newest) this.#evictView();
   }
 
   get current(): TreeState {
@@ -121,11 +121,11 @@ export class History {
 
   /** Returns the view at a revision. A revision below 1 is treated as 1. */
   viewAt(revision: number): View | 'compacted' | 'future' {
-    const wanted = Math.max(1, revision);
-    if (wanted > this.current.revision) return 'future';
-    if (wanted >= this.#currentFrom && wanted >= this.#oldest) return this.current;
-    const pinned = this.#pins.viewAt(wanted);
-    return pinned ?? (wanted < this.#oldest ? 'compacted' : this.#past.at(wanted));
+    const requested = Math.max(1, revision);
+    if (requested > this.current.revision) return 'future';
+    if (requested >= this.#currentFrom && requested >= this.#oldest) return this.current;
+    const pinned = this.#pins.viewAt(requested);
+    return pinned ?? (requested < this.#oldest ? 'compacted' : this.#past.at(requested));
   }
 
   /**
@@ -149,9 +149,9 @@ export class History {
 
   /** Returns the event at a revision. A revision below 1 is treated as 1. */
   eventAt(revision: number): Event | 'compacted' | 'future' {
-    const wanted = Math.max(1, revision);
-    if (wanted > this.current.revision) return 'future';
-    return this.#events.at(wanted) ?? 'compacted';
+    const requested = Math.max(1, revision);
+    if (requested > this.current.revision) return 'future';
+    return this.#events.at(requested) ?? 'compacted';
   }
 
   /**
@@ -187,17 +187,17 @@ export class History {
    */
   sweep(): void {
     this.#keepViews(this.#options.revisionsMax);
-    const then = this.#newestThen?.note(this.current.revision) ?? 0;
-    while (this.oldest < then) this.#forgetView();
+    const expiredBefore = this.#delayedLatest?.record(this.current.revision) ?? 0;
+    while (this.oldest < expiredBefore) this.#evictView();
     this.#pins.sweep();
-    const readable = Math.min(this.#oldestThen.note(this.oldest), this.#pins.oldest);
-    while (this.#events.first < readable) this.#forgetEvent();
+    const readable = Math.min(this.#delayedOldest.record(this.oldest), this.#pins.oldest);
+    while (this.#events.first < readable) this.#evictEvent();
   }
 
-  #forgetSweeps(): void {
+  #resetSweeps(): void {
     const { eventSweeps, viewSweeps } = this.#options;
-    this.#newestThen = viewSweeps === undefined ? null : new Earlier(viewSweeps);
-    this.#oldestThen = new Earlier(eventSweeps);
+    this.#delayedLatest = viewSweeps === undefined ? null : new DelayedValue(viewSweeps);
+    this.#delayedOldest = new DelayedValue(eventSweeps);
   }
 
   /**
@@ -205,29 +205,29 @@ export class History {
    * history retains. Otherwise, replaying a long log would fill memory with views that are never
    * read.
    */
-  outrun(): void {
+  evictPastViews(): void {
     this.#keepViews(1);
   }
 
   #keepViews(count: number): void {
     const { revision } = this.current;
-    while (this.oldest <= revision - count) this.#forgetView();
+    while (this.oldest <= revision - count) this.#evictView();
   }
 
   get #past(): PastViews {
     return must(this.#views, 'start() must be called before using the history');
   }
 
-  #forgetView(): void {
+  #evictView(): void {
     const size = this.#events.sizeAt(this.#oldest);
-    this.#past.forget(this.#oldest++);
+    this.#past.evict(this.#oldest++);
     if (this.#oldest >= this.#currentFrom) this.#past.clear();
     this.#bytes -= viewBytes + size;
     this.#eventBytes += eventBytes + size;
-    while (this.#eventBytes > this.#options.eventBytesMax) this.#forgetEvent();
+    while (this.#eventBytes > this.#options.eventBytesMax) this.#evictEvent();
   }
 
-  #forgetEvent(): void {
+  #evictEvent(): void {
     assert(this.#events.first < this.oldest, 'the event of a readable revision must be retained');
     this.#eventBytes -= eventBytes + this.#events.sizeAt(this.#events.first);
     this.#events.shift();

@@ -4,6 +4,6 @@
 // told that history was compacted (invariants W1, W2).
 export type { HistoryOptions } from './history.ts';
 export { History } from './history.ts';
-export type { EventWatcher, PastEvent } from './hub.ts';
-export { Hub } from './hub.ts';
 export type { PinStep } from './pins.ts';
+export type { EventWatcher, PastEvent } from './watch-hub.ts';
+export { WatchHub } from './watch-hub.ts';

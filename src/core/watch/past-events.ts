@@ -1,12 +1,12 @@
 import { must, Ring } from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
 import {
-  bytesOfEvent,
+  type CompactEvent,
+  compactEvent,
   type Event,
-  eventOf,
+  eventBodyBytes,
+  expandEvent,
   type File,
-  type Trace,
-  traceOf,
 } from '../tree/index.ts';
 
 /**
@@ -15,7 +15,7 @@ import {
  * that it replaced.
  */
 export class PastEvents {
-  readonly #traces: Ring<Trace>;
+  readonly #traces: Ring<CompactEvent>;
   /** The replaced file of each event that is rebuilt on demand. */
   readonly #before: Ring<File>;
   /** Caches each event's size, which is cheaper than reading an old event again. */
@@ -36,16 +36,16 @@ export class PastEvents {
 
   /** `event` is `null` for the initial revision, which has no event. */
   push(event: Event | null): void {
-    const { trace, before } = event === null ? noTrace : traceOf(event);
+    const { trace, before } = event === null ? noTrace : compactEvent(event);
     if (event !== null && event.kind !== 'set') this.#gone.set(event.path, event.revision);
     this.#traces.push(trace);
     this.#before.push(before);
-    this.#sizes.push(event === null ? 0 : event.path.length + bytesOfEvent(event));
+    this.#sizes.push(event === null ? 0 : event.path.length + eventBodyBytes(event));
   }
 
   at(revision: number): Event | null {
     const trace = this.#traces.at(revision);
-    return trace === null ? null : eventOf(trace, this.#before.at(revision));
+    return trace === null ? null : expandEvent(trace, this.#before.at(revision));
   }
 
   /**

@@ -1,19 +1,19 @@
 import { must, type Revision, Ring } from '../../base/index.ts';
-import type { View, WholeView } from '../tree/index.ts';
+import type { UnfilteredView, View } from '../tree/index.ts';
 
-export type PastView = WholeView & Pick<View, 'leases'>;
+export type PastView = UnfilteredView & Pick<View, 'leases'>;
 
 /** The number of requested views to cache. Each may retain every write since its revision. */
-const askedMax = 64;
+const cachedViewsMax = 64;
 
 /** A stored view serves as the base for at most this many later revisions. */
-const laterMax = 64;
+const derivedRevisionsMax = 64;
 
-type Kept = {
+type StoredView = {
   /** The first revision that this view serves. The revisions of one change share a view. */
   readonly from: number;
   /** Has a private file map, which no reader iterates. */
-  readonly view: WholeView;
+  readonly view: UnfilteredView;
 };
 
 /**
@@ -22,92 +22,92 @@ type Kept = {
  * revisions is stored.
  */
 export class PastViews {
-  readonly #kept: Ring<Kept>;
+  readonly #stored: Ring<StoredView>;
   /**
    * Caches requested views, so that a client that pages through a directory gets the same view each
    * time.
    */
-  readonly #asked = new Map<number, PastView>();
+  readonly #cache = new Map<number, PastView>();
   readonly #leases: View['leases'];
 
   /**
    * @param leases shared by all views. Old lease maps would retain every response sent to a session
    * since.
    */
-  constructor(view: WholeView, leases: View['leases']) {
+  constructor(view: UnfilteredView, leases: View['leases']) {
     this.#leases = leases;
-    this.#kept = new Ring(0, { from: view.revision, view: ownCopy(view) });
+    this.#stored = new Ring(0, { from: view.revision, view: privateCopy(view) });
   }
 
   /** Adds the next view, which serves the revisions from `from` up to its own. */
-  push(from: number, view: WholeView): void {
-    const last = this.#kept.at(this.#kept.end - 1);
-    if (last !== null && from === view.revision && isFoundFrom(last.view, view)) return;
-    this.#kept.push({ from, view: ownCopy(view) });
+  push(from: number, view: UnfilteredView): void {
+    const last = this.#stored.at(this.#stored.end - 1);
+    if (last !== null && from === view.revision && isDerivable(last.view, view)) return;
+    this.#stored.push({ from, view: privateCopy(view) });
   }
 
   /** Returns the view at a revision that has been pushed and not evicted. */
   at(revision: number): PastView {
-    const { view } = this.#keptAt(this.#nthFor(revision));
+    const { view } = this.#storedAt(this.#findPosition(revision));
     const later = Math.max(0, revision - view.revision);
     const at = (view.revision + later) as Revision;
-    const asked = this.#asked.get(at) ?? {
+    const cached = this.#cache.get(at) ?? {
       revision: at,
       files: view.files.later(later) ?? view.files,
       directories: view.directories.forReader(),
       leases: this.#leases,
     };
     // Reinsert the view to maintain LRU order.
-    this.#asked.delete(at);
-    this.#asked.set(at, asked);
-    if (this.#asked.size > askedMax) this.#asked.delete([...this.#asked.keys()][0] ?? at);
-    return asked;
+    this.#cache.delete(at);
+    this.#cache.set(at, cached);
+    if (this.#cache.size > cachedViewsMax) this.#cache.delete([...this.#cache.keys()][0] ?? at);
+    return cached;
   }
 
   /** Returns the newest view as one that stays valid. It has the same maps, so cursors still apply. */
-  of({ revision, files, directories }: WholeView): PastView {
+  of({ revision, files, directories }: UnfilteredView): PastView {
     return { revision, files, directories, leases: this.#leases };
   }
 
   /** Evicts `revision`, which must be the oldest. */
-  forget(revision: number): void {
-    this.#asked.delete(revision);
-    while (this.#kept.first + 1 < this.#kept.end) {
-      if (this.#keptAt(this.#kept.first + 1).from > revision + 1) return;
-      this.#kept.shift();
+  evict(revision: number): void {
+    this.#cache.delete(revision);
+    while (this.#stored.first + 1 < this.#stored.end) {
+      if (this.#storedAt(this.#stored.first + 1).from > revision + 1) return;
+      this.#stored.shift();
     }
   }
 
   /** No pushed view will be read again. The last one would retain every value that was replaced after it. */
   clear(): void {
-    while (this.#kept.first < this.#kept.end) this.#kept.shift();
+    while (this.#stored.first < this.#stored.end) this.#stored.shift();
   }
 
   /** Returns the position of the last stored view that starts at or before `revision`. */
-  #nthFor(revision: number): number {
-    let low = this.#kept.first;
-    let high = this.#kept.end;
+  #findPosition(revision: number): number {
+    let low = this.#stored.first;
+    let high = this.#stored.end;
     while (high - low > 1) {
       const middle = Math.floor((low + high) / 2);
-      if (this.#keptAt(middle).from <= revision) low = middle;
+      if (this.#storedAt(middle).from <= revision) low = middle;
       else high = middle;
     }
     return low;
   }
 
-  #keptAt(nth: number): Kept {
-    return must(this.#kept.at(nth), 'every revision has a view');
+  #storedAt(nth: number): StoredView {
+    return must(this.#stored.at(nth), 'every revision has a view');
   }
 }
 
-const ownCopy = ({ revision, files, directories }: WholeView): WholeView => ({
+const privateCopy = ({ revision, files, directories }: UnfilteredView): UnfilteredView => ({
   revision,
   files: files.later(0) ?? files,
   directories,
 });
 
-function isFoundFrom(kept: WholeView, view: WholeView): boolean {
-  const later = view.revision - kept.revision;
-  const isNear = later <= laterMax && view.files.isLater(kept.files, later);
-  return isNear && view.directories === kept.directories;
+function isDerivable(base: UnfilteredView, view: UnfilteredView): boolean {
+  const later = view.revision - base.revision;
+  const isNear = later <= derivedRevisionsMax && view.files.isLater(base.files, later);
+  return isNear && view.directories === base.directories;
 }

@@ -13,7 +13,7 @@ export type PinStep = 'begin' | 'continue' | 'end';
 const lagMax = 512;
 
 /** The oldest revision that is readable without a pin, and the bytes of the history from there on. */
-type Retained = { readonly oldest: number; readonly bytes: number };
+type RetainedHistory = { readonly oldest: number; readonly bytes: number };
 
 type Pin = {
   /**
@@ -65,7 +65,7 @@ export class Pins {
     return pin?.view ?? null;
   }
 
-  hold(revision: number, view: PastView, isNewListing: boolean, history: Retained): void {
+  hold(revision: number, view: PastView, isNewListing: boolean, history: RetainedHistory): void {
     const pin = this.#pins.get(view.revision) ?? {
       from: revision,
       view,
@@ -105,14 +105,14 @@ export class Pins {
     for (const pin of this.#pins.values()) {
       const { view } = pin;
       const isCompacted = view.revision < oldest;
-      for (const map of mapsOf(view)) {
+      for (const map of getMaps(view)) {
         const writes = isCompacted || map.lag >= lagMax ? Math.min(map.lag, left) : 0;
         if (writes > 0) map.detach(writes);
         left -= writes;
       }
       pin.lagBytes = lags(view) ? pin.lagBytes + writtenBytes : 0;
       // Until the history compacts the revision, it counts the undo log itself.
-      pin.bytes = bytesOf(view) + (isCompacted ? pin.lagBytes : 0);
+      pin.bytes = getRetainedBytes(view) + (isCompacted ? pin.lagBytes : 0);
       this.#bytes += pin.bytes;
     }
     while (this.#bytes > this.#bytesMax) {
@@ -154,9 +154,13 @@ export class Pins {
   }
 }
 
-const mapsOf = ({ files, directories }: PastView) => [files, directories.shallow, directories.deep];
+const getMaps = ({ files, directories }: PastView) => [
+  files,
+  directories.shallow,
+  directories.deep,
+];
 
-const lags = (view: PastView): boolean => mapsOf(view).some(({ lag }) => lag > 0);
+const lags = (view: PastView): boolean => getMaps(view).some(({ lag }) => lag > 0);
 
-const bytesOf = (view: PastView): number =>
-  mapsOf(view).reduce((sum, { retainedBytes }) => sum + retainedBytes, 0);
+const getRetainedBytes = (view: PastView): number =>
+  getMaps(view).reduce((sum, { retainedBytes }) => sum + retainedBytes, 0);

@@ -1,10 +1,10 @@
-type Listening = { readonly calls: Set<() => void>; readonly stop: () => void };
+type AbortCallbacks = { readonly calls: Set<() => void>; readonly stop: () => void };
 
 /**
  * The callbacks of each signal. An entry is collected with its signal, so clients share no state
  * through this map.
  */
-const listening = new WeakMap<AbortSignal, Listening>();
+const callbacksBySignal = new WeakMap<AbortSignal, AbortCallbacks>();
 
 /**
  * Calls `call` when `signal` is aborted, or immediately if it already is. `offAbort` unregisters
@@ -16,25 +16,28 @@ const listening = new WeakMap<AbortSignal, Listening>();
 export function onAbort(signal: AbortSignal | undefined, call: () => void): void {
   if (!signal) return;
   if (signal.aborted) return call();
-  const known = listening.get(signal);
-  if (known !== undefined) {
-    known.calls.add(call);
+  const entry = callbacksBySignal.get(signal);
+  if (entry !== undefined) {
+    entry.calls.add(call);
     return;
   }
   const calls = new Set([call]);
   const callAll = (): void => {
-    listening.delete(signal);
+    callbacksBySignal.delete(signal);
     for (const each of calls) each();
   };
   signal.addEventListener('abort', callAll, { once: true });
-  listening.set(signal, { calls, stop: () => signal.removeEventListener('abort', callAll) });
+  callbacksBySignal.set(signal, {
+    calls,
+    stop: () => signal.removeEventListener('abort', callAll),
+  });
 }
 
 /** Unregisters a callback, and removes the listener if it was the last one. */
 export function offAbort(signal: AbortSignal | undefined, call: () => void): void {
   if (!signal) return;
-  const known = listening.get(signal);
-  if (known?.calls.delete(call) !== true || known.calls.size > 0) return;
-  known.stop();
-  listening.delete(signal);
+  const entry = callbacksBySignal.get(signal);
+  if (entry?.calls.delete(call) !== true || entry.calls.size > 0) return;
+  entry.stop();
+  callbacksBySignal.delete(signal);
 }

@@ -8,12 +8,12 @@ import { offAbort, onAbort } from './on-abort.ts';
 export function pause(clock: Clock, ms: number, ...signals: readonly AbortSignal[]): Promise<void> {
   return new Promise((resolve) => {
     if (signals.some(({ aborted }) => aborted)) return resolve();
-    const over = () => {
+    const finish = () => {
       timer.cancel();
-      for (const signal of signals) offAbort(signal, over);
+      for (const signal of signals) offAbort(signal, finish);
       resolve();
     };
-    const timer = clock.after(ms, over);
-    for (const signal of signals) onAbort(signal, over);
+    const timer = clock.after(ms, finish);
+    for (const signal of signals) onAbort(signal, finish);
   });
 }

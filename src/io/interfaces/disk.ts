@@ -47,13 +47,13 @@ export type Disk = {
   /** Returns true if a file or directory exists at `path`. */
   readonly exists: (path: string) => Promise<boolean>;
   /** Durably creates the directory and its parents. */
-  readonly makeFolder: (folder: string) => Promise<void>;
+  readonly makeDirectory: (folder: string) => Promise<void>;
   /** Atomically replaces `to`. Durable once both directories have been synced. */
   readonly rename: (from: string, to: string) => Promise<void>;
   /** Removes a file, or a directory recursively. Does nothing if the path does not exist. */
   readonly remove: (path: string) => Promise<void>;
   /** Makes a directory's entries durable. Pass `''` for the root directory. */
-  readonly syncFolder: (folder: string) => Promise<void>;
+  readonly syncDirectory: (folder: string) => Promise<void>;
   /** Returns the free space in bytes, or `null` if it is unknown. */
   readonly free?: () => Promise<number | null>;
   /**

@@ -5,9 +5,10 @@
 export type { Clock, Timer } from './clock.ts';
 export type { Dial, Socket } from './connection.ts';
 export type { Disk, DiskFile, DiskLock, ReadableFile } from './disk.ts';
+export type { DiskMaintenance, DiskSpace } from './disk-maintenance.ts';
 export type { Host } from './host.ts';
 export type {
-  LogPiece,
+  LogReadResult,
   LogStore,
   Recovered,
   SnapshotSink,
@@ -20,4 +21,3 @@ export type { PeerEvents, PeerLinks } from './peer-links.ts';
 export type { Random } from './random.ts';
 export type { StartsStore } from './starts.ts';
 export type { TlsFiles, TlsTexts } from './tls.ts';
-export type { Room, Upkeep } from './upkeep.ts';

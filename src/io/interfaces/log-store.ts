@@ -1,6 +1,6 @@
 import type { BootNumber, LogIndex } from '../../base/index.ts';
 import type { Entry, HardState, Persist, Position, SnapshotMeta } from '../../core/raft/index.ts';
-import type { Upkeep } from './upkeep.ts';
+import type { DiskMaintenance } from './disk-maintenance.ts';
 
 /** The state recovered from disk at startup. All of it is durable. */
 export type Recovered = {
@@ -22,7 +22,7 @@ export type Recovered = {
  * The result of a log read: consecutive entries following the position `after`, as encoded by
  * `encodeEntry`.
  */
-export type LogPiece =
+export type LogReadResult =
   | { readonly kind: 'entries'; readonly entries: readonly Uint8Array[] }
   /** The requested position is before the start of the log. */
   | { readonly kind: 'compacted' }
@@ -57,11 +57,11 @@ export type LogStore = {
    * entries may still have to replace a stale tail of this log. Reads may run concurrently at any
    * time and never put the log into a failed state. Absent on a node without a disk.
    */
-  readonly read?: (after: Position, through: LogIndex, bytesMax: number) => Promise<LogPiece>;
+  readonly read?: (after: Position, through: LogIndex, bytesMax: number) => Promise<LogReadResult>;
   /** Waits for pending operations and closes the files. No method may be called afterwards. */
   readonly stop: () => Promise<void>;
   /** Disk maintenance. Absent on a node without a disk. */
-  readonly upkeep?: Upkeep;
+  readonly upkeep?: DiskMaintenance;
 };
 
 /** A snapshot that is being written. It is not visible until `finish`. */

@@ -57,7 +57,7 @@ export type PeerLinks = {
    * Returns a human-readable reason why there is no link to a peer, or `null` if a link exists or
    * the reason is unknown. A missing method is treated as `null`.
    */
-  readonly troubleWith?: (peer: NodeId) => string | null;
+  readonly lastErrorFor?: (peer: NodeId) => string | null;
   /** Returns the peers that only know the old secret. Absent if the links use no secrets. */
   readonly oldSecretPeers?: () => readonly { readonly id: NodeId; readonly address: string }[];
   /** Closes all links. No events are delivered afterwards. Idempotent. */

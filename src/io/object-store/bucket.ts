@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
-import { ClusterError, trimmed } from '../../base/index.ts';
+import { ClusterError, trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
-import { endpointOf, type Profile, readProfile } from './shared-files.ts';
+import { getEndpoint, type Profile, readProfile } from './shared-files.ts';
 
 /** The location of an S3 bucket and the key prefix that doozer uses in it. */
 export type Bucket = {
@@ -17,25 +17,28 @@ export type Bucket = {
   readonly encryptionHeaders: Readonly<Record<string, string>>;
 };
 
-const bad = (message: string): ClusterError => new ClusterError('ERR_BAD_ARGUMENT', message);
+const badArgument = (message: string): ClusterError =>
+  new ClusterError('ERR_BAD_ARGUMENT', message);
 
 /**
  * Parses an `s3://` URL, and reads the endpoint and region from the environment or profile. @throws
  * ERR_BAD_ARGUMENT
  */
-export async function findBucket(url: string, env: Env): Promise<Bucket> {
+export async function resolveBucket(url: string, env: Env): Promise<Bucket> {
   // Some programs accept credentials or options in the URL, so the error does not quote it.
   const [, bucket = '', rest = ''] =
     /^s3:\/\/([a-z0-9][a-z0-9._-]*)(?:\/+([^?#]*))?$/i.exec(url) ?? [];
   const parts = rest.split('/').filter((part) => part !== '');
   if (bucket === '' || parts.some((part) => /^\.\.?$/.test(part)))
-    throw bad(
+    throw badArgument(
       'Invalid S3 URL: use s3://BUCKET/PREFIX; credentials, endpoint and region come from the environment',
     );
   const profile = await readProfile(env);
-  const endpoint = endpointOf(env, profile, 's3');
+  const endpoint = getEndpoint(env, profile, 's3');
   if (endpoint !== null && !isEndpoint(endpoint))
-    throw bad('Invalid S3 endpoint in AWS_ENDPOINT_URL: use a URL of the form https://HOST:PORT');
+    throw badArgument(
+      'Invalid S3 endpoint in AWS_ENDPOINT_URL: use a URL of the form https://HOST:PORT',
+    );
   return {
     bucket,
     prefix: parts.map((part) => `${part}/`).join(''),
@@ -52,13 +55,13 @@ export async function findBucket(url: string, env: Env): Promise<Bucket> {
 
 function wantsVirtualHost(env: Env, profile: Profile, endpoint: string | null): boolean {
   const given =
-    trimmed(env['DOOZER_S3_ADDRESSING_STYLE'] ?? '') ||
+    trimBlanks(env['DOOZER_S3_ADDRESSING_STYLE'] ?? '') ||
     profile.settings?.get('s3.addressing_style') ||
     'auto';
   const style = given.toLowerCase();
   if (style === 'auto') return endpoint === null;
   if (style === 'virtual' || style === 'path') return style === 'virtual';
-  throw bad(
+  throw badArgument(
     `Invalid S3 addressing style ${JSON.stringify(given)} in DOOZER_S3_ADDRESSING_STYLE or the profile's addressing_style: use auto, virtual or path`,
   );
 }
@@ -73,21 +76,21 @@ function fitsHostName(bucket: string, endpoint: string | null): boolean {
 export const encryptionHeader = 'x-amz-server-side-encryption';
 
 function encryptionHeaders(env: Env): Record<string, string> {
-  const keyId = trimmed(env['DOOZER_S3_SSE_KMS_KEY_ID'] ?? '');
-  const given = trimmed(env['DOOZER_S3_SSE'] ?? '') || (keyId === '' ? '' : 'aws:kms');
+  const keyId = trimBlanks(env['DOOZER_S3_SSE_KMS_KEY_ID'] ?? '');
+  const given = trimBlanks(env['DOOZER_S3_SSE'] ?? '') || (keyId === '' ? '' : 'aws:kms');
   if (given === '') return {};
   const algorithm = ['AES256', 'aws:kms', 'aws:kms:dsse'].find(
     (name) => name.toLowerCase() === given.toLowerCase(),
   );
   if (algorithm === undefined)
-    throw bad(
+    throw badArgument(
       `Invalid DOOZER_S3_SSE ${JSON.stringify(given)}: use AES256, aws:kms or aws:kms:dsse`,
     );
   if (keyId === '') return { [encryptionHeader]: algorithm };
   if (algorithm === 'AES256')
-    throw bad('DOOZER_S3_SSE_KMS_KEY_ID needs DOOZER_S3_SSE=aws:kms, not AES256');
+    throw badArgument('DOOZER_S3_SSE_KMS_KEY_ID needs DOOZER_S3_SSE=aws:kms, not AES256');
   if (!/^[!-~]+$/.test(keyId))
-    throw bad(
+    throw badArgument(
       `Invalid DOOZER_S3_SSE_KMS_KEY_ID ${JSON.stringify(keyId)}: give the ID, alias or ARN of a key`,
     );
   return { [encryptionHeader]: algorithm, [`${encryptionHeader}-aws-kms-key-id`]: keyId };
@@ -106,26 +109,27 @@ function isEndpoint(text: string): boolean {
 /**
  * Returns the URL of an object, with every byte that a server could misinterpret percent-encoded.
  */
-export function urlOf(
+export function objectUrl(
   { bucket, endpoint, isVirtualHosted }: Bucket,
   region: string,
   key: string,
 ): URL {
   const root = endpoint ?? `https://${awsHost('s3', region)}`;
   const base = isVirtualHosted ? root.replace('://', `://${bucket}.`) : `${root}/${bucket}`;
-  return new URL(`${base}/${key.split('/').map(encoded).join('/')}`);
+  return new URL(`${base}/${key.split('/').map(percentEncode).join('/')}`);
 }
 
-export const encoded = (text: string): string =>
+export const percentEncode = (text: string): string =>
   encodeURIComponent(text).replace(
     /[!'()*]/g,
     (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`,
   );
 
 /** Returns the `s3://` URL in the form that commands accept. */
-export const nameOf = ({ bucket, prefix }: Bucket): string =>
+export const formatBucketUrl = ({ bucket, prefix }: Bucket): string =>
   `s3://${bucket}/${prefix}`.replace(/\/$/, '');
 
 /** Returns the URL and any custom endpoint, for error messages. */
-export const placeOf = (bucket: Bucket): string =>
-  nameOf(bucket) + (bucket.endpoint === null ? '' : ` at ${new URL(bucket.endpoint).host}`);
+export const describeBucket = (bucket: Bucket): string =>
+  formatBucketUrl(bucket) +
+  (bucket.endpoint === null ? '' : ` at ${new URL(bucket.endpoint).host}`);

@@ -6,7 +6,7 @@ import type { ObjectStore } from '../interfaces/index.ts';
  * Returns true if a second claim of the same name fails. Some servers and file systems overwrite
  * the first instead.
  */
-export async function holdsClaims(store: ObjectStore): Promise<boolean> {
+export async function supportsExclusiveClaims(store: ObjectStore): Promise<boolean> {
   const name = `probe/${randomUUID()}`;
   try {
     return (await store.claim(name, utf8('first'))) && !(await store.claim(name, utf8('second')));

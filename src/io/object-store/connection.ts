@@ -1,7 +1,7 @@
 // Sends requests to S3 and STS through the configured proxy, and with the configured certificate authorities.
 import { readFile } from 'node:fs/promises';
 import type { Dispatcher, RequestInit as UndiciInit } from 'undici';
-import { ClusterError, decodeText, trimmed } from '../../base/index.ts';
+import { ClusterError, decodeText, trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
 import { proxyFor } from './proxy.ts';
 import { expandHome, readProfile } from './shared-files.ts';
@@ -49,7 +49,7 @@ export async function createFetch(env: Env): Promise<Fetch> {
 }
 
 async function readCaBundle(env: Env): Promise<string | null> {
-  const given = trimmed(env['AWS_CA_BUNDLE'] ?? '');
+  const given = trimBlanks(env['AWS_CA_BUNDLE'] ?? '');
   const path = given || (await readProfile(env)).settings?.get('ca_bundle');
   if (!path) return null;
   const invalid = (reason: string): ClusterError =>

@@ -1,8 +1,8 @@
 // Requests credentials from a provider, and validates what it returns.
-import { ClusterError, trimmed } from '../../base/index.ts';
-import { refused, unreachable } from './failure.ts';
+import { ClusterError, trimBlanks } from '../../base/index.ts';
+import { storeRefused, storeUnreachable } from './store-errors.ts';
 import { type Fetch, fetchText } from './web.ts';
-import { parseXml, textIn } from './xml.ts';
+import { findText, parseXml } from './xml.ts';
 
 export type Credentials = {
   readonly accessKeyId: string;
@@ -14,26 +14,27 @@ export type Credentials = {
   readonly source: string;
 };
 
-export function keys(
+export function createCredentials(
   source: string,
   accessKeyId = '',
   secretAccessKey = '',
   sessionToken = '',
 ): Credentials | null {
-  const [id, secret] = [trimmed(accessKeyId), trimmed(secretAccessKey)];
+  const [id, secret] = [trimBlanks(accessKeyId), trimBlanks(secretAccessKey)];
   if (id === '' && secret === '') return null;
-  if (id === '' || secret === '') throw refused(`incomplete S3 credentials: set both ${source}`);
+  if (id === '' || secret === '')
+    throw storeRefused(`incomplete S3 credentials: set both ${source}`);
   return {
     accessKeyId: id,
     secretAccessKey: secret,
-    sessionToken: trimmed(sessionToken) || undefined,
+    sessionToken: trimBlanks(sessionToken) || undefined,
     endsMs: null,
     source,
   };
 }
 
 /** Returns the body of a successful response. Without `send`, the request bypasses any proxy. */
-export async function ask(
+export async function fetchFromProvider(
   source: string,
   url: string,
   ms: number,
@@ -41,35 +42,41 @@ export async function ask(
   send: Fetch = fetch,
 ): Promise<string> {
   const failed = `cannot fetch S3 credentials for ${source}`;
-  let answer: Awaited<ReturnType<typeof fetchText>>;
+  let response: Awaited<ReturnType<typeof fetchText>>;
   try {
-    answer = await fetchText(url, { ...init, signal: AbortSignal.timeout(ms) }, send);
+    response = await fetchText(url, { ...init, signal: AbortSignal.timeout(ms) }, send);
   } catch (error) {
-    throw error instanceof ClusterError ? error : unreachable(`${failed}: no response`, error);
+    throw error instanceof ClusterError ? error : storeUnreachable(`${failed}: no response`, error);
   }
-  if (answer.status === 200) return answer.text;
-  const why = textIn(parseXml(answer.text), 'Code') ?? `status ${answer.status}`;
-  throw answer.status >= 500 || answer.status === 429 || why.startsWith('Throttling')
-    ? unreachable(`${failed}: the provider responded with ${why}`)
-    : refused(`${failed}: the provider refused with ${why}`);
+  if (response.status === 200) return response.text;
+  const reason = findText(parseXml(response.text), 'Code') ?? `status ${response.status}`;
+  throw response.status >= 500 || response.status === 429 || reason.startsWith('Throttling')
+    ? storeUnreachable(`${failed}: the provider responded with ${reason}`)
+    : storeRefused(`${failed}: the provider refused with ${reason}`);
 }
 
-export function fromJson(source: string, text: string): Credentials {
-  let found: unknown;
+export function parseCredentialsJson(source: string, text: string): Credentials {
+  let fields: unknown;
   try {
-    found = JSON.parse(text);
+    fields = JSON.parse(text);
   } catch {
-    found = null;
+    fields = null;
   }
-  return complete(source, typeof found === 'object' && found !== null ? { ...found } : {});
+  return requireCredentials(
+    source,
+    typeof fields === 'object' && fields !== null ? { ...fields } : {},
+  );
 }
 
-export function complete(source: string, found: Readonly<Record<string, unknown>>): Credentials {
-  const word = (name: string): string | undefined =>
-    typeof found[name] === 'string' ? found[name] : undefined;
-  const token = word('SessionToken') ?? word('Token');
-  const given = keys(source, word('AccessKeyId'), word('SecretAccessKey'), token);
-  if (given === null) throw refused(`${source} returned no S3 credentials`);
-  const endsMs = Date.parse(word('Expiration') ?? '');
+export function requireCredentials(
+  source: string,
+  fields: Readonly<Record<string, unknown>>,
+): Credentials {
+  const field = (name: string): string | undefined =>
+    typeof fields[name] === 'string' ? fields[name] : undefined;
+  const token = field('SessionToken') ?? field('Token');
+  const given = createCredentials(source, field('AccessKeyId'), field('SecretAccessKey'), token);
+  if (given === null) throw storeRefused(`${source} returned no S3 credentials`);
+  const endsMs = Date.parse(field('Expiration') ?? '');
   return { ...given, endsMs: Number.isNaN(endsMs) ? null : endsMs };
 }

@@ -3,17 +3,22 @@
 import { exec } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
-import { ClusterError, limits, trimmed } from '../../base/index.ts';
+import { ClusterError, limits, trimBlanks } from '../../base/index.ts';
 import { awsHost } from './bucket.ts';
-import { ask, type Credentials, fromJson, keys } from './credential-values.ts';
+import {
+  type Credentials,
+  createCredentials,
+  fetchFromProvider,
+  parseCredentialsJson,
+} from './credential-values.ts';
 import type { Env } from './env.ts';
-import { refused } from './failure.ts';
-import { endpointOf, type Profile, readProfile } from './shared-files.ts';
+import { getEndpoint, type Profile, readProfile } from './shared-files.ts';
+import { storeRefused } from './store-errors.ts';
 import { assumeRole, assumeRoleWithWebIdentity, type Sts } from './sts.ts';
 import type { Fetch } from './web.ts';
 
 /** The default endpoints of AWS's credential providers. */
-const places = {
+const defaultEndpoints = {
   container: 'http://169.254.170.2',
   instance: 'http://169.254.169.254',
   instance6: 'http://[fd00:ec2::254]',
@@ -22,8 +27,8 @@ const places = {
 /** Caches credentials and renews them before they expire. */
 export class CredentialSource {
   readonly #find: () => Promise<Credentials>;
-  #held: Credentials | null = null;
-  #asked: Promise<Credentials> | null = null;
+  #cached: Credentials | null = null;
+  #pending: Promise<Credentials> | null = null;
   #notBeforeMs = 0;
 
   constructor(find: () => Promise<Credentials>) {
@@ -31,37 +36,43 @@ export class CredentialSource {
   }
 
   async get(): Promise<Credentials> {
-    const held = this.#held;
-    if (held === null) return this.#ask();
+    const cached = this.#cached;
+    if (cached === null) return this.#refresh();
     const now = Date.now();
-    if (held.endsMs === null || now < held.endsMs - limits.storeRenewMs || now < this.#notBeforeMs)
-      return held;
+    if (
+      cached.endsMs === null ||
+      now < cached.endsMs - limits.storeRenewMs ||
+      now < this.#notBeforeMs
+    )
+      return cached;
     try {
-      return await this.#ask();
+      return await this.#refresh();
     } catch (error) {
       // If renewal fails, keep using the cached credentials until they expire.
-      if (now < held.endsMs) return held;
+      if (now < cached.endsMs) return cached;
       throw error;
     }
   }
 
   /** Renews the credentials after the store rejected `old`. Returns true if they changed. */
   async renew(old: Credentials): Promise<boolean> {
-    const held = this.#held === old ? await this.#ask() : await this.get();
-    return held.secretAccessKey !== old.secretAccessKey || held.sessionToken !== old.sessionToken;
+    const cached = this.#cached === old ? await this.#refresh() : await this.get();
+    return (
+      cached.secretAccessKey !== old.secretAccessKey || cached.sessionToken !== old.sessionToken
+    );
   }
 
-  #ask(): Promise<Credentials> {
+  #refresh(): Promise<Credentials> {
     this.#notBeforeMs = Date.now() + limits.storeRenewPauseMs;
-    this.#asked ??= this.#find()
+    this.#pending ??= this.#find()
       .then((found) => {
-        this.#held = found;
+        this.#cached = found;
         return found;
       })
       .finally(() => {
-        this.#asked = null;
+        this.#pending = null;
       });
-    return this.#asked;
+    return this.#pending;
   }
 }
 
@@ -73,12 +84,12 @@ export async function findCredentials(
 ): Promise<Credentials> {
   const profile = await readProfile(env);
   const sts: Sts = {
-    endpoint: endpointOf(env, profile, 'sts') ?? `https://${awsHost('sts', region)}`,
+    endpoint: getEndpoint(env, profile, 'sts') ?? `https://${awsHost('sts', region)}`,
     region,
     sessionName: env['AWS_ROLE_SESSION_NAME'] || `doozer-${process.pid}`,
     send,
   };
-  const given = ofEnvironment(env);
+  const given = fromEnvironment(env);
   const [tokenFile, role] = [env['AWS_WEB_IDENTITY_TOKEN_FILE'], env['AWS_ROLE_ARN']];
   // Keys in the environment take precedence, unless the profile wants them for assuming its role.
   const isSource =
@@ -87,18 +98,22 @@ export async function findCredentials(
   if (given !== null && !isSource) return given;
   if (given === null && tokenFile && role) return assumeRoleWithWebIdentity(sts, role, tokenFile);
   if (profile.settings === null && env['AWS_PROFILE'])
-    throw refused(`the profile "${profile.name}" in AWS_PROFILE does not exist in ~/.aws/config`);
+    throw storeRefused(
+      `the profile "${profile.name}" in AWS_PROFILE does not exist in ~/.aws/config`,
+    );
   const found =
-    (await inProfile(env, sts, profile, [])) ?? (await ofContainer(env)) ?? (await ofInstance(env));
+    (await fromProfile(env, sts, profile, [])) ??
+    (await fromContainer(env)) ??
+    (await fromInstance(env));
   if (found !== null) return found;
   const unread = profile.unreadable.map((what) => `; cannot read ${what}`).join('');
-  throw refused(
+  throw storeRefused(
     `no S3 credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, create ~/.aws/credentials for this user, or assign a role to this machine${unread}`,
   );
 }
 
-const ofEnvironment = (env: Env): Credentials | null =>
-  keys(
+const fromEnvironment = (env: Env): Credentials | null =>
+  createCredentials(
     'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
     env['AWS_ACCESS_KEY_ID'],
     env['AWS_SECRET_ACCESS_KEY'],
@@ -106,7 +121,7 @@ const ofEnvironment = (env: Env): Credentials | null =>
   );
 
 /** `chain` lists the profiles whose `source_profile` led to this one. */
-async function inProfile(
+async function fromProfile(
   env: Env,
   sts: Sts,
   profile: Profile,
@@ -124,7 +139,7 @@ async function inProfile(
   if (settings.has('mfa_serial')) throw needsLogin(name, 'needs an MFA code');
   const base = await roleSource(env, sts, profile, [...chain, name]);
   if (base === null)
-    throw refused(
+    throw storeRefused(
       `the profile "${name}" has no credentials with which to assume ${role}: check its source_profile or credential_source`,
     );
   return assumeRole(session, role, base, settings);
@@ -140,29 +155,29 @@ async function roleSource(
   const { name, settings } = profile;
   const [from, provider] = [settings?.get('source_profile'), settings?.get('credential_source')];
   if (from !== undefined && provider !== undefined)
-    throw refused(
+    throw storeRefused(
       `the profile "${name}" has both source_profile and credential_source: remove one`,
     );
-  if (provider === 'Environment') return ofEnvironment(env);
-  if (provider === 'EcsContainer') return ofContainer(env);
-  if (provider === 'Ec2InstanceMetadata') return ofInstance(env);
+  if (provider === 'Environment') return fromEnvironment(env);
+  if (provider === 'EcsContainer') return fromContainer(env);
+  if (provider === 'Ec2InstanceMetadata') return fromInstance(env);
   if (provider !== undefined)
-    throw refused(
+    throw storeRefused(
       `the profile "${name}" has credential_source ${JSON.stringify(provider)}: use Environment, EcsContainer or Ec2InstanceMetadata`,
     );
   if (from === undefined || from === name) return ownCredentials(env, profile);
   const source = await readProfile(env, from);
   if (source.settings === null)
-    throw refused(`the source_profile "${from}" of the profile "${name}" does not exist`);
+    throw storeRefused(`the source_profile "${from}" of the profile "${name}" does not exist`);
   if (chain.includes(from) && !source.settings.has('aws_access_key_id'))
-    throw refused(`source_profile forms a loop: ${[...chain, from].join(', ')}`);
-  return inProfile(env, sts, source, chain);
+    throw storeRefused(`source_profile forms a loop: ${[...chain, from].join(', ')}`);
+  return fromProfile(env, sts, source, chain);
 }
 
 /** Returns the credentials of a profile without regard to its role. */
 async function ownCredentials(env: Env, { name, settings }: Profile): Promise<Credentials | null> {
   const source = `the profile "${name}"`;
-  const given = keys(
+  const given = createCredentials(
     `aws_access_key_id and aws_secret_access_key in ${source}`,
     settings?.get('aws_access_key_id'),
     settings?.get('aws_secret_access_key'),
@@ -170,18 +185,18 @@ async function ownCredentials(env: Env, { name, settings }: Profile): Promise<Cr
   );
   if (given !== null) return given;
   const command = settings?.get('credential_process');
-  if (command !== undefined) return byCommand(env, command, source);
+  if (command !== undefined) return fromCommand(env, command, source);
   if (settings?.has('sso_session') || settings?.has('sso_start_url'))
     throw needsLogin(name, 'uses SSO login');
   return null;
 }
 
 const needsLogin = (name: string, reason: string): ClusterError =>
-  refused(
+  storeRefused(
     `the profile "${name}" ${reason}; set AWS_PROFILE to a profile with: credential_process = aws configure export-credentials --profile ${name} --format process`,
   );
 
-async function byCommand(env: Env, command: string, source: string): Promise<Credentials> {
+async function fromCommand(env: Env, command: string, source: string): Promise<Credentials> {
   const what = `credential_process of ${source}`;
   try {
     const { stdout } = await promisify(exec)(command, {
@@ -189,39 +204,43 @@ async function byCommand(env: Env, command: string, source: string): Promise<Cre
       timeout: limits.storeCredentialsMs,
       maxBuffer: limits.storeAnswerBytesMax,
     });
-    return fromJson(what, stdout);
+    return parseCredentialsJson(what, stdout);
   } catch (error) {
     if (error instanceof ClusterError) throw error;
     // The command's stdout may contain the secret, so only stderr is quoted.
     const stderr = error instanceof Error && 'stderr' in error ? String(error.stderr) : '';
-    const why =
-      trimmed(stderr).split('\n').at(-1)?.slice(0, 200) || 'the command failed or timed out';
-    throw refused(`${what} returned no credentials: ${why}`);
+    const reason =
+      trimBlanks(stderr).split('\n').at(-1)?.slice(0, 200) || 'the command failed or timed out';
+    throw storeRefused(`${what} returned no credentials: ${reason}`);
   }
 }
 
-async function ofContainer(env: Env): Promise<Credentials | null> {
+async function fromContainer(env: Env): Promise<Credentials | null> {
   const relative = env['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI'];
   const url =
-    env['AWS_CONTAINER_CREDENTIALS_FULL_URI'] || (relative ? places.container + relative : '');
+    env['AWS_CONTAINER_CREDENTIALS_FULL_URI'] ||
+    (relative ? defaultEndpoints.container + relative : '');
   if (url === '') return null;
   const source = "the container's role";
-  if (!mayHaveToken(url))
-    throw refused('AWS_CONTAINER_CREDENTIALS_FULL_URI must use HTTPS or a local address');
+  if (!isSafeForToken(url))
+    throw storeRefused('AWS_CONTAINER_CREDENTIALS_FULL_URI must use HTTPS or a local address');
   const file = env['AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE'];
   // The token is rotated while the process runs, so read it on every request.
   const token = file
-    ? trimmed(await readFile(file, 'utf8').catch(() => ''))
+    ? trimBlanks(await readFile(file, 'utf8').catch(() => ''))
     : env['AWS_CONTAINER_AUTHORIZATION_TOKEN'];
   const headers: Record<string, string> = token ? { authorization: token } : {};
-  return fromJson(source, await ask(source, url, limits.storeCredentialsMs, { headers }));
+  return parseCredentialsJson(
+    source,
+    await fetchFromProvider(source, url, limits.storeCredentialsMs, { headers }),
+  );
 }
 
 /**
  * As in AWS's clients, the token is sent unencrypted only to loopback and the known container
  * endpoints.
  */
-function mayHaveToken(url: string): boolean {
+function isSafeForToken(url: string): boolean {
   if (!URL.canParse(url)) return false;
   const { protocol, hostname } = new URL(url);
   return (
@@ -232,17 +251,18 @@ function mayHaveToken(url: string): boolean {
   );
 }
 
-async function ofInstance(env: Env): Promise<Credentials | null> {
+async function fromInstance(env: Env): Promise<Credentials | null> {
   if (env['AWS_EC2_METADATA_DISABLED']?.toLowerCase() === 'true') return null;
   const is6 = env['AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE']?.toLowerCase() === 'ipv6';
   const endpoint =
-    env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] || (is6 ? places.instance6 : places.instance);
+    env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] ||
+    (is6 ? defaultEndpoints.instance6 : defaultEndpoints.instance);
   const at = `${endpoint.replace(/\/+$/, '')}/latest`;
   const source = "the instance's role";
   const wait = limits.storeMetadataMs;
   let token: string;
   try {
-    token = await ask(source, `${at}/api/token`, wait, {
+    token = await fetchFromProvider(source, `${at}/api/token`, wait, {
       method: 'PUT',
       headers: { 'x-aws-ec2-metadata-token-ttl-seconds': '21600' },
     });
@@ -250,8 +270,13 @@ async function ofInstance(env: Env): Promise<Credentials | null> {
     // Most machines have no metadata service.
     return null;
   }
-  const headers = { 'x-aws-ec2-metadata-token': trimmed(token) };
+  const headers = { 'x-aws-ec2-metadata-token': trimBlanks(token) };
   const roles = `${at}/meta-data/iam/security-credentials/`;
-  const [role = ''] = trimmed(await ask(source, roles, wait, { headers })).split('\n');
-  return fromJson(source, await ask(source, roles + trimmed(role), wait, { headers }));
+  const [role = ''] = trimBlanks(await fetchFromProvider(source, roles, wait, { headers })).split(
+    '\n',
+  );
+  return parseCredentialsJson(
+    source,
+    await fetchFromProvider(source, roles + trimBlanks(role), wait, { headers }),
+  );
 }

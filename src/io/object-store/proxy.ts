@@ -1,12 +1,12 @@
 // Selects the HTTP proxy for a URL from HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 import { BlockList, isIP } from 'node:net';
-import { trimmed } from '../../base/index.ts';
+import { trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
-import { refused } from './failure.ts';
+import { storeRefused } from './store-errors.ts';
 
 /** The lower-case variable takes precedence, as in AWS's tools. */
 const variable = (env: Env, name: string): string =>
-  trimmed(env[name.toLowerCase()] || env[name] || '');
+  trimBlanks(env[name.toLowerCase()] || env[name] || '');
 
 /** Returns `null` for a direct connection. @throws ERR_STORE_REFUSED if the proxy that applies is not an HTTP URL. */
 export function proxyFor(url: URL, env: Env): URL | null {
@@ -25,7 +25,7 @@ export function proxyFor(url: URL, env: Env): URL | null {
   const text = value.includes('://') ? value : `http://${value}`;
   // The message omits the value, which may contain a password.
   if (!/^https?:/i.test(text) || !URL.canParse(text))
-    throw refused(`${name} is not a URL of the form http://[USER:PASSWORD@]HOST:PORT`);
+    throw storeRefused(`${name} is not a URL of the form http://[USER:PASSWORD@]HOST:PORT`);
   return new URL(text);
 }
 

@@ -1,8 +1,8 @@
 // Classifies S3 and network errors, and explains them to the operator.
-import { type ErrorCode, trimmed } from '../../base/index.ts';
+import { type ErrorCode, trimBlanks } from '../../base/index.ts';
 import { ProxyFailure } from './connection.ts';
 
-export type S3Answer = {
+export type S3Response = {
   readonly status: number;
   readonly headers: Headers;
   readonly body: Uint8Array;
@@ -14,7 +14,7 @@ export type S3Answer = {
 };
 
 /** The reason why an attempt failed. */
-export type Failure = {
+export type S3Failure = {
   readonly code: ErrorCode;
   readonly message: string;
   readonly cause?: unknown;
@@ -30,13 +30,13 @@ export type Failure = {
  * Error codes that are transient whatever the HTTP status.
  * https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html
  */
-const passing =
+const transientCodes =
   /^(?:SlowDown|Throttling|RequestTimeout|InternalError|ServiceUnavailable|OperationAborted|ConditionalRequestConflict|BadDigest|IncompleteBody|XAmzContentSHA256Mismatch|RequestLimitExceeded|TooManyRequests|BandwidthLimitExceeded)/;
-const passingStatus: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
+const transientStatuses: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
 /** A CDN in front of the server, such as Cloudflare's for R2, reports trouble with its origin by these. */
 const isOriginStatus = (status: number): boolean => status >= 520 && status <= 530;
 
-export const unencrypted: Failure = {
+export const unencryptedFailure: S3Failure = {
   code: 'ERR_STORE_REFUSED',
   message:
     'the server stored an object without confirming server-side encryption: unset DOOZER_S3_SSE and DOOZER_S3_SSE_KMS_KEY_ID, and use -backup-key',
@@ -73,45 +73,47 @@ const advice = new Map([
 ]);
 
 /** Classifies an error response. `region` is the region for which the request was signed. */
-export function answerFailure(answer: S3Answer, region: string, source: string): Failure {
-  const { status, code, region: other } = answer;
-  const isPassing = passing.test(code) || passingStatus.has(status) || isOriginStatus(status);
-  let why = advice.get(code.replace(/Exception$/, ''));
-  if (code === 'AccessDenied') why += said(answer.message);
-  if (why !== undefined && credentialCodes.has(code)) why += ` (from ${source})`;
+export function classifyResponse(response: S3Response, region: string, source: string): S3Failure {
+  const { status, code, region: other } = response;
+  const isPassing =
+    transientCodes.test(code) || transientStatuses.has(status) || isOriginStatus(status);
+  let reason = advice.get(code.replace(/Exception$/, ''));
+  if (code === 'AccessDenied') reason += quoteMessage(response.message);
+  if (reason !== undefined && credentialCodes.has(code)) reason += ` (from ${source})`;
   if (other !== null && other !== region && status < 500)
-    why = `the bucket is in the region ${other}, not ${region}: set AWS_REGION=${other}`;
+    reason = `the bucket is in the region ${other}, not ${region}: set AWS_REGION=${other}`;
   if (/Quota|StorageFull|TooManyKeys/i.test(code) || status === 507)
-    why = 'the store is full: free some space, or raise the quota';
+    reason = 'the store is full: free some space, or raise the quota';
   if (code === '' && !isPassing)
-    why = `the response (status ${status}) is not from an S3 server: correct AWS_ENDPOINT_URL`;
+    reason = `the response (status ${status}) is not from an S3 server: correct AWS_ENDPOINT_URL`;
   return {
     code: isPassing ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
     message:
-      why ?? `the server responded with ${code || `status ${status}`}${said(answer.message)}`,
+      reason ??
+      `the server responded with ${code || `status ${status}`}${quoteMessage(response.message)}`,
     ...(code === 'InvalidObjectState' && { cause: { isArchived: true }, isAboutObject: true }),
     isPassing,
     isSent: isPassing && status !== 503 && status !== 429,
   };
 }
 
-const said = (message: string): string => {
-  const words = trimmed(message.replace(/\s+/g, ' '));
+const quoteMessage = (message: string): string => {
+  const words = trimBlanks(message.replace(/\s+/g, ' '));
   return words === '' ? '' : `, "${words.slice(0, 200)}"`;
 };
 
-const notSent =
+const notSentCodes =
   /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|UND_ERR_CONNECT_TIMEOUT)$/;
-const ofCertificates = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ERR_TLS|ERR_SSL|^EPROTO$/;
+const tlsCodes = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ERR_TLS|ERR_SSL|^EPROTO$/;
 
 /** Classifies an attempt that received no complete response. */
-export function networkFailure(error: unknown): Failure {
-  const { code, message } = innermost(error);
+export function classifyNetworkError(error: unknown): S3Failure {
+  const { code, message } = rootCause(error);
   const via = error instanceof ProxyFailure ? ` through the proxy ${error.proxyHost}` : '';
   // undici reports the proxy's status only in the text.
   const [, proxyStatus] = /^Proxy .*\((\d{3})\)/.exec(message) ?? [];
   if (proxyStatus !== undefined) {
-    const isPassing = Number(proxyStatus) >= 500 || passingStatus.has(Number(proxyStatus));
+    const isPassing = Number(proxyStatus) >= 500 || transientStatuses.has(Number(proxyStatus));
     return {
       code: isPassing ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
       message: `no connection${via}, which responded with status ${proxyStatus}: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY`,
@@ -120,7 +122,7 @@ export function networkFailure(error: unknown): Failure {
       isSent: false,
     };
   }
-  const isRefused = ofCertificates.test(code);
+  const isRefused = tlsCodes.test(code);
   return {
     code: isRefused ? 'ERR_STORE_REFUSED' : 'ERR_STORE_UNREACHABLE',
     message: isRefused
@@ -128,12 +130,12 @@ export function networkFailure(error: unknown): Failure {
       : `no response${via}: ${code || message}; check the server and the network`,
     cause: error,
     isPassing: !isRefused,
-    isSent: !isRefused && !notSent.test(code),
+    isSent: !isRefused && !notSentCodes.test(code),
   };
 }
 
 /** `fetch` reports the real failure in the cause of its error, or in one error per address. */
-function innermost(error: unknown): { readonly code: string; readonly message: string } {
+function rootCause(error: unknown): { readonly code: string; readonly message: string } {
   let inner = error;
   while (inner instanceof Error && inner.cause instanceof Error) inner = inner.cause;
   if (inner instanceof AggregateError && inner.errors[0] instanceof Error) inner = inner.errors[0];

@@ -1,5 +1,5 @@
 // Transfers of request and response bodies over links that are slow or break.
-import { joined, limits } from '../../base/index.ts';
+import { concatBytes, limits } from '../../base/index.ts';
 
 const uploadChunkBytes = 65_536;
 
@@ -111,13 +111,13 @@ export class Download {
     // A server may send less of a range than was requested.
     if (this.resumeRange !== null) throw new Error('the response is incomplete');
     const [only] = this.#chunks;
-    const body = only !== undefined && this.#chunks.length === 1 ? only : joined(this.#chunks);
+    const body = only !== undefined && this.#chunks.length === 1 ? only : concatBytes(this.#chunks);
     return { status: head.status, headers: head.headers, body };
   }
 
   #headFor(response: Response): Head {
     const { status, headers } = response;
-    const range = rangeOf(response);
+    const range = parseRange(response);
     const before = this.#head;
     // Status 200: the server ignored the range and sends the whole object.
     const isResumed = before !== null && this.resumeRange !== null && status !== 200;
@@ -137,7 +137,7 @@ export class Download {
   }
 }
 
-function rangeOf({ status, headers }: Response): Head['range'] {
+function parseRange({ status, headers }: Response): Head['range'] {
   // `fetch` decodes such a body, so the bytes received are not offsets in the object.
   if ((headers.get('content-encoding') ?? 'identity') !== 'identity') return null;
   if (status === 200) {

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { decodeText, errorCodeOf, trimmed } from '../../base/index.ts';
+import { decodeText, errorCodeOf, trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
 
 type Settings = ReadonlyMap<string, string>;
@@ -26,8 +26,11 @@ export async function readProfile(
   name: string = env['AWS_PROFILE'] || env['AWS_DEFAULT_PROFILE'] || 'default',
 ): Promise<Profile> {
   const unreadable: string[] = [];
-  const read = async (variable: string, usual: string): Promise<ReadonlyMap<string, Settings>> => {
-    const path = expandHome(env, env[variable] || join('~', '.aws', usual));
+  const read = async (
+    variable: string,
+    defaultName: string,
+  ): Promise<ReadonlyMap<string, Settings>> => {
+    const path = expandHome(env, env[variable] || join('~', '.aws', defaultName));
     try {
       const text = decodeText(await readFile(path));
       if (text !== null) return parseIni(text);
@@ -59,7 +62,7 @@ export const expandHome = (env: Env, path: string): string =>
   path.replace(/^~(?=\/|$)/, () => env['HOME'] || homedir());
 
 /** Returns the configured endpoint of a service, or `null` for AWS's own. */
-export function endpointOf(env: Env, profile: Profile, service: 's3' | 'sts'): string | null {
+export function getEndpoint(env: Env, profile: Profile, service: 's3' | 'sts'): string | null {
   if (env['AWS_IGNORE_CONFIGURED_ENDPOINT_URLS']?.toLowerCase() === 'true') return null;
   return (
     env[`AWS_ENDPOINT_URL_${service.toUpperCase()}`] ||
@@ -79,18 +82,21 @@ export function parseIni(text: string): ReadonlyMap<string, Settings> {
   let section: Map<string, string> | null = null;
   let group = '';
   for (const line of text.split(/\r\n|\r|\n/)) {
-    const words = trimmed(line.replace(/(?:^|\s)[#;].*/, ''));
-    const [, header] = /^\[(.*)\]$/.exec(words) ?? [];
+    const content = trimBlanks(line.replace(/(?:^|\s)[#;].*/, ''));
+    const [, header] = /^\[(.*)\]$/.exec(content) ?? [];
     if (header !== undefined) {
-      const name = trimmed(header).replace(/["']/g, '').replace(/\s+/g, ' ');
+      const name = trimBlanks(header).replace(/["']/g, '').replace(/\s+/g, ' ');
       section = sections.get(name) ?? new Map();
       sections.set(name, section);
       group = '';
       continue;
     }
-    const equals = words.indexOf('=');
+    const equals = content.indexOf('=');
     if (section === null || equals < 1) continue;
-    const [key, value] = [words.slice(0, equals).trimEnd(), words.slice(equals + 1).trimStart()];
+    const [key, value] = [
+      content.slice(0, equals).trimEnd(),
+      content.slice(equals + 1).trimStart(),
+    ];
     if (!/^\s/.test(line)) group = '';
     if (value === '') group = `${key}.`;
     // Quotes in a command are left for the shell.

@@ -1,11 +1,11 @@
 // Temporary credentials for a role, from AWS's Security Token Service.
 import { readFile } from 'node:fs/promises';
 import { AwsV4Signer } from 'aws4fetch';
-import { limits, trimmed } from '../../base/index.ts';
-import { ask, type Credentials, complete } from './credential-values.ts';
-import { refused } from './failure.ts';
+import { limits, trimBlanks } from '../../base/index.ts';
+import { type Credentials, fetchFromProvider, requireCredentials } from './credential-values.ts';
+import { storeRefused } from './store-errors.ts';
 import type { Fetch } from './web.ts';
-import { parseXml, textIn } from './xml.ts';
+import { findText, parseXml } from './xml.ts';
 
 export type Sts = {
   readonly endpoint: string;
@@ -24,13 +24,13 @@ export async function assumeRole(
   settings: ReadonlyMap<string, string>,
 ): Promise<Credentials> {
   const [externalId, seconds] = [settings.get('external_id'), settings.get('duration_seconds')];
-  const body = formOf(sts, role, {
+  const body = createForm(sts, role, {
     Action: 'AssumeRole',
     ...(externalId !== undefined && { ExternalId: externalId }),
     ...(seconds !== undefined && { DurationSeconds: seconds }),
   });
   if (!URL.canParse(sts.endpoint))
-    throw refused('the endpoint of STS is not a URL: correct AWS_ENDPOINT_URL_STS');
+    throw storeRefused('the endpoint of STS is not a URL: correct AWS_ENDPOINT_URL_STS');
   const { headers } = await new AwsV4Signer({
     method: 'POST',
     url: sts.endpoint,
@@ -52,15 +52,18 @@ export async function assumeRoleWithWebIdentity(
 ): Promise<Credentials> {
   let token: string;
   try {
-    token = trimmed(await readFile(tokenFile, 'utf8'));
+    token = trimBlanks(await readFile(tokenFile, 'utf8'));
   } catch (error) {
-    throw refused(`cannot read the token for the role ${role} in "${tokenFile}"`, error);
+    throw storeRefused(`cannot read the token for the role ${role} in "${tokenFile}"`, error);
   }
-  const body = formOf(sts, role, { Action: 'AssumeRoleWithWebIdentity', WebIdentityToken: token });
+  const body = createForm(sts, role, {
+    Action: 'AssumeRoleWithWebIdentity',
+    WebIdentityToken: token,
+  });
   return request(sts, role, { headers: formHeaders, body });
 }
 
-const formOf = (sts: Sts, role: string, fields: Readonly<Record<string, string>>): string =>
+const createForm = (sts: Sts, role: string, fields: Readonly<Record<string, string>>): string =>
   new URLSearchParams({
     ...fields,
     Version: '2011-06-15',
@@ -71,7 +74,7 @@ const formOf = (sts: Sts, role: string, fields: Readonly<Record<string, string>>
 async function request(sts: Sts, role: string, init: RequestInit): Promise<Credentials> {
   const source = `the role ${role}`;
   const found = parseXml(
-    await ask(
+    await fetchFromProvider(
       source,
       sts.endpoint,
       limits.storeCredentialsMs,
@@ -79,10 +82,10 @@ async function request(sts: Sts, role: string, init: RequestInit): Promise<Crede
       sts.send,
     ),
   );
-  return complete(source, {
-    AccessKeyId: textIn(found, 'AccessKeyId'),
-    SecretAccessKey: textIn(found, 'SecretAccessKey'),
-    Token: textIn(found, 'SessionToken'),
-    Expiration: textIn(found, 'Expiration'),
+  return requireCredentials(source, {
+    AccessKeyId: findText(found, 'AccessKeyId'),
+    SecretAccessKey: findText(found, 'SecretAccessKey'),
+    Token: findText(found, 'SessionToken'),
+    Expiration: findText(found, 'Expiration'),
   });
 }

@@ -1,24 +1,24 @@
-import { joined, limits, textOf } from '../../base/index.ts';
+import { concatBytes, decodeUtf8, limits } from '../../base/index.ts';
 
 export type Fetch = (url: string | URL, init: RequestInit) => Promise<Response>;
 
 /** Reads a response body. @throws if it is truncated or longer than `bytesMax` */
-export async function bodyOf(
+export async function readResponseBody(
   response: Response,
   bytesMax: number,
   onChunk?: () => void,
 ): Promise<Uint8Array> {
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   let bytes = 0;
-  for await (const piece of response.body ?? []) {
+  for await (const chunk of response.body ?? []) {
     onChunk?.();
-    pieces.push(piece);
-    bytes += piece.length;
+    chunks.push(chunk);
+    bytes += chunk.length;
     if (bytes > bytesMax) throw new Error(`the response exceeds ${bytesMax} bytes`);
   }
-  const [only] = pieces;
-  if (only !== undefined && pieces.length === 1) return only;
-  return joined(pieces);
+  const [only] = chunks;
+  if (only !== undefined && chunks.length === 1) return only;
+  return concatBytes(chunks);
 }
 
 /** @throws if there is no response, or it is too long */
@@ -30,6 +30,6 @@ export async function fetchText(
   const response = await send(url, { redirect: 'manual', ...init });
   return {
     status: response.status,
-    text: textOf(await bodyOf(response, limits.storeAnswerBytesMax)),
+    text: decodeUtf8(await readResponseBody(response, limits.storeAnswerBytesMax)),
   };
 }

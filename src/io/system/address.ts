@@ -11,22 +11,22 @@ export type HostPort = { readonly host: string; readonly port: number };
  * @throws ERR_BAD_ARGUMENT naming `text`.
  */
 export function parseHostPort(text: string): HostPort {
-  const found = /^(?:\[([^\]]*)\]|([^:[\]]*)):([0-9]{1,5})$/.exec(text);
-  const port = Number(found?.[3] ?? Number.NaN);
-  if (found === null || port > 65_535) {
+  const match = /^(?:\[([^\]]*)\]|([^:[\]]*)):([0-9]{1,5})$/.exec(text);
+  const port = Number(match?.[3] ?? Number.NaN);
+  if (match === null || port > 65_535) {
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
       `Cannot listen on "${text}": expected HOST:PORT with a port from 0 to 65535`,
     );
   }
-  return { host: found[1] ?? found[2] ?? '', port };
+  return { host: match[1] ?? match[2] ?? '', port };
 }
 
 /**
  * Returns the numeric address that a server is bound to, which is the address that a node
  * publishes.
  */
-export function addressOf(server: NetServer): string {
+export function getBoundAddress(server: NetServer): string {
   const bound = server.address();
   assert(
     bound !== null && typeof bound === 'object',

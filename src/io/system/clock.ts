@@ -1,6 +1,6 @@
 import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
-import { wakefulNow } from '../../base/index.ts';
+import { createSuspendAwareClock } from '../../base/index.ts';
 import type { Clock } from '../interfaces/index.ts';
 
 const steadyMs = () => performance.now();
@@ -8,7 +8,7 @@ const steadyMs = () => performance.now();
 /** Linux is the only platform on which Node's monotonic clock stops while the machine sleeps. */
 const now =
   process.platform === 'linux'
-    ? wakefulNow({ steadyMs, wallMs: Date.now, bootSeconds: uptime })
+    ? createSuspendAwareClock({ steadyMs, wallMs: Date.now, bootSeconds: uptime })
     : steadyMs;
 
 /**

@@ -2,19 +2,19 @@ import { access, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises
 import { dirname, join, resolve } from 'node:path';
 import { assert, ClusterError } from '../../base/index.ts';
 import type { Disk } from '../interfaces/index.ts';
-import { codeOf, diskFailed } from './failure.ts';
+import { diskFailed, systemErrorCode } from './failure.ts';
 import { openFile } from './file.ts';
 import { freeSpaceAt } from './free-space.ts';
-import { type FolderLock, lockFile } from './lock.ts';
-import { whenOneIsFree } from './open-files.ts';
+import { type DirectoryLock, lockFile } from './lock.ts';
+import { retryWhileOutOfFiles } from './open-files.ts';
 
 /**
  * Opens a directory as a `Disk`, creating it if necessary.
  *
  * @throws ERR_DISK_FAILED
  */
-export async function openDisk(folder: string): Promise<Disk> {
-  const root = resolve(folder);
+export async function openDisk(directory: string): Promise<Disk> {
+  const root = resolve(directory);
   const at = (path: string): string => {
     assert(
       !path.startsWith('/') && !path.split('/').includes('..'),
@@ -22,30 +22,30 @@ export async function openDisk(folder: string): Promise<Disk> {
     );
     return join(root, path);
   };
-  await makeDurably(root);
-  await refuseFile(root);
+  await createDirectoryDurably(root);
+  await requireDirectory(root);
   const freeBytes = freeSpaceAt(root);
-  let lock: FolderLock | null = null;
+  let lock: DirectoryLock | null = null;
   // Every modification checks the lock first, so that a process that has lost it stops writing.
   const assertHeld = () => lock?.assertHeld();
   const change = async (operation: string, path: string, run: () => Promise<void>) => {
     assertHeld();
-    await guarded(operation, path, run);
+    await withDiskErrors(operation, path, run);
   };
   return {
     name: root,
     open: (path, how) => openFile(at(path), how, assertHeld),
     list: (path) => listSorted(at(path)),
-    exists: (path) => isThere(at(path)),
-    makeFolder: (path) => change('make', at(path), () => makeDurably(at(path))),
+    exists: (path) => pathExists(at(path)),
+    makeDirectory: (path) => change('make', at(path), () => createDirectoryDurably(at(path))),
     rename: (from, to) => change('rename', at(from), () => rename(at(from), at(to))),
     remove: (path) =>
       change('remove', at(path), () => rm(at(path), { recursive: true, force: true })),
-    syncFolder: (path) => syncFolder(at(path)),
+    syncDirectory: (path) => syncDirectory(at(path)),
     free: async () => {
       // This is polled every second, so an idle node also notices that it has lost the lock.
       assertHeld();
-      return guarded('check the free space on', root, freeBytes);
+      return withDiskErrors('check the free space on', root, freeBytes);
     },
     lock: async (path) => {
       lock = await lockFile(at(path));
@@ -54,9 +54,13 @@ export async function openDisk(folder: string): Promise<Disk> {
   };
 }
 
-async function guarded<T>(operation: string, path: string, run: () => Promise<T>): Promise<T> {
+async function withDiskErrors<T>(
+  operation: string,
+  path: string,
+  run: () => Promise<T>,
+): Promise<T> {
   try {
-    return await whenOneIsFree(run);
+    return await retryWhileOutOfFiles(run);
   } catch (error) {
     throw diskFailed(operation, path, error);
   }
@@ -64,57 +68,57 @@ async function guarded<T>(operation: string, path: string, run: () => Promise<T>
 
 async function listSorted(path: string): Promise<readonly string[]> {
   try {
-    return (await whenOneIsFree(() => readdir(path))).sort();
+    return (await retryWhileOutOfFiles(() => readdir(path))).sort();
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') return [];
+    if (systemErrorCode(error) === 'ENOENT') return [];
     throw diskFailed('list', path, error);
   }
 }
 
-async function isThere(path: string): Promise<boolean> {
+async function pathExists(path: string): Promise<boolean> {
   try {
     await access(path);
     return true;
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') return false;
+    if (systemErrorCode(error) === 'ENOENT') return false;
     throw diskFailed('access', path, error);
   }
 }
 
-async function refuseFile(path: string): Promise<void> {
-  const found = await guarded('access', path, () => stat(path));
-  if (found.isDirectory()) return;
+async function requireDirectory(path: string): Promise<void> {
+  const stats = await withDiskErrors('access', path, () => stat(path));
+  if (stats.isDirectory()) return;
   throw new ClusterError('ERR_DISK_FAILED', `Cannot use "${path}" as a directory: it is a file`);
 }
 
 /** Creates missing directories and syncs the parent of each, which makes its name durable. */
-async function makeDurably(path: string): Promise<void> {
+async function createDirectoryDurably(path: string): Promise<void> {
   const missing: string[] = [];
-  for (let folder = path; !(await isThere(folder)); folder = dirname(folder))
-    missing.unshift(folder);
-  for (const folder of missing) {
-    await guarded('make', folder, () => makeFolder(folder));
-    await syncFolder(dirname(folder));
+  for (let directory = path; !(await pathExists(directory)); directory = dirname(directory))
+    missing.unshift(directory);
+  for (const directory of missing) {
+    await withDiskErrors('make', directory, () => makeDirectory(directory));
+    await syncDirectory(dirname(directory));
   }
 }
 
 /** Avoids `recursive`, which retries forever where directories cannot be created, as in /proc. */
-async function makeFolder(path: string): Promise<void> {
+async function makeDirectory(path: string): Promise<void> {
   try {
     await mkdir(path);
   } catch (error) {
     // Another caller may be creating the same path concurrently.
-    if (codeOf(error) !== 'EEXIST') throw error;
+    if (systemErrorCode(error) !== 'EEXIST') throw error;
   }
 }
 
-async function syncFolder(path: string): Promise<void> {
-  await guarded('sync directory', path, async () => {
-    const folder = await open(path, 'r');
+async function syncDirectory(path: string): Promise<void> {
+  await withDiskErrors('sync directory', path, async () => {
+    const directory = await open(path, 'r');
     try {
-      await folder.sync();
+      await directory.sync();
     } finally {
-      await folder.close();
+      await directory.close();
     }
   });
 }

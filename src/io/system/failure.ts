@@ -5,19 +5,19 @@ import { ClusterError, errorCodeOf, errorMessage } from '../../base/index.ts';
  * Returns the `code` of a system error, or an empty string. Also recognises EDQUOT, for which Node
  * has no name.
  */
-export function codeOf(error: unknown): string {
+export function systemErrorCode(error: unknown): string {
   const isQuota =
     error instanceof Error && 'errno' in error && error.errno === -constants.errno.EDQUOT;
   return isQuota ? 'EDQUOT' : errorCodeOf(error);
 }
 
-const foreign = 'the whole data directory must be owned by the user that runs doozerd';
+const ownershipAdvice = 'the whole data directory must be owned by the user that runs doozerd';
 
 const advice: Readonly<Record<string, string>> = {
   // Typical for a directory created by another user, or by doozerd when it was run manually as
   // root.
-  EACCES: foreign,
-  EPERM: foreign,
+  EACCES: ownershipAdvice,
+  EPERM: ownershipAdvice,
   EISDIR: 'expected a file but found a directory; choose another data directory',
   ENOTDIR: 'a component of this path is a file; choose another data directory',
   EIO: 'the disk reported an I/O error: see "dmesg"',
@@ -30,9 +30,9 @@ const advice: Readonly<Record<string, string>> = {
 export function diskFailed(operation: string, path: string, cause: unknown): ClusterError {
   if (cause instanceof ClusterError) return cause;
   // `isDiskFull` checks `code`, not `errno`.
-  if (codeOf(cause) === 'EDQUOT') Object.assign(cause as Error, { code: 'EDQUOT' });
-  const code = codeOf(cause);
+  if (systemErrorCode(cause) === 'EDQUOT') Object.assign(cause as Error, { code: 'EDQUOT' });
+  const code = systemErrorCode(cause);
   const next = advice[code];
-  const why = code ? `${code}${next ? `; ${next}` : ''}` : errorMessage(cause);
-  return new ClusterError('ERR_DISK_FAILED', `Cannot ${operation} "${path}": ${why}`, { cause });
+  const reason = code ? `${code}${next ? `; ${next}` : ''}` : errorMessage(cause);
+  return new ClusterError('ERR_DISK_FAILED', `Cannot ${operation} "${path}": ${reason}`, { cause });
 }

@@ -16,15 +16,15 @@ import {
 } from 'node:fs';
 import { assert } from '../../base/index.ts';
 import type { DiskFile } from '../interfaces/index.ts';
-import { codeOf, diskFailed } from './failure.ts';
-import { whenOneIsFree } from './open-files.ts';
-import { SyncPace } from './sync-pace.ts';
+import { diskFailed, systemErrorCode } from './failure.ts';
+import { InlineSyncPolicy } from './inline-sync-policy.ts';
+import { retryWhileOutOfFiles } from './open-files.ts';
 
 /**
  * Writes up to this size go to the page cache synchronously. That takes 2 microseconds, compared
  * with 23 through the thread pool, or more under load. Durability still requires `sync`.
  */
-const onTheSpotBytesMax = 64 * 1024;
+const inlineBytesMax = 64 * 1024;
 /**
  * The same limit for writes into preallocated space, such as a log segment. It covers a batch from
  * 256 concurrent clients.
@@ -32,7 +32,7 @@ const onTheSpotBytesMax = 64 * 1024;
 const inPlaceBytesMax = 256 * 1024;
 
 /** The most buffers that Linux accepts in one `writev` (IOV_MAX). */
-const partsMax = 1024;
+const buffersMax = 1024;
 
 const flags = {
   create: constants.O_RDWR | constants.O_CREAT | constants.O_EXCL,
@@ -40,9 +40,9 @@ const flags = {
   read: constants.O_RDONLY,
 } as const;
 
-type Done<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
+type Callback<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
 
-const openNow = (path: string, how: number): Promise<number> =>
+const openDescriptor = (path: string, how: number): Promise<number> =>
   new Promise((resolve, reject) => {
     open(path, how, 0o644, (error, opened) => (error ? reject(error) : resolve(opened)));
   });
@@ -54,36 +54,36 @@ const openNow = (path: string, how: number): Promise<number> =>
 export async function openFile(
   path: string,
   how: 'create' | 'write' | 'read',
-  mayWrite: () => void,
+  assertWritable: () => void,
 ): Promise<DiskFile | null> {
-  if (how === 'create') mayWrite();
+  if (how === 'create') assertWritable();
   let fd: number;
   try {
-    fd = await whenOneIsFree(() => openNow(path, flags[how]));
+    fd = await retryWhileOutOfFiles(() => openDescriptor(path, flags[how]));
   } catch (error) {
-    if (how !== 'create' && codeOf(error) === 'ENOENT') return null;
+    if (how !== 'create' && systemErrorCode(error) === 'ENOENT') return null;
     throw diskFailed(how === 'create' ? 'create' : 'open', path, error);
   }
-  const file = new RealFile(fd, path, mayWrite);
+  const file = new SystemFile(fd, path, assertWritable);
   await file.measure();
   return file;
 }
 
-class RealFile implements DiskFile {
+class SystemFile implements DiskFile {
   readonly #fd: number;
   readonly #path: string;
-  readonly #mayWrite: () => void;
+  readonly #assertWritable: () => void;
   #size = 0;
   /** True if the size changed since the last sync, in which case the inode must be synced too. */
   #resized = true;
   #unsynced = 0;
   #open = true;
-  readonly #pace = new SyncPace();
+  readonly #syncPolicy = new InlineSyncPolicy();
 
-  constructor(fd: number, path: string, mayWrite: () => void) {
+  constructor(fd: number, path: string, assertWritable: () => void) {
     this.#fd = fd;
     this.#path = path;
-    this.#mayWrite = mayWrite;
+    this.#assertWritable = assertWritable;
   }
 
   async measure(): Promise<void> {
@@ -111,14 +111,14 @@ class RealFile implements DiskFile {
     let rest: readonly Uint8Array[] =
       parts.length === 1 ? parts : parts.filter((p) => p.length > 0);
     while (rest.length > 0) {
-      this.#mayWrite();
-      const now = rest.length > partsMax ? rest.slice(0, partsMax) : rest;
-      const bytes = bytesOf(now);
-      const max = at + bytes <= this.#size ? inPlaceBytesMax : onTheSpotBytesMax;
-      const written = bytes <= max ? this.#writeNow(now, at) : await this.#writeLater(now, at);
+      this.#assertWritable();
+      const now = rest.length > buffersMax ? rest.slice(0, buffersMax) : rest;
+      const bytes = totalLength(now);
+      const max = at + bytes <= this.#size ? inPlaceBytesMax : inlineBytesMax;
+      const written = bytes <= max ? this.#writeInline(now, at) : await this.#writeInPool(now, at);
       at += written;
       this.#unsynced += written;
-      rest = withoutFirst(rest, written);
+      rest = skipBytes(rest, written);
     }
     if (at > this.#size) {
       this.#size = at;
@@ -126,7 +126,7 @@ class RealFile implements DiskFile {
     }
   }
 
-  #writeNow(parts: readonly Uint8Array[], at: number): number {
+  #writeInline(parts: readonly Uint8Array[], at: number): number {
     assert(this.#open, 'a closed file must not be used');
     const [first, second] = parts;
     try {
@@ -138,42 +138,42 @@ class RealFile implements DiskFile {
     }
   }
 
-  #writeLater(parts: readonly Uint8Array[], at: number): Promise<number> {
+  #writeInPool(parts: readonly Uint8Array[], at: number): Promise<number> {
     return this.#call<number>('write', (done) => writev(this.#fd, parts as Uint8Array[], at, done));
   }
 
   async sync(): Promise<void> {
-    this.#mayWrite();
+    this.#assertWritable();
     const isSmall = !this.#resized && this.#unsynced <= inPlaceBytesMax;
-    if (isSmall && this.#pace.onTheSpot) this.#syncNow();
-    else await this.#syncLater();
+    if (isSmall && this.#syncPolicy.isInline) this.#syncInline();
+    else await this.#syncInPool();
     this.#resized = false;
     this.#unsynced = 0;
   }
 
-  #syncNow(): void {
+  #syncInline(): void {
     assert(this.#open, 'a closed file must not be used');
-    const began = performance.now();
+    const startedAt = performance.now();
     try {
       fdatasyncSync(this.#fd);
-      this.#pace.took(performance.now() - began);
+      this.#syncPolicy.recordInline(performance.now() - startedAt);
     } catch (error) {
       throw diskFailed('sync', this.#path, error);
     }
   }
 
   /** A preallocated file only needs its data synced, and `fdatasync` avoids a journal commit. */
-  async #syncLater(): Promise<void> {
+  async #syncInPool(): Promise<void> {
     const how = this.#resized ? fsync : fdatasync;
-    await this.#call('sync', (done: Done<undefined>) =>
+    await this.#call('sync', (done: Callback<undefined>) =>
       how(this.#fd, (error) => done(error, undefined)),
     );
-    this.#pace.pooled();
+    this.#syncPolicy.recordPooled();
   }
 
   async truncate(size: number): Promise<void> {
-    this.#mayWrite();
-    await this.#call('truncate', (done: Done<undefined>) =>
+    this.#assertWritable();
+    await this.#call('truncate', (done: Callback<undefined>) =>
       ftruncate(this.#fd, size, (error) => done(error, undefined)),
     );
     this.#size = size;
@@ -195,7 +195,7 @@ class RealFile implements DiskFile {
     });
   }
 
-  #call<T>(operation: string, run: (done: Done<T>) => void): Promise<T> {
+  #call<T>(operation: string, run: (done: Callback<T>) => void): Promise<T> {
     assert(this.#open, 'a closed file must not be used');
     return new Promise((resolve, reject) => {
       run((error, value) =>
@@ -205,14 +205,14 @@ class RealFile implements DiskFile {
   }
 }
 
-function bytesOf(parts: readonly Uint8Array[]): number {
+function totalLength(parts: readonly Uint8Array[]): number {
   let bytes = 0;
   for (const part of parts) bytes += part.length;
   return bytes;
 }
 
 /** Returns the buffers that remain after the first `written` bytes. */
-function withoutFirst(parts: readonly Uint8Array[], written: number): readonly Uint8Array[] {
+function skipBytes(parts: readonly Uint8Array[], written: number): readonly Uint8Array[] {
   let left = written;
   for (const [i, part] of parts.entries()) {
     if (left < part.length) return [part.subarray(left), ...parts.slice(i + 1)];

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { statfs } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
-type Ask = (path: string) => Promise<{
+type StatFs = (path: string) => Promise<{
   readonly blocks?: number;
   readonly bavail: number;
   readonly bsize: number;
@@ -14,20 +14,20 @@ type Ask = (path: string) => Promise<{
  * reserved blocks, or `null` if unknown. Blocks are counted in fragments (statvfs(3)). Node reports
  * the fragment size from 24.24 on. Earlier versions run `stat` once to get it.
  */
-export function freeSpaceAt(path: string, ask: Ask = statfs): () => Promise<number | null> {
-  let asked: Promise<number | null> | null = null;
+export function freeSpaceAt(path: string, statFs: StatFs = statfs): () => Promise<number | null> {
+  let fragmentSize: Promise<number | null> | null = null;
   return async () => {
-    const found = await ask(path);
+    const stats = await statFs(path);
     // File systems with an unknown or unlimited size report zero blocks.
-    if (found.blocks === 0) return null;
-    if (found.frsize !== undefined) return found.bavail * found.frsize;
-    asked ??= fragmentAt(path);
-    return found.bavail * ((await asked) ?? found.bsize);
+    if (stats.blocks === 0) return null;
+    if (stats.frsize !== undefined) return stats.bavail * stats.frsize;
+    fragmentSize ??= readFragmentSize(path);
+    return stats.bavail * ((await fragmentSize) ?? stats.bsize);
   };
 }
 
 /** Returns the fragment size, or `null` if unknown. It nearly always equals the block size. */
-async function fragmentAt(path: string): Promise<number | null> {
+async function readFragmentSize(path: string): Promise<number | null> {
   // On other platforms, Node's `bsize` is already the unit of the block counts.
   if (process.platform !== 'linux') return null;
   try {

@@ -5,10 +5,10 @@
 // stops writing. File system failures are thrown as ERR_DISK_FAILED, but running out of file
 // descriptors only delays an operation.
 export type { HostPort } from './address.ts';
-export { addressOf, listenOn, parseHostPort } from './address.ts';
+export { getBoundAddress, listenOn, parseHostPort } from './address.ts';
 export { systemClock } from './clock.ts';
 export { openDisk } from './disk.ts';
-export { codeOf } from './failure.ts';
+export { systemErrorCode } from './failure.ts';
 export { freeSpaceAt } from './free-space.ts';
 export {
   bareHost,
@@ -18,11 +18,11 @@ export {
   isWildcard,
   portOf,
 } from './host-port.ts';
+export { listLocalAddresses, listReachableAddresses } from './local-addresses.ts';
 export { LogOutput } from './log-output.ts';
-export type { LogForm, ProcessLogger } from './logger.ts';
+export type { LogFormat, ProcessLogger } from './logger.ts';
 export { pinoLogger } from './logger.ts';
 export { memoryLimits } from './memory.ts';
 export { openFilesMax, setOpenFilesAlarms } from './open-files.ts';
-export { addressesForOthers, ownHosts } from './own-hosts.ts';
-export { plain } from './plain.ts';
 export { systemRandom } from './random.ts';
+export { sendText } from './send-text.ts';

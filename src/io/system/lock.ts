@@ -18,8 +18,15 @@ import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterError, limits } from '../../base/index.ts';
 import type { DiskLock } from '../interfaces/index.ts';
-import { codeOf, diskFailed } from './failure.ts';
-import { describeSelf, isAlive, isOld, lockedBy, machineBoot, placeOf } from './holder.ts';
+import { diskFailed, systemErrorCode } from './failure.ts';
+import {
+  describeSelf,
+  isAlive,
+  isLegacyLock,
+  lockedError,
+  parseLockScope,
+  readBootId,
+} from './lock-holder.ts';
 import { isOutOfFiles } from './open-files.ts';
 
 export type LockTimes = {
@@ -29,7 +36,7 @@ export type LockTimes = {
   readonly settleMs: number;
 };
 
-const usualTimes: LockTimes = {
+const defaultTimes: LockTimes = {
   renewMs: limits.lockRenewMs,
   validMs: limits.lockValidMs,
   silentMs: limits.lockSilentMs,
@@ -39,7 +46,7 @@ const usualTimes: LockTimes = {
 /** A lock that changes holders this many times in a row is treated as held. */
 const attemptsMax = 10;
 
-export type FolderLock = DiskLock & {
+export type DirectoryLock = DiskLock & {
   /**
    * Called before each write.
    *
@@ -53,29 +60,35 @@ export type FolderLock = DiskLock & {
  *
  * @throws ERR_LOCKED naming the process that holds the directory, before anything is written.
  */
-export async function lockFile(path: string, times = usualTimes): Promise<FolderLock> {
-  const name = await claimName(path);
+export async function lockFile(path: string, times = defaultTimes): Promise<DirectoryLock> {
+  const name = await bindLockSocket(path);
   try {
-    return await take(path, name, times);
+    return await acquire(path, name, times);
   } catch (error) {
     name?.server.close();
     throw error instanceof ClusterError ? error : diskFailed('lock', path, error);
   }
 }
 
-async function take(path: string, name: Name | null, times: LockTimes): Promise<FolderLock> {
-  const mine = await describeSelf(unique(), name?.place ?? '');
+async function acquire(
+  path: string,
+  name: LockSocket | null,
+  times: LockTimes,
+): Promise<DirectoryLock> {
+  const mine = await describeSelf(randomToken(), name?.place ?? '');
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
-    const lookedAtMs = performance.now();
-    const found = await look(path);
-    const diedHere = found !== null && name !== null && placeOf(found.text) === name.place;
-    if (found !== null && !diedHere && !(await isSilent(path, found, times))) continue;
-    if (!(await putInPlace(path, mine, found !== null))) continue;
+    const readAtMs = performance.now();
+    const existing = await readLockFile(path);
+    const diedHere =
+      existing !== null && name !== null && parseLockScope(existing.text) === name.place;
+    if (existing !== null && !diedHere && !(await isHolderUnresponsive(path, existing, times)))
+      continue;
+    if (!(await writeLockFile(path, mine, existing !== null))) continue;
     const { ino } = await stat(path);
-    const lock = new HeldFolder(path, { text: mine, ino }, name, times);
+    const lock = new HeldDirectoryLock(path, { text: mine, ino }, name, times);
     // No other contender can have taken over from the dead holder in less than `settleMs`.
-    const atOnce = diedHere && performance.now() - lookedAtMs < times.settleMs;
-    if (found !== null && !atOnce) await pause(times.settleMs);
+    const canSkipWait = diedHere && performance.now() - readAtMs < times.settleMs;
+    if (existing !== null && !canSkipWait) await pause(times.settleMs);
     try {
       lock.assertHeld();
     } catch (error) {
@@ -84,23 +97,23 @@ async function take(path: string, name: Name | null, times: LockTimes): Promise<
     }
     return lock;
   }
-  throw lockedBy(path, (await look(path))?.text ?? null);
+  throw lockedError(path, (await readLockFile(path))?.text ?? null);
 }
 
-class HeldFolder implements FolderLock {
+class HeldDirectoryLock implements DirectoryLock {
   readonly #path: string;
   readonly #mine: { readonly text: string; readonly ino: number };
-  readonly #name: Name | null;
+  readonly #name: LockSocket | null;
   readonly #times: LockTimes;
   /** The start time of the last read that found this process's name in the file. */
-  #seenAt = { sinceStartMs: Number.NEGATIVE_INFINITY, wallMs: 0 };
+  #confirmedAt = { sinceStartMs: Number.NEGATIVE_INFINITY, wallMs: 0 };
   #timer: NodeJS.Timeout;
   #state: 'held' | 'lost' | 'released' = 'held';
 
   constructor(
     path: string,
     mine: { readonly text: string; readonly ino: number },
-    name: Name | null,
+    name: LockSocket | null,
     times: LockTimes,
   ) {
     this.#path = path;
@@ -111,17 +124,17 @@ class HeldFolder implements FolderLock {
   }
 
   readonly assertHeld = (): void => {
-    const { sinceStartMs, wallMs } = this.#seenAt;
+    const { sinceStartMs, wallMs } = this.#confirmedAt;
     const { validMs } = this.#times;
     // The wall clock also advances while the machine sleeps. A clock change only causes an extra
     // read.
     const isFresh =
       performance.now() - sinceStartMs < validMs && Math.abs(Date.now() - wallMs) < validMs;
     if (isFresh && this.#state === 'held') return;
-    const began = moment();
+    const startedAt = readClocks();
     const text = this.#read();
-    this.#saw(text, began);
-    if (this.#state !== 'held') throw lockedBy(this.#path, text);
+    this.#recordRead(text, startedAt);
+    if (this.#state !== 'held') throw lockedError(this.#path, text);
   };
 
   #read(): string | null {
@@ -141,7 +154,7 @@ class HeldFolder implements FolderLock {
     if (this.#state === 'released') return;
     const wasHeld = this.#state === 'held';
     this.abandon();
-    if (wasHeld && (await look(this.#path))?.text === this.#mine.text) {
+    if (wasHeld && (await readLockFile(this.#path))?.text === this.#mine.text) {
       await rm(this.#path, { force: true });
     }
     const server = this.#name?.server;
@@ -161,32 +174,32 @@ class HeldFolder implements FolderLock {
   }
 
   async #renew(): Promise<void> {
-    const began = moment();
+    const startedAt = readClocks();
     try {
-      this.#saw(await touch(this.#path, this.#mine.text), began);
+      this.#recordRead(await touch(this.#path, this.#mine.text), startedAt);
     } catch {
       // The next write rereads the file and reports any error.
     }
     if (this.#state === 'held') this.#timer = this.#renewSoon();
   }
 
-  #saw(text: string | null, began: ReturnType<typeof moment>): void {
+  #recordRead(text: string | null, startedAt: ReturnType<typeof readClocks>): void {
     if (this.#state !== 'held') return;
-    if (text === this.#mine.text) this.#seenAt = began;
+    if (text === this.#mine.text) this.#confirmedAt = startedAt;
     else this.#state = 'lost';
   }
 }
 
-const moment = () => ({ sinceStartMs: performance.now(), wallMs: Date.now() });
+const readClocks = () => ({ sinceStartMs: performance.now(), wallMs: Date.now() });
 
 /** `signs` changes whenever the file is touched or replaced. */
-type Found = { readonly text: string; readonly signs: string };
+type LockFileState = { readonly text: string; readonly signs: string };
 
 /**
  * Reads the lock file. It is reopened each time, because that makes a network file system query its
  * server.
  */
-async function look(path: string): Promise<Found | null> {
+async function readLockFile(path: string): Promise<LockFileState | null> {
   try {
     const file = await open(path, 'r');
     try {
@@ -222,7 +235,7 @@ async function touch(path: string, mine: string): Promise<string | null> {
   }
 }
 
-const isGone = (error: unknown): boolean => ['ENOENT', 'ESTALE'].includes(codeOf(error));
+const isGone = (error: unknown): boolean => ['ENOENT', 'ESTALE'].includes(systemErrorCode(error));
 
 /**
  * Watches the lock file. Returns true if the holder is unresponsive, and false if it released the
@@ -230,40 +243,45 @@ const isGone = (error: unknown): boolean => ['ENOENT', 'ESTALE'].includes(codeOf
  *
  * @throws ERR_LOCKED if the holder renews the lock.
  */
-async function isSilent(path: string, found: Found, times: LockTimes): Promise<boolean> {
-  if (isOld(found.text)) {
-    if (await isAlive(found.text)) throw lockedBy(path, found.text);
+async function isHolderUnresponsive(
+  path: string,
+  existing: LockFileState,
+  times: LockTimes,
+): Promise<boolean> {
+  if (isLegacyLock(existing.text)) {
+    if (await isAlive(existing.text)) throw lockedError(path, existing.text);
     return true;
   }
   const untilMs = performance.now() + times.silentMs;
   while (performance.now() < untilMs) {
     await pause(times.renewMs / 2);
-    const now = await look(path);
+    const now = await readLockFile(path);
     if (now === null) return false;
-    if (now.signs !== found.signs || now.text !== found.text) throw lockedBy(path, now.text);
+    if (now.signs !== existing.signs || now.text !== existing.text)
+      throw lockedError(path, now.text);
   }
   return true;
 }
 
 /** Writes the lock file atomically. Returns false if another process created it first. */
-async function putInPlace(path: string, mine: string, replaces: boolean): Promise<boolean> {
-  const draft = `${path}.${process.pid}.${unique()}`;
+async function writeLockFile(path: string, mine: string, replaces: boolean): Promise<boolean> {
+  const tempPath = `${path}.${process.pid}.${randomToken()}`;
   try {
-    await writeFile(draft, mine, { flag: 'wx' });
-    if (replaces) await rename(draft, path);
-    else await link(draft, path);
+    await writeFile(tempPath, mine, { flag: 'wx' });
+    if (replaces) await rename(tempPath, path);
+    else await link(tempPath, path);
     return true;
   } catch (error) {
-    if (!replaces && codeOf(error) === 'EEXIST') return false;
+    if (!replaces && systemErrorCode(error) === 'EEXIST') return false;
     throw error;
   } finally {
     // A leftover temporary file is harmless, and failing to remove it must not hide an earlier
     // error.
-    await rm(draft, { force: true }).catch(() => undefined);
+    await rm(tempPath, { force: true }).catch(() => undefined);
   }
 }
 
-type Name = {
+type LockSocket = {
   readonly server: Server;
   /**
    * The socket name and its scope. Equal only for the same directory, network namespace and machine
@@ -277,22 +295,23 @@ type Name = {
  *
  * @throws ERR_LOCKED if a local process has already bound it.
  */
-async function claimName(path: string): Promise<Name | null> {
+async function bindLockSocket(path: string): Promise<LockSocket | null> {
   if (process.platform !== 'linux') return null;
   // Include the birth time, because the inode number of a removed directory is reused while its
   // holder may still be running.
   const { dev, ino, birthtimeNs } = await stat(dirname(path), { bigint: true });
   const name = `doozer folder ${dev}:${ino}:${birthtimeNs} ${path.slice(dirname(path).length)}`;
   const server = createServer((socket) => socket.destroy());
-  const refusal = await new Promise<unknown>((resolve) => {
+  const bindError = await new Promise<unknown>((resolve) => {
     server.once('error', resolve);
     server.listen(`\0${name}`, () => resolve(null));
   });
-  if (codeOf(refusal) === 'EADDRINUSE') throw lockedBy(path, (await look(path))?.text ?? '');
-  if (refusal !== null) return null;
+  if (systemErrorCode(bindError) === 'EADDRINUSE')
+    throw lockedError(path, (await readLockFile(path))?.text ?? '');
+  if (bindError !== null) return null;
   server.unref();
-  const network = await readlink('/proc/self/ns/net').catch(() => unique());
-  return { server, place: `${(await machineBoot()) || unique()} ${network} ${name}` };
+  const network = await readlink('/proc/self/ns/net').catch(() => randomToken());
+  return { server, place: `${(await readBootId()) || randomToken()} ${network} ${name}` };
 }
 
-const unique = (): string => randomBytes(6).toString('hex');
+const randomToken = (): string => randomBytes(6).toString('hex');

@@ -1,5 +1,5 @@
 import { writeSync } from 'node:fs';
-import { codeOf } from './failure.ts';
+import { systemErrorCode } from './failure.ts';
 
 /**
  * The longest that a full pipe may block the process. After that, lines are dropped without waiting
@@ -7,7 +7,7 @@ import { codeOf } from './failure.ts';
  */
 const waitMsMax = 200;
 const waitMs = 10;
-const never = new Int32Array(new SharedArrayBuffer(4));
+const sleepCell = new Int32Array(new SharedArrayBuffer(4));
 
 /**
  * Writes log lines synchronously, because the last line of a dying process matters most. A line
@@ -16,7 +16,7 @@ const never = new Int32Array(new SharedArrayBuffer(4));
 export class LogOutput {
   #lost = 0;
   #cause: string | null = null;
-  #isCut = false;
+  #isLinePartial = false;
   readonly #write: (bytes: Buffer) => number;
   /**
    * Called whenever the reason for losing lines changes, and with `null` when writing works again.
@@ -34,10 +34,10 @@ export class LogOutput {
   readonly line = (text: string): void => {
     let cause: string | null = null;
     try {
-      this.#writeAll(Buffer.from(this.#isCut ? `\n${text}` : text));
+      this.#writeAll(Buffer.from(this.#isLinePartial ? `\n${text}` : text));
     } catch (error) {
       this.#lost++;
-      cause = codeOf(error) || String(error);
+      cause = systemErrorCode(error) || String(error);
     }
     if (cause === this.#cause) return;
     this.#cause = cause;
@@ -45,14 +45,14 @@ export class LogOutput {
   };
 
   #writeAll(bytes: Buffer): void {
-    let left = this.#cause === null ? waitMsMax / waitMs : 0;
+    let retriesLeft = this.#cause === null ? waitMsMax / waitMs : 0;
     for (let at = 0; at < bytes.length; ) {
       try {
         at += this.#write(bytes.subarray(at));
-        this.#isCut = at < bytes.length;
+        this.#isLinePartial = at < bytes.length;
       } catch (error) {
-        if (codeOf(error) !== 'EAGAIN' || left-- <= 0) throw error;
-        Atomics.wait(never, 0, 0, waitMs);
+        if (systemErrorCode(error) !== 'EAGAIN' || retriesLeft-- <= 0) throw error;
+        Atomics.wait(sleepCell, 0, 0, waitMs);
       }
     }
   }

@@ -13,7 +13,7 @@ export type ProcessLogger = Logger & {
   readonly output: LogOutput;
 };
 
-export type LogForm = 'json' | 'pretty';
+export type LogFormat = 'json' | 'pretty';
 
 /**
  * Creates a logger that writes one line per message, with level, time and fields, as JSON or in a
@@ -22,7 +22,7 @@ export type LogForm = 'json' | 'pretty';
 export function pinoLogger(
   level: LogLevel,
   fields: LogFields,
-  form: LogForm = 'json',
+  format: LogFormat = 'json',
   output = new LogOutput(),
 ): ProcessLogger {
   const base = pino(
@@ -36,20 +36,20 @@ export function pinoLogger(
     },
     // Avoid pino's own destinations. They tolerate no error but EPIPE, and never write again after
     // that.
-    { write: (line: string) => output.line(form === 'json' ? line : prettyLine(line)) },
+    { write: (line: string) => output.line(format === 'json' ? line : prettyLine(line)) },
   );
-  const valve: Valve = { level };
-  const logger = wrap(base, valve);
+  const sharedLevel: SharedLevel = { level };
+  const logger = wrap(base, sharedLevel);
   return {
     ...logger,
     output,
     get level() {
-      return valve.level;
+      return sharedLevel.level;
     },
     setLevel: (next) => {
-      if (next === valve.level) return;
-      const before = valve.level;
-      valve.level = next;
+      if (next === sharedLevel.level) return;
+      const before = sharedLevel.level;
+      sharedLevel.level = next;
       // Always log this, so that readers know which messages are omitted from here on.
       base.info({ before, now: next }, 'log level changed');
     },
@@ -57,17 +57,17 @@ export function pinoLogger(
 }
 
 /** The level shared by a logger and all its children. */
-type Valve = { level: LogLevel };
+type SharedLevel = { level: LogLevel };
 
-function wrap(log: pino.Logger, valve: Valve): Logger {
+function wrap(log: pino.Logger, sharedLevel: SharedLevel): Logger {
   return {
     error: (fields, message) => log.error(fields, message),
     info: (fields, message) => {
-      if (valve.level !== 'error') log.info(fields, message);
+      if (sharedLevel.level !== 'error') log.info(fields, message);
     },
     debug: (fields, message) => {
-      if (valve.level === 'debug') log.debug(fields, message);
+      if (sharedLevel.level === 'debug') log.debug(fields, message);
     },
-    child: (fields) => wrap(log.child({ ...fields }), valve),
+    child: (fields) => wrap(log.child({ ...fields }), sharedLevel),
   };
 }

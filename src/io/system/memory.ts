@@ -16,7 +16,11 @@ export function memoryLimits(): MemoryLimits {
   const container = process.constrainedMemory() || Number.POSITIVE_INFINITY;
   return {
     heapBytes: oldSpaceBytes(options, getHeapStatistics().heap_size_limit),
-    processBytes: Math.min(totalmem(), container, ulimitBytes(proc('limits'), proc('status'))),
+    processBytes: Math.min(
+      totalmem(),
+      container,
+      ulimitBytes(readProcFile('limits'), readProcFile('status')),
+    ),
   };
 }
 
@@ -40,14 +44,14 @@ export function ulimitBytes(limitsFile: string, statusFile: string): number {
   const status = (name: string): number =>
     Number(new RegExp(`^${name}:\\s+([0-9]+) kB`, 'm').exec(statusFile)?.[1] ?? 0) * 1024;
   const usable = (limit: string, reserved: string): number => {
-    const most = new RegExp(`^Max ${limit} +([0-9]+)`, 'm').exec(limitsFile)?.[1];
-    if (most === undefined) return Number.POSITIVE_INFINITY;
-    return Number(most) - Math.max(0, status(reserved) - status('RssAnon'));
+    const max = new RegExp(`^Max ${limit} +([0-9]+)`, 'm').exec(limitsFile)?.[1];
+    if (max === undefined) return Number.POSITIVE_INFINITY;
+    return Number(max) - Math.max(0, status(reserved) - status('RssAnon'));
   };
   return Math.min(usable('data size', 'VmData'), usable('address space', 'VmSize'));
 }
 
-function proc(name: string): string {
+function readProcFile(name: string): string {
   try {
     return readFileSync(`/proc/self/${name}`, 'latin1');
   } catch {

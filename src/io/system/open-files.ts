@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Alarms } from '../../core/health/index.ts';
-import { codeOf } from './failure.ts';
+import { systemErrorCode } from './failure.ts';
 
 /**
  * Returns this process's limit on open files, or `null` if it is unknown or unlimited. Node raises
@@ -9,15 +9,15 @@ import { codeOf } from './failure.ts';
  */
 export function openFilesMax(): number | null {
   try {
-    const found = /^Max open files +([0-9]+)/m.exec(readFileSync('/proc/self/limits', 'latin1'));
-    return found === null ? null : Number(found[1]);
+    const match = /^Max open files +([0-9]+)/m.exec(readFileSync('/proc/self/limits', 'latin1'));
+    return match === null ? null : Number(match[1]);
   } catch {
     return null;
   }
 }
 
 const alarmName = 'open-files';
-const againMs = 50;
+const retryMs = 50;
 
 /** Process-wide, because file descriptors are. */
 let alarms: Pick<Alarms, 'raise' | 'clear'> | null = null;
@@ -28,13 +28,13 @@ export const setOpenFilesAlarms = (to: typeof alarms): void => {
 };
 
 export const isOutOfFiles = (error: unknown): boolean =>
-  ['EMFILE', 'ENFILE'].includes(codeOf(error));
+  ['EMFILE', 'ENFILE'].includes(systemErrorCode(error));
 
 /**
  * Calls `open`, retrying while the process or the system is out of file descriptors. Such a failure
  * has no side effects and is not a disk error.
  */
-export async function whenOneIsFree<T>(open: () => Promise<T>): Promise<T> {
+export async function retryWhileOutOfFiles<T>(open: () => Promise<T>): Promise<T> {
   for (let waited = false; ; waited = true) {
     try {
       const opened = await open();
@@ -44,10 +44,10 @@ export async function whenOneIsFree<T>(open: () => Promise<T>): Promise<T> {
       if (!isOutOfFiles(error)) throw error;
       alarms?.raise({
         name: alarmName,
-        cause: `disk operations are waiting: ${codeOf(error) === 'EMFILE' ? 'this process' : 'this machine'} has too many files open`,
+        cause: `disk operations are waiting: ${systemErrorCode(error) === 'EMFILE' ? 'this process' : 'this machine'} has too many files open`,
         next: 'stop programs that leave connections or files open, or raise the limit on open files (LimitNOFILE=, ulimit -n, fs.file-max)',
       });
     }
-    await pause(againMs);
+    await pause(retryMs);
   }
 }

@@ -5,7 +5,7 @@ const colours: Readonly<Record<string, string>> = {
   info: '\u001b[32m',
   debug: '\u001b[2m',
 };
-const plain = '\u001b[0m';
+const resetColour = '\u001b[0m';
 
 /**
  * Formats a JSON log line for humans: time of day (UTC), level, message, then the fields as
@@ -13,18 +13,18 @@ const plain = '\u001b[0m';
  * on every line.
  */
 export function prettyLine(json: string): string {
-  const line = parsed(json);
+  const line = parseLine(json);
   if (line === null) return json;
   const { level, time, msg, node, ...fields } = line;
-  const word = typeof level === 'string' ? level : '';
+  const levelName = typeof level === 'string' ? level : '';
   const clock = typeof time === 'string' ? time.slice(11, 23) : '';
   const rest = Object.entries(node === undefined ? fields : { ...fields, node });
-  const facts = rest.map(([name, value]) => ` ${name}=${shown(value)}`).join('');
-  const head = `${colours[word] ?? ''}${word.padEnd(5)}${plain}`;
-  return `${clock} ${head} ${escapeControls(shownText(msg) + facts)}\n`;
+  const fieldText = rest.map(([name, value]) => ` ${name}=${formatValue(value)}`).join('');
+  const head = `${colours[levelName] ?? ''}${levelName.padEnd(5)}${resetColour}`;
+  return `${clock} ${head} ${escapeControls(formatMessage(msg) + fieldText)}\n`;
 }
 
-function parsed(json: string): Readonly<Record<string, unknown>> | null {
+function parseLine(json: string): Readonly<Record<string, unknown>> | null {
   try {
     const value: unknown = JSON.parse(json);
     return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : null;
@@ -33,8 +33,8 @@ function parsed(json: string): Readonly<Record<string, unknown>> | null {
   }
 }
 
-const shown = (value: unknown): string =>
+const formatValue = (value: unknown): string =>
   typeof value === 'string' && /^[!-~]+$/.test(value) ? value : JSON.stringify(value);
 
-const shownText = (value: unknown): string =>
+const formatMessage = (value: unknown): string =>
   typeof value === 'string' && /^[ -~]*$/.test(value) ? value : JSON.stringify(value);

@@ -4,19 +4,19 @@ import * as tls from 'node:tls';
 /** Available since Node 22.15. */
 const { getCACertificates } = tls as { getCACertificates?: () => string[] };
 
-let kept: readonly string[] | undefined;
+let cached: readonly string[] | undefined;
 
 /**
  * Returns the CAs that Node trusts by default, including NODE_EXTRA_CA_CERTS. They are read once,
  * as Node does.
  */
 export function publicAuthorities(): readonly string[] {
-  kept ??= getCACertificates?.() ?? [...tls.rootCertificates, extra()];
-  return kept;
+  cached ??= getCACertificates?.() ?? [...tls.rootCertificates, readExtraAuthorities()];
+  return cached;
 }
 
 /** An unreadable file is ignored, because Node has already warned about it. */
-function extra(): string {
+function readExtraAuthorities(): string {
   try {
     return readFileSync(process.env['NODE_EXTRA_CA_CERTS'] ?? '', 'latin1');
   } catch {

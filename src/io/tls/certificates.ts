@@ -2,11 +2,11 @@ import type { TlsOptions } from 'node:tls';
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Alarms } from '../../core/health/index.ts';
 import type { Clock, Logger, Timer, TlsFiles, TlsTexts } from '../interfaces/index.ts';
-import { readTexts, signOfFiles } from './files.ts';
-import { checkMaterial, type Demands, type Material } from './material.ts';
-import { nodeTexts, serverOptions } from './options.ts';
+import { readFilesSignature, readTlsFiles } from './files.ts';
+import { type CertificateRequirements, checkMaterial, type TlsMaterial } from './material.ts';
+import { serverOptions, toNodeTexts } from './options.ts';
 
-export type CertificatesParts = {
+export type CertificatesDeps = {
   readonly files: TlsFiles & { readonly certFile: string; readonly keyFile: string };
   /**
    * The address that the certificate must be valid for, or `null` if the names that clients use are
@@ -20,11 +20,11 @@ export type CertificatesParts = {
   /** The wall clock. Overridden in tests. */
   readonly today?: () => number;
   /** The polling interval. Defaults to `limits.tlsLookMs`. */
-  readonly lookMs?: number;
+  readonly pollMs?: number;
 };
 
-const endsSoon = 'certificate-ends';
-const notTaken = 'certificate-not-taken';
+const expiryAlarm = 'certificate-ends';
+const rejectedAlarm = 'certificate-not-taken';
 const dayMs = 86_400_000;
 
 /**
@@ -33,35 +33,35 @@ const dayMs = 86_400_000;
  * only. Invalid files are ignored and reported once.
  */
 export class Certificates {
-  readonly #parts: CertificatesParts;
-  readonly #demands: Demands;
+  readonly #deps: CertificatesDeps;
+  readonly #requirements: CertificateRequirements;
   readonly #listeners = new Set<() => void>();
-  #material: Material;
+  #material: TlsMaterial;
   /** The file signature at the last check, whether or not those files were accepted. */
-  #sign: string;
+  #signature: string;
   #lastWasBad = false;
   /**
    * The signature of files that were invalid at the last poll. They are only reported if they stay
    * invalid, because two files cannot be replaced atomically.
    */
-  #doubtful: string | null = null;
+  #unconfirmedBadSignature: string | null = null;
   #timer: Timer | null = null;
   #stopped = false;
 
   /** @throws ERR_BAD_ARGUMENT naming the file, the problem and the remedy. */
-  constructor(parts: CertificatesParts) {
-    this.#parts = parts;
-    this.#demands = { address: parts.address, mutual: parts.files.caFile !== undefined };
+  constructor(deps: CertificatesDeps) {
+    this.#deps = deps;
+    this.#requirements = { address: deps.address, mutual: deps.files.caFile !== undefined };
     const read = this.#read();
     this.#material = read.material;
-    this.#sign = read.sign;
+    this.#signature = read.sign;
   }
 
   /** Polls the files until `stop`. */
   start(): void {
-    this.#tell('certificate');
-    this.#watchEnd();
-    this.#again();
+    this.#logCertificate('certificate');
+    this.#checkExpiry();
+    this.#schedulePoll();
   }
 
   stop(): void {
@@ -72,7 +72,7 @@ export class Certificates {
 
   /** True if peers must present a certificate. */
   get mutual(): boolean {
-    return this.#demands.mutual;
+    return this.#requirements.mutual;
   }
 
   /** Returns true if the current certificate is valid for the DNS name `host`. */
@@ -90,7 +90,7 @@ export class Certificates {
   }
 
   /** Returns the TLS settings for one connection to another node. */
-  readonly dialTexts = (): TlsTexts => nodeTexts(this.#material);
+  readonly dialTexts = (): TlsTexts => toNodeTexts(this.#material);
 
   /** Calls `then` after each replacement. Returns a function that unsubscribes. */
   onChange(then: () => void): () => void {
@@ -102,74 +102,75 @@ export class Certificates {
   reload(): void {
     if (this.#stopped) return;
     // An explicit reload reports the error again, even if the files are unchanged.
-    if (this.#lastWasBad) this.#sign = '';
-    this.#look(true);
+    if (this.#lastWasBad) this.#signature = '';
+    this.#checkFiles(true);
   }
 
-  #again(): void {
+  #schedulePoll(): void {
     if (this.#stopped) return;
-    this.#timer = this.#parts.clock.after(this.#parts.lookMs ?? limits.tlsLookMs, () => {
-      this.#look(false);
-      this.#watchEnd();
-      this.#again();
+    this.#timer = this.#deps.clock.after(this.#deps.pollMs ?? limits.tlsLookMs, () => {
+      this.#checkFiles(false);
+      this.#checkExpiry();
+      this.#schedulePoll();
     });
   }
 
-  #look(tellAtOnce: boolean): void {
-    const sign = signOfFiles(this.#parts.files);
-    if (sign === this.#sign) return;
+  #checkFiles(reportImmediately: boolean): void {
+    const sign = readFilesSignature(this.#deps.files);
+    if (sign === this.#signature) return;
     try {
       const read = this.#read();
-      this.#sign = read.sign;
+      this.#signature = read.sign;
       this.#lastWasBad = false;
-      this.#doubtful = null;
+      this.#unconfirmedBadSignature = null;
       this.#material = read.material;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      if (!tellAtOnce && this.#doubtful !== sign) {
-        this.#doubtful = sign;
+      if (!reportImmediately && this.#unconfirmedBadSignature !== sign) {
+        this.#unconfirmedBadSignature = sign;
         return;
       }
-      this.#sign = sign;
+      this.#signature = sign;
       this.#lastWasBad = true;
-      this.#parts.alarms.raise({
-        name: notTaken,
+      this.#deps.alarms.raise({
+        name: rejectedAlarm,
         cause: `the new certificate was rejected and the old one stays in use: ${error.message}`,
         next: 'fix the file; this node reloads it automatically, or immediately on SIGHUP',
       });
       return;
     }
-    this.#parts.alarms.clear(notTaken);
-    this.#tell('certificate replaced');
+    this.#deps.alarms.clear(rejectedAlarm);
+    this.#logCertificate('certificate replaced');
     for (const then of this.#listeners) then();
   }
 
-  #read(): { readonly material: Material; readonly sign: string } {
-    const texts = readTexts(this.#parts.files);
-    const material = checkMaterial(texts, this.#demands, this.#today());
+  #read(): { readonly material: TlsMaterial; readonly sign: string } {
+    const texts = readTlsFiles(this.#deps.files);
+    const material = checkMaterial(texts, this.#requirements, this.#wallMs());
     return { material, sign: texts.sign };
   }
 
-  #today(): number {
-    return (this.#parts.today ?? Date.now)();
+  #wallMs(): number {
+    return (this.#deps.today ?? Date.now)();
   }
 
-  #tell(what: string): void {
+  #logCertificate(message: string): void {
     const { leaf, endsAtMs } = this.#material;
     const endsAt = endsAtMs === null ? null : new Date(endsAtMs).toISOString();
-    const { certFile, caFile = null } = this.#parts.files;
+    const { certFile, caFile = null } = this.#deps.files;
     const fields = { certFile, caFile, serial: leaf?.serialNumber ?? null, endsAt };
-    this.#parts.logger.info(fields, what);
+    this.#deps.logger.info(fields, message);
   }
 
-  #watchEnd(): void {
-    const { alarms, files } = this.#parts;
+  #checkExpiry(): void {
+    const { alarms, files } = this.#deps;
     const { endsAtMs } = this.#material;
-    const leftMs = (endsAtMs ?? Number.POSITIVE_INFINITY) - this.#today();
-    if (endsAtMs === null || leftMs > limits.tlsExpiryDays * dayMs) return alarms.clear(endsSoon);
+    const leftMs = (endsAtMs ?? Number.POSITIVE_INFINITY) - this.#wallMs();
+    if (endsAtMs === null || leftMs > limits.tlsExpiryDays * dayMs)
+      return alarms.clear(expiryAlarm);
     const verb = leftMs > 0 ? 'expires' : 'expired';
     alarms.raise({
-      name: endsSoon,
+      name: expiryAlarm,
       cause: `the certificate in ${files.certFile} ${verb} at ${new Date(endsAtMs).toISOString()}`,
       next: 'replace the certificate; this node reloads it automatically, or at its next start if its unit has LoadCredential=',
     });

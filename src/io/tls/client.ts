@@ -1,7 +1,7 @@
 import type { TlsFiles, TlsTexts } from '../interfaces/index.ts';
-import { readTexts } from './files.ts';
+import { readTlsFiles } from './files.ts';
 import { checkMaterial } from './material.ts';
-import { textsOf } from './options.ts';
+import { toClientTexts } from './options.ts';
 
 /**
  * Returns a function that rereads the client's TLS files for each connection, so that replaced
@@ -11,7 +11,7 @@ import { textsOf } from './options.ts';
  */
 export function clientTls(files: TlsFiles): () => TlsTexts {
   const read = () =>
-    textsOf(checkMaterial(readTexts(files), { address: null, mutual: false }, Date.now()));
+    toClientTexts(checkMaterial(readTlsFiles(files), { address: null, mutual: false }, Date.now()));
   let last = read();
   return () => {
     try {

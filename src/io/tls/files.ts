@@ -6,16 +6,16 @@ import type { TlsFiles } from '../interfaces/index.ts';
 export type TextFile = { readonly path: string; readonly text: string };
 
 /** The contents of the TLS files at one point in time. */
-export type ReadFiles = {
+export type TlsFileContents = {
   readonly ca: TextFile | null;
   readonly cert: TextFile | null;
   readonly key: TextFile | null;
 };
 
-export const cannotUse = (path: string, why: string, cause?: unknown): ClusterError =>
+export const tlsFileError = (path: string, reason: string, cause?: unknown): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot use "${path}" for TLS: ${why}`,
+    `Cannot use "${path}" for TLS: ${reason}`,
     cause === undefined ? {} : { cause },
   );
 
@@ -26,7 +26,7 @@ const reasons: Readonly<Record<string, string>> = {
 };
 
 /** Returns a signature that changes whenever the file is modified or replaced. */
-const signOf = (fd: number): string => {
+const readSignature = (fd: number): string => {
   const { ino, mtimeNs, size } = fstatSync(fd, { bigint: true });
   return `${ino} ${mtimeNs} ${size}`;
 };
@@ -46,30 +46,30 @@ const pemText = (bytes: Buffer): string =>
  *
  * @throws ERR_BAD_ARGUMENT with the path and the reason.
  */
-function readSigned(path: string): { readonly file: TextFile; readonly sign: string } {
+function readWithSignature(path: string): { readonly file: TextFile; readonly sign: string } {
   let fd: number;
   try {
     fd = openSync(path, 'r');
   } catch (error) {
-    throw unreadable(path, error);
+    throw toReadError(path, error);
   }
   try {
-    const sign = signOf(fd);
+    const sign = readSignature(fd);
     if (Number(sign.split(' ')[2]) > limits.tlsFileBytesMax) {
-      throw cannotUse(path, `it is larger than ${limits.tlsFileBytesMax} bytes`);
+      throw tlsFileError(path, `it is larger than ${limits.tlsFileBytesMax} bytes`);
     }
     return { file: { path, text: pemText(readFileSync(fd)) }, sign };
   } catch (error) {
-    throw unreadable(path, error);
+    throw toReadError(path, error);
   } finally {
     closeSync(fd);
   }
 }
 
-function unreadable(path: string, error: unknown): ClusterError {
+function toReadError(path: string, error: unknown): ClusterError {
   if (error instanceof ClusterError) return error;
   const { code = '', message } = error as NodeJS.ErrnoException;
-  return cannotUse(path, reasons[code] ?? message, error);
+  return tlsFileError(path, reasons[code] ?? message, error);
 }
 
 /**
@@ -77,8 +77,8 @@ function unreadable(path: string, error: unknown): ClusterError {
  *
  * @throws ERR_BAD_ARGUMENT
  */
-export function readTexts(files: TlsFiles): ReadFiles & { readonly sign: string } {
-  const read = (path: string | undefined) => (path === undefined ? null : readSigned(path));
+export function readTlsFiles(files: TlsFiles): TlsFileContents & { readonly sign: string } {
+  const read = (path: string | undefined) => (path === undefined ? null : readWithSignature(path));
   const [ca, cert, key] = [read(files.caFile), read(files.certFile), read(files.keyFile)];
   const sign = [ca, cert, key].map((each) => each?.sign ?? '').join('|');
   return { ca: ca?.file ?? null, cert: cert?.file ?? null, key: key?.file ?? null, sign };
@@ -88,14 +88,14 @@ export function readTexts(files: TlsFiles): ReadFiles & { readonly sign: string 
  * Returns the current signature of the files without reading them. An error code also serves as a
  * signature.
  */
-export function signOfFiles(files: TlsFiles): string {
+export function readFilesSignature(files: TlsFiles): string {
   return [files.caFile, files.certFile, files.keyFile]
     .map((path) => {
       if (path === undefined) return '';
       try {
         const fd = openSync(path, 'r');
         try {
-          return signOf(fd);
+          return readSignature(fd);
         } finally {
           closeSync(fd);
         }

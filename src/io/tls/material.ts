@@ -2,10 +2,10 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { errorMessage } from '../../base/index.ts';
-import { cannotUse, type ReadFiles, type TextFile } from './files.ts';
+import { type TextFile, type TlsFileContents, tlsFileError } from './files.ts';
 
 /** PEM strings that have been validated individually and against each other. */
-export type Material = {
+export type TlsMaterial = {
   readonly ca: string | null;
   readonly cert: string | null;
   readonly key: string | null;
@@ -19,7 +19,7 @@ export type Material = {
 };
 
 /** Requirements that a certificate must meet in addition to being valid. */
-export type Demands = {
+export type CertificateRequirements = {
   /** The host:port that the certificate must match, or `null` to skip the check. */
   readonly address: string | null;
   /**
@@ -42,42 +42,46 @@ const chainLengthMax = 8;
  *
  * @throws ERR_BAD_ARGUMENT
  */
-export function checkMaterial(texts: ReadFiles, demands: Demands, nowMs: number): Material {
+export function checkMaterial(
+  texts: TlsFileContents,
+  requirements: CertificateRequirements,
+  nowMs: number,
+): TlsMaterial {
   const { ca, cert, key } = texts;
-  const authorities = ca === null ? [] : certificatesIn(ca);
-  const alone = cert === null ? key : key === null ? cert : null;
-  if (alone !== null) {
-    throw cannotUse(alone.path, 'a certificate and its key must be given together');
+  const authorities = ca === null ? [] : parseCertificates(ca);
+  const unpaired = cert === null ? key : key === null ? cert : null;
+  if (unpaired !== null) {
+    throw tlsFileError(unpaired.path, 'a certificate and its key must be given together');
   }
   if (cert === null || key === null) {
     return { ca: ca?.text ?? null, cert: null, key: null, leaf: null, endsAtMs: null };
   }
-  const chain = certificatesIn(cert);
+  const chain = parseCertificates(cert);
   const leaf = chain[0];
-  if (leaf === undefined) throw cannotUse(cert.path, 'it contains no certificate');
-  if (!leaf.checkPrivateKey(privateKeyIn(key))) {
-    const why = `it is not the key of the certificate in "${cert.path}"; use a matching certificate and key`;
-    throw cannotUse(key.path, why);
+  if (leaf === undefined) throw tlsFileError(cert.path, 'it contains no certificate');
+  if (!leaf.checkPrivateKey(parsePrivateKey(key))) {
+    const reason = `it is not the key of the certificate in "${cert.path}"; use a matching certificate and key`;
+    throw tlsFileError(key.path, reason);
   }
   const ends = chain.map((each) => Date.parse(each.validTo));
   const endsAtMs = Math.min(...ends);
   if (endsAtMs <= nowMs) {
     const at = new Date(endsAtMs).toISOString();
-    throw cannotUse(cert.path, `a certificate in it expired at ${at}; replace it`);
+    throw tlsFileError(cert.path, `a certificate in it expired at ${at}; replace it`);
   }
   if (Date.parse(leaf.validFrom) > nowMs) {
     const from = new Date(leaf.validFrom).toISOString();
-    throw cannotUse(
+    throw tlsFileError(
       cert.path,
       `its certificate is not valid before ${from}; check this machine's clock`,
     );
   }
-  if (demands.address !== null) checkName(cert, leaf, demands.address);
-  if (demands.mutual && ca !== null) checkMutual(cert, chain, ca, authorities);
+  if (requirements.address !== null) checkName(cert, leaf, requirements.address);
+  if (requirements.mutual && ca !== null) checkMutual(cert, chain, ca, authorities);
   try {
     createSecureContext({ cert: cert.text, key: key.text, ...(ca !== null && { ca: ca.text }) });
   } catch (error) {
-    throw cannotUse(cert.path, `OpenSSL reports: ${errorMessage(error)}`, error);
+    throw tlsFileError(cert.path, `OpenSSL reports: ${errorMessage(error)}`, error);
   }
   return { ca: ca?.text ?? null, cert: cert.text, key: key.text, leaf, endsAtMs };
 }
@@ -85,28 +89,28 @@ export function checkMaterial(texts: ReadFiles, demands: Demands, nowMs: number)
 const begin = '-----BEGIN CERTIFICATE-----';
 const pattern = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-function certificatesIn({ path, text }: TextFile): X509Certificate[] {
-  const begun = text.split(begin).length - 1;
+function parseCertificates({ path, text }: TextFile): X509Certificate[] {
+  const beginCount = text.split(begin).length - 1;
   const blocks = text.match(pattern) ?? [];
-  if (begun === 0) {
-    throw cannotUse(path, `expected a PEM file containing "${begin}"`);
+  if (beginCount === 0) {
+    throw tlsFileError(path, `expected a PEM file containing "${begin}"`);
   }
-  if (blocks.length < begun) throw cannotUse(path, 'a certificate in it is truncated');
+  if (blocks.length < beginCount) throw tlsFileError(path, 'a certificate in it is truncated');
   return blocks.map((block, i) => {
     try {
       return new X509Certificate(block);
     } catch (error) {
-      throw cannotUse(path, `certificate ${i + 1} in it cannot be read`, error);
+      throw tlsFileError(path, `certificate ${i + 1} in it cannot be read`, error);
     }
   });
 }
 
-function privateKeyIn({ path, text }: TextFile): KeyObject {
+function parsePrivateKey({ path, text }: TextFile): KeyObject {
   if (!text.includes('PRIVATE KEY-----')) {
-    throw cannotUse(path, 'expected a PEM file containing "-----BEGIN PRIVATE KEY-----"');
+    throw tlsFileError(path, 'expected a PEM file containing "-----BEGIN PRIVATE KEY-----"');
   }
   if (text.includes('ENCRYPTED')) {
-    throw cannotUse(
+    throw tlsFileError(
       path,
       'its key has a passphrase, which is not supported; use an unencrypted key',
     );
@@ -114,7 +118,7 @@ function privateKeyIn({ path, text }: TextFile): KeyObject {
   try {
     return createPrivateKey(text);
   } catch (error) {
-    throw cannotUse(path, 'its key cannot be read: it is truncated or invalid', error);
+    throw tlsFileError(path, 'its key cannot be read: it is truncated or invalid', error);
   }
 }
 
@@ -126,28 +130,29 @@ export const hostOf = (address: string): string =>
  * Returns true if `leaf` is valid for the host of `address`. As is current practice, only subject
  * alternative names count.
  */
-export function isFor(leaf: X509Certificate, address: string): boolean {
+export function matchesAddress(leaf: X509Certificate, address: string): boolean {
   const host = hostOf(address);
   if (isIP(host) !== 0) return leaf.checkIP(host) !== undefined;
   return leaf.checkHost(host, { subject: 'never' }) !== undefined;
 }
 
 /** Returns a certificate's alternative names for use in messages. */
-export const namesOf = (leaf: X509Certificate): string => leaf.subjectAltName ?? 'no name at all';
+export const formatAltNames = (leaf: X509Certificate): string =>
+  leaf.subjectAltName ?? 'no name at all';
 
 /**
  * Returns true if `leaf` allows the given extended key usage. A certificate without the extension
  * allows all.
  */
-export const isGoodFor = (leaf: X509Certificate, wanted: string): boolean =>
-  (leaf.keyUsage as readonly string[] | undefined)?.includes(wanted) ?? true;
+export const allowsUsage = (leaf: X509Certificate, usageOid: string): boolean =>
+  (leaf.keyUsage as readonly string[] | undefined)?.includes(usageOid) ?? true;
 
 function checkName({ path }: TextFile, leaf: X509Certificate, address: string): void {
-  if (isFor(leaf, address)) return;
+  if (matchesAddress(leaf, address)) return;
   const host = hostOf(address);
   const kind = isIP(host) === 0 ? `DNS:${host}` : `IP:${host}`;
-  const why = `its certificate is for ${namesOf(leaf)}, but this node's address is "${address}"`;
-  throw cannotUse(path, `${why}: it needs the alternative name ${kind}`);
+  const reason = `its certificate is for ${formatAltNames(leaf)}, but this node's address is "${address}"`;
+  throw tlsFileError(path, `${reason}: it needs the alternative name ${kind}`);
 }
 
 function checkMutual(
@@ -158,14 +163,14 @@ function checkMutual(
 ): void {
   const [leaf] = chain;
   if (leaf === undefined) return;
-  for (const [name, wanted] of Object.entries(usage)) {
-    if (isGoodFor(leaf, wanted)) continue;
-    const why = `its certificate does not allow ${name} authentication, and a node acts as both server and client`;
-    throw cannotUse(cert.path, `${why}: it needs extendedKeyUsage=serverAuth,clientAuth`);
+  for (const [name, usageOid] of Object.entries(usage)) {
+    if (allowsUsage(leaf, usageOid)) continue;
+    const reason = `its certificate does not allow ${name} authentication, and a node acts as both server and client`;
+    throw tlsFileError(cert.path, `${reason}: it needs extendedKeyUsage=serverAuth,clientAuth`);
   }
   if (isSigned(leaf, chain, authorities)) return;
   const why = `no CA in "${ca.path}" has signed its certificate (issuer ${oneLine(leaf.issuer)})`;
-  throw cannotUse(
+  throw tlsFileError(
     cert.path,
     `${why}: add the issuing CA to that file, along with the CAs of the other nodes`,
   );

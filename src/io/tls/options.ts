@@ -8,8 +8,8 @@ import {
 import { limits } from '../../base/index.ts';
 import type { TlsTexts } from '../interfaces/index.ts';
 import { publicAuthorities } from './authorities.ts';
-import { lookupInTurn } from './lookup.ts';
-import type { Material } from './material.ts';
+import { lookupRoundRobin } from './lookup.ts';
+import type { TlsMaterial } from './material.ts';
 
 /** The minimum TLS version for both servers and clients. */
 const minVersion = 'TLSv1.2';
@@ -18,7 +18,7 @@ const minVersion = 'TLSv1.2';
  * Returns a node's TLS server options. With a CA, client certificates are requested but not
  * required, because the requirement depends on the request that follows the handshake.
  */
-export function serverOptions({ ca, cert, key }: Material): TlsOptions {
+export function serverOptions({ ca, cert, key }: TlsMaterial): TlsOptions {
   return {
     minVersion,
     ...(cert !== null && { cert }),
@@ -34,7 +34,7 @@ export function serverOptions({ ca, cert, key }: Material): TlsOptions {
  * Returns the certificate that a client presents and the CAs that it trusts. Without a CA, Node's
  * defaults apply.
  */
-export const textsOf = ({ ca, cert, key }: Material): TlsTexts => ({
+export const toClientTexts = ({ ca, cert, key }: TlsMaterial): TlsTexts => ({
   ...(cert !== null && { cert }),
   ...(key !== null && { key }),
   ...(ca !== null && { ca }),
@@ -45,8 +45,8 @@ export const textsOf = ({ ca, cert, key }: Material): TlsTexts => ({
  * CAs and the contents of its own certificate file. All nodes can then share one self-signed
  * certificate, or append the CA's certificate to their own.
  */
-export function nodeTexts(material: Material): TlsTexts {
-  const texts = textsOf(material);
+export function toNodeTexts(material: TlsMaterial): TlsTexts {
+  const texts = toClientTexts(material);
   if (material.ca !== null || material.cert === null) return texts;
   return { ...texts, ca: [...publicAuthorities(), material.cert] };
 }
@@ -59,17 +59,17 @@ const nextAddressMs = 250;
  * verified.
  */
 export function connectionOptions(texts: TlsTexts | null): ConnectionOptions & ClientRequestArgs {
-  const opened = {
-    lookup: lookupInTurn,
+  const base = {
+    lookup: lookupRoundRobin,
     autoSelectFamily: true,
     autoSelectFamilyAttemptTimeout: nextAddressMs,
   };
-  if (texts === null) return opened;
-  const { ca, certifiedHost: host, ...shown } = texts;
+  if (texts === null) return base;
+  const { ca, certifiedHost: host, ...credentials } = texts;
   return {
-    ...opened,
+    ...base,
     minVersion,
-    ...shown,
+    ...credentials,
     ...(host !== undefined && {
       checkServerIdentity: (_: string, cert: PeerCertificate) => checkServerIdentity(host, cert),
     }),

@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
-import { isFor, isGoodFor, namesOf, usage } from './material.ts';
+import { allowsUsage, formatAltNames, matchesAddress, usage } from './material.ts';
 import { certificateReason } from './reasons.ts';
 
 /** Returns true if the remote side presented a certificate signed by the configured CA. */
@@ -11,14 +11,16 @@ export const isCertified = (socket: Duplex): boolean =>
  * Returns the reason to reject an incoming peer connection, or `null` to accept it. A peer's
  * certificate must be signed by the configured CA and must allow server authentication.
  */
-export function peerRefusal(socket: Duplex): string | null {
+export function checkPeerCertificate(socket: Duplex): string | null {
   if (!(socket instanceof TLSSocket)) return 'certificate: peer does not use TLS';
   const leaf = socket.getPeerX509Certificate();
   if (leaf === undefined) return 'certificate: peer presented none';
   if (!socket.authorized) {
     return `certificate: peer certificate is ${certificateReason(String(socket.authorizationError))}`;
   }
-  return isGoodFor(leaf, usage.server) ? null : 'certificate: peer certificate is for clients only';
+  return allowsUsage(leaf, usage.server)
+    ? null
+    : 'certificate: peer certificate is for clients only';
 }
 
 /**
@@ -26,8 +28,8 @@ export function peerRefusal(socket: Duplex): string | null {
  * Other nodes verify the same certificate when they dial that address, so a genuine peer always
  * passes, while a client's certificate does not.
  */
-export function peerNameRefusal(socket: Duplex, address: string): string | null {
+export function checkPeerName(socket: Duplex, address: string): string | null {
   const leaf = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined;
-  if (leaf === undefined || isFor(leaf, address)) return null;
-  return `certificate: peer claims the address ${address}, but its certificate is for ${namesOf(leaf)}`;
+  if (leaf === undefined || matchesAddress(leaf, address)) return null;
+  return `certificate: peer claims the address ${address}, but its certificate is for ${formatAltNames(leaf)}`;
 }

@@ -3,18 +3,18 @@
  */
 export const certificateReason = (code: string): string => certificateReasons[code] ?? code;
 
-const unsigned = 'not signed by a trusted CA';
+const untrustedReason = 'not signed by a trusted CA';
 const certificateReasons: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'expired',
   CERT_NOT_YET_VALID: 'not valid yet',
-  DEPTH_ZERO_SELF_SIGNED_CERT: unsigned,
-  SELF_SIGNED_CERT_IN_CHAIN: unsigned,
-  UNABLE_TO_GET_ISSUER_CERT: unsigned,
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: unsigned,
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: unsigned,
-  CERT_SIGNATURE_FAILURE: unsigned,
+  DEPTH_ZERO_SELF_SIGNED_CERT: untrustedReason,
+  SELF_SIGNED_CERT_IN_CHAIN: untrustedReason,
+  UNABLE_TO_GET_ISSUER_CERT: untrustedReason,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: untrustedReason,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: untrustedReason,
+  CERT_SIGNATURE_FAILURE: untrustedReason,
   INVALID_PURPOSE: 'not valid for this side of the connection (extendedKeyUsage)',
-  CERT_UNTRUSTED: unsigned,
+  CERT_UNTRUSTED: untrustedReason,
 };
 
 /**
@@ -48,7 +48,7 @@ export function handshakeReason(error: NodeJS.ErrnoException): string | null {
     return `its certificate is for ${names ?? 'no name at all'}, not for that address`;
   }
   const reason = certificateReasons[code];
-  if (reason === unsigned) return `its certificate is ${unsigned}: check the CA file`;
+  if (reason === untrustedReason) return `its certificate is ${untrustedReason}: check the CA file`;
   if (reason !== undefined) return `its certificate is ${reason}`;
   if (/wrong version number|packet length too long|unknown protocol|http request/i.test(message)) {
     return 'it does not speak TLS (a doozer: URI, or a node without -tlscert?)';

@@ -1,7 +1,7 @@
 import { assert, limits, noBytes } from '../../base/index.ts';
 
 const lengthBytes = 4;
-const heldBytesMin = 1024;
+const bufferBytesMin = 1024;
 
 /**
  * Splits a byte stream into frames, each with a 4-byte big-endian length prefix. An empty frame is
@@ -14,7 +14,7 @@ const heldBytesMin = 1024;
 export class DoozerFramer {
   readonly #frameBytesMax: number;
   /** The incomplete frame, including its length prefix. The first `#size` bytes are valid. */
-  #held: Uint8Array = noBytes;
+  #partial: Uint8Array = noBytes;
   #size = 0;
   #broken: string | null = null;
 
@@ -32,7 +32,7 @@ export class DoozerFramer {
 
   /** The memory allocated for the incomplete frame, in bytes, or 0 if there is none. */
   get held(): number {
-    return this.#held.length;
+    return this.#partial.length;
   }
 
   /**
@@ -41,45 +41,45 @@ export class DoozerFramer {
    */
   push(chunk: Uint8Array): readonly Uint8Array[] {
     const frames: Uint8Array[] = [];
-    let at = this.#size > 0 ? this.#finishHeld(chunk, frames) : 0;
+    let at = this.#size > 0 ? this.#completePartial(chunk, frames) : 0;
     while (this.#broken === null && chunk.length - at >= lengthBytes) {
       const end = at + lengthBytes + this.#lengthAt(chunk, at);
       if (this.#broken !== null || end > chunk.length) break;
       frames.push(chunk.subarray(at + lengthBytes, end));
       at = end;
     }
-    if (this.#broken === null && at < chunk.length) this.#hold(chunk, at, chunk.length);
+    if (this.#broken === null && at < chunk.length) this.#append(chunk, at, chunk.length);
     return frames;
   }
 
   /**
    * Appends to the incomplete frame, and returns the offset in `chunk` where the next frame starts.
    */
-  #finishHeld(chunk: Uint8Array, frames: Uint8Array[]): number {
+  #completePartial(chunk: Uint8Array, frames: Uint8Array[]): number {
     let at = Math.min(chunk.length, Math.max(0, lengthBytes - this.#size));
-    this.#hold(chunk, 0, at);
+    this.#append(chunk, 0, at);
     if (this.#size < lengthBytes) return at;
-    const whole = lengthBytes + this.#lengthAt(this.#held, 0);
+    const whole = lengthBytes + this.#lengthAt(this.#partial, 0);
     if (this.#broken !== null) return chunk.length;
     const end = Math.min(chunk.length, at + whole - this.#size);
-    this.#hold(chunk, at, end);
+    this.#append(chunk, at, end);
     at = end;
     if (this.#size === whole) {
-      frames.push(this.#held.subarray(lengthBytes, whole));
-      this.#held = noBytes;
+      frames.push(this.#partial.subarray(lengthBytes, whole));
+      this.#partial = noBytes;
       this.#size = 0;
     }
     return at;
   }
 
-  #hold(chunk: Uint8Array, from: number, to: number): void {
+  #append(chunk: Uint8Array, from: number, to: number): void {
     const size = this.#size + to - from;
-    if (size > this.#held.length) {
-      const room = new Uint8Array(this.#roomFor(size, chunk, from));
-      room.set(this.#held.subarray(0, this.#size));
-      this.#held = room;
+    if (size > this.#partial.length) {
+      const room = new Uint8Array(this.#capacityFor(size, chunk, from));
+      room.set(this.#partial.subarray(0, this.#size));
+      this.#partial = room;
     }
-    this.#held.set(chunk.subarray(from, to), this.#size);
+    this.#partial.set(chunk.subarray(from, to), this.#size);
     this.#size = size;
     assert(
       size <= lengthBytes + this.#frameBytesMax,
@@ -90,10 +90,11 @@ export class DoozerFramer {
   /**
    * Doubles the capacity, up to the frame's size, so that a frame is not copied for every chunk.
    */
-  #roomFor(size: number, chunk: Uint8Array, from: number): number {
-    const room = Math.max(heldBytesMin, size * 2);
+  #capacityFor(size: number, chunk: Uint8Array, from: number): number {
+    const room = Math.max(bufferBytesMin, size * 2);
     if (size < lengthBytes || (this.#size > 0 && this.#size < lengthBytes)) return room;
-    const length = this.#size === 0 ? this.#lengthAt(chunk, from) : this.#lengthAt(this.#held, 0);
+    const length =
+      this.#size === 0 ? this.#lengthAt(chunk, from) : this.#lengthAt(this.#partial, 0);
     return Math.max(size, Math.min(room, lengthBytes + length));
   }
 

@@ -1,4 +1,4 @@
-import { textAt } from '../../base/index.ts';
+import { decodeUtf8Range } from '../../base/index.ts';
 
 const wire = { varint: 0, fixed64: 1, bytes: 2, groupStart: 3, groupEnd: 4, fixed32: 5 } as const;
 const safeMax = Number.MAX_SAFE_INTEGER;
@@ -63,7 +63,7 @@ export class ProtoReader {
 
   string(): string {
     const from = this.#span();
-    return textAt(this.#bytes, from, this.#at - from);
+    return decodeUtf8Range(this.#bytes, from, this.#at - from);
   }
 
   /** Skips an unknown field. */
@@ -91,12 +91,12 @@ export class ProtoReader {
       case wire.varint:
         return this.#varint();
       case wire.fixed64:
-        return this.#pass(8);
+        return this.#advance(8);
       case wire.bytes:
         this.#span();
         return;
       case wire.fixed32:
-        return this.#pass(4);
+        return this.#advance(4);
       default:
         this.broken = true;
     }
@@ -108,11 +108,11 @@ export class ProtoReader {
     else this.#varint();
     if (this.#high !== 0) this.broken = true;
     const from = this.#at;
-    this.#pass(this.#low >>> 0);
+    this.#advance(this.#low >>> 0);
     return this.broken ? this.#at : from;
   }
 
-  #pass(count: number): void {
+  #advance(count: number): void {
     if (count > this.#end - this.#at) this.broken = true;
     else if (!this.broken) this.#at += count;
   }

@@ -1,8 +1,8 @@
-import { Output } from '../output.ts';
-import { bytesOf } from '../writer.ts';
+import { OutputBuffer } from '../output-buffer.ts';
+import { encodeUtf8 } from '../writer.ts';
 
 /** Writes proto2 messages, each with a 4-byte big-endian length prefix. */
-export class ProtoWriter extends Output {
+export class ProtoWriter extends OutputBuffer {
   /** The number of bytes written before the current frame. */
   #before = 0;
 
@@ -27,7 +27,7 @@ export class ProtoWriter extends Output {
   }
 
   text(field: number, value: string | null): void {
-    if (value !== null) this.binary(field, bytesOf(value));
+    if (value !== null) this.binary(field, encodeUtf8(value));
   }
 
   binary(field: number, value: Uint8Array | null): void {

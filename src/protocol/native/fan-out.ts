@@ -1,39 +1,49 @@
 // Encodes an event once for many watches. msgpackr would re-encode it for each watch, which would
 // dominate the cost of delivery.
 import { must } from '../../base/index.ts';
-import { pack } from './parts.ts';
+import { pack } from './codecs.ts';
 import type { NativeEvent } from './types.ts';
 import { event as eventPart } from './values.ts';
 
-export type Told = {
+export type EventsReply = {
   readonly tag: number;
   readonly progress: number;
   readonly events: readonly NativeEvent[];
 };
 
 /** Maximum bytes before an event: two list headers, the kind, the tag and the progress. */
-const beforeMax = 1 + 1 + 9 + 9 + 1;
+const replyHeaderBytesMax = 1 + 1 + 9 + 9 + 1;
 /** Maximum size of the message's list header. */
-const headMax = 5;
+const messageHeaderBytesMax = 5;
 
 /** Caches each event's encoding for the most recently used protocol version. */
-const packed = new WeakMap<NativeEvent, { readonly version: number; readonly bytes: Uint8Array }>();
+const encodedEvents = new WeakMap<
+  NativeEvent,
+  { readonly version: number; readonly bytes: Uint8Array }
+>();
 
-function bytesOf(event: NativeEvent, version: number): Uint8Array {
-  const known = packed.get(event);
-  if (known?.version === version) return known.bytes;
+function encodeEvent(event: NativeEvent, version: number): Uint8Array {
+  const cached = encodedEvents.get(event);
+  if (cached?.version === version) return cached.bytes;
   const bytes = pack(version, (to) => eventPart.write(to, event));
-  packed.set(event, { version, bytes });
+  encodedEvents.set(event, { version, bytes });
   return bytes;
 }
 
 /** Encodes a message of replies of the given kind, each with exactly one event. */
-export function fanOut(kind: number, replies: readonly Told[], version: number): Uint8Array {
+export function encodeFanOut(
+  kind: number,
+  replies: readonly EventsReply[],
+  version: number,
+): Uint8Array {
   const events = replies.map(({ events: [event] }) =>
-    bytesOf(must(event, 'each reply must have an event'), version),
+    encodeEvent(must(event, 'each reply must have an event'), version),
   );
-  const size = events.reduce((sum, { length }) => sum + beforeMax + length, headMax);
-  const to = new HeadWriter(size);
+  const size = events.reduce(
+    (sum, { length }) => sum + replyHeaderBytesMax + length,
+    messageHeaderBytesMax,
+  );
+  const to = new HeaderWriter(size);
   to.list(replies.length);
   replies.forEach(({ tag, progress }, i) => {
     to.list(4);
@@ -47,7 +57,7 @@ export function fanOut(kind: number, replies: readonly Told[], version: number):
 }
 
 /** Writes the small subset of msgpack that surrounds an event. */
-class HeadWriter {
+class HeaderWriter {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   #at = 0;

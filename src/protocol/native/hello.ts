@@ -1,18 +1,18 @@
 import { ClusterError, type ErrorCode, isErrorCode, limits } from '../../base/index.ts';
-import type { Unpacker } from './msgpack.ts';
 import {
   bootNumber,
   clusterId,
   fields,
   list,
+  type MsgpackCodec,
   nodeId,
   orNull,
-  type Part,
   pack,
   text,
   unpack,
   whole,
-} from './parts.ts';
+} from './codecs.ts';
+import type { Unpacker } from './msgpack.ts';
 import { memberAddress } from './values.ts';
 
 /**
@@ -66,7 +66,7 @@ export const decodeClientHello = (bytes: Uint8Array): ClientHello =>
     return hello;
   });
 
-const spoken: Part<number> = {
+const supportedVersion: MsgpackCodec<number> = {
   write: whole.write,
   read(from) {
     const version = from.whole();
@@ -82,7 +82,7 @@ const spoken: Part<number> = {
 /** The node's first message. */
 const welcome = fields({
   /** At most the client's version. The client disconnects if it no longer supports this one. */
-  version: spoken,
+  version: supportedVersion,
   clusterName: text,
   /** `null` while the node is still joining. */
   clusterId: orNull(clusterId),

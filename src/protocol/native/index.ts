@@ -43,4 +43,4 @@ export type {
   WrittenBy,
 } from './types.ts';
 export { relations } from './types.ts';
-export { timeText, writtenByField, writtenByText } from './written-by.ts';
+export { formatTimestamp, formatWrittenBy, writtenByField } from './written-by.ts';

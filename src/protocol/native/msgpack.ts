@@ -1,5 +1,5 @@
 import { Packr } from 'msgpackr';
-import { assert, ClusterError, limits, textAt } from '../../base/index.ts';
+import { assert, ClusterError, decodeUtf8Range, limits } from '../../base/index.ts';
 
 /*
  * Messages are nested msgpack arrays of nil, booleans, integers, strings and binary. msgpackr
@@ -7,10 +7,10 @@ import { assert, ClusterError, limits, textAt } from '../../base/index.ts';
  * before allocating anything, and checks every length against the remaining bytes.
  */
 
-type Value = null | boolean | number | string | Uint8Array | Value[];
+type MsgpackValue = null | boolean | number | string | Uint8Array | MsgpackValue[];
 
 /** `outer` is the enclosing list. */
-type OpenList = { readonly items: Value[]; filled: number; readonly outer: OpenList | null };
+type OpenList = { readonly items: MsgpackValue[]; filled: number; readonly outer: OpenList | null };
 
 // Plain msgpack, without msgpackr's record extension.
 const packr = new Packr({ useRecords: false });
@@ -22,7 +22,7 @@ const packr = new Packr({ useRecords: false });
 export class Packer {
   /** The negotiated protocol version. */
   readonly version: number;
-  #value: Value = null;
+  #value: MsgpackValue = null;
   /** The list that was last written to. */
   #open: OpenList | null = null;
 
@@ -67,12 +67,12 @@ export class Packer {
 
   /** Starts a list. The next `length` values become its items. */
   list(length: number): void {
-    const items = new Array<Value>(length);
+    const items = new Array<MsgpackValue>(length);
     this.#add(items);
     this.#open = { items, filled: 0, outer: this.#open };
   }
 
-  #add(value: Value): void {
+  #add(value: MsgpackValue): void {
     let open = this.#open;
     while (open !== null && open.filled === open.items.length) open = open.outer;
     this.#open = open;
@@ -122,7 +122,7 @@ export class Unpacker {
 
   flag(): boolean {
     const type = this.#type();
-    return type === 0xc3 || (type !== 0xc2 && this.#wrong('true or false', type));
+    return type === 0xc3 || (type !== 0xc2 && this.#failType('true or false', type));
   }
 
   /** Reads an integer from 0 to 2^53 - 1. */
@@ -145,13 +145,13 @@ export class Unpacker {
 
   text(): string {
     const type = this.#type();
-    const length = this.#textLength(type) ?? this.#wrong('a string', type);
-    return textAt(this.#bytes, this.#skip(length), length);
+    const length = this.#textLength(type) ?? this.#failType('a string', type);
+    return decodeUtf8Range(this.#bytes, this.#skip(length), length);
   }
 
   binary(): Uint8Array {
     const type = this.#type();
-    const length = this.#bytesLength(type) ?? this.#wrong('bytes', type);
+    const length = this.#bytesLength(type) ?? this.#failType('bytes', type);
     const at = this.#skip(length);
     return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + at, length);
   }
@@ -214,7 +214,7 @@ export class Unpacker {
 
   #openList(lengthMax: number): number {
     const type = this.#type();
-    const length = this.#listLength(type) ?? this.#wrong('a list', type);
+    const length = this.#listLength(type) ?? this.#failType('a list', type);
     if (length > lengthMax)
       this.fail(`a list of ${length} items exceeds the limit of ${lengthMax}`);
     return length;
@@ -232,9 +232,9 @@ export class Unpacker {
     return this.#bytes[this.#skip(1)] ?? 0;
   }
 
-  #wrong(wanted: string, type: number): never {
+  #failType(expected: string, type: number): never {
     this.#at -= 1;
-    return this.fail(`expected ${wanted}, not type 0x${type.toString(16)}`);
+    return this.fail(`expected ${expected}, not type 0x${type.toString(16)}`);
   }
 
   #textLength(type: number): number | null {
@@ -257,7 +257,7 @@ export class Unpacker {
       const negative = (this.#bytes[this.#at] ?? 0) > 0x7f;
       return this.#integer(1 << (type - 0xd0), negative ? -1 : 0);
     }
-    if (type !== 0xca && type !== 0xcb) this.#wrong('an integer', type);
+    if (type !== 0xca && type !== 0xcb) this.#failType('an integer', type);
     const width = type === 0xca ? 4 : 8;
     const at = this.#skip(width);
     const view = new DataView(this.#bytes.buffer, this.#bytes.byteOffset + at, width);
@@ -267,9 +267,9 @@ export class Unpacker {
   /**
    * Reads `width` big-endian bytes. `signExtension` is -1 for a negative number and 0 otherwise.
    */
-  #integer(width: number, above: number): number {
+  #integer(width: number, signExtension: number): number {
     const at = this.#skip(width);
-    let value = above;
+    let value = signExtension;
     for (let i = at; i < at + width; i++) value = value * 0x100 + (this.#bytes[i] ?? 0);
     return value;
   }

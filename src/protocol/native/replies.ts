@@ -1,12 +1,10 @@
 import { type ErrorCode, isErrorCode, keyForms, limits } from '../../base/index.ts';
 import type { OneOf } from '../table.ts';
-import { fanOut } from './fan-out.ts';
-import { nativeProtocol } from './hello.ts';
 import {
   bytes,
+  enumOf,
   flag,
   kind,
-  later,
   leaseId,
   list,
   nodeId,
@@ -15,11 +13,13 @@ import {
   pack,
   revision,
   signed,
+  sinceVersion,
   text,
   unpack,
   whole,
-  word,
-} from './parts.ts';
+} from './codecs.ts';
+import { encodeFanOut } from './fan-out.ts';
+import { nativeProtocol } from './hello.ts';
 import {
   by,
   clockPair,
@@ -53,7 +53,7 @@ const error = kind(0, {
   /** A human-readable description. */
   detail: text,
   /** Whether the request may have taken effect. This overrides the code's default. */
-  effect: word(['none', 'unknown']),
+  effect: enumOf(['none', 'unknown']),
   /** The leader's address, if that is useful to the client. */
   leaderAddress: orNull(text),
   /** With ERR_COMPACTED, the oldest revision that can still be read. */
@@ -80,24 +80,27 @@ const value = kind(
 );
 
 /** Hand-written, because the table-driven encoder takes 5 % of the time of a `get`. */
-const writeValue: typeof value.write = (to, it) => {
-  const author = by.isLeftOut(it.by, to) ? null : it.by;
+const writeValue: typeof value.write = (to, reply) => {
+  const author = by.isLeftOut(reply.by, to) ? null : reply.by;
   to.list(author === null ? 8 : 9);
   to.number(value.number);
-  to.number(it.tag);
-  to.number(it.at);
-  to.number(it.revision);
-  to.binary(it.body);
-  to.number(it.created);
-  to.number(it.lease);
-  ageMs.write(to, it.ageMs);
+  to.number(reply.tag);
+  to.number(reply.at);
+  to.number(reply.revision);
+  to.binary(reply.body);
+  to.number(reply.created);
+  to.number(reply.lease);
+  ageMs.write(to, reply.ageMs);
   if (author !== null) by.write(to, author);
 };
 
 /** Each reply is encoded as [kind, tag, ...]. */
 const kinds = {
   /** An error also ends a watch. */
-  error: { ...error, read: (...from: Parameters<typeof error.read>) => known(error.read(...from)) },
+  error: {
+    ...error,
+    read: (...from: Parameters<typeof error.read>) => normaliseErrorCode(error.read(...from)),
+  },
   value: { ...value, write: writeValue },
   /**
    * Reply to `set`, `delete`, `nop` and `revoke` (the revision afterwards), and to `rev` (the
@@ -115,7 +118,7 @@ const kinds = {
    */
   stat: kind(4, {
     ...read,
-    what: word(['missing', 'file', 'directory']),
+    what: enumOf(['missing', 'file', 'directory']),
     revision,
     count: whole,
     created: revision,
@@ -177,7 +180,7 @@ const kinds = {
   /** Reply to `entries`. See `LogEntries` in the client library. */
   entries: kind(21, {
     tag,
-    outcome: word(['entries', 'compacted', 'diverged']),
+    outcome: enumOf(['entries', 'compacted', 'diverged']),
     entries,
     committed: position,
     digests: list(digest),
@@ -187,9 +190,9 @@ const kinds = {
     lineage: orNull(lineage),
     leads: flag,
     /** The leader, if known. */
-    leader: later(9, nodeId),
+    leader: sinceVersion(9, nodeId),
     /** The replicas that relayed the log, starting with this node. */
-    via: later(9, list(nodeId)),
+    via: sinceVersion(9, list(nodeId)),
   }),
   /**
    * Sent repeatedly for `state`, until all `size` bytes are transferred. The first chunk carries
@@ -200,7 +203,7 @@ const kinds = {
   keys: kind(23, {
     tag,
     revision,
-    form: word(keyForms),
+    form: enumOf(keyForms),
     first: whole,
     random: whole,
     count: whole,
@@ -218,11 +221,11 @@ export type NativeReply = OneOf<typeof kinds>;
  * still learns whether the request may have been applied, and the original code is kept in the
  * detail.
  */
-function known({ code, detail, ...reply }: ReturnType<typeof error.read>) {
+function normaliseErrorCode({ code, detail, ...reply }: ReturnType<typeof error.read>) {
   if (isErrorCode(code)) return { ...reply, code, detail };
-  const instead: ErrorCode =
+  const fallback: ErrorCode =
     reply.effect === 'unknown' ? 'ERR_OUTCOME_UNKNOWN' : 'ERR_BAD_ARGUMENT';
-  return { ...reply, code: instead, detail: `${code}: ${detail}` };
+  return { ...reply, code: fallback, detail: `${code}: ${detail}` };
 }
 
 const message = list(oneOf(kinds), limits.batchRepliesMax);
@@ -235,11 +238,11 @@ export const encodeReplies = (
   replies: readonly NativeReply[],
   version: number = nativeProtocol.newest,
 ): Uint8Array =>
-  replies.length > 0 && replies.every(tellsOneEvent)
-    ? fanOut(kinds.events.number, replies, version)
+  replies.length > 0 && replies.every(hasSingleEvent)
+    ? encodeFanOut(kinds.events.number, replies, version)
     : pack(version, (to) => message.write(to, replies));
 
-const tellsOneEvent = (reply: NativeReply): reply is Extract<NativeReply, { kind: 'events' }> =>
+const hasSingleEvent = (reply: NativeReply): reply is Extract<NativeReply, { kind: 'events' }> =>
   reply.kind === 'events' && reply.events.length === 1;
 
 /**

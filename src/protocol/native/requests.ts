@@ -1,12 +1,11 @@
 import { keyForms, limits, noLease } from '../../base/index.ts';
-import type { Of, OneOf } from '../table.ts';
-import { nativeProtocol, resumablePagesVersion } from './hello.ts';
+import type { OneOf, RecordOf } from '../table.ts';
 import {
   bytes,
   countedList,
+  enumOf,
   flag,
   kind,
-  type LastPart,
   leaseId,
   list,
   logIndex,
@@ -16,13 +15,14 @@ import {
   pack,
   sessionId,
   signed,
+  type TrailingMsgpackCodec,
   text,
-  unless,
   unpack,
   unpackLazily,
   whole,
-  word,
-} from './parts.ts';
+  withDefault,
+} from './codecs.ts';
+import { nativeProtocol, resumablePagesVersion } from './hello.ts';
 import { change, compare, level, lineage, operation, position } from './values.ts';
 
 /**
@@ -33,17 +33,17 @@ import { change, compare, level, lineage, operation, position } from './values.t
  * - `least` set (and `rev` `null`): the node's local state, once it has reached revision `least`. 0
  *   accepts any state.
  */
-const freshness = { rev: orNull(signed), least: unless(null, orNull(whole)) };
+const freshness = { rev: orNull(signed), least: withDefault(null, orNull(whole)) };
 
 /** The fields that make a retried write idempotent. All are 0 without a session. */
 const inSession = { session: sessionId, seq: whole, ackedBelow: whole };
-export type InSession = Of<typeof inSession>;
+export type InSession = RecordOf<typeof inSession>;
 
 const tag = whole;
 
 /** The last item that the client received. It replaces `offset`, which only older nodes use. */
-const after: LastPart<string | null> = {
-  ...unless(null, orNull(text)),
+const after: TrailingMsgpackCodec<string | null> = {
+  ...withDefault(null, orNull(text)),
   isLeftOut: (value, { version }) => (value ?? null) === null || version < resumablePagesVersion,
 };
 
@@ -62,7 +62,14 @@ const requests = {
   /** `lease` is the lease to attach the file to, or 0 for none. */
   set: kind(
     2,
-    { tag, path: text, body: bytes, rev: signed, ...inSession, lease: unless(noLease, leaseId) },
+    {
+      tag,
+      path: text,
+      body: bytes,
+      rev: signed,
+      ...inSession,
+      lease: withDefault(noLease, leaseId),
+    },
     (from) => ({
       kind: 'set',
       tag: from.whole(),
@@ -95,7 +102,7 @@ const requests = {
     glob: text,
     from: signed,
     credits: whole,
-    previous: unless(false, flag),
+    previous: withDefault(false, flag),
   }),
   /**
    * Grants `more` credits to the `watch` or `state` request `tag`. It has no reply, and is ignored
@@ -168,7 +175,7 @@ const requests = {
     after: position,
     waitMs: whole,
     bytesMax: whole,
-    replica: unless(null, orNull(text)),
+    replica: withDefault(null, orNull(text)),
   }),
   /**
    * Streams the latest snapshot. The node sends at most `credits` chunks until the client grants
@@ -185,7 +192,7 @@ const requests = {
     tag,
     space: text,
     count: whole,
-    form: orNull(word(keyForms)),
+    form: orNull(enumOf(keyForms)),
     start: orNull(whole),
     skip: orNull(whole),
     begin: orNull(whole),

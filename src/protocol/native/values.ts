@@ -1,11 +1,11 @@
 import {
-  joined,
+  concatBytes,
   type LeaseId,
   type Lineage,
   limits,
+  listMembers,
   logLevels,
   type Membership,
-  membersOf,
   noLease,
 } from '../../base/index.ts';
 import type { Alarm } from '../../core/health/index.ts';
@@ -14,26 +14,26 @@ import {
   bootNumber,
   bytes,
   clusterId,
+  enumOf,
   flag,
   kind,
-  type LastPart,
-  later,
   leaseId,
   list,
   logIndex,
+  type MsgpackCodec,
   nodeId,
   oneOf,
   orNull,
-  type Part,
   record,
   revision,
   signed,
+  sinceVersion,
+  type TrailingMsgpackCodec,
   term,
   text,
-  unless,
   whole,
-  word,
-} from './parts.ts';
+  withDefault,
+} from './codecs.ts';
 import type {
   BackupHealth,
   ClockPair,
@@ -54,17 +54,17 @@ import type {
   WrittenBy,
 } from './types.ts';
 
-export const lineage: Part<Lineage> = record({ clusterId, epoch: whole, epochId: text });
+export const lineage: MsgpackCodec<Lineage> = record({ clusterId, epoch: whole, epochId: text });
 
-export const position: Part<LogPosition> = record({ index: logIndex, term });
+export const position: MsgpackCodec<LogPosition> = record({ index: logIndex, term });
 
 /**
  * Concatenated entries, each of which contains its length. Encoding them as separate msgpack values
  * took ten times as long.
  */
-export const entries: Part<readonly Uint8Array[]> = {
+export const entries: MsgpackCodec<readonly Uint8Array[]> = {
   write(to, values) {
-    to.binary(joined(values));
+    to.binary(concatBytes(values));
   },
   read(from) {
     const all = from.binary();
@@ -80,11 +80,15 @@ export const entries: Part<readonly Uint8Array[]> = {
 };
 
 /** The state digest that a majority of voters agreed on at an index, under a behaviour version. */
-export const digest: Part<LogDigest> = record({ index: logIndex, version: whole, digest: text });
+export const digest: MsgpackCodec<LogDigest> = record({
+  index: logIndex,
+  version: whole,
+  digest: text,
+});
 
-export const clockPair: Part<ClockPair> = record({ clusterMs: whole, wallMs: whole });
+export const clockPair: MsgpackCodec<ClockPair> = record({ clusterMs: whole, wallMs: whole });
 
-export const level = word(logLevels);
+export const level = enumOf(logLevels);
 
 export const memberAddress = record({ id: nodeId, address: text });
 
@@ -98,15 +102,15 @@ const memberships = record({
 });
 
 /** Addresses are written in member order, so that equal memberships have identical encodings. */
-export const membership: Part<Membership> = {
+export const membership: MsgpackCodec<Membership> = {
   write(to, m) {
-    const addresses = membersOf(m).map((id) => ({ id, address: m.addresses.get(id) ?? '' }));
+    const addresses = listMembers(m).map((id) => ({ id, address: m.addresses.get(id) ?? '' }));
     memberships.write(to, { ...m, addresses });
   },
   read(from) {
     const { addresses, ...lists } = memberships.read(from);
     const read = { ...lists, addresses: new Map(addresses.map((it) => [it.id, it.address])) };
-    const named = membersOf(read);
+    const named = listMembers(read);
     if (named.length !== read.addresses.size || !named.every((id) => read.addresses.has(id))) {
       from.fail('a membership must have one address per member');
     }
@@ -114,7 +118,7 @@ export const membership: Part<Membership> = {
   },
 };
 
-export const change: Part<MemberChange> = oneOf({
+export const change: MsgpackCodec<MemberChange> = oneOf({
   add: kind(1, { id: nodeId, address: text }),
   promote: kind(2, { id: nodeId }),
   demote: kind(3, { id: nodeId, park: flag }),
@@ -123,9 +127,9 @@ export const change: Part<MemberChange> = oneOf({
   setAddress: kind(6, { id: nodeId, address: text }),
 });
 
-const relation = word<NativeRelation>(['equal', 'unequal', 'less', 'greater']);
+const relation = enumOf<NativeRelation>(['equal', 'unequal', 'less', 'greater']);
 
-export const compare: Part<NativeCompare> = oneOf({
+export const compare: MsgpackCodec<NativeCompare> = oneOf({
   changed: kind(1, { path: text, relation, revision: signed }),
   created: kind(2, { path: text, relation, revision: signed }),
   value: kind(3, { path: text, relation, body: bytes }),
@@ -133,7 +137,7 @@ export const compare: Part<NativeCompare> = oneOf({
   exists: kind(5, { path: text, exists: flag }),
 });
 
-export const operation: Part<NativeOperation> = oneOf({
+export const operation: MsgpackCodec<NativeOperation> = oneOf({
   set: kind(1, { path: text, body: bytes, rev: signed, lease: leaseId }),
   delete: kind(2, { path: text, rev: signed }),
   create: kind(3, { prefix: text, body: bytes, lease: leaseId }),
@@ -141,7 +145,7 @@ export const operation: Part<NativeOperation> = oneOf({
   get: kind(5, { path: text }),
 });
 
-export const result: Part<NativeResult> = oneOf({
+export const result: MsgpackCodec<NativeResult> = oneOf({
   written: kind(1, { revision }),
   counted: kind(2, { revision, value: signed }),
   read: kind(3, {
@@ -150,12 +154,12 @@ export const result: Part<NativeResult> = oneOf({
 });
 
 /** Encoded in whole seconds, which takes half the space. */
-const time: Part<number> = {
+const time: MsgpackCodec<number> = {
   write: (to, value) => to.number(value / 1000),
   read: (from) => from.whole() * 1000,
 };
 /** Hand-written for speed, because it accompanies every file that is read. */
-const writtenBy: Part<WrittenBy> = {
+const writtenBy: MsgpackCodec<WrittenBy> = {
   write(to, value) {
     to.list(3);
     to.text(value.name);
@@ -166,14 +170,14 @@ const writtenBy: Part<WrittenBy> = {
     from.list(() => ({ name: from.text(), address: from.text(), time: time.read(from) })),
 };
 /** Omitted before version 7, and if the author is unknown. */
-export const by: LastPart<WrittenBy | null> = {
-  ...later(7, writtenBy),
+export const by: TrailingMsgpackCodec<WrittenBy | null> = {
+  ...sinceVersion(7, writtenBy),
   isLeftOut: (value, { version }) => version < 7 || !value,
 };
 
 /** Omitted before version 8, and if the file has no lease. */
-const leaseOfEvent: LastPart<LeaseId> = {
-  ...unless(noLease, leaseId),
+const leaseOfEvent: TrailingMsgpackCodec<LeaseId> = {
+  ...withDefault(noLease, leaseId),
   isLeftOut: (value, { version }) => version < 8 || !value,
 };
 
@@ -189,10 +193,10 @@ export const file = record({
   created: revision,
   lease: leaseId,
   by,
-}) as Part<NativeFile>;
+}) as MsgpackCodec<NativeFile>;
 
-const eventKind = word(['nop', 'set', 'delete']);
-const previous = unless(null, orNull(bytes));
+const eventKind = enumOf(['nop', 'set', 'delete']);
+const previous = withDefault(null, orNull(bytes));
 
 export const event = record(
   { kind: eventKind, path: text, body: bytes, revision, previous, by, lease: leaseOfEvent },
@@ -205,9 +209,9 @@ export const event = record(
     by: by.read(from),
     lease: leaseOfEvent.read(from),
   }),
-) as Part<NativeEvent>;
+) as MsgpackCodec<NativeEvent>;
 
-export const report: Part<NodeReport> = record({
+export const report: MsgpackCodec<NodeReport> = record({
   nodeId,
   boot: bootNumber,
   address: text,
@@ -221,7 +225,7 @@ export const report: Part<NodeReport> = record({
   revision,
 });
 
-export const connection: Part<ConnectionReport> = record({
+export const connection: MsgpackCodec<ConnectionReport> = record({
   address: text,
   port: whole,
   protocol: text,
@@ -233,23 +237,23 @@ export const connection: Part<ConnectionReport> = record({
   unsentBytes: whole,
 });
 
-const memberHealth: Part<MemberHealth> = record({
+const memberHealth: MsgpackCodec<MemberHealth> = record({
   id: nodeId,
   address: text,
-  part: word(['voter', 'spare', 'parked']),
+  part: enumOf(['voter', 'spare', 'parked']),
   slot: orNull(text),
   silentMs: orNull(whole),
   matchedIndex: orNull(logIndex),
-  behindMs: later(5, whole),
-  flow: later(5, word(['probe', 'replicate', 'snapshot'])),
+  behindMs: sinceVersion(5, whole),
+  flow: sinceVersion(5, enumOf(['probe', 'replicate', 'snapshot'])),
 });
 
-const alarm: Part<Alarm> = record({ name: text, cause: text, next: text });
+const alarm: MsgpackCodec<Alarm> = record({ name: text, cause: text, next: text });
 
-const backup: Part<BackupHealth> = record({
+const backup: MsgpackCodec<BackupHealth> = record({
   store: text,
   keyFingerprint: orNull(text),
-  state: word(['starting', 'standby', 'copying', 'failing', 'stopped']),
+  state: enumOf(['starting', 'standby', 'copying', 'failing', 'stopped']),
   newestMs: orNull(whole),
   behindMs: whole,
   trouble: orNull(text),
@@ -260,12 +264,12 @@ const backup: Part<BackupHealth> = record({
 
 const replica = record({ source: orNull(text), ageMs: orNull(whole) });
 
-const oldSecret: Part<OldSecret> = record({
-  secret: word(['rw', 'ro']),
+const oldSecret: MsgpackCodec<OldSecret> = record({
+  secret: enumOf(['rw', 'ro']),
   users: list(record({ program: text, address: text, connections: whole, agoMs: whole })),
 });
 
-const fullHealth: Part<Required<NodeHealth>> = record({
+const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
   clusterName: text,
   uptimeMs: whole,
   logLevel: level,
@@ -277,20 +281,20 @@ const fullHealth: Part<Required<NodeHealth>> = record({
   alarms: list(alarm),
   diskFreeBytes: orNull(whole),
   dataBytes: orNull(whole),
-  uncommittedMs: later(5, whole),
-  sinceCommitMs: later(5, whole),
-  syncMs: later(5, whole),
-  clockMs: later(5, whole),
-  backup: later(6, backup),
-  upgradeWaits: later(7, flag),
-  replica: later(9, replica),
-  replicas: later(9, list(record({ address: text, index: logIndex }))),
-  oldSecrets: later(10, list(oldSecret)),
-  memory: later(11, record({ usedBytes: whole, quotaBytes: whole, limitedBy: nodeId })),
+  uncommittedMs: sinceVersion(5, whole),
+  sinceCommitMs: sinceVersion(5, whole),
+  syncMs: sinceVersion(5, whole),
+  clockMs: sinceVersion(5, whole),
+  backup: sinceVersion(6, backup),
+  upgradeWaits: sinceVersion(7, flag),
+  replica: sinceVersion(9, replica),
+  replicas: sinceVersion(9, list(record({ address: text, index: logIndex }))),
+  oldSecrets: sinceVersion(10, list(oldSecret)),
+  memory: sinceVersion(11, record({ usedBytes: whole, quotaBytes: whole, limitedBy: nodeId })),
 });
 
 /** `memory` is optional in the public type, so that programs that build a `NodeHealth` still compile. */
-export const health: Part<NodeHealth> = {
+export const health: MsgpackCodec<NodeHealth> = {
   read: fullHealth.read,
   write: (to, value) => fullHealth.write(to, { memory: null, ...value }),
 };

@@ -2,12 +2,13 @@ import type { WrittenBy } from './types.ts';
 
 /** Formats a Unix time for display and JSON, to the second: `2026-12-23T14:05:07Z`. */
 // oxlint-disable-next-line no-restricted-globals -- Formats a given time and does not read the clock.
-export const timeText = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19)}Z`;
+export const formatTimestamp = (ms: number): string =>
+  `${new Date(ms).toISOString().slice(0, 19)}Z`;
 
 /** Formats an author for display: `deploy at 10.0.0.7, 2026-12-23T14:05:07Z`. */
-export const writtenByText = ({ name, address, time }: WrittenBy): string =>
-  `${[name, address].filter((part) => part !== '').join(' at ')}, ${timeText(time)}`;
+export const formatWrittenBy = ({ name, address, time }: WrittenBy): string =>
+  `${[name, address].filter((part) => part !== '').join(' at ')}, ${formatTimestamp(time)}`;
 
 /** Returns the JSON field `by`, or an empty object if the author is unknown. */
 export const writtenByField = (by: WrittenBy | null | undefined) =>
-  by ? { by: { name: by.name, address: by.address, time: timeText(by.time) } } : {};
+  by ? { by: { name: by.name, address: by.address, time: formatTimestamp(by.time) } } : {};

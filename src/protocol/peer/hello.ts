@@ -1,12 +1,12 @@
 import { authorsVersion, deadlinesVersion } from '../../core/tree/index.ts';
 import {
+  type BinaryCodec,
   bootNumber,
   decode,
   fields,
   lineage,
   nodeId,
   orNull,
-  type Part,
   shortBytes,
   text,
   u16,
@@ -32,7 +32,7 @@ export const peerVersionFor = (behaviourVersion: number): number => {
   return behaviourVersion >= authorsVersion ? 4 : peerProtocol.oldest;
 };
 
-const nonce: Part<Uint8Array> = {
+const nonce: BinaryCodec<Uint8Array> = {
   write: shortBytes.write,
   read(from) {
     const { at } = from;

@@ -1,23 +1,23 @@
 import type { Term } from '../../base/index.ts';
 import type { Entry, Message, Position, VoteAnswer } from '../../core/raft/index.ts';
 import {
+  type BinaryCodec,
   flag,
   kind,
   logIndex,
+  nested,
   oneOf,
   orNull,
-  type Part,
   position,
   term,
   whole,
-  within,
 } from '../binary.ts';
 import {
   decodeSnapshotMeta,
   encodedEntryLength,
   encodeSnapshotMeta,
   putEntry,
-  takeEntry,
+  readEntry,
 } from '../entry.ts';
 import type { Reader } from '../reader.ts';
 import { putWord, type Writer } from '../writer.ts';
@@ -76,7 +76,7 @@ const appendRequest = {
     let before: Position = previous;
     for (let i = 0; i < count; i++) {
       const { at } = from;
-      const entry = takeEntry(from, from.u32());
+      const entry = readEntry(from, from.u32());
       if (entry.index !== before.index + 1) {
         from.fail(`entry ${entry.index} follows ${before.index}`, at);
       }
@@ -121,7 +121,7 @@ const heartbeat = {
 };
 
 /** The codec for Raft messages in a peer frame. */
-export const message: Part<Message> = oneOf({
+export const message: BinaryCodec<Message> = oneOf({
   preVoteRequest: kind(1, { term, last: position, memberIndex: logIndex }),
   preVoteReply: voteReply(2),
   voteRequest: kind(3, { term, last: position, transfer: flag, memberIndex: logIndex }),
@@ -137,7 +137,7 @@ export const message: Part<Message> = oneOf({
   })),
   readRequest: kind(10, { term, n: whole }),
   readReply: kind(11, { term, n: whole, index: orNull(logIndex) }),
-  snapshot: kind(12, { term, meta: within(encodeSnapshotMeta, decodeSnapshotMeta) }),
+  snapshot: kind(12, { term, meta: nested(encodeSnapshotMeta, decodeSnapshotMeta) }),
   timeoutNow: kind(13, { term, last: position }),
   lookFor: kind(14, { term, memberIndex: logIndex }),
   removed: kind(15, { term, membershipAt: position }),

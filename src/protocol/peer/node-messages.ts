@@ -1,7 +1,9 @@
 import { limits, noBytes } from '../../base/index.ts';
 import type { RefusalReason, SnapshotMeta } from '../../core/raft/index.ts';
 import {
+  type BinaryCodec,
   bootNumber,
+  enumOf,
   flag,
   kind,
   leaseId,
@@ -12,20 +14,18 @@ import {
   nodeId,
   oneOf,
   orNull,
-  type Part,
   record,
   term,
   text,
   u32,
   whole,
-  word,
 } from '../binary.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta } from '../entry.ts';
 import type { Reader } from '../reader.ts';
 import type { OneOf } from '../table.ts';
 import { start } from './starts.ts';
 
-const reason: Part<RefusalReason> = word(
+const reason: BinaryCodec<RefusalReason> = enumOf(
   [
     'notLeader',
     'transferring',
@@ -45,7 +45,7 @@ const reason: Part<RefusalReason> = word(
 );
 
 /** 32 hexadecimal digits, encoded in 16 bytes. */
-const digest: Part<string> = {
+const digest: BinaryCodec<string> = {
   write(to, value) {
     for (let at = 0; at < 32; at += 8) to.u32(Number.parseInt(value.slice(at, at + 8), 16));
   },
@@ -90,7 +90,7 @@ const backupProgress = record({
 });
 export type BackupProgress = ReturnType<typeof backupProgress.read>;
 
-const meta: Part<SnapshotMeta | null> = {
+const meta: BinaryCodec<SnapshotMeta | null> = {
   write: (to, value) => to.long(value === null ? noBytes : encodeSnapshotMeta(value)),
   read(from) {
     const bytes = from.long();
@@ -109,13 +109,13 @@ const snapshotPiece = kind(3, {
   bytes: longBytes,
 });
 
-function readPiece(from: Reader, start: { kind: string }) {
-  const piece = snapshotPiece.read(from, start);
-  if (piece.bytes.length > limits.snapshotPieceBytesMax) from.fail('snapshot chunk too large');
-  if (piece.position + piece.bytes.length > piece.size) {
+function readSnapshotChunk(from: Reader, start: { kind: string }) {
+  const chunk = snapshotPiece.read(from, start);
+  if (chunk.bytes.length > limits.snapshotPieceBytesMax) from.fail('snapshot chunk too large');
+  if (chunk.position + chunk.bytes.length > chunk.size) {
     from.fail('chunk extends past the end of the snapshot');
   }
-  return piece;
+  return chunk;
 }
 
 /** Messages between nodes that are not part of Raft. */
@@ -134,7 +134,7 @@ const nodeMessages = {
    * A chunk of a snapshot. The `snapshot` message with the same index and term follows the last
    * chunk.
    */
-  snapshotPiece: { ...snapshotPiece, read: readPiece },
+  snapshotPiece: { ...snapshotPiece, read: readSnapshotChunk },
   /** Acknowledges all bytes before `position`, so that the sender can continue. */
   snapshotAck: kind(4, { term, index: logIndex, position: whole }),
   /** The sender's claim comes first. A leader adds the claims that it received from voters. */
@@ -165,4 +165,4 @@ const nodeMessages = {
 };
 
 export type NodeMessage = OneOf<typeof nodeMessages>;
-export const nodeMessage: Part<NodeMessage> = oneOf(nodeMessages);
+export const nodeMessage: BinaryCodec<NodeMessage> = oneOf(nodeMessages);

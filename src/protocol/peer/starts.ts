@@ -1,17 +1,17 @@
 import { limits, type NodeId } from '../../base/index.ts';
 import {
+  type BinaryCodec,
   bootNumber,
   decode,
   fields,
   flag,
   list,
+  nested,
   nodeId,
-  type Part,
   position,
   record,
   term,
   whole,
-  within,
 } from '../binary.ts';
 import { decodeMembership, encodeMembership } from '../membership.ts';
 import { encode } from '../writer.ts';
@@ -28,19 +28,19 @@ export const start = record({
   nonce: {
     write: (to, value: string) => to.ascii(value),
     read: (from) => from.ascii(nonceLength),
-  } satisfies Part<string>,
+  } satisfies BinaryCodec<string>,
   /**
    * A counter that the running node periodically increments on disk. It reveals a copy taken during
    * this start.
    */
   beats: whole,
 });
-export type Start = ReturnType<typeof start.read>;
+export type NodeStart = ReturnType<typeof start.read>;
 
 const starts = list(start, limits.startsKept, 'u16');
 
 /** Encoded as a list of zero or one items. */
-const startOrNull: Part<Start | null> = {
+const startOrNull: BinaryCodec<NodeStart | null> = {
   write: (to, value) => starts.write(to, value === null ? [] : [value]),
   read: (from) => starts.read(from)[0] ?? null,
 };
@@ -70,7 +70,7 @@ const report = fields({
   term,
   /** The log position of the sender's current membership. */
   membershipAt: position,
-  membership: within(encodeMembership, decodeMembership),
+  membership: nested(encodeMembership, decodeMembership),
 });
 const magic = 'dzs1';
 export type StartsReport = ReturnType<typeof report.read>;
@@ -88,9 +88,9 @@ export const decodeStartsReport = (bytes: Uint8Array): StartsReport =>
 /** The start history stored in a data directory. */
 export type KnownStarts = {
   /** This node's starts, oldest first, at most `limits.startsKept`. The last is the current one. */
-  readonly own: readonly Start[];
+  readonly own: readonly NodeStart[];
   /** The latest start that each peer has reported for itself. */
-  readonly peers: ReadonlyMap<NodeId, Start>;
+  readonly peers: ReadonlyMap<NodeId, NodeStart>;
 };
 
 const peers = list(record({ id: nodeId, start }), undefined, 'u16');

@@ -1,31 +1,50 @@
-import { ClusterError, limits, type NodeId, parseNodeId, textOf, utf8 } from '../../base/index.ts';
-import { ancestorsOf, nodeFile, type Path, slotPath, slotsFolder } from '../../core/paths/index.ts';
+import {
+  ClusterError,
+  decodeUtf8,
+  limits,
+  type NodeId,
+  parseNodeId,
+  utf8,
+} from '../../base/index.ts';
+import {
+  ancestorPaths,
+  nodeFile,
+  type Path,
+  slotPath,
+  slotsDirectory,
+} from '../../core/paths/index.ts';
 import {
   type Command,
   children,
   fileAt,
   isDirectory,
   type TreeState,
-  type WholeView,
+  type UnfilteredView,
 } from '../../core/tree/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
-import { type NodeHandle, type NodeStatus, usualTiming } from '../node/index.ts';
+import { defaultTiming, type NodeHandle, type NodeStatus } from '../node/index.ts';
 import { decide } from './policy.ts';
-import type { ControllerOptions, Decision, MembershipView, OtherMember, Slot } from './types.ts';
+import type {
+  ControllerOptions,
+  MembershipDecision,
+  MembershipView,
+  OtherMember,
+  Slot,
+} from './types.ts';
 
-export type ControllerParts = {
+export type MembershipControllerDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-const lookEveryMs = 100;
+const checkEveryMs = 100;
 /**
  * The backoff between leadership transfers. A node that is re-elected after a transfer may be the
  * only possible leader.
  */
-const handOverPauseMsMin = 5000;
-const handOverPauseMsMax = 60_000;
+const transferBackoffMsMin = 5000;
+const transferBackoffMsMax = 60_000;
 /**
  * The prefix of the controller's mark in a node's `state` file. Clients may write that file too,
  * without affecting the membership.
@@ -37,11 +56,11 @@ const downMark = 'down: ';
  * leader only, and takes one step at a time. It holds no state that a new leader would need.
  */
 export class MembershipController {
-  readonly #parts: ControllerParts;
+  readonly #deps: MembershipControllerDeps;
   readonly #options: ControllerOptions;
   readonly #electionTimeoutTicks: number;
   /** When each member last became caught up. */
-  readonly #keepsUpSince = new Map<NodeId, number>();
+  readonly #caughtUpSince = new Map<NodeId, number>();
   /**
    * Voters that are down but cannot be marked, because a client's file or directory blocks the
    * path.
@@ -49,22 +68,22 @@ export class MembershipController {
   readonly #unmarkable = new Set<NodeId>();
   #timer: Timer | null = null;
   #acting = false;
-  #handOverAtMs = Number.NEGATIVE_INFINITY;
-  #handOverPauseMs = 0;
-  #handOvers = 0;
+  #transferAtMs = Number.NEGATIVE_INFINITY;
+  #transferBackoffMs = 0;
+  #transferAttempts = 0;
   #stopped = false;
   #lastRefusal = '';
 
-  constructor(parts: ControllerParts, options: ControllerOptions) {
-    this.#parts = parts;
+  constructor(deps: MembershipControllerDeps, options: ControllerOptions) {
+    this.#deps = deps;
     this.#options = options;
-    this.#electionTimeoutTicks = (options.timing ?? usualTiming).electionTimeoutTicks;
+    this.#electionTimeoutTicks = (options.timing ?? defaultTiming).electionTimeoutTicks;
   }
 
   start(): void {
     if (this.#stopped) return;
-    this.#timer = this.#parts.clock.after(lookEveryMs, () => {
-      this.#look();
+    this.#timer = this.#deps.clock.after(checkEveryMs, () => {
+      this.#reconcile();
       this.start();
     });
   }
@@ -74,21 +93,21 @@ export class MembershipController {
     this.#timer?.cancel();
   }
 
-  #look(): void {
-    const { node, clock } = this.#parts;
+  #reconcile(): void {
+    const { node, clock } = this.#deps;
     if (!node.leads()) {
-      this.#keepsUpSince.clear();
+      this.#caughtUpSince.clear();
       this.#unmarkable.clear();
       return;
     }
     const status = node.status();
     const view = node.view();
-    this.#noteKeepingUp(status, clock.now());
+    this.#trackCaughtUp(status, clock.now());
     if (this.#acting || status.life !== 'ready' || view.lineage === null) return;
     if (!isSettled(status, view)) return;
-    const decision = decide(this.#viewOf(status, view, clock.now()), this.#options);
+    const decision = decide(this.#createView(status, view, clock.now()), this.#options);
     if (decision === null) return;
-    if (decision.kind === 'transfer' && !this.#mayHandOver()) return;
+    if (decision.kind === 'transfer' && !this.#mayTransfer()) return;
     void this.#act(decision, status);
   }
 
@@ -96,10 +115,10 @@ export class MembershipController {
    * Returns true if the backoff since the last transfer has passed. A long time without transfers
    * resets it.
    */
-  #mayHandOver(): boolean {
-    const sinceMs = this.#parts.clock.now() - this.#handOverAtMs;
-    if (sinceMs < this.#handOverPauseMs) return false;
-    if (sinceMs > 2 * handOverPauseMsMax) this.#handOverPauseMs = 0;
+  #mayTransfer(): boolean {
+    const sinceMs = this.#deps.clock.now() - this.#transferAtMs;
+    if (sinceMs < this.#transferBackoffMs) return false;
+    if (sinceMs > 2 * transferBackoffMsMax) this.#transferBackoffMs = 0;
     return true;
   }
 
@@ -107,29 +126,30 @@ export class MembershipController {
    * Doubles the backoff. Failed transfers count too, because the leader accepts no writes during an
    * attempt.
    */
-  #handingOver(): void {
-    this.#handOvers++;
-    this.#handOverAtMs = this.#parts.clock.now();
-    const twice = Math.max(handOverPauseMsMin, 2 * this.#handOverPauseMs);
-    this.#handOverPauseMs = Math.min(twice, handOverPauseMsMax);
+  #recordTransfer(): void {
+    this.#transferAttempts++;
+    this.#transferAtMs = this.#deps.clock.now();
+    const twice = Math.max(transferBackoffMsMin, 2 * this.#transferBackoffMs);
+    this.#transferBackoffMs = Math.min(twice, transferBackoffMsMax);
   }
 
-  #noteKeepingUp(status: NodeStatus, nowMs: number): void {
-    const keeping = new Set<NodeId>();
+  #trackCaughtUp(status: NodeStatus, nowMs: number): void {
+    const caughtUp = new Set<NodeId>();
     for (const p of status.raft.progress) {
       if (!p.caughtUp || p.ticksQuiet >= this.#electionTimeoutTicks) continue;
-      keeping.add(p.id);
-      if (!this.#keepsUpSince.has(p.id)) this.#keepsUpSince.set(p.id, nowMs);
+      caughtUp.add(p.id);
+      if (!this.#caughtUpSince.has(p.id)) this.#caughtUpSince.set(p.id, nowMs);
     }
-    for (const id of this.#keepsUpSince.keys()) if (!keeping.has(id)) this.#keepsUpSince.delete(id);
+    for (const id of this.#caughtUpSince.keys())
+      if (!caughtUp.has(id)) this.#caughtUpSince.delete(id);
   }
 
-  #viewOf(status: NodeStatus, view: TreeState, nowMs: number): MembershipView {
+  #createView(status: NodeStatus, view: TreeState, nowMs: number): MembershipView {
     const { membership, progress } = status.raft;
     const others = new Map<NodeId, OtherMember>();
     for (const { id, silentMs } of status.peers) {
       const p = progress.find((candidate) => candidate.id === id);
-      const since = this.#keepsUpSince.get(id);
+      const since = this.#caughtUpSince.get(id);
       const acknowledges = p !== undefined && p.ticksQuiet < this.#electionTimeoutTicks;
       if (acknowledges) this.#unmarkable.delete(id);
       others.set(id, {
@@ -145,38 +165,38 @@ export class MembershipController {
       learners: membership.learners,
       parked: membership.parked,
       others,
-      slots: slotsOf(view),
+      slots: readSlots(view),
       leadingForMs: status.leadingForMs ?? 0,
       sinceChangeMs: status.sinceChangeMs,
-      handOvers: this.#handOvers,
+      handOvers: this.#transferAttempts,
       markedDown: markedDown(view, [...membership.voters, ...membership.learners]),
     };
   }
 
-  async #act(decision: Decision, status: NodeStatus): Promise<void> {
+  async #act(decision: MembershipDecision, status: NodeStatus): Promise<void> {
     this.#acting = true;
     try {
-      await this.#carryOut(decision, status);
+      await this.#execute(decision, status);
       this.#lastRefusal = '';
     } catch (error) {
-      this.#refused(decision, error);
+      this.#logRejection(decision, error);
     } finally {
       this.#acting = false;
     }
   }
 
-  async #carryOut(decision: Decision, status: NodeStatus): Promise<void> {
-    const { node, logger } = this.#parts;
+  async #execute(decision: MembershipDecision, status: NodeStatus): Promise<void> {
+    const { node, logger } = this.#deps;
     switch (decision.kind) {
       case 'change': {
         const { change, why } = decision;
         await node.changeMembership(change, status.raft.membershipAt);
-        logger.info({ ...flat(change), why }, 'members changed');
+        logger.info({ ...toLogFields(change), why }, 'members changed');
         this.#warnIfSmaller(decision, status);
         return;
       }
       case 'transfer':
-        this.#handingOver();
+        this.#recordTransfer();
         await node.transferLeadership(decision.to);
         logger.info({ to: decision.to, why: decision.why }, 'leadership transferred');
         return;
@@ -205,10 +225,13 @@ export class MembershipController {
    * Logs an error whenever the cluster shrinks, since the next failure may cost it its quorum
    * (consul#5922, consul#8118).
    */
-  #warnIfSmaller({ change, why }: Decision & { kind: 'change' }, { raft }: NodeStatus): void {
+  #warnIfSmaller(
+    { change, why }: MembershipDecision & { kind: 'change' },
+    { raft }: NodeStatus,
+  ): void {
     const { voters } = raft.membership;
     if (change.kind !== 'remove' || !voters.includes(change.id)) return;
-    this.#parts.logger.error(
+    this.#deps.logger.error(
       { removed: change.id, voters: voters.length - 1, why },
       'the cluster is smaller: attach a spare',
     );
@@ -216,17 +239,17 @@ export class MembershipController {
 
   #propose(command: Command): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#parts.node.propose(command, { applied: () => resolve(), failed: reject });
+      this.#deps.node.propose(command, { applied: () => resolve(), failed: reject });
     });
   }
 
   /** Logs a rejected step, unless it repeats the previous rejection. */
-  #refused(decision: Decision, error: unknown): void {
+  #logRejection(decision: MembershipDecision, error: unknown): void {
     if (!(error instanceof ClusterError)) throw error;
     const text = `${decision.kind} ${decision.why} ${error.message}`;
     if (text === this.#lastRefusal) return;
     this.#lastRefusal = text;
-    this.#parts.logger.debug(
+    this.#deps.logger.debug(
       { decision: decision.kind, why: decision.why, error: error.message },
       'membership step rejected',
     );
@@ -237,13 +260,13 @@ export class MembershipController {
  * Reads the slots. Returns none if there are too many, because the leader scans them ten times a
  * second and clients can create any number.
  */
-function slotsOf(view: WholeView): Slot[] {
+function readSlots(view: UnfilteredView): Slot[] {
   const slots: Slot[] = [];
-  if ((view.directories.get(slotsFolder) ?? 0) > limits.slotsMax) return slots;
-  for (const name of children(view, slotsFolder)) {
+  if ((view.directories.get(slotsDirectory) ?? 0) > limits.slotsMax) return slots;
+  for (const name of children(view, slotsDirectory)) {
     const file = fileAt(view, slotPath(name));
     if (file === null) continue;
-    slots.push({ name, holder: parseNodeId(textOf(file.body)) });
+    slots.push({ name, holder: parseNodeId(decodeUtf8(file.body)) });
   }
   return slots;
 }
@@ -259,17 +282,17 @@ function isSettled({ raft, appliedIndex }: NodeStatus, view: TreeState): boolean
   return view.appliedTerm === raft.term && appliedIndex >= raft.membershipAt.index;
 }
 
-const canHoldFile = (view: WholeView, path: Path): boolean =>
-  !isDirectory(view, path) && ancestorsOf(path).every((above) => fileAt(view, above) === null);
+const canHoldFile = (view: UnfilteredView, path: Path): boolean =>
+  !isDirectory(view, path) && ancestorPaths(path).every((above) => fileAt(view, above) === null);
 
-function markedDown(view: WholeView, members: readonly NodeId[]): ReadonlySet<NodeId> {
+function markedDown(view: UnfilteredView, members: readonly NodeId[]): ReadonlySet<NodeId> {
   const isMarked = (id: NodeId) => {
     const file = fileAt(view, nodeFile(id, 'state'));
-    return file !== null && textOf(file.body).startsWith(downMark);
+    return file !== null && decodeUtf8(file.body).startsWith(downMark);
   };
   return new Set(members.filter(isMarked));
 }
 
-const flat = (change: object): Record<string, string | boolean> => ({
+const toLogFields = (change: object): Record<string, string | boolean> => ({
   ...(change as Record<string, string | boolean>),
 });

@@ -5,9 +5,15 @@
 //
 // The controller makes one change at a time, only after the leader has committed an entry of its
 // own term (R10, R11), and never removes an unresponsive voter below -min-voters.
-export type { ControllerParts } from './controller.ts';
+export type { MembershipControllerDeps } from './controller.ts';
 export { MembershipController } from './controller.ts';
 export { decide } from './policy.ts';
-export type { PublisherParts } from './publisher.ts';
+export type { PublisherDeps } from './publisher.ts';
 export { NodeFilePublisher } from './publisher.ts';
-export type { ControllerOptions, Decision, MembershipView, OtherMember, Slot } from './types.ts';
+export type {
+  ControllerOptions,
+  MembershipDecision,
+  MembershipView,
+  OtherMember,
+  Slot,
+} from './types.ts';

@@ -1,26 +1,37 @@
 import { majority, type NodeId } from '../../base/index.ts';
-import type { ControllerOptions, Decision, MembershipView, OtherMember } from './types.ts';
+import type {
+  ControllerOptions,
+  MembershipDecision,
+  MembershipView,
+  OtherMember,
+} from './types.ts';
 
 /**
  * Returns the next step that moves the membership towards the slots, or `null` if none is needed.
  * An operator's changes to slots come first, then empty slots, then unresponsive members. This
  * function is pure.
  */
-export function decide(view: MembershipView, options: ControllerOptions): Decision | null {
+export function decide(
+  view: MembershipView,
+  options: ControllerOptions,
+): MembershipDecision | null {
   return (
     unmark(view, options) ??
-    giveSlotAway(view, options) ??
+    handleSlotlessVoter(view, options) ??
     promoteNamed(view, options) ??
     fillEmptySlot(view, options) ??
-    removeSilentVoter(view, options) ??
-    dropSilentLearner(view, options)
+    removeUnresponsiveVoter(view, options) ??
+    removeUnresponsiveLearner(view, options)
   );
 }
 
-const change = (c: Extract<Decision, { kind: 'change' }>['change'], why: string): Decision => ({
+const change = (
+  c: Extract<MembershipDecision, { kind: 'change' }>['change'],
+  reason: string,
+): MembershipDecision => ({
   kind: 'change',
   change: c,
-  why,
+  why: reason,
 });
 
 const holders = (view: MembershipView): ReadonlySet<NodeId> =>
@@ -29,7 +40,7 @@ const holders = (view: MembershipView): ReadonlySet<NodeId> =>
 const acknowledges = (view: MembershipView, id: NodeId): boolean =>
   view.others.get(id)?.acknowledges === true;
 
-const keepsUp = (view: MembershipView, id: NodeId, options: ControllerOptions): boolean =>
+const isCaughtUp = (view: MembershipView, id: NodeId, options: ControllerOptions): boolean =>
   acknowledges(view, id) && (view.others.get(id)?.keepsUpMs ?? 0) >= options.promoteAfterMs;
 
 /** Returns the learners that a slot names, in slot order. */
@@ -42,42 +53,49 @@ const namedLearners = (view: MembershipView): NodeId[] =>
  * Returns the spare for an empty slot: the longest-attached learner that is caught up, not parked
  * and not named in a slot.
  */
-function freeSpare(view: MembershipView, options: ControllerOptions): NodeId | null {
+function findFreeSpare(view: MembershipView, options: ControllerOptions): NodeId | null {
   const named = new Set(namedLearners(view));
   const free = view.learners.filter((id) => !view.parked.includes(id) && !named.has(id));
-  return free.find((id) => keepsUp(view, id, options)) ?? null;
+  return free.find((id) => isCaughtUp(view, id, options)) ?? null;
 }
 
 /**
  * Demotes or replaces a voter without a slot, after an operator has emptied, deleted or reassigned
  * its slot.
  */
-function giveSlotAway(view: MembershipView, options: ControllerOptions): Decision | null {
+function handleSlotlessVoter(
+  view: MembershipView,
+  options: ControllerOptions,
+): MembershipDecision | null {
   const held = holders(view);
   if (held.size === 0) return null;
   const named = namedLearners(view);
-  const ready = named.find((id) => keepsUp(view, id, options)) ?? null;
+  const ready = named.find((id) => isCaughtUp(view, id, options)) ?? null;
   // Wait for a named successor that is reachable but still catching up, so that the cluster does
   // not shrink temporarily.
   if (ready === null && named.some((id) => acknowledges(view, id))) return null;
   const hasEmpty = view.slots.some((slot) => slot.holder === null);
-  const successor = ready ?? (hasEmpty ? freeSpare(view, options) : null);
+  const successor = ready ?? (hasEmpty ? findFreeSpare(view, options) : null);
   for (const out of view.voters) {
     if (held.has(out)) continue;
     const decision =
-      out === view.self ? leaveOffice(view, successor) : takeVote(view, out, successor);
+      out === view.self ? replaceLeader(view, successor) : demoteVoter(view, out, successor);
     if (decision !== null) return decision;
   }
   return null;
 }
 
-function takeVote(view: MembershipView, out: NodeId, successor: NodeId | null): Decision | null {
-  const stay = view.voters.filter((id) => id !== out);
-  const after = successor === null ? stay : [...stay, successor];
+function demoteVoter(
+  view: MembershipView,
+  out: NodeId,
+  successor: NodeId | null,
+): MembershipDecision | null {
+  const remaining = view.voters.filter((id) => id !== out);
+  const after = successor === null ? remaining : [...remaining, successor];
   // The final entry needs a majority of the new voters. Without one, the cluster would be stuck in
   // the joint membership.
-  const there = after.filter((id) => id === view.self || acknowledges(view, id));
-  if (there.length < majority(after.length)) return null;
+  const responsive = after.filter((id) => id === view.self || acknowledges(view, id));
+  if (responsive.length < majority(after.length)) return null;
   if (successor !== null) {
     return change(
       { kind: 'replace', out, in: successor, keep: true },
@@ -91,7 +109,7 @@ function takeVote(view: MembershipView, out: NodeId, successor: NodeId | null): 
  * Handles a leader without a slot: promotes its successor, then transfers leadership so that the
  * next leader can demote it.
  */
-function leaveOffice(view: MembershipView, successor: NodeId | null): Decision | null {
+function replaceLeader(view: MembershipView, successor: NodeId | null): MembershipDecision | null {
   if (successor !== null) {
     return change(
       { kind: 'promote', id: successor },
@@ -99,26 +117,29 @@ function leaveOffice(view: MembershipView, successor: NodeId | null): Decision |
     );
   }
   const held = holders(view);
-  const able = view.voters.filter(
+  const candidates = view.voters.filter(
     (id) => id !== view.self && held.has(id) && acknowledges(view, id),
   );
   // Rotate through the candidates, because a voter with a full disk ignores the transfer.
-  const next = able[view.handOvers % able.length];
+  const next = candidates[view.handOvers % candidates.length];
   if (next === undefined) return null;
   return { kind: 'transfer', to: next, why: 'the leader no longer has a slot' };
 }
 
-function promoteNamed(view: MembershipView, options: ControllerOptions): Decision | null {
-  const named = namedLearners(view).find((id) => keepsUp(view, id, options));
+function promoteNamed(view: MembershipView, options: ControllerOptions): MembershipDecision | null {
+  const named = namedLearners(view).find((id) => isCaughtUp(view, id, options));
   return named === undefined
     ? null
     : change({ kind: 'promote', id: named }, 'the spare is named in a slot');
 }
 
-function fillEmptySlot(view: MembershipView, options: ControllerOptions): Decision | null {
+function fillEmptySlot(
+  view: MembershipView,
+  options: ControllerOptions,
+): MembershipDecision | null {
   const empty = view.slots.find((slot) => slot.holder === null);
   if (empty === undefined) return null;
-  const spare = freeSpare(view, options);
+  const spare = findFreeSpare(view, options);
   if (spare === null) return null;
   return change({ kind: 'promote', id: spare }, `slot ${empty.name} is empty`);
 }
@@ -127,15 +148,19 @@ function fillEmptySlot(view: MembershipView, options: ControllerOptions): Decisi
  * Returns true if the member has sent nothing for the timeout, and this node has been leader for at
  * least that long.
  */
-function isSilent(view: MembershipView, member: OtherMember, options: ControllerOptions): boolean {
+function isUnresponsive(
+  view: MembershipView,
+  member: OtherMember,
+  options: ControllerOptions,
+): boolean {
   if (options.silenceMs === 0 || view.leadingForMs < options.silenceMs) return false;
   return member.silentMs !== null && member.silentMs >= options.silenceMs;
 }
 
-function silentVoters(view: MembershipView, options: ControllerOptions): OtherMember[] {
+function unresponsiveVoters(view: MembershipView, options: ControllerOptions): OtherMember[] {
   return view.voters.flatMap((id) => {
     const member = view.others.get(id);
-    return member !== undefined && isSilent(view, member, options) ? [member] : [];
+    return member !== undefined && isUnresponsive(view, member, options) ? [member] : [];
   });
 }
 
@@ -144,42 +169,45 @@ function silentVoters(view: MembershipView, options: ControllerOptions): OtherMe
  * removes it if there is no spare. Never shrinks below -min-voters. Acts at most once per -timeout,
  * and only if all other voters respond and form a majority of both the old and the new membership.
  */
-function removeSilentVoter(view: MembershipView, options: ControllerOptions): Decision | null {
-  const silent = silentVoters(view, options);
+function removeUnresponsiveVoter(
+  view: MembershipView,
+  options: ControllerOptions,
+): MembershipDecision | null {
+  const silent = unresponsiveVoters(view, options);
   const [out] = silent;
   if (out === undefined) return null;
   const isAtFloor = view.voters.length - 1 < options.minVoters;
   if (mayRemove(view, out.id, options)) {
-    const why = whySilent(out);
-    const spare = freeSpare(view, options);
+    const reason = formatSilence(out);
+    const spare = findFreeSpare(view, options);
     if (spare !== null) {
-      return change({ kind: 'replace', out: out.id, in: spare, keep: false }, why);
+      return change({ kind: 'replace', out: out.id, in: spare, keep: false }, reason);
     }
-    if (!isAtFloor) return change({ kind: 'remove', id: out.id }, why);
+    if (!isAtFloor) return change({ kind: 'remove', id: out.id }, reason);
   }
   const unmarked = silent.find(({ id }) => !view.markedDown.has(id));
   if (!isAtFloor || unmarked === undefined) return null;
-  return { kind: 'markDown', id: unmarked.id, why: whySilent(unmarked) };
+  return { kind: 'markDown', id: unmarked.id, why: formatSilence(unmarked) };
 }
 
 function mayRemove(view: MembershipView, out: NodeId, options: ControllerOptions): boolean {
   if (view.sinceChangeMs < options.silenceMs) return false;
-  const stay = view.voters.filter((id) => id !== out);
-  const allAcknowledge = stay.every((id) => id === view.self || acknowledges(view, id));
+  const remaining = view.voters.filter((id) => id !== out);
+  const allAcknowledge = remaining.every((id) => id === view.self || acknowledges(view, id));
   // If all remaining voters respond, they are a majority of the new membership. They must be a
   // majority of the old one too.
-  return allAcknowledge && stay.length >= majority(view.voters.length);
+  return allAcknowledge && remaining.length >= majority(view.voters.length);
 }
 
-const whySilent = ({ silentMs }: OtherMember): string =>
+const formatSilence = ({ silentMs }: OtherMember): string =>
   `silent for ${Math.round((silentMs ?? 0) / 1000)} s`;
 
 /** Clears the mark of a member that was down and responds again. */
-function unmark(view: MembershipView, options: ControllerOptions): Decision | null {
+function unmark(view: MembershipView, options: ControllerOptions): MembershipDecision | null {
   for (const id of view.markedDown) {
     const member = view.others.get(id);
     const isBack =
-      acknowledges(view, id) && member !== undefined && !isSilent(view, member, options);
+      acknowledges(view, id) && member !== undefined && !isUnresponsive(view, member, options);
     if (id === view.self || isBack)
       return { kind: 'clearMark', id, why: 'the voter responds again' };
   }
@@ -190,10 +218,13 @@ function unmark(view: MembershipView, options: ControllerOptions): Decision | nu
  * Removes an unresponsive learner, which would otherwise count towards the member limit and pin the
  * log.
  */
-function dropSilentLearner(view: MembershipView, options: ControllerOptions): Decision | null {
+function removeUnresponsiveLearner(
+  view: MembershipView,
+  options: ControllerOptions,
+): MembershipDecision | null {
   for (const id of view.learners) {
     const member = view.others.get(id);
-    if (member === undefined || !isSilent(view, member, options)) continue;
+    if (member === undefined || !isUnresponsive(view, member, options)) continue;
     return change({ kind: 'remove', id }, 'the spare is unresponsive');
   }
   return null;

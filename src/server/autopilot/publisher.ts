@@ -4,7 +4,7 @@ import { type Command, fileAt } from '../../core/tree/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../node/index.ts';
 
-export type PublisherParts = {
+export type PublisherDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly pulseMs: number;
@@ -20,9 +20,9 @@ type NamedBody = { readonly name: string; readonly body: Uint8Array };
  * The check interval while files are missing, so that a new member appears quickly whatever the
  * pulse interval.
  */
-const firstLookMs = 100;
+const initialCheckMs = 100;
 /** The check interval afterwards, to notice a deleted file or a promotion. */
-const laterLookMs = 1000;
+const steadyCheckMs = 1000;
 
 /**
  * Publishes this node's files under /ctl/node/ID: `addr`, `hostname`, `version` and `quota` once it
@@ -31,31 +31,31 @@ const laterLookMs = 1000;
  * last one, so that an idle cluster writes nothing.
  */
 export class NodeFilePublisher {
-  readonly #parts: PublisherParts;
+  readonly #deps: PublisherDeps;
   #timer: Timer | null = null;
   #busy = false;
   #stopped = false;
   #pulseAtMs = 0;
   /** The revision that was last published in `applied`, or 0 if it must be published again. */
-  #said = 0;
+  #publishedRevision = 0;
   /** True if all files are up to date, apart from `applied`. */
   #complete = false;
   /**
    * The files that were missing at the last attempt. They may stay missing if a client's directory
    * blocks the path.
    */
-  #tried = '';
+  #lastMissing = '';
 
-  constructor(parts: PublisherParts) {
-    this.#parts = parts;
+  constructor(deps: PublisherDeps) {
+    this.#deps = deps;
   }
 
   start(): void {
     if (this.#stopped) return;
-    const { clock, pulseMs } = this.#parts;
-    const lookMs = this.#complete ? laterLookMs : firstLookMs;
-    this.#timer = clock.after(Math.min(lookMs, pulseMs), () => {
-      this.#beat();
+    const { clock, pulseMs } = this.#deps;
+    const checkMs = this.#complete ? steadyCheckMs : initialCheckMs;
+    this.#timer = clock.after(Math.min(checkMs, pulseMs), () => {
+      this.#publish();
       this.start();
     });
   }
@@ -65,22 +65,22 @@ export class NodeFilePublisher {
     this.#timer?.cancel();
   }
 
-  #beat(): void {
-    const { node, clock, pulseMs } = this.#parts;
+  #publish(): void {
+    const { node, clock, pulseMs } = this.#deps;
     const status = node.status();
     if (this.#busy || status.lineage === null || status.life !== 'ready') return;
     if (!status.raft.membership.addresses.has(status.id)) return;
-    if (this.#retract(status) || this.#moveEntry(status)) return;
+    if (this.#retract(status) || this.#updateNameEntry(status)) return;
     const files = this.#missing(status);
     const nowMs = clock.now();
     const missing = files.map(({ name }) => name).join();
     this.#complete = missing === '';
-    const isDue = nowMs >= this.#pulseAtMs && status.workRevision > this.#said;
-    if (!isDue && missing === this.#tried) return;
-    this.#tried = missing;
+    const isDue = nowMs >= this.#pulseAtMs && status.workRevision > this.#publishedRevision;
+    if (!isDue && missing === this.#lastMissing) return;
+    this.#lastMissing = missing;
     if (isDue && isVoter(status.raft.membership, status.id)) {
       files.push({ name: 'applied', body: utf8(String(status.revision)) });
-      this.#said = status.revision;
+      this.#publishedRevision = status.revision;
     }
     if (files.length === 0) return;
     this.#pulseAtMs = nowMs + pulseMs;
@@ -91,7 +91,7 @@ export class NodeFilePublisher {
   #retract(status: NodeStatus): boolean {
     if (isVoter(status.raft.membership, status.id)) return false;
     const path = nodeFile(status.id, 'writable');
-    if (fileAt(this.#parts.node.view(), path) === null) return false;
+    if (fileAt(this.#deps.node.view(), path) === null) return false;
     this.#propose({ kind: 'delete', path, guard: -1 });
     return true;
   }
@@ -100,8 +100,8 @@ export class NodeFilePublisher {
    * Updates this node's address in the cluster's own name service entry, which the bootstrapping
    * node writes so that clients can find the cluster by name.
    */
-  #moveEntry({ id }: NodeStatus): boolean {
-    const { node, address } = this.#parts;
+  #updateNameEntry({ id }: NodeStatus): boolean {
+    const { node, address } = this.#deps;
     const view = node.view();
     const path = nameServiceFile(view.name, id);
     const file = fileAt(view, path);
@@ -114,19 +114,20 @@ export class NodeFilePublisher {
 
   /** Returns the files that are missing or have different contents. */
   #missing(status: NodeStatus): NamedBody[] {
-    const { address, hostname, version, node, memory } = this.#parts;
-    const wanted: NamedBody[] = [
+    const { address, hostname, version, node, memory } = this.#deps;
+    const expected: NamedBody[] = [
       { name: 'addr', body: utf8(address) },
       { name: 'hostname', body: utf8(hostname) },
       { name: 'version', body: utf8(version) },
     ];
     const quotaBytes = memory?.quotaBytes;
-    if (Number.isFinite(quotaBytes)) wanted.push({ name: 'quota', body: utf8(String(quotaBytes)) });
+    if (Number.isFinite(quotaBytes))
+      expected.push({ name: 'quota', body: utf8(String(quotaBytes)) });
     if (isVoter(status.raft.membership, status.id)) {
-      wanted.push({ name: 'writable', body: utf8('true') });
+      expected.push({ name: 'writable', body: utf8('true') });
     }
     const view = node.view();
-    return wanted.filter(({ name, body }) => {
+    return expected.filter(({ name, body }) => {
       const file = fileAt(view, nodeFile(status.id, name));
       return file === null || !sameBytes(file.body, body);
     });
@@ -134,14 +135,14 @@ export class NodeFilePublisher {
 
   #propose(command: Command): void {
     this.#busy = true;
-    this.#parts.node.propose(command, {
+    this.#deps.node.propose(command, {
       applied: () => {
         this.#busy = false;
       },
       failed: () => {
         this.#busy = false;
-        this.#tried = '';
-        this.#said = 0;
+        this.#lastMissing = '';
+        this.#publishedRevision = 0;
       },
     });
   }

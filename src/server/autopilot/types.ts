@@ -49,7 +49,7 @@ export type ControllerOptions = {
 };
 
 /** One step towards the desired membership. `why` is a human-readable reason for the log. */
-export type Decision =
+export type MembershipDecision =
   | { readonly kind: 'change'; readonly change: MembershipChange; readonly why: string }
   /** Transfer leadership first; the next leader completes the change. */
   | { readonly kind: 'transfer'; readonly to: NodeId | null; readonly why: string }

@@ -1,20 +1,26 @@
-import { ClusterError, epochText, limits } from '../../base/index.ts';
+import { ClusterError, formatEpoch, limits } from '../../base/index.ts';
 import { isArchived } from './archived.ts';
 import {
-  clustersIn,
-  type FullObject,
-  firstOf,
-  fullsOf,
-  logsOf,
+  type BackupStore,
+  firstObject,
+  listClusterIds,
+  listFullCopies,
+  listIncrements,
   type StoredEpoch,
-  type Vault,
+  type StoredFullCopy,
 } from './catalogue.ts';
 import { readFullCopy } from './full-copy.ts';
 import { checkReadable } from './marker.ts';
-import { logFolder, parseLogName } from './names.ts';
-import { type Restored, type RestoreParts, restore, textOfMs, type Wanted } from './restore.ts';
+import { logPrefix, parseIncrementName } from './names.ts';
+import {
+  formatWallTime,
+  type RestoreDeps,
+  type RestoredState,
+  type RestoreTarget,
+  restore,
+} from './restore.ts';
 import { isCorrupt } from './seal.ts';
-import { epochsOf } from './stored-epochs.ts';
+import { listEpochs } from './stored-epochs.ts';
 import { nameInData } from './stored-name.ts';
 
 export type StoredCluster = {
@@ -26,7 +32,7 @@ export type StoredCluster = {
 };
 
 /** The time range, last index and size of an epoch's stored data. */
-export type Extent = {
+export type EpochExtent = {
   readonly firstMs: number;
   readonly lastMs: number;
   readonly lastIndex: number;
@@ -38,16 +44,17 @@ export type Extent = {
 /** Cluster names by id. A caller that polls passes the same map, because reading a name from the data is expensive. */
 export type NameCache = Map<string, string>;
 
-export async function storedClusters(
-  vault: Vault,
+export async function listClusters(
+  backupStore: BackupStore,
   names: NameCache = new Map(),
 ): Promise<StoredCluster[]> {
   const clusters: StoredCluster[] = [];
-  for (const clusterId of await clustersIn(vault.store)) {
-    const epochs = await epochsOf(vault, clusterId);
+  for (const clusterId of await listClusterIds(backupStore.store)) {
+    const epochs = await listEpochs(backupStore, clusterId);
     if (epochs.length === 0) continue;
     const claimed = epochs.findLast(({ claim }) => claim.clusterName !== '')?.claim.clusterName;
-    const clusterName = claimed ?? (names.get(clusterId) || (await nameInData(vault, epochs)));
+    const clusterName =
+      claimed ?? (names.get(clusterId) || (await nameInData(backupStore, epochs)));
     names.set(clusterId, clusterName);
     clusters.push({ clusterName, clusterId, epochs });
   }
@@ -61,15 +68,15 @@ export async function storedClusters(
  * @throws ERR_BAD_ARGUMENT if several clusters match.
  */
 export async function findCluster(
-  vault: Vault,
+  backupStore: BackupStore,
   wanted: string | null,
   names?: NameCache,
 ): Promise<StoredCluster | null> {
-  const all = await storedClusters(vault, names);
+  const all = await listClusters(backupStore, names);
   const byId = all.find(({ clusterId }) => clusterId === wanted);
   const named = all.filter(({ clusterName }) => wanted === null || clusterName === wanted);
   if (byId !== undefined || named.length < 2) return byId ?? named[0] ?? null;
-  const extents = await Promise.all(named.map((cluster) => newestExtent(vault, cluster)));
+  const extents = await Promise.all(named.map((cluster) => readLatestExtent(backupStore, cluster)));
   // Ignore clusters that ended before anything was copied.
   const stored = named.flatMap((cluster, i) => {
     const extent = extents[i];
@@ -78,12 +85,12 @@ export async function findCluster(
   if (stored.length < 2) return stored[0] ?? named[0] ?? null;
   const each = stored.map(
     ({ clusterId, clusterName, lastMs }) =>
-      `${clusterId} (${clusterName}, until ${textOfMs(lastMs)})`,
+      `${clusterId} (${clusterName}, until ${formatWallTime(lastMs)})`,
   );
   const called = wanted === null ? '' : ` named "${wanted}"`;
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `${named.length} clusters${called} are in ${vault.store.name}; select one by its id with -c ID: ${each.join(', ')}`,
+    `${named.length} clusters${called} are in ${backupStore.store.name}; select one by its id with -c ID: ${each.join(', ')}`,
   );
 }
 
@@ -92,22 +99,29 @@ export async function findCluster(
  *
  * @throws ERR_BACKUP_CORRUPT if the store has data of a cluster with that name, or with an unreadable one.
  */
-export async function checkNoData(vault: Vault, name: string, names?: NameCache): Promise<void> {
-  for (const cluster of await storedClusters(vault, names)) {
+export async function checkNoData(
+  backupStore: BackupStore,
+  name: string,
+  names?: NameCache,
+): Promise<void> {
+  for (const cluster of await listClusters(backupStore, names)) {
     const { clusterId, clusterName } = cluster;
     if (clusterName !== name && clusterName !== '') continue;
-    const extent = await newestExtent(vault, cluster);
+    const extent = await readLatestExtent(backupStore, cluster);
     if (extent === null) continue;
     throw new ClusterError(
       'ERR_BACKUP_CORRUPT',
-      `${vault.store.name} contains data of cluster ${clusterId} up to ${textOfMs(extent.lastMs)} that may belong to "${name}" but cannot be restored, because objects are missing, archived or unreadable; recover them, or delete the directory ${clusterId} from the store to create an empty cluster`,
+      `${backupStore.store.name} contains data of cluster ${clusterId} up to ${formatWallTime(extent.lastMs)} that may belong to "${name}" but cannot be restored, because objects are missing, archived or unreadable; recover them, or delete the directory ${clusterId} from the store to create an empty cluster`,
     );
   }
 }
 
-async function newestExtent(vault: Vault, { epochs }: StoredCluster): Promise<Extent | null> {
+async function readLatestExtent(
+  backupStore: BackupStore,
+  { epochs }: StoredCluster,
+): Promise<EpochExtent | null> {
   for (const epoch of epochs.toReversed()) {
-    const extent = await extentOf(vault, epoch);
+    const extent = await readExtent(backupStore, epoch);
     if (extent !== null) return extent;
   }
   return null;
@@ -120,48 +134,54 @@ async function newestExtent(vault: Vault, { epochs }: StoredCluster): Promise<Ex
  * has no data of the cluster.
  */
 export async function restoreCluster(
-  parts: RestoreParts,
+  deps: RestoreDeps,
   name: string | null,
-  wanted: Wanted,
-): Promise<{ readonly cluster: StoredCluster; readonly restored: Restored }> {
-  await checkReadable(parts);
-  const cluster = await findCluster(parts, name);
-  const epoch = cluster && (await epochWith(parts, cluster, wanted));
-  if (cluster === null || epoch === null) throw await unknown(parts, name);
-  return { cluster, restored: await restore(parts, epoch.claim.lineage, wanted) };
+  wanted: RestoreTarget,
+): Promise<{ readonly cluster: StoredCluster; readonly restored: RestoredState }> {
+  await checkReadable(deps);
+  const cluster = await findCluster(deps, name);
+  const epoch = cluster && (await findEpoch(deps, cluster, wanted));
+  if (cluster === null || epoch === null) throw await clusterNotFoundError(deps, name);
+  return { cluster, restored: await restore(deps, epoch.claim.lineage, wanted) };
 }
 
-async function unknown(vault: Vault, name: string | null): Promise<ClusterError> {
-  const others = (await storedClusters(vault)).map(
+async function clusterNotFoundError(
+  backupStore: BackupStore,
+  name: string | null,
+): Promise<ClusterError> {
+  const others = (await listClusters(backupStore)).map(
     ({ clusterName, clusterId }) =>
       `${clusterName || 'a cluster whose name is unreadable'} (${clusterId})`,
   );
-  const { store } = vault;
+  const { store } = backupStore;
   const what = name === null ? 'nothing' : `nothing for cluster "${name}"`;
-  const there =
+  const hint =
     others.length === 0
       ? `start the nodes with -backup ${store.name} to back up to it`
       : `it contains ${others.join(', ')}`;
-  return new ClusterError('ERR_BAD_ARGUMENT', `${store.name} contains ${what}; ${there}`);
+  return new ClusterError('ERR_BAD_ARGUMENT', `${store.name} contains ${what}; ${hint}`);
 }
 
 /**
  * Returns the started epoch that contains the restore target, or `null` if no started epoch has
  * data.
  */
-export async function epochWith(
-  vault: Vault,
+export async function findEpoch(
+  backupStore: BackupStore,
   { epochs }: StoredCluster,
-  wanted: Wanted,
+  wanted: RestoreTarget,
 ): Promise<StoredEpoch | null> {
   const begun = epochs.filter(({ state }) => state === 'begun').toReversed();
   let earliest: StoredEpoch | null = null;
   for (const epoch of begun) {
-    const firstMs = await firstMsOf(vault, epoch);
+    const firstMs = await readFirstTime(backupStore, epoch);
     // The epoch may have ended before it stored anything.
     if (firstMs === null) continue;
     earliest = epoch;
-    if (wanted.kind === 'revision' && wanted.revision < (await firstRevisionOf(vault, epoch)))
+    if (
+      wanted.kind === 'revision' &&
+      wanted.revision < (await readFirstRevision(backupStore, epoch))
+    )
       continue;
     if (wanted.kind !== 'time' || firstMs <= wanted.wallMs) return epoch;
   }
@@ -173,29 +193,39 @@ export async function epochWith(
  * Returns the time of an epoch's earliest data. Avoids a full listing, because a busy cluster has
  * tens of thousands of objects.
  */
-async function firstMsOf({ store }: Vault, { claim }: StoredEpoch): Promise<number | null> {
-  const log = await firstOf(store.list(`${logFolder(claim.lineage)}/`));
-  const [full] = await fullsOf(store, claim.lineage);
-  const times = [log && parseLogName(log.name), full].flatMap((place) => place?.wallMs ?? []);
+async function readFirstTime(
+  { store }: BackupStore,
+  { claim }: StoredEpoch,
+): Promise<number | null> {
+  const log = await firstObject(store.list(`${logPrefix(claim.lineage)}/`));
+  const [full] = await listFullCopies(store, claim.lineage);
+  const times = [log && parseIncrementName(log.name), full].flatMap((place) => place?.wallMs ?? []);
   return times.length === 0 ? null : Math.min(...times);
 }
 
-async function firstRevisionOf(vault: Vault, { claim }: StoredEpoch): Promise<number> {
+async function readFirstRevision(
+  backupStore: BackupStore,
+  { claim }: StoredEpoch,
+): Promise<number> {
   // An epoch starts one jump beyond the highest revision in its claim.
   if (claim.revision > 0) return claim.revision + limits.epochJump;
   // The epoch was not started from this store, so its data begins with a full copy.
-  return revisionOf(vault, await fullsOf(vault.store, claim.lineage), true);
+  return readFullCopyRevision(
+    backupStore,
+    await listFullCopies(backupStore.store, claim.lineage),
+    true,
+  );
 }
 
 /** Returns the revision of the first readable full copy, or 0 if there is none. */
-export async function revisionOf(
-  vault: Vault,
-  fulls: readonly FullObject[],
+export async function readFullCopyRevision(
+  backupStore: BackupStore,
+  fulls: readonly StoredFullCopy[],
   skipsArchived: boolean,
 ): Promise<number> {
   for (const { full } of fulls) {
     try {
-      return (await readFullCopy(vault, full)).revision;
+      return (await readFullCopy(backupStore, full)).revision;
     } catch (error) {
       if (!isCorrupt(error) && !(skipsArchived && isArchived(error))) throw error;
     }
@@ -203,10 +233,13 @@ export async function revisionOf(
   return 0;
 }
 
-export async function extentOf({ store }: Vault, { claim }: StoredEpoch): Promise<Extent | null> {
+export async function readExtent(
+  { store }: BackupStore,
+  { claim }: StoredEpoch,
+): Promise<EpochExtent | null> {
   const [logs, fulls] = await Promise.all([
-    logsOf(store, claim.lineage),
-    fullsOf(store, claim.lineage),
+    listIncrements(store, claim.lineage),
+    listFullCopies(store, claim.lineage),
   ]);
   const ends = [...logs.map((log) => ({ ...log, index: log.last })), ...fulls];
   const [first] = ends;
@@ -224,4 +257,4 @@ export async function extentOf({ store }: Vault, { claim }: StoredEpoch): Promis
 }
 
 /** Formats an epoch for display. */
-export const epochName = ({ claim }: StoredEpoch): string => epochText(claim.lineage);
+export const epochName = ({ claim }: StoredEpoch): string => formatEpoch(claim.lineage);

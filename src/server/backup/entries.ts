@@ -4,19 +4,19 @@ import type { Position } from '../../core/raft/index.ts';
 import { decodeEntry, decodeEnvelope, type Increment } from '../../protocol/index.ts';
 
 /** Hashes an entry, to distinguish it from one at the same position in a forked history. */
-export const hashOf = (entry: Uint8Array): Uint8Array =>
+export const hashEntry = (entry: Uint8Array): Uint8Array =>
   createHash('sha256').update(entry).digest().subarray(0, 16);
 
 /** An entry's position and hash. The hash is empty if it is unknown. */
-export type Place = Position & { readonly hash: Uint8Array };
+export type EntryIdentity = Position & { readonly hash: Uint8Array };
 
-export function placeOf(bytes: Uint8Array): Place {
+export function identifyEntry(bytes: Uint8Array): EntryIdentity {
   const { index, term } = decodeEntry(bytes);
-  return { index, term, hash: hashOf(bytes) };
+  return { index, term, hash: hashEntry(bytes) };
 }
 
 /** Returns true if both identify the same entry. Hashes are compared only if both are known. */
-export const isSame = (a: Place, b: Place): boolean =>
+export const isSameEntry = (a: EntryIdentity, b: EntryIdentity): boolean =>
   a.index === b.index &&
   a.term === b.term &&
   (a.hash.length === 0 || b.hash.length === 0 || sameBytes(a.hash, b.hash));
@@ -25,10 +25,13 @@ export const isSame = (a: Place, b: Place): boolean =>
  * Identifies the entry at `index` in an increment, or the one just before its first entry. Returns
  * `null` for any other index.
  */
-export function placeIn({ before, beforeHash, entries }: Increment, index: number): Place | null {
+export function identifyEntryAt(
+  { before, beforeHash, entries }: Increment,
+  index: number,
+): EntryIdentity | null {
   if (index === before.index) return { ...before, hash: beforeHash };
   const bytes = entries[index - before.index - 1];
-  return bytes === undefined ? null : placeOf(bytes);
+  return bytes === undefined ? null : identifyEntry(bytes);
 }
 
 /** Whether the entry only records lease deadlines and the cluster time. A restore discards deadlines. */
@@ -37,7 +40,7 @@ export function isCheckpoint(bytes: Uint8Array): boolean {
   return entry.kind === 'command' && decodeEnvelope(entry.bytes).command.kind === 'checkpoint';
 }
 
-export const bytesOf = (entries: readonly Uint8Array[]): number =>
+export const totalBytes = (entries: readonly Uint8Array[]): number =>
   entries.reduce((sum, { length }) => sum + length, 0);
 
 /** Marks an unknown hash. */

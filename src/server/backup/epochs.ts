@@ -3,7 +3,7 @@
 import {
   ClusterError,
   type ClusterId,
-  epochText,
+  formatEpoch,
   type Lineage,
   lineForShell,
   sameLineage,
@@ -14,19 +14,19 @@ import {
   encodeEpochClaim,
   encodeEpochOutcome,
 } from '../../protocol/index.ts';
-import { readObject, readTogetherMax, stateOf, type Vault } from './catalogue.ts';
+import { type BackupStore, concurrentReadsMax, readEpochState, readObject } from './catalogue.ts';
 import { claimName, outcomeName } from './names.ts';
 import { seal } from './seal.ts';
 import type { CopyReport } from './types.ts';
 
 /** Tries to claim an epoch. @returns the winning claim, which may be another node's. */
-export async function claimEpoch(vault: Vault, claim: EpochClaim): Promise<EpochClaim> {
+export async function claimEpoch(backupStore: BackupStore, claim: EpochClaim): Promise<EpochClaim> {
   const { clusterId, epoch } = claim.lineage;
   const name = claimName(clusterId, epoch);
-  const known = await readObject(vault, name, decodeEpochClaim);
+  const known = await readObject(backupStore, name, decodeEpochClaim);
   if (known !== null) return known;
-  await vault.store.claim(name, seal(name, encodeEpochClaim(claim), vault.key));
-  return (await readObject(vault, name, decodeEpochClaim)) ?? claim;
+  await backupStore.store.claim(name, seal(name, encodeEpochClaim(claim), backupStore.key));
+  return (await readObject(backupStore, name, decodeEpochClaim)) ?? claim;
 }
 
 /**
@@ -34,35 +34,35 @@ export async function claimEpoch(vault: Vault, claim: EpochClaim): Promise<Epoch
  * recorded outcome.
  */
 export async function settleEpoch(
-  vault: Vault,
+  backupStore: BackupStore,
   lineage: Lineage,
-  hasBegun: boolean,
+  hasStarted: boolean,
 ): Promise<'begun' | 'given up'> {
-  const known = await stateOf(vault, lineage);
+  const known = await readEpochState(backupStore, lineage);
   if (known !== 'claimed') return known;
   const name = outcomeName(lineage.clusterId, lineage.epoch);
-  await vault.store.claim(name, seal(name, encodeEpochOutcome(hasBegun), vault.key));
-  const settled = await stateOf(vault, lineage);
-  return settled === 'claimed' ? (hasBegun ? 'begun' : 'given up') : settled;
+  await backupStore.store.claim(name, seal(name, encodeEpochOutcome(hasStarted), backupStore.key));
+  const settled = await readEpochState(backupStore, lineage);
+  return settled === 'claimed' ? (hasStarted ? 'begun' : 'given up') : settled;
 }
 
 /**
  * Registers the epoch of a running cluster. @throws ERR_STORE_REFUSED if another claim owns that
  * epoch or it was abandoned.
  */
-export async function enterEpoch(vault: Vault, claim: EpochClaim): Promise<void> {
+export async function enterEpoch(backupStore: BackupStore, claim: EpochClaim): Promise<void> {
   const { lineage, clusterName } = claim;
-  const owner = await claimEpoch(vault, claim);
+  const owner = await claimEpoch(backupStore, claim);
   if (!sameLineage(owner.lineage, lineage)) {
     throw new ClusterError(
       'ERR_STORE_REFUSED',
-      `Cannot back up cluster "${clusterName}": the store's epoch ${lineage.epoch} is ${epochText(owner.lineage)}, started at ${owner.address}, but this node's is ${epochText(lineage)}; keep one of the two clusters and stop the other, then run ${nextEpochCommand(vault)}`,
+      `Cannot back up cluster "${clusterName}": the store's epoch ${lineage.epoch} is ${formatEpoch(owner.lineage)}, started at ${owner.address}, but this node's is ${formatEpoch(lineage)}; keep one of the two clusters and stop the other, then run ${nextEpochCommand(backupStore)}`,
     );
   }
-  if ((await settleEpoch(vault, lineage, true)) === 'begun') return;
+  if ((await settleEpoch(backupStore, lineage, true)) === 'begun') return;
   throw new ClusterError(
     'ERR_STORE_REFUSED',
-    `Cannot back up cluster "${clusterName}": its epoch ${epochText(lineage)} was abandoned in the store before it started; start a new epoch with ${nextEpochCommand(vault)}`,
+    `Cannot back up cluster "${clusterName}": its epoch ${formatEpoch(lineage)} was abandoned in the store before it started; start a new epoch with ${nextEpochCommand(backupStore)}`,
   );
 }
 
@@ -70,44 +70,47 @@ export async function enterEpoch(vault: Vault, claim: EpochClaim): Promise<void>
  * Returns the command that continues from a data directory, in an epoch later than all in the
  * store.
  */
-export const nextEpochCommand = ({ key, store }: Vault): string =>
+export const nextEpochCommand = ({ key, store }: BackupStore): string =>
   `\`${lineForShell(['doozerd', 'new-epoch', '-backup', store.name, ...keyOption(key), 'DIR'])}\``;
 
 /** Returns the command that replaces the cluster with its backup. */
-export const restoreCommand = ({ key, store }: Vault, clusterName: string): string => {
+export const restoreCommand = ({ key, store }: BackupStore, clusterName: string): string => {
   const from = ['-from', store.name, ...keyOption(key), '-c', clusterName];
   return lineForShell(['doozerd', 'restore', 'DIR', ...from, '-replace']);
 };
 
-const keyOption = (key: Vault['key']): string[] => (key === null ? [] : ['-backup-key', 'FILE']);
+const keyOption = (key: BackupStore['key']): string[] =>
+  key === null ? [] : ['-backup-key', 'FILE'];
 
 /**
  * Epochs up to this one are settled and are not read again, so that a new claim can be answered in
  * time.
  */
-export type Past = { epoch: number };
+export type SettledEpochs = { epoch: number };
 
 /**
  * Returns the claim of the latest started epoch after `past`, or `null` if there is none. The
  * caller is a running member, so this also abandons undecided, unforced claims: their authors
  * wrongly assumed that the cluster was dead.
  */
-export async function successorOf(
-  vault: Vault,
+export async function findSuccessor(
+  backupStore: BackupStore,
   { clusterId }: Lineage,
-  past: Past,
+  past: SettledEpochs,
 ): Promise<EpochClaim | null> {
   let epoch = past.epoch + 1;
   let successor: EpochClaim | null = null;
   // After a restart there may be thousands of abandoned epochs to read, so the batch size doubles.
-  for (let together = 1; ; together = Math.min(2 * together, readTogetherMax)) {
-    const wanted = Array.from({ length: together }, (_, i) => epoch + i);
-    for (const found of await Promise.all(wanted.map((each) => epochAt(vault, clusterId, each)))) {
+  for (let batchSize = 1; ; batchSize = Math.min(2 * batchSize, concurrentReadsMax)) {
+    const batch = Array.from({ length: batchSize }, (_, i) => epoch + i);
+    for (const found of await Promise.all(
+      batch.map((each) => readEpoch(backupStore, clusterId, each)),
+    )) {
       if (found === null) return successor;
       const { claim } = found;
       // Claims after a successor are for that successor to decide.
       const isOpen = successor === null && found.state === 'claimed' && !claim.isForced;
-      const state = isOpen ? await settleEpoch(vault, claim.lineage, false) : found.state;
+      const state = isOpen ? await settleEpoch(backupStore, claim.lineage, false) : found.state;
       if (state === 'begun') successor = claim;
       if (state === 'given up' && epoch === past.epoch + 1) past.epoch = epoch;
       epoch++;
@@ -115,21 +118,21 @@ export async function successorOf(
   }
 }
 
-async function epochAt(vault: Vault, clusterId: ClusterId, epoch: number) {
-  const claim = await readObject(vault, claimName(clusterId, epoch), decodeEpochClaim);
-  return claim && { claim, state: await stateOf(vault, claim.lineage) };
+async function readEpoch(backupStore: BackupStore, clusterId: ClusterId, epoch: number) {
+  const claim = await readObject(backupStore, claimName(clusterId, epoch), decodeEpochClaim);
+  return claim && { claim, state: await readEpochState(backupStore, claim.lineage) };
 }
 
 /** Like `findSuccessor`, with an explanation for the operator. */
-export async function replacedBy(
-  vault: Vault,
+export async function describeSuccessor(
+  backupStore: BackupStore,
   clusterName: string,
   lineage: Lineage,
-  past: Past = { epoch: lineage.epoch },
+  past: SettledEpochs = { epoch: lineage.epoch },
 ): Promise<CopyReport['successor']> {
-  const successor = await successorOf(vault, lineage, past);
+  const successor = await findSuccessor(backupStore, lineage, past);
   if (successor === null) return null;
   const { address } = successor;
-  const why = `cluster "${clusterName}" has a successor, started at ${address}; to keep this cluster instead, stop the successor and all nodes of this cluster, then run ${nextEpochCommand(vault)}`;
-  return { epoch: successor.lineage.epoch, address, why };
+  const reason = `cluster "${clusterName}" has a successor, started at ${address}; to keep this cluster instead, stop the successor and all nodes of this cluster, then run ${nextEpochCommand(backupStore)}`;
+  return { epoch: successor.lineage.epoch, address, why: reason };
 }

@@ -12,7 +12,7 @@ export type StoredFile = {
 };
 
 /** Yields the files of a restored state that match `glob`, in walk order. */
-export function* filesIn(state: TreeState, glob: Glob): Generator<StoredFile, void> {
+export function* walkRestoredFiles(state: TreeState, glob: Glob): Generator<StoredFile, void> {
   for (const { path, file } of walk(state, glob)) {
     const { body, changed, created, lease } = file;
     yield { path, body, revision: changed, created, lease };

@@ -1,15 +1,15 @@
 import { assert, limits } from '../../base/index.ts';
 import { type ClockPair, decodeEntry, encodeIncrement } from '../../protocol/index.ts';
-import type { Vault } from './catalogue.ts';
+import type { BackupStore } from './catalogue.ts';
 import { wallMsAt } from './clocks.ts';
-import { bytesOf, hashOf, isCheckpoint, placeOf } from './entries.ts';
-import { logName } from './names.ts';
-import type { NodeAnswer } from './node-view.ts';
+import { hashEntry, identifyEntry, isCheckpoint, totalBytes } from './entries.ts';
+import { formatIncrementName } from './names.ts';
+import type { NodeResponse } from './node-view.ts';
 import { seal } from './seal.ts';
 import type { StoredEnd } from './stored-end.ts';
 
 /** A long lease makes an idle cluster write a checkpoint every few seconds. Those alone are not worth an upload each. */
-export function hasOnlyCheckpoints({ committed, entries }: NodeAnswer): boolean {
+export function hasOnlyCheckpoints({ committed, entries }: NodeResponse): boolean {
   const last = entries.at(-1);
   const isComplete = last !== undefined && decodeEntry(last).index === committed.index;
   return isComplete && entries.every(isCheckpoint);
@@ -17,13 +17,13 @@ export function hasOnlyCheckpoints({ committed, entries }: NodeAnswer): boolean 
 
 /** Uploads the entries that follow `end`, of which there is at least one. Returns the new end of the stored log. */
 export async function storeIncrement(
-  { store, key, wallMs }: Vault & { readonly wallMs: () => number },
+  { store, key, wallMs }: BackupStore & { readonly wallMs: () => number },
   end: StoredEnd,
-  { lineage, entries, digests }: Pick<NodeAnswer, 'lineage' | 'entries' | 'digests'>,
+  { lineage, entries, digests }: Pick<NodeResponse, 'lineage' | 'entries' | 'digests'>,
   clocks: readonly ClockPair[],
 ): Promise<StoredEnd> {
   const last = entries.at(-1) as Uint8Array;
-  const place = placeOf(last);
+  const place = identifyEntry(last);
   const { index, term, hash: beforeHash } = end.place;
   assert(
     place.index === index + entries.length,
@@ -35,11 +35,11 @@ export async function storeIncrement(
     first: index + 1,
     last: place.index,
     wallMs: Math.max(end.wallMs, Math.round(committedMs)),
-    isFinal: bytesOf(entries) >= limits.backupIncrementBytesMax / 2,
+    isFinal: totalBytes(entries) >= limits.backupIncrementBytesMax / 2,
   };
-  const name = logName(lineage, range, hashOf(body));
+  const name = formatIncrementName(lineage, range, hashEntry(body));
   await store.create(name, seal(name, body, key));
   const previous = entries.at(-2);
-  const before = previous === undefined ? end.place : placeOf(previous);
+  const before = previous === undefined ? end.place : identifyEntry(previous);
   return { place, before, wallMs: range.wallMs, name };
 }

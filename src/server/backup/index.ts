@@ -7,39 +7,45 @@
 //
 // Pruning never removes the latest verified full copy or the one that the retained log starts from
 // (invariant B1). Each increment continues the stored log without a gap or an overlap (B2).
-export { clustersIn, clustersWithData, logsOf, type StoredEpoch, type Vault } from './catalogue.ts';
+export {
+  type BackupStore,
+  clustersWithData,
+  listClusterIds,
+  listIncrements,
+  type StoredEpoch,
+} from './catalogue.ts';
 export {
   checkNoData,
-  type Extent,
+  type EpochExtent,
   epochName,
-  epochWith,
-  extentOf,
   findCluster,
+  findEpoch,
+  listClusters,
   type NameCache,
+  readExtent,
   restoreCluster,
   type StoredCluster,
-  storedClusters,
 } from './clusters.ts';
 export { Copier } from './copier.ts';
 export { encryptObject, unencryptedObjects } from './encrypt.ts';
-export { claimEpoch, replacedBy, restoreCommand } from './epochs.ts';
-export { filesIn, type StoredFile } from './files.ts';
-export { type BackupKey, keyOf } from './key.ts';
-export { keysGiven } from './keys-given.ts';
+export { claimEpoch, describeSuccessor, restoreCommand } from './epochs.ts';
+export { type StoredFile, walkRestoredFiles } from './files.ts';
+export { readIssuedKeys } from './issued-keys.ts';
+export { type BackupKey, parseBackupKey } from './key.ts';
+export { type MaintenanceRequest, runMaintenance } from './maintenance.ts';
+export { MaintenanceScheduler, noVerification } from './maintenance-scheduler.ts';
 export {
   checkReadable,
   checkStore,
   hasMarker,
   initStore,
   lostMarkerText,
-  type Marker,
+  type StoreMarker,
 } from './marker.ts';
-export { type Restored, restore, textOfMs, type Wanted } from './restore.ts';
-export type { KeepRule } from './retention.ts';
+export { formatWallTime, type RestoredState, type RestoreTarget, restore } from './restore.ts';
+export type { RetentionPolicy } from './retention.ts';
 export { seal, unseal } from './seal.ts';
-export { isNewest, storedEnd } from './stored-end.ts';
-export { beginNextEpoch, heightOf, type Succession } from './successor.ts';
-export { type Turn, takeTurn } from './turn.ts';
-export type { CopierReport, CopyReport, NodeLog, ProofReport } from './types.ts';
+export { isStoredEnd, readStoredEnd } from './stored-end.ts';
+export { readHighWaterMark, type Succession, startNextEpoch } from './successor.ts';
+export type { CopierReport, CopyReport, NodeLog, VerificationReport } from './types.ts';
 export { knowsSuccessor } from './types.ts';
-export { noProof, Upkeep } from './upkeep.ts';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { ClusterError, decodeText, trimmed, utf8 } from '../../base/index.ts';
+import { ClusterError, decodeText, trimBlanks, utf8 } from '../../base/index.ts';
 
 /** The key that encrypts backup objects. */
 export type BackupKey = {
@@ -16,9 +16,9 @@ const bytesMin = 32;
  *
  * @throws ERR_BAD_ARGUMENT if the key is too short.
  */
-export function keyOf(file: Uint8Array, path: string): BackupKey {
+export function parseBackupKey(file: Uint8Array, path: string): BackupKey {
   const text = decodeText(file);
-  const bytes = text === null ? file : utf8(trimmed(text));
+  const bytes = text === null ? file : utf8(trimBlanks(text));
   if (bytes.length < bytesMin) {
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',

@@ -1,12 +1,12 @@
 // The marker that `doozer backup init` writes. Without it, nodes neither copy nor bootstrap a
 // cluster, because an unmounted directory or a mistyped name also looks like an empty store. Data
 // can be read without the marker, since it may have expired.
-import { ClusterError, lineForShell, parseRecord, textOf, utf8 } from '../../base/index.ts';
-import { clustersWithData, type Vault } from './catalogue.ts';
+import { ClusterError, decodeUtf8, lineForShell, parseRecord, utf8 } from '../../base/index.ts';
+import { type BackupStore, clustersWithData } from './catalogue.ts';
 import { markerName } from './names.ts';
-import { encryptionOf } from './stored-key.ts';
+import { detectEncryption } from './stored-key.ts';
 
-export type Marker = {
+export type StoreMarker = {
   /** The format version of all objects in the store. */
   readonly format: number;
   /** The fingerprint of the encryption key, or `null` if the store is not encrypted. */
@@ -21,48 +21,51 @@ export type Marker = {
 const format = 1;
 
 /** Writes the marker unless one exists. @returns the store's marker. */
-export async function initStore(vault: Vault, holdsClaims: boolean): Promise<Marker> {
-  const { store, key } = vault;
+export async function initStore(
+  backupStore: BackupStore,
+  holdsClaims: boolean,
+): Promise<StoreMarker> {
+  const { store, key } = backupStore;
   const about = 'a backup of doozer clusters; keep this file, and the key file elsewhere';
-  const marker: Marker = { format, keyFingerprint: key?.fingerprint ?? null, holdsClaims };
+  const marker: StoreMarker = { format, keyFingerprint: key?.fingerprint ?? null, holdsClaims };
   const text = `${JSON.stringify({ about, ...marker }, null, 2)}\n`;
-  if (!(await hasMarker(vault))) {
+  if (!(await hasMarker(backupStore))) {
     // A marker with the wrong fingerprint would lock the right key out.
-    if ((await encryptionOf(vault, await clustersWithData(store))) === 'locked')
-      throw locked(vault);
+    if ((await detectEncryption(backupStore, await clustersWithData(store))) === 'locked')
+      throw wrongKeyError(backupStore);
     await store.claim(markerName, utf8(text));
   }
-  return checkStore(vault);
+  return checkStore(backupStore);
 }
 
-export const hasMarker = async ({ store }: Vault): Promise<boolean> =>
+export const hasMarker = async ({ store }: BackupStore): Promise<boolean> =>
   (await store.read(markerName)) !== null;
 
 /** As `checkStore`, but also accepts a store that has data and no marker. For commands that list or restore. */
-export async function checkReadable(vault: Vault): Promise<void> {
-  const clusters = (await hasMarker(vault)) ? [] : await clustersWithData(vault.store);
+export async function checkReadable(backupStore: BackupStore): Promise<void> {
+  const clusters = (await hasMarker(backupStore)) ? [] : await clustersWithData(backupStore.store);
   if (clusters.length === 0) {
-    await checkStore(vault);
+    await checkStore(backupStore);
     return;
   }
-  const encryption = await encryptionOf(vault, clusters);
-  if (encryption === 'locked') throw locked(vault);
-  if (encryption === 'unencrypted' && vault.key !== null)
-    throw refused(`${vault.store.name} is not encrypted: omit the key`);
+  const encryption = await detectEncryption(backupStore, clusters);
+  if (encryption === 'locked') throw wrongKeyError(backupStore);
+  if (encryption === 'unencrypted' && backupStore.key !== null)
+    throw unusableStoreError(`${backupStore.store.name} is not encrypted: omit the key`);
 }
 
-const locked = ({ store, key }: Vault): ClusterError =>
-  refused(
+const wrongKeyError = ({ store, key }: BackupStore): ClusterError =>
+  unusableStoreError(
     key === null
       ? `${store.name} contains encrypted backups, but no key was given: pass the key file with -backup-key`
       : `key ${key.fingerprint} does not decrypt the backups in ${store.name}: pass the correct key file with -backup-key`,
   );
 
 /** Explains a missing marker in a store that has data. */
-export const lostMarkerText = (vault: Vault): string =>
-  `${vault.store.name} contains backups but no "${markerName}", which an expiry rule may have deleted; remove such rules, then run \`${initCommand(vault)}\``;
+export const lostMarkerText = (backupStore: BackupStore): string =>
+  `${backupStore.store.name} contains backups but no "${markerName}", which an expiry rule may have deleted; remove such rules, then run \`${initCommand(backupStore)}\``;
 
-const initCommand = ({ store, key }: Vault): string =>
+const initCommand = ({ store, key }: BackupStore): string =>
   lineForShell([
     'doozer',
     'backup',
@@ -75,36 +78,39 @@ const initCommand = ({ store, key }: Vault): string =>
  * Reads and validates the marker. @throws ERR_STORE_REFUSED if it is missing, names another key, or
  * was written by a later release.
  */
-export async function checkStore(vault: Vault): Promise<Marker> {
-  const { store, key } = vault;
+export async function checkStore(backupStore: BackupStore): Promise<StoreMarker> {
+  const { store, key } = backupStore;
   const bytes = await store.read(markerName);
   if (bytes === null) {
-    if ((await clustersWithData(store)).length > 0) throw refused(lostMarkerText(vault));
-    throw refused(
-      `${store.name} has no "${markerName}": check the name, and that the directory is mounted. Initialise a new store with \`${initCommand(vault)}\``,
+    if ((await clustersWithData(store)).length > 0)
+      throw unusableStoreError(lostMarkerText(backupStore));
+    throw unusableStoreError(
+      `${store.name} has no "${markerName}": check the name, and that the directory is mounted. Initialise a new store with \`${initCommand(backupStore)}\``,
     );
   }
-  const marker = markerIn(bytes);
-  if (marker === null) throw refused(`"${markerName}" in ${store.name} cannot be read`);
-  if (marker.format > format) throw refused(`${store.name} was written by a later release`);
+  const marker = parseMarker(bytes);
+  if (marker === null) throw unusableStoreError(`"${markerName}" in ${store.name} cannot be read`);
+  if (marker.format > format)
+    throw unusableStoreError(`${store.name} was written by a later release`);
   const { keyFingerprint } = marker;
   if (keyFingerprint === (key?.fingerprint ?? null)) return marker;
-  if (keyFingerprint === null) throw refused(`${store.name} is not encrypted: omit the key`);
-  throw refused(
+  if (keyFingerprint === null)
+    throw unusableStoreError(`${store.name} is not encrypted: omit the key`);
+  throw unusableStoreError(
     `${store.name} is encrypted with key ${keyFingerprint}, ${key === null ? 'but no key was given: pass the key file with -backup-key' : `but the given file contains key ${key.fingerprint}: pass the correct key file`}`,
   );
 }
 
-function markerIn(bytes: Uint8Array): Marker | null {
+function parseMarker(bytes: Uint8Array): StoreMarker | null {
   const {
-    format: found,
+    format: storedFormat,
     keyFingerprint = null,
     holdsClaims = false,
-  } = parseRecord(textOf(bytes)) ?? {};
-  if (typeof found !== 'number' || typeof holdsClaims !== 'boolean') return null;
+  } = parseRecord(decodeUtf8(bytes)) ?? {};
+  if (typeof storedFormat !== 'number' || typeof holdsClaims !== 'boolean') return null;
   if (keyFingerprint !== null && typeof keyFingerprint !== 'string') return null;
-  return { format: found, keyFingerprint, holdsClaims };
+  return { format: storedFormat, keyFingerprint, holdsClaims };
 }
 
-const refused = (why: string): ClusterError =>
-  new ClusterError('ERR_STORE_REFUSED', `Cannot use the store: ${why}`);
+const unusableStoreError = (reason: string): ClusterError =>
+  new ClusterError('ERR_STORE_REFUSED', `Cannot use the store: ${reason}`);

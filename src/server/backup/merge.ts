@@ -8,17 +8,27 @@ import {
   encodeIncrement,
   type Increment,
 } from '../../protocol/index.ts';
-import { type LogObject, readObject, type Vault } from './catalogue.ts';
+import { type BackupStore, readObject, type StoredIncrement } from './catalogue.ts';
 import { wallMsAt } from './clocks.ts';
-import { bytesOf, hashOf, isSame, type Place, placeIn, placeOf } from './entries.ts';
-import { logName } from './names.ts';
+import {
+  type EntryIdentity,
+  hashEntry,
+  identifyEntry,
+  identifyEntryAt,
+  isSameEntry,
+  totalBytes,
+} from './entries.ts';
+import { formatIncrementName } from './names.ts';
 import { isCorrupt, seal } from './seal.ts';
 
 /**
  * Returns the increments in `logs` that `finals` cover completely. Both lists are ordered by first
  * index.
  */
-export function heldBy(finals: readonly LogObject[], logs: readonly LogObject[]): LogObject[] {
+export function coveredBy(
+  finals: readonly StoredIncrement[],
+  logs: readonly StoredIncrement[],
+): StoredIncrement[] {
   const spans: { first: number; last: number }[] = [];
   for (const { first, last } of finals) {
     const span = spans.at(-1);
@@ -34,9 +44,9 @@ export function heldBy(finals: readonly LogObject[], logs: readonly LogObject[])
 }
 
 /** Returns the increments that no final increment covers yet. */
-export function unmerged(logs: readonly LogObject[]): LogObject[] {
+export function findUnmerged(logs: readonly StoredIncrement[]): StoredIncrement[] {
   const held = new Set(
-    heldBy(
+    coveredBy(
       logs.filter(({ isFinal }) => isFinal),
       logs,
     ),
@@ -48,37 +58,37 @@ export function unmerged(logs: readonly LogObject[]): LogObject[] {
  * Merges consecutive increments. A damaged increment, or one from a forked history, is left in
  * place for a restore to report.
  */
-export async function merge(
-  vault: Vault,
+export async function mergeIncrements(
+  backupStore: BackupStore,
   lineage: Lineage,
-  logs: readonly LogObject[],
+  logs: readonly StoredIncrement[],
 ): Promise<void> {
-  let merged = null as Merged | null;
+  let merged = null as MergedIncrement | null;
   const put = async () => {
     // Leave a single increment for the next run, when others may follow it.
     if (merged === null || merged.parts < 2) return;
     const { range, increment } = merged;
     const body = encodeIncrement(increment);
-    const name = logName(lineage, range, hashOf(body));
-    await vault.store.create(name, seal(name, body, vault.key));
+    const name = formatIncrementName(lineage, range, hashEntry(body));
+    await backupStore.store.create(name, seal(name, body, backupStore.key));
   };
-  for (const log of chainOf(logs)) {
-    const increment = await readSound(vault, log);
-    if (increment === null || merged?.takes(increment) === false) {
+  for (const log of longestChain(logs)) {
+    const increment = await readIntactIncrement(backupStore, log);
+    if (increment === null || merged?.accepts(increment) === false) {
       await put();
       merged = null;
     }
     if (increment === null) continue;
-    merged ??= new Merged(log, increment);
+    merged ??= new MergedIncrement(log, increment);
     merged.add(log, increment);
   }
   await put();
 }
 
 /** Yields a chain of increments, choosing for each next entry the one that reaches furthest. */
-function* chainOf(logs: readonly LogObject[]): Generator<LogObject, void> {
+function* longestChain(logs: readonly StoredIncrement[]): Generator<StoredIncrement, void> {
   let next = 0;
-  let best: LogObject | null = null;
+  let best: StoredIncrement | null = null;
   for (const log of logs) {
     if (best !== null && log.first > next) {
       yield best;
@@ -93,9 +103,12 @@ function* chainOf(logs: readonly LogObject[]): Generator<LogObject, void> {
 }
 
 /** Reads an increment. Returns `null` if it is damaged. */
-export async function readSound(vault: Vault, { name }: LogObject): Promise<Increment | null> {
+export async function readIntactIncrement(
+  backupStore: BackupStore,
+  { name }: StoredIncrement,
+): Promise<Increment | null> {
   try {
-    return await readObject(vault, name, decodeIncrement);
+    return await readObject(backupStore, name, decodeIncrement);
   } catch (error) {
     if (isCorrupt(error)) return null;
     throw error;
@@ -103,38 +116,42 @@ export async function readSound(vault: Vault, { name }: LogObject): Promise<Incr
 }
 
 /** Accumulates consecutive increments into one. */
-class Merged {
+class MergedIncrement {
   parts = 0;
-  readonly #first: LogObject;
-  readonly #before: Place;
+  readonly #first: StoredIncrement;
+  readonly #before: EntryIdentity;
   readonly #clocks: ClockPair[] = [];
   readonly #digests = new Map<number, Increment['digests'][number]>();
   readonly #entries: Uint8Array[] = [];
-  #place: Place;
+  #last: EntryIdentity;
   #bytes = 0;
   #wallMs = 0;
 
-  constructor(first: LogObject, { before, beforeHash }: Increment) {
+  constructor(first: StoredIncrement, { before, beforeHash }: Increment) {
     this.#first = first;
     this.#before = { ...before, hash: beforeHash };
-    this.#place = this.#before;
+    this.#last = this.#before;
   }
 
   /** Returns true if the increment continues this one and fits within the size limit. */
-  takes(increment: Increment): boolean {
-    const there = placeIn(increment, this.#place.index);
-    const bytes = this.#bytes + bytesOf(increment.entries);
-    return there !== null && isSame(there, this.#place) && bytes <= limits.backupIncrementBytesMax;
+  accepts(increment: Increment): boolean {
+    const overlap = identifyEntryAt(increment, this.#last.index);
+    const bytes = this.#bytes + totalBytes(increment.entries);
+    return (
+      overlap !== null &&
+      isSameEntry(overlap, this.#last) &&
+      bytes <= limits.backupIncrementBytesMax
+    );
   }
 
-  add({ wallMs }: LogObject, { before, clocks, digests, entries }: Increment): void {
-    for (const entry of entries.slice(this.#place.index - before.index)) {
-      this.#note(decodeEntry(entry).time, clocks);
+  add({ wallMs }: StoredIncrement, { before, clocks, digests, entries }: Increment): void {
+    for (const entry of entries.slice(this.#last.index - before.index)) {
+      this.#recordClock(decodeEntry(entry).time, clocks);
       this.#entries.push(entry);
       this.#bytes += entry.length;
     }
     for (const digest of digests) this.#digests.set(digest.index, digest);
-    this.#place = placeOf(this.#entries.at(-1) as Uint8Array);
+    this.#last = identifyEntry(this.#entries.at(-1) as Uint8Array);
     this.#wallMs = Math.max(this.#wallMs, wallMs);
     this.parts++;
   }
@@ -143,7 +160,7 @@ class Merged {
    * Adds a clock pair only if the earlier pairs give a different wall time, so that each entry
    * keeps its timestamp.
    */
-  #note(time: number, clocks: readonly ClockPair[]): void {
+  #recordClock(time: number, clocks: readonly ClockPair[]): void {
     const wallMs = wallMsAt(clocks, time);
     const last = this.#clocks.at(-1);
     if (wallMs === null || last?.clusterMs === time) return;
@@ -153,7 +170,7 @@ class Merged {
 
   get range() {
     const { first } = this.#first;
-    return { first, last: this.#place.index, wallMs: this.#wallMs, isFinal: true };
+    return { first, last: this.#last.index, wallMs: this.#wallMs, isFinal: true };
   }
 
   get increment(): Increment {

@@ -19,27 +19,27 @@ export const markerName = 'doozer-backup';
 
 const padded = (n: number, digits: number): string => String(n).padStart(digits, '0');
 
-const [epochDigits, indexDigits, timeDigits, pieceDigits] = [8, 16, 15, 6];
+const [epochDigits, indexDigits, timeDigits, chunkDigits] = [8, 16, 15, 6];
 
-export const epochsFolder = (cluster: ClusterId): string => `${cluster}/epochs`;
-const epochFolder = (cluster: ClusterId, epoch: number): string =>
-  `${epochsFolder(cluster)}/${padded(epoch, epochDigits)}`;
+export const epochsPrefix = (cluster: ClusterId): string => `${cluster}/epochs`;
+const epochPrefix = (cluster: ClusterId, epoch: number): string =>
+  `${epochsPrefix(cluster)}/${padded(epoch, epochDigits)}`;
 export const claimName = (cluster: ClusterId, epoch: number): string =>
-  `${epochFolder(cluster, epoch)}/claim`;
+  `${epochPrefix(cluster, epoch)}/claim`;
 export const outcomeName = (cluster: ClusterId, epoch: number): string =>
-  `${epochFolder(cluster, epoch)}/outcome`;
+  `${epochPrefix(cluster, epoch)}/outcome`;
 
-const dataFolder = ({ clusterId, epoch, epochId }: Lineage): string =>
+const dataPrefix = ({ clusterId, epoch, epochId }: Lineage): string =>
   `${clusterId}/${padded(epoch, epochDigits)}-${epochId || 'first'}`;
-export const logFolder = (lineage: Lineage): string => `${dataFolder(lineage)}/log`;
-export const fullFolder = (lineage: Lineage): string => `${dataFolder(lineage)}/full`;
+export const logPrefix = (lineage: Lineage): string => `${dataPrefix(lineage)}/log`;
+export const fullCopyPrefix = (lineage: Lineage): string => `${dataPrefix(lineage)}/full`;
 
-export const verifiedFolder = (lineage: Lineage): string => `${dataFolder(lineage)}/verified`;
+export const verifiedPrefix = (lineage: Lineage): string => `${dataPrefix(lineage)}/verified`;
 export const verifiedName = (lineage: Lineage, wallMs: number): string =>
-  `${verifiedFolder(lineage)}/${padded(wallMs, timeDigits)}`;
+  `${verifiedPrefix(lineage)}/${padded(wallMs, timeDigits)}`;
 
 /** Sorts after every name under the data prefix of `lineage`, and before the next prefix. */
-export const namesAfterData = (lineage: Lineage): string => `${dataFolder(lineage)}0`;
+export const namesAfterData = (lineage: Lineage): string => `${dataPrefix(lineage)}0`;
 
 /** Returns the epoch that an increment or a full copy of `clusterId` belongs to. */
 export function parseDataName(clusterId: ClusterId, name: string): Lineage | null {
@@ -52,21 +52,21 @@ export function parseDataName(clusterId: ClusterId, name: string): Lineage | nul
  * The parsed name of an increment with entries `first` to `last`. It is final if it was merged or
  * is already large enough.
  */
-export type LogName = {
+export type IncrementName = {
   readonly first: number;
   readonly last: number;
   readonly wallMs: number;
   readonly isFinal: boolean;
 };
 
-export function logName(
+export function formatIncrementName(
   lineage: Lineage,
-  { first, last, wallMs, isFinal }: LogName,
+  { first, last, wallMs, isFinal }: IncrementName,
   sum: Uint8Array,
 ): string {
   const digits = [...sum.subarray(0, 8)].map((byte) => byte.toString(16).padStart(2, '0')).join('');
   const range = `${padded(first, indexDigits)}-${padded(last, indexDigits)}`;
-  return `${logFolder(lineage)}/${range}-${padded(wallMs, timeDigits)}-${digits}${isFinal ? '-final' : ''}`;
+  return `${logPrefix(lineage)}/${range}-${padded(wallMs, timeDigits)}-${digits}${isFinal ? '-final' : ''}`;
 }
 
 /**
@@ -74,9 +74,9 @@ export function logName(
  * increment that starts earlier may also contain `index`.
  */
 export const logNamesFrom = (lineage: Lineage, index: number): string =>
-  `${logFolder(lineage)}/${padded(index, indexDigits)}`;
+  `${logPrefix(lineage)}/${padded(index, indexDigits)}`;
 
-export function parseLogName(name: string): LogName | null {
+export function parseIncrementName(name: string): IncrementName | null {
   const [, first, last, wallMs, final] =
     /\/log\/(\d{16})-(\d{16})-(\d{15})-[0-9a-f]{16}(-final)?$/.exec(name) ?? [];
   // Beyond 2^53, adding 1 does not change an index, so a restore would never get past it.
@@ -86,18 +86,22 @@ export function parseLogName(name: string): LogName | null {
 }
 
 /** The parsed name of a full copy of the state at `index`. */
-export type FullName = { readonly index: number; readonly wallMs: number };
+export type FullCopyName = { readonly index: number; readonly wallMs: number };
 
-export const fullName = (lineage: Lineage, { index, wallMs }: FullName, digest: string): string =>
-  `${fullFolder(lineage)}/${padded(index, indexDigits)}-${padded(wallMs, timeDigits)}-${digest.slice(0, 16)}`;
-export const pieceName = (full: string, piece: number): string =>
-  `${full}/${padded(piece, pieceDigits)}`;
+export const formatFullCopyName = (
+  lineage: Lineage,
+  { index, wallMs }: FullCopyName,
+  digest: string,
+): string =>
+  `${fullCopyPrefix(lineage)}/${padded(index, indexDigits)}-${padded(wallMs, timeDigits)}-${digest.slice(0, 16)}`;
+export const chunkName = (full: string, chunk: number): string =>
+  `${full}/${padded(chunk, chunkDigits)}`;
 export const endName = (full: string): string => `${full}/end`;
 
 /** `isEnd` marks the object that completes the full copy. */
-export function parseFullName(
+export function parseFullCopyName(
   name: string,
-): (FullName & { readonly full: string; readonly isEnd: boolean }) | null {
+): (FullCopyName & { readonly full: string; readonly isEnd: boolean }) | null {
   const [, full = '', index, wallMs, last] =
     /^(.*\/full\/(\d{16})-(\d{15})-[0-9a-f]{16})\/(end|\d{6})$/.exec(name) ?? [];
   if (index === undefined) return null;

@@ -1,16 +1,16 @@
 import { anyIndex, type Lineage, limits, noTerm, sameLineage } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
-import { snapshotDecoder, type TreeState } from '../../core/tree/index.ts';
+import { createSnapshotDecoder, type TreeState } from '../../core/tree/index.ts';
 import type { ClockPair } from '../../protocol/index.ts';
 import { wallMsAt } from './clocks.ts';
-import { bytesOf, type Place, placeOf } from './entries.ts';
-import type { LogAnswer, NodeLog } from './types.ts';
+import { type EntryIdentity, identifyEntry, totalBytes } from './entries.ts';
+import type { LogResponse, NodeLog } from './types.ts';
 
 /** A log response from a node that belongs to a cluster. */
-export type NodeAnswer = LogAnswer & { readonly lineage: Lineage };
+export type NodeResponse = LogResponse & { readonly lineage: Lineage };
 
 /** A position beyond every log. Reading from it returns the node's status and no entries. */
-const nowhere: Position = { index: anyIndex, term: noTerm };
+const beyondLog: Position = { index: anyIndex, term: noTerm };
 
 /** A copier's view of its node. Remembers the node's epoch and recent clock pairs. */
 export class NodeView {
@@ -23,44 +23,48 @@ export class NodeView {
   }
 
   /** Returns the node's status, or `null` if it is not in a cluster. */
-  look(signal: AbortSignal): Promise<NodeAnswer | null> {
-    return this.#ask(nowhere, 0, signal);
+  status(signal: AbortSignal): Promise<NodeResponse | null> {
+    return this.#request(beyondLog, 0, signal);
   }
 
   /**
    * Reads the entries after a position, if there are any. Returns `null` if the node's epoch
    * changed since the last request.
    */
-  async after(place: Position, waitMs: number, signal: AbortSignal): Promise<NodeAnswer | null> {
+  async after(
+    position: Position,
+    waitMs: number,
+    signal: AbortSignal,
+  ): Promise<NodeResponse | null> {
     const before = this.#lineage;
-    const answer = await this.#ask(place, waitMs, signal);
-    const isSame = before !== null && answer !== null && sameLineage(before, answer.lineage);
-    return isSame ? answer : null;
+    const response = await this.#request(position, waitMs, signal);
+    const isSame = before !== null && response !== null && sameLineage(before, response.lineage);
+    return isSame ? response : null;
   }
 
   /** Extends `response` with further committed entries, up to the size limit of an increment. */
-  async gathered(answer: NodeAnswer, signal: AbortSignal): Promise<NodeAnswer> {
-    const entries = [...answer.entries];
-    const digests = new Map(answer.digests.map((digest) => [digest.index, digest]));
-    let bytes = bytesOf(entries);
-    let { committed } = answer;
+  async readMore(response: NodeResponse, signal: AbortSignal): Promise<NodeResponse> {
+    const entries = [...response.entries];
+    const digests = new Map(response.digests.map((digest) => [digest.index, digest]));
+    let bytes = totalBytes(entries);
+    let { committed } = response;
     while (bytes < limits.backupIncrementBytesMax) {
-      const last: Place = placeOf(entries.at(-1) as Uint8Array);
+      const last: EntryIdentity = identifyEntry(entries.at(-1) as Uint8Array);
       if (last.index >= committed.index) break;
       const more = await this.after(last, 0, signal);
       if (more === null || more.entries.length === 0) break;
       ({ committed } = more);
       for (const digest of more.digests) digests.set(digest.index, digest);
-      bytes += bytesOf(more.entries);
+      bytes += totalBytes(more.entries);
       entries.push(...more.entries);
     }
-    return { ...answer, entries, committed, digests: [...digests.values()] };
+    return { ...response, entries, committed, digests: [...digests.values()] };
   }
 
   /** Downloads the node's latest snapshot. */
   async state(signal: AbortSignal): Promise<TreeState> {
-    const decoder = snapshotDecoder();
-    for await (const piece of (await this.#node.state({ signal })).pieces) decoder.push(piece);
+    const decoder = createSnapshotDecoder();
+    for await (const chunk of (await this.#node.state({ signal })).pieces) decoder.push(chunk);
     return decoder.finish();
   }
 
@@ -77,15 +81,15 @@ export class NodeView {
     return [...this.#clocks];
   }
 
-  async #ask({ index, term }: Position, waitMs: number, signal: AbortSignal) {
+  async #request({ index, term }: Position, waitMs: number, signal: AbortSignal) {
     const epochId = this.#lineage?.epochId ?? '';
-    const answer = await this.#node.entries({ epochId, index, term }, { waitMs, signal });
-    const { clock, lineage } = answer;
+    const response = await this.#node.entries({ epochId, index, term }, { waitMs, signal });
+    const { clock, lineage } = response;
     this.#lineage = lineage;
     if (clock !== null && clock.clusterMs !== this.#clocks.at(-1)?.clusterMs) {
       this.#clocks.push(clock);
       if (this.#clocks.length > limits.backupClocksMax) this.#clocks.shift();
     }
-    return lineage === null ? null : { ...answer, lineage };
+    return lineage === null ? null : { ...response, lineage };
   }
 }

@@ -1,23 +1,23 @@
 // Decides which objects of a backup store can be pruned.
 import { assert, limits } from '../../base/index.ts';
-import type { FullObject, LogObject } from './catalogue.ts';
-import { heldBy } from './merge.ts';
+import type { StoredFullCopy, StoredIncrement } from './catalogue.ts';
+import { coveredBy } from './merge.ts';
 
 /**
  * Retains every state of the last `everyMs`, and the state at the end of each UTC day of the last
  * `dailyMs`.
  */
-export type KeepRule = { readonly everyMs: number; readonly dailyMs: number };
+export type RetentionPolicy = { readonly everyMs: number; readonly dailyMs: number };
 
 /** All stored objects of an epoch, in order. */
-export type Holdings = {
-  readonly logs: readonly LogObject[];
+export type EpochObjects = {
+  readonly logs: readonly StoredIncrement[];
   /** Includes incomplete full copies. */
-  readonly fulls: readonly FullObject[];
+  readonly fulls: readonly StoredFullCopy[];
 };
 
 /** Times by the store's clock. */
-export type When = {
+export type RetentionTimes = {
   readonly nowMs: number;
   /** When the next epoch started, or `null` for the latest epoch. */
   readonly endMs: number | null;
@@ -26,41 +26,41 @@ export type When = {
 const dayMs = 86_400_000;
 
 /** Returns the complete full copies that are old enough to replace others. */
-const settledFulls = ({ fulls }: Holdings, thenMs: number): FullObject[] =>
+const settledFulls = ({ fulls }: EpochObjects, thenMs: number): StoredFullCopy[] =>
   fulls.filter(({ isWhole, storedMs }) => isWhole && storedMs <= thenMs);
 
 /**
  * Returns the full copy from which the point-in-time window starts, or `null` if there is none or
  * the epoch ended before that window.
  */
-export function firstKept(
-  held: Holdings,
-  { everyMs }: KeepRule,
-  { nowMs, endMs }: When,
-): FullObject | null {
+export function findRetentionBase(
+  objects: EpochObjects,
+  { everyMs }: RetentionPolicy,
+  { nowMs, endMs }: RetentionTimes,
+): StoredFullCopy | null {
   const thenMs = nowMs - limits.backupGraceMs;
   const fromMs = thenMs - everyMs;
   if (endMs !== null && endMs <= fromMs) return null;
-  return settledFulls(held, thenMs).findLast(({ wallMs }) => wallMs <= fromMs) ?? null;
+  return settledFulls(objects, thenMs).findLast(({ wallMs }) => wallMs <= fromMs) ?? null;
 }
 
 /**
  * Returns the names of the objects that can be deleted. The full copy `verified` is retained
  * regardless of its age.
  */
-export function superfluous(
-  held: Holdings,
-  keep: KeepRule,
-  when: When,
-  proved: string | null,
+export function findPrunable(
+  objects: EpochObjects,
+  keep: RetentionPolicy,
+  times: RetentionTimes,
+  verified: string | null,
 ): string[] {
-  const { logs, fulls } = held;
-  const { nowMs, endMs } = when;
+  const { logs, fulls } = objects;
+  const { nowMs, endMs } = times;
   // Allow a grace period, because a running restore may still be reading recently expired objects.
   const thenMs = nowMs - limits.backupGraceMs;
-  const settled = settledFulls(held, thenMs);
+  const settled = settledFulls(objects, thenMs);
 
-  const kept = new Set(proved === null ? [] : [proved]);
+  const kept = new Set(verified === null ? [] : [verified]);
   const untilMs = endMs ?? Number.POSITIVE_INFINITY;
   for (let at = thenMs - (thenMs % dayMs); at > thenMs - keep.dailyMs; at -= dayMs) {
     const full = settled.findLast(({ wallMs }) => wallMs <= at);
@@ -72,7 +72,7 @@ export function superfluous(
    * are retained.
    */
   const isOver = untilMs <= thenMs - keep.everyMs;
-  const base = firstKept(held, keep, when);
+  const base = findRetentionBase(objects, keep, times);
   const through = isOver ? Number.POSITIVE_INFINITY : (base?.index ?? 0);
 
   const oldFulls = fulls.filter(
@@ -80,11 +80,11 @@ export function superfluous(
       storedMs <= thenMs && !(isWhole && (index >= through || kept.has(full))),
   );
   assert(
-    oldFulls.every((old) => old !== base && !(old.isWhole && old.full === proved)),
+    oldFulls.every((old) => old !== base && !(old.isWhole && old.full === verified)),
     'B1: retention keeps the verified full copy and the one that the retained log starts from',
   );
-  const merged = new Set(heldBy(mergedBefore(logs, nowMs - limits.backupPartsMs), logs));
-  const isOld = (log: LogObject) =>
+  const merged = new Set(coveredBy(mergedBefore(logs, nowMs - limits.backupPartsMs), logs));
+  const isOld = (log: StoredIncrement) =>
     (log.last <= through && log.storedMs <= thenMs) || (merged.has(log) && !log.isFinal);
   return [...oldFulls.flatMap(({ names }) => names), ...logs.filter(isOld).map(({ name }) => name)];
 }
@@ -92,8 +92,8 @@ export function superfluous(
 /**
  * Returns the final increments that were stored by `thenMs`, whose parts can therefore be deleted.
  */
-export const mergedBefore = (logs: readonly LogObject[], thenMs: number): LogObject[] =>
-  finalsOf(logs).filter(({ storedMs }) => storedMs <= thenMs);
+export const mergedBefore = (logs: readonly StoredIncrement[], thenMs: number): StoredIncrement[] =>
+  finalIncrements(logs).filter(({ storedMs }) => storedMs <= thenMs);
 
-export const finalsOf = (logs: readonly LogObject[]): LogObject[] =>
+export const finalIncrements = (logs: readonly StoredIncrement[]): StoredIncrement[] =>
   logs.filter(({ isFinal }) => isFinal);

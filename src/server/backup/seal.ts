@@ -13,7 +13,7 @@
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac, hkdfSync } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { ClusterError, joined, limits, sameBytes, utf8 } from '../../base/index.ts';
+import { ClusterError, concatBytes, limits, sameBytes, utf8 } from '../../base/index.ts';
 import type { BackupKey } from './key.ts';
 
 const magic = utf8('dzr-copy');
@@ -24,20 +24,24 @@ const bodyAt = 48;
 /** Compresses `body` and wraps it in the envelope for the object `name`. */
 export function seal(name: string, body: Uint8Array, key: BackupKey | null): Uint8Array {
   // Use the fastest level, because a copier must keep up with the write rate.
-  const packed = gzipSync(body, { level: 1 });
+  const compressed = gzipSync(body, { level: 1 });
   const head = new Uint8Array(headBytes);
   head.set(magic);
   head[8] = version;
-  if (key === null) return joined([head, sumOf(head, name, packed), packed]);
+  if (key === null) return concatBytes([head, computeChecksum(head, name, compressed), compressed]);
   head[9] = 1;
   // Derive the salt from the name and body, so that no key and nonce are used for two different
   // bodies.
-  const salt = createHmac('sha256', key.bytes).update(name).update('\0').update(packed).digest();
-  const { secret, nonce } = derived(key, salt.subarray(0, 16));
+  const salt = createHmac('sha256', key.bytes)
+    .update(name)
+    .update('\0')
+    .update(compressed)
+    .digest();
+  const { secret, nonce } = deriveKey(key, salt.subarray(0, 16));
   const cipher = createCipheriv('aes-256-gcm', secret, nonce, { authTagLength: 16 });
-  cipher.setAAD(joined([head, utf8(name)]));
-  const hidden = joined([cipher.update(packed), cipher.final()]);
-  return joined([head, salt.subarray(0, 16), cipher.getAuthTag(), hidden]);
+  cipher.setAAD(concatBytes([head, utf8(name)]));
+  const ciphertext = concatBytes([cipher.update(compressed), cipher.final()]);
+  return concatBytes([head, salt.subarray(0, 16), cipher.getAuthTag(), ciphertext]);
 }
 
 /**
@@ -52,30 +56,34 @@ export function unseal(
 ): Uint8Array {
   const [head, body] = [bytes.subarray(0, headBytes), bytes.subarray(bodyAt)];
   if (bytes.length < bodyAt || !sameBytes(head.subarray(0, 8), magic)) {
-    throw corrupt(name, `its ${bytes.length} bytes are not a backup object`);
+    throw corruptObjectError(name, `its ${bytes.length} bytes are not a backup object`);
   }
-  const [found = 0, isHidden = 0] = head.subarray(8);
-  if (found > version) throw corrupt(name, 'it is damaged, or was written by a later release');
-  if (isHidden === 0) {
+  const [storedVersion = 0, encryptedFlag = 0] = head.subarray(8);
+  if (storedVersion > version)
+    throw corruptObjectError(name, 'it is damaged, or was written by a later release');
+  if (encryptedFlag === 0) {
     // Only the key proves who wrote an object: anyone can compute a checksum.
-    if (key !== null) throw corrupt(name, notEncrypted);
-    if (!sameBytes(bytes.subarray(headBytes, bodyAt), sumOf(head, name, body))) {
-      throw corrupt(name, 'its checksum does not match');
+    if (key !== null) throw corruptObjectError(name, notEncrypted);
+    if (!sameBytes(bytes.subarray(headBytes, bodyAt), computeChecksum(head, name, body))) {
+      throw corruptObjectError(name, 'its checksum does not match');
     }
-    return unpacked(name, body, bodyBytesMax);
+    return decompress(name, body, bodyBytesMax);
   }
   if (key === null)
-    throw corrupt(name, 'it is encrypted (pass the key file with -backup-key), or damaged');
-  const { secret, nonce } = derived(key, bytes.subarray(headBytes, headBytes + 16));
+    throw corruptObjectError(
+      name,
+      'it is encrypted (pass the key file with -backup-key), or damaged',
+    );
+  const { secret, nonce } = deriveKey(key, bytes.subarray(headBytes, headBytes + 16));
   const cipher = createDecipheriv('aes-256-gcm', secret, nonce, { authTagLength: 16 });
-  cipher.setAAD(joined([head, utf8(name)]));
+  cipher.setAAD(concatBytes([head, utf8(name)]));
   cipher.setAuthTag(bytes.subarray(headBytes + 16, bodyAt));
-  const packed = cipher.update(body);
+  const compressed = cipher.update(body);
   try {
-    return unpacked(name, joined([packed, cipher.final()]), bodyBytesMax);
+    return decompress(name, concatBytes([compressed, cipher.final()]), bodyBytesMax);
   } catch (error) {
     if (error instanceof ClusterError) throw error;
-    throw corrupt(
+    throw corruptObjectError(
       name,
       `key ${key.fingerprint} does not decrypt it: it is damaged, or was encrypted with another key`,
     );
@@ -93,25 +101,25 @@ export const isUnencrypted = (bytes: Uint8Array): boolean =>
 export const isEncrypted = (bytes: Uint8Array): boolean =>
   sameBytes(bytes.subarray(0, 8), magic) && bytes[9] === 1;
 
-function unpacked(name: string, packed: Uint8Array, bodyBytesMax: number): Uint8Array {
+function decompress(name: string, compressed: Uint8Array, bodyBytesMax: number): Uint8Array {
   try {
-    return gunzipSync(packed, { maxOutputLength: bodyBytesMax });
+    return gunzipSync(compressed, { maxOutputLength: bodyBytesMax });
   } catch (error) {
-    throw corrupt(name, `it cannot be decompressed (${String(error)})`);
+    throw corruptObjectError(name, `it cannot be decompressed (${String(error)})`);
   }
 }
 
 /** Creates the error for a corrupt object. */
-export const corrupt = (name: string, what: string): ClusterError =>
+export const corruptObjectError = (name: string, what: string): ClusterError =>
   new ClusterError('ERR_BACKUP_CORRUPT', `"${name}" in the backup: ${what}`);
 
 export const isCorrupt = (error: unknown): error is ClusterError =>
   error instanceof ClusterError && error.code === 'ERR_BACKUP_CORRUPT';
 
-const sumOf = (head: Uint8Array, name: string, body: Uint8Array): Uint8Array =>
+const computeChecksum = (head: Uint8Array, name: string, body: Uint8Array): Uint8Array =>
   createHash('sha256').update(head).update(name).update('\0').update(body).digest();
 
-function derived({ bytes }: BackupKey, salt: Uint8Array) {
+function deriveKey({ bytes }: BackupKey, salt: Uint8Array) {
   const both = new Uint8Array(hkdfSync('sha256', bytes, salt, 'doozer backup object', 44));
   return { secret: both.subarray(0, 32), nonce: both.subarray(32) };
 }

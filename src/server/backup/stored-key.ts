@@ -1,7 +1,7 @@
 // Checks a key against the data of a store that has lost its marker, and with it the key's fingerprint.
 import type { ClusterId } from '../../base/index.ts';
 import { unlessArchived } from './archived.ts';
-import { dataLineagesOf, fullsOf, logsOf, type Vault } from './catalogue.ts';
+import { type BackupStore, listDataLineages, listFullCopies, listIncrements } from './catalogue.ts';
 import { endName } from './names.ts';
 import { isCorrupt, isEncrypted, isUnencrypted, unseal } from './seal.ts';
 
@@ -15,19 +15,19 @@ const samplesPerKind = 2;
 export type Encryption = 'opens' | 'locked' | 'unencrypted' | 'unknown';
 
 /** Samples the latest objects of each cluster. */
-export async function encryptionOf(
-  vault: Vault,
+export async function detectEncryption(
+  backupStore: BackupStore,
   clusters: readonly ClusterId[],
 ): Promise<Encryption> {
-  const { store } = vault;
+  const { store } = backupStore;
   let found: Encryption = 'unknown';
   for (const cluster of clusters) {
-    const lineage = (await dataLineagesOf(store, cluster)).at(-1);
+    const lineage = (await listDataLineages(store, cluster)).at(-1);
     if (lineage === undefined) continue;
-    const ends = (await fullsOf(store, lineage)).map(({ full }) => endName(full));
-    const logs = (await logsOf(store, lineage)).map(({ name }) => name);
+    const ends = (await listFullCopies(store, lineage)).map(({ full }) => endName(full));
+    const logs = (await listIncrements(store, lineage)).map(({ name }) => name);
     for (const name of [...ends.slice(-samplesPerKind), ...logs.slice(-samplesPerKind)]) {
-      const sample = await encryptionOfObject(vault, name);
+      const sample = await detectObjectEncryption(backupStore, name);
       if (sample === 'opens') return sample;
       if (sample !== 'unknown' && found !== 'locked') found = sample;
     }
@@ -35,7 +35,10 @@ export async function encryptionOf(
   return found;
 }
 
-async function encryptionOfObject({ store, key }: Vault, name: string): Promise<Encryption> {
+async function detectObjectEncryption(
+  { store, key }: BackupStore,
+  name: string,
+): Promise<Encryption> {
   const bytes = await unlessArchived(store.read(name));
   if (bytes === null || bytes === 'archived') return 'unknown';
   if (isUnencrypted(bytes)) return 'unencrypted';

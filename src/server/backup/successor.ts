@@ -1,17 +1,23 @@
 // Starts the next epoch of a lost cluster from its backup.
-import { ClusterError, epochText, type Lineage, type LogIndex, limits } from '../../base/index.ts';
-import type { KeysKnown, TreeState } from '../../core/tree/index.ts';
+import {
+  ClusterError,
+  formatEpoch,
+  type Lineage,
+  type LogIndex,
+  limits,
+} from '../../base/index.ts';
+import type { KeySpaceState, TreeState } from '../../core/tree/index.ts';
 import type { EpochClaim } from '../../protocol/index.ts';
-import { fullsOf, type StoredEpoch, stateOf, type Vault } from './catalogue.ts';
-import { extentOf, revisionOf, type StoredCluster } from './clusters.ts';
+import { type BackupStore, listFullCopies, readEpochState, type StoredEpoch } from './catalogue.ts';
+import { readExtent, readFullCopyRevision, type StoredCluster } from './clusters.ts';
 import { noHash } from './entries.ts';
 import { claimEpoch, settleEpoch } from './epochs.ts';
-import { storeFull } from './full-copy.ts';
-import { keysGiven } from './keys-given.ts';
-import type { Restored, RestoreParts } from './restore.ts';
+import { storeFullCopy } from './full-copy.ts';
+import { readIssuedKeys } from './issued-keys.ts';
+import type { RestoreDeps, RestoredState } from './restore.ts';
 
 /** The node that wants to continue the cluster. */
-export type Heir = {
+export type Claimant = {
   readonly epochId: string;
   readonly address: string;
   /** Overrides another node's claim that has not started yet, and does not wait for objections. */
@@ -27,7 +33,7 @@ export type Heir = {
 export type Succession = {
   readonly claim: EpochClaim;
   /** `null` if the information is incomplete. */
-  readonly keys: readonly KeysKnown[] | null;
+  readonly keys: readonly KeySpaceState[] | null;
 };
 
 /**
@@ -37,16 +43,16 @@ export type Succession = {
  * @throws ERR_BAD_ARGUMENT if another node is restoring the cluster or claimed the epoch first.
  */
 async function claimNextEpoch(
-  parts: RestoreParts,
+  deps: RestoreDeps,
   { clusterName, epochs }: StoredCluster,
   state: TreeState,
-  { epochId, address, isForced }: Heir,
+  { epochId, address, isForced }: Claimant,
 ): Promise<Succession> {
   const last = epochs.at(-1) as StoredEpoch;
-  await endClaim(parts, last, isForced || last.claim.address === address);
+  await abandonOpenClaim(deps, last, isForced || last.claim.address === address);
   const { clusterId, epoch } = last.claim.lineage;
-  const known = await heightOf(parts, epochs);
-  const keys = await keysGiven(parts, epochs, state);
+  const known = await readHighWaterMark(deps, epochs);
+  const keys = await readIssuedKeys(deps, epochs, state);
   const lineage: Lineage = { clusterId, epoch: epoch + 1, epochId };
   const claim: EpochClaim = {
     clusterName,
@@ -56,17 +62,17 @@ async function claimNextEpoch(
     address,
     isForced,
   };
-  const owner = await claimEpoch(parts, claim);
+  const owner = await claimEpoch(deps, claim);
   if (owner.lineage.epochId === epochId) return { claim, keys };
-  throw elsewhere(owner);
+  throw restoreInProgressError(owner);
 }
 
 /**
  * Returns the highest index and revision of any epoch in the store. The next epoch starts one jump
  * beyond them, whichever state it restores.
  */
-export async function heightOf(
-  vault: Vault,
+export async function readHighWaterMark(
+  backupStore: BackupStore,
   epochs: readonly StoredEpoch[],
 ): Promise<{ readonly index: number; readonly revision: number }> {
   let [index, revision] = [0, 0];
@@ -80,10 +86,10 @@ export async function heightOf(
       revision = Math.max(revision, claim.revision);
       continue;
     }
-    index = Math.max(index, claim.index, (await extentOf(vault, epoch))?.lastIndex ?? 0);
+    index = Math.max(index, claim.index, (await readExtent(backupStore, epoch))?.lastIndex ?? 0);
     // The revisions written since the latest full copy amount to less than one jump.
-    const fulls = (await fullsOf(vault.store, claim.lineage)).toReversed();
-    const stored = await revisionOf(vault, fulls, hasLater);
+    const fulls = (await listFullCopies(backupStore.store, claim.lineage)).toReversed();
+    const stored = await readFullCopyRevision(backupStore, fulls, hasLater);
     revision = Math.max(revision, claim.revision, stored);
     hasLater ||= state === 'begun' && stored > 0;
   }
@@ -94,18 +100,22 @@ export async function heightOf(
  * Abandons an undecided claim, which would block the next epoch. A recent claim is respected unless
  * `isGone` says that its author is dead, as when this process now has its address.
  */
-async function endClaim(vault: Vault, last: StoredEpoch, isGone: boolean): Promise<void> {
+async function abandonOpenClaim(
+  backupStore: BackupStore,
+  last: StoredEpoch,
+  isGone: boolean,
+): Promise<void> {
   if (last.state !== 'claimed') return;
-  const ageMs = (await vault.store.nowMs()) - last.storedMs;
-  if (ageMs < limits.backupClaimMs && !isGone) throw elsewhere(last.claim);
-  if ((await settleEpoch(vault, last.claim.lineage, false)) === 'begun')
-    throw elsewhere(last.claim);
+  const ageMs = (await backupStore.store.nowMs()) - last.storedMs;
+  if (ageMs < limits.backupClaimMs && !isGone) throw restoreInProgressError(last.claim);
+  if ((await settleEpoch(backupStore, last.claim.lineage, false)) === 'begun')
+    throw restoreInProgressError(last.claim);
 }
 
-const elsewhere = ({ clusterName, lineage, address }: EpochClaim): ClusterError =>
+const restoreInProgressError = ({ clusterName, lineage, address }: EpochClaim): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot replace cluster "${clusterName || lineage.clusterId}": its epoch ${epochText(lineage)} is being restored at ${address || 'an unknown address'}; wait for that node, or add -force if it is gone`,
+    `Cannot replace cluster "${clusterName || lineage.clusterId}": its epoch ${formatEpoch(lineage)} is being restored at ${address || 'an unknown address'}; wait for that node, or add -force if it is gone`,
   );
 
 /**
@@ -116,27 +126,27 @@ const elsewhere = ({ clusterName, lineage, address }: EpochClaim): ClusterError 
  * @throws ERR_BAD_ARGUMENT if another node is restoring the cluster, or the cluster is still
  * running.
  */
-export async function beginNextEpoch(
-  parts: RestoreParts,
+export async function startNextEpoch(
+  deps: RestoreDeps,
   cluster: StoredCluster,
-  { state: before, wallMs }: Pick<Restored, 'state' | 'wallMs'>,
-  heir: Heir,
+  { state: before, wallMs }: Pick<RestoredState, 'state' | 'wallMs'>,
+  claimant: Claimant,
   firstState: (succession: Succession) => TreeState,
 ): Promise<TreeState> {
-  const { clock, ...vault } = parts;
-  const succession = await claimNextEpoch(parts, cluster, before, heir);
+  const { clock, ...backupStore } = deps;
+  const succession = await claimNextEpoch(deps, cluster, before, claimant);
   const { lineage } = succession.claim;
-  if (!heir.isForced)
+  if (!claimant.isForced)
     await new Promise<void>((resolve) => clock.after(limits.backupWordMs, resolve));
   // Do not upload a full copy for an abandoned claim.
-  if ((await stateOf(vault, lineage)) !== 'given up') {
+  if ((await readEpochState(backupStore, lineage)) !== 'given up') {
     const state = firstState(succession);
     // Date the new epoch from now, so that times after the restored state still select the previous
     // epoch.
-    const startMs = Math.max(wallMs, heir.wallMs ?? (await vault.store.nowMs()));
+    const startMs = Math.max(wallMs, claimant.wallMs ?? (await backupStore.store.nowMs()));
     const origin = { wallMs: startMs, entryHash: noHash, isRestored: false };
-    await storeFull(vault, lineage, state, origin);
-    if ((await settleEpoch(vault, lineage, true)) === 'begun') return state;
+    await storeFullCopy(backupStore, lineage, state, origin);
+    if ((await settleEpoch(backupStore, lineage, true)) === 'begun') return state;
   }
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',

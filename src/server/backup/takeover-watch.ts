@@ -2,7 +2,7 @@ import { ClusterError, limits } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 
-export type TakeoverWatchParts = {
+export type TakeoverWatchDeps = {
   readonly clock: Clock;
   /** Objects to an open claim of the next epoch. Returns false if there is no epoch to defend. */
   readonly check: () => Promise<boolean>;
@@ -21,16 +21,16 @@ const peerSlackMs = 400;
  * others check as soon as its report is overdue.
  */
 export class TakeoverWatch {
-  readonly #parts: TakeoverWatchParts;
+  readonly #deps: TakeoverWatchDeps;
   /** When the latest check started, or `null` if it failed or there was none. */
   checkedAtMs: number | null = null;
 
-  constructor(parts: TakeoverWatchParts) {
-    this.#parts = parts;
+  constructor(deps: TakeoverWatchDeps) {
+    this.#deps = deps;
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, peerCheckedAtMs } = this.#parts;
+    const { clock, peerCheckedAtMs } = this.#deps;
     let dueMs = clock.now() + limits.backupCheckMs;
     for (;;) {
       await pause(clock, Math.max(0, dueMs - clock.now()), signal);
@@ -43,11 +43,11 @@ export class TakeoverWatch {
     }
   }
 
-  async #check(beganMs: number): Promise<void> {
-    const { check, checked } = this.#parts;
+  async #check(startMs: number): Promise<void> {
+    const { check, checked } = this.#deps;
     try {
       if (!(await check())) return;
-      this.checkedAtMs = beganMs;
+      this.checkedAtMs = startMs;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       this.checkedAtMs = null;

@@ -3,7 +3,7 @@ import type { Position } from '../../core/raft/index.ts';
 import type { BackupProgress, ClockPair, Increment } from '../../protocol/index.ts';
 
 /** A node's response to a log read. See `entries` in the client library. */
-export type LogAnswer = {
+export type LogResponse = {
   readonly outcome: 'entries' | 'compacted' | 'diverged';
   readonly entries: readonly Uint8Array[];
   readonly committed: Position;
@@ -20,7 +20,7 @@ export type NodeLog = {
   readonly entries: (
     after: Position & { readonly epochId: string },
     options: { readonly waitMs: number; readonly signal: AbortSignal },
-  ) => Promise<LogAnswer>;
+  ) => Promise<LogResponse>;
   /** Streams the node's latest snapshot. */
   readonly state: (options: {
     readonly signal: AbortSignal;
@@ -61,7 +61,7 @@ export const knowsSuccessor = ({ state, successor }: CopyReport): boolean =>
   successor !== null || state === 'copying' || state === 'standby';
 
 /** The result of the periodic test restore of the latest state. */
-export type ProofReport = {
+export type VerificationReport = {
   /** When it last succeeded, by the store's clock, or `null` if it never has. */
   readonly atMs: number | null;
   /** Its duration, or `null` if another node's copier ran it. */
@@ -72,4 +72,4 @@ export type ProofReport = {
   readonly trouble: string | null;
 };
 
-export type CopierReport = CopyReport & { readonly proof: ProofReport };
+export type CopierReport = CopyReport & { readonly proof: VerificationReport };

@@ -2,19 +2,19 @@ import { createServer, type Server } from 'node:net';
 import { ClusterError, type NodeId } from '../../base/index.ts';
 import { defaultWebPort, parseAddress } from '../../client/discovery/index.ts';
 import {
-  addressesForOthers,
-  addressOf,
   bareHost,
   formatHostPort,
+  getBoundAddress,
   hostOf,
   isLoopback,
   isWildcard,
   listenOn,
-  ownHosts,
+  listLocalAddresses,
+  listReachableAddresses,
   portOf,
   systemRandom,
 } from '../../io/system/index.ts';
-import { freshNodeId } from '../lifecycle/index.ts';
+import { generateNodeId } from '../lifecycle/index.ts';
 
 /** Number of ports to try for the web view if none is given. */
 const webPortsTried = 100;
@@ -34,7 +34,7 @@ export async function claimAddresses(listens: readonly string[]): Promise<string
       await listenOn(server, listen);
       servers.push(server);
     }
-    return servers.map(addressOf);
+    return servers.map(getBoundAddress);
   } finally {
     // Close only after all are bound, to detect an address that was given twice.
     await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
@@ -42,10 +42,10 @@ export async function claimAddresses(listens: readonly string[]): Promise<string
 }
 
 /** Allocates ids and free addresses for the members of an in-process cluster. */
-export async function claimFounders(count: number): Promise<ReadonlyMap<NodeId, string>> {
+export async function allocateInitialMembers(count: number): Promise<ReadonlyMap<NodeId, string>> {
   const addresses = await claimAddresses(Array.from({ length: count }, () => '127.0.0.1:0'));
   const random = systemRandom();
-  return new Map(addresses.map((address) => [freshNodeId(random), address]));
+  return new Map(addresses.map((address) => [generateNodeId(random), address]));
 }
 
 /**
@@ -58,9 +58,9 @@ export async function claimFounders(count: number): Promise<ReadonlyMap<NodeId, 
 export function publishedAddress(
   address: string,
   members: readonly string[] = [],
-  own: readonly string[] = ownHosts(),
+  own: readonly string[] = listLocalAddresses(),
 ): string {
-  const [only, ...more] = addressesForOthers(address, members, own);
+  const [only, ...more] = listReachableAddresses(address, members, own);
   if (more.length === 0) return only;
   const hosts = [only, ...more].map(hostOf);
   throw new ClusterError(
@@ -74,12 +74,12 @@ export function publishedAddress(
  *
  * @throws ERR_BAD_ARGUMENT naming the value.
  */
-export function advertisedAddress(told: string, listen: string): string {
-  const address = parseAddress(told, portOf(listen));
+export function advertisedAddress(configured: string, listen: string): string {
+  const address = parseAddress(configured, portOf(listen));
   if (address !== null && !isWildcard(hostOf(address))) return address;
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot advertise "${told}": expected a HOST or HOST:PORT at which other nodes can reach this node`,
+    `Cannot advertise "${configured}": expected a HOST or HOST:PORT at which other nodes can reach this node`,
   );
 }
 
@@ -88,28 +88,28 @@ export function advertisedAddress(told: string, listen: string): string {
  * `null` if there is no known problem. `configured` is the address as the user gave it, and
  * `members` lists the other configured nodes.
  */
-export function whyUnreachable(
+export function explainUnreachable(
   address: string,
-  told: string,
+  configured: string,
   members: readonly string[],
-  own: readonly string[] = ownHosts(),
+  own: readonly string[] = listLocalAddresses(),
 ): string | null {
-  const isHere = (host: string): boolean => isLoopback(host) || own.includes(bareHost(host));
+  const isLocal = (host: string): boolean => isLoopback(host) || own.includes(bareHost(host));
   if (!isLoopback(hostOf(address))) return null;
-  const name = hostOf(parseAddress(told) ?? address);
-  const other = members.find((member) => !isHere(hostOf(member)) && hostOf(member) !== name);
-  const isMisled = !isLoopback(name) && !isWildcard(name);
-  if (!isMisled && other === undefined) return null;
-  const why = isMisled
+  const name = hostOf(parseAddress(configured) ?? address);
+  const other = members.find((member) => !isLocal(hostOf(member)) && hostOf(member) !== name);
+  const resolvesToLoopback = !isLoopback(name) && !isWildcard(name);
+  if (!resolvesToLoopback && other === undefined) return null;
+  const reason = resolvesToLoopback
     ? `"${name}" resolves to the loopback address on this machine, see /etc/hosts`
     : `${other} is on another machine, but this is the loopback address`;
   const port = portOf(address);
   const [only] = own;
-  const way =
+  const flags =
     only !== undefined && own.length === 1
       ? `-l ${formatHostPort(only, port)}`
       : `-l 0.0.0.0:${port} -advertise HOST`;
-  return `${why}; use ${way}, and -data with the current data directory`;
+  return `${reason}; use ${flags}, and -data with the current data directory`;
 }
 
 /**

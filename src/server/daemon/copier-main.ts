@@ -3,10 +3,15 @@
 import { writeFileSync } from 'node:fs';
 import { ClusterError, limits } from '../../base/index.ts';
 import type { TlsTexts } from '../../io/interfaces/index.ts';
-import { Copier, Upkeep } from '../backup/index.ts';
-import { copierWorld } from './copier-parts.ts';
-import { type CopierOrders, type FromCopier, noReport, type ToCopier } from './copier-process.ts';
-import { turnElsewhere, turnHere } from './turn-process.ts';
+import { Copier, MaintenanceScheduler } from '../backup/index.ts';
+import { createCopierEnvironment } from './copier-environment.ts';
+import {
+  type CopierConfig,
+  initialReport,
+  type MessageFromCopier,
+  type MessageToCopier,
+} from './copier-process.ts';
+import { forkMaintenance, runMaintenanceChild } from './maintenance-process.ts';
 
 /** Runs the copier until its parent node exits. */
 export function runCopier(): void {
@@ -16,78 +21,82 @@ export function runCopier(): void {
   for (const name of names) process.on(name, () => {});
   // A normal exit would block on a hung backup directory.
   process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
-  endFirst();
-  let begun: Promise<Begun | null> | null = null;
+  raiseOomScore();
+  let running: Promise<RunningCopier | null> | null = null;
   let tls: TlsTexts | null = null;
   let failingSinceMs: number | null = null;
-  const begin = (orders: CopierOrders) => {
-    begun = startCopier(orders, () => tls).catch((error: unknown) => {
+  const start = (orders: CopierConfig) => {
+    running = startCopier(orders, () => tls).catch((error: unknown) => {
       if (!(error instanceof ClusterError)) throw error;
       failingSinceMs ??= Date.now();
-      tell({
+      sendToNode({
         kind: 'report',
-        report: { ...noReport, behindMs: Date.now() - failingSinceMs, trouble: error.message },
+        report: { ...initialReport, behindMs: Date.now() - failingSinceMs, trouble: error.message },
         store: '',
         keyFingerprint: null,
       });
       // Retry, because the key file may appear later, for example when a disk is mounted.
-      setTimeout(() => begin(orders), limits.backupRetryMsMax);
+      setTimeout(() => start(orders), limits.backupRetryMsMax);
       return null;
     });
   };
-  process.on('message', (message: ToCopier) => {
+  process.on('message', (message: MessageToCopier) => {
     switch (message.kind) {
       case 'begin':
         ({ tls } = message.orders);
-        begin(message.orders);
+        start(message.orders);
         return;
       case 'tls':
         ({ tls } = message);
         return;
       case 'flush':
-        void begun
-          ?.then((it) => {
-            it?.upkeep.stop();
-            return it?.copier.flush();
+        void running
+          ?.then((started) => {
+            started?.upkeep.stop();
+            return started?.copier.flush();
           })
-          .then(() => tell({ kind: 'flushed' }));
+          .then(() => sendToNode({ kind: 'flushed' }));
         return;
       case 'peer':
-        void begun?.then((it) => it?.copier.peerReported(message.progress));
+        void running?.then((started) => started?.copier.peerReported(message.progress));
         return;
       case 'expedite':
-        void begun?.then((it) => it?.copier.expedite());
+        void running?.then((started) => started?.copier.expedite());
         return;
       case 'turn':
-        void turnHere(message);
+        void runMaintenanceChild(message);
     }
   });
 }
 
-const tell = (message: FromCopier): void => {
+const sendToNode = (message: MessageFromCopier): void => {
   process.send?.(message, undefined, undefined, () => {});
 };
 
-type Begun = { readonly copier: Copier; readonly upkeep: Upkeep };
+type RunningCopier = { readonly copier: Copier; readonly upkeep: MaintenanceScheduler };
 
 /** @throws ERR_BAD_ARGUMENT if the store URL or the key file is invalid. */
-async function startCopier(orders: CopierOrders, tls: () => TlsTexts | null): Promise<Begun> {
+async function startCopier(
+  orders: CopierConfig,
+  tls: () => TlsTexts | null,
+): Promise<RunningCopier> {
   const { address, backup } = orders;
-  const world = await copierWorld(orders, tls);
+  const world = await createCopierEnvironment(orders, tls);
   const { clock, key, logger, store } = world;
   const about = { store: store.name, keyFingerprint: key?.fingerprint ?? null };
   const copier = new Copier({
     ...world,
     everyMs: backup.everyMs,
     address,
-    told: (report) =>
-      tell({ kind: 'report', report: { ...report, proof: upkeep.proof }, ...about }),
+    onReport: (report) =>
+      sendToNode({ kind: 'report', report: { ...report, proof: upkeep.proof }, ...about }),
   });
-  const upkeep = new Upkeep({
+  const upkeep = new MaintenanceScheduler({
     clock,
     address,
     isCopying: () => copier.report().state === 'copying',
-    turn: (turn, signal) => turnElsewhere({ ...orders, tls: tls() }, turn, { signal, logger }),
+    runMaintenance: (turn, signal) =>
+      forkMaintenance({ ...orders, tls: tls() }, turn, { signal, logger }),
   });
   copier.start();
   upkeep.start();
@@ -98,7 +107,7 @@ async function startCopier(orders: CopierOrders, tls: () => TlsTexts | null): Pr
  * Makes the OOM killer choose this process before the node. Does nothing if the system does not
  * allow that.
  */
-function endFirst(): void {
+function raiseOomScore(): void {
   try {
     writeFileSync('/proc/self/oom_score_adj', '1000');
   } catch {}

@@ -7,14 +7,14 @@ import type { BackupProgress } from '../../protocol/index.ts';
 import {
   type CopierReport,
   knowsSuccessor,
-  noProof,
-  type ProofReport,
-  type Turn,
+  type MaintenanceRequest,
+  noVerification,
+  type VerificationReport,
 } from '../backup/index.ts';
 import type { BackupOptions } from './options.ts';
 
 /** The configuration that a node passes to its copier. */
-export type CopierOrders = {
+export type CopierConfig = {
   readonly backup: BackupOptions;
   /** The node's listening address. `address` is its advertised address. */
   readonly listen: string;
@@ -26,15 +26,15 @@ export type CopierOrders = {
   readonly tls: TlsTexts | null;
 };
 
-export type ToCopier =
-  | { readonly kind: 'begin'; readonly orders: CopierOrders }
+export type MessageToCopier =
+  | { readonly kind: 'begin'; readonly orders: CopierConfig }
   | { readonly kind: 'tls'; readonly tls: TlsTexts }
   | { readonly kind: 'flush' }
   | { readonly kind: 'peer'; readonly progress: BackupProgress }
   | { readonly kind: 'expedite' }
   /** Sent to a separate process that performs one maintenance run. */
-  | { readonly kind: 'turn'; readonly orders: CopierOrders; readonly turn: Turn };
-export type FromCopier =
+  | { readonly kind: 'turn'; readonly orders: CopierConfig; readonly turn: MaintenanceRequest };
+export type MessageFromCopier =
   | {
       readonly kind: 'report';
       readonly report: CopierReport;
@@ -43,23 +43,23 @@ export type FromCopier =
       readonly keyFingerprint: string | null;
     }
   | { readonly kind: 'flushed' }
-  | { readonly kind: 'turned'; readonly proof: ProofReport | null };
+  | { readonly kind: 'turned'; readonly proof: VerificationReport | null };
 
 /** The copier's periodic report. */
-export type CopierNews = Extract<FromCopier, { kind: 'report' }>;
+export type CopierReportMessage = Extract<MessageFromCopier, { kind: 'report' }>;
 
-export type CopierProcessParts = {
-  readonly orders: () => CopierOrders;
+export type CopierProcessDeps = {
+  readonly orders: () => CopierConfig;
   readonly alarms: Alarms;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly told: (message: CopierNews) => void;
+  readonly onReport: (message: CopierReportMessage) => void;
   /** Receives the copier's log lines. By default they go to standard error. */
   readonly takeLine?: (line: string) => void;
 };
 
 /** The report of a copier that could not start. */
-export const noReport: CopierReport = {
+export const initialReport: CopierReport = {
   state: 'failing',
   index: 0,
   wallMs: null,
@@ -67,35 +67,40 @@ export const noReport: CopierReport = {
   trouble: null,
   successor: null,
   progress: null,
-  proof: noProof,
+  proof: noVerification,
 };
 
 const unresponsive = "the copier process does not respond; see the node's log, or restart the node";
-const againMsMin = 1000;
-const againMsMax = 60_000;
+const restartDelayMsMin = 1000;
+const restartDelayMsMax = 60_000;
 
 /**
  * Runs the copier in a child process, so that its CPU use, memory and blocking I/O do not affect
  * the node. The child is restarted if it exits, and exits with this process.
  */
 export class CopierProcess {
-  readonly #parts: CopierProcessParts;
+  readonly #deps: CopierProcessDeps;
   #child: ChildProcess | null = null;
   #isStopped = false;
   #restarts = 0;
-  #flushed: () => void = () => {};
+  #onFlushed: () => void = () => {};
   #successor: CopierReport['successor'] = null;
-  #latest: CopierNews = { kind: 'report', report: noReport, store: '', keyFingerprint: null };
+  #latest: CopierReportMessage = {
+    kind: 'report',
+    report: initialReport,
+    store: '',
+    keyFingerprint: null,
+  };
   #watchdog: Timer | null = null;
   /** The copier has not read an earlier message yet. */
   #isSending = false;
 
-  constructor(parts: CopierProcessParts) {
-    this.#parts = parts;
+  constructor(deps: CopierProcessDeps) {
+    this.#deps = deps;
   }
 
   start(): void {
-    const { orders, clock, logger, takeLine } = this.#parts;
+    const { orders, clock, logger, takeLine } = this.#deps;
     const { program } = orders().backup;
     const log = takeLine === undefined ? 'inherit' : 'pipe';
     const child = fork(program, ['copier'], { stdio: ['ignore', 'inherit', log, 'ipc'] });
@@ -106,24 +111,24 @@ export class CopierProcess {
     this.#isSending = false;
     if (this.#watchdog === null) this.#expectReport();
     this.send({ kind: 'begin', orders: orders() });
-    child.on('message', (message: FromCopier) => this.#received(message));
+    child.on('message', (message: MessageFromCopier) => this.#received(message));
     // A process that fails to spawn emits `error` but no `exit`.
-    const over = (how: unknown) => {
+    const onExit = (how: unknown) => {
       if (this.#child !== child) return;
       this.#child = null;
-      this.#flushed();
+      this.#onFlushed();
       if (this.#isStopped) return;
-      const againMs = backoffMs(this.#restarts++, againMsMin, againMsMax);
+      const againMs = backoffMs(this.#restarts++, restartDelayMsMin, restartDelayMsMax);
       logger.error({ how: String(how), againMs }, 'the copier exited; restarting it');
       clock.after(againMs, () => {
         if (!this.#isStopped) this.start();
       });
     };
-    child.on('error', over);
-    child.on('exit', (status, signal) => over(signal ?? status));
+    child.on('error', onExit);
+    child.on('exit', (status, signal) => onExit(signal ?? status));
   }
 
-  send(message: ToCopier): void {
+  send(message: MessageToCopier): void {
     // Ignore the error from a child that is exiting.
     this.#child?.send(message, () => {});
   }
@@ -137,23 +142,23 @@ export class CopierProcess {
   }
 
   /** Hints are repeated, so they are dropped instead of queued while the copier hangs. */
-  #sendHint(message: ToCopier): void {
+  #sendHint(message: MessageToCopier): void {
     if (this.#isSending || this.#child === null) return;
-    const hasRoom = this.#child.send(message, () => {
+    const hasCapacity = this.#child.send(message, () => {
       this.#isSending = false;
     });
-    this.#isSending = !hasRoom;
+    this.#isSending = !hasCapacity;
   }
 
   /** Resolves when everything that this node has committed is stored, or after a timeout. */
   flush(): Promise<void> {
     return new Promise((resolve) => {
       if (this.#child === null) return resolve();
-      const timer = this.#parts.clock.after(limits.backupFlushMs, () => {
-        this.#parts.logger.error({}, 'timed out copying the last writes to the backup');
+      const timer = this.#deps.clock.after(limits.backupFlushMs, () => {
+        this.#deps.logger.error({}, 'timed out copying the last writes to the backup');
         resolve();
       });
-      this.#flushed = () => {
+      this.#onFlushed = () => {
         timer.cancel();
         resolve();
       };
@@ -168,8 +173,8 @@ export class CopierProcess {
     if (this.#child?.connected === true) this.#child.disconnect();
   }
 
-  #received(message: FromCopier): void {
-    if (message.kind === 'flushed') return this.#flushed();
+  #received(message: MessageFromCopier): void {
+    if (message.kind === 'flushed') return this.#onFlushed();
     if (message.kind !== 'report') return;
     if (message.report.trouble === null) this.#restarts = 0;
     this.#latest = message;
@@ -181,7 +186,7 @@ export class CopierProcess {
   #expectReport(silentMs: number = limits.backupSilentMs, delayMs = silentMs): void {
     this.#watchdog?.cancel();
     if (this.#isStopped) return;
-    this.#watchdog = this.#parts.clock.after(delayMs, () => {
+    this.#watchdog = this.#deps.clock.after(delayMs, () => {
       const { report: last } = this.#latest;
       const report: CopierReport = {
         ...last,
@@ -195,16 +200,16 @@ export class CopierProcess {
     });
   }
 
-  #publish(message: CopierNews): void {
+  #publish(message: CopierReportMessage): void {
     if (knowsSuccessor(message.report)) this.#successor = message.report.successor;
     const report = { ...message.report, successor: this.#successor };
-    this.#watch(report);
-    this.#watchProof(report);
-    this.#parts.told({ ...message, report });
+    this.#updateAlarms(report);
+    this.#updateVerificationAlarm(report);
+    this.#deps.onReport({ ...message, report });
   }
 
-  #watch({ trouble, behindMs, successor }: CopierReport): void {
-    const { alarms } = this.#parts;
+  #updateAlarms({ trouble, behindMs, successor }: CopierReport): void {
+    const { alarms } = this.#deps;
     if (successor === null) alarms.clear('superseded');
     else {
       alarms.raise({
@@ -222,8 +227,8 @@ export class CopierProcess {
     });
   }
 
-  #watchProof({ proof: { trouble } }: CopierReport): void {
-    const { alarms } = this.#parts;
+  #updateVerificationAlarm({ proof: { trouble } }: CopierReport): void {
+    const { alarms } = this.#deps;
     if (trouble === null) return alarms.clear('backup-unproved');
     alarms.raise({
       name: 'backup-unproved',

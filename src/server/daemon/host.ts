@@ -10,11 +10,11 @@ import { SaveTimes } from './timed-log.ts';
 const measureEveryMs = 5000;
 const filesMax = 1000;
 
-export type HostParts = {
+export type HostDeps = {
   readonly clock: Clock;
   readonly logger: ProcessLogger;
   /** `null` for an in-memory node. */
-  readonly dataFolder: string | null;
+  readonly dataDirectory: string | null;
 };
 
 /** Process-wide state that outlives individual node instances. */
@@ -23,19 +23,19 @@ export class ProcessHost implements Host {
   readonly saves: SaveTimes;
   /** From the copier's latest report. */
   backupHealth: BackupHealth | null = null;
-  readonly #parts: HostParts;
+  readonly #deps: HostDeps;
   readonly #startedAtMs: number;
   #disk: { readonly freeBytes: number | null; readonly dataBytes: number | null };
   #freeBytes: (() => Promise<number | null>) | null = null;
   #timer: Timer | null = null;
   #stopped = false;
 
-  constructor(parts: HostParts) {
-    this.#parts = parts;
-    this.#startedAtMs = parts.clock.now();
-    this.saves = new SaveTimes(parts.clock);
+  constructor(deps: HostDeps) {
+    this.#deps = deps;
+    this.#startedAtMs = deps.clock.now();
+    this.saves = new SaveTimes(deps.clock);
     this.#disk = { freeBytes: null, dataBytes: null };
-    const { logger } = parts;
+    const { logger } = deps;
     this.alarms = new Alarms(({ name, cause, next }, state) => {
       if (state === 'raised') logger.error({ alarm: name, cause, next }, 'alarm');
       else logger.info({ alarm: name }, 'alarm cleared');
@@ -45,13 +45,13 @@ export class ProcessHost implements Host {
 
   /** Measures disk usage now and then periodically. */
   async start(): Promise<void> {
-    const { clock, dataFolder } = this.#parts;
-    if (dataFolder === null || this.#stopped) return;
-    const folder = resolve(dataFolder);
-    this.#freeBytes ??= freeSpaceAt(folder);
+    const { clock, dataDirectory } = this.#deps;
+    if (dataDirectory === null || this.#stopped) return;
+    const directory = resolve(dataDirectory);
+    this.#freeBytes ??= freeSpaceAt(directory);
     const [freeBytes, dataBytes] = await Promise.all([
       this.#freeBytes().catch(() => null),
-      bytesIn(folder, { left: filesMax }).catch(() => null),
+      measureDiskUsage(directory, { left: filesMax }).catch(() => null),
     ]);
     this.#disk = { freeBytes, dataBytes };
     this.#timer = clock.after(measureEveryMs, () => void this.start());
@@ -65,8 +65,8 @@ export class ProcessHost implements Host {
   #logChanged(cause: string | null): void {
     const name = 'log-lost';
     if (cause === null) {
-      const { lost } = this.#parts.logger.output;
-      this.#parts.logger.error({ lost }, 'log lines were lost because they could not be written');
+      const { lost } = this.#deps.logger.output;
+      this.#deps.logger.error({ lost }, 'log lines were lost because they could not be written');
       this.alarms.clear(name);
       return;
     }
@@ -77,27 +77,27 @@ export class ProcessHost implements Host {
     });
   }
 
-  readonly lostLogLines = () => this.#parts.logger.output.lost;
-  readonly uptimeMs = () => this.#parts.clock.now() - this.#startedAtMs;
+  readonly lostLogLines = () => this.#deps.logger.output.lost;
+  readonly uptimeMs = () => this.#deps.clock.now() - this.#startedAtMs;
   readonly disk = () => this.#disk;
-  readonly syncMs = () => this.saves.latelyMs();
+  readonly syncMs = () => this.saves.recentMs();
   readonly sustainedSyncMs = () => this.saves.sustainedMs();
   readonly clockMs = () => Date.now();
   readonly backup = () => this.backupHealth;
-  readonly logLevel = () => this.#parts.logger.level;
-  readonly setLogLevel: Host['setLogLevel'] = (level) => this.#parts.logger.setLevel(level);
+  readonly logLevel = () => this.#deps.logger.level;
+  readonly setLogLevel: Host['setLogLevel'] = (level) => this.#deps.logger.setLevel(level);
 }
 
 /**
  * Returns the disk usage of the files under `directory`. Files that disappear meanwhile are
  * skipped.
  */
-async function bytesIn(folder: string, budget: { left: number }): Promise<number> {
+async function measureDiskUsage(directory: string, budget: { left: number }): Promise<number> {
   let bytes = 0;
-  for (const entry of await readdir(folder, { withFileTypes: true })) {
+  for (const entry of await readdir(directory, { withFileTypes: true })) {
     if (budget.left-- <= 0) break;
-    const path = join(folder, entry.name);
-    if (entry.isDirectory()) bytes += await bytesIn(path, budget).catch(() => 0);
+    const path = join(directory, entry.name);
+    if (entry.isDirectory()) bytes += await measureDiskUsage(path, budget).catch(() => 0);
     else bytes += ((await stat(path).catch(() => null))?.blocks ?? 0) * 512;
   }
   return bytes;

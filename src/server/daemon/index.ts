@@ -6,12 +6,12 @@
 //
 // Addresses are checked before anything is written, and a failed start leaves nothing running.
 export type { EpochPlan } from '../lifecycle/index.ts';
-export type { FolderReport } from '../wal/index.ts';
-export { claimFounders } from './address.ts';
+export type { DataDirReport } from '../wal/index.ts';
+export { allocateInitialMembers } from './address.ts';
+export { openBackupStore, readBackupState } from './backup-store.ts';
 export { runCopier } from './copier-main.ts';
-export { checkDataFolder } from './folder.ts';
-export { type Answering, newEpoch } from './new-epoch.ts';
+export { checkDataDirectory } from './data-directory.ts';
+export { type MemberProbe, newEpoch } from './new-epoch.ts';
 export type { Daemon, DaemonOptions, DaemonTls } from './options.ts';
-export { type RestoreAsked, type RestoredFolder, restoreInto } from './restore.ts';
+export { type RestoreRequest, type RestoreSummary, restoreInto } from './restore.ts';
 export { startDaemon } from './start.ts';
-export { openVault, readState } from './vault.ts';

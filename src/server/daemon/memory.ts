@@ -1,4 +1,4 @@
-import { bytesText, type MemoryBudget, memoryBudget } from '../../base/index.ts';
+import { formatByteSize, type MemoryBudget, memoryBudget } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import { memoryLimits } from '../../io/system/index.ts';
 import type { DaemonOptions } from './options.ts';
@@ -8,15 +8,15 @@ export type BudgetedOptions = DaemonOptions & { readonly memory: MemoryBudget };
 /** Adds the memory budget to `options`, and sizes the in-memory log from it. */
 export function withMemoryBudget(options: DaemonOptions, logger: Logger): BudgetedOptions {
   const { quotaBytes, memoryLimits: available = memoryLimits() } = options;
-  const isDiskless = options.dataFolder === null;
+  const isDiskless = options.dataDirectory === null;
   const memory = memoryBudget(available, { quotaBytes, isDiskless });
   const { quotaBytes: safeBytes } = memoryBudget(available, { isDiskless });
   if (memory.quotaBytes > safeBytes) {
     const sizes = {
-      quota: bytesText(memory.quotaBytes),
-      default: bytesText(safeBytes),
-      heap: bytesText(available.heapBytes),
-      memory: bytesText(available.processBytes),
+      quota: formatByteSize(memory.quotaBytes),
+      default: formatByteSize(safeBytes),
+      heap: formatByteSize(available.heapBytes),
+      memory: formatByteSize(available.processBytes),
     };
     logger.info(
       sizes,

@@ -13,31 +13,31 @@ import {
   systemRandom,
 } from '../../io/system/index.ts';
 import {
+  type BackupStore,
   checkStore,
   claimEpoch,
-  heightOf,
-  keysGiven,
+  listClusters,
+  readHighWaterMark,
+  readIssuedKeys,
+  readStoredEnd,
   restore,
   restoreCommand,
-  storedClusters,
-  storedEnd,
-  type Vault,
 } from '../backup/index.ts';
-import { beginEpoch, type EpochPlan, type KnownEpochs } from '../lifecycle/index.ts';
-import { existing } from './folder.ts';
-import { openVault } from './vault.ts';
+import { type EpochPlan, type KnownEpochs, startEpoch } from '../lifecycle/index.ts';
+import { openBackupStore } from './backup-store.ts';
+import { openExistingDirectory } from './data-directory.ts';
 
 /**
  * The result of probing another member's address. `answers` is `null` if nothing there could belong
  * to the old epoch.
  */
-export type Answering = {
+export type MemberProbe = {
   readonly nodeId: string;
   readonly address: string;
   readonly answers: string | null;
 };
 
-export type EpochAsked = {
+export type NewEpochRequest = {
   /** False for a dry run. */
   readonly isSure: boolean;
   /** Used to probe the other members' addresses. */
@@ -48,7 +48,7 @@ export type EpochAsked = {
   readonly backup: { readonly url: string; readonly keyFile: string | null } | null;
 };
 
-const askWithinMs = 3000;
+const probeTimeoutMs = 3000;
 
 /**
  * Plans a new epoch for a data directory, and starts it if `isSure` is set.
@@ -57,29 +57,29 @@ const askWithinMs = 3000;
  * ERR_DISK_CORRUPT, ERR_DISK_FAILED. The directory then stays in the old epoch.
  */
 export async function newEpoch(
-  folder: string,
-  asked: EpochAsked,
-): Promise<{ readonly plan: EpochPlan; readonly others: readonly Answering[] }> {
-  const disk = await existing(folder);
+  directory: string,
+  request: NewEpochRequest,
+): Promise<{ readonly plan: EpochPlan; readonly others: readonly MemberProbe[] }> {
+  const disk = await openExistingDirectory(directory);
   const logger = pinoLogger('error', {});
-  let others: readonly Answering[] = [];
-  const { backup } = asked;
+  let others: readonly MemberProbe[] = [];
+  const { backup } = request;
   const known = backup && {
     known: async (from: Lineage, last: Position) =>
-      knownIn(await openVault(backup.url, backup.keyFile, process.env), from, last),
+      readKnownEpochs(await openBackupStore(backup.url, backup.keyFile, process.env), from, last),
   };
-  const plan = await beginEpoch(
+  const plan = await startEpoch(
     { disk, random: systemRandom(), logger, ...known },
     async ({ others: members, clusterName }) => {
       others = await Promise.all(
         members.map(async (member) => ({
           ...member,
-          answers: await whoAnswers(member.address, clusterName, asked),
+          answers: await probeMember(member.address, clusterName, request),
         })),
       );
-      const there = others.filter(({ answers }) => answers !== null);
-      if (asked.isSure && there.length > 0) throw stillThere(there);
-      return asked.isSure;
+      const running = others.filter(({ answers }) => answers !== null);
+      if (request.isSure && running.length > 0) throw membersRunningError(running);
+      return request.isSure;
     },
   );
   return { plan, others };
@@ -89,20 +89,24 @@ export async function newEpoch(
  * Reads the cluster's epochs from the backup store. @throws ERR_BAD_ARGUMENT if the backup is ahead
  * of the data directory.
  */
-async function knownIn(vault: Vault, from: Lineage, last: Position): Promise<KnownEpochs> {
-  await checkStore(vault);
-  const all = await storedClusters(vault);
+async function readKnownEpochs(
+  backupStore: BackupStore,
+  from: Lineage,
+  last: Position,
+): Promise<KnownEpochs> {
+  await checkStore(backupStore);
+  const all = await listClusters(backupStore);
   const cluster = all.find(({ clusterId }) => clusterId === from.clusterId);
-  const { place } = await storedEnd(vault, from);
+  const { place } = await readStoredEnd(backupStore, from);
   if (cluster !== undefined && place.index > last.index) {
-    const command = restoreCommand(vault, cluster.clusterName);
+    const command = restoreCommand(backupStore, cluster.clusterName);
     const { epoch } =
       cluster.epochs.findLast(({ state }) => state === 'begun')?.claim.lineage ?? from;
     // Without `-at`, the suggested command would restore a successor's data.
-    const parts = { ...vault, clock: systemClock() };
+    const deps = { ...backupStore, clock: systemClock() };
     const at =
       epoch > from.epoch
-        ? ` -at ${(await restore(parts, from, { kind: 'newest' })).state.revision}`
+        ? ` -at ${(await restore(deps, from, { kind: 'newest' })).state.revision}`
         : '';
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
@@ -112,10 +116,10 @@ async function knownIn(vault: Vault, from: Lineage, last: Position): Promise<Kno
   const epochs = cluster?.epochs ?? [];
   return {
     epoch: epochs.at(-1)?.claim.lineage.epoch ?? 0,
-    ...(await heightOf(vault, epochs)),
+    ...(await readHighWaterMark(backupStore, epochs)),
     claim: async (claim) => {
-      const given = await keysGiven({ ...vault, clock: systemClock() }, epochs, null);
-      const { address, lineage } = await claimEpoch(vault, claim);
+      const given = await readIssuedKeys({ ...backupStore, clock: systemClock() }, epochs, null);
+      const { address, lineage } = await claimEpoch(backupStore, claim);
       if (lineage.epochId === claim.lineage.epochId) return given;
       throw new ClusterError(
         'ERR_BAD_ARGUMENT',
@@ -125,35 +129,35 @@ async function knownIn(vault: Vault, from: Lineage, last: Position): Promise<Kno
   };
 }
 
-const stillThere = (there: readonly Answering[]): ClusterError =>
+const membersRunningError = (running: readonly MemberProbe[]): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot start a new epoch while other members are running: ${there.map(({ address, answers }) => `${address} (${answers})`).join(', ')}; if they form a majority, the cluster still works; otherwise stop them first`,
+    `Cannot start a new epoch while other members are running: ${running.map(({ address, answers }) => `${address} (${answers})`).join(', ')}; if they form a majority, the cluster still works; otherwise stop them first`,
   );
 
 /**
  * Describes what responds at `address`, or returns `null` if it is certainly not a member. Anything
  * unidentified counts as a member.
  */
-export async function whoAnswers(
+export async function probeMember(
   address: string,
   clusterName: string,
-  { secret, tls }: Pick<EpochAsked, 'secret' | 'tls'>,
+  { secret, tls }: Pick<NewEpochRequest, 'secret' | 'tls'>,
 ): Promise<string | null> {
-  if (!(await isOpen(address))) return null;
+  if (!(await isListening(address))) return null;
   const options: ConnectOptions = {
     addresses: [address],
     onlyThese: true,
     clusterName,
     secret,
     sessionLengthMs: null,
-    openTimeoutMs: askWithinMs,
+    openTimeoutMs: probeTimeoutMs,
     tls: tls ?? false,
   };
   try {
     const client = await connect(options);
     try {
-      const { nodeId, belongs } = await client.home({ timeoutMs: askWithinMs });
+      const { nodeId, belongs } = await client.home({ timeoutMs: probeTimeoutMs });
       return belongs ? `${nodeId} of cluster "${clusterName}"` : null;
     } finally {
       await client.close();
@@ -165,10 +169,10 @@ export async function whoAnswers(
 }
 
 /** Returns true if the address accepts TCP connections. */
-function isOpen(address: string): Promise<boolean> {
+function isListening(address: string): Promise<boolean> {
   return new Promise((resolve) => {
     const host = bareHost(hostOf(address));
-    const socket = dial({ host, port: portOf(address), timeout: askWithinMs });
+    const socket = dial({ host, port: portOf(address), timeout: probeTimeoutMs });
     const end = (open: boolean) => {
       socket.destroy();
       resolve(open);

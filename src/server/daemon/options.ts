@@ -1,11 +1,11 @@
 import type { LogLevel, MemoryLimits, NodeId } from '../../base/index.ts';
-import type { LogForm } from '../../io/system/index.ts';
+import type { LogFormat } from '../../io/system/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
-import type { KeepRule } from '../backup/index.ts';
-import type { LifeOptions } from '../lifecycle/index.ts';
+import type { RetentionPolicy } from '../backup/index.ts';
+import type { InstanceOptions } from '../lifecycle/index.ts';
 
 /** The validated configuration of a daemon. */
-export type DaemonOptions = LifeOptions & {
+export type DaemonOptions = InstanceOptions & {
   /** The address (host:port) for clients and peers. Port 0 selects a free port. */
   readonly listen: string;
   /**
@@ -36,7 +36,7 @@ export type DaemonOptions = LifeOptions & {
   readonly backup?: BackupOptions;
   readonly logLevel: LogLevel;
   /** Default: JSON. */
-  readonly logForm?: LogForm;
+  readonly logForm?: LogFormat;
   /**
    * Writes log output and returns the number of bytes written, or throws. Defaults to standard
    * error.
@@ -53,7 +53,7 @@ export type BackupOptions = {
   /** `null` for an unencrypted backup. */
   readonly keyFile: string | null;
   readonly everyMs: number;
-  readonly keep: KeepRule;
+  readonly keep: RetentionPolicy;
   /** The path of `doozerd`, which is forked as the copier process. */
   readonly program: string;
 };

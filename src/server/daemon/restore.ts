@@ -1,9 +1,9 @@
 // `doozerd restore`: creates a data directory from a backup.
 
 import {
-  base32Of,
   ClusterError,
   clusterId,
+  encodeBase32,
   isDiskFull,
   limits,
   type NodeId,
@@ -11,23 +11,23 @@ import {
 } from '../../base/index.ts';
 import { heldSpaces, type TreeState } from '../../core/tree/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
-import { holdsClaims } from '../../io/object-store/index.ts';
+import { supportsExclusiveClaims } from '../../io/object-store/index.ts';
 import { openDisk, pinoLogger, systemClock, systemRandom } from '../../io/system/index.ts';
 import {
-  beginNextEpoch,
+  type BackupStore,
   hasMarker,
   initStore,
-  logsOf,
-  type Restored,
+  listIncrements,
+  type RestoredState,
   type StoredCluster,
-  type Vault,
+  startNextEpoch,
 } from '../backup/index.ts';
-import { nextEpoch, restoreFolder } from '../lifecycle/index.ts';
-import { oddName } from './folder.ts';
-import { whoAnswers } from './new-epoch.ts';
-import { readState, type StateAsked } from './vault.ts';
+import { nextEpoch, restoreDataDirectory } from '../lifecycle/index.ts';
+import { readBackupState, type StateRequest } from './backup-store.ts';
+import { explainSuspiciousName } from './data-directory.ts';
+import { probeMember } from './new-epoch.ts';
 
-export type RestoreAsked = StateAsked & {
+export type RestoreRequest = StateRequest & {
   /** The address to record for the node. It may still be started at another one. */
   readonly address: string;
   /**
@@ -42,7 +42,7 @@ export type RestoreAsked = StateAsked & {
 };
 
 /** A summary of the restored data directory. */
-export type RestoredFolder = Pick<Restored, 'wallMs' | 'damage' | 'clockWarning'> & {
+export type RestoreSummary = Pick<RestoredState, 'wallMs' | 'damage' | 'clockWarning'> & {
   readonly clusterName: string;
   readonly clusterId: string;
   readonly epoch: number;
@@ -66,37 +66,41 @@ const idBytes = 10;
  * ERR_STORE_UNREACHABLE, ERR_BACKUP_CORRUPT, ERR_LOCKED, ERR_DISK_FAILED. No node can then start
  * from the directory.
  */
-export async function restoreInto(folder: string, asked: RestoreAsked): Promise<RestoredFolder> {
+export async function restoreInto(
+  directory: string,
+  request: RestoreRequest,
+): Promise<RestoreSummary> {
   const random = systemRandom();
-  const make = async (nodeId: NodeId) => {
-    const { vault, cluster, restored } = await readState(asked, process.env);
-    if (asked.replaces) await mustBeGone(vault, cluster, restored.state, asked);
-    const membership = soleMembership(nodeId, asked.address);
-    const id = base32Of(random.bytes(idBytes));
+  const createState = async (nodeId: NodeId) => {
+    const { backupStore, cluster, restored } = await readBackupState(request, process.env);
+    if (request.replaces) await checkClusterStopped(backupStore, cluster, restored.state, request);
+    const membership = soleMembership(nodeId, request.address);
+    const id = encodeBase32(random.bytes(idBytes));
     const next = { term: restored.state.appliedTerm, membership };
-    if (!asked.replaces) {
+    if (!request.replaces) {
       const lineage = { clusterId: clusterId(id), epoch: 1, epochId: '' };
       return { restored, state: nextEpoch(restored.state, { ...next, lineage, keys: null }) };
     }
     // The new epoch's nodes need the marker, which may have expired.
-    if (!(await hasMarker(vault))) await initStore(vault, await holdsClaims(vault.store));
-    const { address, isForced } = asked;
-    const heir = { epochId: id, address, isForced, wallMs: Date.now() };
-    const parts = { ...vault, clock: systemClock(), progress: asked.progress };
-    const state = await beginNextEpoch(parts, cluster, restored, heir, ({ claim, keys }) =>
+    if (!(await hasMarker(backupStore)))
+      await initStore(backupStore, await supportsExclusiveClaims(backupStore.store));
+    const { address, isForced } = request;
+    const claimant = { epochId: id, address, isForced, wallMs: Date.now() };
+    const deps = { ...backupStore, clock: systemClock(), progress: request.progress };
+    const state = await startNextEpoch(deps, cluster, restored, claimant, ({ claim, keys }) =>
       nextEpoch(restored.state, { ...next, lineage: claim.lineage, after: claim, keys }),
     );
     return { restored, state };
   };
-  const oddity = oddName(folder);
+  const oddity = explainSuspiciousName(directory);
   if (oddity !== null) {
-    const words = `Cannot restore into "${folder}": ${oddity}; correct the name, or create the directory first`;
-    throw new ClusterError('ERR_BAD_ARGUMENT', words);
+    const message = `Cannot restore into "${directory}": ${oddity}; correct the name, or create the directory first`;
+    throw new ClusterError('ERR_BAD_ARGUMENT', message);
   }
   try {
-    const disk = await openDisk(folder);
-    const parts = { disk, random, logger: pinoLogger('error', {}) };
-    const { restored, state } = await restoreFolder(parts, make);
+    const disk = await openDisk(directory);
+    const deps = { disk, random, logger: pinoLogger('error', {}) };
+    const { restored, state } = await restoreDataDirectory(deps, createState);
     return {
       clusterName: state.name,
       clusterId: state.lineage?.clusterId ?? '',
@@ -111,8 +115,8 @@ export async function restoreInto(folder: string, asked: RestoreAsked): Promise<
     };
   } catch (error) {
     if (!isDiskFull(error)) throw error;
-    const words = `Cannot restore into "${folder}": the disk is full; free up space, or choose a directory on another disk`;
-    throw new ClusterError('ERR_DISK_FULL', words, { cause: error });
+    const message = `Cannot restore into "${directory}": the disk is full; free up space, or choose a directory on another disk`;
+    throw new ClusterError('ERR_DISK_FULL', message, { cause: error });
   }
 }
 
@@ -120,33 +124,37 @@ export async function restoreInto(folder: string, asked: RestoreAsked): Promise<
  * Verifies that the cluster is no longer running, so that trying out the documented command cannot
  * stop a production cluster.
  */
-async function mustBeGone(
-  vault: Vault,
+async function checkClusterStopped(
+  backupStore: BackupStore,
   cluster: StoredCluster,
   { membership }: TreeState,
-  asked: RestoreAsked,
+  request: RestoreRequest,
 ): Promise<void> {
   const { clusterName, epochs } = cluster;
   const addresses = [...membership.addresses.values()];
   const answers = await Promise.all(
-    addresses.map(async (address) => [address, await whoAnswers(address, clusterName, asked)]),
+    addresses.map(async (address) => [address, await probeMember(address, clusterName, request)]),
   );
-  const there = answers.flatMap(([address, who]) => (who === null ? [] : [`${address} (${who})`]));
-  if (there.length > 0 && !asked.isForced) {
-    throw stillThere(clusterName, `members are still responding: ${there.join(', ')}`);
+  const running = answers.flatMap(([address, who]) =>
+    who === null ? [] : [`${address} (${who})`],
+  );
+  if (running.length > 0 && !request.isForced) {
+    throw clusterRunningError(clusterName, `members are still responding: ${running.join(', ')}`);
   }
   // Check only increments, which only a running cluster stores. An epoch's first full copy may come
   // from an interrupted restore.
-  const logs = await Promise.all(epochs.map(({ claim }) => logsOf(vault.store, claim.lineage)));
+  const logs = await Promise.all(
+    epochs.map(({ claim }) => listIncrements(backupStore.store, claim.lineage)),
+  );
   const storedMs = logs.flat().reduce((newest, log) => Math.max(newest, log.storedMs), 0);
-  const ageMs = (await vault.store.nowMs()) - storedMs;
-  if (ageMs >= limits.backupFreshMs || asked.isForced) return;
+  const ageMs = (await backupStore.store.nowMs()) - storedMs;
+  if (ageMs >= limits.backupFreshMs || request.isForced) return;
   const seconds = Math.max(0, Math.round(ageMs / 1000));
-  throw stillThere(clusterName, `it wrote to the backup ${seconds} s ago`);
+  throw clusterRunningError(clusterName, `it wrote to the backup ${seconds} s ago`);
 }
 
-const stillThere = (clusterName: string, why: string): ClusterError =>
+const clusterRunningError = (clusterName: string, reason: string): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot replace cluster "${clusterName}": ${why}; omit -replace to restore a separate copy. If the cluster is permanently lost, stop its remaining nodes and add -force`,
+    `Cannot replace cluster "${clusterName}": ${reason}; omit -replace to restore a separate copy. If the cluster is permanently lost, stop its remaining nodes and add -force`,
   );

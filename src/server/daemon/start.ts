@@ -1,4 +1,4 @@
-import { oddityOf } from '../../base/index.ts';
+import { diagnoseSecret } from '../../base/index.ts';
 import {
   hostOf,
   LogOutput,
@@ -12,23 +12,28 @@ import {
 import { Certificates } from '../../io/tls/index.ts';
 import type { BackupHealth } from '../../protocol/native/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
-import { type ListenerTls, Places, WebListener } from '../api/listeners/index.ts';
+import { ConnectionLimiter, type ListenerTls, WebListener } from '../api/listeners/index.ts';
 import { knowsSuccessor } from '../backup/index.ts';
-import { hintsOf, Life, type LifeParts, ReplicaLife } from '../lifecycle/index.ts';
+import {
+  configuredAddresses,
+  type InstanceDeps,
+  NodeInstance,
+  ReplicaInstance,
+} from '../lifecycle/index.ts';
 import {
   advertisedAddress,
   claimAddresses,
+  explainUnreachable,
   onNextFreePort,
   publishedAddress,
-  whyUnreachable,
 } from './address.ts';
-import { type CopierNews, CopierProcess } from './copier-process.ts';
-import { oddName, refuseFolderOfFolders } from './folder.ts';
+import { openBackupStore } from './backup-store.ts';
+import { CopierProcess, type CopierReportMessage } from './copier-process.ts';
+import { explainSuspiciousName, rejectParentDirectory } from './data-directory.ts';
+import { createSystemEnvironment, type SystemEnvironment } from './environment.ts';
 import { ProcessHost } from './host.ts';
 import { type BudgetedOptions, withMemoryBudget } from './memory.ts';
 import type { Daemon, DaemonOptions, DaemonTls } from './options.ts';
-import { openVault } from './vault.ts';
-import { type RealWorld, realWorld } from './world.ts';
 
 /**
  * Starts a node: checks its address, recovers its data, and then bootstraps, attaches to or resumes
@@ -40,7 +45,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const output = new LogOutput(options.writeLog);
   const logger = pinoLogger(options.logLevel, {}, options.logForm ?? 'json', output);
   for (const [name, secret] of Object.entries(options.secrets)) {
-    const oddity = oddityOf(secret);
+    const oddity = diagnoseSecret(secret);
     if (oddity !== null)
       logger.info(
         { secret: name, oddity },
@@ -51,34 +56,42 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   if ((rw !== '' && rw === oldRw) || (ro !== '' && ro === oldRo)) {
     logger.info({}, 'an old secret equals the new one, so no other secret is accepted');
   }
-  if (options.dataFolder !== null) {
-    const { dataFolder: data } = options;
-    const oddity = oddName(data);
+  if (options.dataDirectory !== null) {
+    const { dataDirectory: data } = options;
+    const oddity = explainSuspiciousName(data);
     if (oddity !== null)
       logger.error({ data, oddity }, 'creating a new data directory with an unusual name');
-    await refuseFolderOfFolders(data);
+    await rejectParentDirectory(data);
   }
   const { web } = options;
-  const wanted = web === null || web === 'default' ? [] : [web];
-  const [listen = options.listen] = await claimAddresses([options.listen, ...wanted]);
-  const { advertise: told } = options;
-  const members = hintsOf(options);
+  const webAddresses = web === null || web === 'default' ? [] : [web];
+  const [listen = options.listen] = await claimAddresses([options.listen, ...webAddresses]);
+  const { advertise: configured } = options;
+  const members = configuredAddresses(options);
   const address =
-    told === undefined ? publishedAddress(listen, members) : advertisedAddress(told, listen);
-  const why = whyUnreachable(address, told ?? options.listen, members);
-  if (why !== null) logger.error({ address, why }, 'other machines cannot reach this node');
-  const { dataFolder } = options;
-  const host = new ProcessHost({ clock: systemClock(), logger, dataFolder });
+    configured === undefined
+      ? publishedAddress(listen, members)
+      : advertisedAddress(configured, listen);
+  const reason = explainUnreachable(address, configured ?? options.listen, members);
+  if (reason !== null)
+    logger.error({ address, why: reason }, 'other machines cannot reach this node');
+  const { dataDirectory } = options;
+  const host = new ProcessHost({ clock: systemClock(), logger, dataDirectory });
   const tls = openTls(options.tls, address, logger, host);
   setOpenFilesAlarms(host.alarms);
   const budgeted = withMemoryBudget(options, logger);
-  const places = new Places({
+  const places = new ConnectionLimiter({
     connectionsMax: budgeted.memory.connections,
     openFilesMax: openFilesMax(),
     alarms: host.alarms,
     perAddressMax: options.clientsPerAddress,
   });
-  const daemon = new RunningDaemon(budgeted, { logger, host, places, tls }, listen, address);
+  const daemon = new RunningDaemon(
+    budgeted,
+    { logger, host, limiter: places, tls },
+    listen,
+    address,
+  );
   await daemon.start();
   return daemon;
 }
@@ -97,7 +110,7 @@ function openTls(
 }
 
 /** Reported until the copier's first report arrives. */
-const noBackupYet: BackupHealth = {
+const initialBackupHealth: BackupHealth = {
   store: '',
   keyFingerprint: null,
   state: 'starting',
@@ -113,8 +126,8 @@ const noBackupYet: BackupHealth = {
  * Converts a copier report to health data. A failing copier may not know the latest backup time, so
  * it is kept from `before`.
  */
-const backupHealthOf = (
-  { store, keyFingerprint, report }: CopierNews,
+const toBackupHealth = (
+  { store, keyFingerprint, report }: CopierReportMessage,
   before: BackupHealth | null,
 ): BackupHealth => ({
   store,
@@ -129,14 +142,14 @@ const backupHealthOf = (
 });
 
 /** Resources that outlive individual node instances. */
-type OfProcess = {
+type ProcessResources = {
   readonly logger: ProcessLogger;
   readonly host: ProcessHost;
-  readonly places: Places;
+  readonly limiter: ConnectionLimiter;
   readonly tls: ListenerTls | null;
 };
 
-const aliveMs = 60_000;
+const keepAliveMs = 60_000;
 
 class RunningDaemon implements Daemon {
   readonly address: string;
@@ -145,15 +158,15 @@ class RunningDaemon implements Daemon {
   readonly #options: BudgetedOptions;
   readonly #logger: ProcessLogger;
   readonly #host: ProcessHost;
-  readonly #places: Places;
+  readonly #connectionLimiter: ConnectionLimiter;
   /** Keeps the process alive. The components' timers do not, and at times no socket is open. */
-  readonly #alive = setInterval(() => {}, aliveMs);
+  readonly #keepAlive = setInterval(() => {}, keepAliveMs);
   readonly #tls: ListenerTls | null;
-  #world: RealWorld | null = null;
+  #environment: SystemEnvironment | null = null;
   #web: WebListener | null = null;
   readonly #copier: CopierProcess | null;
-  #life: Life | ReplicaLife | null = null;
-  #following: Promise<void> = Promise.resolve();
+  #instance: NodeInstance | ReplicaInstance | null = null;
+  #supervising: Promise<void> = Promise.resolve();
   readonly #stop = new AbortController();
   #stopped: Promise<void> | null = null;
   #resolve!: () => void;
@@ -162,18 +175,18 @@ class RunningDaemon implements Daemon {
 
   constructor(
     options: BudgetedOptions,
-    { logger, host, places, tls }: OfProcess,
+    { logger, host, limiter: places, tls }: ProcessResources,
     listen: string,
     address: string,
   ) {
     this.#options = options;
     this.#logger = logger;
     this.#host = host;
-    this.#places = places;
+    this.#connectionLimiter = places;
     this.#listen = listen;
     this.address = address;
     this.#tls = tls;
-    this.#copier = this.#copierOf(options);
+    this.#copier = this.#createCopier(options);
     this.done = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
@@ -195,28 +208,28 @@ class RunningDaemon implements Daemon {
   async start(): Promise<void> {
     this.#tls?.certificates.start();
     try {
-      this.#life = await this.#begin([], false);
-      this.#web = await this.#startWeb(this.#life);
+      this.#instance = await this.#startInstance([], false);
+      this.#web = await this.#startWeb(this.#instance);
       await this.#host.start();
     } catch (error) {
-      await this.#life?.stop();
+      await this.#instance?.stop();
       this.#tls?.certificates.stop();
-      clearInterval(this.#alive);
+      clearInterval(this.#keepAlive);
       throw error;
     }
     this.#copier?.start();
-    const over = () => {
+    const cleanUp = () => {
       this.#copier?.stop();
-      clearInterval(this.#alive);
+      clearInterval(this.#keepAlive);
       this.#tls?.certificates.stop();
     };
-    this.done.then(over, over);
-    this.#following = this.#follow(this.#life);
+    this.done.then(cleanUp, cleanUp);
+    this.#supervising = this.#supervise(this.#instance);
   }
 
-  #copierOf({ backup, clusterName, secrets }: DaemonOptions): CopierProcess | null {
+  #createCopier({ backup, clusterName, secrets }: DaemonOptions): CopierProcess | null {
     if (backup === undefined) return null;
-    this.#host.backupHealth = noBackupYet;
+    this.#host.backupHealth = initialBackupHealth;
     const { address } = this;
     const certificates = this.#tls?.certificates;
     const copier = new CopierProcess({
@@ -233,11 +246,11 @@ class RunningDaemon implements Daemon {
       clock: systemClock(),
       logger: this.#logger,
       ...(this.#options.writeLog && { takeLine: this.#logger.output.line }),
-      told: (news) => {
-        const { report } = news;
-        if (knowsSuccessor(report)) this.#life?.node.superseded(report.successor?.why ?? null);
-        this.#life?.node.copierReported(report.progress);
-        this.#host.backupHealth = backupHealthOf(news, this.#host.backupHealth);
+      onReport: (message) => {
+        const { report } = message;
+        if (knowsSuccessor(report)) this.#instance?.node.superseded(report.successor?.why ?? null);
+        this.#instance?.node.copierReported(report.progress);
+        this.#host.backupHealth = toBackupHealth(message, this.#host.backupHealth);
       },
     });
     certificates?.onChange(() => copier.send({ kind: 'tls', tls: certificates.dialTexts() }));
@@ -254,10 +267,10 @@ class RunningDaemon implements Daemon {
     this.#host.stop();
     this.#logger.info({ address: this.address }, 'stopping');
     this.#web?.stop();
-    if (this.#life instanceof Life) await this.#life.stop(withAll);
-    else await this.#life?.stop();
+    if (this.#instance instanceof NodeInstance) await this.#instance.stop(withAll);
+    else await this.#instance?.stop();
     // The next instance may have been starting.
-    await this.#following;
+    await this.#supervising;
     // That instance may have started a new web view.
     this.#web?.stop();
     this.#logger.info({ address: this.address }, 'stopped');
@@ -271,14 +284,17 @@ class RunningDaemon implements Daemon {
     return { ...browsers, webPort };
   }
 
-  async #begin(through: readonly string[], mustAttach: boolean): Promise<Life | ReplicaLife> {
+  async #startInstance(
+    through: readonly string[],
+    mustAttach: boolean,
+  ): Promise<NodeInstance | ReplicaInstance> {
     const copier = this.#copier;
     const { backup } = this.#options;
-    this.#world = {
-      ...realWorld(
+    this.#environment = {
+      ...createSystemEnvironment(
         this.#listen,
         this.#host,
-        this.#places,
+        this.#connectionLimiter,
         this.#tls,
         this.#browsers,
         this.#options.memory,
@@ -286,17 +302,17 @@ class RunningDaemon implements Daemon {
       ...(backup &&
         copier && {
           backup: {
-            vault: () => openVault(backup.url, backup.keyFile, process.env),
+            backupStore: () => openBackupStore(backup.url, backup.keyFile, process.env),
             lastCopy: () => copier.flush(),
             copier,
           },
         }),
     };
     // A removed node must rejoin its cluster, not bootstrap another one.
-    const { founders: _, ...ofLater } = this.#options;
-    const parts: LifeParts = {
-      world: this.#world,
-      options: mustAttach ? ofLater : this.#options,
+    const { founders: _, ...rejoinOptions } = this.#options;
+    const deps: InstanceDeps = {
+      env: this.#environment,
+      options: mustAttach ? rejoinOptions : this.#options,
       address: this.address,
       logger: this.#logger,
       through,
@@ -304,49 +320,51 @@ class RunningDaemon implements Daemon {
       stopping: this.#stop.signal,
     };
     const { began, isReplica } = this.#options;
-    const life = await (isReplica === true ? ReplicaLife.begin(parts) : Life.begin(parts));
-    began?.(life.node.id);
-    return life;
+    const instance = await (isReplica === true
+      ? ReplicaInstance.start(deps)
+      : NodeInstance.start(deps));
+    began?.(instance.node.id);
+    return instance;
   }
 
   /**
    * Starts a new instance whenever one ends without being stopped. A removed node rejoins as a
    * spare under a new id.
    */
-  async #follow(first: Life | ReplicaLife): Promise<void> {
-    let life = first;
+  async #supervise(first: NodeInstance | ReplicaInstance): Promise<void> {
+    let instance = first;
     try {
       for (;;) {
-        const end = await life.ended;
+        const end = await instance.ended;
         if (end.kind === 'stopped' || this.#stop.signal.aborted) return;
         this.#web?.stop();
-        life = await (end.kind === 'again'
-          ? this.#begin([], false)
-          : this.#begin(end.through, true));
-        this.#life = life;
+        instance = await (end.kind === 'again'
+          ? this.#startInstance([], false)
+          : this.#startInstance(end.through, true));
+        this.#instance = instance;
         // `stop` was called during the start and could not see this instance.
-        if (this.#stop.signal.aborted) return await life.stop();
-        this.#web = await this.#startWeb(life);
+        if (this.#stop.signal.aborted) return await instance.stop();
+        this.#web = await this.#startWeb(instance);
       }
     } catch (error) {
       if (!this.#stop.signal.aborted) this.#reject(error);
     }
   }
 
-  async #startWeb(life: Life | ReplicaLife): Promise<WebListener | null> {
+  async #startWeb(instance: NodeInstance | ReplicaInstance): Promise<WebListener | null> {
     const { web, webExplicit } = this.#options;
     if (web === null) return null;
     const start = async (address: string) => {
       const webListener = new WebListener({
         address,
-        server: life.server,
-        metrics: this.#world?.metrics() ?? null,
+        server: instance.server,
+        metrics: this.#environment?.metrics() ?? null,
         clock: systemClock(),
         logger: this.#logger,
         nodeAddress: () => this.address,
         hosts: this.#options.browsers?.hosts ?? [],
-        saveSeconds: this.#world?.saveSeconds ?? null,
-        places: this.#places,
+        saveSeconds: this.#environment?.saveSeconds ?? null,
+        limiter: this.#connectionLimiter,
         tls: this.#tls,
       });
       await webListener.start();

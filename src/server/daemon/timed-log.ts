@@ -2,7 +2,7 @@ import { Histogram, secondsBounds } from '../../base/index.ts';
 import type { Clock, LogStore } from '../../io/interfaces/index.ts';
 
 /** The recent mean covers the current window of this length and the previous one. */
-const pieceMs = 10_000;
+const windowMs = 10_000;
 
 /** The disk's speed is judged by the third slowest of its last eight saves, if those are recent. */
 const sampleCount = 8;
@@ -15,43 +15,43 @@ export class SaveTimes {
   readonly seconds = new Histogram(secondsBounds);
   readonly #clock: Clock;
   readonly #samples: { readonly endedMs: number; readonly ms: number }[] = [];
-  #beganMs: number | null = null;
-  #pieceAtMs: number;
-  #now = { count: 0, ms: 0 };
-  #before = { count: 0, ms: 0 };
+  #saveStartMs: number | null = null;
+  #windowStartMs: number;
+  #current = { count: 0, ms: 0 };
+  #previous = { count: 0, ms: 0 };
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#pieceAtMs = clock.now();
+    this.#windowStartMs = clock.now();
   }
 
   async time(save: () => Promise<void>): Promise<void> {
-    const beganMs = this.#clock.now();
-    this.#beganMs ??= beganMs;
+    const startMs = this.#clock.now();
+    this.#saveStartMs ??= startMs;
     try {
       await save();
     } finally {
-      this.#beganMs = null;
+      this.#saveStartMs = null;
     }
-    const ms = this.#clock.now() - beganMs;
-    this.seconds.note(ms / 1000);
-    this.#samples.push({ endedMs: beganMs + ms, ms });
+    const ms = this.#clock.now() - startMs;
+    this.seconds.observe(ms / 1000);
+    this.#samples.push({ endedMs: startMs + ms, ms });
     if (this.#samples.length > sampleCount) this.#samples.shift();
-    this.#turn();
-    this.#now.count += 1;
-    this.#now.ms += ms;
+    this.#rotateWindow();
+    this.#current.count += 1;
+    this.#current.ms += ms;
   }
 
   /**
    * Returns the recent mean, or the duration of the save in progress if that is longer. Returns
    * `null` if there were no recent saves.
    */
-  latelyMs(): number | null {
-    this.#turn();
-    const count = this.#now.count + this.#before.count;
-    const meanMs = count === 0 ? null : (this.#now.ms + this.#before.ms) / count;
-    if (this.#beganMs === null) return meanMs;
-    return Math.max(meanMs ?? 0, this.#clock.now() - this.#beganMs);
+  recentMs(): number | null {
+    this.#rotateWindow();
+    const count = this.#current.count + this.#previous.count;
+    const meanMs = count === 0 ? null : (this.#current.ms + this.#previous.ms) / count;
+    if (this.#saveStartMs === null) return meanMs;
+    return Math.max(meanMs ?? 0, this.#clock.now() - this.#saveStartMs);
   }
 
   /**
@@ -62,16 +62,16 @@ export class SaveTimes {
     const nowMs = this.#clock.now();
     const recent = this.#samples.filter(({ endedMs }) => nowMs - endedMs < sampleAgeMsMax);
     const slowest = recent.map(({ ms }) => ms).sort((a, b) => b - a);
-    return Math.max(slowest[slowCount - 1] ?? 0, nowMs - (this.#beganMs ?? nowMs));
+    return Math.max(slowest[slowCount - 1] ?? 0, nowMs - (this.#saveStartMs ?? nowMs));
   }
 
-  #turn(): void {
+  #rotateWindow(): void {
     const nowMs = this.#clock.now();
-    if (nowMs - this.#pieceAtMs < pieceMs) return;
-    const isNext = nowMs - this.#pieceAtMs < 2 * pieceMs;
-    this.#before = isNext ? this.#now : { count: 0, ms: 0 };
-    this.#now = { count: 0, ms: 0 };
-    this.#pieceAtMs = nowMs;
+    if (nowMs - this.#windowStartMs < windowMs) return;
+    const isNext = nowMs - this.#windowStartMs < 2 * windowMs;
+    this.#previous = isNext ? this.#current : { count: 0, ms: 0 };
+    this.#current = { count: 0, ms: 0 };
+    this.#windowStartMs = nowMs;
   }
 }
 

@@ -1,10 +1,10 @@
 import { intendedOption } from '../../base/index.ts';
 import { type Client, connect } from '../../client/connect/index.ts';
-import type { NodeOrders } from './messages.ts';
+import type { EmbeddedNodeConfig } from './messages.ts';
 import type { ClientOfNode } from './types.ts';
 
 /** Returns a URI for `addresses`, without a secret. */
-export function uriOf(addresses: readonly string[], { tls }: NodeOrders): string {
+export function formatUri(addresses: readonly string[], { tls }: EmbeddedNodeConfig): string {
   const pairs = addresses.map((address) => `ca=${address}`);
   if (tls?.caFile !== undefined) pairs.push(`tlsca=${encodeURIComponent(tls.caFile)}`);
   return `${tls === null ? 'doozer' : 'doozers'}:?${pairs.join('&')}`;
@@ -13,7 +13,7 @@ export function uriOf(addresses: readonly string[], { tls }: NodeOrders): string
 /** Connects a client with the nodes' secret and certificates, unless `options` overrides them. */
 export async function connectTo(
   addresses: readonly string[],
-  { clusterName, secrets, tls }: NodeOrders,
+  { clusterName, secrets, tls }: EmbeddedNodeConfig,
   options: ClientOfNode,
 ): Promise<Client> {
   // The default would hide a misspelled `secret` from `connect`, and give the client write

@@ -6,31 +6,31 @@ import type { NodeConfig } from '../daemon/config/index.ts';
 import type { LogLine } from './types.ts';
 
 /** The configuration of a node. The worker adds the version and the log destination. */
-export type NodeOrders = NodeConfig;
+export type EmbeddedNodeConfig = NodeConfig;
 
 /** Tells the worker to start nodes. */
-export type ToThread = {
+export type StartNodesMessage = {
   /** One port for each node. Several nodes form an in-memory cluster. */
   readonly ports: readonly MessagePort[];
-  readonly orders: NodeOrders;
+  readonly orders: EmbeddedNodeConfig;
   readonly logTo: 'program' | 'standard error' | 'nowhere';
 };
 
 /** A message to a node. `heard` acknowledges one log line. */
-export type ToNode = 'stop' | 'stop with all' | 'heard';
+export type MessageToNode = 'stop' | 'stop with all' | 'heard';
 
-export type FromNode =
+export type MessageFromNode =
   | { readonly kind: 'began'; readonly id: string }
   | { readonly kind: 'ready'; readonly address: string; readonly webAddress: string | null }
   /** The reason why startup has not finished. */
   | { readonly kind: 'waits'; readonly why: string }
   | { readonly kind: 'log'; readonly line: LogLine }
-  | { readonly kind: 'ended'; readonly error: SentError | null };
+  | { readonly kind: 'ended'; readonly error: SerialisedError | null };
 
 /** An error that is sent between threads, which loses its class. */
-export type SentError = { readonly code: ErrorCode | null; readonly error: Error };
+export type SerialisedError = { readonly code: ErrorCode | null; readonly error: Error };
 
-export function packError(thrown: unknown): SentError {
+export function packError(thrown: unknown): SerialisedError {
   const error = thrown instanceof Error ? thrown : new Error(String(thrown));
   const code = error instanceof ClusterError ? error.code : null;
   // The cause may not be cloneable, and its text is already in the message.
@@ -39,6 +39,6 @@ export function packError(thrown: unknown): SentError {
   return { code, error: sent };
 }
 
-export function unpackError({ code, error }: SentError): Error {
+export function unpackError({ code, error }: SerialisedError): Error {
   return code === null ? error : new ClusterError(code, error.message, { cause: error });
 }

@@ -2,54 +2,63 @@
 import { readFileSync, writeSync } from 'node:fs';
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { limits } from '../../base/index.ts';
-import { claimFounders, type Daemon, startDaemon } from '../daemon/index.ts';
-import { type FromNode, packError, type ToNode, type ToThread } from './messages.ts';
+import { allocateInitialMembers, type Daemon, startDaemon } from '../daemon/index.ts';
+import {
+  type MessageFromNode,
+  type MessageToNode,
+  packError,
+  type StartNodesMessage,
+} from './messages.ts';
 import type { LogLine } from './types.ts';
 
 const releaseUrl = new URL(import.meta.resolve('doozer/package.json'));
 const { version } = JSON.parse(readFileSync(releaseUrl, 'utf8')) as { version: string };
 
-type Orders = Parameters<typeof startDaemon>[0];
+type DaemonConfig = Parameters<typeof startDaemon>[0];
 
-parentPort?.on('message', (message: ToThread) => void begin(message));
+parentPort?.on('message', (message: StartNodesMessage) => void startNodes(message));
 
-async function begin({ ports, orders, logTo }: ToThread): Promise<void> {
+async function startNodes({ ports, orders: config, logTo }: StartNodesMessage): Promise<void> {
   const [port, ...more] = ports;
   if (port === undefined) return;
-  if (more.length === 0) return run(port, { ...orders, version }, logTo);
+  if (more.length === 0) return runNode(port, { ...config, version }, logTo);
   try {
-    const founders = await claimFounders(ports.length);
+    const founders = await allocateInitialMembers(ports.length);
     for (const [i, listen] of [...founders.values()].entries()) {
-      const own = ports[i] ?? port;
-      void run(own, { ...orders, version, listen, founders }, logTo);
+      const nodePort = ports[i] ?? port;
+      void runNode(nodePort, { ...config, version, listen, founders }, logTo);
     }
   } catch (error) {
-    port.postMessage({ kind: 'ended', error: packError(error) } satisfies FromNode);
+    port.postMessage({ kind: 'ended', error: packError(error) } satisfies MessageFromNode);
   }
 }
 
-async function run(port: MessagePort, orders: Orders, logTo: ToThread['logTo']): Promise<void> {
-  const tell = (message: FromNode): void => port.postMessage(message);
+async function runNode(
+  port: MessagePort,
+  config: DaemonConfig,
+  logTo: StartNodesMessage['logTo'],
+): Promise<void> {
+  const send = (message: MessageFromNode): void => port.postMessage(message);
   const log = new NodeLog(port, logTo);
   let daemon: Daemon | null = null;
-  port.on('message', (message: ToNode) => {
-    if (message === 'heard') log.heard();
+  port.on('message', (message: MessageToNode) => {
+    if (message === 'heard') log.acknowledge();
     else if (daemon !== null) {
       const withAll = message === 'stop with all';
-      void stop(daemon, withAll).then(() => tell({ kind: 'ended', error: null }));
+      void stop(daemon, withAll).then(() => send({ kind: 'ended', error: null }));
     }
   });
   try {
     daemon = await startDaemon({
-      ...orders,
+      ...config,
       writeLog: log.write,
-      began: (id) => tell({ kind: 'began', id }),
+      began: (id) => send({ kind: 'began', id }),
     });
     const { address, webAddress, done } = daemon;
-    tell({ kind: 'ready', address, webAddress });
+    send({ kind: 'ready', address, webAddress });
     await done;
   } catch (error) {
-    tell({ kind: 'ended', error: packError(error) });
+    send({ kind: 'ended', error: packError(error) });
   }
 }
 
@@ -62,42 +71,42 @@ function stop(daemon: Daemon, withAll: boolean): Promise<void> {
 }
 
 /** Parses a log line. The output of a crashed backup process is not JSON. */
-function lineOf(text: string): LogLine {
+function parseLogLine(text: string): LogLine {
   if (text.startsWith('{')) return JSON.parse(text) as LogLine;
   return { level: 'error', time: new Date().toISOString(), msg: text };
 }
 
 class NodeLog {
   readonly #port: MessagePort;
-  readonly #to: ToThread['logTo'];
+  readonly #to: StartNodesMessage['logTo'];
   /** The number of lines that the program has not acknowledged yet. */
-  #waiting = 0;
+  #unacknowledged = 0;
 
-  constructor(port: MessagePort, to: ToThread['logTo']) {
+  constructor(port: MessagePort, to: StartNodesMessage['logTo']) {
     this.#port = port;
     this.#to = to;
   }
 
-  heard(): void {
-    this.#waiting--;
+  acknowledge(): void {
+    this.#unacknowledged--;
   }
 
   readonly write = (bytes: Buffer): number => {
     if (this.#to === 'standard error') return writeSync(2, bytes);
-    const line = lineOf(bytes.toString().trim());
+    const line = parseLogLine(bytes.toString().trim());
     const { error, why } = line;
-    if (typeof why === 'string') this.#tell({ kind: 'waits', why: `it was waiting ${why}` });
-    else if (typeof error === 'string') this.#tell({ kind: 'waits', why: error });
+    if (typeof why === 'string') this.#send({ kind: 'waits', why: `it was waiting ${why}` });
+    else if (typeof error === 'string') this.#send({ kind: 'waits', why: error });
     if (this.#to === 'program') {
-      if (this.#waiting >= limits.logLinesWaitingMax)
+      if (this.#unacknowledged >= limits.logLinesWaitingMax)
         throw new Error('the program is not consuming log lines');
-      this.#waiting++;
-      this.#tell({ kind: 'log', line });
+      this.#unacknowledged++;
+      this.#send({ kind: 'log', line });
     }
     return bytes.length;
   };
 
-  #tell(message: FromNode): void {
+  #send(message: MessageFromNode): void {
     this.#port.postMessage(message);
   }
 }

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isAbortSignal, optionHint } from '../../base/index.ts';
-import { parseSharedAddress } from '../../client/discovery/index.ts';
+import { parseAdvertisedAddress } from '../../client/discovery/index.ts';
 import {
   type FrontEnd,
   type OptionSpec,
@@ -10,7 +10,7 @@ import {
   optionEntries,
   resolveConfig,
 } from '../daemon/config/index.ts';
-import type { NodeOrders } from './messages.ts';
+import type { EmbeddedNodeConfig } from './messages.ts';
 import type { StartNodeOptions } from './types.ts';
 
 const copier = new URL('./node-copier.js', import.meta.url);
@@ -43,14 +43,15 @@ const frontEnd: FrontEnd = {
 };
 
 /** @throws TypeError or RangeError, with the name of the invalid option. */
-export function ordersOf(options: StartNodeOptions): NodeOrders {
+export function resolveNodeConfig(options: StartNodeOptions): EmbeddedNodeConfig {
   checkTypes(options, '');
   const { timeoutMs = 1 } = options;
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > timerMsMax) {
     throw new RangeError(mustBe('timeoutMs', timeoutMs, `a whole number from 1 to ${timerMsMax}`));
   }
   const config = resolveConfig(toValues(options), frontEnd, fileURLToPath(copier));
-  const advertise = config.advertise === undefined ? null : parseSharedAddress(config.advertise);
+  const advertise =
+    config.advertise === undefined ? null : parseAdvertisedAddress(config.advertise);
   return { ...config, ...(advertise !== null && { advertise }) };
 }
 

@@ -1,8 +1,8 @@
 import { ClusterError, limits } from '../../base/index.ts';
-import { connectTo, uriOf } from './connecting.ts';
-import type { NodeOrders } from './messages.ts';
-import { ordersOf } from './options.ts';
-import { startedIn } from './start-node.ts';
+import { connectTo, formatUri } from './connecting.ts';
+import type { EmbeddedNodeConfig } from './messages.ts';
+import { resolveNodeConfig } from './options.ts';
+import { startNodesInThread } from './start-node.ts';
 import { NodeThread } from './thread.ts';
 import type { ThreadNode } from './thread-node.ts';
 import type { RunningCluster, StartClusterOptions } from './types.ts';
@@ -10,9 +10,9 @@ import type { RunningCluster, StartClusterOptions } from './types.ts';
 /**
  * The thread of a stopped cluster, kept for reuse because loading the server into a thread is slow.
  */
-let idle: NodeThread | null = null;
+let idleThread: NodeThread | null = null;
 
-const ofOneNode = [
+const singleNodeOptions = [
   'advertise',
   'attach',
   'backup',
@@ -28,21 +28,24 @@ const ofOneNode = [
  * Retries with other ports, because another process may take a free port before the node listens on
  * it.
  */
-async function started(
+async function startWithRetries(
   count: number,
-  orders: NodeOrders,
+  config: EmbeddedNodeConfig,
   options: StartClusterOptions,
   tries = 3,
 ): Promise<{ readonly nodes: readonly ThreadNode[]; readonly thread: NodeThread }> {
-  const thread = idle ?? new NodeThread();
-  idle = null;
+  const thread = idleThread ?? new NodeThread();
+  idleThread = null;
   thread.keepAlive(true);
   try {
-    return { nodes: await startedIn(thread, count, orders, options, async () => {}), thread };
+    return {
+      nodes: await startNodesInThread(thread, count, config, options, async () => {}),
+      thread,
+    };
   } catch (error) {
     const isTaken = error instanceof ClusterError && error.code === 'ERR_ADDRESS_IN_USE';
     if (!isTaken || tries === 1) throw error;
-    return started(count, orders, options, tries - 1);
+    return startWithRetries(count, config, options, tries - 1);
   }
 }
 
@@ -63,22 +66,22 @@ export async function startCluster(
   if (!Number.isInteger(count) || count < 1 || count > limits.votersMax) {
     throw new RangeError(`A cluster has 1 to ${limits.votersMax} nodes, not ${String(count)}`);
   }
-  for (const name of ofOneNode) {
+  for (const name of singleNodeOptions) {
     if (!Object.hasOwn(options, name)) continue;
     throw new TypeError(
       `startCluster() has no option "${name}": its nodes are in memory, on free ports`,
     );
   }
-  const orders = ordersOf(options);
-  const { nodes, thread } = await started(count, orders, { ...options });
+  const config = resolveNodeConfig(options);
+  const { nodes, thread } = await startWithRetries(count, config, { ...options });
   const addresses = nodes.map(({ address }) => address);
   let stopped: Promise<void> | null = null;
   const stopAll = async () => {
     await Promise.all(nodes.map((node) => node.stopWithAll()));
     const errors = await Promise.all(nodes.map(({ ended }) => ended));
-    if (idle !== null || errors.some((error) => error !== null)) return thread.end();
+    if (idleThread !== null || errors.some((error) => error !== null)) return thread.end();
     thread.keepAlive(false);
-    idle = thread;
+    idleThread = thread;
   };
   const stop = () => {
     stopped ??= stopAll();
@@ -86,8 +89,8 @@ export async function startCluster(
   };
   return {
     nodes,
-    uri: uriOf(addresses, orders),
-    connect: (wanted = {}) => connectTo(addresses, orders, wanted),
+    uri: formatUri(addresses, config),
+    connect: (clientOptions = {}) => connectTo(addresses, config, clientOptions),
     stop,
     [Symbol.asyncDispose]: stop,
   };

@@ -1,8 +1,8 @@
 import { MessageChannel } from 'node:worker_threads';
 import { limits } from '../../base/index.ts';
 import { memoryLimits } from '../../io/system/index.ts';
-import type { NodeOrders } from './messages.ts';
-import { ordersOf } from './options.ts';
+import type { EmbeddedNodeConfig } from './messages.ts';
+import { resolveNodeConfig } from './options.ts';
 import { NodeThread } from './thread.ts';
 import { ThreadNode } from './thread-node.ts';
 import type { RunningNode, StartNodeOptions } from './types.ts';
@@ -20,10 +20,10 @@ import type { RunningNode, StartNodeOptions } from './types.ts';
  * const client = await node.connect();
  */
 export async function startNode(options: StartNodeOptions = {}): Promise<RunningNode> {
-  const orders = ordersOf(options);
+  const config = resolveNodeConfig(options);
   const thread = new NodeThread();
   // Terminating the thread releases any sockets and locks that a failed node left behind.
-  const [node] = await startedIn(thread, 1, orders, options, () => thread.end());
+  const [node] = await startNodesInThread(thread, 1, config, options, () => thread.end());
   return node;
 }
 
@@ -31,28 +31,28 @@ export async function startNode(options: StartNodeOptions = {}): Promise<Running
  * Starts `count` nodes and resolves when all are ready. Terminates the thread on failure. The last
  * argument runs after each node exits.
  */
-export async function startedIn(
+export async function startNodesInThread(
   thread: NodeThread,
   count: number,
-  orders: NodeOrders,
+  config: EmbeddedNodeConfig,
   options: StartNodeOptions,
-  over: () => Promise<void>,
+  afterExit: () => Promise<void>,
 ): Promise<[ThreadNode, ...ThreadNode[]]> {
   const { log, logLevel, signal, timeoutMs = limits.nodeStartMs } = options;
   const start = () => {
     const { port1, port2 } = new MessageChannel();
-    return { node: new ThreadNode(port1, thread, orders, log, over), port: port2 };
+    return { node: new ThreadNode(port1, thread, config, log, afterExit), port: port2 };
   };
   const [first, ...more] = [start(), ...Array.from({ length: count - 1 }, start)];
   const all = [first, ...more];
-  const logged = logLevel === undefined ? 'nowhere' : 'standard error';
-  const logTo = log === undefined ? logged : 'program';
+  const defaultLogTo = logLevel === undefined ? 'nowhere' : 'standard error';
+  const logTo = log === undefined ? defaultLogTo : 'program';
   // Read here, since the thread does not see the program's options. Its nodes share one heap, and leave half of
   // the process's memory to the program.
   const { heapBytes, processBytes } = memoryLimits();
   const share = { heapBytes: heapBytes / count, processBytes: processBytes / 2 / count };
   thread.run({
-    orders: { ...orders, memoryLimits: share },
+    orders: { ...config, memoryLimits: share },
     logTo,
     ports: all.map(({ port }) => port),
   });

@@ -1,20 +1,25 @@
 import type { MessagePort } from 'node:worker_threads';
 import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/connect/index.ts';
-import { connectTo, uriOf } from './connecting.ts';
-import { type FromNode, type NodeOrders, type ToNode, unpackError } from './messages.ts';
+import { connectTo, formatUri } from './connecting.ts';
+import {
+  type EmbeddedNodeConfig,
+  type MessageFromNode,
+  type MessageToNode,
+  unpackError,
+} from './messages.ts';
 import type { NodeThread } from './thread.ts';
 import type { ClientOfNode, RunningNode, StartNodeOptions } from './types.ts';
 
 /** The program's handle for a node that runs in a worker thread. */
 export class ThreadNode implements RunningNode {
-  readonly #orders: NodeOrders;
-  readonly #tell: (message: ToNode) => void;
+  readonly #config: EmbeddedNodeConfig;
+  readonly #send: (message: MessageToNode) => void;
   #id = '';
   #address = '';
   #webAddress: string | null = null;
   /** The reason why startup has not finished. */
-  #awaited: string | null = null;
+  #waitReason: string | null = null;
   readonly #started: Promise<void>;
   readonly ended: Promise<Error | null>;
 
@@ -23,14 +28,14 @@ export class ThreadNode implements RunningNode {
    * resolves.
    */
   constructor(
-    here: MessagePort,
+    port: MessagePort,
     thread: NodeThread,
-    orders: NodeOrders,
+    config: EmbeddedNodeConfig,
     log: StartNodeOptions['log'],
-    over: () => Promise<void>,
+    afterExit: () => Promise<void>,
   ) {
-    this.#orders = orders;
-    this.#tell = (message) => here.postMessage(message);
+    this.#config = config;
+    this.#send = (message) => port.postMessage(message);
     let ready = () => {};
     let end = (_: Error | null) => {};
     const isReady = new Promise<void>((resolve) => {
@@ -40,11 +45,11 @@ export class ThreadNode implements RunningNode {
       end = resolve;
     });
     this.ended = hasEnded.then(async (error) => {
-      here.close();
-      await over();
+      port.close();
+      await afterExit();
       return error;
     });
-    here.on('message', (message: FromNode) => {
+    port.on('message', (message: MessageFromNode) => {
       switch (message.kind) {
         case 'began':
           this.#id = message.id;
@@ -55,10 +60,10 @@ export class ThreadNode implements RunningNode {
           ready();
           break;
         case 'waits':
-          this.#awaited = message.why;
+          this.#waitReason = message.why;
           break;
         case 'log':
-          this.#tell('heard');
+          this.#send('heard');
           log?.(message.line);
           break;
         case 'ended':
@@ -80,12 +85,12 @@ export class ThreadNode implements RunningNode {
    * ERR_CANCELLED.
    */
   async ready(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    let isOver = () => {};
+    let cleanUp = () => {};
     const givenUp = new Promise<never>((_, reject) => {
       const giveUp = (code: 'ERR_TIMEOUT' | 'ERR_CANCELLED', how: string) => {
-        const why = this.#awaited === null ? '' : `; ${this.#awaited}`;
+        const detail = this.#waitReason === null ? '' : `; ${this.#waitReason}`;
         const cause = signal?.reason;
-        reject(new ClusterError(code, `Cannot start the node${how}${why}`, { cause }));
+        reject(new ClusterError(code, `Cannot start the node${how}${detail}`, { cause }));
       };
       const cancel = () => giveUp('ERR_CANCELLED', ': cancelled');
       const within = ` within ${timeoutMs / 1000} s`;
@@ -93,7 +98,7 @@ export class ThreadNode implements RunningNode {
       const timer = setTimeout(() => setImmediate(giveUp, 'ERR_TIMEOUT', within), timeoutMs);
       signal?.addEventListener('abort', cancel);
       if (signal?.aborted === true) cancel();
-      isOver = () => {
+      cleanUp = () => {
         clearTimeout(timer);
         signal?.removeEventListener('abort', cancel);
       };
@@ -101,7 +106,7 @@ export class ThreadNode implements RunningNode {
     try {
       await Promise.race([this.#started, givenUp]);
     } finally {
-      isOver();
+      cleanUp();
     }
   }
 
@@ -118,20 +123,20 @@ export class ThreadNode implements RunningNode {
   }
 
   get uri(): string {
-    return uriOf([this.#address], this.#orders);
+    return formatUri([this.#address], this.#config);
   }
 
   readonly connect = (options: ClientOfNode = {}): Promise<Client> =>
-    connectTo([this.#address], this.#orders, { prefer: [this.#address], ...options });
+    connectTo([this.#address], this.#config, { prefer: [this.#address], ...options });
 
   readonly stop = async (): Promise<void> => {
-    this.#tell('stop');
+    this.#send('stop');
     await this.ended;
   };
 
   /** Stops the node as part of a shutdown of its whole cluster. */
   async stopWithAll(): Promise<void> {
-    this.#tell('stop with all');
+    this.#send('stop with all');
     await this.ended;
   }
 

@@ -1,5 +1,5 @@
 import { Worker } from 'node:worker_threads';
-import type { ToThread } from './messages.ts';
+import type { StartNodesMessage } from './messages.ts';
 
 /** The worker script is next to this file, also in the bundled package. */
 const program = new URL('./node-worker.js', import.meta.url);
@@ -20,13 +20,13 @@ export class NodeThread {
   }
 
   /** Starts one node for each port in the message. */
-  run(orders: ToThread): void {
-    this.#worker.postMessage(orders, orders.ports);
+  run(message: StartNodesMessage): void {
+    this.#worker.postMessage(message, message.ports);
   }
 
   /** Sets whether the thread keeps the program alive. An idle thread should not. */
-  keepAlive(isWanted: boolean): void {
-    if (isWanted) this.#worker.ref();
+  keepAlive(isEnabled: boolean): void {
+    if (isEnabled) this.#worker.ref();
     else this.#worker.unref();
   }
 

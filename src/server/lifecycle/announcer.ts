@@ -2,10 +2,10 @@
 
 import type { NodeId } from '../../base/index.ts';
 import { ClusterError } from '../../base/index.ts';
-import { type Names, readNames } from '../../client/discovery/index.ts';
+import { type BootRecords, readBootRecords } from '../../client/discovery/index.ts';
 import type { Client, Lease, Operation } from '../../client/index.ts';
 import { del, put, when } from '../../client/index.ts';
-import { keptFile, nameServiceFile } from '../../core/paths/index.ts';
+import { dataHolderFile, nameServiceFile } from '../../core/paths/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import { nameLeaseMs } from './claim.ts';
 
@@ -23,7 +23,7 @@ export type Announcement = {
   readonly members: ReadonlySet<string> | null;
 };
 
-export type AnnouncerParts = {
+export type AnnouncerDeps = {
   /** Connects to the boot cluster. The announcer retries after any `ClusterError`. */
   readonly connect: (signal: AbortSignal) => Promise<Client>;
   readonly clock: Clock;
@@ -37,7 +37,7 @@ export type AnnouncerParts = {
   readonly found: (addresses: readonly string[]) => void;
 };
 
-const lookMs = 500;
+const pollMs = 500;
 /** The interval for verifying the published files, which an operator may have deleted. */
 const compareMs = 10_000;
 /** The shorter interval without a leader, when the node is searching for its peers. */
@@ -52,30 +52,30 @@ const failuresMax = 3;
  * logged once. The leader also deletes the files of former members.
  */
 export class Announcer {
-  readonly #parts: AnnouncerParts;
+  readonly #deps: AnnouncerDeps;
   readonly #stopping = new AbortController();
   #client: Client | null;
   #lease: Lease | null;
   #published = '';
   #comparedAtMs = Number.NEGATIVE_INFINITY;
-  #isCut = false;
+  #isDisconnected = false;
   #failures = 0;
   #timer: Timer | null = null;
-  #turn: Promise<void> = Promise.resolve();
+  #currentPoll: Promise<void> = Promise.resolve();
 
   /** `claim` is the client and lease with which this node bootstrapped the cluster, if it did. */
-  constructor(parts: AnnouncerParts, claim: { client: Client; lease: Lease } | null) {
-    this.#parts = parts;
+  constructor(deps: AnnouncerDeps, claim: { client: Client; lease: Lease } | null) {
+    this.#deps = deps;
     this.#client = claim?.client ?? null;
     this.#lease = claim?.lease ?? null;
   }
 
   start(): void {
     if (this.#stopping.signal.aborted) return;
-    this.#turn = this.#look();
-    void this.#turn.then(() => {
+    this.#currentPoll = this.#poll();
+    void this.#currentPoll.then(() => {
       if (this.#stopping.signal.aborted) return;
-      this.#timer = this.#parts.clock.after(lookMs, () => this.start());
+      this.#timer = this.#deps.clock.after(pollMs, () => this.start());
     });
   }
 
@@ -83,31 +83,31 @@ export class Announcer {
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#timer?.cancel();
-    await this.#turn;
+    await this.#currentPoll;
     const client = this.#client;
     this.#client = null;
     await this.#lease?.release({ timeoutMs: releaseMs }).catch(() => undefined);
     await client?.close();
   }
 
-  async #look(): Promise<void> {
-    const { logger } = this.#parts;
+  async #poll(): Promise<void> {
+    const { logger } = this.#deps;
     try {
-      const own = this.#parts.own();
-      if (own === null) return;
-      await this.#announce(own);
-      if (this.#isCut) logger.info({}, 'announced in the boot cluster again');
-      this.#isCut = false;
+      const announcement = this.#deps.own();
+      if (announcement === null) return;
+      await this.#announce(announcement);
+      if (this.#isDisconnected) logger.info({}, 'announced in the boot cluster again');
+      this.#isDisconnected = false;
       this.#failures = 0;
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
       if (!(error instanceof ClusterError)) throw error;
       // The outcome is unknown, so the next poll writes the files again.
       this.#published = '';
-      if (!this.#isCut)
+      if (!this.#isDisconnected)
         logger.info({ error: error.message }, 'cannot announce this node in the boot cluster');
-      this.#isCut = true;
-      if (++this.#failures % failuresMax === 0) await this.#begin();
+      this.#isDisconnected = true;
+      if (++this.#failures % failuresMax === 0) await this.#resetClient();
     }
   }
 
@@ -115,43 +115,48 @@ export class Announcer {
    * Drops the client. The boot cluster may have been recreated, and this client would reject it
    * forever.
    */
-  async #begin(): Promise<void> {
+  async #resetClient(): Promise<void> {
     const client = this.#client;
     this.#client = null;
     this.#lease = null;
     await client?.close();
   }
 
-  async #announce(own: Announcement): Promise<void> {
-    const { clock, connect } = this.#parts;
+  async #announce(announcement: Announcement): Promise<void> {
+    const { clock, connect } = this.#deps;
     const { signal } = this.#stopping;
     this.#client ??= await connect(signal);
     const client = this.#client;
     const isNew = this.#lease === null || this.#lease.isLost;
     if (this.#lease === null || isNew) this.#lease = await client.grant(nameLeaseMs, { signal });
-    const text = [own.address, own.clusterId, own.isVoter].join(' ');
-    const isDue = clock.now() - this.#comparedAtMs >= (own.isLed ? compareMs : searchMs);
+    const text = [announcement.address, announcement.clusterId, announcement.isVoter].join(' ');
+    const isDue = clock.now() - this.#comparedAtMs >= (announcement.isLed ? compareMs : searchMs);
     if (!isNew && text === this.#published && !isDue) return;
-    const { announced, kept } = await readNames(client, own.name, { signal });
-    this.#parts.found(
+    const { announced, kept } = await readBootRecords(client, announcement.name, { signal });
+    this.#deps.found(
       [...announced, ...kept].flatMap(({ address }) => (address === null ? [] : [address])),
     );
-    const ifTrue = changes(own, { announced, kept }, this.#lease, isNew);
+    const ifTrue = planUpdates(announcement, { announced, kept }, this.#lease, isNew);
     if (ifTrue.length > 0) await client.transact({ ifTrue }, { signal });
-    if (own.members !== null) await this.#clean(client, own, { announced, kept });
+    if (announcement.members !== null)
+      await this.#pruneFormerMembers(client, announcement, { announced, kept });
     this.#published = text;
     this.#comparedAtMs = clock.now();
   }
 
   /** Deletes the files of former members, which never return under the same id. */
-  async #clean(client: Client, own: Announcement, names: Pick<Names, 'announced' | 'kept'>) {
+  async #pruneFormerMembers(
+    client: Client,
+    announcement: Announcement,
+    names: Pick<BootRecords, 'announced' | 'kept'>,
+  ) {
     const clusterOf = new Map(names.kept.map(({ clusterId, id }) => [id, clusterId]));
     for (const { created, id, path } of [...names.announced, ...names.kept]) {
-      if (id === own.id || own.members?.has(id) !== false) continue;
-      const theirs = clusterOf.get(id) ?? own.clusterId;
-      if (theirs !== own.clusterId) {
-        this.#parts.logger.error(
-          { path, ours: own.clusterId, theirs },
+      if (id === announcement.id || announcement.members?.has(id) !== false) continue;
+      const theirs = clusterOf.get(id) ?? announcement.clusterId;
+      if (theirs !== announcement.clusterId) {
+        this.#deps.logger.error(
+          { path, ours: announcement.clusterId, theirs },
           'another cluster with this name is announced in the boot cluster; stop or rename one of them',
         );
         continue;
@@ -168,13 +173,13 @@ export class Announcer {
  * Returns the operations that bring the published files up to date. `isNew` means that the lease
  * has no files yet.
  */
-function changes(
-  own: Announcement,
-  { announced, kept }: Pick<Names, 'announced' | 'kept'>,
+function planUpdates(
+  announcement: Announcement,
+  { announced, kept }: Pick<BootRecords, 'announced' | 'kept'>,
   lease: Lease,
   isNew: boolean,
 ): Operation[] {
-  const { name, id, address, clusterId, isVoter, keepsData } = own;
+  const { name, id, address, clusterId, isVoter, keepsData } = announcement;
   const operations: Operation[] = [];
   const entry = announced.find((each) => each.id === id);
   const ns = nameServiceFile(name, id);
@@ -188,7 +193,7 @@ function changes(
     mark?.address === address && mark.clusterId === clusterId && mark.isLeased === !keepsData;
   if (!isRight || (isNew && !keepsData)) {
     const body = `${address} ${clusterId}`;
-    operations.push(put(keptFile(name, id), body, keepsData ? {} : { lease }));
+    operations.push(put(dataHolderFile(name, id), body, keepsData ? {} : { lease }));
   }
   return operations;
 }

@@ -1,15 +1,15 @@
 import {
   backoffMs,
-  bytesText,
   ClusterError,
   errorMessage,
+  formatByteSize,
   type Lineage,
   type NodeId,
 } from '../../base/index.ts';
 import type { Health, Members } from '../../client/index.ts';
 import { pause } from '../../io/async/index.ts';
-import { askLed } from './ask.ts';
-import type { LifeParts } from './types.ts';
+import { queryWithLeader } from './query.ts';
+import type { InstanceDeps } from './types.ts';
 
 export type AttachPlan = {
   readonly nodeId: NodeId;
@@ -32,10 +32,10 @@ export type AttachPlan = {
   readonly isOlderCopy: () => boolean;
 };
 
-const attemptMs = 3000;
-const attemptMsMin = 1000;
-const betweenMs = 100;
-const betweenMsMax = 2000;
+const attemptTimeoutMsMax = 3000;
+const attemptTimeoutMsMin = 1000;
+const backoffMsMin = 100;
+const backoffMsMax = 2000;
 
 /** Returns true for errors that a retry cannot fix. */
 const isFinal = (error: unknown): error is ClusterError =>
@@ -52,53 +52,53 @@ const isFinal = (error: unknown): error is ClusterError =>
  * addresses tried and the last error.
  */
 export async function attach(
-  life: LifeParts,
+  deps: InstanceDeps,
   plan: AttachPlan,
   signal: AbortSignal,
 ): Promise<Members> {
-  const { world, options, logger } = life;
+  const { env: world, options, logger } = deps;
   const { through, withinMs } = plan;
   const { clock } = world;
-  const where = `Cannot attach to cluster "${options.clusterName}" through ${through.join(', ')}`;
-  const endMs = clock.now() + withinMs;
-  let isTold = false;
+  const errorPrefix = `Cannot attach to cluster "${options.clusterName}" through ${through.join(', ')}`;
+  const deadlineMs = clock.now() + withinMs;
+  let isLogged = false;
   for (let attempt = 0; ; attempt++) {
-    const pauseMs = backoffMs(attempt, betweenMs, betweenMsMax);
+    const pauseMs = backoffMs(attempt, backoffMsMin, backoffMsMax);
     try {
       if (plan.isOlderCopy()) throw new Error("this node's data directory is an older copy");
-      const leftMs = Math.ceil(endMs - clock.now());
-      const timeoutMs = Math.max(attemptMsMin, Math.min(attemptMs, leftMs));
-      return await join(life, plan, timeoutMs, signal);
+      const leftMs = Math.ceil(deadlineMs - clock.now());
+      const timeoutMs = Math.max(attemptTimeoutMsMin, Math.min(attemptTimeoutMsMax, leftMs));
+      return await join(deps, plan, timeoutMs, signal);
     } catch (cause) {
-      const last = errorMessage(cause);
+      const lastError = errorMessage(cause);
       if (isFinal(cause)) {
         const hint =
           cause.code === 'ERR_ACCESS_DENIED'
             ? '; DOOZER_RWSECRET must be the same on all nodes'
             : '';
-        throw new ClusterError(cause.code, `${where}: ${last}${hint}`, { cause });
+        throw new ClusterError(cause.code, `${errorPrefix}: ${lastError}${hint}`, { cause });
       }
       if (signal.aborted) throw cause;
-      if (clock.now() + pauseMs >= endMs) {
-        const message = `${where} within ${withinMs / 1000} s: ${last}`;
+      if (clock.now() + pauseMs >= deadlineMs) {
+        const message = `${errorPrefix} within ${withinMs / 1000} s: ${lastError}`;
         throw new ClusterError('ERR_UNREACHABLE', message, { cause });
       }
-      if (!isTold) logger.info({ through, error: last }, 'not attached yet');
-      isTold = true;
+      if (!isLogged) logger.info({ through, error: lastError }, 'not attached yet');
+      isLogged = true;
     }
     await pause(clock, pauseMs, signal);
   }
 }
 
 const join = (
-  life: LifeParts,
+  deps: InstanceDeps,
   { nodeId, lineage, through }: AttachPlan,
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<Members> => {
-  const wanted = { addresses: through, openTimeoutMs: timeoutMs, signal };
-  return askLed(life, nodeId, wanted, async (client) => {
-    const { address, options } = life;
+  const target = { addresses: through, openTimeoutMs: timeoutMs, signal };
+  return queryWithLeader(deps, nodeId, target, async (client) => {
+    const { address, options } = deps;
     const { clusterName } = options;
     // Send the observed membership index, so that a delayed request cannot add the node again after
     // it has been removed.
@@ -117,6 +117,6 @@ function checkQuota(quotaBytes: number, { memory }: Health): void {
   if (!memory || quotaBytes >= memory.quotaBytes || quotaBytes > memory.usedBytes) return;
   throw new ClusterError(
     'ERR_QUOTA_EXCEEDED',
-    `its data uses ${bytesText(memory.usedBytes)} and this node's memory quota is ${bytesText(quotaBytes)}; start this node with more memory or a larger -quota`,
+    `its data uses ${formatByteSize(memory.usedBytes)} and this node's memory quota is ${formatByteSize(quotaBytes)}; start this node with more memory or a larger -quota`,
   );
 }

@@ -1,14 +1,14 @@
 // Elects, through the boot cluster, the single node that bootstraps a cluster.
 import { ClusterError } from '../../base/index.ts';
-import { type BootClient, type NameEntry, readNames } from '../../client/discovery/index.ts';
+import { type BootClient, type BootRecord, readBootRecords } from '../../client/discovery/index.ts';
 import type { CallOptions, Lease } from '../../client/index.ts';
 import { del, put, when } from '../../client/index.ts';
-import { bootFile, keptFile } from '../../core/paths/index.ts';
+import { bootFile, dataHolderFile } from '../../core/paths/index.ts';
 
 /** How long a node's entries outlive its last keep-alive. */
 export const nameLeaseMs = 10_000;
 /** The number of entries that one transaction deletes, each with its own guard. */
-const removedAtOnce = 32;
+const deleteBatchSize = 32;
 
 export type Candidate = {
   readonly name: string;
@@ -43,10 +43,10 @@ export type Claim = {
  * @throws any error of the boot cluster, including ERR_OUTCOME_UNKNOWN; the next check reveals the
  * outcome.
  */
-export async function claimFounding(
+export async function claimBootstrap(
   client: BootClient,
   candidate: Candidate,
-  gone: readonly NameEntry[],
+  gone: readonly BootRecord[],
   options: CallOptions = {},
 ): Promise<Claim | null> {
   const lease = await client.grant(nameLeaseMs, options);
@@ -68,7 +68,7 @@ async function claimUnder(
   lease: Lease,
   client: BootClient,
   candidate: Candidate,
-  gone: readonly NameEntry[],
+  gone: readonly BootRecord[],
   options: CallOptions,
 ): Promise<boolean> {
   const { name, id, address, keepsData } = candidate;
@@ -79,21 +79,27 @@ async function claimUnder(
   );
   const [made] = won.results;
   if (!won.succeeded || made === undefined) return false;
-  const mine = when.created(boot, '=', made.revision);
+  const ownsBootFile = when.created(boot, '=', made.revision);
   // An earlier winner's entry is visible by now, because it was written while that node's boot file
   // existed.
-  const { announced, kept } = await readNames(client, name, options);
-  const isGone = (entry: NameEntry) =>
+  const { announced, kept } = await readBootRecords(client, name, options);
+  const isGone = (entry: BootRecord) =>
     gone.some(({ path, created }) => path === entry.path && created === entry.created);
   const left = [...announced, ...kept];
   if (!left.every(isGone)) return false;
-  for (let at = 0; at < left.length; at += removedAtOnce) {
-    const some = left.slice(at, at + removedAtOnce);
-    const guards = some.map(({ path, created }) => when.created(path, '=', created));
-    const removal = { compares: [mine, ...guards], ifTrue: some.map(({ path }) => del(path)) };
+  for (let at = 0; at < left.length; at += deleteBatchSize) {
+    const batch = left.slice(at, at + deleteBatchSize);
+    const guards = batch.map(({ path, created }) => when.created(path, '=', created));
+    const removal = {
+      compares: [ownsBootFile, ...guards],
+      ifTrue: batch.map(({ path }) => del(path)),
+    };
     if (!(await client.transact(removal, options)).succeeded) return false;
   }
-  const mark = put(keptFile(name, id), address, keepsData ? {} : { lease });
-  const { succeeded } = await client.transact({ compares: [mine], ifTrue: [mark] }, options);
+  const mark = put(dataHolderFile(name, id), address, keepsData ? {} : { lease });
+  const { succeeded } = await client.transact(
+    { compares: [ownsBootFile], ifTrue: [mark] },
+    options,
+  );
   return succeeded;
 }

@@ -2,11 +2,11 @@
 // bootstrap one.
 import { ClusterError, limits, type NodeId } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
-import { askOnly } from './ask.ts';
-import { Awaited } from './patience.ts';
-import type { BootClaim, LifeParts, Return } from './types.ts';
+import { queryNode } from './query.ts';
+import type { BootClaim, InstanceDeps, RestorableCluster } from './types.ts';
+import { WaitLogger } from './wait-logger.ts';
 
-export type FoundingPermission = {
+export type BootstrapPermission = {
   /**
    * Returns true while the permission is valid. Check it immediately before use, because the
    * process may have been paused.
@@ -15,11 +15,11 @@ export type FoundingPermission = {
   /** The boot cluster that granted the permission. The receiver must close the client. */
   readonly boot?: BootClaim;
   /** Set if the cluster exists in the backup store. It is then restored instead of bootstrapped. */
-  readonly back?: Return;
+  readonly back?: RestorableCluster;
 };
 
-export type Newcomer = {
-  readonly life: LifeParts;
+export type DiscoveryContext = {
+  readonly deps: InstanceDeps;
   readonly nodeId: NodeId;
   /** Tries for a limited time to attach through these nodes. @throws ERR_UNREACHABLE */
   readonly attach: (through: readonly string[]) => Promise<void>;
@@ -28,15 +28,15 @@ export type Newcomer = {
    * has added it.
    */
   readonly belongs: () => boolean;
-  readonly mayFound: () => boolean;
+  readonly mayBootstrap: () => boolean;
   /**
    * Searches the backup store for the cluster. Resolves to `null` if the store has no record of it.
    */
-  readonly lookForBackup: () => Promise<Return | Verdict | null>;
+  readonly findBackup: () => Promise<RestorableCluster | DiscoveryDecision | null>;
 };
 
 /** The result of querying one address. */
-export type Answer =
+export type DiscoveryResponse =
   | {
       readonly kind: 'home';
       readonly nodeId: NodeId;
@@ -46,7 +46,7 @@ export type Answer =
   | { readonly kind: 'failed'; readonly error: ClusterError };
 
 /** The next step, derived from the responses. */
-export type Verdict =
+export type DiscoveryDecision =
   | { readonly kind: 'attach'; readonly through: readonly string[] }
   /**
    * `isWrong` means that the wait cannot end without operator action. `isSilent` means that the
@@ -63,17 +63,21 @@ export type Verdict =
  * The result of one discovery round. `again` means that its information may be stale and the round
  * must be repeated.
  */
-export type Look =
-  | Verdict
+export type DiscoveryResult =
+  | DiscoveryDecision
   | { readonly kind: 'belongs' | 'again' }
-  | { readonly kind: 'found'; readonly permission: FoundingPermission };
+  | { readonly kind: 'found'; readonly permission: BootstrapPermission };
 
-export const wait = (why: string, isWrong = false): Verdict => ({ kind: 'wait', why, isWrong });
+export const waitDecision = (reason: string, isWrong = false): DiscoveryDecision => ({
+  kind: 'wait',
+  why: reason,
+  isWrong,
+});
 
-const askWithinMs = 1500;
-const lookAgainMs = 250;
+const queryTimeoutMs = 1500;
+const pollIntervalMs = 250;
 /** Grace period for nodes that are merely slow to start. */
-const silentMs = 10_000;
+const startupGraceMs = 10_000;
 
 /**
  * Polls until the node may bootstrap a cluster, or has joined one (returns `null`).
@@ -82,42 +86,42 @@ const silentMs = 10_000;
  * signal aborts.
  */
 export async function discover(
-  { life, attach, lookForBackup }: Newcomer,
-  look: () => Promise<Look>,
+  { deps: life, attach, findBackup }: DiscoveryContext,
+  poll: () => Promise<DiscoveryResult>,
   signal: AbortSignal,
-): Promise<FoundingPermission | null> {
-  const { clock } = life.world;
-  const awaited = new Awaited(clock, life.logger);
-  let backupAtMs = clock.now() + silentMs;
+): Promise<BootstrapPermission | null> {
+  const { clock } = life.env;
+  const waitLogger = new WaitLogger(clock, life.logger);
+  let backupAtMs = clock.now() + startupGraceMs;
   for (;;) {
-    let seen = await look();
-    let pauseMs = lookAgainMs;
-    if (seen.kind === 'found') {
-      const back = await lookForBackup();
-      if (back === null) return seen.permission;
-      if ('restored' in back) return { ...seen.permission, back };
-      seen = back;
+    let result = await poll();
+    let pauseMs = pollIntervalMs;
+    if (result.kind === 'found') {
+      const fromBackup = await findBackup();
+      if (fromBackup === null) return result.permission;
+      if ('restored' in fromBackup) return { ...result.permission, back: fromBackup };
+      result = fromBackup;
       pauseMs = limits.backupLookMs;
-    } else if (seen.kind === 'wait' && seen.isSilent && clock.now() >= backupAtMs) {
+    } else if (result.kind === 'wait' && result.isSilent && clock.now() >= backupAtMs) {
       // The backup store also records the cluster's current address, and can tell the operator how
       // to restore it.
-      const back = await lookForBackup();
-      if (back !== null && !('restored' in back)) {
-        seen = back;
+      const fromBackup = await findBackup();
+      if (fromBackup !== null && !('restored' in fromBackup)) {
+        result = fromBackup;
         pauseMs = limits.backupLookMs;
       } else backupAtMs = clock.now() + limits.backupLookMs;
     }
-    switch (seen.kind) {
+    switch (result.kind) {
       case 'belongs':
         return null;
       case 'attach': {
-        const why = await attempt(() => attach(seen.through), signal);
-        if (why === null) return null;
-        awaited.tell(why, false);
+        const reason = await tryAttach(() => attach(result.through), signal);
+        if (reason === null) return null;
+        waitLogger.report(reason, false);
         break;
       }
       case 'wait':
-        awaited.tell(seen.why, seen.isWrong);
+        waitLogger.report(result.why, result.isWrong);
         break;
       case 'again':
     }
@@ -127,16 +131,16 @@ export async function discover(
 }
 
 /** Runs `action`. Returns `null` on success, or the error message if the failure is retryable. */
-export async function attempt(
-  act: () => Promise<void>,
+export async function tryAttach(
+  action: () => Promise<void>,
   signal: AbortSignal,
 ): Promise<string | null> {
   try {
-    await act();
+    await action();
     return null;
   } catch (error) {
-    const mayPass = error instanceof ClusterError && error.code === 'ERR_UNREACHABLE';
-    if (signal.aborted || !mayPass) throw error;
+    const isTransient = error instanceof ClusterError && error.code === 'ERR_UNREACHABLE';
+    if (signal.aborted || !isTransient) throw error;
     return error.message;
   }
 }
@@ -149,22 +153,24 @@ export function throwIfAborted(signal: AbortSignal): void {
 }
 
 /** Asks the nodes at all `addresses` at once to which cluster they belong, as they say themselves. */
-export async function askAll(
-  { life, nodeId }: Pick<Newcomer, 'life' | 'nodeId'>,
+export async function queryHomes(
+  { deps: life, nodeId }: Pick<DiscoveryContext, 'deps' | 'nodeId'>,
   addresses: Iterable<string>,
   signal: AbortSignal,
-): Promise<ReadonlyMap<string, Answer>> {
-  const timeoutMs = askWithinMs;
-  const asked = [...new Set(addresses)].map(async (address): Promise<[string, Answer]> => {
-    try {
-      const home = await askOnly(life, nodeId, address, timeoutMs, signal, (client) =>
-        client.home({ timeoutMs, signal }),
-      );
-      return [address, { kind: 'home', ...home }];
-    } catch (error) {
-      if (!(error instanceof ClusterError)) throw error;
-      return [address, { kind: 'failed', error }];
-    }
-  });
-  return new Map(await Promise.all(asked));
+): Promise<ReadonlyMap<string, DiscoveryResponse>> {
+  const timeoutMs = queryTimeoutMs;
+  const queries = [...new Set(addresses)].map(
+    async (address): Promise<[string, DiscoveryResponse]> => {
+      try {
+        const home = await queryNode(life, nodeId, address, timeoutMs, signal, (client) =>
+          client.home({ timeoutMs, signal }),
+        );
+        return [address, { kind: 'home', ...home }];
+      } catch (error) {
+        if (!(error instanceof ClusterError)) throw error;
+        return [address, { kind: 'failed', error }];
+      }
+    },
+  );
+  return new Map(await Promise.all(queries));
 }

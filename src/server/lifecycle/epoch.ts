@@ -2,11 +2,12 @@
 // epoch of its cluster.
 import {
   assert,
-  base32Of,
   ClusterError,
+  encodeBase32,
   isMember,
   type Lineage,
   limits,
+  listVoters,
   logIndex,
   type Membership,
   must,
@@ -19,30 +20,29 @@ import {
   type Term,
   term,
   utf8,
-  votersOf,
 } from '../../base/index.ts';
 import { epochFile, nameServiceFile, rootPath } from '../../core/paths/index.ts';
 import type { Position, SnapshotMeta } from '../../core/raft/index.ts';
 import {
   apply,
-  byNobody,
   type Change,
   type Command,
   encodeSnapshot,
   fileAt,
   heldSpaces,
-  type KeysKnown,
+  type KeySpaceState,
   keysInNextEpoch,
+  noAuthorship,
   type TreeState,
   withoutSessions,
 } from '../../core/tree/index.ts';
 import type { Disk, Logger, Random, Recovered } from '../../io/interfaces/index.ts';
-import { changeOf, type EpochClaim, nilOrigin } from '../../protocol/index.ts';
+import { type EpochClaim, nilOrigin, toChange } from '../../protocol/index.ts';
 import { openWal, type Wal } from '../wal/index.ts';
+import type { NodeStore } from './node-store.ts';
 import { loadState } from './recovery.ts';
-import type { Store } from './store.ts';
 
-export type EpochParts = {
+export type EpochDeps = {
   readonly disk: Disk;
   readonly random: Random;
   readonly logger: Logger;
@@ -65,7 +65,7 @@ export type KnownEpochs = {
    * incomplete.
    * @throws ERR_BAD_ARGUMENT if another node claimed it first.
    */
-  readonly claim: (claim: EpochClaim) => Promise<readonly KeysKnown[] | null>;
+  readonly claim: (claim: EpochClaim) => Promise<readonly KeySpaceState[] | null>;
 };
 
 /** The contents of a data directory and the effect of starting a new epoch from it. */
@@ -114,24 +114,24 @@ const idBytes = 10;
  * @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED; ERR_BAD_ARGUMENT if the directory cannot
  * form a cluster; any error from `decide`.
  */
-export async function beginEpoch(
-  parts: EpochParts,
+export async function startEpoch(
+  deps: EpochDeps,
   decide: (plan: EpochPlan) => Promise<boolean>,
 ): Promise<EpochPlan> {
-  const wal = await openWal(parts);
+  const wal = await openWal(deps);
   try {
-    const { clusterName, nodeId } = await ownerOf(wal);
+    const { clusterName, nodeId } = await readOwner(wal);
     const recovered = await wal.recover();
-    const before = await stateOf(wal, recovered);
-    const membership = newestIn(recovered).at(-1) ?? recovered.snapshot.membership;
-    const from = lineageOf(before, membership, nodeId);
-    const epochId = base32Of(parts.random.bytes(idBytes));
+    const before = await replayLog(wal, recovered);
+    const membership = lastMemberships(recovered).at(-1) ?? recovered.snapshot.membership;
+    const from = requireLineage(before, membership, nodeId);
+    const epochId = encodeBase32(deps.random.bytes(idBytes));
     const end = recovered.entries.at(-1) ?? recovered.snapshot;
-    const known = await parts.known?.(from, end);
+    const known = await deps.known?.(from, end);
     const epoch = Math.max(from.epoch, known?.epoch ?? 0) + 1;
     const to = { clusterId: from.clusterId, epoch, epochId };
     const address = must(membership.addresses.get(nodeId), 'a member has an address');
-    const afterAll = (keys: readonly KeysKnown[] | null): TreeState =>
+    const buildState = (keys: readonly KeySpaceState[] | null): TreeState =>
       nextEpoch(before, {
         term: recovered.hardState.term,
         membership: soleMembership(nodeId, address),
@@ -139,7 +139,7 @@ export async function beginEpoch(
         ...(known && { after: known }),
         keys,
       });
-    let after = afterAll(known === undefined ? null : []);
+    let after = buildState(known === undefined ? null : []);
     const plan: EpochPlan = {
       nodeId,
       clusterName,
@@ -150,16 +150,18 @@ export async function beginEpoch(
       revision: before.revision,
       revisionAfter: after.revision,
       suspect: recovered.suspect,
-      voters: votersOf(membership),
-      others: othersOf(recovered, nodeId),
-      holdsAll: recovered.suspect === null && newestIn(recovered).every((m) => needs(m, nodeId)),
+      voters: listVoters(membership),
+      others: listOtherMembers(recovered, nodeId),
+      holdsAll:
+        recovered.suspect === null &&
+        lastMemberships(recovered).every((m) => isInEveryMajority(m, nodeId)),
       heldSpaces: heldSpaces(after),
     };
     if (await decide(plan)) {
       if (known !== undefined) {
         const { index, revision: highest } = known;
         const claim = { clusterName, lineage: to, index: logIndex(index), revision: highest };
-        after = afterAll(await known.claim({ ...claim, address, isForced: true }));
+        after = buildState(await known.claim({ ...claim, address, isForced: true }));
       }
       const { log, snapshots } = wal;
       await saveState(
@@ -178,31 +180,37 @@ export async function beginEpoch(
   }
 }
 
-async function ownerOf(wal: Wal): Promise<{ clusterName: string; nodeId: NodeId }> {
+async function readOwner(wal: Wal): Promise<{ clusterName: string; nodeId: NodeId }> {
   const { identity } = wal;
-  if (identity === null) throw useless('no node has ever used it');
+  if (identity === null) throw unusableDirectoryError('no node has ever used it');
   const note = await wal.readRejoinNote();
   if (note !== null) {
-    throw useless(`its node is waiting to rejoin the cluster at ${note.addresses.join(', ')}`);
+    throw unusableDirectoryError(
+      `its node is waiting to rejoin the cluster at ${note.addresses.join(', ')}`,
+    );
   }
   return identity;
 }
 
-const useless = (why: string): ClusterError =>
-  new ClusterError('ERR_BAD_ARGUMENT', `Cannot start a new epoch from this data directory: ${why}`);
+const unusableDirectoryError = (reason: string): ClusterError =>
+  new ClusterError(
+    'ERR_BAD_ARGUMENT',
+    `Cannot start a new epoch from this data directory: ${reason}`,
+  );
 
 /**
  * Returns the state at the end of the log, including entries that may never have been committed.
  */
-async function stateOf(wal: Wal, recovered: Recovered): Promise<TreeState> {
+async function replayLog(wal: Wal, recovered: Recovered): Promise<TreeState> {
   let state = await loadState({ recovered, snapshots: wal.snapshots });
-  for (const entry of recovered.entries) state = apply(state, changeOf(entry)).state;
+  for (const entry of recovered.entries) state = apply(state, toChange(entry)).state;
   return state;
 }
 
-function lineageOf({ lineage }: TreeState, membership: Membership, nodeId: NodeId): Lineage {
-  if (lineage === null) throw useless('it contains no cluster data');
-  if (!isMember(membership, nodeId)) throw useless('its node was removed from the cluster');
+function requireLineage({ lineage }: TreeState, membership: Membership, nodeId: NodeId): Lineage {
+  if (lineage === null) throw unusableDirectoryError('it contains no cluster data');
+  if (!isMember(membership, nodeId))
+    throw unusableDirectoryError('its node was removed from the cluster');
   return lineage;
 }
 
@@ -210,7 +218,7 @@ function lineageOf({ lineage }: TreeState, membership: Membership, nodeId: NodeI
  * Returns the last two memberships in the log. Both matter because the latest may never have been
  * committed.
  */
-function newestIn({ snapshot, entries }: Recovered): Membership[] {
+function lastMemberships({ snapshot, entries }: Recovered): Membership[] {
   const all = entries.flatMap((entry) => (entry.kind === 'membership' ? [entry.membership] : []));
   return [snapshot.membership, ...all].filter((m) => m.voters.length > 0).slice(-2);
 }
@@ -219,18 +227,18 @@ function newestIn({ snapshot, entries }: Recovered): Membership[] {
  * Returns true if every majority of the membership includes `nodeId`. Joint consensus extends this
  * to later changes that this node never saw.
  */
-function needs({ voters, outgoing }: Membership, nodeId: NodeId): boolean {
+function isInEveryMajority({ voters, outgoing }: Membership, nodeId: NodeId): boolean {
   const inAll = (set: readonly NodeId[]) => set.includes(nodeId) && set.length <= 2;
   return inAll(voters) || (outgoing !== null && inAll(outgoing));
 }
 
-function othersOf(recovered: Recovered, nodeId: NodeId): EpochPlan['others'] {
-  const addresses = new Map(newestIn(recovered).flatMap((m) => [...m.addresses]));
+function listOtherMembers(recovered: Recovered, nodeId: NodeId): EpochPlan['others'] {
+  const addresses = new Map(lastMemberships(recovered).flatMap((m) => [...m.addresses]));
   addresses.delete(nodeId);
   return [...addresses].map(([id, address]) => ({ nodeId: id, address }));
 }
 
-export type NextEpoch = {
+export type NextEpochOptions = {
   /** The highest term in which any member may have voted. */
   readonly term: Term;
   readonly membership: Membership;
@@ -244,7 +252,7 @@ export type NextEpoch = {
    * The unique keys known to have been issued, or `null` if other nodes may have issued further
    * keys or may still do so.
    */
-  readonly keys: readonly KeysKnown[] | null;
+  readonly keys: readonly KeySpaceState[] | null;
 };
 
 /**
@@ -252,61 +260,61 @@ export type NextEpoch = {
  * their slots, addresses, node files and name service entries. Existing leases get one more full
  * lifetime, and all sessions end.
  */
-export function nextEpoch(before: TreeState, next: NextEpoch): TreeState {
+export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState {
   const { membership, lineage, after = { index: 0, revision: 0 } } = next;
-  const ofTerm = term(Math.max(next.term, before.appliedTerm) + 1);
+  const newTerm = term(Math.max(next.term, before.appliedTerm) + 1);
   const index = logIndex(Math.max(after.index, before.appliedIndex) + limits.epochJump);
-  const take = (state: TreeState, body: Change['body']): TreeState =>
+  const applyBody = (state: TreeState, body: Change['body']): TreeState =>
     apply(state, {
       index: logIndex(state.appliedIndex + 1),
-      term: ofTerm,
+      term: newTerm,
       time: state.clusterTime,
       body,
     }).state;
   const command = (state: TreeState, write: Command): TreeState =>
-    take(state, {
+    applyBody(state, {
       kind: 'command',
       envelope: {
-        ...{ origin: nilOrigin, session: noSession, seq: 0, ackedBelow: 0, ...byNobody },
+        ...{ origin: nilOrigin, session: noSession, seq: 0, ackedBelow: 0, ...noAuthorship },
         command: write,
       },
     });
-  let state = take(withoutSessions(before), { kind: 'membership', membership });
+  let state = applyBody(withoutSessions(before), { kind: 'membership', membership });
   for (const id of before.membership.addresses.keys()) {
     const path = nameServiceFile(before.name, id);
     if (fileAt(state, path) !== null) state = command(state, { kind: 'delete', path, guard: -1 });
   }
   const body = utf8(String(index));
   state = command(state, { kind: 'set', path: epochFile, body, guard: -1 });
-  const at = revision(Math.max(after.revision, state.revision) + limits.epochJump);
+  const newRevision = revision(Math.max(after.revision, state.revision) + limits.epochJump);
   return {
     ...keysInNextEpoch(state, lineage.epoch, next.keys),
     lineage,
     appliedIndex: index,
-    revision: at,
+    revision: newRevision,
     lastEvent: {
       ...{
         kind: 'nop',
         path: rootPath,
         body: noBytes,
-        revision: at,
+        revision: newRevision,
         previous: null,
         lease: noLease,
       },
-      ...byNobody,
+      ...noAuthorship,
     },
   };
 }
 
 /** The storage that receives the state with which a log starts. */
-export type Target = Pick<Store, 'log' | 'snapshots' | 'belongsTo'>;
+export type StateStorage = Pick<NodeStore, 'log' | 'snapshots' | 'belongsTo'>;
 
 /**
  * Saves `state` as the start of the log. It is durable when the promise resolves; an earlier crash
  * leaves the previous contents. @returns the hard state and snapshot that recovery would read.
  */
 export async function saveState(
-  { log, snapshots, belongsTo }: Target,
+  { log, snapshots, belongsTo }: StateStorage,
   state: TreeState,
 ): Promise<Pick<Recovered, 'hardState' | 'snapshot'>> {
   const { appliedIndex: index, appliedTerm, clusterTime: time, membership } = state;

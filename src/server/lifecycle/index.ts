@@ -11,20 +11,20 @@
 export type { Announcement } from './announcer.ts';
 export { Announcer } from './announcer.ts';
 export type { Candidate, Claim } from './claim.ts';
-export { claimFounding } from './claim.ts';
-export { beginEpoch, type EpochPlan, type KnownEpochs, nextEpoch } from './epoch.ts';
-export { Life } from './life.ts';
-export { freshNodeId } from './removal.ts';
-export { ReplicaLife } from './replica.ts';
-export { restoreFolder } from './restored.ts';
+export { claimBootstrap } from './claim.ts';
+export { type EpochPlan, type KnownEpochs, nextEpoch, startEpoch } from './epoch.ts';
+export { NodeInstance } from './node-instance.ts';
+export { generateNodeId } from './removal.ts';
+export { ReplicaInstance } from './replica-instance.ts';
+export { restoreDataDirectory } from './restore-directory.ts';
 export type {
-  ClientWanted,
-  Entrance,
-  LifeBackup,
-  LifeEnd,
-  LifeOptions,
-  LifeParts,
-  LifeWorld,
-  LinksOf,
+  Environment,
+  InstanceBackup,
+  InstanceDeps,
+  InstanceEnd,
+  InstanceOptions,
+  LinkIdentity,
+  Listener,
+  NodeClientOptions,
 } from './types.ts';
-export { hintsOf } from './types.ts';
+export { configuredAddresses } from './types.ts';

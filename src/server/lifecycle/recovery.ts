@@ -1,19 +1,21 @@
-import { emptyTree, snapshotDecoder, type TreeState } from '../../core/tree/index.ts';
-import type { Store } from './store.ts';
+import { createSnapshotDecoder, emptyTree, type TreeState } from '../../core/tree/index.ts';
+import type { NodeStore } from './node-store.ts';
 
 const snapshotReadBytes = 1024 * 1024;
 
 /** Loads the snapshot state from which the log continues. */
-export async function loadState(store: Pick<Store, 'recovered' | 'snapshots'>): Promise<TreeState> {
+export async function loadState(
+  store: Pick<NodeStore, 'recovered' | 'snapshots'>,
+): Promise<TreeState> {
   if (store.recovered.snapshot.index === 0) return emptyTree();
   const source = await store.snapshots.newest();
   if (source === null) throw new TypeError('the recovered snapshot is missing');
   try {
-    const decoder = snapshotDecoder();
-    for (let at = 0; at < source.bytes; ) {
-      const bytes = await source.read(at, snapshotReadBytes);
+    const decoder = createSnapshotDecoder();
+    for (let offset = 0; offset < source.bytes; ) {
+      const bytes = await source.read(offset, snapshotReadBytes);
       decoder.push(bytes);
-      at += bytes.length;
+      offset += bytes.length;
     }
     return decoder.finish();
   } finally {

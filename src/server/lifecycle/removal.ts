@@ -1,7 +1,7 @@
 // A removed node rejoins under a new id.
 import {
-  base32Of,
   ClusterError,
+  encodeBase32,
   type Lineage,
   type NodeId,
   nodeId,
@@ -9,13 +9,14 @@ import {
 } from '../../base/index.ts';
 import type { Random } from '../../io/interfaces/index.ts';
 import type { RejoinNote } from '../wal/index.ts';
-import { askLed } from './ask.ts';
-import type { LifeParts } from './types.ts';
+import { queryWithLeader } from './query.ts';
+import type { InstanceDeps } from './types.ts';
 
 const idBytes = 10;
-const askWithinMs = 3000;
+const queryTimeoutMs = 3000;
 
-export const freshNodeId = (random: Random): NodeId => nodeId(base32Of(random.bytes(idBytes)));
+export const generateNodeId = (random: Random): NodeId =>
+  nodeId(encodeBase32(random.bytes(idBytes)));
 
 /**
  * Asks the other members whether `self` has been removed. Returns the cluster's lineage if so, or
@@ -25,14 +26,14 @@ export const freshNodeId = (random: Random): NodeId => nodeId(base32Of(random.by
  * @throws ERR_WRONG_CLUSTER if a different cluster responds, for example at a reused address.
  */
 export const confirmRemoved = (
-  life: LifeParts,
+  deps: InstanceDeps,
   self: NodeId,
   known: Lineage | null,
   addresses: readonly string[],
   signal: AbortSignal,
 ): Promise<Lineage | null> =>
-  askLed(life, self, { addresses, signal }, async (client) => {
-    const timeoutMs = askWithinMs;
+  queryWithLeader(deps, self, { addresses, signal }, async (client) => {
+    const timeoutMs = queryTimeoutMs;
     // A linearizable read proves that the responding node is in the majority and up to date.
     await client.rev({ timeoutMs });
     const { membership, lineage } = await client.members({ timeoutMs });
@@ -42,18 +43,18 @@ export const confirmRemoved = (
         'Cannot confirm the removal: the address belongs to another cluster',
       );
     }
-    const isOut = membership.voters.length > 0 && !membership.addresses.has(self);
-    return isOut ? lineage : null;
+    const isRemoved = membership.voters.length > 0 && !membership.addresses.has(self);
+    return isRemoved ? lineage : null;
   });
 
 /** Creates the record that a removed node needs to rejoin its cluster under a new id. */
-export const rejoinNote = (
-  { options, world }: LifeParts,
+export const createRejoinNote = (
+  { options, env: world }: InstanceDeps,
   lineage: Lineage,
   addresses: readonly string[],
 ): RejoinNote => ({
   lineage,
   clusterName: options.clusterName,
   addresses: addresses.slice(0, 255),
-  nodeId: freshNodeId(world.random),
+  nodeId: generateNodeId(world.random),
 });

@@ -1,21 +1,25 @@
 import { ClusterError, type Lineage } from '../../base/index.ts';
-import { replacedBy } from '../backup/index.ts';
+import { describeSuccessor } from '../backup/index.ts';
 import type { Node } from '../node/index.ts';
-import type { LifeParts } from './types.ts';
+import type { InstanceDeps } from './types.ts';
 
 /**
  * Checks the backup store at startup for a cluster that replaced this one while the node was down.
  * The members then know before they elect a leader, and accept no write that would be lost. The
  * copier repeats the check later.
  */
-export async function learnOfSuccessor(
-  { logger, options, world }: LifeParts,
+export async function checkForSuccessor(
+  { logger, options, env: world }: InstanceDeps,
   node: Pick<Node, 'superseded'>,
   lineage: Lineage,
 ): Promise<void> {
   if (world.backup === undefined) return;
   try {
-    const successor = await replacedBy(await world.backup.vault(), options.clusterName, lineage);
+    const successor = await describeSuccessor(
+      await world.backup.backupStore(),
+      options.clusterName,
+      lineage,
+    );
     if (successor !== null) node.superseded(successor.why);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;

@@ -1,5 +1,5 @@
 // A replica does not lower the cluster's quota, so the data can outgrow it.
-import { bytesText, ClusterError } from '../../base/index.ts';
+import { ClusterError, formatByteSize } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import { treeUsage } from '../../core/tree/index.ts';
 import type { Replica } from '../node/index.ts';
@@ -13,7 +13,7 @@ export const tooLargeFor = (
 ): ClusterError =>
   new ClusterError(
     'ERR_QUOTA_EXCEEDED',
-    `the data uses ${bytesText(usedBytes)} and this replica can hold ${bytesText(replica.memory.replicaBytes)}; start it with more memory or a larger -quota`,
+    `the data uses ${formatByteSize(usedBytes)} and this replica can hold ${formatByteSize(replica.memory.replicaBytes)}; start it with more memory or a larger -quota`,
   );
 
 /**

@@ -1,7 +1,7 @@
 import type { Client } from '../../client/index.ts';
 import type { Upstream } from '../node/index.ts';
 
-export type ReplicaUpstreamParts = {
+export type ReplicaUpstreamDeps = {
   /** The address of the node that the replica currently reads from, or `null`. */
   readonly source: () => string | null;
   /**
@@ -11,7 +11,11 @@ export type ReplicaUpstreamParts = {
   readonly connect: (source: string | null) => Promise<Client>;
 };
 
-type Way = { readonly source: string | null; readonly client: Promise<Client>; asked: number };
+type UpstreamConnection = {
+  readonly source: string | null;
+  readonly client: Promise<Client>;
+  asked: number;
+};
 
 /**
  * Forwards requests to the cluster through the replica's current source. The source never reads
@@ -19,60 +23,65 @@ type Way = { readonly source: string | null; readonly client: Promise<Client>; a
  * guarantee: they may name this replica, or replicas that read from it.
  */
 export class ReplicaUpstream implements Upstream {
-  readonly #parts: ReplicaUpstreamParts;
-  #way: Way | null = null;
+  readonly #deps: ReplicaUpstreamDeps;
+  #connection: UpstreamConnection | null = null;
   /** All open connections, including replaced ones that still await responses. */
-  readonly #ways = new Set<Way>();
+  readonly #connections = new Set<UpstreamConnection>();
 
-  constructor(parts: ReplicaUpstreamParts) {
-    this.#parts = parts;
+  constructor(deps: ReplicaUpstreamDeps) {
+    this.#deps = deps;
   }
 
   readonly relay: Upstream['relay'] = (command) =>
-    this.#ask((client) => client.admin.relay(command));
+    this.#request((client) => client.admin.relay(command));
 
-  readonly revision: Upstream['revision'] = () => this.#ask((client) => client.rev());
+  readonly revision: Upstream['revision'] = () => this.#request((client) => client.rev());
 
   readonly leftOf: Upstream['leftOf'] = (leases, renew) =>
-    this.#ask((client) => client.admin.leftOf(leases, renew));
+    this.#request((client) => client.admin.leftOf(leases, renew));
 
   async close(): Promise<void> {
-    await Promise.all([...this.#ways].map(closed));
+    await Promise.all([...this.#connections].map(closeConnection));
   }
 
-  async #ask<T>(question: (client: Client) => Promise<T>): Promise<T> {
-    const way = this.#current();
-    way.asked++;
+  async #request<T>(send: (client: Client) => Promise<T>): Promise<T> {
+    const connection = this.#current();
+    connection.asked++;
     try {
-      return await question(await way.client);
+      return await send(await connection.client);
     } finally {
-      way.asked--;
-      this.#closeUnused(way);
+      connection.asked--;
+      this.#closeUnused(connection);
     }
   }
 
-  #current(): Way {
-    const before = this.#way;
-    const source = this.#parts.source();
+  #current(): UpstreamConnection {
+    const before = this.#connection;
+    const source = this.#deps.source();
     if (before !== null && before.source === source) return before;
-    const way: Way = { source, client: this.#parts.connect(source), asked: 0 };
-    this.#way = way;
-    this.#ways.add(way);
-    way.client.catch(() => {
-      this.#ways.delete(way);
-      if (this.#way === way) this.#way = null;
+    const connection: UpstreamConnection = { source, client: this.#deps.connect(source), asked: 0 };
+    this.#connection = connection;
+    this.#connections.add(connection);
+    connection.client.catch(() => {
+      this.#connections.delete(connection);
+      if (this.#connection === connection) this.#connection = null;
     });
     if (before !== null) this.#closeUnused(before);
-    return way;
+    return connection;
   }
 
-  #closeUnused(way: Way): void {
-    if (way === this.#way || way.asked > 0 || !this.#ways.delete(way)) return;
-    void closed(way);
+  #closeUnused(connection: UpstreamConnection): void {
+    if (
+      connection === this.#connection ||
+      connection.asked > 0 ||
+      !this.#connections.delete(connection)
+    )
+      return;
+    void closeConnection(connection);
   }
 }
 
-const closed = ({ client }: Way): Promise<void> =>
+const closeConnection = ({ client }: UpstreamConnection): Promise<void> =>
   client.then(
     (each) => each.close(),
     () => {},

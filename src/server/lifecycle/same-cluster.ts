@@ -2,10 +2,10 @@
 // started with -a, it must not silently continue in that cluster.
 import { ClusterError, type Lineage, quoteForShell } from '../../base/index.ts';
 import type { Node } from '../node/index.ts';
-import { askOnly } from './ask.ts';
-import { hintsOf, type LifeParts } from './types.ts';
+import { queryNode } from './query.ts';
+import { configuredAddresses, type InstanceDeps } from './types.ts';
 
-const askWithinMs = 2000;
+const queryTimeoutMs = 2000;
 
 /**
  * Checks that the nodes named by the operator belong to the same cluster as the data directory. One
@@ -16,17 +16,17 @@ const askWithinMs = 2000;
  * member of its own.
  */
 export async function checkSameCluster(
-  life: LifeParts,
+  deps: InstanceDeps,
   node: Pick<Node, 'id' | 'status' | 'toldMembers'>,
   lineage: Lineage,
   signal: AbortSignal,
 ): Promise<void> {
-  const { options, address, logger } = life;
-  const { clusterName, dataFolder } = options;
-  const timeoutMs = askWithinMs;
-  const ask = async (at: string): Promise<void> => {
-    const { lineage: theirs, membership } = await askOnly(
-      life,
+  const { options, address, logger } = deps;
+  const { clusterName, dataDirectory } = options;
+  const timeoutMs = queryTimeoutMs;
+  const checkAddress = async (at: string): Promise<void> => {
+    const { lineage: theirs, membership } = await queryNode(
+      deps,
       node.id,
       at,
       timeoutMs,
@@ -42,17 +42,17 @@ export async function checkSameCluster(
     }
     if (!signal.aborted) node.toldMembers(membership.addresses);
   };
-  const others = hintsOf(options).filter((at) => at !== address);
-  const errors: unknown[] = await Promise.any(others.map(ask)).then(
+  const others = configuredAddresses(options).filter((at) => at !== address);
+  const errors: unknown[] = await Promise.any(others.map(checkAddress)).then(
     () => [],
     (error: AggregateError): unknown[] => error.errors,
   );
-  const isOther = (error: unknown): error is ClusterError =>
+  const isWrongCluster = (error: unknown): error is ClusterError =>
     error instanceof ClusterError && error.code === 'ERR_WRONG_CLUSTER';
-  const other = errors.find(isOther);
+  const other = errors.find(isWrongCluster);
   if (other === undefined) return;
   const isAlone = node.status().raft.membership.addresses.size === 1;
-  if (!isAlone || !errors.every(isOther)) {
+  if (!isAlone || !errors.every(isWrongCluster)) {
     // Continue anyway: another cluster may have reused an old address, and the other members need
     // this node.
     logger.error(
@@ -61,10 +61,10 @@ export async function checkSameCluster(
     );
     return;
   }
-  const move = `mv ${quoteForShell(`${dataFolder}`)} ${quoteForShell(`${dataFolder}.old`)}`;
+  const move = `mv ${quoteForShell(`${dataDirectory}`)} ${quoteForShell(`${dataDirectory}.old`)}`;
   throw new ClusterError(
     'ERR_WRONG_CLUSTER',
-    `Cannot continue: data directory "${dataFolder}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that cluster, move this directory away and start again: ${move}. To keep this cluster, start without -a and -seed`,
+    `Cannot continue: data directory "${dataDirectory}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that cluster, move this directory away and start again: ${move}. To keep this cluster, start without -a and -seed`,
     { cause: other },
   );
 }

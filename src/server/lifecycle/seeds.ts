@@ -1,14 +1,14 @@
 // Discovery through seeds: nodes that share one seed list bootstrap exactly one cluster.
 import type { NodeId } from '../../base/index.ts';
 import {
-  type Answer,
-  askAll,
+  type BootstrapPermission,
+  type DiscoveryContext,
+  type DiscoveryDecision,
+  type DiscoveryResponse,
   discover,
-  type FoundingPermission,
-  type Newcomer,
+  queryHomes,
   throwIfAborted,
-  type Verdict,
-  wait,
+  waitDecision,
 } from './discovery.ts';
 
 type SeedPlan = {
@@ -23,31 +23,32 @@ type SeedPlan = {
  * Responses older than this may be stale, because the process can be paused between receiving them
  * and acting on them.
  */
-const freshMs = 5000;
+const responseAgeMsMax = 5000;
 
 /**
  * Polls the seeds until this node has joined a cluster, or all of them allow it to bootstrap one.
  */
 export function discoverBySeeds(
-  newcomer: Newcomer,
+  newcomer: DiscoveryContext,
   signal: AbortSignal,
-): Promise<FoundingPermission | null> {
-  const { life, nodeId, belongs, mayFound } = newcomer;
-  const { world, address, options } = life;
+): Promise<BootstrapPermission | null> {
+  const { deps: life, nodeId, belongs, mayBootstrap } = newcomer;
+  const { env: world, address, options } = life;
   const { seeds = [] } = options;
   const others = seeds.filter((seed) => seed !== address.toLowerCase());
-  const look = async () => {
+  const poll = async () => {
     const startMs = world.clock.now();
-    const answers = await askAll(newcomer, others, signal);
+    const responses = await queryHomes(newcomer, others, signal);
     throwIfAborted(signal);
     if (belongs()) return { kind: 'belongs' } as const;
-    const verdict = judgeSeeds({ nodeId, address, seeds }, answers);
-    if (verdict.kind !== 'found') return verdict;
-    if (!mayFound()) return wait('for the cluster that has already contacted this node');
-    const isGood = () => world.clock.now() < startMs + freshMs;
+    const decision = evaluateSeeds({ nodeId, address, seeds }, responses);
+    if (decision.kind !== 'found') return decision;
+    if (!mayBootstrap())
+      return waitDecision('for the cluster that has already contacted this node');
+    const isGood = () => world.clock.now() < startMs + responseAgeMsMax;
     return { kind: 'found', permission: { isGood } } as const;
   };
-  return discover(newcomer, look, signal);
+  return discover(newcomer, poll, signal);
 }
 
 /**
@@ -58,78 +59,89 @@ export function discoverBySeeds(
  *   with data is therefore seen first, and only one node bootstraps.
  * - Otherwise wait, and report for which nodes.
  */
-export function judgeSeeds(
+export function evaluateSeeds(
   plan: SeedPlan,
-  answers: ReadonlyMap<string, Answer>,
-): Verdict | { readonly kind: 'found' } {
+  responses: ReadonlyMap<string, DiscoveryResponse>,
+): DiscoveryDecision | { readonly kind: 'found' } {
   const { seeds } = plan;
-  const through = seeds.filter((address) => belongs(answers.get(address), plan.nodeId));
+  const through = seeds.filter((address) => belongs(responses.get(address), plan.nodeId));
   if (through.length > 0) return { kind: 'attach', through };
-  const wrong = seeds.map((address) => whyWrong(plan, address, answers.get(address)));
-  const whyNot = wrong.find((why) => why !== null) ?? whyTwice(answers);
-  if (whyNot !== null) return wait(whyNot, true);
-  const own = ownEntry(plan, answers);
+  const problems = seeds.map((address) =>
+    findMisconfiguration(plan, address, responses.get(address)),
+  );
+  const problem = problems.find((reason) => reason !== null) ?? findDuplicateNode(responses);
+  if (problem !== null) return waitDecision(problem, true);
+  const own = findOwnEntry(plan, responses);
   const missing = seeds.flatMap((address) => {
-    const answer = answers.get(address);
-    if (address === own || answer?.kind === 'home') return [];
-    return [`${address} (${answer === undefined ? 'not queried' : answer.error.message})`];
+    const response = responses.get(address);
+    if (address === own || response?.kind === 'home') return [];
+    return [`${address} (${response === undefined ? 'not queried' : response.error.message})`];
   });
   if (missing.length > 0) {
     return { kind: 'wait', why: `for ${missing.join(', ')}`, isWrong: false, isSilent: true };
   }
   if (own === null) {
     const list = seeds.join(',');
-    return wait(
+    return waitDecision(
       `for a cluster to attach to: ${plan.address} is not in its own seed list ${list}`,
       true,
     );
   }
   // All seeds responded, are empty and have the same list.
-  return own === seeds[0] ? { kind: 'found' } : wait(`for ${seeds[0]} to bootstrap the cluster`);
+  return own === seeds[0]
+    ? { kind: 'found' }
+    : waitDecision(`for ${seeds[0]} to bootstrap the cluster`);
 }
 
-const belongs = (answer: Answer | undefined, self: NodeId): boolean =>
-  answer?.kind === 'home' && answer.belongs && answer.nodeId !== self;
+const belongs = (response: DiscoveryResponse | undefined, self: NodeId): boolean =>
+  response?.kind === 'home' && response.belongs && response.nodeId !== self;
 
 /**
  * Returns this node's entry in the seed list: its advertised address, or an address at which it
  * reached itself.
  */
-function ownEntry(plan: SeedPlan, answers: ReadonlyMap<string, Answer>): string | null {
+function findOwnEntry(
+  plan: SeedPlan,
+  responses: ReadonlyMap<string, DiscoveryResponse>,
+): string | null {
   const { seeds, address, nodeId } = plan;
   const mine = address.toLowerCase();
-  const isSelf = (answer: Answer | undefined) =>
-    answer?.kind === 'home' && answer.nodeId === nodeId;
-  return seeds.find((seed) => seed === mine || isSelf(answers.get(seed))) ?? null;
+  const isSelf = (response: DiscoveryResponse | undefined) =>
+    response?.kind === 'home' && response.nodeId === nodeId;
+  return seeds.find((seed) => seed === mine || isSelf(responses.get(seed))) ?? null;
 }
 
-function whyWrong(plan: SeedPlan, address: string, answer: Answer | undefined): string | null {
-  if (answer === undefined) return null;
-  if (answer.kind === 'failed') {
-    const { code, message } = answer.error;
+function findMisconfiguration(
+  plan: SeedPlan,
+  address: string,
+  response: DiscoveryResponse | undefined,
+): string | null {
+  if (response === undefined) return null;
+  if (response.kind === 'failed') {
+    const { code, message } = response.error;
     if (code === 'ERR_ACCESS_DENIED') {
       return `${address} rejected this node: ${message}; DOOZER_RWSECRET must be the same on all nodes`;
     }
     return code === 'ERR_WRONG_CLUSTER' ? `${address} rejected this node: ${message}` : null;
   }
-  if (answer.nodeId === plan.nodeId) return null;
-  const [ours, theirs] = [plan.seeds.join(','), answer.seeds.join(',')];
+  if (response.nodeId === plan.nodeId) return null;
+  const [ours, theirs] = [plan.seeds.join(','), response.seeds.join(',')];
   if (ours === theirs) return null;
-  const told = theirs === '' ? 'no -seed' : `-seed ${theirs}`;
-  return `the seed lists differ: this node was given -seed ${ours}, ${address} was given ${told}`;
+  const theirFlag = theirs === '' ? 'no -seed' : `-seed ${theirs}`;
+  return `the seed lists differ: this node was given -seed ${ours}, ${address} was given ${theirFlag}`;
 }
 
 /**
  * Detects two addresses that reach the same node. Another node may then be missing from the
  * responses.
  */
-function whyTwice(answers: ReadonlyMap<string, Answer>): string | null {
+function findDuplicateNode(responses: ReadonlyMap<string, DiscoveryResponse>): string | null {
   const at = new Map<NodeId, string>();
-  for (const [address, answer] of answers) {
-    if (answer.kind !== 'home') continue;
-    const other = at.get(answer.nodeId);
+  for (const [address, response] of responses) {
+    if (response.kind !== 'home') continue;
+    const other = at.get(response.nodeId);
     if (other !== undefined) return `${other} and ${address} in the -seed list are the same node`;
-    at.set(answer.nodeId, address);
+    at.set(response.nodeId, address);
   }
   return null;
 }

@@ -12,12 +12,12 @@ import type {
 } from '../../io/interfaces/index.ts';
 import type { Secrets, Server, ServerLimits } from '../api/rpc/index.ts';
 import type { ControllerOptions } from '../autopilot/index.ts';
-import type { Restored, StoredCluster, Vault } from '../backup/index.ts';
+import type { BackupStore, RestoredState, StoredCluster } from '../backup/index.ts';
 import type { LocalCopier, NodeOptions } from '../node/index.ts';
 import type { WalOptions } from '../wal/index.ts';
 
 /** Options that are passed unchanged to the node's components. */
-type PassedOn = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
+type ComponentOptions = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
   Pick<ControllerOptions, 'silenceMs' | 'minVoters'> &
   Partial<
     Pick<
@@ -34,7 +34,7 @@ type PassedOn = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
   Partial<Pick<ControllerOptions, 'promoteAfterMs'>>;
 
 /** The options of a node instance. */
-export type LifeOptions = PassedOn & {
+export type InstanceOptions = ComponentOptions & {
   /**
    * Addresses (host:port) to attach through. If empty, the node bootstraps, resumes or consults the
    * boot cluster.
@@ -66,7 +66,7 @@ export type LifeOptions = PassedOn & {
    * The data directory as shown to the user, or `null` for an in-memory node, whose data is lost on
    * exit.
    */
-  readonly dataFolder: string | null;
+  readonly dataDirectory: string | null;
   /** An empty string means no secret. Never logged. */
   readonly secrets: Secrets;
   readonly version: string;
@@ -77,7 +77,7 @@ export type LifeOptions = PassedOn & {
 };
 
 /** The identity that a node's peer links present. */
-export type LinksOf = {
+export type LinkIdentity = {
   readonly nodeId: NodeId;
   readonly boot: BootNumber;
   /** The advertised address (host:port). */
@@ -95,7 +95,7 @@ export type LinksOf = {
 };
 
 /** Accepts client connections at the node's address. */
-export type Entrance = {
+export type Listener = {
   /** @throws ERR_ADDRESS_IN_USE, ERR_BAD_ARGUMENT, both naming the address. */
   readonly start: () => Promise<void>;
   /** Lets pending requests finish, then closes. Idempotent. */
@@ -103,7 +103,7 @@ export type Entrance = {
 };
 
 /** Options for connecting to another node as an ordinary client. */
-export type ClientWanted = ClientOptions & {
+export type NodeClientOptions = ClientOptions & {
   /** Defaults to the TLS settings of this node's cluster. */
   readonly tls?: false | TlsFiles;
   /** Timeout for reaching any of the nodes. */
@@ -112,24 +112,24 @@ export type ClientWanted = ClientOptions & {
 };
 
 /** Access to the backup of committed data. */
-export type LifeBackup = {
-  readonly vault: () => Promise<Vault>;
+export type InstanceBackup = {
+  readonly backupStore: () => Promise<BackupStore>;
   /** Resolves when everything that the node has committed is copied, or after a timeout. */
   readonly lastCopy: () => Promise<void>;
   readonly copier: LocalCopier;
 };
 
 /** A lost cluster as read from its backup, to be restored instead of bootstrapping a new one. */
-export type Return = {
-  readonly vault: Vault;
+export type RestorableCluster = {
+  readonly backupStore: BackupStore;
   /** True if the store guarantees that only one of several concurrent restores succeeds. */
   readonly holdsClaims: boolean;
   readonly cluster: StoredCluster;
-  readonly restored: Restored;
+  readonly restored: RestoredState;
 };
 
 /** The node's environment, real or simulated. */
-export type LifeWorld = {
+export type Environment = {
   readonly clock: Clock;
   readonly random: Random;
   readonly hostname: string;
@@ -142,26 +142,26 @@ export type LifeWorld = {
   readonly rethrows?: boolean;
   /** Opens the data directory. Called once per instance. @throws ERR_DISK_FAILED */
   readonly disk: (folder: string) => Promise<Disk>;
-  readonly links: (of: LinksOf) => PeerLinks;
-  readonly entrance: (of: { readonly server: Server; readonly logger: Logger }) => Entrance;
+  readonly links: (of: LinkIdentity) => PeerLinks;
+  readonly entrance: (of: { readonly server: Server; readonly logger: Logger }) => Listener;
   /** Wraps the node's log so that an observer can monitor it. */
-  readonly observeLog?: (log: LogStore, of: LinksOf) => LogStore;
+  readonly observeLog?: (log: LogStore, of: LinkIdentity) => LogStore;
   /** Absent if no backup is configured. */
-  readonly backup?: LifeBackup;
+  readonly backup?: InstanceBackup;
   /** The host process, if there is a real one. */
   readonly host?: Host;
   /**
    * Resolves to a client once a node responds. @throws ERR_UNREACHABLE, ERR_WRONG_CLUSTER,
    * ERR_ACCESS_DENIED
    */
-  readonly connect: (wanted: ClientWanted) => Promise<Client>;
+  readonly connect: (wanted: NodeClientOptions) => Promise<Client>;
 };
 
 /**
  * Why an instance ended: it was stopped, it must restart on the same data directory (`again`), or
  * the cluster removed the node.
  */
-export type LifeEnd =
+export type InstanceEnd =
   | { readonly kind: 'stopped' }
   | { readonly kind: 'again' }
   | { readonly kind: 'removed'; readonly through: readonly string[] };
@@ -169,9 +169,9 @@ export type LifeEnd =
 /** The bootstrapping node's connection to the boot cluster, and its lease there. */
 export type BootClaim = { readonly client: Client; readonly lease: Lease };
 
-export type LifeParts = {
-  readonly world: LifeWorld;
-  readonly options: LifeOptions;
+export type InstanceDeps = {
+  readonly env: Environment;
+  readonly options: InstanceOptions;
   /** The advertised address (host:port). */
   readonly address: string;
   readonly logger: Logger;
@@ -186,7 +186,7 @@ export type LifeParts = {
 };
 
 /** Returns the addresses of cluster nodes that the operator configured. */
-export const hintsOf = ({ attach, seeds = [] }: LifeOptions): readonly string[] => [
+export const configuredAddresses = ({ attach, seeds = [] }: InstanceOptions): readonly string[] => [
   ...attach,
   ...seeds,
 ];

@@ -10,19 +10,19 @@ import {
 } from '../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../core/raft/index.ts';
 import { apply, type Change, type TreeState, type View } from '../../core/tree/index.ts';
-import { History, Hub, type PinStep } from '../../core/watch/index.ts';
-import { changeOf } from '../../protocol/index.ts';
-import type { Common } from './common.ts';
+import { History, type PinStep, WatchHub } from '../../core/watch/index.ts';
+import { toChange } from '../../protocol/index.ts';
+import type { CommonDeps } from './common.ts';
+import type { DigestExchange } from './digest-exchange.ts';
 import { digestEveryEntries } from './digest-points.ts';
-import type { Digests } from './digests.ts';
 import type { KeyGuard } from './key-guard.ts';
 import type { Leases } from './leases.ts';
 import type { Writes } from './writes.ts';
 
-export type ApplierParts = Common & {
+export type ApplierDeps = CommonDeps & {
   readonly writes: Writes;
   readonly leases: Leases;
-  readonly digests: Digests;
+  readonly digests: DigestExchange;
   readonly keyGuard: KeyGuard;
 };
 
@@ -30,10 +30,10 @@ export type ApplierParts = Common & {
  * Applies committed entries to the tree in order. Owns the tree, its history and the watches on it.
  */
 export class Applier {
-  readonly #parts: ApplierParts;
+  readonly #deps: ApplierDeps;
   readonly #history: History;
   /** Delivers events to watches. */
-  readonly hub: Hub;
+  readonly hub: WatchHub;
   #state: TreeState;
   #membership: Membership;
   #membershipAt: Position;
@@ -46,19 +46,19 @@ export class Applier {
   #isFrozen = false;
   #workRevision: Revision;
 
-  constructor(parts: ApplierParts, state: TreeState, meta: SnapshotMeta) {
-    this.#parts = parts;
+  constructor(deps: ApplierDeps, state: TreeState, meta: SnapshotMeta) {
+    this.#deps = deps;
     this.#state = state;
     this.#workRevision = state.revision;
     this.#history = new History({
-      revisionsMax: parts.options.historyRevisions,
-      viewSweeps: parts.options.historySeconds,
-      bytesMax: parts.memory.historyBytes,
-      eventSweeps: parts.options.eventSeconds,
-      eventBytesMax: parts.memory.historyEventBytes,
+      revisionsMax: deps.options.historyRevisions,
+      viewSweeps: deps.options.historySeconds,
+      bytesMax: deps.memory.historyBytes,
+      eventSweeps: deps.options.eventSeconds,
+      eventBytesMax: deps.memory.historyEventBytes,
     });
     this.#history.start(state);
-    this.hub = new Hub(this.#history, (task) => parts.clock.soon(task));
+    this.hub = new WatchHub(this.#history, (task) => deps.clock.soon(task));
     this.#membership = meta.membership;
     this.#membershipAt = meta.membershipAt;
     this.#applied = { index: meta.index, term: meta.term };
@@ -121,10 +121,10 @@ export class Applier {
     let count = 0;
     while (this.pendingCount > 0) {
       this.#apply(must(this.#queue.shift(), 'the queue has an entry while its count is positive'));
-      if ((++count & 63) === 0) this.#forgetOutrun();
+      if ((++count & 63) === 0) this.#evictOutrunHistory();
       // Check after every entry, since a single entry can take milliseconds.
       if (!isLate()) continue;
-      this.#forgetOutrun();
+      this.#evictOutrunHistory();
       break;
     }
     return this.pendingCount === 0;
@@ -140,7 +140,7 @@ export class Applier {
       'an installed snapshot is newer than the applied state',
     );
     this.#queue = new Ring(nextIndex(meta.index));
-    this.#begin(state, meta);
+    this.#resetTo(state, meta);
   }
 
   /** True while the state has diverged. No entries are applied until it is replaced. */
@@ -164,10 +164,10 @@ export class Applier {
     );
     assert(meta.index <= this.takenIndex, 'C2: the log continues from the replacement state');
     while (this.#queue.first <= meta.index) this.#queue.shift();
-    this.#begin(state, meta);
+    this.#resetTo(state, meta);
   }
 
-  #begin(state: TreeState, meta: SnapshotMeta): void {
+  #resetTo(state: TreeState, meta: SnapshotMeta): void {
     assert(state.appliedIndex === meta.index, 'the state of a snapshot matches its index');
     this.#isFrozen = false;
     this.#state = state;
@@ -175,7 +175,7 @@ export class Applier {
     this.#applied = { index: meta.index, term: meta.term };
     this.#history.start(state);
     this.#setMembership(meta.membership, meta.membershipAt);
-    this.#parts.keyGuard.load(state, meta.index);
+    this.#deps.keyGuard.load(state, meta.index);
     this.hub.restart();
   }
 
@@ -192,18 +192,19 @@ export class Applier {
     this.#history.sweep();
   }
 
-  #forgetOutrun(): void {
-    const { core, options } = this.#parts;
+  #evictOutrunHistory(): void {
+    const { core, options } = this.#deps;
     // Every committed entry will be applied eventually, so history that the backlog will displace
     // can be evicted now.
-    if (core.commitIndex - this.#applied.index > options.historyRevisions) this.#history.outrun();
+    if (core.commitIndex - this.#applied.index > options.historyRevisions)
+      this.#history.evictPastViews();
   }
 
   #apply(entry: Entry): void {
     assert(entry.index === this.#applied.index + 1, 'R1: entries are applied one by one, in order');
-    const change = changeOf(entry);
+    const change = toChange(entry);
     const { state, reply, events } = apply(this.#state, change);
-    if (state.revision > this.#state.revision && !isPulse(change)) {
+    if (state.revision > this.#state.revision && !isAppliedReport(change)) {
       this.#workRevision = state.revision;
     }
     this.#state = state;
@@ -211,19 +212,19 @@ export class Applier {
     this.#applied = { index: entry.index, term: entry.term };
     this.#history.push(state, events);
     if (events.length > 0) this.hub.publish(events);
-    if (entry.index % digestEveryEntries === 0) this.#parts.digests.passed(state);
-    if (newTerm) this.#parts.owner.termApplied(entry.term);
+    if (entry.index % digestEveryEntries === 0) this.#deps.digests.passed(state);
+    if (newTerm) this.#deps.owner.termApplied(entry.term);
     if (change.body.kind === 'membership')
       this.#setMembership(change.body.membership, this.#applied);
     if (change.body.kind === 'command' && reply !== null) {
-      if (reply.kind === 'granted') this.#parts.leases.granted(reply.lease);
+      if (reply.kind === 'granted') this.#deps.leases.granted(reply.lease);
       const { command, origin } = change.body.envelope;
-      if (command.kind === 'revoke') this.#parts.leases.revoked(command.lease);
+      if (command.kind === 'revoke') this.#deps.leases.revoked(command.lease);
       if (command.kind === 'takeKeys' && reply.kind === 'keys' && reply.form === 'short') {
-        this.#parts.keyGuard.changed(command.space, state, entry.index);
+        this.#deps.keyGuard.changed(command.space, state, entry.index);
       }
-      if (origin.node === this.#parts.id && origin.boot === this.#parts.boot) {
-        this.#parts.writes.applied(origin.n, reply);
+      if (origin.node === this.#deps.id && origin.boot === this.#deps.boot) {
+        this.#deps.writes.applied(origin.n, reply);
       }
     }
   }
@@ -231,12 +232,12 @@ export class Applier {
   #setMembership(membership: Membership, at: Position): void {
     this.#membership = membership;
     this.#membershipAt = at;
-    this.#parts.owner.membershipApplied(membership, at);
+    this.#deps.owner.membershipApplied(membership, at);
   }
 }
 
 /** Returns true if the change only publishes a node's applied index. */
-const isPulse = ({ body }: Change): boolean =>
+const isAppliedReport = ({ body }: Change): boolean =>
   body.kind === 'command' &&
   body.envelope.command.kind === 'publish' &&
   body.envelope.command.files.every(({ name }) => name === 'applied');

@@ -1,12 +1,12 @@
 import { limits, sameLineage } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import type { BackupProgress, NodeMessage } from '../../protocol/index.ts';
-import type { Common } from './common.ts';
+import type { CommonDeps } from './common.ts';
 import type { KeyGuard } from './key-guard.ts';
 import type { LocalCopier } from './options.ts';
 import type { Peers } from './peers.ts';
 
-export type BackupRelayParts = Common & {
+export type BackupRelayDeps = CommonDeps & {
   readonly applier: { readonly state: TreeState };
   readonly starts: { readonly takesPart: boolean };
   readonly peers: Peers;
@@ -22,16 +22,16 @@ const backupPeerVersion = 5;
 
 /** Shares the progress of the backup among the members, so that only one of them has to poll the store. */
 export class BackupRelay {
-  readonly #parts: BackupRelayParts;
+  readonly #deps: BackupRelayDeps;
   #peerCopierAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: BackupRelayParts) {
-    this.#parts = parts;
+  constructor(deps: BackupRelayDeps) {
+    this.#deps = deps;
   }
 
   /** Whether the cluster is backed up, by this node or by another member. */
   get hasBackup(): boolean {
-    const { clock, copier } = this.#parts;
+    const { clock, copier } = this.#deps;
     return copier !== null || clock.now() - this.#peerCopierAtMs < limits.backupPeerMs;
   }
 
@@ -45,7 +45,7 @@ export class BackupRelay {
   }
 
   arrived({ hasCopier, isUrgent, progress }: BackupMessage): void {
-    const { clock, copier } = this.#parts;
+    const { clock, copier } = this.#deps;
     if (hasCopier) this.#peerCopierAtMs = clock.now();
     if (progress !== null) {
       copier?.peerReported(progress);
@@ -56,18 +56,18 @@ export class BackupRelay {
 
   expedite(): void {
     if (!this.hasBackup) return;
-    this.#parts.copier?.expedite();
+    this.#deps.copier?.expedite();
     this.#broadcast(null, true);
   }
 
   #record({ lineage, storedIndex }: BackupProgress): void {
-    const { applier, keyGuard } = this.#parts;
+    const { applier, keyGuard } = this.#deps;
     const own = applier.state.lineage;
     if (own !== null && sameLineage(own, lineage)) keyGuard.stored(storedIndex);
   }
 
   #broadcast(progress: BackupProgress | null, isUrgent: boolean): void {
-    const { copier, core, links, outbox, owner, peers, starts } = this.#parts;
+    const { copier, core, links, outbox, owner, peers, starts } = this.#deps;
     if (!starts.takesPart) return;
     const hasCopier = copier !== null;
     for (const peer of peers.ids()) {

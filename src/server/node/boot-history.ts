@@ -1,15 +1,15 @@
 import { assert, isDiskFull, limits, type NodeId } from '../../base/index.ts';
 import type { StartsStore } from '../../io/interfaces/index.ts';
-import type { Start } from '../../protocol/index.ts';
+import type { NodeStart } from '../../protocol/index.ts';
 
 /** Records the starts of this node and the latest start of each peer, and saves them in the data directory. */
 export class BootHistory {
   readonly #store: StartsStore;
   readonly #onError: (error: unknown) => void;
-  #own: readonly Start[];
-  readonly #peers: Map<NodeId, Start>;
+  #own: readonly NodeStart[];
+  readonly #peers: Map<NodeId, NodeStart>;
   /** Starts that were unconfirmed when the peer connected. Such a peer has promised nothing until it sends a frame. */
-  readonly #pending = new Map<NodeId, Start>();
+  readonly #pending = new Map<NodeId, NodeStart>();
   /** Peers whose new start is not durable here yet. */
   readonly #unsaved = new Set<NodeId>();
   #nextHeartbeatMs = 0;
@@ -28,16 +28,16 @@ export class BootHistory {
    * The starts of this node, as far as they are durable. A peer that learnt of more would take the data directory for
    * an older copy after a restart.
    */
-  get own(): readonly Start[] {
+  get own(): readonly NodeStart[] {
     return this.#own;
   }
 
   /** The latest known start of each peer. */
-  get peers(): ReadonlyMap<NodeId, Start> {
+  get peers(): ReadonlyMap<NodeId, NodeStart> {
     return this.#peers;
   }
 
-  pendingStart(peer: NodeId): Start | null {
+  pendingStart(peer: NodeId): NodeStart | null {
     return this.#pending.get(peer) ?? null;
   }
 
@@ -46,12 +46,12 @@ export class BootHistory {
   }
 
   /** Holds a peer's unconfirmed start in memory, without recording it. */
-  setPending(peer: NodeId, start: Start): void {
+  setPending(peer: NodeId, start: NodeStart): void {
     this.#pending.set(peer, start);
   }
 
   /** Records a peer's start, and saves it if it is new. */
-  record(peer: NodeId, start: Start): void {
+  record(peer: NodeId, start: NodeStart): void {
     this.#pending.delete(peer);
     if (start.nonce === this.#peers.get(peer)?.nonce) return;
     this.#peers.set(peer, start);
@@ -62,7 +62,7 @@ export class BootHistory {
   }
 
   /** Updates the heartbeat count of a peer's recorded start. The next save makes it durable. */
-  recordHeartbeat(peer: NodeId, start: Start): void {
+  recordHeartbeat(peer: NodeId, start: NodeStart): void {
     if (this.#peers.get(peer)?.nonce === start.nonce) this.#peers.set(peer, start);
   }
 
@@ -92,7 +92,7 @@ export class BootHistory {
   }
 
   /** Queues a save, and resolves with true if it succeeded. On a full disk, the peers' starts wait for a later save. */
-  #save(next?: readonly Start[]): Promise<boolean> {
+  #save(next?: readonly NodeStart[]): Promise<boolean> {
     if (this.#isStopped) return Promise.resolve(false);
     const saved = this.#saving.then(async () => {
       const own = next ?? this.#own;
@@ -111,4 +111,4 @@ export class BootHistory {
   }
 }
 
-const heartbeats = (own: readonly Start[]): number => own.at(-1)?.beats ?? 0;
+const heartbeats = (own: readonly NodeStart[]): number => own.at(-1)?.beats ?? 0;

@@ -4,15 +4,15 @@ import type { ClusterTime, LogIndex } from '../../base/index.ts';
 export type ClockPair = { readonly clusterMs: number; readonly wallMs: number };
 
 /** The clock pair that applies to entries from index `from` onwards. */
-type Note = ClockPair & { readonly from: LogIndex };
+type ClockRecord = ClockPair & { readonly from: LogIndex };
 
 /**
  * Smaller changes in the offset between the clocks are ignored, because a node learns of commits
  * slightly late.
  */
-const apartMs = 500;
+const offsetToleranceMs = 500;
 /** Beyond this count, the commit times of the oldest entries are dropped. */
-const notesMax = 256;
+const recordsMax = 256;
 
 /**
  * Maps log entries to the wall-clock time of their commit. Entries carry cluster time, which pauses
@@ -20,18 +20,19 @@ const notesMax = 256;
  * entries up to the next pause or clock step.
  */
 export class CommitTimes {
-  readonly #notes: Note[] = [];
+  readonly #records: ClockRecord[] = [];
 
   /**
    * Records that the entries from index `from`, the last of which is stamped `clusterMs`, were
    * committed at `wallMs`.
    */
-  note(from: LogIndex, clusterMs: ClusterTime, wallMs: number): void {
-    const last = this.#notes.at(-1);
-    const movedMs = last === undefined ? Infinity : apart({ clusterMs, wallMs }) - apart(last);
-    if (Math.abs(movedMs) < apartMs) return;
-    this.#notes.push({ from, clusterMs, wallMs });
-    if (this.#notes.length > notesMax) this.#notes.shift();
+  record(from: LogIndex, clusterMs: ClusterTime, wallMs: number): void {
+    const last = this.#records.at(-1);
+    const movedMs =
+      last === undefined ? Infinity : clockOffset({ clusterMs, wallMs }) - clockOffset(last);
+    if (Math.abs(movedMs) < offsetToleranceMs) return;
+    this.#records.push({ from, clusterMs, wallMs });
+    if (this.#records.length > recordsMax) this.#records.shift();
   }
 
   /**
@@ -39,12 +40,12 @@ export class CommitTimes {
    * `upto`.
    */
   at(index: LogIndex): { readonly clock: ClockPair | null; readonly upto: number } {
-    const next = this.#notes.findIndex(({ from }) => from > index);
-    const note = this.#notes.at(next < 0 ? -1 : next - 1);
-    const upto = next < 0 ? Infinity : (this.#notes[next]?.from ?? Infinity);
+    const next = this.#records.findIndex(({ from }) => from > index);
+    const note = this.#records.at(next < 0 ? -1 : next - 1);
+    const upto = next < 0 ? Infinity : (this.#records[next]?.from ?? Infinity);
     if (next === 0 || note === undefined) return { clock: null, upto };
     return { clock: { clusterMs: note.clusterMs, wallMs: note.wallMs }, upto };
   }
 }
 
-const apart = ({ clusterMs, wallMs }: ClockPair): number => wallMs - clusterMs;
+const clockOffset = ({ clusterMs, wallMs }: ClockPair): number => wallMs - clusterMs;

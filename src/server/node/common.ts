@@ -9,13 +9,13 @@ import type {
 import type { Input, Position, Raft } from '../../core/raft/index.ts';
 import type { Command } from '../../core/tree/index.ts';
 import type { Clock, Logger, LogStore, PeerLinks } from '../../io/interfaces/index.ts';
-import type { Counters } from './counts.ts';
+import type { Counters } from './counters.ts';
 import type { NodeOptions } from './options.ts';
 import type { Outbox } from './outbox.ts';
 import type { ProposalWaiter, ViewWaiter } from './types.ts';
 
 /** The callbacks through which components reach the node that owns them. */
-export type Owner = {
+export type ComponentOwner = {
   readonly propose: (command: Command, waiter: ProposalWaiter) => void;
   readonly read: (waiter: ViewWaiter) => void;
   /**
@@ -42,12 +42,12 @@ export type Owner = {
 };
 
 /** The dependencies that every component of a node shares. */
-export type Common = {
+export type CommonDeps = {
   readonly id: NodeId;
   readonly boot: BootNumber;
   readonly options: NodeOptions;
   readonly memory: MemoryBudget;
-  readonly owner: Owner;
+  readonly owner: ComponentOwner;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly links: PeerLinks;

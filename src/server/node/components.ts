@@ -1,12 +1,12 @@
 import {
   type BootNumber,
-  base32Of,
   type ClusterTime,
+  createPrng,
+  encodeBase32,
   limits,
   type MemoryBudget,
   type NodeId,
   type Prng,
-  prng,
   type Term,
   unlimitedBudget,
 } from '../../base/index.ts';
@@ -18,68 +18,68 @@ import type {
   PeerLinks,
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
-import { StateAge } from './age.ts';
 import { Applier } from './applier.ts';
 import { BackupRelay } from './backup-relay.ts';
-import type { Common, Owner } from './common.ts';
-import { Counters } from './counts.ts';
-import { Digests } from './digests.ts';
-import { DiskRoom } from './disk-room.ts';
+import type { CommonDeps, ComponentOwner } from './common.ts';
+import { Counters } from './counters.ts';
+import { DigestExchange } from './digest-exchange.ts';
+import { DiskSpaceMonitor } from './disk-space-monitor.ts';
 import { Feed } from './feed.ts';
 import { KeepAlives } from './keep-alives.ts';
 import { KeyGuard } from './key-guard.ts';
-import { Lag } from './lag.ts';
+import { LagTracker } from './lag.ts';
 import { LeaderClock } from './leader-clock.ts';
 import { Leases } from './leases.ts';
 import { Liveness } from './liveness.ts';
 import { MembershipChanges } from './membership-changes.ts';
-import { OpenStates } from './open-states.ts';
 import {
+  defaultTiming,
   type LocalCopier,
+  type NodeDeps,
   type NodeOptions,
-  type NodeParts,
   type Timing,
-  usualTiming,
 } from './options.ts';
 import { Outbox } from './outbox.ts';
 import { Peers } from './peers.ts';
 import { Quarantine } from './quarantine.ts';
 import { Quota } from './quota.ts';
-import { raftOptionsOf } from './raft-options.ts';
+import { createRaftOptions } from './raft-options.ts';
 import { Reads } from './reads.ts';
 import { RevisionWaiters } from './revision-waiters.ts';
+import { RollbackDetector, startsInMemory } from './rollback-detector.ts';
+import { SnapshotReaders } from './snapshot-readers.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import { SnapshotWriter } from './snapshot-writer.ts';
-import { Starts, startsInMemory } from './starts.ts';
+import { StateAge } from './state-age.ts';
 import { Writes } from './writes.ts';
 
 /**
  * Creates and holds the components of a node. Each component receives this whole object, and
  * declares the subset that it uses in its type.
  */
-export class Components implements Common {
+export class Components implements CommonDeps {
   readonly id: NodeId;
   readonly boot: BootNumber;
   readonly options: NodeOptions;
   readonly memory: MemoryBudget;
-  readonly owner: Owner;
+  readonly owner: ComponentOwner;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly links: PeerLinks;
   readonly log: LogStore;
   readonly snapshotStore: SnapshotStore;
   readonly timing: Timing;
-  readonly chance: Prng;
+  readonly prng: Prng;
   readonly core: Raft;
   readonly counters = new Counters();
   readonly age = new StateAge();
-  readonly lag = new Lag();
+  readonly lag = new LagTracker();
   readonly leaderClock = new LeaderClock();
   readonly liveness: Liveness;
   readonly peers: Peers;
   readonly outbox: Outbox;
-  readonly starts: Starts;
+  readonly starts: RollbackDetector;
   readonly reads: Reads;
   readonly changes = new MembershipChanges(limits.changesMax);
   readonly writes: Writes;
@@ -90,12 +90,12 @@ export class Components implements Common {
   readonly snapshotSender: SnapshotSender = new SnapshotSender(this);
   readonly snapshotReceiver: SnapshotReceiver = new SnapshotReceiver(this);
   readonly snapshotWriter: SnapshotWriter = new SnapshotWriter(this);
-  readonly digests: Digests = new Digests(this);
+  readonly digests: DigestExchange = new DigestExchange(this);
   readonly quarantine: Quarantine = new Quarantine(this);
   readonly wallMs: (() => number) | null;
   readonly feed: Feed = new Feed(this);
-  readonly openStates: OpenStates = new OpenStates(this);
-  readonly diskRoom: DiskRoom;
+  readonly openStates: SnapshotReaders = new SnapshotReaders(this);
+  readonly diskSpace: DiskSpaceMonitor;
   readonly quota: Quota;
   readonly copier: LocalCopier | null;
   readonly keyGuard: KeyGuard;
@@ -105,8 +105,8 @@ export class Components implements Common {
    * Does not retain `deps` itself, because that would keep the recovered entries and state in
    * memory after they are compacted or overwritten.
    */
-  constructor(options: NodeOptions, parts: NodeParts, owner: Owner) {
-    const { clock, links, random, recovered } = parts;
+  constructor(options: NodeOptions, deps: NodeDeps, owner: ComponentOwner) {
+    const { clock, links, random, recovered } = deps;
     const { boot, hardState, snapshot } = recovered;
     this.id = options.id;
     this.boot = boot;
@@ -115,33 +115,37 @@ export class Components implements Common {
     this.reads = new Reads(this.memory.pendingRequests);
     this.owner = owner;
     this.clock = clock;
-    this.logger = parts.logger;
-    this.wallMs = parts.wallMs ?? null;
+    this.logger = deps.logger;
+    this.wallMs = deps.wallMs ?? null;
     this.links = links;
-    this.log = parts.log;
-    this.snapshotStore = parts.snapshots;
-    this.timing = options.timing ?? usualTiming;
-    this.chance = prng(random.seed());
-    this.core = new Raft(raftOptionsOf(this.options, this.chance, recovered, this.timing));
+    this.log = deps.log;
+    this.snapshotStore = deps.snapshots;
+    this.timing = options.timing ?? defaultTiming;
+    this.prng = createPrng(random.seed());
+    this.core = new Raft(createRaftOptions(this.options, this.prng, recovered, this.timing));
     const { tickMs, electionTimeoutTicks } = this.timing;
     this.liveness = new Liveness(clock.now(), tickMs);
     this.peers = new Peers(this.id, links, 2 * electionTimeoutTicks * tickMs);
     this.outbox = new Outbox(links, (to) => this.digests.messageFor(to));
-    const store = parts.starts ?? startsInMemory(boot, base32Of(random.bytes(10)));
-    this.starts = new Starts(this, store, parts.starts !== undefined && hardState.term > 0);
+    const store = deps.starts ?? startsInMemory(boot, encodeBase32(random.bytes(10)));
+    this.starts = new RollbackDetector(
+      this,
+      store,
+      deps.starts !== undefined && hardState.term > 0,
+    );
     this.writes = new Writes(this, hardState.term);
-    this.applier = new Applier(this, parts.state, snapshot);
+    this.applier = new Applier(this, deps.state, snapshot);
     this.revisions = new RevisionWaiters((revision) => this.applier.viewAt(revision));
-    this.diskRoom = new DiskRoom(this);
+    this.diskSpace = new DiskSpaceMonitor(this);
     this.quota = new Quota(this);
-    this.copier = parts.copier ?? null;
+    this.copier = deps.copier ?? null;
     this.keyGuard = new KeyGuard({
       clock,
       appliedIndex: () => this.applier.applied.index,
       heldMax: this.memory.pendingRequests,
       expedite: () => this.backup.expedite(),
     });
-    this.keyGuard.load(parts.state, snapshot.index);
+    this.keyGuard.load(deps.state, snapshot.index);
   }
 
   /**

@@ -1,17 +1,17 @@
 import { type LogIndex, limits, logIndex, nextIndex } from '../../base/index.ts';
 import type { Entry, Position } from '../../core/raft/index.ts';
 import { type DigestPoint, encodeEntry } from '../../protocol/index.ts';
-import type { StateAge } from './age.ts';
 import type { Applier } from './applier.ts';
 import { type ClockPair, CommitTimes } from './commit-times.ts';
-import type { Common } from './common.ts';
-import type { Digests } from './digests.ts';
+import type { CommonDeps } from './common.ts';
+import type { DigestExchange } from './digest-exchange.ts';
+import type { StateAge } from './state-age.ts';
 import type { Cancel } from './types.ts';
 
-export type FeedParts = Common & {
+export type FeedDeps = CommonDeps & {
   readonly age: StateAge;
   readonly applier: Applier;
-  readonly digests: Digests;
+  readonly digests: DigestExchange;
   /** Returns wall-clock time in ms since the Unix epoch. `null` if the node has no wall clock. */
   readonly wallMs: (() => number) | null;
 };
@@ -24,39 +24,39 @@ export type FeedPosition = Position & { readonly epochId: string };
  * `compacted` if the log starts after the position, and `diverged` if the position belongs to a
  * different history.
  */
-export type FeedPiece = {
+export type FeedChunk = {
   readonly outcome: 'entries' | 'compacted' | 'diverged';
   readonly entries: readonly Uint8Array[];
   readonly clock: ClockPair | null;
 };
 
-type Waiting = { readonly index: LogIndex; readonly come: () => void };
+type FeedWaiter = { readonly index: LogIndex; readonly come: () => void };
 
 /**
  * Serves the log to readers outside the cluster. The only state per reader is the index that it
  * waits for.
  */
 export class Feed {
-  readonly #parts: FeedParts;
+  readonly #deps: FeedDeps;
   readonly #times = new CommitTimes();
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Set<FeedWaiter>();
   /** The lowest index that any reader waits for. */
   #lowest = Infinity;
   /** Serialises disk reads, so that only one response is in memory at a time. */
   #reading: Promise<unknown> = Promise.resolve();
 
-  constructor(parts: FeedParts) {
-    this.#parts = parts;
+  constructor(deps: FeedDeps) {
+    this.#deps = deps;
   }
 
   /** The last position that is committed and applied on this node. */
   get committed(): Position {
-    return this.#parts.applier.applied;
+    return this.#deps.applier.applied;
   }
 
   /** The digests on which a majority of voters agrees, latest first. */
   get digests(): readonly DigestPoint[] {
-    return this.#parts.digests.agreed;
+    return this.#deps.digests.agreed;
   }
 
   /**
@@ -71,15 +71,15 @@ export class Feed {
     after: FeedPosition,
     bytesMax: number,
     isWaiting: () => boolean,
-  ): FeedPiece | Promise<FeedPiece> | null {
-    const { core, applier } = this.#parts;
+  ): FeedChunk | Promise<FeedChunk> | null {
+    const { core, applier } = this.#deps;
     const { lineage } = applier.state;
     if (lineage === null) return null;
-    if (after.epochId !== lineage.epochId) return none('diverged');
+    if (after.epochId !== lineage.epochId) return emptyChunk('diverged');
     const committed = applier.applied.index;
     if (after.index > committed) return null;
     const term = core.termAt(after.index);
-    if (term !== null && term !== after.term) return none('diverged');
+    if (term !== null && term !== after.term) return emptyChunk('diverged');
     if (after.index === committed) return null;
     const first = nextIndex(after.index);
     const { clock, upto } = this.#times.at(first);
@@ -96,20 +96,20 @@ export class Feed {
     bytesMax: number,
     clock: ClockPair | null,
     isWaiting: () => boolean,
-  ): FeedPiece | Promise<FeedPiece> {
-    const { log, core } = this.#parts;
-    if (log.read === undefined) return none('compacted');
+  ): FeedChunk | Promise<FeedChunk> {
+    const { log, core } = this.#deps;
+    if (log.read === undefined) return emptyChunk('compacted');
     const read = log.read.bind(log);
     // Only entries that the core has evicted from memory are certain to be on disk.
     const last = logIndex(Math.min(through, core.firstIndex - 1));
-    const piece = this.#reading.then(async () => {
-      if (!isWaiting()) return none('entries');
+    const chunk = this.#reading.then(async () => {
+      if (!isWaiting()) return emptyChunk('entries');
       const found = await read({ index, term }, last, bytesMax);
-      if (found.kind !== 'entries') return none(found.kind);
+      if (found.kind !== 'entries') return emptyChunk(found.kind);
       return { outcome: found.kind, entries: found.entries, clock };
     });
-    this.#reading = piece.catch(() => {});
-    return piece;
+    this.#reading = chunk.catch(() => {});
+    return chunk;
   }
 
   /**
@@ -130,7 +130,7 @@ export class Feed {
    * may not know it.
    */
   heardCommitted(entries: readonly Entry[]): void {
-    const { age, clock, core, wallMs } = this.#parts;
+    const { age, clock, core, wallMs } = this.#deps;
     const last = entries.at(-1);
     if (last === undefined || wallMs === null) return;
     const nowMs = clock.now();
@@ -138,7 +138,7 @@ export class Feed {
     const atMs = core.role === 'leader' ? ownMs : age.caughtUp.committedAtMs(last.index, nowMs);
     if (atMs === null) return;
     const first = entries.find(({ term }) => term === last.term) ?? last;
-    this.#times.note(first.index, last.time, Math.round(wallMs() - (nowMs - atMs)));
+    this.#times.record(first.index, last.time, Math.round(wallMs() - (nowMs - atMs)));
   }
 
   /** Notifies waiting readers. Call after entries were applied. */
@@ -146,7 +146,7 @@ export class Feed {
     const { index } = this.committed;
     if (index < this.#lowest) return;
     this.#lowest = Infinity;
-    const ready: Waiting[] = [];
+    const ready: FeedWaiter[] = [];
     for (const waiting of this.#waiting) {
       if (waiting.index <= index) ready.push(waiting);
       else this.#lowest = Math.min(this.#lowest, waiting.index);
@@ -158,4 +158,8 @@ export class Feed {
 /** The part of the feed that request handlers use. */
 export type LogFeed = Omit<Feed, 'heardCommitted' | 'progressed'>;
 
-const none = (outcome: FeedPiece['outcome']): FeedPiece => ({ outcome, entries: [], clock: null });
+const emptyChunk = (outcome: FeedChunk['outcome']): FeedChunk => ({
+  outcome,
+  entries: [],
+  clock: null,
+});

@@ -1,19 +1,19 @@
 import { limits } from '../../base/index.ts';
 
 /** A batch waits at most this long, plus one tick, for the previous commit. */
-const commitMs = limits.tickMs;
+const commitWaitMs = limits.tickMs;
 /** A batch waits at most this long, plus timer latency, for more commands. */
-const othersMs = 2;
+const gatherWaitMs = 2;
 /** With fewer concurrent commands than this, a batch never waits for more. */
-const crowdMin = 16;
+const concurrencyMin = 16;
 /** A batch is complete once it has this fraction of the observed concurrency. */
-const enough = 0.9;
+const completeFraction = 0.9;
 /**
  * A batch with this many commands or bytes justifies its own loop iteration. The next batch can be
  * written while it is in flight.
  */
-const commandsEnough = 200;
-const bytesEnough = 128 * 1024;
+const fullBatchCommands = 200;
+const fullBatchBytes = 128 * 1024;
 
 /**
  * Decides when the leader appends its next batch. All commands in a batch share the cost of one
@@ -30,8 +30,8 @@ const bytesEnough = 128 * 1024;
 export class GroupCommit {
   readonly #wakeIn: (ms: number) => void;
   /** The observed concurrency: the number of commands that were pending at the same time. */
-  #crowd = 0;
-  #wentAtMs = 0;
+  #concurrency = 0;
+  #flushedAtMs = 0;
   /** When the batch started to wait for more commands with nothing in flight. */
   #heldAtMs: number | null = null;
 
@@ -44,27 +44,28 @@ export class GroupCommit {
    * Returns true if the `waiting` commands, of `bytes` in total, should be appended now. `inFlight`
    * counts the appended but uncommitted commands.
    */
-  goes(waiting: number, bytes: number, underWay: number, nowMs: number): boolean {
-    const all = waiting + underWay;
-    if (all > this.#crowd) this.#crowd = all;
-    const isMany = waiting >= commandsEnough;
-    const isWhole = this.#crowd < crowdMin || waiting >= enough * this.#crowd;
-    const isEnough = isMany || isWhole || bytes >= bytesEnough;
-    const goes = isEnough && (isMany || waiting >= underWay);
-    if (!goes && !this.#isLate(underWay, nowMs)) return false;
+  shouldFlush(waiting: number, bytes: number, inFlight: number, nowMs: number): boolean {
+    const all = waiting + inFlight;
+    if (all > this.#concurrency) this.#concurrency = all;
+    const isFull = waiting >= fullBatchCommands;
+    const isComplete =
+      this.#concurrency < concurrencyMin || waiting >= completeFraction * this.#concurrency;
+    const isEnough = isFull || isComplete || bytes >= fullBatchBytes;
+    const goes = isEnough && (isFull || waiting >= inFlight);
+    if (!goes && !this.#isLate(inFlight, nowMs)) return false;
     // Do not wait again for clients that did not come back.
-    if (!isEnough) this.#crowd = all;
+    if (!isEnough) this.#concurrency = all;
     this.#heldAtMs = null;
-    this.#wentAtMs = nowMs;
+    this.#flushedAtMs = nowMs;
     return true;
   }
 
-  #isLate(underWay: number, nowMs: number): boolean {
-    if (underWay > 0) return nowMs - this.#wentAtMs >= commitMs;
+  #isLate(inFlight: number, nowMs: number): boolean {
+    if (inFlight > 0) return nowMs - this.#flushedAtMs >= commitWaitMs;
     if (this.#heldAtMs === null) {
       this.#heldAtMs = nowMs;
-      this.#wakeIn(othersMs);
+      this.#wakeIn(gatherWaitMs);
     }
-    return nowMs - this.#heldAtMs >= othersMs;
+    return nowMs - this.#heldAtMs >= gatherWaitMs;
   }
 }

@@ -9,19 +9,19 @@
 // (C1, C2); a lease never ends early (L1, L2, L5); a restore never reissues a key (K2).
 export type { EventWatcher, PastEvent, PinStep } from '../../core/watch/index.ts';
 export type { ClientNode } from './client-node.ts';
-export type { NodeCounts } from './counts.ts';
-export type { FeedPiece, FeedPosition, LogFeed } from './feed.ts';
+export type { NodeCounts } from './counters.ts';
+export type { FeedChunk, FeedPosition, LogFeed } from './feed.ts';
 export { Node, type NodeHandle } from './node.ts';
 export type { OlderCopyPlan } from './older-copy-plan.ts';
-export type { LocalCopier, NodeEvents, NodeOptions, NodeParts, Timing } from './options.ts';
-export { usualOptions, usualTiming } from './options.ts';
-export { Replica, type SourceNews, type Upstream } from './replica.ts';
+export type { LocalCopier, NodeDeps, NodeEvents, NodeOptions, Timing } from './options.ts';
+export { defaultNodeOptions, defaultTiming } from './options.ts';
+export { Replica, type SourceStatus, type Upstream } from './replica.ts';
+export { startsInMemory } from './rollback-detector.ts';
 export { type Lane, runScan, Scheduler, Slice, type Task } from './scheduler.ts';
-export { startsInMemory } from './starts.ts';
 export type {
   Cancel,
   LeaseWaiter,
-  NodeLife,
+  NodePhase,
   NodeStatus,
   PeerStatus,
   ProposalWaiter,

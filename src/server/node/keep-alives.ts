@@ -1,26 +1,26 @@
 import { type LeaseId, limits, type NodeId } from '../../base/index.ts';
 import { leaseKey, type TreeState } from '../../core/tree/index.ts';
 import type { NodeMessage } from '../../protocol/index.ts';
-import type { Common } from './common.ts';
+import type { CommonDeps } from './common.ts';
 import type { Leases } from './leases.ts';
-import { overloaded, unserved } from './refusals.ts';
+import { overloaded, unavailableError } from './refusals.ts';
 import type { LeaseWaiter } from './types.ts';
 
-type Asked = {
+type PendingKeepAlive = {
   readonly leases: readonly LeaseId[];
   readonly renew: boolean;
   readonly waiter: LeaseWaiter;
-  readonly askedAtMs: number;
+  readonly requestedAtMs: number;
   readonly deadlineMs: number;
   to: NodeId | null;
   sentAtMs: number;
 };
 
-type KeepAlive = Extract<NodeMessage, { kind: 'keepAlive' }>;
-type KeptAlive = Extract<NodeMessage, { kind: 'keptAlive' }>;
+type KeepAliveRequest = Extract<NodeMessage, { kind: 'keepAlive' }>;
+type KeepAliveResponse = Extract<NodeMessage, { kind: 'keptAlive' }>;
 
 /** `leases` handles the keep-alives while this node is leader. */
-export type KeepAlivesParts = Common & {
+export type KeepAlivesDeps = CommonDeps & {
   readonly leases: Leases;
   readonly applier: { readonly state: TreeState };
 };
@@ -29,23 +29,23 @@ export type KeepAlivesParts = Common & {
  * Keep-alives are idempotent, so one is resent after this long without a response, or as soon as
  * the leader changes.
  */
-const againMs = 500;
+const resendMs = 500;
 /** A node that knows no leader may be cut off, so it fails the request early and the client tries another node. */
 const leaderlessMsMax = 1000;
 /** The range of request numbers for one boot. */
-const perBoot = 2 ** 32;
+const requestsPerBoot = 2 ** 32;
 
 /**
  * Forwards this node's keep-alives to the leader and, on the leader, handles those that other nodes
  * forward.
  */
 export class KeepAlives {
-  readonly #parts: KeepAlivesParts;
-  readonly #asked = new Map<number, Asked>();
+  readonly #deps: KeepAlivesDeps;
+  readonly #pending = new Map<number, PendingKeepAlive>();
   #count = 0;
 
-  constructor(parts: KeepAlivesParts) {
-    this.#parts = parts;
+  constructor(deps: KeepAlivesDeps) {
+    this.#deps = deps;
   }
 
   add(
@@ -55,25 +55,25 @@ export class KeepAlives {
     nowMs: number,
     deadlineMs: number,
   ): void {
-    const { core, boot, outbox } = this.#parts;
-    if (core.role === 'leader') return this.#parts.leases.keepAlive(leases, renew, waiter);
-    if (this.#asked.size >= limits.keepAlivesMax) {
+    const { core, boot, outbox } = this.#deps;
+    if (core.role === 'leader') return this.#deps.leases.keepAlive(leases, renew, waiter);
+    if (this.#pending.size >= limits.keepAlivesMax) {
       return waiter.failed(overloaded('keep-alives', limits.keepAlivesMax));
     }
-    this.#count = (this.#count + 1) % perBoot;
-    const n = boot * perBoot + this.#count;
+    this.#count = (this.#count + 1) % requestsPerBoot;
+    const n = boot * requestsPerBoot + this.#count;
     const endMs = Math.min(deadlineMs, nowMs + this.#longestMs(leases));
-    const asked = {
+    const pending = {
       leases,
       renew,
       waiter,
-      askedAtMs: nowMs,
+      requestedAtMs: nowMs,
       deadlineMs: endMs,
       to: null,
       sentAtMs: nowMs,
     };
-    this.#asked.set(n, asked);
-    this.#send(n, asked, nowMs);
+    this.#pending.set(n, pending);
+    this.#send(n, pending, nowMs);
     outbox.flush();
   }
 
@@ -81,10 +81,10 @@ export class KeepAlives {
    * Handles a forwarded keep-alive. A node that is not the leader ignores it, and the sender
    * retries.
    */
-  arrived(from: NodeId, { n, renew, leases }: KeepAlive): void {
-    const { core, outbox } = this.#parts;
+  arrived(from: NodeId, { n, renew, leases }: KeepAliveRequest): void {
+    const { core, outbox } = this.#deps;
     if (core.role !== 'leader') return;
-    this.#parts.leases.keepAlive(leases, renew, {
+    this.#deps.leases.keepAlive(leases, renew, {
       left: (leftMs) => {
         outbox.add(from, { kind: 'keptAlive', term: core.term, n, leftMs });
         outbox.flush();
@@ -93,33 +93,33 @@ export class KeepAlives {
     });
   }
 
-  answered({ n, leftMs }: KeptAlive): void {
-    const asked = this.#asked.get(n);
-    if (asked === undefined || asked.leases.length !== leftMs.length) return;
-    this.#asked.delete(n);
-    asked.waiter.left(leftMs);
+  answered({ n, leftMs }: KeepAliveResponse): void {
+    const pending = this.#pending.get(n);
+    if (pending === undefined || pending.leases.length !== leftMs.length) return;
+    this.#pending.delete(n);
+    pending.waiter.left(leftMs);
   }
 
   /** Fails requests that have timed out and resends the others when due. Call periodically. */
   expire(nowMs: number): void {
-    if (this.#asked.size === 0) return;
-    const { leader } = this.#parts.core;
-    for (const [n, asked] of this.#asked) {
-      const isLeaderless = leader === null && nowMs - asked.askedAtMs >= leaderlessMsMax;
-      if (asked.deadlineMs <= nowMs || isLeaderless) {
-        this.#asked.delete(n);
-        asked.waiter.failed(unserved('quorum'));
+    if (this.#pending.size === 0) return;
+    const { leader } = this.#deps.core;
+    for (const [n, pending] of this.#pending) {
+      const isLeaderless = leader === null && nowMs - pending.requestedAtMs >= leaderlessMsMax;
+      if (pending.deadlineMs <= nowMs || isLeaderless) {
+        this.#pending.delete(n);
+        pending.waiter.failed(unavailableError('quorum'));
       } else {
-        this.#send(n, asked, nowMs);
+        this.#send(n, pending, nowMs);
       }
     }
-    this.#parts.outbox.flush();
+    this.#deps.outbox.flush();
   }
 
   failAll(): void {
-    const all = [...this.#asked.values()];
-    this.#asked.clear();
-    for (const { waiter } of all) waiter.failed(unserved('stopped'));
+    const all = [...this.#pending.values()];
+    this.#pending.clear();
+    for (const { waiter } of all) waiter.failed(unavailableError('stopped'));
   }
 
   /**
@@ -127,25 +127,25 @@ export class KeepAlives {
    * extend the leases of a dead holder.
    */
   #longestMs(leases: readonly LeaseId[]): number {
-    const { state } = this.#parts.applier;
+    const { state } = this.#deps.applier;
     // A follower that lags may not know a lease yet.
     const lengthOf = (id: LeaseId): number =>
       state.leases.get(leaseKey(id))?.lengthMs ?? Number.POSITIVE_INFINITY;
     return Math.max(...leases.map(lengthOf));
   }
 
-  #send(n: number, asked: Asked, nowMs: number): void {
-    const { core, outbox } = this.#parts;
+  #send(n: number, pending: PendingKeepAlive, nowMs: number): void {
+    const { core, outbox } = this.#deps;
     const { role, leader, term } = core;
-    const { leases, renew } = asked;
+    const { leases, renew } = pending;
     if (role === 'leader') {
       // This node was elected while the request was pending.
-      this.#asked.delete(n);
-      return this.#parts.leases.keepAlive(leases, renew, asked.waiter);
+      this.#pending.delete(n);
+      return this.#deps.leases.keepAlive(leases, renew, pending.waiter);
     }
-    if (leader === null || (leader === asked.to && nowMs - asked.sentAtMs < againMs)) return;
-    asked.to = leader;
-    asked.sentAtMs = nowMs;
+    if (leader === null || (leader === pending.to && nowMs - pending.sentAtMs < resendMs)) return;
+    pending.to = leader;
+    pending.sentAtMs = nowMs;
     outbox.add(leader, { kind: 'keepAlive', term, n, renew, leases });
   }
 }

@@ -1,7 +1,12 @@
 // Withholds `short` keys that a restore from the backup would issue again (K2).
 import { ClusterError, limits } from '../../base/index.ts';
-import { keySpaceFile, nameOf } from '../../core/paths/index.ts';
-import { type Command, type KeysKnown, onlyKeys, parseKeySpace } from '../../core/tree/index.ts';
+import { baseName, keySpaceFile } from '../../core/paths/index.ts';
+import {
+  type Command,
+  extractKeySpaces,
+  type KeySpaceState,
+  parseKeySpace,
+} from '../../core/tree/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { overloaded } from './refusals.ts';
 import type { KeysAtRisk, ProposalWaiter } from './types.ts';
@@ -9,15 +14,15 @@ import type { KeysAtRisk, ProposalWaiter } from './types.ts';
 type TakeKeys = Extract<Command, { readonly kind: 'takeKeys' }>;
 
 /** A restore of a backup that contains entry `index` continues at key `ceiling` or above. */
-type Mark = { readonly index: number; ceiling: number };
+type CeilingMark = { readonly index: number; ceiling: number };
 
-type Space = {
+type GuardedSpace = {
   next: number;
   skip: number;
   /** Keys below this one are safe to issue; -1 if the backup is not known to contain the space. */
   ceiling: number;
   /** Changes that are not known to be in the backup, in log order. */
-  marks: Mark[];
+  marks: CeilingMark[];
 };
 
 type HeldReply = {
@@ -32,7 +37,7 @@ type HeldReply = {
   readonly isApplied: boolean;
 };
 
-export type KeyGuardParts = {
+export type KeyGuardDeps = {
   readonly clock: Clock;
   readonly appliedIndex: () => number;
   readonly heldMax: number;
@@ -52,12 +57,12 @@ const expediteEveryMs = 1000;
  * and holds back replies above it. It never changes the replicated state.
  */
 export class KeyGuard {
-  readonly #parts: KeyGuardParts;
-  readonly #spaces = new Map<string, Space>();
+  readonly #deps: KeyGuardDeps;
+  readonly #spaces = new Map<string, GuardedSpace>();
   /** Spaces that have marks. */
-  readonly #unsaved = new Map<string, Space>();
+  readonly #unsaved = new Map<string, GuardedSpace>();
   /** Unsaved spaces that have used at least half of their skip. */
-  readonly #low = new Map<string, Space>();
+  readonly #low = new Map<string, GuardedSpace>();
   #held: HeldReply[] = [];
   #hasHeld = false;
   #storedIndex = 0;
@@ -68,8 +73,8 @@ export class KeyGuard {
   #waitingSinceMs: number | null = null;
   #expeditedAtMs = 0;
 
-  constructor(parts: KeyGuardParts) {
-    this.#parts = parts;
+  constructor(deps: KeyGuardDeps) {
+    this.#deps = deps;
   }
 
   /** The space whose keys will be rejected first, once the backup has stalled for a while. */
@@ -81,17 +86,18 @@ export class KeyGuard {
   }
 
   get #stalledMs(): number {
-    return this.#waitingSinceMs === null ? 0 : this.#parts.clock.now() - this.#waitingSinceMs;
+    return this.#waitingSinceMs === null ? 0 : this.#deps.clock.now() - this.#waitingSinceMs;
   }
 
   /** Starts over from a snapshot. Earlier ceilings are dropped, since a skipped entry may have lowered a skip. */
-  load(state: KeysKnown, index: number): void {
+  load(state: KeySpaceState, index: number): void {
     for (const map of [this.#spaces, this.#unsaved, this.#low]) map.clear();
-    for (const [path] of onlyKeys(state).files.entries()) this.changed(nameOf(path), state, index);
+    for (const [path] of extractKeySpaces(state).files.entries())
+      this.changed(baseName(path), state, index);
   }
 
   /** Entry `index` may have changed the space `name`. */
-  changed(name: string, { files }: KeysKnown, index: number): void {
+  changed(name: string, { files }: KeySpaceState, index: number): void {
     const file = files.get(keySpaceFile(name));
     const stored = file === undefined ? null : parseKeySpace(file.body);
     if (stored?.form !== 'short') return;
@@ -137,7 +143,7 @@ export class KeyGuard {
 
   /** Rejects a request before it consumes keys, if its reply would only time out. */
   #refusal({ begin, count, form, space: name }: TakeKeys): ClusterError | null {
-    const { heldMax } = this.#parts;
+    const { heldMax } = this.#deps;
     const space = this.#spaces.get(name);
     if (begin !== null || (space === undefined && form !== 'short')) return null;
     if (space !== undefined && space.next + count <= space.ceiling) return null;
@@ -152,7 +158,7 @@ export class KeyGuard {
 
   /** Calls `propose` after the first report. A timeout before the proposal leaves no gap in the keys. */
   #postpone({ space }: TakeKeys, waiter: ProposalWaiter, propose: () => void): void {
-    const { clock, heldMax } = this.#parts;
+    const { clock, heldMax } = this.#deps;
     if (this.#held.length >= heldMax)
       return waiter.failed(overloaded('requests for keys', heldMax));
     this.#held.push({
@@ -171,7 +177,7 @@ export class KeyGuard {
 
   /** Wraps `waiter` so that it receives keys only once they are safe. */
   #guard({ space }: TakeKeys, waiter: ProposalWaiter): ProposalWaiter {
-    const { appliedIndex, clock } = this.#parts;
+    const { appliedIndex, clock } = this.#deps;
     const failed: ProposalWaiter['failed'] = (error) => waiter.failed(error);
     return {
       failed,
@@ -216,7 +222,7 @@ export class KeyGuard {
     return index <= this.#storedIndex || end <= (this.#spaces.get(space)?.ceiling ?? -1);
   }
 
-  #update(name: string, space: Space): void {
+  #update(name: string, space: GuardedSpace): void {
     const last = space.marks.findLastIndex(({ index }) => index <= this.#storedIndex);
     space.ceiling = space.marks.splice(0, last + 1).at(-1)?.ceiling ?? space.ceiling;
     const isUnsaved = space.marks.length > 0;
@@ -230,13 +236,13 @@ export class KeyGuard {
     // Until the first report after a start, every space looks unsaved.
     const isInformed = this.#storedIndex > 0 || this.#hasHeld;
     if (this.#waitingSinceMs !== null || this.#low.size === 0 || !isInformed) return;
-    this.#waitingSinceMs = this.#parts.clock.now();
+    this.#waitingSinceMs = this.#deps.clock.now();
     this.#expedite();
   }
 
   #expedite(): void {
-    this.#expeditedAtMs = this.#parts.clock.now();
-    this.#parts.expedite();
+    this.#expeditedAtMs = this.#deps.clock.now();
+    this.#deps.expedite();
   }
 }
 

@@ -4,7 +4,7 @@ import type { RaftView } from '../../core/raft/index.ts';
 type LeaderView = Pick<RaftView, 'role' | 'last' | 'commitIndex' | 'progress'>;
 
 /** Measures how long one log index has trailed another that keeps advancing. */
-class Behind {
+class LagTimer {
   /** The leading index at `#goalAtMs`. */
   #goal: LogIndex = noIndex;
   #goalAtMs: number;
@@ -15,7 +15,7 @@ class Behind {
     this.#sinceMs = nowMs;
   }
 
-  look(reached: LogIndex, newest: LogIndex, nowMs: number): void {
+  sample(reached: LogIndex, newest: LogIndex, nowMs: number): void {
     if (reached >= newest) this.#sinceMs = nowMs;
     else if (reached >= this.#goal) this.#sinceMs = this.#goalAtMs;
     else return;
@@ -32,27 +32,27 @@ class Behind {
  * Measures, on the leader, the commit latency and the replication lag of each member, by periodic
  * sampling.
  */
-export class Lag {
-  #commit: Behind | null = null;
+export class LagTracker {
+  #commit: LagTimer | null = null;
   #committed: { readonly index: LogIndex; readonly atMs: number } | null = null;
-  readonly #members = new Map<NodeId, Behind>();
+  readonly #members = new Map<NodeId, LagTimer>();
 
   /** Takes a sample. `nowMs` must exclude this node's own stalls. */
-  look({ role, last, commitIndex, progress }: LeaderView, nowMs: number): void {
+  sample({ role, last, commitIndex, progress }: LeaderView, nowMs: number): void {
     if (role !== 'leader') {
       this.#commit = null;
       this.#committed = null;
       this.#members.clear();
       return;
     }
-    this.#commit ??= new Behind(nowMs);
-    this.#commit.look(commitIndex, last.index, nowMs);
+    this.#commit ??= new LagTimer(nowMs);
+    this.#commit.sample(commitIndex, last.index, nowMs);
     if (this.#committed?.index !== commitIndex)
       this.#committed = { index: commitIndex, atMs: nowMs };
     for (const { id, matched } of progress) {
-      const member = this.#members.get(id) ?? new Behind(nowMs);
+      const member = this.#members.get(id) ?? new LagTimer(nowMs);
       this.#members.set(id, member);
-      member.look(matched, commitIndex, nowMs);
+      member.sample(matched, commitIndex, nowMs);
     }
     if (this.#members.size === progress.length) return;
     const ids = new Set(progress.map(({ id }) => id));

@@ -12,7 +12,7 @@ export class LeaderClock {
    * The highest stamp issued in this leadership. It is needed because a stall that is detected late
    * moves `awakeMs` back.
    */
-  #given: ClusterTime = noTime;
+  #highest: ClusterTime = noTime;
 
   /**
    * Continues from `last`. Call when this node becomes leader, or finds later stamps in the log.
@@ -21,19 +21,19 @@ export class LeaderClock {
   lead(last: ClusterTime, awakeMs: number): void {
     if (this.#sinceMs !== null && last <= this.now(awakeMs)) return;
     this.#base = last;
-    this.#given = last;
+    this.#highest = last;
     this.#sinceMs = awakeMs;
   }
 
   follow(): void {
-    this.#base = this.#given;
+    this.#base = this.#highest;
     this.#sinceMs = null;
   }
 
   now(awakeMs: number): ClusterTime {
     if (this.#sinceMs === null) return this.#base;
     const elapsedMs = Math.max(0, Math.floor(awakeMs - this.#sinceMs));
-    this.#given = clusterTime(Math.max(this.#given, this.#base + elapsedMs));
-    return this.#given;
+    this.#highest = clusterTime(Math.max(this.#highest, this.#base + elapsedMs));
+    return this.#highest;
   }
 }

@@ -1,10 +1,10 @@
 import type { ClusterError, LeaseId, Term } from '../../base/index.ts';
-import type { Common } from './common.ts';
+import type { CommonDeps } from './common.ts';
 
-type Parts = Pick<Common, 'owner' | 'clock' | 'awakeMs'>;
+type DeadlineRecorderDeps = Pick<CommonDeps, 'owner' | 'clock' | 'awakeMs'>;
 
 /** Called once: with `null` when the deadlines are applied, or with the reason why they may not be. */
-export type Recorded = (error: ClusterError | null) => void;
+export type RecordCallback = (error: ClusterError | null) => void;
 
 /** Leases in one log entry: applying it takes a few milliseconds. */
 const leasesPerEntryMax = 512;
@@ -13,10 +13,10 @@ const entriesPerRoundMax = 16;
 /** Minimum time between rounds. It bounds the entries of many separate keep-alives. */
 const roundIntervalMs = 10;
 
-type Request = {
+type DeadlineRequest = {
   /** When each lease may end at the earliest, in `awakeMs`. */
   readonly ends: ReadonlyMap<LeaseId, number>;
-  readonly recorded: Recorded;
+  readonly recorded: RecordCallback;
 };
 
 /**
@@ -24,18 +24,18 @@ type Request = {
  * requests that arrive meanwhile share the next.
  */
 export class DeadlineRecorder {
-  readonly #parts: Parts;
+  readonly #deps: DeadlineRecorderDeps;
   readonly #term: Term;
   readonly #voidError: () => ClusterError;
   /** Keep-alives have clients waiting, so they do not queue behind the first deadlines of 100,000 leases. */
-  readonly #urgent: Request[] = [];
-  readonly #background: Request[] = [];
+  readonly #urgent: DeadlineRequest[] = [];
+  readonly #background: DeadlineRequest[] = [];
   #isBusy = false;
   #roundAtMs = Number.NEGATIVE_INFINITY;
 
   /** @param voidError  the error for an entry that was committed in a later term, where it has no effect. */
-  constructor(parts: Parts, term: Term, voidError: () => ClusterError) {
-    this.#parts = parts;
+  constructor(deps: DeadlineRecorderDeps, term: Term, voidError: () => ClusterError) {
+    this.#deps = deps;
     this.#term = term;
     this.#voidError = voidError;
   }
@@ -45,13 +45,17 @@ export class DeadlineRecorder {
   }
 
   /** With no `ends`, the entry only carries the cluster time. */
-  record(ends: Request['ends'], priority: 'urgent' | 'background', recorded: Recorded): void {
+  record(
+    ends: DeadlineRequest['ends'],
+    priority: 'urgent' | 'background',
+    recorded: RecordCallback,
+  ): void {
     (priority === 'urgent' ? this.#urgent : this.#background).push({ ends, recorded });
     if (!this.#isBusy) this.#schedule();
   }
 
   #schedule(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     this.#isBusy = this.#urgent.length + this.#background.length > 0;
     if (!this.#isBusy) return;
     const delayMs = this.#roundAtMs + roundIntervalMs - clock.now();
@@ -60,7 +64,7 @@ export class DeadlineRecorder {
   }
 
   #round(): void {
-    const { awakeMs, clock, owner } = this.#parts;
+    const { awakeMs, clock, owner } = this.#deps;
     const ends = new Map<LeaseId, number>();
     const requests = [...take(this.#urgent, ends), ...take(this.#background, ends)];
     this.#roundAtMs = clock.now();
@@ -92,7 +96,7 @@ export class DeadlineRecorder {
 }
 
 /** Moves requests out of `queue` and merges them into `ends`, until the round is full. */
-function take(queue: Request[], ends: Map<LeaseId, number>): Request[] {
+function take(queue: DeadlineRequest[], ends: Map<LeaseId, number>): DeadlineRequest[] {
   let count = 0;
   for (const request of queue) {
     if (ends.size >= leasesPerEntryMax * entriesPerRoundMax) break;

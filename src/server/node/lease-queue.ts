@@ -5,7 +5,7 @@ const bucketMs = 50;
 /**
  * Every lease is checked at least this often, so that revoked leases are dropped from the queue.
  */
-export const lookMsMax = 60_000;
+export const checkIntervalMsMax = 60_000;
 
 /**
  * Orders leases by expiry time, in buckets. A lease stays in the bucket for the expiry it had when
@@ -22,11 +22,11 @@ export class LeaseQueue {
   }
 
   add(id: LeaseId, endMs: number): void {
-    const latest = this.#next + lookMsMax / bucketMs;
+    const latest = this.#next + checkIntervalMsMax / bucketMs;
     const at = Math.min(latest, Math.max(this.#next, Math.floor(endMs / bucketMs) + 1));
-    const there = this.#buckets.get(at);
-    if (there === undefined) this.#buckets.set(at, [id]);
-    else there.push(id);
+    const bucket = this.#buckets.get(at);
+    if (bucket === undefined) this.#buckets.set(at, [id]);
+    else bucket.push(id);
   }
 
   /**

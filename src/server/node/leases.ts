@@ -8,17 +8,17 @@ import {
 import type { Lease, Reply, TreeState } from '../../core/tree/index.ts';
 import {
   deadlinesVersion,
-  isForOneFile,
-  isOfEarlierEpoch,
+  isFromEarlierEpoch,
+  isSingleFileLease,
   leaseKey,
 } from '../../core/tree/index.ts';
-import type { Common } from './common.ts';
+import type { CommonDeps } from './common.ts';
 import { DeadlineRecorder } from './lease-deadlines.ts';
-import { LeaseQueue, lookMsMax } from './lease-queue.ts';
+import { checkIntervalMsMax, LeaseQueue } from './lease-queue.ts';
 import type { Timing } from './options.ts';
 import type { LeaseWaiter } from './types.ts';
 
-export type LeasesParts = Common & {
+export type LeasesDeps = CommonDeps & {
   readonly timing: Timing;
   readonly applier: { readonly state: TreeState };
   /**
@@ -57,17 +57,17 @@ type Leadership = {
  * The approximate maximum of files, and the maximum of leases, that one entry expires, so that
  * other requests can run in between.
  */
-const filesTogetherMax = 256;
-const leasesTogetherMax = 256;
+const filesPerEntryMax = 256;
+const leasesPerEntryMax = 256;
 /** The maximum number of expiry entries in flight. */
 const entriesMax = 4;
 /** The maximum number of leases to check before yielding to other work. */
-const looksMax = 2048;
+const checksMax = 2048;
 /**
  * The maximum number of inherited leases to queue before yielding. Queueing 100,000 at once takes
  * half a second.
  */
-const takenOverMax = 1024;
+const inheritBatchMax = 1024;
 /**
  * A single-file lease is granted or renewed, and then its file is written; each step takes at most
  * `limits.requestTimeoutMs`. A lease that has no file after that is unused, for example because its
@@ -77,7 +77,7 @@ const unusedMsMax = 2 * limits.requestTimeoutMs;
 /**
  * An expiry with an unknown outcome is proposed again after this delay. Repeating it is harmless.
  */
-const againMs = 1000;
+const retryMs = 1000;
 
 /**
  * Decides on the leader when leases end. The exact ends are in memory; long leases also have a deadline in the log.
@@ -89,33 +89,33 @@ const againMs = 1000;
  * than the lease's deadline leaves.
  */
 export class Leases {
-  readonly #parts: LeasesParts;
+  readonly #deps: LeasesDeps;
   #leadership: Leadership | null = null;
   #entries = 0;
 
-  constructor(parts: LeasesParts) {
-    this.#parts = parts;
+  constructor(deps: LeasesDeps) {
+    this.#deps = deps;
   }
 
   /**
    * Starts tracking leases. Call when this node has applied the first entry of its term as leader.
    */
   established(term: Term): void {
-    const sinceMs = this.#parts.awakeMs();
+    const sinceMs = this.#deps.awakeMs();
     const leadership: Leadership = {
       term,
       sinceMs,
-      sinceTime: this.#parts.clusterTime(),
+      sinceTime: this.#deps.clusterTime(),
       ends: new Map(),
       queue: new LeaseQueue(sinceMs),
       due: [],
       ending: new Set(),
-      recorder: new DeadlineRecorder(this.#parts, term, leaderChanged),
+      recorder: new DeadlineRecorder(this.#deps, term, leaderChanged),
       stampUntilMs: Number.NEGATIVE_INFINITY,
     };
     this.#leadership = leadership;
     this.#entries = 0;
-    this.#takeOver(leadership, this.#parts.applier.state.leases.entries());
+    this.#inherit(leadership, this.#deps.applier.state.leases.entries());
   }
 
   /** Starts tracking a lease whose grant was just applied. */
@@ -123,7 +123,7 @@ export class Leases {
     const leadership = this.#current();
     const lease = this.#lease(id);
     if (leadership === null || lease === undefined) return;
-    const nowMs = this.#parts.awakeMs();
+    const nowMs = this.#deps.awakeMs();
     const endMs = nowMs + lease.lengthMs;
     leadership.ends.set(id, endMs);
     // The delay lets many grants share one entry, and spares it for leases that are released at once.
@@ -142,21 +142,24 @@ export class Leases {
 
   /** Renews the leases and reports their remaining time. With `renew` false, only reports it. */
   keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
-    const askedMs = this.#parts.awakeMs();
+    const requestedMs = this.#deps.awakeMs();
     const asked = this.#current();
     // Renew on arrival, so that the lease cannot expire while a slow disk delays the barrier.
-    if (asked !== null && renew) this.#renew(asked, leases, askedMs);
-    this.#parts.owner.read({
+    if (asked !== null && renew) this.#renew(asked, leases, requestedMs);
+    this.#deps.owner.read({
       ready: () => {
         const leadership = this.#current();
         if (leadership === null || (asked !== null && leadership !== asked)) {
           return waiter.failed(leaderChanged());
         }
-        if (asked === null && renew) this.#renew(leadership, leases, askedMs);
+        if (asked === null && renew) this.#renew(leadership, leases, requestedMs);
         const ends = this.#toRecord(leadership, leases, renew);
         const respond = (error: ClusterError | null): void => {
-          if (error !== null) waiter.failed(unrecorded(error));
-          else waiter.left(leases.map((id) => this.#left(leadership, id, askedMs, ends.get(id))));
+          if (error !== null) waiter.failed(toRetryableError(error));
+          else
+            waiter.left(
+              leases.map((id) => this.#remainingMs(leadership, id, requestedMs, ends.get(id))),
+            );
         };
         if (ends.size === 0) respond(null);
         else leadership.recorder.record(ends, 'urgent', respond);
@@ -172,33 +175,33 @@ export class Leases {
   expire(): void {
     const leadership = this.#current();
     if (leadership === null) return;
-    const nowMs = this.#parts.awakeMs();
+    const nowMs = this.#deps.awakeMs();
     for (const id of leadership.queue.due(nowMs)) leadership.due.push(id);
     if (this.#entries >= entriesMax) return;
     const over: Lease[] = [];
     const ends = new Map<LeaseId, number>();
-    for (const id of leadership.due.splice(0, looksMax)) {
+    for (const id of leadership.due.splice(0, checksMax)) {
       const lease = this.#lease(id);
       if (lease === undefined) {
         leadership.ends.delete(id);
         leadership.ending.delete(id);
         continue;
       }
-      const endMs = endOf(leadership, lease);
+      const endMs = getExpiryMs(leadership, lease);
       if (endMs <= nowMs || isUnused(lease, endMs - nowMs)) {
         over.push(lease);
         continue;
       }
       leadership.queue.add(id, endMs);
       if (this.#lacksDeadline(lease)) ends.set(id, endMs);
-      if (this.#needsStamps(lease)) leadership.stampUntilMs = nowMs + 2 * lookMsMax;
+      if (this.#needsStamps(lease)) leadership.stampUntilMs = nowMs + 2 * checkIntervalMsMax;
     }
     // After a failure, the next check of these leases retries.
     if (ends.size > 0 || this.#isStampDue(leadership, nowMs)) {
       leadership.recorder.record(ends, 'background', () => {});
     }
     while (over.length > 0 && this.#entries < entriesMax) {
-      this.#end(leadership, takeTogether(over), nowMs);
+      this.#proposeExpiry(leadership, takeBatch(over), nowMs);
     }
     for (const { id } of over) leadership.due.push(id);
   }
@@ -212,12 +215,12 @@ export class Leases {
   }
 
   get #longMs(): number {
-    return this.#parts.timing.longLeaseMsMin ?? limits.longLeaseMsMin;
+    return this.#deps.timing.longLeaseMsMin ?? limits.longLeaseMsMin;
   }
 
   /** Whether the lease has a deadline or is to get one. */
   #isLong({ deadline, lengthMs }: Lease): boolean {
-    const { behaviourVersion } = this.#parts.applier.state;
+    const { behaviourVersion } = this.#deps.applier.state;
     return deadline !== null || (lengthMs >= this.#longMs && behaviourVersion >= deadlinesVersion);
   }
 
@@ -227,43 +230,47 @@ export class Leases {
 
   /** A client's session alone does not keep an idle cluster writing: nothing waits for it to expire. */
   #needsStamps(lease: Lease): boolean {
-    const isBareSession = lease.session !== null && !isForOneFile(lease) && lease.files.size === 0;
+    const isBareSession =
+      lease.session !== null && !isSingleFileLease(lease) && lease.files.size === 0;
     return !isBareSession && this.#isLong(lease);
   }
 
   /** The next leader continues from the time of the last entry, so time since then would not count for any deadline. */
   #isStampDue({ recorder, stampUntilMs }: Leadership, nowMs: number): boolean {
-    const { applier, clusterTime } = this.#parts;
+    const { applier, clusterTime } = this.#deps;
     if (nowMs >= stampUntilMs || !recorder.isIdle) return false;
     return clusterTime() - applier.state.clusterTime >= this.#slackMs;
   }
 
   /** Returns the current leadership, discarding the state of one that has ended. */
   #current(): Leadership | null {
-    const term = this.#parts.leadingTerm;
+    const term = this.#deps.leadingTerm;
     if (this.#leadership !== null && this.#leadership.term !== term) this.#leadership = null;
     return this.#leadership;
   }
 
   #lease(id: LeaseId): Lease | undefined {
-    return this.#parts.applier.state.leases.get(leaseKey(id));
+    return this.#deps.applier.state.leases.get(leaseKey(id));
   }
 
   /**
    * Queues the leases that were granted under earlier leaders, in batches that yield to the event
    * loop.
    */
-  #takeOver(leadership: Leadership, leases: Iterator<readonly [unknown, Lease]>): void {
+  #inherit(leadership: Leadership, leases: Iterator<readonly [unknown, Lease]>): void {
     if (this.#leadership !== leadership) return;
-    for (let taken = 0; taken < takenOverMax; taken++) {
+    for (let taken = 0; taken < inheritBatchMax; taken++) {
       const { done, value } = leases.next();
       if (done === true) return;
       const [, lease] = value;
-      const lookMs = this.#lacksDeadline(lease) ? leadership.sinceMs : endOf(leadership, lease);
-      leadership.queue.add(lease.id, lookMs);
-      if (this.#needsStamps(lease)) leadership.stampUntilMs = leadership.sinceMs + 2 * lookMsMax;
+      const checkMs = this.#lacksDeadline(lease)
+        ? leadership.sinceMs
+        : getExpiryMs(leadership, lease);
+      leadership.queue.add(lease.id, checkMs);
+      if (this.#needsStamps(lease))
+        leadership.stampUntilMs = leadership.sinceMs + 2 * checkIntervalMsMax;
     }
-    this.#parts.clock.soon(() => this.#takeOver(leadership, leases));
+    this.#deps.clock.soon(() => this.#inherit(leadership, leases));
   }
 
   /** The lease, unless it is gone or its expiry was proposed. */
@@ -273,18 +280,18 @@ export class Leases {
     return lease;
   }
 
-  #renew(leadership: Leadership, ids: readonly LeaseId[], askedMs: number): void {
+  #renew(leadership: Leadership, ids: readonly LeaseId[], requestedMs: number): void {
     for (const id of ids) {
       const lease = this.#live(leadership, id);
-      if (lease === undefined || isOfEarlierEpoch(this.#parts.applier.state, id)) continue;
-      const renewedMs = Math.max(endOf(leadership, lease), askedMs + lease.lengthMs);
+      if (lease === undefined || isFromEarlierEpoch(this.#deps.applier.state, id)) continue;
+      const renewedMs = Math.max(getExpiryMs(leadership, lease), requestedMs + lease.lengthMs);
       leadership.ends.set(id, renewedMs);
     }
   }
 
   /** The ends that must be in the log before the response (L5). */
   #toRecord(leadership: Leadership, ids: readonly LeaseId[], renew: boolean): Map<LeaseId, number> {
-    const { applier, awakeMs, clusterTime } = this.#parts;
+    const { applier, awakeMs, clusterTime } = this.#deps;
     const ends = new Map<LeaseId, number>();
     const [nowMs, time] = [awakeMs(), clusterTime()];
     // Time passes until the response, and clients take less than the full length for a lease of an earlier epoch.
@@ -293,8 +300,8 @@ export class Leases {
       const lease = this.#live(leadership, id);
       if (lease === undefined || !this.#isLong(lease)) continue;
       const { deadline, lengthMs } = lease;
-      if (!renew || isOfEarlierEpoch(applier.state, id)) {
-        if (deadline === null) ends.set(id, endOf(leadership, lease));
+      if (!renew || isFromEarlierEpoch(applier.state, id)) {
+        if (deadline === null) ends.set(id, getExpiryMs(leadership, lease));
       } else if (deadline === null || deadline - time < lengthMs + marginMs) {
         ends.set(id, nowMs + lengthMs + this.#slackMs);
       }
@@ -303,24 +310,29 @@ export class Leases {
   }
 
   /**
-   * Returns how long the lease lasts from `askedMs`, under this leader and any later one, or 0 if
+   * Returns how long the lease lasts from `requestedMs`, under this leader and any later one, or 0 if
    * it is gone.
    *
    * @param recordedEndMs  the end that was committed for this request.
    */
-  #left(leadership: Leadership, id: LeaseId, askedMs: number, recordedEndMs?: number): number {
+  #remainingMs(
+    leadership: Leadership,
+    id: LeaseId,
+    requestedMs: number,
+    recordedEndMs?: number,
+  ): number {
     const lease = this.#live(leadership, id);
     if (lease === undefined) return 0;
     // A keep-alive that arrived later may have moved the end, but it is not confirmed yet.
-    const leftMs = Math.min(lease.lengthMs, endOf(leadership, lease) - askedMs);
+    const leftMs = Math.min(lease.lengthMs, getExpiryMs(leadership, lease) - requestedMs);
     let recordedMs = leftMs;
-    if (recordedEndMs !== undefined) recordedMs = recordedEndMs - askedMs;
-    // From now, not from `askedMs`: a successor may have started to count right after the barrier.
-    else if (lease.deadline !== null) recordedMs = lease.deadline - this.#parts.clusterTime();
+    if (recordedEndMs !== undefined) recordedMs = recordedEndMs - requestedMs;
+    // From now, not from `requestedMs`: a successor may have started to count right after the barrier.
+    else if (lease.deadline !== null) recordedMs = lease.deadline - this.#deps.clusterTime();
     return Math.max(1, Math.floor(Math.min(leftMs, recordedMs)));
   }
 
-  #end(leadership: Leadership, leases: readonly LeaseId[], nowMs: number): void {
+  #proposeExpiry(leadership: Leadership, leases: readonly LeaseId[], nowMs: number): void {
     this.#entries++;
     for (const id of leases) leadership.ending.add(id);
     const over = (isKnown: boolean): void => {
@@ -329,10 +341,10 @@ export class Leases {
       for (const id of leases) {
         if (isKnown) leadership.ending.delete(id);
         // Leases that no longer exist are dropped at their next check.
-        leadership.queue.add(id, isKnown ? nowMs : nowMs + againMs);
+        leadership.queue.add(id, isKnown ? nowMs : nowMs + retryMs);
       }
     };
-    this.#parts.owner.propose(
+    this.#deps.owner.propose(
       { kind: 'expire', leases, term: leadership.term },
       {
         applied: (_: Reply) => over(true),
@@ -342,7 +354,7 @@ export class Leases {
   }
 }
 
-function endOf(
+function getExpiryMs(
   { ends, sinceMs, sinceTime }: Leadership,
   { id, lengthMs, deadline }: Lease,
 ): number {
@@ -351,16 +363,16 @@ function endOf(
 }
 
 const isUnused = (lease: Lease, leftMs: number): boolean =>
-  isForOneFile(lease) && lease.files.size === 0 && lease.lengthMs - leftMs > unusedMsMax;
+  isSingleFileLease(lease) && lease.files.size === 0 && lease.lengthMs - leftMs > unusedMsMax;
 
 /** Removes and returns as many leases as fit into one entry. */
-function takeTogether(over: Lease[]): LeaseId[] {
+function takeBatch(over: Lease[]): LeaseId[] {
   const ids: LeaseId[] = [];
   let files = 0;
-  while (ids.length < leasesTogetherMax) {
+  while (ids.length < leasesPerEntryMax) {
     const lease = over.at(-1);
     if (lease === undefined) break;
-    if (ids.length > 0 && files + lease.files.size > filesTogetherMax) break;
+    if (ids.length > 0 && files + lease.files.size > filesPerEntryMax) break;
     files += lease.files.size;
     ids.push(lease.id);
     over.pop();
@@ -372,7 +384,7 @@ function takeTogether(over: Lease[]): LeaseId[] {
  * Converts the error to one that allows a retry, since a keep-alive can be repeated whatever
  * happened to the entry.
  */
-const unrecorded = (error: ClusterError): ClusterError =>
+const toRetryableError = (error: ClusterError): ClusterError =>
   error.effect === 'none'
     ? error
     : new ClusterError(

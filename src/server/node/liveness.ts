@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/index.ts';
 
-type Moment = { readonly atMs: number; readonly stalledMs: number };
+type Timestamp = { readonly atMs: number; readonly stalledMs: number };
 
 /** A tick that is late by less than this counts as event loop jitter, not as a stall. */
 const stallMsMin = 100;
@@ -10,13 +10,13 @@ const stallMsMin = 100;
  * stalls are subtracted from a peer's silence, so that they never make the peer look unresponsive.
  */
 export class Liveness {
-  readonly #heard = new Map<NodeId, Moment>();
+  readonly #lastHeard = new Map<NodeId, Timestamp>();
   readonly #tickMs: number;
   #progressAtMs = Number.NEGATIVE_INFINITY;
   #stalledMs = 0;
   #tickAtMs: number;
-  #leadingSince: Moment | null = null;
-  #changeAt: Moment;
+  #leadingSince: Timestamp | null = null;
+  #changeAt: Timestamp;
 
   /** @param tickMs  the expected interval between calls of `ticked`. */
   constructor(nowMs: number, tickMs: number) {
@@ -47,8 +47,8 @@ export class Liveness {
    * Starts tracking these peers. A new peer's silence counts from now, so a member that was just
    * added is not considered dead, but one that never connects eventually is.
    */
-  know(peers: Iterable<NodeId>, nowMs: number): void {
-    for (const peer of peers) if (!this.#heard.has(peer)) this.#note(peer, nowMs);
+  track(peers: Iterable<NodeId>, nowMs: number): void {
+    for (const peer of peers) if (!this.#lastHeard.has(peer)) this.#record(peer, nowMs);
   }
 
   /**
@@ -56,13 +56,13 @@ export class Liveness {
    * number of ids.
    */
   heard(peer: NodeId, nowMs: number): void {
-    if (this.#heard.has(peer)) this.#note(peer, nowMs);
+    if (this.#lastHeard.has(peer)) this.#record(peer, nowMs);
   }
 
   /** A slow message to or from `peer` made progress. */
   progressed(peer: NodeId, nowMs: number): void {
-    if (!this.#heard.has(peer)) return;
-    this.#note(peer, nowMs);
+    if (!this.#lastHeard.has(peer)) return;
+    this.#record(peer, nowMs);
     this.#progressAtMs = nowMs;
   }
 
@@ -71,8 +71,8 @@ export class Liveness {
     return this.#progressAtMs;
   }
 
-  forget(isPeer: (id: NodeId) => boolean): void {
-    for (const id of this.#heard.keys()) if (!isPeer(id)) this.#heard.delete(id);
+  retain(isPeer: (id: NodeId) => boolean): void {
+    for (const id of this.#lastHeard.keys()) if (!isPeer(id)) this.#lastHeard.delete(id);
   }
 
   leading(yes: boolean, nowMs: number): void {
@@ -89,7 +89,7 @@ export class Liveness {
    * Returns `null` for an unknown peer.
    */
   silentMs(peer: NodeId, nowMs: number): number | null {
-    const heard = this.#heard.get(peer);
+    const heard = this.#lastHeard.get(peer);
     return heard === undefined ? null : this.#since(heard, nowMs);
   }
 
@@ -101,11 +101,11 @@ export class Liveness {
     return this.#since(this.#changeAt, nowMs);
   }
 
-  #note(peer: NodeId, nowMs: number): void {
-    this.#heard.set(peer, this.#at(nowMs));
+  #record(peer: NodeId, nowMs: number): void {
+    this.#lastHeard.set(peer, this.#at(nowMs));
   }
 
-  #at(nowMs: number): Moment {
+  #at(nowMs: number): Timestamp {
     return { atMs: nowMs, stalledMs: this.#stalledBy(nowMs) };
   }
 
@@ -118,7 +118,7 @@ export class Liveness {
     return this.#stalledMs + (lateMs >= stallMsMin ? lateMs : 0);
   }
 
-  #since(from: Moment, nowMs: number): number {
+  #since(from: Timestamp, nowMs: number): number {
     return Math.max(0, nowMs - from.atMs - (this.#stalledBy(nowMs) - from.stalledMs));
   }
 }

@@ -19,13 +19,13 @@ const retryMs = limits.tickMs;
  * is quicker than sending, and lowers single-client latency. Larger batches send the index first,
  * so that all nodes apply in parallel.
  */
-const answeredFirstMax = 4;
+const replyFirstEntriesMax = 4;
 /**
  * Batches up to this size are written to the log before they are sent to followers. The write is
  * quick, and the leader then waits idle for its disk, so the followers that wake up do not compete
  * with it for a processor.
  */
-const writtenFirstMax = 96;
+const writeFirstEntriesMax = 96;
 
 /**
  * Drives the Raft core. Each iteration steps the queued inputs, takes the core's output, then
@@ -36,32 +36,32 @@ const writtenFirstMax = 96;
  * receives the messages queued in the sockets first, and its time advances by only one tick.
  */
 export class Loop {
-  readonly #parts: Components;
+  readonly #components: Components;
   readonly #notifications: Notifications;
   #inbox: Input[] = [];
   #isTickDue = false;
   #isScheduled = false;
-  #isTurning = false;
+  #isIterating = false;
   /** True if `wake` was called during the current iteration. */
-  #again = false;
+  #isWakePending = false;
   #isStopped = false;
-  #idle: (() => void)[] = [];
+  #idleWaiters: (() => void)[] = [];
   /** The applied index that was last reported to the core. */
   #appliedIndex: LogIndex;
-  #readAgainAtMs = 0;
+  #readRetryAtMs = 0;
   /** If true, messages to peers are sent at the end of the step, after the replies to clients. */
-  #answersFirst = false;
+  #repliesFirst = false;
 
-  constructor(parts: Components, notifications: Notifications) {
-    this.#parts = parts;
+  constructor(components: Components, notifications: Notifications) {
+    this.#components = components;
     this.#notifications = notifications;
-    this.#appliedIndex = parts.applier.applied.index;
+    this.#appliedIndex = components.applier.applied.index;
   }
 
   /** Dispatches the messages in a peer's frame. Most are queued for the next iteration. */
   frame(from: NodeId, boot: BootNumber, { messages, nodeMessages }: PeerFrame): void {
-    const { clock, liveness, age, snapshotReceiver, diskRoom, starts } = this.#parts;
-    if (!starts.mayHear(from)) return;
+    const { clock, liveness, age, snapshotReceiver, diskSpace, starts } = this.#components;
+    if (!starts.acceptsFrames(from)) return;
     const nowMs = clock.now();
     liveness.heard(from, nowMs);
     // Include messages that are dropped below, since they still carry the leader's commit index.
@@ -71,7 +71,7 @@ export class Loop {
     for (const message of messages) {
       // Ignore a leadership transfer: the leader is either out of disk space too, or will find
       // another successor.
-      if (message.kind === 'timeoutNow' && diskRoom.isFull) continue;
+      if (message.kind === 'timeoutNow' && diskSpace.isFull) continue;
       // The leader will resend the entries.
       if (message.kind === 'appendRequest' && this.#mustWait(message.entries)) continue;
       if (message.kind !== 'snapshot') this.offer({ kind: 'message', from, boot, message });
@@ -82,18 +82,18 @@ export class Loop {
 
   /** A slow message to or from `peer` made progress, which restarts the timeouts that wait for that peer. */
   linkProgress(peer: NodeId, direction: Direction): void {
-    const { clock, liveness, snapshotReceiver, starts } = this.#parts;
-    if (!starts.mayHear(peer)) return;
+    const { clock, liveness, snapshotReceiver, starts } = this.#components;
+    if (!starts.acceptsFrames(peer)) return;
     liveness.progressed(peer, clock.now());
     if (direction === 'inbound') snapshotReceiver.progressed(peer);
-    else this.#parts.snapshotSender.progressed(peer);
+    else this.#components.snapshotSender.progressed(peer);
     if (this.#inbox.length >= limits.inboxMessagesMax) return;
     this.offer({ kind: 'linkProgress', peer, direction });
   }
 
   /** Called when a link to `peer` closes, or when dialling fails and no other link exists. */
   linkClosed(peer: NodeId): void {
-    const { links, starts, writes } = this.#parts;
+    const { links, starts, writes } = this.#components;
     if (links.versionOf(peer) === null) starts.unlinked(peer);
     writes.linkClosed(peer);
     this.offer({ kind: 'linkClosed', peer });
@@ -115,50 +115,52 @@ export class Loop {
    * Guarantees that an iteration starts after this call. The pending work need not be in the inbox.
    */
   wake(): void {
-    if (this.#isTurning) this.#again = true;
-    if (this.#isScheduled || this.#isTurning || this.#isStopped) return;
+    if (this.#isIterating) this.#isWakePending = true;
+    if (this.#isScheduled || this.#isIterating || this.#isStopped) return;
     this.#isScheduled = true;
-    this.#parts.clock.soon(() => void this.#run());
+    this.#components.clock.soon(() => void this.#run());
   }
 
   /** Prevents further iterations, and resolves when the running one has finished. Idempotent. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#inbox = [];
-    if (this.#isTurning) await new Promise<void>((resolve) => this.#idle.push(resolve));
+    if (this.#isIterating) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
   }
 
   #mustWait(entries: readonly Entry[]): boolean {
-    return this.#parts.snapshotWriter.isLogFull && isLargeBatch(entries.map(encodedEntryLength));
+    return (
+      this.#components.snapshotWriter.isLogFull && isLargeBatch(entries.map(encodedEntryLength))
+    );
   }
 
   async #run(): Promise<void> {
-    assert(!this.#isTurning, 'N1: loop iterations never overlap');
+    assert(!this.#isIterating, 'N1: loop iterations never overlap');
     this.#isScheduled = false;
     if (this.#isStopped) return;
-    this.#isTurning = true;
+    this.#isIterating = true;
     try {
-      while (!this.#isStopped && (await this.#turn())) {
+      while (!this.#isStopped && (await this.#iterate())) {
         // Yield to the event loop, so that sockets are read before the next iteration.
-        await new Promise<void>((resolve) => this.#parts.clock.soon(resolve));
+        await new Promise<void>((resolve) => this.#components.clock.soon(resolve));
       }
     } catch (error) {
       this.#isStopped = true;
-      this.#parts.owner.failed(error);
+      this.#components.owner.failed(error);
     }
-    this.#isTurning = false;
-    for (const resolve of this.#idle.splice(0)) resolve();
+    this.#isIterating = false;
+    for (const resolve of this.#idleWaiters.splice(0)) resolve();
     // Handle a wake-up that came after the last iteration's final check.
-    if (this.#again) this.wake();
+    if (this.#isWakePending) this.wake();
   }
 
   /** Runs one iteration. Returns true if another is needed. */
-  async #turn(): Promise<boolean> {
-    const { core, log } = this.#parts;
-    this.#again = false;
+  async #iterate(): Promise<boolean> {
+    const { core, log } = this.#components;
+    this.#isWakePending = false;
     this.#stepArrived();
     for (let out = core.take(); out !== null; out = core.take()) {
-      this.#begin(out);
+      this.#beforePersist(out);
       if (out.persist === null) {
         this.#apply();
         // Replies to clients are sent in microtasks. Let them go before the remaining peer
@@ -176,10 +178,10 @@ export class Loop {
         // report would confirm entries that the truncation replaced (etcd's async append ABA).
         core.step({ kind: 'persisted', through: out.persist.through });
       }
-      this.#finish(out);
+      this.#afterPersist(out);
     }
     const isDone = this.#apply();
-    return !isDone || this.#again;
+    return !isDone || this.#isWakePending;
   }
 
   /**
@@ -187,8 +189,8 @@ export class Loop {
    * iteration.
    */
   #stepArrived(): void {
-    const { core, clock, applier, quarantine, changes, writes, reads } = this.#parts;
-    const { snapshotReceiver } = this.#parts;
+    const { core, clock, applier, quarantine, changes, writes, reads } = this.#components;
+    const { snapshotReceiver } = this.#components;
     snapshotReceiver.settle();
     if (quarantine.settle()) this.#progressed();
     const { index } = applier.applied;
@@ -202,8 +204,8 @@ export class Loop {
     for (const input of changes.take()) core.step(input);
     const nowMs = clock.now();
     writes.submit(nowMs);
-    if (reads.hasWaiting && nowMs >= this.#readAgainAtMs) {
-      core.step({ kind: 'read', ref: reads.ask() });
+    if (reads.hasWaiting && nowMs >= this.#readRetryAtMs) {
+      core.step({ kind: 'read', ref: reads.startBarrier() });
     }
     if (this.#isTickDue) core.step({ kind: 'tick' });
     this.#isTickDue = false;
@@ -212,8 +214,8 @@ export class Loop {
   /**
    * Dispatches the core's receipts and notices, and sends its requests or leaves them for `#apply`.
    */
-  #begin(out: Output): void {
-    const { core, changes, writes, clock, outbox, snapshotSender } = this.#parts;
+  #beforePersist(out: Output): void {
+    const { core, changes, writes, clock, outbox, snapshotSender } = this.#components;
     // Receipts go first, because a notice may already report how a transfer ended.
     for (const receipt of out.receipts) {
       if (receipt.ref < 0) changes.receipt(receipt, core);
@@ -221,17 +223,17 @@ export class Loop {
     }
     for (const notice of out.notices) this.#notifications.notice(notice);
     const { committed, persist } = out;
-    this.#answersFirst =
-      persist === null && committed.length > 0 && committed.length <= answeredFirstMax;
+    this.#repliesFirst =
+      persist === null && committed.length > 0 && committed.length <= replyFirstEntriesMax;
     const entries = persist?.entries.length ?? 0;
-    const isWrittenFirst = entries > 0 && entries <= writtenFirstMax;
+    const isWrittenFirst = entries > 0 && entries <= writeFirstEntriesMax;
     for (const { to, message } of out.sendNow) {
       if (message.kind === 'snapshot') snapshotSender.send(to, message);
       else outbox.addCore(to, message);
     }
-    if (!this.#answersFirst && !isWrittenFirst) outbox.flush();
+    if (!this.#repliesFirst && !isWrittenFirst) outbox.flush();
     // Entries committed after a snapshot must wait until the snapshot is installed.
-    if ((persist?.snapshot ?? null) === null) this.#take(out);
+    if ((persist?.snapshot ?? null) === null) this.#takeCommitted(out);
   }
 
   /**
@@ -239,10 +241,10 @@ export class Loop {
    * the disk is syncing. Returns true if nothing is left to apply.
    */
   #apply(): boolean {
-    const { applier, clock, outbox } = this.#parts;
+    const { applier, clock, outbox } = this.#components;
     // An iteration can have peer messages without any output from the core, usually forwarded
     // writes.
-    if (!this.#answersFirst) outbox.flush();
+    if (!this.#repliesFirst) outbox.flush();
     if (applier.pendingCount === 0) return true;
     const endMs = clock.now() + limits.applySliceMs;
     const isDone = applier.run(() => clock.now() >= endMs);
@@ -252,7 +254,7 @@ export class Loop {
 
   /** Notifies everything that waits for the tree to advance. */
   #progressed(): void {
-    const { applier, reads, revisions, snapshotWriter, feed } = this.#parts;
+    const { applier, reads, revisions, snapshotWriter, feed } = this.#components;
     const { state, applied } = applier;
     reads.applied(applied.index, state);
     revisions.reached(state.revision);
@@ -266,20 +268,20 @@ export class Loop {
    * Runs once the output is durable and clients have their replies. Sends votes and
    * acknowledgements, and installs any snapshot.
    */
-  #finish(out: Output): void {
-    const { outbox } = this.#parts;
+  #afterPersist(out: Output): void {
+    const { outbox } = this.#components;
     for (const { to, message } of out.sendAfterPersist) outbox.addCore(to, message);
-    this.#answersFirst = false;
+    this.#repliesFirst = false;
     outbox.flush();
     const snapshot = out.persist?.snapshot ?? null;
     if (snapshot === null) return;
     this.#install(snapshot.index);
-    this.#take(out);
+    this.#takeCommitted(out);
   }
 
   /** Queues the committed entries and releases the reads whose barrier has completed. */
-  #take({ committed, reads: results }: Output): void {
-    const { core, applier, reads, snapshotWriter, age, clock, feed } = this.#parts;
+  #takeCommitted({ committed, reads: results }: Output): void {
+    const { core, applier, reads, snapshotWriter, age, clock, feed } = this.#components;
     if (committed.length > 0 && core.role === 'leader')
       age.caughtUp.committed(committed, clock.now());
     applier.push(committed);
@@ -288,13 +290,13 @@ export class Loop {
     if (results.length === 0) return;
     for (const { ref, index } of results) {
       reads.result(ref, index);
-      if (index === null) this.#readAgainAtMs = clock.now() + retryMs;
+      if (index === null) this.#readRetryAtMs = clock.now() + retryMs;
     }
     reads.applied(applier.applied.index, applier.state);
   }
 
   #install(index: LogIndex): void {
-    const { applier, writes, snapshotReceiver, quarantine } = this.#parts;
+    const { applier, writes, snapshotReceiver, quarantine } = this.#components;
     const { state, meta } = snapshotReceiver.install(index);
     writes.jumped();
     applier.install(state, meta);
@@ -303,8 +305,8 @@ export class Loop {
   }
 
   #nodeMessage(from: NodeId, boot: BootNumber, message: PeerFrame['nodeMessages'][number]): void {
-    const { clock, writes, digests, keepAlives, starts } = this.#parts;
-    const { snapshotReceiver, snapshotSender } = this.#parts;
+    const { clock, writes, digests, keepAlives, starts } = this.#components;
+    const { snapshotReceiver, snapshotSender } = this.#components;
     switch (message.kind) {
       case 'forward':
         writes.arrived(from, boot, message);
@@ -313,21 +315,21 @@ export class Loop {
         writes.refused(message.batch, message.reason, clock.now());
         return this.wake();
       case 'snapshotPiece':
-        return snapshotReceiver.piece(from, message);
+        return snapshotReceiver.onChunk(from, message);
       case 'snapshotAck':
         return snapshotSender.acked(from, message);
       case 'digest':
         return digests.arrived(message);
       case 'snapshotWanted':
-        return snapshotSender.wanted(from, message.index);
+        return snapshotSender.onRequest(from, message.index);
       case 'keepAlive':
         return keepAlives.arrived(from, message);
       case 'keptAlive':
         return keepAlives.answered(message);
       case 'beat':
-        return starts.beatOf(from, message.start);
+        return starts.onHeartbeat(from, message.start);
       case 'backup':
-        return this.#parts.backup.arrived(message);
+        return this.#components.backup.arrived(message);
     }
   }
 }

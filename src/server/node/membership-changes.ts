@@ -8,10 +8,10 @@ import {
 import type { Input, Position, RaftView, Receipt } from '../../core/raft/index.ts';
 import { refusalError } from './refusals.ts';
 
-type Kind = 'change' | 'transfer';
+type RequestKind = 'change' | 'transfer';
 
-type Waiting = {
-  readonly kind: Kind;
+type PendingChange = {
+  readonly kind: RequestKind;
   readonly deadlineMs: number;
   readonly resolve: () => void;
   readonly reject: (error: ClusterError) => void;
@@ -29,7 +29,7 @@ type Waiting = {
 /** Tracks pending membership changes and leadership transfers. There are only a few at a time. */
 export class MembershipChanges {
   readonly #max: number;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new Map<number, PendingChange>();
   #ref = 0;
 
   constructor(max: number) {
@@ -42,14 +42,14 @@ export class MembershipChanges {
 
   /** Registers a request. Returns its reference and a promise for its outcome. */
   open(
-    kind: Kind,
+    kind: RequestKind,
     deadlineMs: number,
-    inputOf: (ref: number) => Input,
+    createInput: (ref: number) => Input,
   ): { ref: number; done: Promise<void> } {
     // Positive references belong to proposals.
     const ref = --this.#ref;
     const done = new Promise<void>((resolve, reject) => {
-      const state = { input: inputOf(ref), at: null, underWay: false };
+      const state = { input: createInput(ref), at: null, underWay: false };
       this.#waiting.set(ref, { kind, deadlineMs, resolve, reject, ...state });
     });
     return { ref, done };
@@ -116,7 +116,7 @@ export class MembershipChanges {
    * may not be committed.
    */
   expire(nowMs: number): void {
-    this.#end(
+    this.#failWhere(
       ({ deadlineMs }) => deadlineMs <= nowMs,
       () =>
         new ClusterError(
@@ -130,18 +130,18 @@ export class MembershipChanges {
    * Fails all requests. Those that never reached the core get the given error; the others have an
    * unknown outcome.
    */
-  failAll(unbegun: ClusterError): void {
-    this.#end(
+  failAll(notStarted: ClusterError): void {
+    this.#failWhere(
       () => true,
-      () => unbegun,
+      () => notStarted,
     );
   }
 
-  #end(which: (waiting: Waiting) => boolean, unbegun: () => ClusterError): void {
+  #failWhere(matches: (waiting: PendingChange) => boolean, notStarted: () => ClusterError): void {
     for (const [ref, waiting] of this.#waiting) {
-      if (!which(waiting)) continue;
+      if (!matches(waiting)) continue;
       this.#waiting.delete(ref);
-      waiting.reject(waiting.input !== null ? unbegun() : unknownOutcome());
+      waiting.reject(waiting.input !== null ? notStarted() : unknownOutcome());
     }
   }
 }

@@ -20,16 +20,16 @@ import type { EventWatcher, PastEvent, PinStep } from '../../core/watch/index.ts
 import type { Timer } from '../../io/interfaces/index.ts';
 import { type BackupProgress, peerVersionFor } from '../../protocol/index.ts';
 import { Components } from './components.ts';
-import type { NodeCounts } from './counts.ts';
+import type { NodeCounts } from './counters.ts';
 import type { LogFeed } from './feed.ts';
 import { Loop } from './loop.ts';
 import { Notifications } from './notifications.ts';
 import type { OlderCopyPlan } from './older-copy-plan.ts';
-import type { OpenStates } from './open-states.ts';
-import type { NodeEvents, NodeOptions, NodeParts } from './options.ts';
+import type { NodeDeps, NodeEvents, NodeOptions } from './options.ts';
 import type { Peers } from './peers.ts';
-import { diverged, outcomeError, overloaded, unserved } from './refusals.ts';
-import { statusOf } from './status.ts';
+import { diverged, outcomeError, overloaded, unavailableError } from './refusals.ts';
+import type { SnapshotReaders } from './snapshot-readers.ts';
+import { createNodeStatus } from './status.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 
 /** Far more terms than a cluster could go through while one node is down. */
@@ -41,8 +41,14 @@ const expireEveryMs = 50;
  * The part of a node that request handlers and the web view use: everything except startup and
  * shutdown.
  */
-export type NodeHandle = Omit<Node, Lifecycle | 'superseded' | 'copierReported'>;
-type Lifecycle = 'start' | 'stop' | 'drain' | 'olderCopyPlan' | 'otherAddresses' | 'toldMembers';
+export type NodeHandle = Omit<Node, LifecycleMethod | 'superseded' | 'copierReported'>;
+type LifecycleMethod =
+  | 'start'
+  | 'stop'
+  | 'drain'
+  | 'olderCopyPlan'
+  | 'otherAddresses'
+  | 'toldMembers';
 
 /**
  * A cluster node: its public operations and its periodic work. Everything runs on one event loop,
@@ -52,26 +58,26 @@ export class Node {
   readonly id: NodeId;
   /** The log and the snapshots, for readers outside the cluster. */
   readonly feed: LogFeed;
-  readonly openStates: Pick<OpenStates, 'open'>;
+  readonly openStates: Pick<SnapshotReaders, 'open'>;
   readonly #events: NodeEvents;
-  readonly #parts: Components;
+  readonly #components: Components;
   readonly #notifications: Notifications;
   readonly #loop: Loop;
   readonly #divergedListeners = new Set<() => void>();
   readonly #membersListeners = new Set<() => void>();
   /** `null` until shutdown starts. */
-  #end: 'draining' | 'stopped' | null = null;
-  #takesWrites = true;
+  #shutdownPhase: 'draining' | 'stopped' | null = null;
+  #acceptsWrites = true;
   #superseded: ClusterError | null = null;
   #ticker: Timer | null = null;
   #sweepAtMs = 0;
   #expireAtMs = 0;
   #stopping: Promise<void> | null = null;
 
-  constructor(options: NodeOptions, parts: NodeParts) {
+  constructor(options: NodeOptions, deps: NodeDeps) {
     this.id = options.id;
-    this.#events = parts.events;
-    this.#parts = new Components(options, parts, {
+    this.#events = deps.events;
+    this.#components = new Components(options, deps, {
       propose: (command, waiter) => this.propose(command, waiter),
       read: (waiter) => this.read(waiter),
       transferLeadership: (to) => this.transferLeadership(to),
@@ -82,29 +88,29 @@ export class Node {
         this.#notifications.membershipApplied(membership, at);
         for (const listener of [...this.#membersListeners]) listener();
       },
-      diverged: () => this.#sendAway(),
-      olderCopy: () => this.#olderCopy(),
+      diverged: () => this.#rejectPending(),
+      olderCopy: () => this.#onOlderCopy(),
       failed: (error) => this.#fatal(error),
     });
-    this.feed = this.#parts.feed;
-    this.openStates = this.#parts.openStates;
-    const { entries, snapshot } = parts.recovered;
+    this.feed = this.#components.feed;
+    this.openStates = this.#components.openStates;
+    const { entries, snapshot } = deps.recovered;
     const recoveredThrough = entries.at(-1)?.index ?? snapshot.index;
-    this.#notifications = new Notifications(this.#parts, parts.events, recoveredThrough);
-    this.#loop = new Loop(this.#parts, this.#notifications);
+    this.#notifications = new Notifications(this.#components, deps.events, recoveredThrough);
+    this.#loop = new Loop(this.#components, this.#notifications);
   }
 
   /** Opens the peer links and starts the loop. */
   start(): void {
-    const { core, applier, clock, starts, links, log, snapshotWriter, timing } = this.#parts;
+    const { core, applier, clock, starts, links, log, snapshotWriter, timing } = this.#components;
     links.start({
       frame: (from, boot, frame) => {
-        if (this.#end !== 'stopped') this.#loop.frame(from, boot, frame);
+        if (this.#shutdownPhase !== 'stopped') this.#loop.frame(from, boot, frame);
       },
       progress: (peer, direction) => this.#loop.linkProgress(peer, direction),
       closed: (peer) => this.#loop.linkClosed(peer),
       report: (peer, isElsewhere) => starts.report(peer, isElsewhere),
-      reported: (peer, ...what) => starts.heard(peer, ...what),
+      reported: (peer, ...what) => starts.onReport(peer, ...what),
     });
     this.#notifications.membershipAppended(core.membership);
     this.#notifications.stateChanged(applier.state);
@@ -113,7 +119,7 @@ export class Node {
       this.#tick();
     };
     this.#ticker = clock.after(timing.tickMs, tick);
-    log.upkeep?.watch((through) => snapshotWriter.heal(through));
+    log.upkeep?.watch((through) => snapshotWriter.repair(through));
     this.#loop.wake();
   }
 
@@ -130,22 +136,22 @@ export class Node {
   readonly campaign = (): void => this.#loop.offer({ kind: 'campaign' });
 
   /** Reports this node as draining in its status, without stopping it yet. */
-  drain(takesWrites = true): void {
-    this.#end ??= 'draining';
-    this.#takesWrites = takesWrites;
+  drain(acceptsWrites = true): void {
+    this.#shutdownPhase ??= 'draining';
+    this.#acceptsWrites = acceptsWrites;
   }
 
   /**
    * Marks this cluster as replaced by another, after which the node serves only past state. Pass
    * `null` to clear the mark.
    */
-  superseded(why: string | null): void {
-    this.#superseded = why === null ? null : new ClusterError('ERR_SUPERSEDED', why);
+  superseded(reason: string | null): void {
+    this.#superseded = reason === null ? null : new ClusterError('ERR_SUPERSEDED', reason);
   }
 
   /** Passes a report of this node's copier to the key guard and to the other members. */
   copierReported(progress: BackupProgress | null): void {
-    if (this.#end !== 'stopped') this.#parts.backup.reported(progress);
+    if (this.#shutdownPhase !== 'stopped') this.#components.backup.reported(progress);
   }
 
   /**
@@ -157,9 +163,9 @@ export class Node {
    * @param author  the requesting client. Omit it for the cluster's own commands.
    */
   propose(command: Command, waiter: ProposalWaiter, inSession?: InSession, author?: Author): void {
-    const { backup, counters, keyGuard, writes } = this.#parts;
+    const { backup, counters, keyGuard, writes } = this.#components;
     counters.proposals += 1;
-    const refusal = this.#takesWrites ? this.#refusal() : unserved('stopped');
+    const refusal = this.#acceptsWrites ? this.#refusal() : unavailableError('stopped');
     if (refusal !== null) {
       counters.proposalsFailed += 1;
       return waiter.failed(refusal);
@@ -168,7 +174,7 @@ export class Node {
     const retry = () => this.propose(command, waiter, inSession, author);
     const guarded = isGuarded ? keyGuard.admit(command, waiter, retry) : waiter;
     if (guarded === null) return;
-    writes.propose(command, guarded, this.#parts.clock.now(), inSession, author);
+    writes.propose(command, guarded, this.#components.clock.now(), inSession, author);
     this.#loop.wake();
   }
 
@@ -179,8 +185,9 @@ export class Node {
   read(waiter: ViewWaiter): void {
     const refusal = this.#refusal();
     if (refusal !== null) return waiter.failed(refusal);
-    const { reads } = this.#parts;
-    if (reads.full) return waiter.failed(overloaded('reads', this.#parts.memory.pendingRequests));
+    const { reads } = this.#components;
+    if (reads.full)
+      return waiter.failed(overloaded('reads', this.#components.memory.pendingRequests));
     reads.add(waiter, this.#deadlineMs());
     this.#loop.wake();
   }
@@ -193,7 +200,13 @@ export class Node {
   keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
     const refusal = this.#refusal();
     if (refusal !== null) return waiter.failed(refusal);
-    this.#parts.keepAlives.add(leases, renew, waiter, this.#parts.clock.now(), this.#deadlineMs());
+    this.#components.keepAlives.add(
+      leases,
+      renew,
+      waiter,
+      this.#components.clock.now(),
+      this.#deadlineMs(),
+    );
   }
 
   /**
@@ -203,34 +216,34 @@ export class Node {
    * plus the election timeout that a partitioned leader takes to step down.
    */
   ageMs(): number | null {
-    const { core, age, applier, leadingTerm } = this.#parts;
+    const { core, age, applier, leadingTerm } = this.#components;
     const { leader, term } = core;
     if (leader === null) return null;
-    const nowMs = this.#parts.clock.now();
+    const nowMs = this.#components.clock.now();
     const { applied } = applier;
-    if (leader !== this.id) return age.ofFollower(term, applied, nowMs);
+    if (leader !== this.id) return age.followerAgeMs(term, applied, nowMs);
     // A new leader may not yet have applied writes that its predecessor acknowledged.
-    return leadingTerm === null ? null : age.ofLeader(this.id, core, applied, nowMs);
+    return leadingTerm === null ? null : age.leaderAgeMs(this.id, core, applied, nowMs);
   }
 
   /** Returns this node's latest state, which may be stale. */
   view(): TreeState {
-    return this.#parts.applier.state;
+    return this.#components.applier.state;
   }
 
   /** Returns the state at a revision, if it is still in this node's history. */
   viewAt(revision: Revision): View | 'compacted' | 'future' {
-    return this.#parts.applier.viewAt(revision);
+    return this.#components.applier.viewAt(revision);
   }
 
   /** Keeps a revision readable for a listing in progress, even after the history has compacted it. */
   pin(revision: Revision, step: PinStep): void {
-    this.#parts.applier.pin(revision, step);
+    this.#components.applier.pin(revision, step);
   }
 
   /** Returns the oldest revision that `viewAt` can serve without a pin. */
   oldestRevision(): Revision {
-    return this.#parts.applier.oldest;
+    return this.#components.applier.oldest;
   }
 
   /**
@@ -240,7 +253,7 @@ export class Node {
    */
   whenRevision(revision: Revision, waiter: ViewWaiter): Cancel {
     const refusal = this.#refusal();
-    if (refusal === null) return this.#parts.revisions.add(revision, waiter);
+    if (refusal === null) return this.#components.revisions.add(revision, waiter);
     waiter.failed(refusal);
     return () => {};
   }
@@ -251,7 +264,7 @@ export class Node {
    * between.
    */
   pastEvent(glob: Glob, from: Revision, revisionsMax: number): PastEvent {
-    return this.#parts.applier.hub.look(glob, from, revisionsMax);
+    return this.#components.applier.hub.findPastEvent(glob, from, revisionsMax);
   }
 
   /**
@@ -259,7 +272,7 @@ export class Node {
    * cancelled or compacted.
    */
   watch(glob: Glob, from: Revision, watcher: EventWatcher): Cancel {
-    return this.#parts.applier.hub.watch(glob, from, watcher);
+    return this.#components.applier.hub.watch(glob, from, watcher);
   }
 
   /**
@@ -267,7 +280,7 @@ export class Node {
    * older release or are unreachable.
    */
   behindRelease(): ReturnType<Peers['notSpeaking']> {
-    return this.#parts.peers.notSpeaking(peerVersionFor(newestVersion));
+    return this.#components.peers.notSpeaking(peerVersionFor(newestVersion));
   }
 
   /**
@@ -279,7 +292,7 @@ export class Node {
    */
   async changeMembership(change: MembershipChange, ifMembershipAt: Position | null): Promise<void> {
     if (!this.serves()) throw diverged();
-    const time = this.#parts.clusterTime();
+    const time = this.#components.clusterTime();
     await this.#openChange('change', (ref) => ({
       kind: 'changeMembership',
       ref,
@@ -304,7 +317,9 @@ export class Node {
    * `status`.
    */
   leads(): boolean {
-    return this.serves() && this.#parts.liveness.leadingForMs(this.#parts.clock.now()) !== null;
+    return (
+      this.serves() && this.#components.liveness.leadingForMs(this.#components.clock.now()) !== null
+    );
   }
 
   /**
@@ -313,7 +328,7 @@ export class Node {
    * not pass results of `view`, `viewAt`, `pastEvent` or `watch` to clients.
    */
   serves(): boolean {
-    return this.#parts.quarantine.divergence === null && !this.#parts.starts.isOlderCopy;
+    return this.#components.quarantine.divergence === null && !this.#components.starts.isOlderCopy;
   }
 
   /**
@@ -321,7 +336,7 @@ export class Node {
    * members cannot elect a leader.
    */
   olderCopyPlan(isStuck = false): OlderCopyPlan {
-    const { starts, peers, clock } = this.#parts;
+    const { starts, peers, clock } = this.#components;
     // The local log may not list any of the members whose reports are needed.
     if (starts.isOlderCopy) peers.set(starts.membership.addresses, clock.now());
     return starts.plan(isStuck);
@@ -329,12 +344,12 @@ export class Node {
 
   /** Records the member addresses that other nodes of this cluster have reported. */
   toldMembers(addresses: ReadonlyMap<NodeId, string>): void {
-    this.#parts.peers.reported(addresses);
+    this.#components.peers.reported(addresses);
   }
 
   /** Returns all known addresses of other members, from the log and from peers' reports. */
   otherAddresses(): string[] {
-    return this.#parts.starts.addresses();
+    return this.#components.starts.addresses();
   }
 
   /**
@@ -342,17 +357,17 @@ export class Node {
    * watches.
    */
   onDiverged(listener: () => void): Cancel {
-    return added(this.#divergedListeners, listener);
+    return addListener(this.#divergedListeners, listener);
   }
 
   /** Calls `listener` whenever a new membership is applied. Read it from `status`. */
   onMembers(listener: () => void): Cancel {
-    return added(this.#membersListeners, listener);
+    return addListener(this.#membersListeners, listener);
   }
 
   /** Returns the counters and queue lengths, for metrics. */
   counts(): NodeCounts {
-    const { counters, writes, reads, snapshotWriter } = this.#parts;
+    const { counters, writes, reads, snapshotWriter } = this.#components;
     return {
       ...counters,
       proposalsWaiting: writes.waiting,
@@ -362,12 +377,15 @@ export class Node {
   }
 
   status(): NodeStatus {
-    return statusOf(this.#end ?? (this.#notifications.isReady ? 'ready' : 'joining'), this.#parts);
+    return createNodeStatus(
+      this.#shutdownPhase ?? (this.#notifications.isReady ? 'ready' : 'joining'),
+      this.#components,
+    );
   }
 
   /** Fails all pending requests, so that clients move to another node. */
-  #sendAway(): void {
-    const { writes, reads, revisions } = this.#parts;
+  #rejectPending(): void {
+    const { writes, reads, revisions } = this.#components;
     writes.diverged();
     reads.failAll(diverged());
     revisions.failAll(diverged());
@@ -378,19 +396,20 @@ export class Node {
    * Stops the loop for good, and reconnects so that peers learn of the older copy from the
    * handshake.
    */
-  #olderCopy(): void {
+  #onOlderCopy(): void {
     void this.#loop.stop();
-    this.#sendAway();
+    this.#rejectPending();
     // Deferred, because this may be called during a link's handshake.
-    this.#parts.clock.soon(() => this.#parts.peers.redial());
+    this.#components.clock.soon(() => this.#components.peers.redial());
     this.#events.olderCopy();
   }
 
   #tick(): void {
-    const { liveness, applier, starts, core, chance, digests, quarantine, diskRoom } = this.#parts;
-    const nowMs = this.#parts.clock.now();
+    const { liveness, applier, starts, core, prng, digests, quarantine, diskSpace } =
+      this.#components;
+    const nowMs = this.#components.clock.now();
     // Deferred, so that messages queued in the sockets are read first.
-    this.#parts.clock.soon(() => liveness.ticked(nowMs));
+    this.#components.clock.soon(() => liveness.ticked(nowMs));
     if (nowMs >= this.#expireAtMs) {
       this.#expireAtMs = nowMs + expireEveryMs;
       this.#expire(nowMs);
@@ -404,54 +423,54 @@ export class Node {
       // The data directory may be a copy too recent to detect, and the original node may have voted
       // in any term that peers know.
       const known = starts.newestTerm - core.term;
-      const unknown = unconfirmed > 0 ? 1 + chance.below(termsToSkipMax) : 0;
+      const unknown = unconfirmed > 0 ? 1 + prng.below(termsToSkipMax) : 0;
       this.#loop.offer({ kind: 'skipTerms', count: known + unknown });
     }
     if (!starts.takesPart) return;
     if (digests.beat(nowMs, applier.state)) quarantine.beat();
-    diskRoom.tick(nowMs);
+    diskSpace.tick(nowMs);
     this.#loop.tick();
   }
 
   #expire(nowMs: number): void {
-    const parts = this.#parts;
+    const parts = this.#components;
     const { core, writes, reads, changes } = parts;
-    parts.lag.look(core, parts.liveness.awakeMs(nowMs));
+    parts.lag.sample(core, parts.liveness.awakeMs(nowMs));
     writes.expire(nowMs, core.term, parts.liveness.progressAtMs);
-    reads.expire(nowMs, () => unserved('quorum'));
+    reads.expire(nowMs, () => unavailableError('quorum'));
     if (core.role === 'leader' && !core.transferring) changes.transfersEnded('on');
     changes.expire(nowMs);
-    parts.peers.expire(nowMs, parts.starts.asksAgain(nowMs));
+    parts.peers.expire(nowMs, parts.starts.shouldAskAgain(nowMs));
     parts.keepAlives.expire(nowMs);
     parts.keyGuard.expire(nowMs);
     if (this.serves()) parts.leases.expire();
     parts.snapshotReceiver.expire(nowMs);
   }
 
-  #openChange(kind: 'change' | 'transfer', inputOf: (ref: number) => Input): Promise<void> {
-    if (this.#end === 'stopped') throw unserved('stopped');
-    const { changes } = this.#parts;
+  #openChange(kind: 'change' | 'transfer', createInput: (ref: number) => Input): Promise<void> {
+    if (this.#shutdownPhase === 'stopped') throw unavailableError('stopped');
+    const { changes } = this.#components;
     if (changes.full) throw overloaded('membership changes', limits.changesMax);
-    const { done } = changes.open(kind, this.#deadlineMs(), inputOf);
+    const { done } = changes.open(kind, this.#deadlineMs(), createInput);
     this.#loop.wake();
     return done;
   }
 
   async #stop(): Promise<void> {
-    this.#end = 'stopped';
+    this.#shutdownPhase = 'stopped';
     this.#ticker?.cancel();
-    const { diskRoom, starts, writes, reads, keepAlives, changes, revisions } = this.#parts;
-    const { snapshotSender, snapshotWriter, snapshotReceiver } = this.#parts;
+    const { diskSpace, starts, writes, reads, keepAlives, changes, revisions } = this.#components;
+    const { snapshotSender, snapshotWriter, snapshotReceiver } = this.#components;
     await this.#loop.stop();
-    await diskRoom.stop();
+    await diskSpace.stop();
     await Promise.all([snapshotSender.stop(), snapshotWriter.stop(), snapshotReceiver.stop()]);
     await starts.stop();
     writes.endAll();
-    this.#parts.keyGuard.failAll(outcomeError(true, limits.backupKeysWaitMs));
-    reads.failAll(unserved('stopped'));
+    this.#components.keyGuard.failAll(outcomeError(true, limits.backupKeysWaitMs));
+    reads.failAll(unavailableError('stopped'));
     keepAlives.failAll();
-    changes.failAll(unserved('stopped'));
-    revisions.failAll(unserved('stopped'));
+    changes.failAll(unavailableError('stopped'));
+    revisions.failAll(unavailableError('stopped'));
   }
 
   /**
@@ -460,9 +479,9 @@ export class Node {
    */
   #fatal(error: unknown): void {
     const text = errorMessage(error);
-    this.#parts.logger.error({ error: text }, 'node stopped after a fatal error');
-    if (this.#end === 'stopped') return;
-    this.#end = 'stopped';
+    this.#components.logger.error({ error: text }, 'node stopped after a fatal error');
+    if (this.#shutdownPhase === 'stopped') return;
+    this.#shutdownPhase = 'stopped';
     this.#ticker?.cancel();
     void this.#loop.stop();
     this.#events.fatal(error);
@@ -470,16 +489,16 @@ export class Node {
 
   /** Returns the error with which to reject requests, or `null` if the node is serving. */
   #refusal(): ClusterError | null {
-    if (this.#end === 'stopped') return unserved('stopped');
+    if (this.#shutdownPhase === 'stopped') return unavailableError('stopped');
     return this.serves() ? this.#superseded : diverged();
   }
 
   #deadlineMs(): number {
-    return this.#parts.clock.now() + this.#parts.options.requestTimeoutMs;
+    return this.#components.clock.now() + this.#components.options.requestTimeoutMs;
   }
 }
 
-function added(listeners: Set<() => void>, listener: () => void): Cancel {
+function addListener(listeners: Set<() => void>, listener: () => void): Cancel {
   listeners.add(listener);
   return () => {
     listeners.delete(listener);

@@ -19,7 +19,7 @@ type NoticeOf<Kind extends Notice['kind']> = Extract<Notice, { kind: Kind }>;
  * its owner.
  */
 export class Notifications {
-  readonly #parts: Components;
+  readonly #components: Components;
   readonly #events: NodeEvents;
   /** The last index in the log at startup. */
   readonly #recoveredThrough: LogIndex;
@@ -29,11 +29,11 @@ export class Notifications {
   #leader: NodeId | null = null;
   #isReady = false;
 
-  constructor(parts: Components, events: NodeEvents, recoveredThrough: LogIndex) {
-    this.#parts = parts;
+  constructor(components: Components, events: NodeEvents, recoveredThrough: LogIndex) {
+    this.#components = components;
     this.#events = events;
     this.#recoveredThrough = recoveredThrough;
-    this.#voters = votersText(parts.applier.meta().membership);
+    this.#voters = formatVoters(components.applier.meta().membership);
   }
 
   /** True once this node knows its cluster and has been a member of it. */
@@ -42,16 +42,16 @@ export class Notifications {
   }
 
   notice(notice: Notice): void {
-    const { logger, starts } = this.#parts;
+    const { logger, starts } = this.#components;
     switch (notice.kind) {
       case 'role':
         return this.#roleChanged(notice);
       case 'membership':
         return this.membershipAppended(notice.membership);
-      case 'toldRemoved':
-        return this.#events.toldRemoved(notice.by, notice.membershipAt);
+      case 'onRemovalNotice':
+        return this.#events.onRemovalNotice(notice.by, notice.membershipAt);
       case 'givenUp':
-        return this.#doubtGivenUp(notice);
+        return this.#logDiscardedEntries(notice);
       case 'overruled':
         return starts.overruled();
       case 'aloneInDoubt':
@@ -64,17 +64,17 @@ export class Notifications {
 
   /** Updates the peers. A membership takes effect as soon as its entry is appended (R10). */
   membershipAppended({ addresses }: Membership): void {
-    const { peers, liveness, clock } = this.#parts;
+    const { peers, liveness, clock } = this.#components;
     const nowMs = clock.now();
     peers.set(addresses, nowMs);
-    liveness.know(peers.ids(), nowMs);
+    liveness.track(peers.ids(), nowMs);
   }
 
   /**
    * Called when the first entry of `term` is applied. On that term's leader, this is its own no-op.
    */
   termApplied(term: Term): void {
-    const { core, writes, leases } = this.#parts;
+    const { core, writes, leases } = this.#components;
     writes.termApplied(term);
     if (core.role !== 'leader') return;
     this.#lead();
@@ -82,13 +82,13 @@ export class Notifications {
   }
 
   membershipApplied(membership: Membership, at: Position): void {
-    const { changes, liveness, writes, peers, clock, logger } = this.#parts;
+    const { changes, liveness, writes, peers, clock, logger } = this.#components;
     changes.applied(membership, at);
     const isKnown = (id: NodeId) => isMember(membership, id) || peers.isPeer(id);
-    liveness.forget(isKnown);
+    liveness.retain(isKnown);
     writes.forget(isKnown);
     const { voters, outgoing, learners } = membership;
-    const text = votersText(membership);
+    const text = formatVoters(membership);
     if (text === this.#voters) return;
     if (this.#voters !== noVoters) liveness.votersChanged(clock.now());
     this.#voters = text;
@@ -106,18 +106,18 @@ export class Notifications {
   stateChanged({ lineage, behaviourVersion }: TreeState): void {
     const known = this.#lineage;
     if (lineage === null) return;
-    const { core, id } = this.#parts;
+    const { core, id } = this.#components;
     this.#isReady ||= isMember(core.membership, id);
-    const hasOldRules = behaviourVersion === this.#behaviourVersion;
-    if (lineage === known && hasOldRules) return;
+    const isSameVersion = behaviourVersion === this.#behaviourVersion;
+    if (lineage === known && isSameVersion) return;
     this.#lineage = lineage;
     this.#behaviourVersion = behaviourVersion;
-    if (known !== null && sameLineage(known, lineage) && hasOldRules) return;
+    if (known !== null && sameLineage(known, lineage) && isSameVersion) return;
     this.#events.lineageKnown(lineage);
   }
 
   #roleChanged({ role, term, leader }: NoticeOf<'role'>): void {
-    const { liveness, leaderClock, changes, clock, logger, counters } = this.#parts;
+    const { liveness, leaderClock, changes, clock, logger, counters } = this.#components;
     if (role === 'candidate') counters.elections += 1;
     if (leader !== null && leader !== this.#leader) {
       this.#leader = leader;
@@ -134,8 +134,8 @@ export class Notifications {
     logger[isSettled ? 'info' : 'debug']({ role, term, leader }, 'role changed');
   }
 
-  #doubtGivenUp({ after, through, neverHeld }: NoticeOf<'givenUp'>): void {
-    const { logger } = this.#parts;
+  #logDiscardedEntries({ after, through, neverHeld }: NoticeOf<'givenUp'>): void {
+    const { logger } = this.#components;
     const fields = {
       lastIndex: after.index,
       lastTerm: after.term,
@@ -153,12 +153,12 @@ export class Notifications {
   }
 
   #lead(): void {
-    const { leaderClock, applier, awakeMs } = this.#parts;
+    const { leaderClock, applier, awakeMs } = this.#components;
     leaderClock.lead(applier.state.clusterTime, awakeMs());
   }
 }
 
-const votersText = ({ voters, outgoing }: Pick<Membership, 'voters' | 'outgoing'>): string =>
+const formatVoters = ({ voters, outgoing }: Pick<Membership, 'voters' | 'outgoing'>): string =>
   `${voters.join()}/${outgoing?.join() ?? ''}`;
 
-const noVoters = votersText({ voters: [], outgoing: null });
+const noVoters = formatVoters({ voters: [], outgoing: null });

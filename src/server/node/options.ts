@@ -32,7 +32,7 @@ export type Timing = {
   readonly longLeaseMsMin?: number;
 };
 
-export const usualTiming: Timing = {
+export const defaultTiming: Timing = {
   tickMs: limits.tickMs,
   heartbeatTicks: limits.heartbeatTicks,
   electionTimeoutTicks: limits.electionTimeoutTicks,
@@ -58,7 +58,7 @@ export type NodeOptions = {
   /** Default: `unlimitedBudget`. */
   readonly memory?: MemoryBudget;
   /** True if the node was started with addresses of other nodes. */
-  readonly isToldOfOthers?: boolean;
+  readonly hasPeerAddresses?: boolean;
   /** The log receives only committed entries, so the node applies all of it at start, without a leader. */
   readonly isLogCommitted?: boolean;
   /** Overrides the default timing, for slow links or simulated time. */
@@ -66,7 +66,7 @@ export type NodeOptions = {
 };
 
 /** Defaults for the options that rarely differ between nodes. */
-export const usualOptions = {
+export const defaultNodeOptions = {
   eventSeconds: limits.historyEventSeconds,
   snapshotEveryBytes: limits.snapshotEveryBytes,
   logKeptBytes: limits.logKeptBytes,
@@ -74,7 +74,7 @@ export const usualOptions = {
 } as const;
 
 /** The node's dependencies, real or simulated. */
-export type NodeParts = {
+export type NodeDeps = {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -104,7 +104,7 @@ export type NodeEvents = {
    */
   readonly fatal: (error: unknown) => void;
   /** A peer reports that this node was removed. The owner must confirm that with another node. */
-  readonly toldRemoved: (by: NodeId, membershipAt: Position) => void;
+  readonly onRemovalNotice: (by: NodeId, membershipAt: Position) => void;
   /**
    * Peers know of later starts of this node than its data directory records, so it has stopped
    * participating. Called once.

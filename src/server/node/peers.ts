@@ -5,31 +5,31 @@ import type { PeerLinks } from '../../io/interfaces/index.ts';
 export class Peers {
   readonly #self: NodeId;
   readonly #links: PeerLinks;
-  readonly #keptMs: number;
+  readonly #lingerMs: number;
   #members: ReadonlyMap<NodeId, string> = new Map();
   /** Members that other nodes reported. Used only while this node knows no other members. */
   #reported: ReadonlyMap<NodeId, string> = new Map();
   /** This node's own address in the membership. */
-  #own: string | undefined;
+  #ownAddress: string | undefined;
   readonly #departed = new Map<NodeId, { readonly address: string; readonly untilMs: number }>();
 
   /**
    * @param lingerMs how long a removed member's link stays open, so that it learns that its removal
    * was committed.
    */
-  constructor(self: NodeId, links: PeerLinks, keptMs: number) {
+  constructor(self: NodeId, links: PeerLinks, lingerMs: number) {
     this.#self = self;
-    this.#keptMs = keptMs;
+    this.#lingerMs = lingerMs;
     this.#links = links;
   }
 
   /** Sets the current members, which may come from an uncommitted entry (R10). */
   set(addresses: ReadonlyMap<NodeId, string>, nowMs: number): void {
     for (const [id, address] of this.#members) {
-      if (!addresses.has(id)) this.#departed.set(id, { address, untilMs: nowMs + this.#keptMs });
+      if (!addresses.has(id)) this.#departed.set(id, { address, untilMs: nowMs + this.#lingerMs });
     }
     const members = new Map(addresses);
-    this.#own = members.get(this.#self);
+    this.#ownAddress = members.get(this.#self);
     members.delete(this.#self);
     for (const id of members.keys()) this.#departed.delete(id);
     this.#members = members;
@@ -74,8 +74,8 @@ export class Peers {
    * Drops removed members whose time is up. With `shouldRedial`, also reconnects so that peers send
    * their start reports again.
    */
-  expire(nowMs: number, isAskedAnew = false): void {
-    if (isAskedAnew) this.redial();
+  expire(nowMs: number, shouldRedial = false): void {
+    if (shouldRedial) this.redial();
     let ended = false;
     for (const [id, { untilMs }] of this.#departed) {
       if (untilMs > nowMs) continue;
@@ -88,7 +88,7 @@ export class Peers {
   #dial(): void {
     const dialled = new Map(this.#members.size === 0 ? this.#reported : this.#members);
     for (const [id, { address }] of this.#departed) dialled.set(id, address);
-    if (this.#own !== undefined) dialled.set(this.#self, this.#own);
+    if (this.#ownAddress !== undefined) dialled.set(this.#self, this.#ownAddress);
     this.#links.setPeers(dialled);
   }
 }

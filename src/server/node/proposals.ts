@@ -7,11 +7,11 @@ import {
   type Term,
 } from '../../base/index.ts';
 import type { Reply } from '../../core/tree/index.ts';
-import { Counters } from './counts.ts';
+import { Counters } from './counters.ts';
 import type { ProposalWaiter } from './types.ts';
 
 /** A command from this node that has no outcome yet. */
-type Pending = {
+type PendingProposal = {
   /** The command's sequence number in this boot, which is also stored in its entry. */
   readonly n: number;
   readonly bytes: Uint8Array;
@@ -27,7 +27,7 @@ type Pending = {
 };
 
 /** Commands that are submitted together. Either all of them are appended or none. */
-export type Batch = {
+export type ProposalBatch = {
   readonly batch: number;
   readonly commands: readonly Uint8Array[];
   /** The sequence number of the last command. */
@@ -35,7 +35,7 @@ export type Batch = {
 };
 
 /** The range of sequence numbers in a batch. It may also include commands of other batches. */
-type Span = { readonly first: number; readonly last: number };
+type BatchRange = { readonly first: number; readonly last: number };
 
 const batchesPerBoot = 2 ** 32;
 
@@ -55,7 +55,7 @@ export type ProposalBounds = { readonly countMax: number; readonly bytesMax: num
 export class Proposals {
   readonly #bounds: ProposalBounds;
   /** Indexed by sequence number, which is also deadline order. Completed commands are `null`. */
-  readonly #pending: Ring<Pending>;
+  readonly #pending: Ring<PendingProposal>;
   #size = 0;
   /** The number of unsent commands, and a lower bound for their sequence numbers. */
   #unsent = 0;
@@ -63,7 +63,7 @@ export class Proposals {
   #bytes = 0;
   #reserved = 0;
   /** Indexed by batch number. The oldest batches may already be complete. */
-  readonly #batches: Ring<Span>;
+  readonly #batches: Ring<BatchRange>;
   readonly #counters: Counters;
 
   /**
@@ -139,7 +139,7 @@ export class Proposals {
    * Batch numbers are unique across boots, because a stalled leader may reject a batch from an
    * earlier boot only now.
    */
-  take(term: Term, bytesMax: number): Batch {
+  take(term: Term, bytesMax: number): ProposalBatch {
     while ((this.#batches.at(this.#batches.first)?.last ?? Infinity) < this.#pending.first) {
       this.#batches.shift();
     }
@@ -165,7 +165,7 @@ export class Proposals {
   }
 
   /** Returns true if the batch has no outcome yet. */
-  isOpen({ batch, lastN }: Batch): boolean {
+  isOpen({ batch, lastN }: ProposalBatch): boolean {
     return this.#pending.at(lastN)?.batch === batch;
   }
 
@@ -173,8 +173,8 @@ export class Proposals {
   applied(n: number, reply: Reply, nowMs = 0): void {
     const pending = this.#pending.at(n);
     if (pending === null) return;
-    this.#forget(pending);
-    this.#counters.commitSeconds.note((nowMs - pending.proposedMs) / 1000);
+    this.#remove(pending);
+    this.#counters.commitSeconds.observe((nowMs - pending.proposedMs) / 1000);
     pending.waiter.applied(reply);
   }
 
@@ -190,16 +190,16 @@ export class Proposals {
 
   /** Requeues a batch that was rejected for a transient reason. */
   refused(batch: number): void {
-    for (const pending of this.#of(batch)) this.#requeue(pending);
+    for (const pending of this.#inBatch(batch)) this.#requeue(pending);
   }
 
   /** Fails the commands of a rejected batch, or only those that `matches` selects. */
   failBatch(
     batch: number,
     error: ClusterError,
-    which: (bytes: Uint8Array) => boolean = () => true,
+    matches: (bytes: Uint8Array) => boolean = () => true,
   ): void {
-    const failed = [...this.#of(batch)].filter(({ bytes }) => which(bytes));
+    const failed = [...this.#inBatch(batch)].filter(({ bytes }) => matches(bytes));
     this.#fail(failed, () => error);
   }
 
@@ -218,10 +218,10 @@ export class Proposals {
    */
   expire(nowMs: number, errorFor: (sent: boolean) => ClusterError, isTransferring = false): void {
     for (const pending of this.#all()) {
-      const isOnItsWay = isTransferring && pending.sentIn !== null;
-      const extraMs = isOnItsWay ? 2 * slowTransferMs(pending.bytes.length) : 0;
+      const isInFlight = isTransferring && pending.sentIn !== null;
+      const extraMs = isInFlight ? 2 * slowTransferMs(pending.bytes.length) : 0;
       if (pending.deadlineMs + extraMs > nowMs) break;
-      this.#forget(pending);
+      this.#remove(pending);
       this.#counters.proposalsFailed += 1;
       pending.waiter.failed(errorFor(pending.sentIn !== null));
     }
@@ -232,7 +232,7 @@ export class Proposals {
   }
 
   /** Yields the pending commands in sequence order. */
-  *#all(first = this.#pending.first, end = this.#pending.end): Generator<Pending, void> {
+  *#all(first = this.#pending.first, end = this.#pending.end): Generator<PendingProposal, void> {
     for (let n = first; n < end; n++) {
       const pending = this.#pending.at(n);
       if (pending !== null) yield pending;
@@ -240,7 +240,7 @@ export class Proposals {
   }
 
   /** Yields the pending commands of one batch, without scanning what may be thousands of others. */
-  *#of(batch: number): Generator<Pending, void> {
+  *#inBatch(batch: number): Generator<PendingProposal, void> {
     const span = this.#batches.at(batch);
     if (span === null) return;
     for (const pending of this.#all(span.first, span.last + 1)) {
@@ -248,7 +248,7 @@ export class Proposals {
     }
   }
 
-  #forget({ n, bytes, reserved, sentIn }: Pending): void {
+  #remove({ n, bytes, reserved, sentIn }: PendingProposal): void {
     const pending = this.#pending;
     if (pending.at(n) === null) return;
     pending.clear(n);
@@ -259,15 +259,18 @@ export class Proposals {
     while (pending.first < pending.end && pending.at(pending.first) === null) pending.shift();
   }
 
-  #requeue(pending: Pending): void {
+  #requeue(pending: PendingProposal): void {
     pending.sentIn = null;
     pending.batch = 0;
     this.#unsent++;
     this.#unsentFrom = Math.min(this.#unsentFrom, pending.n);
   }
 
-  #fail(failed: readonly Pending[], errorFor: (pending: Pending) => ClusterError): void {
-    for (const pending of failed) this.#forget(pending);
+  #fail(
+    failed: readonly PendingProposal[],
+    errorFor: (pending: PendingProposal) => ClusterError,
+  ): void {
+    for (const pending of failed) this.#remove(pending);
     this.#counters.proposalsFailed += failed.length;
     for (const pending of failed) pending.waiter.failed(errorFor(pending));
   }

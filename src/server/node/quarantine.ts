@@ -1,15 +1,15 @@
 import { limits, type NodeId } from '../../base/index.ts';
 import type { Applier } from './applier.ts';
-import type { Common } from './common.ts';
-import type { Divergence } from './digest-judge.ts';
-import type { Digests } from './digests.ts';
+import type { CommonDeps } from './common.ts';
+import type { Divergence } from './digest-comparison.ts';
+import type { DigestExchange } from './digest-exchange.ts';
 import type { SnapshotReceiver } from './snapshot-receiver.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
 import type { SnapshotWriter } from './snapshot-writer.ts';
 
-export type QuarantineParts = Common & {
+export type QuarantineDeps = CommonDeps & {
   readonly applier: Applier;
-  readonly digests: Digests;
+  readonly digests: DigestExchange;
   readonly snapshotReceiver: SnapshotReceiver;
   readonly snapshotSender: SnapshotSender;
   readonly snapshotWriter: SnapshotWriter;
@@ -19,13 +19,13 @@ export type QuarantineParts = Common & {
  * How many rounds one node is asked for a snapshot before the next is tried. It may have to write
  * the snapshot first.
  */
-const asksEach = 5;
+const requestsPerSource = 5;
 /**
  * A diverged node may have the longest log, in which case no other node can be elected. After this
  * many rounds without a leader it may campaign anyway. If it wins, it transfers leadership
  * immediately.
  */
-const leaderlessBeatsMax = Math.ceil((2 * limits.requestTimeoutMs) / limits.digestEveryMs);
+const leaderlessRoundsMax = Math.ceil((2 * limits.requestTimeoutMs) / limits.digestEveryMs);
 
 /**
  * Recovers a node whose state differs from the majority's. The node stops serving, gives up
@@ -37,14 +37,14 @@ const leaderlessBeatsMax = Math.ceil((2 * limits.requestTimeoutMs) / limits.dige
  * comparison detects that again within a round or two.
  */
 export class Quarantine {
-  readonly #parts: QuarantineParts;
+  readonly #deps: QuarantineDeps;
   #divergence: Divergence | null = null;
-  #asks = 0;
-  #leaderlessBeats = 0;
+  #requests = 0;
+  #leaderlessRounds = 0;
   #isBarred = false;
 
-  constructor(parts: QuarantineParts) {
-    this.#parts = parts;
+  constructor(deps: QuarantineDeps) {
+    this.#deps = deps;
   }
 
   get divergence(): Divergence | null {
@@ -53,9 +53,9 @@ export class Quarantine {
 
   /** Starts or continues the quarantine. Call after each round of digest comparison. */
   beat(): void {
-    const { diverged } = this.#parts.digests.judgement;
-    if (this.#divergence === null && diverged !== null) this.#begin(diverged);
-    if (this.#divergence !== null) this.#goOn(this.#divergence);
+    const { diverged } = this.#deps.digests.judgement;
+    if (this.#divergence === null && diverged !== null) this.#enter(diverged);
+    if (this.#divergence !== null) this.#recover(this.#divergence);
   }
 
   /**
@@ -66,7 +66,7 @@ export class Quarantine {
    */
   settle(): boolean {
     if (this.#divergence === null) return false;
-    const { applier, snapshotReceiver } = this.#parts;
+    const { applier, snapshotReceiver } = this.#deps;
     const received = snapshotReceiver.replacement(applier.takenIndex);
     if (received === null) return false;
     applier.replace(received.state, received.meta);
@@ -79,19 +79,19 @@ export class Quarantine {
    * regular snapshot.
    */
   installed(): void {
-    const { digests, logger, applier } = this.#parts;
+    const { digests, logger, applier } = this.#deps;
     digests.replaced();
     if (this.#divergence === null) return;
     this.#divergence = null;
-    this.#bar(false);
+    this.#barFromElection(false);
     logger.info({ index: applier.applied.index }, 'replaced the condemned state');
   }
 
-  #begin(divergence: Divergence): void {
-    const { applier, snapshotSender, snapshotWriter, logger, owner } = this.#parts;
+  #enter(divergence: Divergence): void {
+    const { applier, snapshotSender, snapshotWriter, logger, owner } = this.#deps;
     this.#divergence = divergence;
-    this.#asks = 0;
-    this.#leaderlessBeats = 0;
+    this.#requests = 0;
+    this.#leaderlessRounds = 0;
     const { index, digest, majority, agree } = divergence;
     const fields = { index, digest, majority, agree };
     logger.error(
@@ -101,33 +101,35 @@ export class Quarantine {
     applier.freeze();
     snapshotSender.endAll();
     snapshotWriter.diverge();
-    this.#bar(true);
+    this.#barFromElection(true);
     owner.diverged();
   }
 
-  #goOn({ agree }: Divergence): void {
-    const { core, snapshotReceiver, applier, id, outbox, owner } = this.#parts;
+  #recover({ agree }: Divergence): void {
+    const { core, snapshotReceiver, applier, id, outbox, owner } = this.#deps;
     const { leader, membership, role, progress, transferring, term } = core;
-    this.#leaderlessBeats = leader === null ? this.#leaderlessBeats + 1 : 0;
-    this.#bar(this.#leaderlessBeats < leaderlessBeatsMax);
+    this.#leaderlessRounds = leader === null ? this.#leaderlessRounds + 1 : 0;
+    this.#barFromElection(this.#leaderlessRounds < leaderlessRoundsMax);
     const others = agree.filter((other) => other !== id && membership.addresses.has(other));
     if (role === 'leader' && !transferring) {
-      const held = (other: NodeId) => progress.find((p) => p.id === other)?.matched ?? 0;
+      const matchedIndex = (other: NodeId) => progress.find((p) => p.id === other)?.matched ?? 0;
       const voters = others.filter((other) => membership.voters.includes(other));
-      const best = voters.sort((a, b) => held(b) - held(a))[this.#asks % voters.length];
+      const best = voters.sort((a, b) => matchedIndex(b) - matchedIndex(a))[
+        this.#requests % voters.length
+      ];
       // If the transfer is rejected or times out, the next round retries.
       if (best !== undefined) void owner.transferLeadership(best).catch(() => {});
     }
-    const giver = others[Math.floor(this.#asks / asksEach) % others.length];
-    this.#asks++;
-    if (giver === undefined || snapshotReceiver.active) return;
-    outbox.add(giver, { kind: 'snapshotWanted', term, index: applier.applied.index });
+    const source = others[Math.floor(this.#requests / requestsPerSource) % others.length];
+    this.#requests++;
+    if (source === undefined || snapshotReceiver.active) return;
+    outbox.add(source, { kind: 'snapshotWanted', term, index: applier.applied.index });
     outbox.flush();
   }
 
-  #bar(on: boolean): void {
+  #barFromElection(on: boolean): void {
     if (this.#isBarred === on) return;
     this.#isBarred = on;
-    this.#parts.owner.offer({ kind: 'diverged', on });
+    this.#deps.owner.offer({ kind: 'diverged', on });
   }
 }

@@ -1,14 +1,14 @@
 // The memory quota. Writes are checked before they are proposed and never while they are applied,
 // so nodes with different quotas or releases still compute the same state.
 import {
-  bytesText,
   ClusterError,
+  decodeUtf8,
   fileLeaseWindow,
+  formatByteSize,
   limits,
-  membersOf,
+  listMembers,
   type NodeId,
   noSession,
-  textOf,
 } from '../../base/index.ts';
 import { nodeFile } from '../../core/paths/index.ts';
 import {
@@ -21,11 +21,11 @@ import {
   treeUsage,
 } from '../../core/tree/index.ts';
 import { decodeEnvelope } from '../../protocol/index.ts';
-import type { Common } from './common.ts';
+import type { CommonDeps } from './common.ts';
 import { grows } from './refusals.ts';
 import type { MemoryStatus } from './types.ts';
 
-export type QuotaDeps = Pick<Common, 'id' | 'memory'> & {
+export type QuotaDeps = Pick<CommonDeps, 'id' | 'memory'> & {
   readonly applier: { readonly state: TreeState };
 };
 
@@ -63,7 +63,7 @@ export class Quota {
     const { files, membership } = applier.state;
     this.#bytes = memory.quotaBytes;
     this.#limitedBy = id;
-    for (const member of membersOf(membership)) {
+    for (const member of listMembers(membership)) {
       const bytes =
         member === id ? memory.quotaBytes : parseQuota(files.get(nodeFile(member, 'quota'))?.body);
       // All nodes name the same member when several have the smallest quota.
@@ -114,7 +114,7 @@ export class Quota {
     const { state } = this.#deps.applier;
     const address = state.membership.addresses.get(this.#limitedBy) ?? this.#limitedBy;
     const figures = Number.isFinite(this.#bytes)
-      ? `the data uses ${bytesText(treeUsage(state))} and the node at ${address} allows ${bytesText(this.#bytes)}`
+      ? `the data uses ${formatByteSize(treeUsage(state))} and the node at ${address} allows ${formatByteSize(this.#bytes)}`
       : 'the leader rejected the write';
     return new ClusterError(
       'ERR_QUOTA_EXCEEDED',
@@ -162,7 +162,7 @@ export const mayGrow = (command: Command): boolean =>
 
 /** Operators can overwrite these files; a malformed one is ignored until its node publishes it again. */
 function parseQuota(body: Uint8Array | undefined): number {
-  const text = body === undefined || body.length > 15 ? '' : textOf(body);
+  const text = body === undefined || body.length > 15 ? '' : decodeUtf8(body);
   return /^[1-9][0-9]*$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY;
 }
 
@@ -178,5 +178,5 @@ const sessionsFull = (): ClusterError =>
 const tooMuchPending = (reserved: number): ClusterError =>
   new ClusterError(
     'ERR_OVERLOADED',
-    `Pending writes on this node already reserve ${bytesText(reserved)} of the memory quota; retry`,
+    `Pending writes on this node already reserve ${formatByteSize(reserved)} of the memory quota; retry`,
   );

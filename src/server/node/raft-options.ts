@@ -4,7 +4,7 @@ import type { Recovered } from '../../io/interfaces/index.ts';
 import type { NodeOptions, Timing } from './options.ts';
 
 /** Builds the Raft core's options from the default limits and the recovered state. */
-export const raftOptionsOf = (
+export const createRaftOptions = (
   {
     id,
     isLogCommitted = false,

@@ -2,11 +2,11 @@ import { assert, type ClusterError, type LogIndex, Ring } from '../../base/index
 import type { View } from '../../core/tree/index.ts';
 import type { ViewWaiter } from './types.ts';
 
-type Waiting = { readonly waiter: ViewWaiter; readonly deadlineMs: number };
-type Round = {
+type PendingRead = { readonly waiter: ViewWaiter; readonly deadlineMs: number };
+type ConfirmedBarrier = {
   readonly ref: number;
   readonly index: LogIndex;
-  readonly waiting: readonly Waiting[];
+  readonly waiting: readonly PendingRead[];
 };
 
 /**
@@ -16,13 +16,13 @@ type Round = {
  */
 export class Reads {
   readonly #max: number;
-  #waiting: Waiting[] = [];
+  #waiting: PendingRead[] = [];
   /**
    * Barriers in flight, indexed by the reference given to the core. Completed barriers are `null`.
    */
-  readonly #asked = new Ring<{ waiting: readonly Waiting[] }>(1);
+  readonly #inFlight = new Ring<{ waiting: readonly PendingRead[] }>(1);
   /** Barriers that a quorum has confirmed and that wait for the tree, sorted by index. */
-  #granted: Round[] = [];
+  #confirmed: ConfirmedBarrier[] = [];
   #count = 0;
 
   constructor(max: number) {
@@ -49,9 +49,9 @@ export class Reads {
   }
 
   /** Groups all queued reads under a new barrier, and returns its reference for `result`. */
-  ask(): number {
-    const ref = this.#asked.end;
-    this.#asked.push({ waiting: this.#waiting });
+  startBarrier(): number {
+    const ref = this.#inFlight.end;
+    this.#inFlight.push({ waiting: this.#waiting });
     this.#waiting = [];
     return ref;
   }
@@ -61,7 +61,7 @@ export class Reads {
    * `index` is `null`.
    */
   result(ref: number, index: LogIndex | null): void {
-    const asked = this.#asked.at(ref);
+    const asked = this.#inFlight.at(ref);
     if (asked === null) return;
     this.#close(ref);
     const { waiting } = asked;
@@ -69,20 +69,20 @@ export class Reads {
       this.#waiting = [...waiting, ...this.#waiting];
       return;
     }
-    this.#granted.push({ ref, index, waiting });
-    const before = this.#granted.at(-2);
+    this.#confirmed.push({ ref, index, waiting });
+    const before = this.#confirmed.at(-2);
     if (before !== undefined && before.index > index) {
-      this.#granted.sort((a, b) => a.index - b.index);
+      this.#confirmed.sort((a, b) => a.index - b.index);
     }
   }
 
   /** Completes the reads whose barrier is at or below `index`, with `view` as their state. */
   applied(index: LogIndex, view: View): void {
     let done = 0;
-    while ((this.#granted[done]?.index ?? Infinity) <= index) done++;
+    while ((this.#confirmed[done]?.index ?? Infinity) <= index) done++;
     if (done === 0) return;
-    const ready = this.#granted.slice(0, done);
-    this.#granted = this.#granted.slice(done);
+    const ready = this.#confirmed.slice(0, done);
+    this.#confirmed = this.#confirmed.slice(done);
     for (const { waiting } of ready) {
       this.#count -= waiting.length;
       for (const { waiter } of waiting) waiter.ready(view);
@@ -90,22 +90,22 @@ export class Reads {
   }
 
   expire(nowMs: number, errorFor: () => ClusterError): void {
-    const late: Waiting[] = [];
-    this.#waiting = this.#inTime(this.#waiting, nowMs, late) as Waiting[];
-    for (let ref = this.#asked.first; ref < this.#asked.end; ref++) {
-      const asked = this.#asked.at(ref);
+    const expired: PendingRead[] = [];
+    this.#waiting = this.#filterExpired(this.#waiting, nowMs, expired) as PendingRead[];
+    for (let ref = this.#inFlight.first; ref < this.#inFlight.end; ref++) {
+      const asked = this.#inFlight.at(ref);
       if (asked === null) continue;
-      asked.waiting = this.#inTime(asked.waiting, nowMs, late);
+      asked.waiting = this.#filterExpired(asked.waiting, nowMs, expired);
       if (asked.waiting.length === 0) this.#close(ref);
     }
-    if (this.#granted.length > 0) {
-      this.#granted = this.#granted
-        .map((round) => ({ ...round, waiting: this.#inTime(round.waiting, nowMs, late) }))
+    if (this.#confirmed.length > 0) {
+      this.#confirmed = this.#confirmed
+        .map((round) => ({ ...round, waiting: this.#filterExpired(round.waiting, nowMs, expired) }))
         .filter((round) => round.waiting.length > 0);
     }
-    this.#count -= late.length;
+    this.#count -= expired.length;
     // Notify last, since a waiter may add a new read from its callback.
-    for (const { waiter } of late) waiter.failed(errorFor());
+    for (const { waiter } of expired) waiter.failed(errorFor());
   }
 
   failAll(error: ClusterError): void {
@@ -113,7 +113,7 @@ export class Reads {
   }
 
   #close(ref: number): void {
-    const asked = this.#asked;
+    const asked = this.#inFlight;
     asked.clear(ref);
     while (asked.first < asked.end && asked.at(asked.first) === null) asked.shift();
   }
@@ -122,10 +122,14 @@ export class Reads {
    * Returns the reads that have not timed out and adds the others to `expired`. Deadlines are
    * unordered, because failed barriers requeue their reads.
    */
-  #inTime(waiting: readonly Waiting[], nowMs: number, late: Waiting[]): readonly Waiting[] {
+  #filterExpired(
+    waiting: readonly PendingRead[],
+    nowMs: number,
+    expired: PendingRead[],
+  ): readonly PendingRead[] {
     if (waiting.every((w) => w.deadlineMs > nowMs)) return waiting;
-    const left: Waiting[] = [];
-    for (const w of waiting) (w.deadlineMs > nowMs ? left : late).push(w);
+    const left: PendingRead[] = [];
+    for (const w of waiting) (w.deadlineMs > nowMs ? left : expired).push(w);
     return left;
   }
 }

@@ -13,10 +13,10 @@ export const leaderOverloaded = (): ClusterError =>
   );
 
 /** Creates the error for a request that certainly had no effect. */
-export const unserved = (why: 'stopped' | 'quorum' | 'empty'): ClusterError =>
-  why === 'stopped'
+export const unavailableError = (reason: 'stopped' | 'quorum' | 'empty'): ClusterError =>
+  reason === 'stopped'
     ? new ClusterError('ERR_STOPPED', 'This node is stopping')
-    : new ClusterError('ERR_NO_LEADER', noLeaderReasons[why]);
+    : new ClusterError('ERR_NO_LEADER', noLeaderReasons[reason]);
 
 const noLeaderReasons = {
   quorum: 'No quorum: this node found no leader with a majority',

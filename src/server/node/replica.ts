@@ -19,10 +19,10 @@ import {
 } from '../../core/tree/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
-import { CaughtUp } from './age.ts';
 import { Node } from './node.ts';
-import type { NodeOptions, NodeParts } from './options.ts';
+import type { NodeDeps, NodeOptions } from './options.ts';
 import { diverged, overloaded } from './refusals.ts';
+import { CommitTracker } from './state-age.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 
 /**
@@ -38,7 +38,7 @@ export type Upstream = {
 };
 
 /** The status reported by the node that a replica reads from. */
-export type SourceNews = {
+export type SourceStatus = {
   readonly address: string;
   readonly via: readonly NodeId[];
   readonly leader: NodeId | null;
@@ -58,9 +58,9 @@ export class Replica extends Node {
   readonly #timeoutMs: number;
   readonly #upstream: Upstream;
   readonly memory: MemoryBudget;
-  readonly #fresh = new CaughtUp();
+  readonly #fresh = new CommitTracker();
   #freshAtMs = Number.NEGATIVE_INFINITY;
-  #source: SourceNews | null = null;
+  #source: SourceStatus | null = null;
   /** Reads that have no barrier yet. */
   #readers: ViewWaiter[] = [];
   #reads = 0;
@@ -68,21 +68,21 @@ export class Replica extends Node {
   #relayed = 0;
   #relayedBytes = 0;
 
-  constructor(options: NodeOptions, parts: NodeParts, upstream: Upstream) {
-    super({ ...options, isLogCommitted: true }, parts);
-    this.#clock = parts.clock;
+  constructor(options: NodeOptions, deps: NodeDeps, upstream: Upstream) {
+    super({ ...options, isLogCommitted: true }, deps);
+    this.#clock = deps.clock;
     this.#timeoutMs = options.requestTimeoutMs;
     this.#upstream = upstream;
     this.memory = options.memory ?? unlimitedBudget;
   }
 
   /** Records the source's status. Pass `null` when the replica has no source. */
-  sourceSaid(news: SourceNews | null): void {
-    this.#source = news;
-    if (news === null || news.ageMs === null) return;
-    const { index, term } = news.committed;
+  setSourceStatus(sourceStatus: SourceStatus | null): void {
+    this.#source = sourceStatus;
+    if (sourceStatus === null || sourceStatus.ageMs === null) return;
+    const { index, term } = sourceStatus.committed;
     // Never move back: a later report with a higher age does not invalidate an earlier one.
-    this.#freshAtMs = Math.max(this.#freshAtMs, news.atMs - news.ageMs);
+    this.#freshAtMs = Math.max(this.#freshAtMs, sourceStatus.atMs - sourceStatus.ageMs);
     const beat = { kind: 'heartbeat', term, commit: index, newest: index, round: 0 } as const;
     this.#fresh.heard(beat, this.#freshAtMs);
   }
@@ -108,11 +108,13 @@ export class Replica extends Node {
       this.#relayed -= 1;
       this.#relayedBytes -= bytes.length;
     });
-    answered.then(readAnswer).then(
+    answered.then(parseReply).then(
       // The write has taken effect, so reply even if this replica does not catch up in time.
       (reply) =>
-        this.#reach(reply.revision, () => this.#holdLease(reply, () => waiter.applied(reply))),
-      (error: unknown) => waiter.failed(clusterError(error)),
+        this.#waitForRevision(reply.revision, () =>
+          this.#waitForLease(reply, () => waiter.applied(reply)),
+        ),
+      (error: unknown) => waiter.failed(toClusterError(error)),
     );
   }
 
@@ -123,14 +125,14 @@ export class Replica extends Node {
     }
     this.#reads += 1;
     this.#readers.push(waiter);
-    if (this.#readers.length === 1) this.#clock.soon(() => this.#ask());
+    if (this.#readers.length === 1) this.#clock.soon(() => this.#requestBarrier());
   }
 
   override keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
     if (!this.serves()) return waiter.failed(diverged());
     this.#upstream.leftOf(leases, renew).then(
       (leftMs) => waiter.left(leftMs),
-      (error: unknown) => waiter.failed(clusterError(error)),
+      (error: unknown) => waiter.failed(toClusterError(error)),
     );
   }
 
@@ -159,19 +161,21 @@ export class Replica extends Node {
   }
 
   /** Sends one barrier request for all reads that arrived in the same event loop iteration. */
-  #ask(): void {
+  #requestBarrier(): void {
     const readers = this.#readers;
     this.#readers = [];
-    const over = (tell: (reader: ViewWaiter) => void): void => {
+    const over = (notify: (reader: ViewWaiter) => void): void => {
       this.#reads -= readers.length;
-      for (const reader of readers) tell(reader);
+      for (const reader of readers) notify(reader);
     };
     this.#upstream.revision().then(
       (revision) =>
-        this.#reach(revision, (isThere) =>
-          over((reader) => (isThere ? reader.ready(this.view()) : reader.failed(behind(revision)))),
+        this.#waitForRevision(revision, (isReached) =>
+          over((reader) =>
+            isReached ? reader.ready(this.view()) : reader.failed(behindError(revision)),
+          ),
         ),
-      (error: unknown) => over((reader) => reader.failed(clusterError(error))),
+      (error: unknown) => over((reader) => reader.failed(toClusterError(error))),
     );
   }
 
@@ -179,16 +183,16 @@ export class Replica extends Node {
    * Calls `callback` with true once this replica reaches `revision`, or with false after the
    * timeout.
    */
-  #reach(revision: number, then: (isThere: boolean) => void): void {
-    if (this.view().revision >= revision) return then(true);
+  #waitForRevision(revision: number, callback: (isReached: boolean) => void): void {
+    if (this.view().revision >= revision) return callback(true);
     let cancel: Cancel | null = null;
     let isOver = false;
-    const end = (isThere: boolean): void => {
+    const end = (isReached: boolean): void => {
       if (isOver) return;
       isOver = true;
       timer.cancel();
       cancel?.();
-      then(isThere);
+      callback(isReached);
     };
     const timer = this.#clock.after(this.#timeoutMs, () => end(false));
     cancel = this.whenRevision(revision as Revision, {
@@ -203,40 +207,40 @@ export class Replica extends Node {
    * Calls `callback` once this replica has the granted lease, or after the timeout. A grant creates
    * no revision to wait for.
    */
-  #holdLease(reply: Reply, then: () => void): void {
-    if (reply.kind !== 'granted') return then();
+  #waitForLease(reply: Reply, callback: () => void): void {
+    if (reply.kind !== 'granted') return callback();
     const key = leaseKey(reply.lease);
     let cancel: Cancel = () => {};
     const timer = this.#clock.after(this.#timeoutMs, () => {
       cancel();
-      then();
+      callback();
     });
-    const look = (): void => {
+    const check = (): void => {
       if (this.view().leases.has(key)) {
         timer.cancel();
-        then();
-      } else cancel = this.feed.whenAfter(this.feed.committed.index, look);
+        callback();
+      } else cancel = this.feed.whenAfter(this.feed.committed.index, check);
     };
-    look();
+    check();
   }
 }
 
-const behind = (revision: number): ClusterError =>
+const behindError = (revision: number): ClusterError =>
   new ClusterError(
     'ERR_TIMEOUT',
     `This replica is behind: it did not reach the cluster's revision ${revision} in time`,
   );
 
-function readAnswer(bytes: Uint8Array): Reply {
+function parseReply(bytes: Uint8Array): Reply {
   try {
     return decodeReply(bytes);
   } catch (error) {
-    const words = `This release cannot decode the cluster's response: ${String(error)}`;
-    throw new ClusterError('ERR_OUTCOME_UNKNOWN', words, { cause: error });
+    const message = `This release cannot decode the cluster's response: ${String(error)}`;
+    throw new ClusterError('ERR_OUTCOME_UNKNOWN', message, { cause: error });
   }
 }
 
-function clusterError(error: unknown): ClusterError {
+function toClusterError(error: unknown): ClusterError {
   if (error instanceof ClusterError) return error;
   throw error;
 }

@@ -2,13 +2,13 @@ import { ClusterError, type Revision } from '../../base/index.ts';
 import type { View } from '../../core/tree/index.ts';
 import type { Cancel, ViewWaiter } from './types.ts';
 
-type Waiting = { readonly revision: Revision; readonly waiter: ViewWaiter };
+type RevisionWaiter = { readonly revision: Revision; readonly waiter: ViewWaiter };
 type ViewAt = (revision: Revision) => View | 'compacted' | 'future';
 
 /** Tracks requests that wait for a future revision. The per-session limits bound their number. */
 export class RevisionWaiters {
   readonly #viewAt: ViewAt;
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Set<RevisionWaiter>();
   /** The lowest awaited revision, so that most loop iterations skip the scan. */
   #lowest = Infinity;
 
@@ -20,7 +20,7 @@ export class RevisionWaiters {
   add(revision: Revision, waiter: ViewWaiter): Cancel {
     const view = this.#viewAt(revision);
     if (view !== 'future') {
-      answer(waiter, revision, view);
+      notify(waiter, revision, view);
       return () => {};
     }
     const waiting = { revision, waiter };
@@ -36,7 +36,7 @@ export class RevisionWaiters {
    */
   reached(revision: Revision): void {
     if (revision < this.#lowest) return;
-    const ready: Waiting[] = [];
+    const ready: RevisionWaiter[] = [];
     this.#lowest = Infinity;
     for (const waiting of this.#waiting) {
       if (waiting.revision <= revision) ready.push(waiting);
@@ -45,7 +45,7 @@ export class RevisionWaiters {
     for (const waiting of ready) {
       // An earlier callback may have cancelled this waiter.
       if (!this.#waiting.delete(waiting)) continue;
-      answer(waiting.waiter, waiting.revision, this.#viewAt(waiting.revision));
+      notify(waiting.waiter, waiting.revision, this.#viewAt(waiting.revision));
     }
   }
 
@@ -56,7 +56,7 @@ export class RevisionWaiters {
   }
 }
 
-function answer(waiter: ViewWaiter, revision: Revision, view: ReturnType<ViewAt>): void {
+function notify(waiter: ViewWaiter, revision: Revision, view: ReturnType<ViewAt>): void {
   if (typeof view !== 'string') waiter.ready(view);
   else waiter.failed(new ClusterError('ERR_COMPACTED', `Revision ${revision} has been compacted`));
 }

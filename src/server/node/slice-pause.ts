@@ -2,19 +2,19 @@ import { limits } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 
 /** The node counts as idle if this many event loop iterations take no longer than `idleMs`. */
-const rounds = 3;
-const quietMs = 0.1;
+const probeIterations = 3;
+const idleMs = 0.1;
 /**
  * On a busy node, the pause lasts this many slice lengths. It is shorter if something is waiting
  * for the background work.
  */
-const othersShare = 15;
-const othersShareIfAwaited = 3;
+const pauseSlices = 15;
+const pauseSlicesIfAwaited = 3;
 /**
  * How long the node counts as busy after activity, since another request or reply usually follows
  * soon. Longer than one pause.
  */
-const busyMs = 10 + othersShare * limits.snapshotSliceMs;
+const busyMs = 10 + pauseSlices * limits.snapshotSliceMs;
 
 /**
  * Paces background work that runs in slices of `limits.snapshotSliceMs`. On a busy node the work
@@ -35,14 +35,14 @@ export class SlicePause {
    */
   async run(isAwaited: boolean): Promise<void> {
     const clock = this.#clock;
-    const beganMs = clock.now();
-    for (let i = 0; i < rounds; i++) {
+    const startMs = clock.now();
+    for (let i = 0; i < probeIterations; i++) {
       await new Promise<void>((resolve) => clock.soon(resolve));
     }
     const nowMs = clock.now();
-    if (nowMs - beganMs > quietMs) this.#busyUntilMs = nowMs + busyMs;
-    const share = isAwaited ? othersShareIfAwaited : othersShare;
-    const leftMs = beganMs + share * limits.snapshotSliceMs - nowMs;
+    if (nowMs - startMs > idleMs) this.#busyUntilMs = nowMs + busyMs;
+    const share = isAwaited ? pauseSlicesIfAwaited : pauseSlices;
+    const leftMs = startMs + share * limits.snapshotSliceMs - nowMs;
     if (leftMs <= 0 || nowMs >= this.#busyUntilMs) return;
     await new Promise<void>((resolve) => void clock.after(leftMs, resolve));
   }

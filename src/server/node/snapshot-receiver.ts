@@ -9,18 +9,18 @@ import {
   type Term,
 } from '../../base/index.ts';
 import type { Input, Message, Position, SnapshotMeta } from '../../core/raft/index.ts';
-import { snapshotDecoder, type TreeState, treeUsage } from '../../core/tree/index.ts';
+import { createSnapshotDecoder, type TreeState, treeUsage } from '../../core/tree/index.ts';
 import type { SnapshotSink, SnapshotStore } from '../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../protocol/index.ts';
-import type { Common } from './common.ts';
+import type { CommonDeps } from './common.ts';
 
 type SnapshotMessage = Extract<Message, { kind: 'snapshot' }>;
-type SnapshotPiece = Extract<NodeMessage, { kind: 'snapshotPiece' }>;
+type SnapshotChunk = Extract<NodeMessage, { kind: 'snapshotPiece' }>;
 
 /** A complete snapshot: stored durably but not installed, decoded, and with its digest verified. */
-export type Received = { readonly meta: SnapshotMeta; readonly state: TreeState };
+export type ReceivedSnapshot = { readonly meta: SnapshotMeta; readonly state: TreeState };
 
-export type SnapshotReceiverParts = Common & {
+export type SnapshotReceiverDeps = CommonDeps & {
   readonly applier: {
     readonly isFrozen: boolean;
     readonly applied: Position;
@@ -30,19 +30,19 @@ export type SnapshotReceiverParts = Common & {
   readonly snapshotWriter: { readonly busy: boolean; readonly installed: () => void };
 };
 
-type Transfer = {
+type IncomingTransfer = {
   readonly from: NodeId;
   readonly meta: SnapshotMeta;
   readonly size: number;
   readonly sink: SnapshotSink;
-  readonly decoder: ReturnType<typeof snapshotDecoder>;
+  readonly decoder: ReturnType<typeof createSnapshotDecoder>;
   position: number;
 };
 
 /**
  * A stalled transfer or an unused snapshot is discarded after this long. Senders time out earlier.
  */
-const quietMsMax = 2 * limits.requestTimeoutMs;
+const idleMsMax = 2 * limits.requestTimeoutMs;
 
 /**
  * Receives the chunks of one snapshot at a time. The core is notified once all bytes have arrived,
@@ -50,24 +50,24 @@ const quietMsMax = 2 * limits.requestTimeoutMs;
  * iteration ends.
  */
 export class SnapshotReceiver {
-  readonly #parts: SnapshotReceiverParts;
-  #transfer: Transfer | null = null;
-  #received: Received | null = null;
+  readonly #deps: SnapshotReceiverDeps;
+  #transfer: IncomingTransfer | null = null;
+  #received: ReceivedSnapshot | null = null;
   /** The Raft message for the received snapshot, to be stepped in the next iteration. */
   #input: Input | null = null;
   /** True if that message was stepped in the current iteration. */
   #isStepped = false;
   /** True from just before a transfer starts until its sink is finished or aborted. */
   #active = false;
-  #newsAtMs = 0;
+  #progressAtMs = 0;
   #stopped = false;
   /** The index of the latest snapshot that did not fit into memory. */
   #tooLarge: LogIndex | null = null;
   /** Serialises the processing of chunks. */
   #chain: Promise<void> = Promise.resolve();
 
-  constructor(parts: SnapshotReceiverParts) {
-    this.#parts = parts;
+  constructor(deps: SnapshotReceiverDeps) {
+    this.#deps = deps;
   }
 
   /**
@@ -80,11 +80,11 @@ export class SnapshotReceiver {
 
   /** This node cannot catch up, because the snapshot that it needs does not fit into its memory. */
   get isTooLarge(): boolean {
-    return this.#tooLarge !== null && this.#parts.applier.applied.index < this.#tooLarge;
+    return this.#tooLarge !== null && this.#deps.applier.applied.index < this.#tooLarge;
   }
 
-  piece(from: NodeId, piece: SnapshotPiece): void {
-    this.#then(() => this.#take(from, piece));
+  onChunk(from: NodeId, chunk: SnapshotChunk): void {
+    this.#enqueue(() => this.#receiveChunk(from, chunk));
   }
 
   /**
@@ -92,15 +92,15 @@ export class SnapshotReceiver {
    * chunk.
    */
   progressed(from: NodeId): void {
-    if (this.#transfer?.from === from) this.#newsAtMs = this.#parts.clock.now();
+    if (this.#transfer?.from === from) this.#progressAtMs = this.#deps.clock.now();
   }
 
   /** Handles the Raft snapshot message that follows the last chunk. */
   async arrived(from: NodeId, boot: BootNumber, message: SnapshotMessage): Promise<void> {
-    const { owner, core } = this.#parts;
+    const { owner, core } = this.#deps;
     const { index, term } = message.meta;
     await this.#chain;
-    if (this.#received !== null && this.#holds(index, term)) {
+    if (this.#received !== null && this.#hasReceived(index, term)) {
       // Use the metadata that came with the bytes, so that the core sees exactly what will be
       // installed.
       const { meta } = this.#received;
@@ -125,14 +125,14 @@ export class SnapshotReceiver {
   }
 
   /** Returns the received snapshot, which the core has decided to install at `index`. */
-  install(index: LogIndex): Received {
+  install(index: LogIndex): ReceivedSnapshot {
     const received = this.#received;
     assert(received !== null && this.#isStepped, 'the core installs only a received snapshot');
     assert(
       received.meta.index === index,
       'the core installs the snapshot that was announced to it',
     );
-    const { snapshotWriter, counters, logger } = this.#parts;
+    const { snapshotWriter, counters, logger } = this.#deps;
     snapshotWriter.installed();
     counters.snapshotsInstalled += 1;
     logger.info({ index, revision: received.state.revision }, 'snapshot installed');
@@ -152,11 +152,11 @@ export class SnapshotReceiver {
    * Takes the received snapshot if it can replace a diverged state. `upTo` is the last committed
    * index given to the applier.
    */
-  replacement(upTo: LogIndex): Received | null {
+  replacement(upTo: LogIndex): ReceivedSnapshot | null {
     const received = this.#received;
     if (received === null || this.#isAwaited) return null;
     const { index } = received.meta;
-    if (index < this.#parts.applier.applied.index || index > upTo) return null;
+    if (index < this.#deps.applier.applied.index || index > upTo) return null;
     this.#received = null;
     return received;
   }
@@ -172,24 +172,24 @@ export class SnapshotReceiver {
    * Aborts a stalled transfer, which would otherwise keep this node from writing its own snapshots.
    */
   expire(nowMs: number): void {
-    if (this.#isAwaited || nowMs - this.#newsAtMs < quietMsMax) return;
+    if (this.#isAwaited || nowMs - this.#progressAtMs < idleMsMax) return;
     this.#received = null;
-    if (this.#transfer !== null) this.#then(() => this.#abort());
+    if (this.#transfer !== null) this.#enqueue(() => this.#abort());
   }
 
   async stop(): Promise<void> {
     this.#stopped = true;
-    this.#then(() => this.#abort());
+    this.#enqueue(() => this.#abort());
     await this.#chain;
   }
 
-  #then(work: () => Promise<void>): void {
+  #enqueue(work: () => Promise<void>): void {
     this.#chain = this.#chain.then(work).catch((error: unknown) => this.#failed(error));
   }
 
   /** Aborts the transfer if the disk is full; the sender will retry. Any other error is fatal. */
   async #failed(error: unknown): Promise<void> {
-    const { logger, owner } = this.#parts;
+    const { logger, owner } = this.#deps;
     if (!isDiskFull(error)) return owner.failed(error);
     logger.error(
       { index: this.#transfer?.meta.index ?? null },
@@ -199,26 +199,28 @@ export class SnapshotReceiver {
     this.#active = false;
   }
 
-  async #take(from: NodeId, piece: SnapshotPiece): Promise<void> {
+  async #receiveChunk(from: NodeId, chunk: SnapshotChunk): Promise<void> {
     if (this.#stopped) return;
-    const { index, term, position, size } = piece;
+    const { index, term, position, size } = chunk;
     const ack = (through: number): void => {
-      const { outbox } = this.#parts;
+      const { outbox } = this.#deps;
       outbox.add(from, { kind: 'snapshotAck', index, term, position: through });
       outbox.flush();
     };
-    if (this.#isPast(index) || this.#holds(index, term)) return ack(size);
-    const transfer = this.#isOf(from, piece) ? this.#transfer : await this.#begin(from, piece);
+    if (this.#isPast(index) || this.#hasReceived(index, term)) return ack(size);
+    const transfer = this.#isCurrentTransfer(from, chunk)
+      ? this.#transfer
+      : await this.#start(from, chunk);
     if (transfer === null) return;
     // For a duplicate or a gap, acknowledge the current position so that the sender resumes from
     // there.
-    if (transfer.position === position && !(await this.#add(transfer, piece.bytes))) return;
+    if (transfer.position === position && !(await this.#add(transfer, chunk.bytes))) return;
     ack(transfer.position);
   }
 
   /** Returns true if this node is already past a snapshot at `index`. */
   #isPast(index: LogIndex): boolean {
-    const { applier, core } = this.#parts;
+    const { applier, core } = this.#deps;
     return applier.isFrozen ? index < applier.applied.index : index <= core.commitIndex;
   }
 
@@ -226,8 +228,8 @@ export class SnapshotReceiver {
    * Appends a chunk. Returns false if the snapshot is invalid or too large; without an
    * acknowledgement, the sender times out.
    */
-  async #add(transfer: Transfer, bytes: Uint8Array): Promise<boolean> {
-    this.#newsAtMs = this.#parts.clock.now();
+  async #add(transfer: IncomingTransfer, bytes: Uint8Array): Promise<boolean> {
+    this.#progressAtMs = this.#deps.clock.now();
     await transfer.sink.write(bytes);
     try {
       transfer.decoder.push(bytes);
@@ -238,13 +240,13 @@ export class SnapshotReceiver {
       transfer.position += bytes.length;
       if (transfer.position < transfer.size) return true;
       const state = transfer.decoder.finish();
-      checkPlace(state, transfer.meta);
+      verifyPosition(state, transfer.meta);
       await this.#finish(transfer, state);
       return true;
     } catch (error) {
       if (!(error instanceof ClusterError) || error.code !== 'ERR_DISK_CORRUPT') throw error;
       const { from, meta } = transfer;
-      this.#parts.logger.error(
+      this.#deps.logger.error(
         { from, index: meta.index, error: error.message },
         'cannot decode the received snapshot',
       );
@@ -253,8 +255,8 @@ export class SnapshotReceiver {
     }
   }
 
-  #fits({ decoder, meta: { index } }: Transfer): boolean {
-    const { applier, logger, memory } = this.#parts;
+  #fits({ decoder, meta: { index } }: IncomingTransfer): boolean {
+    const { applier, logger, memory } = this.#deps;
     const freeBytes = Math.max(0, memory.twoTreesBytes - treeUsage(applier.state));
     if (decoder.usage() <= freeBytes) return true;
     this.#tooLarge = index;
@@ -262,12 +264,12 @@ export class SnapshotReceiver {
     return false;
   }
 
-  #holds(index: LogIndex, term: Term): boolean {
+  #hasReceived(index: LogIndex, term: Term): boolean {
     const meta = this.#received?.meta;
     return meta !== undefined && meta.index === index && meta.term === term;
   }
 
-  #isOf(from: NodeId, { index, term, size }: SnapshotPiece): boolean {
+  #isCurrentTransfer(from: NodeId, { index, term, size }: SnapshotChunk): boolean {
     const transfer = this.#transfer;
     if (transfer === null || transfer.from !== from || transfer.size !== size) return false;
     return transfer.meta.index === index && transfer.meta.term === term;
@@ -277,18 +279,21 @@ export class SnapshotReceiver {
    * Starts a transfer. The first chunk of another snapshot, or from another sender, replaces the
    * current transfer.
    */
-  async #begin(from: NodeId, { position, meta, size }: SnapshotPiece): Promise<Transfer | null> {
+  async #start(
+    from: NodeId,
+    { position, meta, size }: SnapshotChunk,
+  ): Promise<IncomingTransfer | null> {
     if (position !== 0 || meta === null || meta.index === this.#tooLarge) return null;
     await this.#abort();
-    if (this.#parts.snapshotWriter.busy || this.#isAwaited) return null;
+    if (this.#deps.snapshotWriter.busy || this.#isAwaited) return null;
     this.#received = null;
     this.#active = true;
-    const sink = await this.#parts.snapshotStore.begin(meta);
-    this.#transfer = { from, meta, size, sink, decoder: snapshotDecoder(), position: 0 };
+    const sink = await this.#deps.snapshotStore.begin(meta);
+    this.#transfer = { from, meta, size, sink, decoder: createSnapshotDecoder(), position: 0 };
     return this.#transfer;
   }
 
-  async #finish(transfer: Transfer, state: TreeState): Promise<void> {
+  async #finish(transfer: IncomingTransfer, state: TreeState): Promise<void> {
     await transfer.sink.finish();
     this.#transfer = null;
     this.#active = false;
@@ -306,7 +311,7 @@ export class SnapshotReceiver {
 }
 
 /** Verifies that the decoded state has the index and term that the sender announced. */
-function checkPlace(state: TreeState, meta: SnapshotMeta): void {
+function verifyPosition(state: TreeState, meta: SnapshotMeta): void {
   assert(meta.index > 0, 'a snapshot has a positive index');
   if (state.appliedIndex === meta.index && state.appliedTerm === meta.term) return;
   throw new ClusterError(

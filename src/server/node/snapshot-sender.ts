@@ -9,12 +9,12 @@ import {
 import type { Message, ProgressView, SnapshotMeta } from '../../core/raft/index.ts';
 import type { Clock, SnapshotSource, SnapshotStore } from '../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../protocol/index.ts';
-import type { Common } from './common.ts';
+import type { CommonDeps } from './common.ts';
 
 export type SnapshotMessage = Extract<Message, { kind: 'snapshot' }>;
 type SnapshotAck = Extract<NodeMessage, { kind: 'snapshotAck' }>;
 
-export type SnapshotSenderParts = Common & {
+export type SnapshotSenderDeps = CommonDeps & {
   readonly applier: { readonly isFrozen: boolean };
   readonly snapshotStore: SnapshotStore;
   readonly snapshotWriter: { readonly writeFresh: () => void; readonly writeAgain: () => void };
@@ -30,7 +30,7 @@ const resendMs = 1000;
 /** A stream is aborted after this many resend intervals without progress. */
 const resendsMax = Math.ceil(limits.requestTimeoutMs / resendMs);
 
-class Stream {
+class SnapshotStream {
   /**
    * The Raft message to send after the last chunk, or `null` if the core did not request this
    * stream.
@@ -75,23 +75,23 @@ class Stream {
 }
 
 /** A snapshot that was sent to a follower, which needs the log after `index`. */
-export type Fed = { readonly index: LogIndex; readonly bytes: number };
+export type SentSnapshot = { readonly index: LogIndex; readonly bytes: number };
 
 /**
  * Streams the latest durable snapshot to followers that need compacted entries. Sends chunks within
  * a window of unacknowledged bytes, then the Raft snapshot message. Never sends a diverged state.
  */
 export class SnapshotSender {
-  readonly #parts: SnapshotSenderParts;
-  readonly #streams = new Map<NodeId, Stream>();
+  readonly #deps: SnapshotSenderDeps;
+  readonly #streams = new Map<NodeId, SnapshotStream>();
   /**
    * The last snapshot sent to each follower that has not caught up yet. The log must be retained
    * from there.
    */
-  readonly #fed = new Map<NodeId, Fed>();
+  readonly #sent = new Map<NodeId, SentSnapshot>();
 
-  constructor(parts: SnapshotSenderParts) {
-    this.#parts = parts;
+  constructor(deps: SnapshotSenderDeps) {
+    this.#deps = deps;
   }
 
   /**
@@ -101,21 +101,21 @@ export class SnapshotSender {
     const stream = this.#streams.get(to);
     // A leader that was deposed and re-elected continues its running stream.
     if (stream !== undefined) stream.message = message;
-    else this.#begin(to, message, noIndex);
+    else this.#start(to, message, noIndex);
   }
 
   /**
    * Streams a snapshot at index `atLeast` or later to a diverged node, without involving the core.
    * Sends nothing if there is no such snapshot or too many streams are open; the node will retry.
    */
-  wanted(to: NodeId, atLeast: LogIndex): void {
-    if (!this.#streams.has(to)) this.#begin(to, null, atLeast);
+  onRequest(to: NodeId, atLeast: LogIndex): void {
+    if (!this.#streams.has(to)) this.#start(to, null, atLeast);
   }
 
-  #begin(to: NodeId, message: SnapshotMessage | null, atLeast: LogIndex): void {
-    const stream = new Stream(message);
+  #start(to: NodeId, message: SnapshotMessage | null, atLeast: LogIndex): void {
+    const stream = new SnapshotStream(message);
     const isFull = this.#streams.size >= limits.snapshotStreamsMax;
-    if (isFull || this.#parts.applier.isFrozen) return this.#ended(to, stream, false);
+    if (isFull || this.#deps.applier.isFrozen) return this.#ended(to, stream, false);
     this.#streams.set(to, stream);
     stream.done = this.#run(to, stream, atLeast).then((delivered) => {
       this.#streams.delete(to);
@@ -123,9 +123,9 @@ export class SnapshotSender {
     });
   }
 
-  #ended(to: NodeId, { message, meta }: Stream, delivered: boolean): void {
+  #ended(to: NodeId, { message, meta }: SnapshotStream, delivered: boolean): void {
     if (message === null) return;
-    const { links, owner } = this.#parts;
+    const { links, owner } = this.#deps;
     if (delivered && meta !== null) {
       links.send(to, { messages: [{ ...message, meta }], nodeMessages: [] });
     }
@@ -137,18 +137,18 @@ export class SnapshotSender {
    * from a snapshot, and the size of the largest such snapshot. `progress` is the leader's
    * replication progress.
    */
-  pin(progress: readonly ProgressView[]): Fed | null {
+  pin(progress: readonly ProgressView[]): SentSnapshot | null {
     let index: LogIndex | null = null;
     let bytes = 0;
-    for (const [id, fed] of this.#fed) {
+    for (const [id, sentSnapshot] of this.#sent) {
       const view = progress.find((p) => p.id === id);
       if (view === undefined ? !this.#streams.has(id) : view.caughtUp) {
-        this.#fed.delete(id);
+        this.#sent.delete(id);
         continue;
       }
-      const from = logIndex(Math.max(view?.matched ?? noIndex, fed.index));
+      const from = logIndex(Math.max(view?.matched ?? noIndex, sentSnapshot.index));
       if (index === null || from < index) index = from;
-      bytes = Math.max(bytes, fed.bytes);
+      bytes = Math.max(bytes, sentSnapshot.bytes);
     }
     return index === null ? null : { index, bytes };
   }
@@ -179,8 +179,8 @@ export class SnapshotSender {
     await Promise.all([...this.#streams.values()].map(({ done }) => done));
   }
 
-  async #run(to: NodeId, stream: Stream, atLeast: LogIndex): Promise<boolean> {
-    const { logger, snapshotStore, snapshotWriter } = this.#parts;
+  async #run(to: NodeId, stream: SnapshotStream, atLeast: LogIndex): Promise<boolean> {
+    const { logger, snapshotStore, snapshotWriter } = this.#deps;
     try {
       const source = await snapshotStore.newest();
       if (source === null) {
@@ -192,7 +192,7 @@ export class SnapshotSender {
           snapshotWriter.writeFresh();
           return false;
         }
-        return await this.#feed(to, stream, source);
+        return await this.#sendChunks(to, stream, source);
       } finally {
         await source.close();
       }
@@ -205,16 +205,16 @@ export class SnapshotSender {
     }
   }
 
-  async #feed(to: NodeId, stream: Stream, source: SnapshotSource): Promise<boolean> {
-    const { clock, links } = this.#parts;
+  async #sendChunks(to: NodeId, stream: SnapshotStream, source: SnapshotSource): Promise<boolean> {
+    const { clock, links } = this.#deps;
     const { meta, bytes: size } = source;
     stream.meta = meta;
-    this.#fed.set(to, { index: meta.index, bytes: size });
+    this.#sent.set(to, { index: meta.index, bytes: size });
     let position = 0;
-    let quietTimes = 0;
+    let idleIntervals = 0;
     while (stream.acked < size && !stream.ended) {
       if (position < size && position - stream.acked < windowBytes) {
-        const sent = await this.#sendPiece(to, stream, source, position);
+        const sent = await this.#sendChunk(to, stream, source, position);
         if (sent === 0) return false;
         position += sent;
         continue;
@@ -223,11 +223,11 @@ export class SnapshotSender {
       stream.isMoving = false;
       await stream.progress(clock, resendMs);
       if (stream.acked > before || stream.isMoving) {
-        quietTimes = 0;
+        idleIntervals = 0;
         if (position < stream.acked) position = stream.acked;
       } else {
-        quietTimes++;
-        if (quietTimes >= resendsMax) return false;
+        idleIntervals++;
+        if (idleIntervals >= resendsMax) return false;
         // Do not resend while a slow link still has bytes queued.
         if (links.unsentBytes(to) === 0) position = stream.acked;
       }
@@ -236,9 +236,9 @@ export class SnapshotSender {
   }
 
   /** Sends one chunk and returns its length. */
-  async #sendPiece(
+  async #sendChunk(
     to: NodeId,
-    stream: Stream,
+    stream: SnapshotStream,
     source: SnapshotSource,
     position: number,
   ): Promise<number> {
@@ -246,9 +246,9 @@ export class SnapshotSender {
     if (stream.ended) return 0;
     const { meta, bytes: size } = source;
     const { index, term } = meta;
-    const place = { index, term, meta: position === 0 ? meta : null, position, size };
-    const nodeMessages: NodeMessage[] = [{ kind: 'snapshotPiece', ...place, bytes }];
-    this.#parts.links.send(to, { messages: [], nodeMessages });
+    const header = { index, term, meta: position === 0 ? meta : null, position, size };
+    const nodeMessages: NodeMessage[] = [{ kind: 'snapshotPiece', ...header, bytes }];
+    this.#deps.links.send(to, { messages: [], nodeMessages });
     return bytes.length;
   }
 }

@@ -4,12 +4,12 @@ import { encodeSnapshot, type TreeState, treeUsage } from '../../core/tree/index
 import type { Clock, SnapshotSink, SnapshotStore } from '../../io/interfaces/index.ts';
 import { encodedEntryLength } from '../../protocol/index.ts';
 import type { Applier } from './applier.ts';
-import type { Common } from './common.ts';
+import type { CommonDeps } from './common.ts';
 import { SlicePause } from './slice-pause.ts';
 import type { SnapshotReceiver } from './snapshot-receiver.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
 
-export type SnapshotWriterParts = Common & {
+export type SnapshotWriterDeps = CommonDeps & {
   readonly applier: Applier;
   readonly snapshotStore: SnapshotStore;
   readonly snapshotSender: SnapshotSender;
@@ -17,7 +17,7 @@ export type SnapshotWriterParts = Common & {
 };
 
 /** Statistics about writing one snapshot. */
-type WritingFigures = {
+type SnapshotWriteStats = {
   readonly bytes: number;
   readonly tookMs: number;
   readonly slices: number;
@@ -25,7 +25,7 @@ type WritingFigures = {
   readonly longestSliceMs: number;
 };
 
-type Mark = { readonly index: LogIndex; readonly bytes: number };
+type LogMark = { readonly index: LogIndex; readonly bytes: number };
 
 /**
  * The maximum number of marks per snapshot interval. Marks locate the start of the retained log.
@@ -46,35 +46,35 @@ const shrunkBytesMin = 2 * 1024 * 1024;
  * Attempts per snapshot on a full disk: as is, after deleting old log segments, and after releasing
  * the reserve.
  */
-const triesMax = 3;
+const attemptsMax = 3;
 
 /** Writes this node's own snapshots, in slices, when the log has grown enough. */
 export class SnapshotWriter {
-  readonly #parts: SnapshotWriterParts;
+  readonly #deps: SnapshotWriterDeps;
   #bytes = 0;
   /** The part of `#bytes` that the latest snapshot covers. */
   #coveredBytes = 0;
   /** The log's last index, sampled at regular byte intervals. */
-  #marks: Mark[] = [];
+  #marks: LogMark[] = [];
   #running: Promise<void> | null = null;
   /** The index of the latest snapshot that was started. */
   #index: LogIndex = noIndex;
   /** A snapshot at or after this index is needed to repair corruption on disk. */
-  #heal: LogIndex = noIndex;
+  #repairIndex: LogIndex = noIndex;
   /** The earliest time to retry after the disk was full. */
   #retryAtMs = 0;
   /** The earliest time to rewrite an unreadable snapshot. */
-  #againAtMs = 0;
+  #rewriteAtMs = 0;
   /** The largest size of the tree since the latest snapshot was started. */
   #peakUsage = 0;
   #isCancelled = false;
   /** True if a reader or a peer is waiting for the snapshot that is being written. */
   #isAwaited = false;
   #isStopped = false;
-  #keepingAside: Promise<void> = Promise.resolve();
+  #savingDiverged: Promise<void> = Promise.resolve();
 
-  constructor(parts: SnapshotWriterParts) {
-    this.#parts = parts;
+  constructor(deps: SnapshotWriterDeps) {
+    this.#deps = deps;
   }
 
   get busy(): boolean {
@@ -82,7 +82,7 @@ export class SnapshotWriter {
   }
 
   committed(entries: readonly Entry[]): void {
-    const markEveryBytes = this.#parts.options.snapshotEveryBytes / marksPerSnapshot;
+    const markEveryBytes = this.#deps.options.snapshotEveryBytes / marksPerSnapshot;
     for (const entry of entries) {
       this.#bytes += encodedEntryLength(entry);
       const last = this.#marks.at(-1);
@@ -108,17 +108,17 @@ export class SnapshotWriter {
    * not be applied yet.
    */
   get coverableBytes(): number {
-    return this.#bytesThrough(this.#parts.applier.applied.index) - this.#coveredBytes;
+    return this.#bytesThrough(this.#deps.applier.applied.index) - this.#coveredBytes;
   }
 
   /** Writes have outrun the running snapshot. Only its end frees the log's memory, so large writes must wait. */
   get isLogFull(): boolean {
-    return this.busy && this.tailBytes >= this.#parts.memory.logBytes;
+    return this.busy && this.tailBytes >= this.#deps.memory.logBytes;
   }
 
   /** Call after entries were applied. */
   applied(): void {
-    this.#peakUsage = Math.max(this.#peakUsage, treeUsage(this.#parts.applier.state));
+    this.#peakUsage = Math.max(this.#peakUsage, treeUsage(this.#deps.applier.state));
   }
 
   /**
@@ -126,12 +126,12 @@ export class SnapshotWriter {
    * member and a replica would otherwise need memory for the deleted data.
    */
   get due(): boolean {
-    const hasGrown = this.coverableBytes >= this.#parts.options.snapshotEveryBytes;
+    const hasGrown = this.coverableBytes >= this.#deps.options.snapshotEveryBytes;
     return (hasGrown || this.#hasShrunk) && this.#mayWrite && !this.#isWaiting;
   }
 
   get #hasShrunk(): boolean {
-    const usage = treeUsage(this.#parts.applier.state);
+    const usage = treeUsage(this.#deps.applier.state);
     return this.#peakUsage - usage >= Math.max(usage, shrunkBytesMin);
   }
 
@@ -144,12 +144,12 @@ export class SnapshotWriter {
    * snapshot.
    */
   get #mayWrite(): boolean {
-    const { applier, snapshotReceiver } = this.#parts;
+    const { applier, snapshotReceiver } = this.#deps;
     return !this.busy && !this.#isStopped && !applier.isFrozen && !snapshotReceiver.active;
   }
 
   get #isWaiting(): boolean {
-    return this.#parts.clock.now() < this.#retryAtMs;
+    return this.#deps.clock.now() < this.#retryAtMs;
   }
 
   /**
@@ -157,12 +157,12 @@ export class SnapshotWriter {
    * repair is needed.
    */
   write(): void {
-    const { applier, owner } = this.#parts;
+    const { applier, owner } = this.#deps;
     const meta = applier.meta();
-    if (this.busy || (meta.index <= this.#index && this.#heal === noIndex)) return;
+    if (this.busy || (meta.index <= this.#index && this.#repairIndex === noIndex)) return;
     this.#index = meta.index;
     this.#peakUsage = treeUsage(applier.state);
-    this.#running = this.#write(applier.state, meta, this.#heal)
+    this.#running = this.#write(applier.state, meta, this.#repairIndex)
       .catch(owner.failed)
       .finally(() => {
         this.#running = null;
@@ -184,9 +184,9 @@ export class SnapshotWriter {
    * leader's quorum. Rate-limited, in case the disk keeps losing what is written.
    */
   writeAgain(): void {
-    const nowMs = this.#parts.clock.now();
-    if (this.busy || nowMs < this.#againAtMs) return;
-    this.#againAtMs = nowMs + limits.diskRetryMs;
+    const nowMs = this.#deps.clock.now();
+    if (this.busy || nowMs < this.#rewriteAtMs) return;
+    this.#rewriteAtMs = nowMs + limits.diskRetryMs;
     this.#index = noIndex;
     this.writeFresh();
   }
@@ -195,20 +195,20 @@ export class SnapshotWriter {
    * Requests a snapshot at or after `through`, and compaction of the log up to there, as soon as
    * that index is applied.
    */
-  heal(through: LogIndex): void {
-    if (through > this.#heal) this.#heal = through;
-    this.tend();
+  repair(through: LogIndex): void {
+    if (through > this.#repairIndex) this.#repairIndex = through;
+    this.repairIfNeeded();
   }
 
   /** Writes the snapshot that `repair` requested, if that is possible now. */
-  tend(): void {
-    const isThere = this.#parts.applier.applied.index >= this.#heal;
-    if (this.#heal !== noIndex && isThere && !this.#isWaiting) this.writeFresh();
+  repairIfNeeded(): void {
+    const isApplied = this.#deps.applier.applied.index >= this.#repairIndex;
+    if (this.#repairIndex !== noIndex && isApplied && !this.#isWaiting) this.writeFresh();
   }
 
   /** Requests a snapshot of the current state, so that the log before it can be deleted. */
   shorten(): void {
-    this.heal(this.#parts.applier.applied.index);
+    this.repair(this.#deps.applier.applied.index);
   }
 
   /**
@@ -217,30 +217,30 @@ export class SnapshotWriter {
    */
   diverge(): void {
     this.#isCancelled = this.busy;
-    const { state } = this.#parts.applier;
-    const meta = this.#parts.applier.meta();
-    this.#keepingAside = this.#keepingAside.then(() => this.#keepAside(state, meta));
+    const { state } = this.#deps.applier;
+    const meta = this.#deps.applier.meta();
+    this.#savingDiverged = this.#savingDiverged.then(() => this.#saveDiverged(state, meta));
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running;
-    await this.#keepingAside;
+    await this.#savingDiverged;
   }
 
-  async #write(state: TreeState, meta: SnapshotMeta, least: LogIndex): Promise<void> {
-    const { log, logger, counters, owner } = this.#parts;
+  async #write(state: TreeState, meta: SnapshotMeta, minIndex: LogIndex): Promise<void> {
+    const { log, logger, counters, owner } = this.#deps;
     const { index } = meta;
-    const figures = await this.#writeOrSpend(state, meta);
-    if (figures === null) return;
+    const stats = await this.#writeWithRetry(state, meta);
+    if (stats === null) return;
     this.#coveredBytes = Math.max(this.#coveredBytes, this.#bytesThrough(index));
-    if (index >= this.#heal) this.#heal = noIndex;
+    if (index >= this.#repairIndex) this.#repairIndex = noIndex;
     counters.snapshotsWritten += 1;
-    counters.snapshotBytes = figures.bytes;
-    logger.info({ index, ...figures }, 'snapshot written');
+    counters.snapshotBytes = stats.bytes;
+    logger.info({ index, ...stats }, 'snapshot written');
     const compactThrough = this.#compactThrough(index);
     owner.offer({ kind: 'compacted', meta, compactThrough });
-    await log.compact(compactThrough > least ? compactThrough : least);
+    await log.compact(compactThrough > minIndex ? compactThrough : minIndex);
   }
 
   /**
@@ -248,15 +248,15 @@ export class SnapshotWriter {
    * segments, then after releasing the reserve. If that fails too, schedules a later retry. Returns
    * `null` unless the snapshot is durable.
    */
-  async #writeOrSpend(state: TreeState, meta: SnapshotMeta): Promise<WritingFigures | null> {
-    const { log, clock, logger } = this.#parts;
+  async #writeWithRetry(state: TreeState, meta: SnapshotMeta): Promise<SnapshotWriteStats | null> {
+    const { log, clock, logger } = this.#deps;
     for (let tries = 1; ; tries++) {
       try {
         return await this.#writeOnce(state, meta);
       } catch (error) {
         if (!isDiskFull(error)) throw error;
       }
-      if (tries < triesMax && ((await log.upkeep?.spendReserve()) ?? false)) continue;
+      if (tries < attemptsMax && ((await log.upkeep?.spendReserve()) ?? false)) continue;
       this.#index = noIndex;
       this.#retryAtMs = clock.now() + limits.diskRetryMs;
       logger.error({ index: meta.index }, 'disk is full: cannot write a snapshot');
@@ -264,15 +264,15 @@ export class SnapshotWriter {
     }
   }
 
-  async #writeOnce(state: TreeState, meta: SnapshotMeta): Promise<WritingFigures | null> {
-    const { clock, snapshotStore } = this.#parts;
+  async #writeOnce(state: TreeState, meta: SnapshotMeta): Promise<SnapshotWriteStats | null> {
+    const { clock, snapshotStore } = this.#deps;
     const sink = await snapshotStore.begin(meta);
-    const isOff = () => this.#isStopped || this.#isCancelled;
+    const isCancelled = () => this.#isStopped || this.#isCancelled;
     // Hurry once the log has grown to twice the snapshot interval.
     const isAwaited = () =>
-      this.#isAwaited || this.tailBytes >= 2 * this.#parts.options.snapshotEveryBytes;
+      this.#isAwaited || this.tailBytes >= 2 * this.#deps.options.snapshotEveryBytes;
     try {
-      return await writeState(state, sink, clock, isOff, isAwaited);
+      return await writeState(state, sink, clock, isCancelled, isAwaited);
     } catch (error) {
       if (isDiskFull(error)) await sink.abort();
       throw error;
@@ -283,15 +283,15 @@ export class SnapshotWriter {
    * Saves a diverged state, on a best-effort basis. A store without a disk, or with enough saved
    * states, declines it.
    */
-  async #keepAside(state: TreeState, meta: SnapshotMeta): Promise<void> {
-    const { clock, logger, snapshotStore } = this.#parts;
+  async #saveDiverged(state: TreeState, meta: SnapshotMeta): Promise<void> {
+    const { clock, logger, snapshotStore } = this.#deps;
     const { index } = meta;
     let sink: SnapshotSink | null = null;
     try {
       sink = (await snapshotStore.setAside?.(meta)) ?? null;
       if (sink === null) return;
-      const figures = await writeState(state, sink, clock, () => this.#isStopped);
-      if (figures !== null) logger.info({ index }, 'saved the condemned state in "damaged"');
+      const stats = await writeState(state, sink, clock, () => this.#isStopped);
+      if (stats !== null) logger.info({ index }, 'saved the condemned state in "damaged"');
     } catch (error) {
       const text = errorMessage(error);
       logger.error({ index, error: text }, 'cannot save the condemned state');
@@ -304,7 +304,7 @@ export class SnapshotWriter {
    * the entries that a joining node still needs.
    */
   #compactThrough(index: LogIndex): LogIndex {
-    const { core, options, snapshotSender } = this.#parts;
+    const { core, options, snapshotSender } = this.#deps;
     const pinned = snapshotSender.pin(core.progress);
     const pinnedBytesMax = options.snapshotEveryBytes * pinnedSnapshotsMax + (pinned?.bytes ?? 0);
     let through: LogIndex = noIndex;
@@ -329,15 +329,15 @@ async function writeState(
   state: TreeState,
   sink: SnapshotSink,
   clock: Clock,
-  isOff: () => boolean,
+  isCancelled: () => boolean,
   isAwaited: () => boolean = () => false,
-): Promise<WritingFigures | null> {
+): Promise<SnapshotWriteStats | null> {
   const pause = new SlicePause(clock);
-  const beganMs = clock.now();
+  const startMs = clock.now();
   let [bytes, slices, longestSliceMs, sliceMs] = [0, 0, 0, 0];
-  let atMs = beganMs;
+  let atMs = startMs;
   for (const chunk of encodeSnapshot(state)) {
-    if (isOff()) break;
+    if (isCancelled()) break;
     bytes += chunk.length;
     const written = sink.write(chunk);
     // Exclude the wait for the disk, during which the event loop is free.
@@ -351,14 +351,14 @@ async function writeState(
     }
     atMs = clock.now();
   }
-  if (isOff()) {
+  if (isCancelled()) {
     await sink.abort();
     return null;
   }
   await sink.finish();
   return {
     bytes,
-    tookMs: Math.round(clock.now() - beganMs),
+    tookMs: Math.round(clock.now() - startMs),
     slices: slices + 1,
     longestSliceMs: Math.round(longestSliceMs * 10) / 10,
   };

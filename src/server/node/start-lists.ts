@@ -1,12 +1,12 @@
 // Compares the lists of starts that two data directories record.
 import { ClusterError } from '../../base/index.ts';
-import { decodeStartsReport, type Start, type StartsReport } from '../../protocol/index.ts';
+import { decodeStartsReport, type NodeStart, type StartsReport } from '../../protocol/index.ts';
 
 /**
  * Returns true if the starts `own` do not include `known`, which means that the data directory is
  * an older copy.
  */
-export function lacks(own: readonly Start[], known: Start): boolean {
+export function lacksStart(own: readonly NodeStart[], known: NodeStart): boolean {
   const [oldest] = own;
   if (oldest === undefined || known.boot < oldest.boot) return false;
   const { boot, nonce, beats } = known;
@@ -14,22 +14,22 @@ export function lacks(own: readonly Start[], known: Start): boolean {
 }
 
 /** Returns true if `own` contains an earlier start that `theirs` lacks. */
-const ranOn = (own: readonly Start[], theirs: readonly Start[]): boolean =>
-  own.slice(0, -1).some((start) => lacks(theirs, start));
+const ranSinceCopy = (own: readonly NodeStart[], theirs: readonly NodeStart[]): boolean =>
+  own.slice(0, -1).some((start) => lacksStart(theirs, start));
 
 /**
  * Returns true if the copy with `own` should survive: it has run since the copy was made, or it
  * wins the tie-break by nonce.
  */
-export function ranLast(own: readonly Start[], theirs: readonly Start[]): boolean {
-  const hasRunOn = ranOn(own, theirs);
-  if (hasRunOn !== ranOn(theirs, own)) return hasRunOn;
+export function ranLast(own: readonly NodeStart[], theirs: readonly NodeStart[]): boolean {
+  const hasRunSinceCopy = ranSinceCopy(own, theirs);
+  if (hasRunSinceCopy !== ranSinceCopy(theirs, own)) return hasRunSinceCopy;
   return (theirs.at(-1)?.nonce ?? '') < (own.at(-1)?.nonce ?? '');
 }
 
 /** Merges both lists, sorted by boot number. */
-export function merged(own: readonly Start[], known: readonly Start[]): Start[] {
-  const all = new Map<string, Start>();
+export function mergeStarts(own: readonly NodeStart[], known: readonly NodeStart[]): NodeStart[] {
+  const all = new Map<string, NodeStart>();
   for (const start of [...own, ...known]) {
     const before = all.get(start.nonce);
     if (before === undefined || before.beats < start.beats) all.set(start.nonce, start);
@@ -38,7 +38,7 @@ export function merged(own: readonly Start[], known: readonly Start[]): Start[] 
 }
 
 /** Decodes a start report. Returns the error message if it is malformed. */
-export function readReport(bytes: Uint8Array): StartsReport | string {
+export function parseStartsReport(bytes: Uint8Array): StartsReport | string {
   try {
     return decodeStartsReport(bytes);
   } catch (error) {

@@ -14,7 +14,7 @@ type Phase =
       /** Since when a quorum has confirmed the start without interruption. */
       quorumAtMs: number | null;
       /** When the peers were last asked for their reports. */
-      askedAtMs: number | null;
+      requestedAtMs: number | null;
     }
   | { readonly kind: 'active' }
   | {
@@ -34,7 +34,7 @@ export class StartupConfirmation {
   constructor(id: NodeId, mustWait: boolean) {
     this.#id = id;
     this.#phase = mustWait
-      ? { kind: 'waiting', quorumAtMs: null, askedAtMs: null }
+      ? { kind: 'waiting', quorumAtMs: null, requestedAtMs: null }
       : { kind: 'active' };
   }
 
@@ -96,9 +96,9 @@ export class StartupConfirmation {
   shouldAskAgain(nowMs: number): boolean {
     const phase = this.#phase;
     if (phase.kind !== 'waiting' || phase.quorumAtMs !== null) return false;
-    phase.askedAtMs ??= nowMs;
-    if (nowMs - phase.askedAtMs < aloneMs) return false;
-    phase.askedAtMs = nowMs;
+    phase.requestedAtMs ??= nowMs;
+    if (nowMs - phase.requestedAtMs < aloneMs) return false;
+    phase.requestedAtMs = nowMs;
     return true;
   }
 

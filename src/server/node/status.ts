@@ -1,11 +1,11 @@
 import { logIndex } from '../../base/index.ts';
 import type { Components } from './components.ts';
-import type { NodeLife, NodeStatus } from './types.ts';
+import type { NodePhase, NodeStatus } from './types.ts';
 
 /** Builds the node's status. Call between loop iterations. */
-export function statusOf(life: NodeLife, parts: Components): NodeStatus {
-  const { clock, core, applier, liveness, lag, digests, starts } = parts;
-  const { id, options } = parts;
+export function createNodeStatus(phase: NodePhase, components: Components): NodeStatus {
+  const { clock, core, applier, liveness, lag, digests, starts } = components;
+  const { id, options } = components;
   const nowMs = clock.now();
   const awakeMs = liveness.awakeMs(nowMs);
   const raft = core.view();
@@ -15,13 +15,13 @@ export function statusOf(life: NodeLife, parts: Components): NodeStatus {
   const others = [...raft.membership.addresses].filter(([other]) => other !== id);
   return {
     id,
-    boot: parts.boot,
-    life,
+    boot: components.boot,
+    life: phase,
     clusterName: options.clusterName,
     lineage: state.lineage,
     raft,
     appliedIndex: applied.index,
-    newestCommit: logIndex(Math.max(raft.commitIndex, parts.age.caughtUp.newest)),
+    newestCommit: logIndex(Math.max(raft.commitIndex, components.age.caughtUp.newest)),
     commits: lag.commits(awakeMs),
     members,
     membersAt,
@@ -32,16 +32,16 @@ export function statusOf(life: NodeLife, parts: Components): NodeStatus {
       address,
       silentMs: liveness.silentMs(other, nowMs),
       behindMs: lag.behindMs(other, awakeMs),
-      trouble: parts.links.troubleWith?.(other) ?? null,
+      trouble: components.links.lastErrorFor?.(other) ?? null,
     })),
     leadingForMs: liveness.leadingForMs(nowMs),
     sinceChangeMs: liveness.sinceChangeMs(nowMs),
-    digests: { diverged: parts.quarantine.divergence, outvoted, dispute },
-    diskFull: parts.diskRoom.isFull,
-    memory: parts.quota.status(),
-    keysAtRisk: parts.backup.hasBackup ? parts.keyGuard.atRisk : null,
-    isSnapshotTooLarge: parts.snapshotReceiver.isTooLarge,
-    isLogFull: parts.snapshotWriter.isLogFull,
+    digests: { diverged: components.quarantine.divergence, outvoted, dispute },
+    diskFull: components.diskSpace.isFull,
+    memory: components.quota.status(),
+    keysAtRisk: components.backup.hasBackup ? components.keyGuard.atRisk : null,
+    isSnapshotTooLarge: components.snapshotReceiver.isTooLarge,
+    isLogFull: components.snapshotWriter.isLogFull,
     waitsFor: starts.waitsFor,
     isOlderCopy: starts.isOlderCopy,
     replica: null,

@@ -9,7 +9,7 @@ import type {
 } from '../../base/index.ts';
 import type { Position, RaftView } from '../../core/raft/index.ts';
 import type { Reply, View } from '../../core/tree/index.ts';
-import type { Judgement } from './digest-judge.ts';
+import type { DigestComparison } from './digest-comparison.ts';
 
 /** Callbacks for the outcome of a command. Exactly one of them is called, once (N2). */
 export type ProposalWaiter = {
@@ -40,7 +40,7 @@ export type LeaseWaiter = {
 export type Cancel = () => void;
 
 /** The lifecycle phase of a node, which is independent of its Raft role. */
-export type NodeLife = 'joining' | 'ready' | 'draining' | 'stopped';
+export type NodePhase = 'joining' | 'ready' | 'draining' | 'stopped';
 
 export type PeerStatus = {
   readonly id: NodeId;
@@ -64,7 +64,7 @@ export type PeerStatus = {
 export type NodeStatus = {
   readonly id: NodeId;
   readonly boot: BootNumber;
-  readonly life: NodeLife;
+  readonly life: NodePhase;
   readonly clusterName: string;
   /** `null` until the first entries or a snapshot have been applied. */
   readonly lineage: Lineage | null;
@@ -91,7 +91,7 @@ export type NodeStatus = {
   readonly leadingForMs: number | null;
   /** The time since this node last applied a change of voters. */
   readonly sinceChangeMs: number;
-  readonly digests: Judgement;
+  readonly digests: DigestComparison;
   /** True if the disk is full. The node then rejects writes that add data while it is leader. */
   readonly diskFull: boolean;
   /** `null` if no quota applies. */

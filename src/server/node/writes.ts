@@ -17,10 +17,10 @@ import {
   type TreeState,
 } from '../../core/tree/index.ts';
 import { decodeEnvelope, encodeEnvelope } from '../../protocol/index.ts';
-import type { Common } from './common.ts';
-import { type Forward, Forwards, type Open } from './forwards.ts';
+import type { CommonDeps } from './common.ts';
+import { type Forward, ForwardTracker, type PendingForward } from './forward-tracker.ts';
 import { GroupCommit } from './group-commit.ts';
-import { type Batch, Proposals } from './proposals.ts';
+import { type ProposalBatch, Proposals } from './proposals.ts';
 import { mayGrow, type Quota } from './quota.ts';
 import {
   diskFull,
@@ -30,24 +30,28 @@ import {
   leaderOverloaded,
   outcomeError,
   overloaded,
-  unserved,
+  unavailableError,
 } from './refusals.ts';
 import type { ProposalWaiter } from './types.ts';
 
-export type WritesParts = Common & {
-  readonly chance: Prng;
+export type WritesDeps = CommonDeps & {
+  readonly prng: Prng;
   readonly applier: { readonly state: TreeState };
   readonly wallMs: (() => number) | null;
   readonly quota: Quota;
   readonly snapshotWriter: { readonly isLogFull: boolean };
   /** A leader with a full disk accepts no writes that add data. */
-  readonly diskRoom: { readonly isFull: boolean; readonly refusesGrowth: boolean };
+  readonly diskSpace: { readonly isFull: boolean; readonly refusesGrowth: boolean };
 };
 
-type Arrived = { readonly from: NodeId; readonly boot: BootNumber; readonly forward: Forward };
+type ReceivedForward = {
+  readonly from: NodeId;
+  readonly boot: BootNumber;
+  readonly forward: Forward;
+};
 
 /** A batch that was forwarded to the leader. It is resent unchanged if it gets no outcome. */
-type Handed = Batch & {
+type ForwardedBatch = ProposalBatch & {
   readonly to: NodeId;
   readonly term: Term;
   sentAtMs: number;
@@ -59,7 +63,7 @@ type Handed = Batch & {
 /** Small enough that later sequence numbers remain small integers in V8. */
 const firstNMax = 2 ** 29;
 /** Session fields for a request without a session. */
-const alone: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
+const withoutSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
 /** The maximum size of a local or forwarded batch. A batch always has at least one command. */
 const batchBytesMax = limits.appendBytesMax;
 /**
@@ -81,17 +85,17 @@ const quotaPeerVersion = 5;
  * iteration form one batch.
  */
 export class Writes {
-  readonly #parts: WritesParts;
+  readonly #deps: WritesDeps;
   /** The term on disk at startup. All entries that this boot appends have later terms. */
   readonly #bootTerm: Term;
   readonly #proposals: Proposals;
-  readonly #forwards = new Forwards();
+  readonly #forwards = new ForwardTracker();
   readonly #groupCommit: GroupCommit;
-  #arrived: Arrived[] = [];
+  #arrived: ReceivedForward[] = [];
   #arrivedBytes = 0;
   /** The size of this node's unsent commands. */
   #ownBytes = 0;
-  #handed: Handed[] = [];
+  #forwarded: ForwardedBatch[] = [];
   #ref = 0;
   #retryAtMs = 0;
   /**
@@ -100,13 +104,13 @@ export class Writes {
    */
   #fullUntilMs = 0;
 
-  constructor(parts: WritesParts, bootTerm: Term) {
-    const { boot, chance, clock, counters, memory, owner } = parts;
-    this.#parts = parts;
+  constructor(deps: WritesDeps, bootTerm: Term) {
+    const { boot, prng, clock, counters, memory, owner } = deps;
+    this.#deps = deps;
     this.#bootTerm = bootTerm;
     this.#groupCommit = new GroupCommit((ms) => void clock.after(ms, owner.wake));
     const bounds = { countMax: memory.pendingRequests, bytesMax: memory.proposalBytes };
-    this.#proposals = new Proposals(bounds, boot, counters, 1 + chance.below(firstNMax));
+    this.#proposals = new Proposals(bounds, boot, counters, 1 + prng.below(firstNMax));
   }
 
   /** The number of this node's commands that have no outcome yet. */
@@ -118,33 +122,33 @@ export class Writes {
     command: Command,
     waiter: ProposalWaiter,
     nowMs: number,
-    inSession: InSession = alone,
+    inSession: InSession = withoutSession,
     author: Author | null = null,
   ): void {
     if (this.#proposals.full) {
-      this.#parts.counters.proposalsFailed += 1;
-      waiter.failed(overloaded('proposals', this.#parts.memory.pendingRequests));
+      this.#deps.counters.proposalsFailed += 1;
+      waiter.failed(overloaded('proposals', this.#deps.memory.pendingRequests));
       return;
     }
     // The behaviour version, which determines who may use a lease, is not known yet.
-    if (author !== null && this.#parts.applier.state.lineage === null) {
-      this.#parts.counters.proposalsFailed += 1;
-      waiter.failed(unserved('empty'));
+    if (author !== null && this.#deps.applier.state.lineage === null) {
+      this.#deps.counters.proposalsFailed += 1;
+      waiter.failed(unavailableError('empty'));
       return;
     }
     if (nowMs < this.#fullUntilMs && grows(command)) {
-      this.#parts.counters.proposalsFailed += 1;
+      this.#deps.counters.proposalsFailed += 1;
       waiter.failed(diskFull());
       return;
     }
-    const reserved = this.#parts.quota.admit(command, inSession, this.#proposals.reserved);
+    const reserved = this.#deps.quota.admit(command, inSession, this.#proposals.reserved);
     if (typeof reserved !== 'number') {
-      this.#parts.counters.proposalsFailed += 1;
+      this.#deps.counters.proposalsFailed += 1;
       waiter.failed(reserved);
       return;
     }
     const { session, seq, ackedBelow } = inSession;
-    const { id, boot, options, applier, wallMs } = this.#parts;
+    const { id, boot, options, applier, wallMs } = this.#deps;
     const by = applier.state.behaviourVersion < authorsVersion ? null : author;
     const wallSeconds = by === null || wallMs === null ? 0 : Math.floor(wallMs() / 1000);
     const origin = { node: id, boot, n: this.#proposals.nextN };
@@ -166,7 +170,7 @@ export class Writes {
   /** Queues a batch from a node that considers this node the leader. */
   arrived(from: NodeId, boot: BootNumber, forward: Forward): void {
     // The queue fills up only while this node's disk is stalled. The sender will resend the batch.
-    if (this.#arrivedBytes >= this.#parts.memory.arrivedBytes) return;
+    if (this.#arrivedBytes >= this.#deps.memory.arrivedBytes) return;
     for (const bytes of forward.commands) this.#arrivedBytes += bytes.length;
     this.#arrived.push({ from, boot, forward });
   }
@@ -182,12 +186,12 @@ export class Writes {
 
   /** The leader waits to form a group commit. Other nodes forward immediately. */
   #isDue(nowMs: number): boolean {
-    const { core } = this.#parts;
+    const { core } = this.#deps;
     if (core.role !== 'leader') return true;
     let waiting = this.#proposals.unsent;
     for (const { forward } of this.#arrived) waiting += forward.commands.length;
     const bytes = this.#arrivedBytes + this.#ownBytes;
-    return this.#groupCommit.goes(waiting, bytes, core.last.index - core.commitIndex, nowMs);
+    return this.#groupCommit.shouldFlush(waiting, bytes, core.last.index - core.commitIndex, nowMs);
   }
 
   /** Handles the core's receipt for a batch. */
@@ -212,14 +216,14 @@ export class Writes {
       this.#proposals.failBatch(batch, diskFull(), bytesGrow);
     }
     if (reason === 'quota')
-      this.#proposals.failBatch(batch, this.#parts.quota.exceeded(), bytesMayGrow);
+      this.#proposals.failBatch(batch, this.#deps.quota.exceeded(), bytesMayGrow);
     this.#proposals.refused(batch);
     this.#retryAtMs = nowMs + retryMs;
   }
 
   /** Completes this node's command `n`, which was just applied. */
   applied(n: number, reply: Reply): void {
-    this.#proposals.applied(n, reply, this.#parts.clock.now());
+    this.#proposals.applied(n, reply, this.#deps.clock.now());
   }
 
   /** Called when the first entry of `term` is applied. */
@@ -231,7 +235,7 @@ export class Writes {
    * Fails the submitted commands, because a snapshot skipped entries that may have contained them.
    */
   jumped(): void {
-    this.#proposals.jumped(outcomeError(true, this.#parts.options.requestTimeoutMs));
+    this.#proposals.jumped(outcomeError(true, this.#deps.options.requestTimeoutMs));
   }
 
   /**
@@ -240,7 +244,7 @@ export class Writes {
    */
   diverged(): void {
     this.#proposals.failAll((sent) =>
-      sent ? outcomeError(true, this.#parts.options.requestTimeoutMs) : diverged(),
+      sent ? outcomeError(true, this.#deps.options.requestTimeoutMs) : diverged(),
     );
   }
 
@@ -249,7 +253,7 @@ export class Writes {
   }
 
   linkClosed(peer: NodeId): void {
-    for (const handed of this.#handed) handed.mayBeLost ||= handed.to === peer;
+    for (const forwarded of this.#forwarded) forwarded.mayBeLost ||= forwarded.to === peer;
   }
 
   /**
@@ -259,35 +263,35 @@ export class Writes {
    * @param progressAtMs  when a slow message to or from a peer last made progress.
    */
   expire(nowMs: number, term: Term, progressAtMs = Number.NEGATIVE_INFINITY): void {
-    this.#parts.quota.refresh();
-    const { requestTimeoutMs } = this.#parts.options;
+    this.#deps.quota.refresh();
+    const { requestTimeoutMs } = this.#deps.options;
     const isTransferring = nowMs - progressAtMs < requestTimeoutMs;
     this.#proposals.expire(nowMs, (sent) => outcomeError(sent, requestTimeoutMs), isTransferring);
-    if (this.#handed.length === 0) return;
-    this.#handed = this.#handed.filter((handed) => this.#proposals.isOpen(handed));
-    for (const handed of this.#handed) {
-      if (handed.term !== term) continue;
+    if (this.#forwarded.length === 0) return;
+    this.#forwarded = this.#forwarded.filter((forwarded) => this.#proposals.isOpen(forwarded));
+    for (const forwarded of this.#forwarded) {
+      if (forwarded.term !== term) continue;
       // A second copy would queue behind the first, and delay everything else on a slow link.
-      const waitsSinceMs = handed.mayBeLost
-        ? handed.sentAtMs
-        : Math.max(handed.sentAtMs, progressAtMs);
-      if (nowMs - waitsSinceMs < handed.pauseMs) continue;
-      handed.mayBeLost = false;
-      handed.sentAtMs = nowMs;
-      handed.pauseMs *= 2;
-      this.#forward(handed);
+      const waitsSinceMs = forwarded.mayBeLost
+        ? forwarded.sentAtMs
+        : Math.max(forwarded.sentAtMs, progressAtMs);
+      if (nowMs - waitsSinceMs < forwarded.pauseMs) continue;
+      forwarded.mayBeLost = false;
+      forwarded.sentAtMs = nowMs;
+      forwarded.pauseMs *= 2;
+      this.#forward(forwarded);
     }
   }
 
   endAll(): void {
     this.#arrived = [];
     this.#proposals.failAll((sent) =>
-      sent ? outcomeError(true, this.#parts.options.requestTimeoutMs) : unserved('stopped'),
+      sent ? outcomeError(true, this.#deps.options.requestTimeoutMs) : unavailableError('stopped'),
     );
   }
 
   #submitOwn(nowMs: number): void {
-    const { id, core } = this.#parts;
+    const { id, core } = this.#deps;
     const { term, leader } = core;
     if (leader === null) return;
     this.#ownBytes = 0;
@@ -298,7 +302,7 @@ export class Writes {
         this.#append(id, { term, batch, commands }, nowMs);
       } else {
         const [sentAtMs, pauseMs] = [nowMs, resendMs];
-        const handed = {
+        const forwarded = {
           batch,
           commands,
           lastN,
@@ -308,14 +312,14 @@ export class Writes {
           pauseMs,
           mayBeLost: false,
         };
-        this.#handed.push(handed);
-        this.#forward(handed);
+        this.#forwarded.push(forwarded);
+        this.#forward(forwarded);
       }
     }
   }
 
-  #forward({ to, term, batch, commands }: Handed): void {
-    this.#parts.outbox.add(to, { kind: 'forward', term, batch, commands });
+  #forward({ to, term, batch, commands }: ForwardedBatch): void {
+    this.#deps.outbox.add(to, { kind: 'forward', term, batch, commands });
   }
 
   #submitArrived(nowMs: number): void {
@@ -323,10 +327,10 @@ export class Writes {
     this.#arrived = [];
     this.#arrivedBytes = 0;
     for (const { from, boot, forward } of arrived) {
-      if (forward.commands.length === 0 || this.#isPast(from, forward.term)) continue;
-      const seen = this.#forwards.look(from, boot, forward);
-      if (seen === 'new') this.#append(from, forward, nowMs);
-      else if (seen !== 'repeat') this.#sendRefusal(from, forward, seen.refused);
+      if (forward.commands.length === 0 || this.#isStale(from, forward.term)) continue;
+      const result = this.#forwards.classify(from, boot, forward);
+      if (result === 'new') this.#append(from, forward, nowMs);
+      else if (result !== 'repeat') this.#sendRefusal(from, forward, result.refused);
     }
   }
 
@@ -336,17 +340,17 @@ export class Writes {
     { term, batch, commands }: Pick<Forward, 'term' | 'batch' | 'commands'>,
     nowMs: number,
   ): void {
-    const { id, core, diskRoom, links, quota, clusterTime } = this.#parts;
+    const { id, core, diskSpace, links, quota, clusterTime } = this.#deps;
     const forward = { from, term, batch };
-    if (core.role === 'leader' && diskRoom.isFull && commands.some(bytesGrow)) {
-      return this.#refuse(forward, diskRoom.refusesGrowth ? 'diskFull' : 'transferring', nowMs);
+    if (core.role === 'leader' && diskSpace.isFull && commands.some(bytesGrow)) {
+      return this.#refuse(forward, diskSpace.refusesGrowth ? 'diskFull' : 'transferring', nowMs);
     }
     if (from !== id && core.role === 'leader' && quota.rejectsForwarded(commands)) {
       // Older followers cannot read the reason `quota`; they treat `diskFull` the same way.
       const knowsQuota = (links.versionOf(from) ?? 0) >= quotaPeerVersion;
       return this.#refuse(forward, knowsQuota ? 'quota' : 'diskFull', nowMs);
     }
-    const isLogFull = core.role === 'leader' && this.#parts.snapshotWriter.isLogFull;
+    const isLogFull = core.role === 'leader' && this.#deps.snapshotWriter.isLogFull;
     if (isLogFull && isLargeBatch(commands.map(({ length }) => length))) {
       return this.#refuse(forward, 'overloaded', nowMs);
     }
@@ -355,8 +359,8 @@ export class Writes {
     core.step({ kind: 'propose', ref, commands, time: clusterTime(), onlyInTerm: term });
   }
 
-  #refuse(forward: Open, reason: RefusalReason, nowMs: number): void {
-    if (forward.from === this.#parts.id) return this.refused(forward.batch, reason, nowMs);
+  #refuse(forward: PendingForward, reason: RefusalReason, nowMs: number): void {
+    if (forward.from === this.#deps.id) return this.refused(forward.batch, reason, nowMs);
     this.#forwards.refused(forward, reason);
     this.#sendRefusal(forward.from, forward, reason);
   }
@@ -366,7 +370,7 @@ export class Writes {
     { term, batch }: Pick<Forward, 'term' | 'batch'>,
     reason: RefusalReason,
   ): void {
-    this.#parts.outbox.add(to, { kind: 'forwardRefused', term, batch, reason });
+    this.#deps.outbox.add(to, { kind: 'forwardRefused', term, batch, reason });
   }
 
   /**
@@ -375,9 +379,11 @@ export class Writes {
    * rejection would be false if the original was appended. The sender resubmits it once it sees an
    * entry of a later term.
    */
-  #isPast(from: NodeId, meantFor: Term): boolean {
-    const { core } = this.#parts;
-    return meantFor < core.term || meantFor <= this.#bootTerm || !isMember(core.membership, from);
+  #isStale(from: NodeId, targetTerm: Term): boolean {
+    const { core } = this.#deps;
+    return (
+      targetTerm < core.term || targetTerm <= this.#bootTerm || !isMember(core.membership, from)
+    );
   }
 }
 

@@ -4,7 +4,7 @@ import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import type { PeerHello } from '../../protocol/index.ts';
 import type { Link, LinkEvents } from './link.ts';
 
-export type DiallerParts = {
+export type DiallerDeps = {
   readonly address: string;
   readonly clock: Clock;
   readonly prng: Prng;
@@ -20,15 +20,15 @@ export type DiallerParts = {
 };
 
 /** A link that lasts this long resets the backoff. */
-const goodLinkMs = 1000;
+const stableLinkMs = 1000;
 
 /** Keeps a link to one address open, and reconnects with exponential backoff and jitter. */
 export class Dialler {
   readonly address: string;
-  readonly #parts: DiallerParts;
+  readonly #deps: DiallerDeps;
   #link: Link | null = null;
   #timer: Timer | null = null;
-  #pauseMs: number = limits.peerRedialMsMin;
+  #backoffMs: number = limits.peerRedialMsMin;
   #upAtMs: number | null = null;
   #stopped = false;
   /**
@@ -37,9 +37,9 @@ export class Dialler {
    */
   #lastPeer: NodeId | null = null;
 
-  constructor(parts: DiallerParts) {
-    this.#parts = parts;
-    this.address = parts.address;
+  constructor(deps: DiallerDeps) {
+    this.#deps = deps;
+    this.address = deps.address;
   }
 
   /** The hello of the connected peer. */
@@ -53,8 +53,8 @@ export class Dialler {
 
   start(): void {
     this.#timer = null;
-    const { address, clock, dial, events, isWanted } = this.#parts;
-    if (!isWanted()) return this.#again();
+    const { address, clock, dial, events, isWanted } = this.#deps;
+    if (!isWanted()) return this.#scheduleRetry();
     const link = dial(address, {
       ...events,
       up: (opened) => {
@@ -65,14 +65,14 @@ export class Dialler {
       down: (closed, reason, expected) => this.#onDown(closed, reason, expected),
     });
     if (link === null) {
-      this.#again();
-      this.#parts.unusable(`"${address}" is not a valid address`);
+      this.#scheduleRetry();
+      this.#deps.unusable(`"${address}" is not a valid address`);
     }
     this.#link = link;
   }
 
   beat(): void {
-    this.#link?.beat();
+    this.#link?.checkLiveness();
   }
 
   /**
@@ -81,7 +81,7 @@ export class Dialler {
    */
   wake(): void {
     if (this.#stopped) return;
-    this.#pauseMs = limits.peerRedialMsMin;
+    this.#backoffMs = limits.peerRedialMsMin;
     if (this.#timer === null) return;
     this.#timer.cancel();
     this.start();
@@ -108,20 +108,20 @@ export class Dialler {
     this.#link = null;
     const upAt = this.#upAtMs;
     this.#upAtMs = null;
-    if (upAt !== null && this.#parts.clock.now() - upAt >= goodLinkMs) {
-      this.#pauseMs = limits.peerRedialMsMin;
+    if (upAt !== null && this.#deps.clock.now() - upAt >= stableLinkMs) {
+      this.#backoffMs = limits.peerRedialMsMin;
     }
     if (!expected) this.#lastPeer = null;
-    if (!this.#stopped) this.#again();
-    this.#parts.events.down(link, reason, expected);
+    if (!this.#stopped) this.#scheduleRetry();
+    this.#deps.events.down(link, reason, expected);
   }
 
-  #again(): void {
-    const { clock, prng } = this.#parts;
+  #scheduleRetry(): void {
+    const { clock, prng } = this.#deps;
     // Randomise half of the delay, so that diallers do not synchronise.
-    const half = this.#pauseMs / 2;
-    const pauseMs = half + prng.below(half + 1);
-    this.#pauseMs = Math.min(limits.peerRedialMsMax, this.#pauseMs * 2);
-    this.#timer = clock.after(pauseMs, () => this.start());
+    const half = this.#backoffMs / 2;
+    const delayMs = half + prng.below(half + 1);
+    this.#backoffMs = Math.min(limits.peerRedialMsMax, this.#backoffMs * 2);
+    this.#timer = clock.after(delayMs, () => this.start());
   }
 }

@@ -5,10 +5,10 @@
 // No frame is delivered before the handshake has checked the protocol version, the cluster, the
 // secret and the start reports. Delivery is best effort: a frame is dropped if there is no link or
 // too much is unsent (N3), and callers retransmit.
-export { helloOf } from './greeting.ts';
+export { createHello } from './hello.ts';
 export type { Link, LinkEvents } from './link.ts';
 export { closeCodes } from './link.ts';
-export type { LinksParts, PeerCounts } from './links.ts';
+export type { LinksDeps, PeerCounts } from './links.ts';
 export { Links } from './links.ts';
-export type { Hellos, LinkWire, PeerLinkParts, Proofs } from './peer-link.ts';
+export type { Hellos, LinkWire, PeerLinkDeps, SecretProver } from './peer-link.ts';
 export { PeerLink } from './peer-link.ts';

@@ -31,7 +31,7 @@ export type Link = {
   /**
    * Sends a heartbeat, and closes the link if the peer is unresponsive. Call at a fixed interval.
    */
-  readonly beat: () => void;
+  readonly checkLiveness: () => void;
   /**
    * Closes the link and sends the reason to the other end. See `LinkEvents.down` for `expected`.
    */
@@ -41,7 +41,7 @@ export type Link = {
 };
 
 /** The first version of the peer protocol with start reports. */
-export const reportsFrom = 3;
+export const reportsPeerVersion = 3;
 
 /**
  * Callbacks from a link to its owner. Each is called at most once, except for `frame` and

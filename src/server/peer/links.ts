@@ -6,12 +6,12 @@ import { decodePeerFrame, encodePeerFrame, splitPeerFrame } from '../../protocol
 import { Dialler } from './dialler.ts';
 import type { Link, LinkEvents } from './link.ts';
 import { closeCodes } from './link.ts';
-import { LinkNews } from './link-news.ts';
+import { LinkLogger } from './link-logger.ts';
 
 /** How long `stop` waits for links to close gracefully before it terminates them. */
 const graceMs = 250;
 
-export type LinksParts = {
+export type LinksDeps = {
   readonly nodeId: NodeId;
   /** The host:port at which other nodes dial this node. */
   readonly address: string;
@@ -55,8 +55,8 @@ export type PeerCounts = {
  * one.
  */
 export class Links implements PeerLinks {
-  readonly #parts: LinksParts;
-  protected readonly news: LinkNews;
+  readonly #deps: LinksDeps;
+  protected readonly linkLogger: LinkLogger;
   /** The other members and their addresses in the membership. */
   #peers: ReadonlyMap<NodeId, string> = new Map();
   /**
@@ -68,11 +68,11 @@ export class Links implements PeerLinks {
   /** Diallers whose link is still closing. */
   readonly #leaving = new Set<Dialler>();
   /** The established outbound link for each peer. */
-  readonly #dialledOf = new Map<NodeId, Link>();
+  readonly #outboundByPeer = new Map<NodeId, Link>();
   /** All inbound links, including those still in the handshake. At most `limits.peerLinksMax`. */
   readonly #inbound = new Set<Link>();
   /** The established inbound link for each peer. */
-  readonly #inboundOf = new Map<NodeId, Link>();
+  readonly #inboundByPeer = new Map<NodeId, Link>();
   /** True if a peer had no link at the last heartbeat. */
   #wasMissing = false;
   /**
@@ -81,7 +81,7 @@ export class Links implements PeerLinks {
    */
   #isSearching = false;
   #events: PeerEvents | null = null;
-  #beat: Timer | null = null;
+  #heartbeatTimer: Timer | null = null;
   #stopped: Promise<void> | null = null;
   #idle: (() => void) | null = null;
   #framesSent = 0;
@@ -90,9 +90,9 @@ export class Links implements PeerLinks {
   #bytesReceived = 0;
   #framesDropped = 0;
 
-  constructor(parts: LinksParts) {
-    this.#parts = parts;
-    this.news = new LinkNews(parts.logger);
+  constructor(deps: LinksDeps) {
+    this.#deps = deps;
+    this.linkLogger = new LinkLogger(deps.logger);
   }
 
   readonly #sharedEvents: Pick<LinkEvents, 'report' | 'reported' | 'progress'> = {
@@ -103,25 +103,26 @@ export class Links implements PeerLinks {
     reported: (peer, report) => {
       if (this.#stopped !== null) return 'stopping';
       const isElsewhere = this.#isElsewhere(peer);
-      const why = this.#events?.reported(peer.nodeId, peer.address, isElsewhere, report) ?? null;
-      const { nodeId } = this.#parts;
+      const refusal =
+        this.#events?.reported(peer.nodeId, peer.address, isElsewhere, report) ?? null;
+      const { nodeId } = this.#deps;
       // Reject a duplicate only after its report was processed, so that the node on the copied data
       // directory can yield.
       const isCopy = peer.nodeId === nodeId;
-      return why ?? (isCopy ? `node id: peer has the same id as this node, ${nodeId}` : null);
+      return refusal ?? (isCopy ? `node id: peer has the same id as this node, ${nodeId}` : null);
     },
   };
 
   start(events: PeerEvents): void {
     assert(this.#events === null, 'links are started once');
     this.#events = events;
-    this.#scheduleBeat();
+    this.#scheduleHeartbeat();
   }
 
   setPeers(addresses: ReadonlyMap<NodeId, string>): void {
     assert(this.#events !== null, 'links are started before they are given peers');
     if (this.#stopped !== null) return;
-    const { nodeId } = this.#parts;
+    const { nodeId } = this.#deps;
     const before = this.#peers;
     const peers = new Map(addresses);
     peers.delete(nodeId);
@@ -131,11 +132,12 @@ export class Links implements PeerLinks {
       const { peer } = dialler;
       if (peer === null) continue;
       const now = peers.get(peer.nodeId);
-      const isWhereItWas = now === before.get(peer.nodeId);
-      const isThere = isWhereItWas || now === dialler.address || now === peer.address;
-      if (now === undefined || !isThere) this.#drop(dialler);
+      const isAddressUnchanged = now === before.get(peer.nodeId);
+      const isAtMemberAddress =
+        isAddressUnchanged || now === dialler.address || now === peer.address;
+      if (now === undefined || !isAtMemberAddress) this.#drop(dialler);
     }
-    this.#look();
+    this.#updateDiallers();
   }
 
   send(to: NodeId, frame: PeerFrame): void {
@@ -146,8 +148,8 @@ export class Links implements PeerLinks {
     }
     const bytes = encodePeerFrame(frame);
     // The peer handles no message of a frame until all of the frame has arrived.
-    const isOne = frame.messages.length + frame.nodeMessages.length === 1;
-    if (bytes.length <= (isOne ? limits.frameBytesMax : limits.batchBytesMax)) {
+    const isSingleMessage = frame.messages.length + frame.nodeMessages.length === 1;
+    if (bytes.length <= (isSingleMessage ? limits.frameBytesMax : limits.batchBytesMax)) {
       this.#sendBytes(link, bytes);
     } else this.#sendInParts(to, link, frame);
   }
@@ -182,11 +184,11 @@ export class Links implements PeerLinks {
         const hello = link.peer;
         assert(hello !== null, 'an established link has the hello of its peer');
         // The peer has opened a new link, so its previous one is obsolete.
-        this.#inboundOf
+        this.#inboundByPeer
           .get(hello.nodeId)
           ?.close(closeCodes.replaced, 'replaced by another link', true);
-        this.#inboundOf.set(hello.nodeId, link);
-        this.#heardOf(hello);
+        this.#inboundByPeer.set(hello.nodeId, link);
+        this.#onInboundHello(hello);
         this.#onUp(hello.nodeId, link);
       },
       frame: (link, bytes) => {
@@ -195,7 +197,8 @@ export class Links implements PeerLinks {
       down: (link, reason, expected) => {
         this.#inbound.delete(link);
         const peer = link.peer?.nodeId ?? null;
-        if (peer !== null && this.#inboundOf.get(peer) === link) this.#inboundOf.delete(peer);
+        if (peer !== null && this.#inboundByPeer.get(peer) === link)
+          this.#inboundByPeer.delete(peer);
         this.#onDown(peer, link, reason, expected, from);
       },
     };
@@ -213,17 +216,18 @@ export class Links implements PeerLinks {
 
   /** Returns the peers that have an established link. */
   linked(): readonly NodeId[] {
-    const peers = new Set([...this.#dialledOf.keys(), ...this.#inboundOf.keys()]);
+    const peers = new Set([...this.#outboundByPeer.keys(), ...this.#inboundByPeer.keys()]);
     return [...peers].filter((peer) => this.#linkTo(peer) !== null).sort();
   }
 
-  troubleWith(peer: NodeId): string | null {
-    return this.news.troubleWith(peer);
+  lastErrorFor(peer: NodeId): string | null {
+    return this.linkLogger.lastErrorFor(peer);
   }
 
   oldSecretPeers(): readonly { readonly id: NodeId; readonly address: string }[] {
-    const links = [...this.#dialledOf.values(), ...this.#inboundOf.values()].flatMap((link) =>
-      link.isUp && link.peer !== null ? [{ ...link.peer, isOld: link.usesOldSecret }] : [],
+    const links = [...this.#outboundByPeer.values(), ...this.#inboundByPeer.values()].flatMap(
+      (link) =>
+        link.isUp && link.peer !== null ? [{ ...link.peer, isOld: link.usesOldSecret }] : [],
     );
     // Count a peer only if all its links use the old secret. One link may have fallen back to it
     // just before the peer restarted.
@@ -240,7 +244,7 @@ export class Links implements PeerLinks {
   }
 
   async #stop(): Promise<void> {
-    this.#beat?.cancel();
+    this.#heartbeatTimer?.cancel();
     for (const dialler of this.#diallers.values()) {
       dialler.stop(closeCodes.stopping, 'stopping');
       if (!dialler.isIdle) this.#leaving.add(dialler);
@@ -251,7 +255,7 @@ export class Links implements PeerLinks {
     const idle = new Promise<void>((resolve) => {
       this.#idle = resolve;
     });
-    const grace = this.#parts.clock.after(graceMs, () => {
+    const grace = this.#deps.clock.after(graceMs, () => {
       for (const dialler of this.#leaving) dialler.end();
       for (const link of this.#inbound) link.end('stopped');
     });
@@ -273,14 +277,14 @@ export class Links implements PeerLinks {
   }
 
   #linkTo(peer: NodeId): Link | null {
-    const dialled = this.#dialledOf.get(peer);
+    const dialled = this.#outboundByPeer.get(peer);
     if (dialled?.isUp === true) return dialled;
-    const inbound = this.#inboundOf.get(peer);
+    const inbound = this.#inboundByPeer.get(peer);
     return inbound?.isUp === true ? inbound : null;
   }
 
   #unsentBytesMax(): number {
-    return this.#parts.unsentPeerBytesMax ?? limits.unsentPeerBytesMax;
+    return this.#deps.unsentPeerBytesMax ?? limits.unsentPeerBytesMax;
   }
 
   #sendBytes(link: Link, bytes: Uint8Array): void {
@@ -295,7 +299,7 @@ export class Links implements PeerLinks {
       if (bytes.length <= limits.frameBytesMax) this.#sendBytes(link, bytes);
       else {
         this.#framesDropped++;
-        this.#parts.logger.error(
+        this.#deps.logger.error(
           { peer: to, bytes: bytes.length },
           'message is too large for a frame',
         );
@@ -309,45 +313,45 @@ export class Links implements PeerLinks {
    * Dials every candidate address, and stops idle diallers for addresses that are no longer
    * candidates.
    */
-  #look(): void {
-    const places = this.#places();
+  #updateDiallers(): void {
+    const candidates = this.#candidateAddresses();
     for (const dialler of this.#diallers.values()) {
-      if (dialler.peer === null && !places.has(dialler.address)) this.#drop(dialler);
+      if (dialler.peer === null && !candidates.has(dialler.address)) this.#drop(dialler);
     }
-    for (const address of places) if (!this.#diallers.has(address)) this.#dial(address);
+    for (const address of candidates) if (!this.#diallers.has(address)) this.#dial(address);
   }
 
-  #places(): ReadonlySet<string> {
-    const { address, elsewhere } = this.#parts;
-    const places = new Set(this.#peers.values());
-    for (const [peer, { peer: hello }] of this.#inboundOf) {
-      const isSought = this.#peers.has(peer) && !this.#dialledOf.has(peer);
-      if (isSought && hello !== null) places.add(hello.address);
+  #candidateAddresses(): ReadonlySet<string> {
+    const { address, elsewhere } = this.#deps;
+    const candidates = new Set(this.#peers.values());
+    for (const [peer, { peer: hello }] of this.#inboundByPeer) {
+      const isSought = this.#peers.has(peer) && !this.#outboundByPeer.has(peer);
+      if (isSought && hello !== null) candidates.add(hello.address);
     }
     if (this.#isSearching) {
-      if (this.#formerAddress !== null) places.add(this.#formerAddress);
+      if (this.#formerAddress !== null) candidates.add(this.#formerAddress);
       for (const other of elsewhere()) {
-        if (places.size < limits.peerPlacesMax) places.add(other);
+        if (candidates.size < limits.peerPlacesMax) candidates.add(other);
       }
     }
-    places.delete(address);
-    return places;
+    candidates.delete(address);
+    return candidates;
   }
 
   #dial(address: string): void {
-    const { clock, prng, dial } = this.#parts;
+    const { clock, prng, dial } = this.#deps;
     const dialler: Dialler = new Dialler({
       address,
       clock,
       prng,
-      dial: (to, events) => dial(to, (theirs) => this.#whyNot(theirs, to), events),
-      isWanted: () => dialler.lastPeer === null || !this.#dialledOf.has(dialler.lastPeer),
+      dial: (to, events) => dial(to, (theirs) => this.#checkIdentity(theirs, to), events),
+      isWanted: () => dialler.lastPeer === null || !this.#outboundByPeer.has(dialler.lastPeer),
       events: {
         ...this.#sharedEvents,
         up: (link) => {
           const peer = link.peer?.nodeId;
           assert(peer !== undefined, 'an established link has the hello of its peer');
-          this.#dialledOf.set(peer, link);
+          this.#outboundByPeer.set(peer, link);
           this.#onUp(peer, link);
         },
         frame: (link, bytes) => {
@@ -356,11 +360,12 @@ export class Links implements PeerLinks {
         down: (link, reason, expected) => {
           this.#leaving.delete(dialler);
           const peer = link.peer?.nodeId ?? this.#memberAt(address);
-          if (peer !== null && this.#dialledOf.get(peer) === link) this.#dialledOf.delete(peer);
+          if (peer !== null && this.#outboundByPeer.get(peer) === link)
+            this.#outboundByPeer.delete(peer);
           this.#onDown(peer, link, reason, expected, address);
         },
       },
-      unusable: (reason) => this.news.down(this.#memberAt(address), reason, address),
+      unusable: (reason) => this.linkLogger.down(this.#memberAt(address), reason, address),
     });
     this.#diallers.set(address, dialler);
     dialler.start();
@@ -371,7 +376,7 @@ export class Links implements PeerLinks {
     this.#diallers.delete(address);
     dialler.stop(closeCodes.replaced, 'this address is no longer dialled');
     if (!dialler.isIdle) this.#leaving.add(dialler);
-    if (peer !== null) this.news.forget(peer.nodeId);
+    if (peer !== null) this.linkLogger.forget(peer.nodeId);
   }
 
   /**
@@ -383,12 +388,12 @@ export class Links implements PeerLinks {
     return ids.find((id) => this.#linkTo(id) === null) ?? ids[0] ?? null;
   }
 
-  #whyNot({ nodeId }: PeerHello, address: string): string | null {
+  #checkIdentity({ nodeId }: PeerHello, address: string): string | null {
     // Accept this node's own id for now, so that the start reports can decide which duplicate
     // yields.
-    if (this.#peers.has(nodeId) || nodeId === this.#parts.nodeId) return null;
+    if (this.#peers.has(nodeId) || nodeId === this.#deps.nodeId) return null;
     // All members that this node knew may be gone, and their successors may not know its address.
-    if (this.#isSearching && this.#parts.elsewhere().includes(address)) return null;
+    if (this.#isSearching && this.#deps.elsewhere().includes(address)) return null;
     const member = this.#memberAt(address);
     return `node id: ${address} is ${nodeId}, ${member === null ? 'not a member' : `not ${member}`}`;
   }
@@ -397,11 +402,11 @@ export class Links implements PeerLinks {
    * Handles an inbound hello: closes any link to an earlier boot of that peer, and dials its
    * current address immediately.
    */
-  #heardOf({ nodeId, boot, address }: PeerHello): void {
-    const dialled = this.#dialledOf.get(nodeId);
+  #onInboundHello({ nodeId, boot, address }: PeerHello): void {
+    const dialled = this.#outboundByPeer.get(nodeId);
     if ((dialled?.peer?.boot ?? boot) < boot) dialled?.end(`peer has restarted (boot ${boot})`);
     if (this.#stopped !== null) return;
-    this.#look();
+    this.#updateDiallers();
     for (const at of [this.#peers.get(nodeId), address]) {
       if (at !== undefined) this.#diallers.get(at)?.wake();
     }
@@ -410,7 +415,7 @@ export class Links implements PeerLinks {
   // --- Link events ---
 
   #onUp(peer: NodeId, link: Link): void {
-    this.news.up(peer, link.peer?.boot ?? 0, link.dialled);
+    this.linkLogger.up(peer, link.peer?.boot ?? 0, link.dialled);
   }
 
   #onFrame(peer: NodeId, link: Link, bytes: Uint8Array): void {
@@ -438,19 +443,19 @@ export class Links implements PeerLinks {
       return;
     }
     // Do not log failures at a peer's old address while it is connected at its new one.
-    const isElsewhere = link.peer === null && peer !== null && this.#dialledOf.has(peer);
-    if (!expected && !isElsewhere) this.news.down(peer, reason, from, link.isUnreachable);
+    const isElsewhere = link.peer === null && peer !== null && this.#outboundByPeer.has(peer);
+    if (!expected && !isElsewhere) this.linkLogger.down(peer, reason, from, link.isUnreachable);
     if (peer === null || expected) return;
     // Always report the loss of an established link: when a peer is killed both links close, and
     // the first is the earliest signal. Report a failed dial only if there is no other link.
     if (link.peer !== null || this.#linkTo(peer) === null) this.#events?.closed(peer);
   }
 
-  #scheduleBeat(): void {
-    const everyMs = this.#parts.peerQuietMs ?? limits.peerQuietMs;
-    this.#beat = this.#parts.clock.after(everyMs, () => {
+  #scheduleHeartbeat(): void {
+    const everyMs = this.#deps.peerQuietMs ?? limits.peerQuietMs;
+    this.#heartbeatTimer = this.#deps.clock.after(everyMs, () => {
       for (const dialler of this.#diallers.values()) dialler.beat();
-      for (const link of this.#inbound) link.beat();
+      for (const link of this.#inbound) link.checkLiveness();
       // A member that knows no others may have been restored from a data directory that predates
       // them.
       const isMissing =
@@ -458,8 +463,8 @@ export class Links implements PeerLinks {
         [...this.#peers.keys()].some((peer) => this.#linkTo(peer) === null);
       this.#isSearching = isMissing && this.#wasMissing;
       this.#wasMissing = isMissing;
-      this.#look();
-      this.#scheduleBeat();
+      this.#updateDiallers();
+      this.#scheduleHeartbeat();
     });
   }
 }

@@ -7,8 +7,8 @@ import {
   encodePeerHello,
   encodePeerProof,
 } from '../../protocol/index.ts';
-import { refusalOf } from './greeting.ts';
-import { closeCodes, isSelf, type Link, type LinkEvents, reportsFrom } from './link.ts';
+import { checkHellos } from './hello.ts';
+import { closeCodes, isSelf, type Link, type LinkEvents, reportsPeerVersion } from './link.ts';
 
 /** The transport under a link: a WebSocket or a simulated connection. */
 export type LinkWire = {
@@ -26,14 +26,14 @@ export type LinkWire = {
 export type Hellos = { readonly dialler: Uint8Array; readonly listener: Uint8Array };
 
 /** Creates and compares proofs that an end knows a secret. */
-export type Proofs = {
+export type SecretProver = {
   /** True for the old secret, which is still accepted during a rotation. */
   readonly isOld: boolean;
   readonly make: (by: keyof Hellos, hellos: Hellos) => Uint8Array;
   readonly isSame: (a: Uint8Array, b: Uint8Array) => boolean;
 };
 
-export type PeerLinkParts = {
+export type PeerLinkDeps = {
   readonly wire: LinkWire;
   readonly clock: Clock;
   readonly hello: () => PeerHello;
@@ -41,7 +41,7 @@ export type PeerLinkParts = {
    * The dialler uses the first, and the listener accepts any. If empty, there is no secret and no
    * proofs are exchanged.
    */
-  readonly proofs: readonly Proofs[];
+  readonly proofs: readonly SecretProver[];
   /**
    * Called when the dialler's proof is wrong. Returns the delay in ms before the rejection is sent.
    */
@@ -63,7 +63,7 @@ export type PeerLinkParts = {
  */
 export class PeerLink implements Link {
   readonly dialled: boolean;
-  readonly #parts: PeerLinkParts;
+  readonly #deps: PeerLinkDeps;
   /** The encoded hellos, as sent and received. */
   #mine: Uint8Array | null = null;
   #theirs: Uint8Array | null = null;
@@ -73,20 +73,20 @@ export class PeerLink implements Link {
   #unreported: PeerHello | null = null;
   #peer: PeerHello | null = null;
   /** The secret that the peer has proved it knows. */
-  #fitting: Proofs | null = null;
+  #matchedProver: SecretProver | null = null;
   #isProofRefused = false;
   #reason: string | null = null;
   #expected = false;
   #deadline: Timer;
   #refused = false;
-  #heard = true;
-  #quietTimes = 0;
+  #hasReceived = true;
+  #missedHeartbeats = 0;
   #closed = false;
   #isUnreachable = false;
 
-  constructor(parts: PeerLinkParts) {
-    const { clock, dialled, helloTimeoutMs = limits.peerHelloTimeoutMs } = parts;
-    this.#parts = parts;
+  constructor(deps: PeerLinkDeps) {
+    const { clock, dialled, helloTimeoutMs = limits.peerHelloTimeoutMs } = deps;
+    this.#deps = deps;
     this.dialled = dialled;
     this.#deadline = clock.after(helloTimeoutMs, () =>
       this.end(`no hello within ${helloTimeoutMs} ms`),
@@ -98,11 +98,11 @@ export class PeerLink implements Link {
   }
 
   get isUp(): boolean {
-    return this.#peer !== null && this.#parts.wire.isOpen;
+    return this.#peer !== null && this.#deps.wire.isOpen;
   }
 
   get usesOldSecret(): boolean {
-    return this.#fitting?.isOld === true;
+    return this.#matchedProver?.isOld === true;
   }
 
   /** True if this node dialled and the other end rejected its proof. */
@@ -111,12 +111,12 @@ export class PeerLink implements Link {
   }
 
   get unsentBytes(): number {
-    return this.#parts.wire.unsentBytes;
+    return this.#deps.wire.unsentBytes;
   }
 
   send(bytes: Uint8Array): void {
     assert(this.isUp, 'frames are sent on a link that is up');
-    this.#parts.wire.send(bytes);
+    this.#deps.wire.send(bytes);
   }
 
   /**
@@ -124,24 +124,24 @@ export class PeerLink implements Link {
    * fixed interval. Counting intervals instead of milliseconds means that a process resumed after
    * an hour has missed one heartbeat, and does not drop all its peers.
    */
-  beat(): void {
+  checkLiveness(): void {
     if (this.#peer === null) return;
     // The cluster may have moved to a behaviour version that the peer does not support.
-    const refusal = refusalOf(this.#parts.hello(), this.#peer);
+    const refusal = checkHellos(this.#deps.hello(), this.#peer);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
-    this.#quietTimes = this.#heard ? 0 : this.#quietTimes + 1;
-    this.#heard = false;
-    if (this.#quietTimes >= limits.peerQuietTimesMax) {
-      this.end(`no response to ${this.#quietTimes} heartbeats`);
+    this.#missedHeartbeats = this.#hasReceived ? 0 : this.#missedHeartbeats + 1;
+    this.#hasReceived = false;
+    if (this.#missedHeartbeats >= limits.peerQuietTimesMax) {
+      this.end(`no response to ${this.#missedHeartbeats} heartbeats`);
     } else {
       // Ping even while messages arrive: a peer that is sending a lot may receive nothing else from
       // this node for a while.
-      this.#parts.wire.ping();
+      this.#deps.wire.ping();
     }
   }
 
   close(code: number, reason: string, expected: boolean): void {
-    const { wire } = this.#parts;
+    const { wire } = this.#deps;
     this.#reason ??= reason;
     this.#expected ||= expected;
     if (wire.isOpen) wire.close(code, reason);
@@ -150,14 +150,14 @@ export class PeerLink implements Link {
 
   end(reason: string): void {
     this.failed(reason);
-    this.#parts.wire.cut(reason);
+    this.#deps.wire.cut(reason);
   }
 
   // --- Transport events ---
 
   /** Starts the handshake. Call only on the dialling end. */
   opened(): void {
-    this.#sayHello();
+    this.#sendHello();
   }
 
   /** Records why the link is about to close, unless a reason is already set. */
@@ -171,23 +171,23 @@ export class PeerLink implements Link {
   }
 
   /** Records a ping or a pong. */
-  sign(): void {
-    this.#heard = true;
+  onHeartbeat(): void {
+    this.#hasReceived = true;
   }
 
   /** A slow message made progress. Pings and pongs may be queued behind it. */
   progressed(direction: Direction): void {
-    this.#heard = true;
-    if (this.isUp) this.#parts.events.progress(this, direction);
+    this.#hasReceived = true;
+    if (this.isUp) this.#deps.events.progress(this, direction);
   }
 
   /** Handles a complete message. `bytes` is `null` for a text message. */
   received(bytes: Uint8Array | null): void {
-    this.#heard = true;
+    this.#hasReceived = true;
     // Ignore messages that arrive after this end has closed.
-    if (!this.#parts.wire.isOpen) return;
+    if (!this.#deps.wire.isOpen) return;
     if (bytes === null) this.close(closeCodes.badFrame, 'unexpected text message', false);
-    else if (this.#peer !== null) this.#parts.events.frame(this, bytes);
+    else if (this.#peer !== null) this.#deps.events.frame(this, bytes);
     else if (this.#unreported !== null) this.#onReport(bytes, this.#unreported);
     else if (this.#unproven !== null) this.#onProof(bytes, this.#unproven);
     else this.#onHello(bytes);
@@ -199,20 +199,20 @@ export class PeerLink implements Link {
     this.#deadline.cancel();
     const isTheirs = this.#reason === null && code === closeCodes.refused;
     this.#isProofRefused = this.dialled && this.#unproven !== null && isTheirs;
-    const said = theirReason === '' ? `closed (${code})` : `closed by peer: ${theirReason}`;
+    const closeReason = theirReason === '' ? `closed (${code})` : `closed by peer: ${theirReason}`;
     const expected = this.#expected || code === closeCodes.replaced;
-    this.#parts.events.down(this, this.#reason ?? said, expected);
+    this.#deps.events.down(this, this.#reason ?? closeReason, expected);
   }
 
   // --- Handshake ---
 
-  #sayHello(): void {
-    this.#mine = encodePeerHello(this.#parts.hello());
-    this.#parts.wire.send(this.#mine);
+  #sendHello(): void {
+    this.#mine = encodePeerHello(this.#deps.hello());
+    this.#deps.wire.send(this.#mine);
   }
 
   /** Decodes `bytes`. On failure, closes the link and returns `null`. */
-  #decoded<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T | null {
+  #decode<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T | null {
     try {
       return decode(bytes);
     } catch (error) {
@@ -222,22 +222,22 @@ export class PeerLink implements Link {
   }
 
   #onHello(bytes: Uint8Array): void {
-    const theirs = this.#decoded(decodePeerHello, bytes);
+    const theirs = this.#decode(decodePeerHello, bytes);
     if (theirs === null) return;
-    const mine = this.#parts.hello();
+    const mine = this.#deps.hello();
     if (isSelf(mine, theirs)) return this.close(closeCodes.replaced, 'connected to itself', true);
-    const refusal = refusalOf(mine, theirs) ?? this.#parts.expect(theirs);
+    const refusal = checkHellos(mine, theirs) ?? this.#deps.expect(theirs);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
     this.#theirs = bytes.slice();
-    if (!this.dialled) this.#sayHello();
-    const { proofs, wire } = this.#parts;
+    if (!this.dialled) this.#sendHello();
+    const { proofs, wire } = this.#deps;
     const [first] = proofs;
-    if (first === undefined) return this.#proven(theirs);
+    if (first === undefined) return this.#onAuthenticated(theirs);
     this.#unproven = theirs;
     if (this.dialled) wire.send(encodePeerProof(this.#proof(first, 'dialler')));
   }
 
-  #proof({ make }: Proofs, by: keyof Hellos): Uint8Array {
+  #proof({ make }: SecretProver, by: keyof Hellos): Uint8Array {
     const [mine, theirs] = [this.#mine, this.#theirs];
     assert(mine !== null && theirs !== null, 'proofs come after both hellos');
     return make(
@@ -249,16 +249,16 @@ export class PeerLink implements Link {
   #onProof(bytes: Uint8Array, theirs: PeerHello): void {
     // Only one attempt is allowed. Ignore further messages until the delayed rejection is sent.
     if (this.#refused) return;
-    const proof = this.#decoded(decodePeerProof, bytes);
-    const { clock, proofs, wire, wrongProof } = this.#parts;
+    const proof = this.#decode(decodePeerProof, bytes);
+    const { clock, proofs, wire, wrongProof } = this.#deps;
     if (proof === null) return;
     const known = this.dialled ? proofs.slice(0, 1) : proofs;
     const by = this.dialled ? 'listener' : 'dialler';
-    const fitting = known.find((one) => one.isSame(proof, this.#proof(one, by)));
-    if (fitting !== undefined) {
-      this.#fitting = fitting;
-      if (!this.dialled) wire.send(encodePeerProof(this.#proof(fitting, 'listener')));
-      return this.#proven(theirs);
+    const matched = known.find((prover) => prover.isSame(proof, this.#proof(prover, by)));
+    if (matched !== undefined) {
+      this.#matchedProver = matched;
+      if (!this.dialled) wire.send(encodePeerProof(this.#proof(matched, 'listener')));
+      return this.#onAuthenticated(theirs);
     }
     this.#refused = true;
     this.#deadline.cancel();
@@ -268,19 +268,19 @@ export class PeerLink implements Link {
     else this.#deadline = clock.after(wrongProof(), refuse);
   }
 
-  #proven(theirs: PeerHello): void {
+  #onAuthenticated(theirs: PeerHello): void {
     this.#unproven = null;
-    if (theirs.version < reportsFrom) return this.#onReport(null, theirs);
+    if (theirs.version < reportsPeerVersion) return this.#onReport(null, theirs);
     this.#unreported = theirs;
-    this.#parts.wire.send(this.#parts.events.report(theirs));
+    this.#deps.wire.send(this.#deps.events.report(theirs));
   }
 
   #onReport(bytes: Uint8Array | null, theirs: PeerHello): void {
-    const refusal = this.#parts.events.reported(theirs, bytes);
+    const refusal = this.#deps.events.reported(theirs, bytes);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
     this.#deadline.cancel();
     this.#unreported = null;
     this.#peer = theirs;
-    this.#parts.events.up(this);
+    this.#deps.events.up(this);
   }
 }

@@ -2,27 +2,27 @@
 import type { Lineage } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
-import { readAgain } from './again.ts';
-import { CorruptError, comeBackAsNew, type Damage } from './corrupt.ts';
-import { type Examined, examine } from './examine.ts';
+import { CorruptError, type Damage, rejoinAsNewAdvice } from './corrupt.ts';
+import { type ExaminedDataDir, examine } from './examine.ts';
 import { openExisting, withFile } from './files.ts';
 import { readHardState, type SavedState } from './hard-state.ts';
 import { readIdentity } from './identity.ts';
-import { againPath, names } from './layout.ts';
+import { names, tailCopyPath } from './layout.ts';
 import { type RejoinNote, readRejoinNote } from './rejoin.ts';
+import { readTailCopy } from './rewrite-tail.ts';
 import { isGap, listSegments } from './segments.ts';
-import { type HeldSnapshot, listSnapshots } from './snapshot-list.ts';
+import { listSnapshots, type StoredSnapshot } from './snapshot-list.ts';
 import { wasUsed } from './used.ts';
 
 /**
  * `sound`: intact. `damaged`: a node can still start. `unusable`: a node cannot start under this
  * id.
  */
-export type Verdict = 'sound' | 'damaged' | 'unusable';
+export type DataDirVerdict = 'sound' | 'damaged' | 'unusable';
 
-export type Problem = Damage & {
+export type DataDirProblem = Damage & {
   /** Whether a node can still start. */
-  readonly verdict: Exclude<Verdict, 'sound'>;
+  readonly verdict: Exclude<DataDirVerdict, 'sound'>;
   /** The consequence and the recommended action. */
   readonly means: string;
 };
@@ -43,9 +43,9 @@ export type SnapshotReport = Position & {
   readonly vouched: boolean;
 };
 
-export type FolderReport = {
+export type DataDirReport = {
   readonly folder: string;
-  readonly verdict: Verdict;
+  readonly verdict: DataDirVerdict;
   readonly nodeId: string | null;
   readonly clusterName: string | null;
   readonly lineage: Lineage | null;
@@ -62,7 +62,7 @@ export type FolderReport = {
    */
   readonly aside: readonly string[];
   readonly damagedCopies: readonly string[];
-  readonly problems: readonly Problem[];
+  readonly problems: readonly DataDirProblem[];
 };
 
 /**
@@ -70,9 +70,9 @@ export type FolderReport = {
  *
  * @throws ERR_DISK_FAILED on an I/O error.
  */
-export async function checkFolder(disk: Disk): Promise<FolderReport> {
-  const problems: Problem[] = [];
-  const tried = async <T>(run: () => Promise<T>): Promise<T | null> => {
+export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
+  const problems: DataDirProblem[] = [];
+  const attempt = async <T>(run: () => Promise<T>): Promise<T | null> => {
     try {
       return await run();
     } catch (error) {
@@ -81,54 +81,54 @@ export async function checkFolder(disk: Disk): Promise<FolderReport> {
       return null;
     }
   };
-  const identity = await tried(() => readIdentity(disk));
-  const rejoin = await tried(() => readRejoinNote(disk));
+  const identity = await attempt(() => readIdentity(disk));
+  const rejoin = await attempt(() => readRejoinNote(disk));
   const known = identity !== null || problems.length > 0;
   if (!known && rejoin === null)
-    await tried(async () => problems.push(await withoutIdentity(disk)));
-  const hardState = identity && (await tried(() => readHardState(disk, identity.nodeId)));
-  if (hardState?.damage) problems.push({ ...hardState.damage, ...oneSlot });
+    await attempt(async () => problems.push(await missingIdentityProblem(disk)));
+  const hardState = identity && (await attempt(() => readHardState(disk, identity.nodeId)));
+  if (hardState?.damage) problems.push({ ...hardState.damage, ...singleSlotDamage });
   const state = hardState?.newest.state ?? null;
-  const again = await tried(() => readAgain(disk));
-  if (again !== null) problems.push(interrupted(again));
+  const again = await attempt(() => readTailCopy(disk));
+  if (again !== null) problems.push(interruptedStartProblem(again));
   // The tail of the log may be half rewritten, so it cannot be checked until the next start
   // completes the rewrite.
   const isReadable = again === null || typeof again === 'string';
-  const found =
-    identity && state && isReadable ? await tried(() => examine(disk, identity, state)) : null;
-  problems.push(...(found === null ? [] : problemsIn(found)));
-  const segments = (await tried(() => segmentReports(disk, found))) ?? [];
+  const examined =
+    identity && state && isReadable ? await attempt(() => examine(disk, identity, state)) : null;
+  problems.push(...(examined === null ? [] : listProblems(examined)));
+  const segments = (await attempt(() => segmentReports(disk, examined))) ?? [];
   const snapshots =
-    found?.snapshots ?? (await tried(() => listSnapshots(disk, identity?.nodeId ?? null)));
-  if (found === null) {
+    examined?.snapshots ?? (await attempt(() => listSnapshots(disk, identity?.nodeId ?? null)));
+  if (examined === null) {
     for (const { error } of snapshots?.damaged ?? []) {
       problems.push({ ...error.damage, verdict: 'unusable', means: error.advice });
     }
   }
   return {
     folder: disk.name,
-    verdict: worst(problems),
+    verdict: worstVerdict(problems),
     nodeId: identity?.nodeId ?? null,
     clusterName: identity?.clusterName ?? null,
     lineage: identity?.lineage ?? null,
-    vows: state && { ...state, suspect: found?.suspect ?? state.suspect },
-    last: found && endOf(found),
+    vows: state && { ...state, suspect: examined?.suspect ?? state.suspect },
+    last: examined && getLastPosition(examined),
     segments,
     snapshots: await Promise.all((snapshots?.held ?? []).map((one) => snapshotReport(disk, one))),
     rejoin,
     aside: (await disk.list(names.aside)).map((name) => `${names.aside}/${name}`),
     damagedCopies: (await disk.list(names.damaged)).map((name) => `${names.damaged}/${name}`),
-    problems: withoutRepeats(problems),
+    problems: deduplicate(problems),
   };
 }
 
-const oneSlot = {
+const singleSlotDamage = {
   verdict: 'damaged',
   means: 'the other slot is intact, so nothing is lost; the next start rewrites both',
 } as const;
 
-const interrupted = (again: object | string): Problem => ({
-  file: againPath,
+const interruptedStartProblem = (again: object | string): DataDirProblem => ({
+  file: tailCopyPath,
   offset: 0,
   expected: 'no file',
   found: typeof again === 'string' ? again : 'a copy of the end of the log',
@@ -139,7 +139,7 @@ const interrupted = (again: object | string): Problem => ({
       : 'a start was interrupted while rewriting the end of the log; nothing is lost; start the node to complete the rewrite',
 });
 
-async function withoutIdentity(disk: Disk): Promise<Problem> {
+async function missingIdentityProblem(disk: Disk): Promise<DataDirProblem> {
   const used = await wasUsed(disk);
   return {
     file: names.identity,
@@ -148,14 +148,14 @@ async function withoutIdentity(disk: Disk): Promise<Problem> {
     found: 'no file',
     verdict: 'unusable',
     means: used
-      ? `this directory was used by a node, but its identity file is missing: restore "${names.identity}"; otherwise ${comeBackAsNew}`
+      ? `this directory was used by a node, but its identity file is missing: restore "${names.identity}"; otherwise ${rejoinAsNewAdvice}`
       : 'this is not a data directory, or no node has ever started in it',
   };
 }
 
-function problemsIn({ image, snapshots, suspect }: Examined): Problem[] {
+function listProblems({ image, snapshots, suspect }: ExaminedDataDir): DataDirProblem[] {
   const { covered, damage, dirtyTo, mark, last } = image;
-  const problems: Problem[] = covered.map(({ resumedAt: _, ...place }) => ({
+  const problems: DataDirProblem[] = covered.map(({ resumedAt: _, ...place }) => ({
     ...place,
     verdict: 'damaged',
     means: 'a snapshot covers this range, so nothing is lost; the next compaction removes it',
@@ -166,7 +166,7 @@ function problemsIn({ image, snapshots, suspect }: Examined): Problem[] {
   }
   if (damage !== null) {
     const isKnown = image.suspect === null || suspect === null;
-    const means = isKnown ? knownEnd : suspicion(suspect);
+    const means = isKnown ? knownEndAdvice : formatSuspectAdvice(suspect);
     problems.push({ ...damage, verdict: 'damaged', means });
   } else if (dirtyTo > mark.offset) {
     problems.push({
@@ -185,36 +185,39 @@ function problemsIn({ image, snapshots, suspect }: Examined): Problem[] {
       expected: `a log that reaches index ${suspect.index} of term ${suspect.term}`,
       found: `a log that ends at index ${image.replay.extent.last.index}`,
       verdict: 'damaged',
-      means: suspicion(suspect),
+      means: formatSuspectAdvice(suspect),
     });
   }
   return problems;
 }
 
-const knownEnd =
+const knownEndAdvice =
   'the end of the log is known from other records, so nothing is lost; the next start repairs it';
 
-const suspicion = ({ index, term }: Position): string =>
+const formatSuspectAdvice = ({ index, term }: Position): string =>
   `some durable entries up to index ${index} of term ${term} are unreadable; the node can start, but cannot lead or acknowledge them until its peers have restored them; a sole voter refuses to start`;
 
-const endOf = ({ entries, snapshot }: Examined): Position => {
+const getLastPosition = ({ entries, snapshot }: ExaminedDataDir): Position => {
   const { index, term } = entries.at(-1) ?? snapshot;
   return { index, term };
 };
 
-async function segmentReports(disk: Disk, found: Examined | null): Promise<SegmentReport[]> {
-  const places = found?.places ?? (await listSegments(disk));
+async function segmentReports(
+  disk: Disk,
+  examined: ExaminedDataDir | null,
+): Promise<SegmentReport[]> {
+  const segmentFiles = examined?.places ?? (await listSegments(disk));
   const reports: SegmentReport[] = [];
-  for (const [i, place] of places.entries()) {
-    if (isGap(place) && !place.isThere) continue;
-    const next = places[i + 1];
-    const isLast = found?.image.last === place;
+  for (const [i, place] of segmentFiles.entries()) {
+    if (isGap(place) && !place.exists) continue;
+    const next = segmentFiles[i + 1];
+    const isLast = examined?.image.last === place;
     reports.push({
       path: place.path,
-      bytes: await sizeOf(disk, place.path),
+      bytes: await getFileSize(disk, place.path),
       from: isGap(place) ? null : place.header.previous,
       to: isLast
-        ? (found?.image.replay.extent.last ?? null)
+        ? (examined?.image.replay.extent.last ?? null)
         : next === undefined || isGap(next)
           ? null
           : next.header.previous,
@@ -225,15 +228,15 @@ async function segmentReports(disk: Disk, found: Examined | null): Promise<Segme
 
 async function snapshotReport(
   disk: Disk,
-  { path, meta: { index, term }, confirmed }: HeldSnapshot,
+  { path, meta: { index, term }, confirmed }: StoredSnapshot,
 ): Promise<SnapshotReport> {
-  return { path, index, term, vouched: confirmed, bytes: await sizeOf(disk, path) };
+  return { path, index, term, vouched: confirmed, bytes: await getFileSize(disk, path) };
 }
 
-const sizeOf = async (disk: Disk, path: string): Promise<number> =>
+const getFileSize = async (disk: Disk, path: string): Promise<number> =>
   withFile(await openExisting(disk, path, 'read'), (file) => file.size());
 
-const worst = (problems: readonly Problem[]): Verdict =>
+const worstVerdict = (problems: readonly DataDirProblem[]): DataDirVerdict =>
   problems.some(({ verdict }) => verdict === 'unusable')
     ? 'unusable'
     : problems.length > 0
@@ -241,10 +244,10 @@ const worst = (problems: readonly Problem[]): Verdict =>
       : 'sound';
 
 /** Each place once, with the graver problem, which came first. */
-function withoutRepeats(problems: readonly Problem[]): Problem[] {
+function deduplicate(problems: readonly DataDirProblem[]): DataDirProblem[] {
   const seen = new Set<string>();
-  return problems.filter(({ file, offset, found }) => {
-    const key = `${file}\n${offset}\n${found}`;
+  return problems.filter(({ file, offset, found: examined }) => {
+    const key = `${file}\n${offset}\n${examined}`;
     if (seen.has(key)) return false;
     seen.add(key);
     return true;

@@ -9,16 +9,16 @@ export type Damage = {
   readonly found: string;
 };
 
-const setAside =
+const moveAsideAdvice =
   'move the data directory aside and attach this node as a new one, or restore the whole directory';
 
 /** Part of the description of every file that is intact but was written by a later release. */
 const unknownToRelease = 'which this release does not know';
 
-const runThatRelease = 'run the release that wrote it, or a later one';
+const laterReleaseAdvice = 'run the release that wrote it, or a later one';
 
 /** Advice for a node that has lost its vote or acknowledged entries. */
-export const comeBackAsNew =
+export const rejoinAsNewAdvice =
   'the node must not restart under its id: move the data directory aside and attach this node as a new one';
 
 /**
@@ -49,17 +49,17 @@ export class CorruptError extends ClusterError {
 }
 
 /** Creates the error for a corrupt file, with advice for the operator. */
-export const corrupt = (damage: Damage, advice: string = setAside): CorruptError =>
-  new CorruptError(damage, isLaterRelease(damage) ? runThatRelease : advice, false);
+export const corruptError = (damage: Damage, advice: string = moveAsideAdvice): CorruptError =>
+  new CorruptError(damage, isLaterRelease(damage) ? laterReleaseAdvice : advice, false);
 
 /** Creates the error for unrecoverable corruption. `what` describes the lost data. */
-export function lost(damage: Damage, what: string): CorruptError {
-  if (isLaterRelease(damage)) return corrupt(damage);
-  return new CorruptError(damage, `${what}, so ${comeBackAsNew}`, true);
+export function dataLostError(damage: Damage, what: string): CorruptError {
+  if (isLaterRelease(damage)) return corruptError(damage);
+  return new CorruptError(damage, `${what}, so ${rejoinAsNewAdvice}`, true);
 }
 
 /** Describes an intact file with an unknown format version. */
-export const laterVersion = (version: number): string =>
+export const describeUnknownVersion = (version: number): string =>
   `format version ${version}, ${unknownToRelease}`;
 
 /**
@@ -71,12 +71,12 @@ export function decodeVerified<T>(file: string, decode: () => T): T {
     return decode();
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_BAD_FRAME') throw error;
-    throw unknownContents(file, error.message);
+    throw unknownContentsError(file, error.message);
   }
 }
 
-export const unknownContents = (file: string, reason: string): CorruptError =>
-  corrupt({
+export const unknownContentsError = (file: string, reason: string): CorruptError =>
+  corruptError({
     file,
     offset: 0,
     expected: 'a known format',

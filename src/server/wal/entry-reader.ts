@@ -2,109 +2,109 @@
 // writer.
 import { ClusterError, type LogIndex } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
-import type { Disk, LogPiece } from '../../io/interfaces/index.ts';
+import type { Disk, LogReadResult } from '../../io/interfaces/index.ts';
 import type { LogExtent } from './extent.ts';
 import { withFile } from './files.ts';
 import { Replay } from './replay.ts';
-import { type Mark, type ReadRecord, Scanner } from './scanner.ts';
-import { type Passage, Stretches } from './stretches.ts';
+import { type ReadRecord, SegmentScanner, type SyncMark } from './segment-scanner.ts';
+import { type ReadRange, SparseIndex } from './sparse-index.ts';
 
 /** The number of bytes that are parsed without yielding to the event loop. */
 const windowBytes = 256 * 1024;
 
-const compacted: LogPiece = { kind: 'compacted' };
-const diverged: LogPiece = { kind: 'diverged' };
-const nothing: LogPiece = { kind: 'entries', entries: [] };
+const compacted: LogReadResult = { kind: 'compacted' };
+const diverged: LogReadResult = { kind: 'diverged' };
+const noEntries: LogReadResult = { kind: 'entries', entries: [] };
 
-export type EntryReaderParts = {
+export type EntryReaderDeps = {
   readonly disk: Disk;
   /** The extent of the durable log. */
   readonly extent: LogExtent;
-  readonly stretches: Stretches;
+  readonly stretches: SparseIndex;
 };
 
 export class EntryReader {
-  readonly #parts: EntryReaderParts;
-  readonly #reading = new Set<Promise<unknown>>();
-  #looking: Promise<void> = Promise.resolve();
+  readonly #deps: EntryReaderDeps;
+  readonly #pendingReads = new Set<Promise<unknown>>();
+  #indexing: Promise<void> = Promise.resolve();
   #stopped = false;
 
-  constructor(parts: EntryReaderParts) {
-    this.#parts = parts;
+  constructor(deps: EntryReaderDeps) {
+    this.#deps = deps;
   }
 
-  async read(after: Position, through: LogIndex, bytesMax: number): Promise<LogPiece> {
-    const { extent } = this.#parts;
+  async read(after: Position, through: LogIndex, bytesMax: number): Promise<LogReadResult> {
+    const { extent } = this.#deps;
     const upTo = through < extent.last.index ? through : extent.last.index;
-    if (after.index > upTo) return nothing;
+    if (after.index > upTo) return noEntries;
     const term = extent.termAt(after.index);
     if (term !== null && term !== after.term) return diverged;
-    if (term !== null && after.index === upTo) return nothing;
+    if (term !== null && after.index === upTo) return noEntries;
     if (this.#stopped) return compacted;
     const reading = this.#read(after, upTo, bytesMax);
-    this.#reading.add(reading);
-    return reading.finally(() => this.#reading.delete(reading));
+    this.#pendingReads.add(reading);
+    return reading.finally(() => this.#pendingReads.delete(reading));
   }
 
   /** Resolves once all reads have closed their files. */
   async stop(): Promise<void> {
     this.#stopped = true;
-    await Promise.allSettled(this.#reading);
+    await Promise.allSettled(this.#pendingReads);
   }
 
-  async #read(after: Position, upTo: LogIndex, bytesMax: number): Promise<LogPiece> {
-    const { stretches } = this.#parts;
-    let passage = stretches.passageAfter(after.index, bytesMax);
+  async #read(after: Position, upTo: LogIndex, bytesMax: number): Promise<LogReadResult> {
+    const { stretches } = this.#deps;
+    let passage = stretches.findRangeAfter(after.index, bytesMax);
     if (passage?.isRead === false) {
-      await this.#lookThrough(passage);
-      passage = stretches.passageAfter(after.index, bytesMax);
+      await this.#indexSegment(passage);
+      passage = stretches.findRangeAfter(after.index, bytesMax);
     }
     if (passage === null || !passage.isRead) return compacted;
     const { segment, start, through } = passage;
     const replay = new Replay(start, start, after.index);
-    const isWhole = await this.#scan(passage, (records) => {
-      for (const record of records) replay.take(record, segment.path);
+    const isIntact = await this.#scan(passage, (records) => {
+      for (const record of records) replay.apply(record, segment.path);
     });
     const term = replay.extent.termAt(after.index);
-    if (!isWhole || term === null) return compacted;
+    if (!isIntact || term === null) return compacted;
     if (term !== after.term) return diverged;
     const count = Math.min(through, upTo) - after.index;
-    return { kind: 'entries', entries: fitting(replay.bodies.slice(0, count), bytesMax) };
+    return { kind: 'entries', entries: takeUpToBytes(replay.bodies.slice(0, count), bytesMax) };
   }
 
   /**
    * Indexes a segment from an earlier start on first use. An unreadable segment is dropped from the
    * index.
    */
-  #lookThrough(passage: Passage): Promise<void> {
-    const { stretches } = this.#parts;
+  #indexSegment(passage: ReadRange): Promise<void> {
+    const { stretches } = this.#deps;
     const { segment, from, start, through } = passage;
-    const look = async () => {
+    const buildIndex = async () => {
       if (this.#stopped || stretches.isRead(segment)) return;
-      const found = new Stretches();
-      found.begin(segment, from, start);
+      const segmentIndex = new SparseIndex();
+      segmentIndex.begin(segment, from, start);
       const replay = new Replay(start, start, through);
-      const isWhole = await this.#scan(passage, (records, mark) => {
-        for (const record of records) replay.take(record, segment.path);
-        found.take(records, mark, replay.extent.last);
+      const isIntact = await this.#scan(passage, (records, mark) => {
+        for (const record of records) replay.apply(record, segment.path);
+        segmentIndex.addSync(records, mark, replay.extent.last);
       });
-      if (isWhole) stretches.replace(segment, found);
+      if (isIntact) stretches.replace(segment, segmentIndex);
       else stretches.drop(segment);
     };
-    this.#looking = this.#looking.then(look, look);
-    return this.#looking;
+    this.#indexing = this.#indexing.then(buildIndex, buildIndex);
+    return this.#indexing;
   }
 
   /** Returns true if the whole range could be read. */
   async #scan(
-    { segment, from, to, end }: Passage,
-    take: (records: readonly ReadRecord[], mark: Mark) => void,
+    { segment, from, to, end }: ReadRange,
+    take: (records: readonly ReadRecord[], mark: SyncMark) => void,
   ): Promise<boolean> {
     try {
-      const file = await this.#parts.disk.open(segment.path, 'read');
+      const file = await this.#deps.disk.open(segment.path, 'read');
       if (file === null) return false;
-      const scanner = new Scanner(file, end, segment.seed, windowBytes);
-      const { mark } = await withFile(file, () => scanner.chain(from, take));
+      const scanner = new SegmentScanner(file, end, segment.seed, windowBytes);
+      const { mark } = await withFile(file, () => scanner.followChain(from, take));
       return mark.sync === to.sync && mark.chain === to.chain;
     } catch (error) {
       // Corruption is reported by the scrubber, and I/O errors by the writer.
@@ -115,7 +115,7 @@ export class EntryReader {
 }
 
 /** Returns as many bodies as fit in `bytesMax`, but at least one. */
-function fitting(bodies: readonly Uint8Array[], bytesMax: number): readonly Uint8Array[] {
+function takeUpToBytes(bodies: readonly Uint8Array[], bytesMax: number): readonly Uint8Array[] {
   let bytes = 0;
   const count = bodies.findIndex((body, i) => {
     bytes += body.length;

@@ -7,12 +7,12 @@
 //   20  u32  0
 //   24       body
 import { crc32 } from 'node:zlib';
-import { assert, joined, textOf, utf8 } from '../../base/index.ts';
+import { assert, concatBytes, decodeUtf8, utf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
-import { laterVersion } from './corrupt.ts';
-import { viewOf } from './fields.ts';
-import { withFile, writeAside } from './files.ts';
-import { readOr, unreadable } from './unreadable.ts';
+import { describeUnknownVersion } from './corrupt.ts';
+import { toDataView } from './fields.ts';
+import { withFile, writeAtomically } from './files.ts';
+import { tryRead, unreadable } from './unreadable.ts';
 
 export const envelopeBytes = 24;
 
@@ -20,7 +20,7 @@ export const envelopeBytes = 24;
  * The magic that identifies an envelope's contents, and the version that this release reads and
  * writes.
  */
-export type Format = { readonly magic: string; readonly version: number };
+export type EnvelopeFormat = { readonly magic: string; readonly version: number };
 
 export type Unwrapped = {
   readonly body: Uint8Array;
@@ -29,41 +29,42 @@ export type Unwrapped = {
   readonly bytes: number;
 };
 
-export function wrap(format: Format, body: Uint8Array): Uint8Array {
+export function wrap(format: EnvelopeFormat, body: Uint8Array): Uint8Array {
   assert(format.magic.length === 8, 'a magic must have 8 characters');
-  const bytes = joined([new Uint8Array(envelopeBytes), body]);
-  const view = viewOf(bytes);
+  const bytes = concatBytes([new Uint8Array(envelopeBytes), body]);
+  const view = toDataView(bytes);
   bytes.set(utf8(format.magic), 0);
   view.setUint32(8, format.version, true);
   view.setUint32(12, body.length, true);
-  view.setUint32(16, sumOf(bytes, body), true);
+  view.setUint32(16, computeChecksum(bytes, body), true);
   return bytes;
 }
 
-function sumOf(bytes: Uint8Array, body: Uint8Array): number {
+function computeChecksum(bytes: Uint8Array, body: Uint8Array): number {
   const head = crc32(bytes.subarray(0, 16));
   // For empty input, `crc32` may ignore its initial value and return 0.
   return body.length === 0 ? head : crc32(body, head);
 }
 
-export const checksumOf = (wrapped: Uint8Array): number => viewOf(wrapped).getUint32(16, true);
+export const readChecksum = (wrapped: Uint8Array): number =>
+  toDataView(wrapped).getUint32(16, true);
 
 /** Decodes the envelope at the start of `bytes`, or returns a description of the corruption. */
-export function unwrap(format: Format, bytes: Uint8Array): Unwrapped | string {
+export function unwrap(format: EnvelopeFormat, bytes: Uint8Array): Unwrapped | string {
   if (bytes.length < envelopeBytes) return `${bytes.length} bytes`;
-  const view = viewOf(bytes);
-  const magic = textOf(bytes.subarray(0, 8));
+  const view = toDataView(bytes);
+  const magic = decodeUtf8(bytes.subarray(0, 8));
   if (magic !== format.magic) {
     return `"${magic.replace(/[^ -~]/g, '.')}" instead of "${format.magic}"`;
   }
   const length = view.getUint32(12, true);
   if (envelopeBytes + length > bytes.length) return `a length of ${length}, beyond the end`;
   const body = bytes.subarray(envelopeBytes, envelopeBytes + length);
-  const checksum = checksumOf(bytes);
-  const expected = sumOf(bytes, body);
+  const checksum = readChecksum(bytes);
+  const expected = computeChecksum(bytes, body);
   if (checksum !== expected) return `checksum ${checksum} over bytes that give ${expected}`;
   const version = view.getUint32(8, true);
-  if (version !== format.version) return laterVersion(version);
+  if (version !== format.version) return describeUnknownVersion(version);
   return { body, checksum, bytes: envelopeBytes + length };
 }
 
@@ -74,20 +75,20 @@ export function unwrap(format: Format, bytes: Uint8Array): Unwrapped | string {
 export async function readWrapped(
   disk: Disk,
   path: string,
-  format: Format,
+  format: EnvelopeFormat,
 ): Promise<Uint8Array | string | null> {
-  const found = await readOr(async () => {
+  const contents = await tryRead(async () => {
     const file = await disk.open(path, 'read');
     return file && withFile(file, async () => file.read(0, await file.size()));
   });
-  if (found === null || found === unreadable) return found;
-  const unwrapped = unwrap(format, found);
+  if (contents === null || contents === unreadable) return contents;
+  const unwrapped = unwrap(format, contents);
   return typeof unwrapped === 'string' ? unwrapped : unwrapped.body;
 }
 
 export const writeWrapped = (
   disk: Disk,
   path: string,
-  format: Format,
+  format: EnvelopeFormat,
   body: Uint8Array,
-): Promise<void> => writeAside(disk, path, wrap(format, body));
+): Promise<void> => writeAtomically(disk, path, wrap(format, body));

@@ -3,7 +3,7 @@
 import { bootNumber, type Membership, term } from '../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../core/raft/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
-import { CorruptError, lost } from './corrupt.ts';
+import { CorruptError, dataLostError } from './corrupt.ts';
 import type { SavedState } from './hard-state.ts';
 import type { Identity } from './identity.ts';
 import { names } from './layout.ts';
@@ -16,17 +16,17 @@ import {
   noSnapshot,
   readLog,
 } from './recovery.ts';
-import { type Gap, listSegments, type Segment } from './segments.ts';
-import { type HeldSnapshot, listSnapshots, type SnapshotList } from './snapshot-list.ts';
+import { listSegments, type Segment, type SegmentGap } from './segments.ts';
+import { listSnapshots, type SnapshotList, type StoredSnapshot } from './snapshot-list.ts';
 
-export type Examined = {
-  readonly places: readonly (Segment | Gap)[];
+export type ExaminedDataDir = {
+  readonly places: readonly (Segment | SegmentGap)[];
   readonly snapshots: SnapshotList;
   readonly image: LogImage;
   /** The snapshot that the log continues from. Has index 0 if there is none. */
   readonly snapshot: SnapshotMeta;
   /** Snapshots that do not belong to this log. */
-  readonly unwanted: readonly HeldSnapshot[];
+  readonly unwanted: readonly StoredSnapshot[];
   /** Consecutive entries after the snapshot. */
   readonly entries: readonly Entry[];
   /** A position that the node may have acknowledged but can no longer read. */
@@ -38,22 +38,24 @@ export async function examine(
   disk: Disk,
   identity: Identity,
   state: SavedState,
-): Promise<Examined> {
+): Promise<ExaminedDataDir> {
   const places = await listSegments(disk);
   checkOwner(places, identity);
   const snapshots = await listSnapshots(disk, identity.nodeId);
   const { held, damaged } = snapshots;
   const through = held.findLast(({ confirmed }) => confirmed)?.meta ?? noSnapshot;
-  const waiting = held.filter((one) => !one.confirmed && one.meta.index > through.index);
+  const waiting = held.filter(
+    (candidate) => !candidate.confirmed && candidate.meta.index > through.index,
+  );
   const cover = { through, waiting: waiting.map(({ meta }) => meta) };
   const image = await readLog(disk, places, cover);
   const { chosen, unwanted } = chooseSnapshot(held, image.replay);
   const snapshot = chosen?.meta ?? noSnapshot;
-  const shown = entriesAfter(snapshot, image, damaged.at(-1)?.error.damage ?? null);
-  const entries = shown.filter(({ index }) => index <= (image.truncatedTo?.index ?? index));
+  const readable = entriesAfter(snapshot, image, damaged.at(-1)?.error.damage ?? null);
+  const entries = readable.filter(({ index }) => index <= (image.truncatedTo?.index ?? index));
   checkTerm(image, state);
   const end = entries.at(-1) ?? snapshot;
-  const evidence = furthest([state.suspect, image.suspect, contradiction(snapshot, image)]);
+  const evidence = furthest([state.suspect, image.suspect, findSnapshotConflict(snapshot, image)]);
   const suspect = evidence === null || reaches(end, evidence) ? null : evidence;
   return { places, snapshots, image, snapshot, unwanted, entries, suspect };
 }
@@ -63,8 +65,11 @@ export async function examine(
  * earlier records were lost. Its entries are then unusable, and its last position is returned as
  * suspect.
  */
-function contradiction(snapshot: Position, { replay: { extent } }: LogImage): Position | null {
-  return extent.holds(snapshot) || reaches(snapshot, extent.last) ? null : extent.last;
+function findSnapshotConflict(
+  snapshot: Position,
+  { replay: { extent } }: LogImage,
+): Position | null {
+  return extent.contains(snapshot) || reaches(snapshot, extent.last) ? null : extent.last;
 }
 
 /**
@@ -73,7 +78,7 @@ function contradiction(snapshot: Position, { replay: { extent } }: LogImage): Po
  */
 function checkTerm({ replay }: LogImage, { term }: SavedState): void {
   if (replay.lastTerm <= term) return;
-  throw lost(
+  throw dataLostError(
     {
       file: names.hardState,
       offset: 0,
@@ -88,7 +93,7 @@ function checkTerm({ replay }: LogImage, { term }: SavedState): void {
  * Returns the latest membership that is still readable, even in a corrupt directory. It is empty if
  * there is none.
  */
-export async function newestMembership(
+export async function readLatestMembership(
   disk: Disk,
   identity: Identity,
 ): Promise<{ readonly membership: Membership }> {

@@ -2,7 +2,7 @@ import { assert, type LogIndex, logIndex, noTerm, type Term } from '../../base/i
 import type { Position } from '../../core/raft/index.ts';
 
 /** A run of consecutive entries with the same term, starting at index `from`. */
-type Run = { readonly from: number; readonly term: Term };
+type TermRun = { readonly from: number; readonly term: Term };
 
 const origin: Position = { index: logIndex(0), term: noTerm };
 
@@ -12,7 +12,7 @@ export class LogExtent {
   #floor: Position;
   #last: Position;
   /** In ascending order. The first run starts after the floor. */
-  #runs: Run[] = [];
+  #runs: TermRun[] = [];
 
   constructor(floor: Position = origin) {
     this.#floor = floor;
@@ -52,13 +52,13 @@ export class LogExtent {
   }
 
   /** Discards the positions before `index`. */
-  forgetBefore(index: LogIndex): void {
+  discardBefore(index: LogIndex): void {
     const term = this.termAt(index);
     if (term === null || index <= this.#floor.index) return;
     this.#floor = { index, term };
-    const stay = this.#runs.filter((run) => run.from > index);
-    const spanning = this.#last.index > index && stay[0]?.from !== index + 1;
-    this.#runs = spanning ? [{ from: index + 1, term }, ...stay] : stay;
+    const retained = this.#runs.filter((run) => run.from > index);
+    const spanning = this.#last.index > index && retained[0]?.from !== index + 1;
+    this.#runs = spanning ? [{ from: index + 1, term }, ...retained] : retained;
   }
 
   /** Returns the term at `index`, or `null` if the index is outside the known range. */
@@ -68,7 +68,7 @@ export class LogExtent {
     return this.#runs.findLast((run) => run.from <= index)?.term ?? null;
   }
 
-  holds(position: Position): boolean {
+  contains(position: Position): boolean {
     return this.termAt(position.index) === position.term;
   }
 }

@@ -1,6 +1,6 @@
 import { assert } from '../../base/index.ts';
 import type { Disk, DiskFile } from '../../io/interfaces/index.ts';
-import { corrupt } from './corrupt.ts';
+import { corruptError } from './corrupt.ts';
 
 /** Calls `use` with `file` and closes the file afterwards, even on failure. */
 export async function withFile<T>(file: DiskFile, use: (file: DiskFile) => Promise<T>): Promise<T> {
@@ -19,11 +19,11 @@ export async function withFile<T>(file: DiskFile, use: (file: DiskFile) => Promi
 export async function openExisting(
   disk: Disk,
   path: string,
-  how: 'read' | 'write',
+  mode: 'read' | 'write',
 ): Promise<DiskFile> {
-  const file = await disk.open(path, how);
+  const file = await disk.open(path, mode);
   if (file !== null) return file;
-  throw corrupt(
+  throw corruptError(
     { file: path, offset: 0, expected: 'the file that was just listed', found: 'no file' },
     'restart the node and check the disk',
   );
@@ -39,17 +39,17 @@ export async function createFile(disk: Disk, path: string): Promise<DiskFile> {
  * Writes a temporary file and renames it into place, so that a crash leaves either the old or the
  * new contents.
  */
-export async function writeAside(disk: Disk, path: string, bytes: Uint8Array): Promise<void> {
-  const part = `${path}.part`;
-  await disk.remove(part);
-  await withFile(await createFile(disk, part), async (file) => {
+export async function writeAtomically(disk: Disk, path: string, bytes: Uint8Array): Promise<void> {
+  const tempPath = `${path}.part`;
+  await disk.remove(tempPath);
+  await withFile(await createFile(disk, tempPath), async (file) => {
     await file.write(0, [bytes]);
     await file.sync();
   });
-  await disk.rename(part, path);
-  await disk.syncFolder(folderOf(path));
+  await disk.rename(tempPath, path);
+  await disk.syncDirectory(parentDirectory(path));
 }
 
 /** Returns the parent directory of a path, or `''` at the top level. */
-export const folderOf = (path: string): string =>
+export const parentDirectory = (path: string): string =>
   path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : '';

@@ -1,13 +1,14 @@
 // Detects unrelated files in a new data directory. Names such as `log` and `state` are common.
-import { ClusterError, textOf } from '../../base/index.ts';
+import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { withFile } from './files.ts';
 import { type Identity, isUnfinished, readIdentity } from './identity.ts';
-import { isSnapshotName, names, segmentNumber } from './layout.ts';
-import { readOr, unreadable } from './unreadable.ts';
+import { isSnapshotName, names, parseSegmentNumber } from './layout.ts';
+import { tryRead, unreadable } from './unreadable.ts';
 
 const isOurs: Readonly<Record<string, (name: string) => boolean>> = {
-  [names.log]: (name) => segmentNumber(name) !== null || /^(prepared|again)(\.part)?$/.test(name),
+  [names.log]: (name) =>
+    parseSegmentNumber(name) !== null || /^(prepared|again)(\.part)?$/.test(name),
   [names.snapshots]: (name) => isSnapshotName(name) || name === 'next.part',
 };
 
@@ -15,11 +16,11 @@ const isOurs: Readonly<Record<string, (name: string) => boolean>> = {
  * @throws ERR_BAD_ARGUMENT naming the first unrelated file that a new node would remove or
  * overwrite.
  */
-export async function refuseForeign(disk: Disk): Promise<void> {
+export async function rejectForeignFiles(disk: Disk): Promise<void> {
   const found: string[] = [];
-  for (const [folder, isKnown] of Object.entries(isOurs)) {
-    const others = (await disk.list(folder)).filter((name) => !isKnown(name));
-    found.push(...others.map((name) => `${folder}/${name}`));
+  for (const [directory, isKnown] of Object.entries(isOurs)) {
+    const others = (await disk.list(directory)).filter((name) => !isKnown(name));
+    found.push(...others.map((name) => `${directory}/${name}`));
   }
   for (const name of [names.hardState, names.starts, names.replica, names.reserve]) {
     if (await isForeign(disk, name)) found.push(name);
@@ -49,26 +50,26 @@ export async function clearForRestore(disk: Disk): Promise<void> {
   const first = (await disk.list('')).find((name) => !isKnown(name));
   if (first === undefined) return;
   const owner = await readIdentity(disk).catch(() => null);
-  const why =
-    owner === null ? `it contains "${first}"; choose an empty directory` : whyOwned(owner);
-  throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot restore into "${disk.name}": ${why}`);
+  const reason =
+    owner === null ? `it contains "${first}"; choose an empty directory` : describeOwner(owner);
+  throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot restore into "${disk.name}": ${reason}`);
 }
 
 /**
  * After losing a cluster, an operator may well pass the directory of a node that is waiting for
  * that cluster.
  */
-const whyOwned = ({ clusterName, lineage, nodeId }: Identity): string =>
+const describeOwner = ({ clusterName, lineage, nodeId }: Identity): string =>
   lineage === null
     ? `it belongs to node ${nodeId}, which has not joined a cluster yet; empty it and run this command again`
     : `it belongs to node ${nodeId} of cluster "${clusterName}"; start that node, or choose an empty directory`;
 
 /** A node's files start with a magic or with zeros, even after a torn write. */
 async function isForeign(disk: Disk, path: string): Promise<boolean> {
-  const head = await readOr(async () => {
+  const head = await tryRead(async () => {
     const file = await disk.open(path, 'read');
     return file && withFile(file, () => file.read(0, 8));
   });
   if (head === null || head === unreadable) return false;
-  return head.some((byte) => byte !== 0) && !textOf(head).startsWith('dzr-');
+  return head.some((byte) => byte !== 0) && !decodeUtf8(head).startsWith('dzr-');
 }

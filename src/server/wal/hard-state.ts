@@ -2,7 +2,7 @@ import {
   assert,
   type BootNumber,
   bootNumber,
-  joined,
+  concatBytes,
   logIndex,
   type NodeId,
   parseNodeId,
@@ -11,12 +11,12 @@ import {
 import type { HardState, Position } from '../../core/raft/index.ts';
 import type { Disk, DiskFile } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
-import { type Damage, decodeVerified, lost } from './corrupt.ts';
+import { type Damage, dataLostError, decodeVerified } from './corrupt.ts';
 import { unwrap, wrap } from './envelope.ts';
-import { flag, position, text, whole } from './fields.ts';
+import { encodeFlag, encodePosition, encodeText, encodeU64 } from './fields.ts';
 import { createFile, openExisting, withFile } from './files.ts';
 import { names } from './layout.ts';
-import { readOr, unreadable } from './unreadable.ts';
+import { tryRead, unreadable } from './unreadable.ts';
 
 /** The durable state of a node apart from its log. */
 export type SavedState = HardState & {
@@ -37,7 +37,7 @@ const slotBytes = 4096;
 
 type Slot = { readonly generation: number; readonly state: SavedState };
 
-type Found = {
+type LoadedHardState = {
   readonly newest: Slot;
   /** The slot that contains `newest`. */
   readonly at: 0 | 1;
@@ -56,7 +56,7 @@ export class HardStateFile {
   #generation: number;
   #state: SavedState;
 
-  constructor(file: DiskFile, nodeId: NodeId, { newest, at }: Found) {
+  constructor(file: DiskFile, nodeId: NodeId, { newest, at }: LoadedHardState) {
     this.#file = file;
     this.#nodeId = nodeId;
     this.#newestAt = at;
@@ -104,12 +104,12 @@ export async function openHardState(disk: Disk, nodeId: NodeId): Promise<HardSta
 /**
  * @throws ERR_DISK_CORRUPT if neither slot is readable, in which case the term and vote are lost.
  */
-export async function readHardState(disk: Disk, nodeId: NodeId): Promise<Found> {
+export async function readHardState(disk: Disk, nodeId: NodeId): Promise<LoadedHardState> {
   const [a, b] = (await readSlots(disk, nodeId)) ?? ['no file', 'no file'];
   if (typeof a === 'string') {
     if (typeof b !== 'string') return { newest: b, at: 1, damage: damageAt(0, a) };
     const found = a === 'no file' ? a : `${a}; and in the second slot ${b}`;
-    throw lost(damageAt(0, found), 'the term and vote of this node are lost');
+    throw dataLostError(damageAt(0, found), 'the term and vote of this node are lost');
   }
   if (typeof b === 'string') return { newest: a, at: 0, damage: damageAt(slotBytes, b) };
   return a.generation > b.generation
@@ -141,7 +141,7 @@ async function readSlots(
   const file = await disk.open(names.hardState, 'read');
   if (file === null) return null;
   const slotAt = async (at: number) => {
-    const bytes = await readOr(() => file.read(at, slotBytes));
+    const bytes = await tryRead(() => file.read(at, slotBytes));
     return bytes === unreadable
       ? bytes
       : decodeVerified(names.hardState, () => decodeSlot(bytes, nodeId));
@@ -152,16 +152,16 @@ async function readSlots(
 function encodeSlot(generation: number, nodeId: NodeId, state: SavedState): Uint8Array {
   const { suspect } = state;
   const fields = [
-    whole(generation),
-    text(nodeId),
-    whole(state.term),
-    text(state.votedFor ?? ''),
-    whole(state.boot),
-    flag(suspect !== null),
-    ...(suspect === null ? [] : [position(suspect)]),
+    encodeU64(generation),
+    encodeText(nodeId),
+    encodeU64(state.term),
+    encodeText(state.votedFor ?? ''),
+    encodeU64(state.boot),
+    encodeFlag(suspect !== null),
+    ...(suspect === null ? [] : [encodePosition(suspect)]),
   ];
   const slot = new Uint8Array(slotBytes);
-  slot.set(wrap(format, joined(fields)));
+  slot.set(wrap(format, concatBytes(fields)));
   return slot;
 }
 

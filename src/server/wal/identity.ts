@@ -1,6 +1,6 @@
 import {
   ClusterError,
-  joined,
+  concatBytes,
   type Lineage,
   type NodeId,
   noBytes,
@@ -8,9 +8,9 @@ import {
 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
-import { corrupt, decodeVerified } from './corrupt.ts';
+import { corruptError, decodeVerified } from './corrupt.ts';
 import { readWrapped, writeWrapped } from './envelope.ts';
-import { flag, readNodeId, text, u32, whole } from './fields.ts';
+import { encodeFlag, encodeText, encodeU32, encodeU64, readNodeId } from './fields.ts';
 import { names } from './layout.ts';
 import { unreadable } from './unreadable.ts';
 
@@ -46,10 +46,15 @@ const formats = [
 /** Marks an incomplete restore. The body is empty. */
 const unfinishedFormat = { ...format, version: 3 };
 
-export const lineageFields = (lineage: Lineage | null): Uint8Array =>
+export const encodeLineage = (lineage: Lineage | null): Uint8Array =>
   lineage === null
-    ? flag(false)
-    : joined([flag(true), text(lineage.clusterId), whole(lineage.epoch), text(lineage.epochId)]);
+    ? encodeFlag(false)
+    : concatBytes([
+        encodeFlag(true),
+        encodeText(lineage.clusterId),
+        encodeU64(lineage.epoch),
+        encodeText(lineage.epochId),
+      ]);
 
 export const readLineage = (reader: Reader): Lineage | null =>
   reader.flag()
@@ -83,7 +88,7 @@ export async function readIdentity(disk: Disk): Promise<Identity | null> {
       );
     }
     const expected = 'the identity of this node';
-    throw corrupt({ file: names.identity, offset: 0, expected, found: body });
+    throw corruptError({ file: names.identity, offset: 0, expected, found: body });
   }
   const reader = new Reader(body, names.identity);
   return decodeVerified(names.identity, () => ({
@@ -97,8 +102,8 @@ export async function readIdentity(disk: Disk): Promise<Identity | null> {
 export function writeIdentity(disk: Disk, identity: Identity): Promise<void> {
   const { behaviourVersion, clusterName, lineage } = identity;
   if (identity.isUnfinished) return writeWrapped(disk, names.identity, unfinishedFormat, noBytes);
-  const fields = [text(identity.nodeId), text(clusterName), lineageFields(lineage)];
+  const fields = [encodeText(identity.nodeId), encodeText(clusterName), encodeLineage(lineage)];
   const chosen = formats.find(({ from }) => behaviourVersion >= from) ?? format;
-  if (chosen.version > format.version) fields.push(u32(behaviourVersion));
-  return writeWrapped(disk, names.identity, chosen, joined(fields));
+  if (chosen.version > format.version) fields.push(encodeU32(behaviourVersion));
+  return writeWrapped(disk, names.identity, chosen, concatBytes(fields));
 }

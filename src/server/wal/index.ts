@@ -6,12 +6,12 @@
 // `save` resolves only after the sync, so callers may then acknowledge. After a crash the log has
 // no gaps and contains everything that was synced (D1), and a truncated tail never returns (D2). If
 // durable data is lost, recovery repairs it, marks the node as suspect or refuses to start (D4).
-export type { FolderReport, Problem, Verdict } from './check.ts';
-export { checkFolder } from './check.ts';
+export type { DataDirProblem, DataDirReport, DataDirVerdict } from './check.ts';
+export { checkDataDir } from './check.ts';
 export { isLost } from './corrupt.ts';
 export type { Identity } from './identity.ts';
 export type { MemoryLog } from './memory-log.ts';
-export { memoryLog } from './memory-log.ts';
+export { createMemoryLog } from './memory-log.ts';
 export type { RejoinNote } from './rejoin.ts';
-export type { WalOptions, WalParts } from './wal.ts';
+export type { WalDeps, WalOptions } from './wal.ts';
 export { openWal, Wal, walDefaults } from './wal.ts';

@@ -28,7 +28,7 @@ const padded = (n: number, digits: number): string => String(n).padStart(digits,
 export const segmentPath = (number: number): string => `${names.log}/${padded(number, 8)}.seg`;
 
 /** Returns the number in a segment's file name, or `null` for any other file. */
-export function segmentNumber(name: string): number | null {
+export function parseSegmentNumber(name: string): number | null {
   const [, digits] = /^(\d{8,16})\.seg$/.exec(name) ?? [];
   return digits === undefined ? null : Number(digits);
 }
@@ -40,34 +40,34 @@ export function segmentNumber(name: string): number | null {
 export const preparedPath = `${names.log}/prepared`;
 export const preparingPath = `${names.log}/prepared.part`;
 /** A temporary copy of the tail of the log, written during startup. */
-export const againPath = `${names.log}/again`;
+export const tailCopyPath = `${names.log}/again`;
 
 export const snapshotPath = (index: number, term: number): string =>
   `${names.snapshots}/${padded(index, 16)}-${padded(term, 16)}.snap`;
 export const isSnapshotName = (name: string): boolean => /^\d{16}-\d{16}\.snap$/.test(name);
 /** The path of a state that diverged from the majority, retained for diagnosis. */
-export const evidencePath = (index: number, term: number): string =>
+export const divergedStatePath = (index: number, term: number): string =>
   `${names.damaged}/state-${padded(index, 16)}-${padded(term, 16)}.snap`;
-export const isEvidenceName = (name: string): boolean => name.startsWith('state-');
+export const isDivergedStateName = (name: string): boolean => name.startsWith('state-');
 export const snapshotPartPath = `${names.snapshots}/next.part`;
 
 /**
  * A segment contains two copies of its header, a ring with one slot for each recent sync, and then
  * the records.
  */
-export const headerCopyAt = [0, 2048] as const;
+export const headerCopyOffsets = [0, 2048] as const;
 export const headerBytes = 4096;
 /**
  * The offset of the marker, in the header's last sector, which records that a next segment exists.
  */
-export const nextAt = 3584;
-export const nextBytes = 512;
+export const nextMarkerOffset = 3584;
+export const nextMarkerBytes = 512;
 export const ringSlots = 16;
 /** Each slot has its own sector, so that writing one cannot tear another. */
 export const ringSlotBytes = 512;
-export const ringSlotAt = (sync: number): number =>
+export const ringSlotOffset = (sync: number): number =>
   headerBytes + (sync % ringSlots) * ringSlotBytes;
-export const recordsFrom = headerBytes + ringSlots * ringSlotBytes;
+export const recordsOffset = headerBytes + ringSlots * ringSlotBytes;
 
 /** The minimum segment size, which leaves space for a few records after the header and ring. */
-export const segmentBytesMin = recordsFrom + 4096;
+export const segmentBytesMin = recordsOffset + 4096;

@@ -4,38 +4,38 @@ import type {
   Clock,
   Disk,
   DiskFile,
+  DiskMaintenance,
   Logger,
-  LogPiece,
+  LogReadResult,
   LogStore,
-  Upkeep,
 } from '../../io/interfaces/index.ts';
 import { encodedEntryLength } from '../../protocol/index.ts';
-import { Batch } from './batch.ts';
+import { DiskReserve } from './disk-reserve.ts';
 import { EntryReader } from './entry-reader.ts';
 import type { LogExtent } from './extent.ts';
 import type { HardStateFile } from './hard-state.ts';
-import { names, nextAt, recordsFrom, ringSlotAt } from './layout.ts';
+import { names, nextMarkerOffset, recordsOffset, ringSlotOffset } from './layout.ts';
 import { OldSegments } from './old-segments.ts';
 import { reaches } from './position.ts';
-import { Preparer } from './preparer.ts';
 import { restartKind, truncateKind } from './record.ts';
+import { RecordBatch } from './record-batch.ts';
 import type { LogImage } from './recovery.ts';
-import { Reserve } from './reserve.ts';
-import type { Mark } from './scanner.ts';
-import { Scrubber } from './scrub.ts';
-import { encodeNext, encodeRingEntry, ringEntryBytes } from './segment.ts';
-import { beginSegment, type Segment } from './segments.ts';
-import type { Snapshots } from './snapshots.ts';
-import type { Stretches } from './stretches.ts';
+import { Scrubber } from './scrubber.ts';
+import { encodeNextMarker, encodeRingEntry, ringEntryBytes } from './segment-header.ts';
+import { SegmentPreallocator } from './segment-preallocator.ts';
+import type { SyncMark } from './segment-scanner.ts';
+import { activateSegment, type Segment } from './segments.ts';
+import type { DiskSnapshotStore } from './snapshots.ts';
+import type { SparseIndex } from './sparse-index.ts';
 
 /** The maximum size of one sync, unless a single record is larger. */
 const syncBytesMax = 8 * 1024 * 1024;
 
-export type LogParts = {
+export type LogDeps = {
   readonly disk: Disk;
   readonly logger: Logger;
   readonly hardState: HardStateFile;
-  readonly snapshots: Snapshots;
+  readonly snapshots: DiskSnapshotStore;
   readonly lineage: () => Lineage | null;
   readonly segmentBytes: number;
   readonly reserveBytes: number;
@@ -49,14 +49,14 @@ export type LogParts = {
  * sync. A new term or vote adds two syncs before that.
  */
 export class Log implements LogStore {
-  readonly #parts: LogParts;
-  readonly #preparer: Preparer;
-  readonly #reserve: Reserve;
+  readonly #deps: LogDeps;
+  readonly #preparer: SegmentPreallocator;
+  readonly #reserve: DiskReserve;
   #scrubber: Scrubber | null = null;
-  readonly #batch: Batch;
+  readonly #batch: RecordBatch;
   readonly #ringEntry = new Uint8Array(ringEntryBytes);
   readonly #extent: LogExtent;
-  readonly #stretches: Stretches;
+  readonly #sparseIndex: SparseIndex;
   readonly #reader: EntryReader;
   /** The segments that immediately precede `#segments`. */
   readonly #old: OldSegments;
@@ -66,8 +66,8 @@ export class Log implements LogStore {
   #dead: readonly string[];
   #file: DiskFile;
   #size: number;
-  #mark: Mark;
-  #alone = false;
+  #mark: SyncMark;
+  #isSoleVoter = false;
   #base: Position;
   /** The last position, including the records in the batch. */
   #pending: Position;
@@ -80,27 +80,27 @@ export class Log implements LogStore {
   #failure: unknown = null;
   #stopped = false;
 
-  constructor(parts: LogParts, image: LogImage, file: DiskFile, size: number) {
-    this.#parts = parts;
+  constructor(deps: LogDeps, image: LogImage, file: DiskFile, size: number) {
+    this.#deps = deps;
     this.#extent = image.replay.extent;
-    this.#stretches = image.stretches;
+    this.#sparseIndex = image.stretches;
     this.#reader = new EntryReader({
-      disk: parts.disk,
+      disk: deps.disk,
       extent: this.#extent,
-      stretches: this.#stretches,
+      stretches: this.#sparseIndex,
     });
     this.#segments = image.segments.slice(image.old);
-    const old = { disk: parts.disk, stretches: this.#stretches, bytesMax: parts.readableBytes };
+    const old = { disk: deps.disk, stretches: this.#sparseIndex, bytesMax: deps.readableBytes };
     this.#old = new OldSegments(old, image.segments.slice(0, image.old));
-    this.#preparer = new Preparer(parts.disk, parts.logger, () => this.#old.shrink(0));
-    this.#reserve = new Reserve({
-      disk: parts.disk,
+    this.#preparer = new SegmentPreallocator(deps.disk, deps.logger, () => this.#old.shrink(0));
+    this.#reserve = new DiskReserve({
+      disk: deps.disk,
       preparer: this.#preparer,
       old: this.#old,
-      reserveBytes: parts.reserveBytes,
+      reserveBytes: deps.reserveBytes,
       nextSize: () => this.#nextSize(),
     });
-    this.#batch = new Batch();
+    this.#batch = new RecordBatch();
     this.#dead = image.dead;
     this.#file = file;
     this.#size = size;
@@ -111,12 +111,12 @@ export class Log implements LogStore {
     this.#preparer.start(this.#nextSize());
   }
 
-  readonly upkeep: Upkeep = {
+  readonly upkeep: DiskMaintenance = {
     isFull: () => this.#reserve.isFull,
-    look: async () => {
+    checkSpace: async () => {
       if (this.#failure !== null) throw this.#failure;
       if (this.#preparer.failure !== null) throw this.#preparer.failure;
-      return this.#reserve.look();
+      return this.#reserve.check();
     },
     spendReserve: () => this.#reserve.spendReserve(),
     watch: (damaged) => this.#scrub(damaged),
@@ -134,8 +134,8 @@ export class Log implements LogStore {
 
   /** Discards the log and continues after `base`, which must be a durable snapshot. */
   async restart(base: Position): Promise<void> {
-    await this.#makeRoom(0);
-    this.#stretches.forget();
+    await this.#ensureSpace(0);
+    this.#sparseIndex.clear();
     this.#batch.add({ kind: restartKind, index: base.index, term: base.term });
     this.#pending = { index: base.index, term: base.term };
     await this.#flush();
@@ -144,7 +144,7 @@ export class Log implements LogStore {
   }
 
   /** Rewrites a truncation that was durable but whose record has been lost. */
-  async truncateAgain(to: Position): Promise<void> {
+  async redoTruncation(to: Position): Promise<void> {
     await this.#truncate(logIndex(to.index + 1));
     await this.#flush();
   }
@@ -154,7 +154,7 @@ export class Log implements LogStore {
     return this.#compacting;
   }
 
-  read(after: Position, through: LogIndex, bytesMax: number): Promise<LogPiece> {
+  read(after: Position, through: LogIndex, bytesMax: number): Promise<LogReadResult> {
     return this.#reader.read(after, through, bytesMax);
   }
 
@@ -168,7 +168,7 @@ export class Log implements LogStore {
     await this.#reserve.stop();
     await this.#compacting.catch(() => undefined);
     await this.#file.close();
-    await this.#parts.hardState.close();
+    await this.#deps.hardState.close();
   }
 
   async #guarded(run: () => Promise<void>): Promise<void> {
@@ -184,8 +184,8 @@ export class Log implements LogStore {
   }
 
   async #save(batch: Persist): Promise<void> {
-    this.#alone = batch.alone ?? false;
-    const { snapshots } = this.#parts;
+    this.#isSoleVoter = batch.alone ?? false;
+    const { snapshots } = this.#deps;
     if (batch.snapshot !== null) {
       const { index, term } = batch.snapshot;
       const isDurable = snapshots.held.some(
@@ -200,11 +200,11 @@ export class Log implements LogStore {
     if (batch.truncateFrom !== null) await this.#truncate(batch.truncateFrom);
     for (const entry of batch.entries) {
       const length = encodedEntryLength(entry);
-      if (!this.#fits(length)) await this.#makeRoom(length);
+      if (!this.#fits(length)) await this.#ensureSpace(length);
       const { index, term } = entry;
       assert(index === this.#pending.index + 1, 'D1: appended entries must be consecutive');
       assert(
-        term <= this.#parts.hardState.state.term,
+        term <= this.#deps.hardState.state.term,
         'R2: the term of an entry must not exceed the current term',
       );
       this.#batch.addEntry(entry);
@@ -216,12 +216,12 @@ export class Log implements LogStore {
   }
 
   async #saveHardState({ term, votedFor }: HardState): Promise<void> {
-    const { hardState } = this.#parts;
+    const { hardState } = this.#deps;
     const { boot, suspect } = hardState.state;
     // A suspect position that the log has reached is harmless, so it is only cleared with the next
     // write.
-    const stays = suspect !== null && !reaches(this.#extent.last, suspect);
-    await hardState.save({ term, votedFor, boot, suspect: stays ? suspect : null });
+    const isStillSuspect = suspect !== null && !reaches(this.#extent.last, suspect);
+    await hardState.save({ term, votedFor, boot, suspect: isStillSuspect ? suspect : null });
   }
 
   async #truncate(from: LogIndex): Promise<void> {
@@ -230,7 +230,7 @@ export class Log implements LogStore {
       from > this.#extent.floor.index,
       'D1: entries covered by a snapshot must not be truncated',
     );
-    await this.#makeRoom(0);
+    await this.#ensureSpace(0);
     const before = logIndex(from - 1);
     const term = this.#extent.termAt(before) ?? noTerm;
     this.#batch.add({ kind: truncateKind, index: from, term });
@@ -246,11 +246,11 @@ export class Log implements LogStore {
   /**
    * Makes space for one more record, flushing the batch and starting a new segment if necessary.
    */
-  async #makeRoom(bodyLength: number): Promise<void> {
+  async #ensureSpace(bodyLength: number): Promise<void> {
     if (this.#fits(bodyLength)) return;
     if (!this.#batch.isEmpty) await this.#flush();
     // A record that is larger than a whole segment extends its segment.
-    if (!this.#fits(bodyLength) && this.#mark.offset > recordsFrom) await this.#roll();
+    if (!this.#fits(bodyLength) && this.#mark.offset > recordsOffset) await this.#roll();
   }
 
   /** Makes the batch durable: writes the records and the ring slot, then syncs once. */
@@ -261,24 +261,24 @@ export class Log implements LogStore {
     const end = this.#mark.offset + bytes;
     await this.#file.write(this.#mark.offset, parts);
     encodeRingEntry(this.#ringEntry, { sync, last, end, checksum: chain }, this.#active.seed);
-    const slot = ringSlotAt(sync);
-    if (!this.#alone) await this.#file.write(slot, [this.#ringEntry]);
+    const slot = ringSlotOffset(sync);
+    if (!this.#isSoleVoter) await this.#file.write(slot, [this.#ringEntry]);
     await this.#file.sync();
     // A power failure may persist a slot but not its records, which makes the node suspect. A sole
     // voter has no peer to clear that and could never start again. It therefore writes the slot
     // after the sync, and the slot becomes durable one sync later.
-    if (this.#alone) await this.#file.write(slot, [this.#ringEntry]);
+    if (this.#isSoleVoter) await this.#file.write(slot, [this.#ringEntry]);
     this.#mark = { offset: end, sync, chain };
     this.#size = Math.max(this.#size, end);
-    this.#settle();
-    this.#stretches.synced(this.#mark, last);
+    this.#applyBatchToExtent();
+    this.#sparseIndex.synced(this.#mark, last);
     this.#beginBatch();
   }
 
-  #settle(): void {
+  #applyBatchToExtent(): void {
     if (this.#truncatedFrom !== null) {
       this.#extent.truncateFrom(this.#truncatedFrom);
-      this.#stretches.truncate(logIndex(this.#truncatedFrom - 1));
+      this.#sparseIndex.truncate(logIndex(this.#truncatedFrom - 1));
     }
     for (const entry of this.#appended) {
       this.#extent.append(entry.index, entry.term);
@@ -302,16 +302,16 @@ export class Log implements LogStore {
    * small on disk.
    */
   #nextSize(): number {
-    return Math.min(this.#parts.segmentBytes, this.#size * 2);
+    return Math.min(this.#deps.segmentBytes, this.#size * 2);
   }
 
   async #roll(): Promise<void> {
-    const { disk, logger, lineage } = this.#parts;
+    const { disk, logger, lineage } = this.#deps;
     assert(this.#batch.isEmpty, 'a sync must not span segments');
     const { header } = this.#active;
     const prepared = await this.#preparer.take(this.#nextSize());
-    this.#reserve.spent();
-    const segment = await beginSegment(disk, prepared, {
+    this.#reserve.markPossiblySpent();
+    const segment = await activateSegment(disk, prepared, {
       nodeId: header.nodeId,
       lineage: lineage(),
       number: header.number + 1,
@@ -321,23 +321,25 @@ export class Log implements LogStore {
       previousChecksum: this.#mark.chain,
     });
     const { number } = segment.header;
-    await this.#file.write(nextAt, [encodeNext({ number, lowest: this.#stretches.lowest })]);
+    await this.#file.write(nextMarkerOffset, [
+      encodeNextMarker({ number, lowest: this.#sparseIndex.lowest }),
+    ]);
     await this.#file.sync();
     await this.#file.close();
     this.#active.bytes = this.#size;
     this.#segments.push(segment);
     this.#file = prepared.file;
     this.#size = prepared.size;
-    this.#mark = { ...this.#mark, offset: recordsFrom };
-    this.#stretches.begin(segment, this.#mark, this.#extent.last);
+    this.#mark = { ...this.#mark, offset: recordsOffset };
+    this.#sparseIndex.begin(segment, this.#mark, this.#extent.last);
     this.#beginBatch();
     this.#preparer.start(this.#nextSize());
     logger.debug({ segment: number }, 'log segment started');
   }
 
   async #compact(through: LogIndex): Promise<void> {
-    const { disk, snapshots, logger } = this.#parts;
-    await snapshots.confirmHeld();
+    const { disk, snapshots, logger } = this.#deps;
+    await snapshots.confirmDurable();
     const covered = snapshots.held.findLast((held) => held.confirmed)?.meta.index ?? 0;
     const upTo = logIndex(Math.min(through, covered));
     let closed = 0;
@@ -351,15 +353,15 @@ export class Log implements LogStore {
       this.#old.add(first);
       closed++;
     }
-    this.#extent.forgetBefore(upTo);
-    if (upTo > 0) await this.#old.removeUseless();
+    this.#extent.discardBefore(upTo);
+    if (upTo > 0) await this.#old.removeUnreachable();
     await this.#old.fit((await disk.free?.()) ?? null);
     if (closed === 0) return;
     logger.debug({ through: upTo, segments: closed }, 'log compacted');
   }
 
   #scrub(damaged: (through: LogIndex) => void): void {
-    const { disk, logger, clock, snapshots } = this.#parts;
+    const { disk, logger, clock, snapshots } = this.#deps;
     if (clock === null || this.#scrubber !== null || this.#stopped) return;
     this.#scrubber = new Scrubber({
       disk,
@@ -381,11 +383,11 @@ export class Log implements LogStore {
   }
 
   async #removeDead(): Promise<number> {
-    const { disk } = this.#parts;
+    const { disk } = this.#deps;
     const dead = this.#dead;
     this.#dead = [];
     for (const path of dead) await disk.remove(path);
-    if (dead.length > 0) await disk.syncFolder(names.log);
+    if (dead.length > 0) await disk.syncDirectory(names.log);
     return dead.length;
   }
 }

@@ -1,4 +1,4 @@
-import { assert, bootNumber, joined, noTerm } from '../../base/index.ts';
+import { assert, bootNumber, concatBytes, noTerm } from '../../base/index.ts';
 import type { SnapshotMeta } from '../../core/raft/index.ts';
 import type {
   LogStore,
@@ -20,7 +20,7 @@ export type MemoryLog = {
   readonly snapshots: SnapshotStore;
 };
 
-export const memoryLog = (): MemoryLog => ({
+export const createMemoryLog = (): MemoryLog => ({
   recovered: {
     hardState: { term: noTerm, votedFor: null },
     boot: bootNumber(1),
@@ -34,7 +34,7 @@ export const memoryLog = (): MemoryLog => ({
 });
 
 class MemorySnapshots implements SnapshotStore {
-  #held: SnapshotSource | null = null;
+  #latest: SnapshotSource | null = null;
   #writing = false;
 
   async begin(meta: SnapshotMeta): Promise<SnapshotSink> {
@@ -48,8 +48,8 @@ class MemorySnapshots implements SnapshotStore {
       finish: async () => {
         assert(this.#writing, 'a snapshot must be finished only once');
         this.#writing = false;
-        if (this.#held !== null && this.#held.meta.index > meta.index) return;
-        this.#held = sourceOf(meta, parts);
+        if (this.#latest !== null && this.#latest.meta.index > meta.index) return;
+        this.#latest = createSource(meta, parts);
       },
       abort: async () => {
         this.#writing = false;
@@ -58,25 +58,25 @@ class MemorySnapshots implements SnapshotStore {
   }
 
   async newest(): Promise<SnapshotSource | null> {
-    return this.#held;
+    return this.#latest;
   }
 }
 
 /** Reads from the chunks as they were written: joining them would briefly need the memory twice. */
-function sourceOf(meta: SnapshotMeta, chunks: readonly Uint8Array[]): SnapshotSource {
+function createSource(meta: SnapshotMeta, chunks: readonly Uint8Array[]): SnapshotSource {
   let bytes = 0;
   const ends = chunks.map((chunk) => (bytes += chunk.length));
   const read = async (position: number, length: number): Promise<Uint8Array> => {
     const first = ends.findIndex((end) => end > position);
-    const wanted: Uint8Array[] = [];
+    const slices: Uint8Array[] = [];
     for (let i = first, at = position; first >= 0 && at < position + length; i++) {
       const [chunk, end] = [chunks[i], ends[i]];
       if (chunk === undefined || end === undefined) break;
       const start = end - chunk.length;
-      wanted.push(chunk.slice(at - start, position + length - start));
+      slices.push(chunk.slice(at - start, position + length - start));
       at = end;
     }
-    return joined(wanted);
+    return concatBytes(slices);
   };
   return { meta, bytes, read, close: async () => {} };
 }

@@ -1,14 +1,14 @@
 import type { Disk } from '../../io/interfaces/index.ts';
 import { names } from './layout.ts';
 import type { Segment } from './segments.ts';
-import type { Stretches } from './stretches.ts';
+import type { SparseIndex } from './sparse-index.ts';
 
 /** Old segments may use at most this fraction of the space that would be free without them. */
-const shareOfRoom = 1 / 10;
+const freeSpaceShareMax = 1 / 10;
 
-export type OldSegmentsParts = {
+export type OldSegmentsDeps = {
   readonly disk: Disk;
-  readonly stretches: Stretches;
+  readonly stretches: SparseIndex;
   readonly bytesMax: number;
 };
 
@@ -17,22 +17,22 @@ export type OldSegmentsParts = {
  * space.
  */
 export class OldSegments {
-  readonly #parts: OldSegmentsParts;
+  readonly #deps: OldSegmentsDeps;
   /** Oldest first. */
-  #held: Segment[];
+  #segments: Segment[];
   #removing: Promise<unknown> = Promise.resolve();
 
-  constructor(parts: OldSegmentsParts, held: readonly Segment[]) {
-    this.#parts = parts;
-    this.#held = [...held];
+  constructor(deps: OldSegmentsDeps, held: readonly Segment[]) {
+    this.#deps = deps;
+    this.#segments = [...held];
   }
 
   get held(): readonly Segment[] {
-    return this.#held;
+    return this.#segments;
   }
 
   add(segment: Segment): void {
-    this.#held.push(segment);
+    this.#segments.push(segment);
   }
 
   /**
@@ -40,8 +40,8 @@ export class OldSegments {
    * segment was removed.
    */
   fit(freeBytes: number | null): Promise<boolean> {
-    const room = (freeBytes ?? Number.POSITIVE_INFINITY) + this.#bytes();
-    return this.shrink(Math.min(this.#parts.bytesMax, room * shareOfRoom));
+    const availableBytes = (freeBytes ?? Number.POSITIVE_INFINITY) + this.#bytes();
+    return this.shrink(Math.min(this.#deps.bytesMax, availableBytes * freeSpaceShareMax));
   }
 
   /**
@@ -53,32 +53,36 @@ export class OldSegments {
   }
 
   /** Removes the segments that no reader can use. Returns true if a segment was removed. */
-  removeUseless(): Promise<boolean> {
-    return this.#removeWhile((first) => !this.#parts.stretches.reaches(first));
+  removeUnreachable(): Promise<boolean> {
+    return this.#removeWhile((first) => !this.#deps.stretches.covers(first));
   }
 
   /** Removes a corrupt segment and all earlier ones. Returns false if it is not an old segment. */
   async removeThrough(segment: Segment): Promise<boolean> {
-    if (!this.#held.includes(segment)) return false;
+    if (!this.#segments.includes(segment)) return false;
     await this.#removeWhile((first) => first.header.number <= segment.header.number);
     return true;
   }
 
   #bytes(): number {
-    return this.#held.reduce((sum, { bytes }) => sum + bytes, 0);
+    return this.#segments.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
-  #removeWhile(goes: (first: Segment) => boolean): Promise<boolean> {
+  #removeWhile(shouldRemove: (first: Segment) => boolean): Promise<boolean> {
     const remove = async () => {
-      const { disk, stretches } = this.#parts;
+      const { disk, stretches } = this.#deps;
       let removed = false;
-      for (let [first] = this.#held; first !== undefined && goes(first); [first] = this.#held) {
-        this.#held.shift();
+      for (
+        let [first] = this.#segments;
+        first !== undefined && shouldRemove(first);
+        [first] = this.#segments
+      ) {
+        this.#segments.shift();
         stretches.drop(first);
         await disk.remove(first.path);
         // Sync after each removal. Otherwise a crash could bring back only an older segment and
         // leave a gap.
-        await disk.syncFolder(names.log);
+        await disk.syncDirectory(names.log);
         removed = true;
       }
       return removed;

@@ -7,6 +7,7 @@ export const reaches = (last: Position, position: Position): boolean =>
 
 export const furthest = (positions: readonly (Position | null)[]): Position | null =>
   positions.reduce(
-    (most, one) => (most === null || (one !== null && !reaches(most, one)) ? one : most),
+    (best, candidate) =>
+      best === null || (candidate !== null && !reaches(best, candidate)) ? candidate : best,
     null,
   );

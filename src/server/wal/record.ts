@@ -13,7 +13,7 @@
  * A record counts once the commit that ends its sync was read, and every record between.
  */
 import { assert } from '../../base/index.ts';
-import { putWhole, wholeAt } from './fields.ts';
+import { readU64, writeU64 } from './fields.ts';
 
 /** One log entry. The body is the encoded entry. */
 export const entryKind = 1;
@@ -28,7 +28,7 @@ export const commitKind = 4;
 
 export const recordHeaderBytes = 40;
 
-export type RecordHead = {
+export type RecordHeader = {
   readonly kind: number;
   readonly term: number;
   readonly index: number;
@@ -41,10 +41,10 @@ export const recordBytes = (bodyLength: number): number =>
   recordHeaderBytes + alignedLength(bodyLength);
 
 /** Writes the record header except for the checksum, which depends on the body. */
-export function putHead(
+export function writeRecordHeader(
   view: DataView,
   at: number,
-  head: RecordHead,
+  head: RecordHeader,
   bodyLength: number,
   sync: number,
   previous: number,
@@ -53,9 +53,9 @@ export function putHead(
   view.setUint32(at + 4, previous, true);
   view.setUint32(at + 8, bodyLength, true);
   view.setUint32(at + 12, head.kind, true);
-  putWhole(view, at + 16, head.term);
-  putWhole(view, at + 24, head.index);
-  putWhole(view, at + 32, sync);
+  writeU64(view, at + 16, head.term);
+  writeU64(view, at + 24, head.index);
+  writeU64(view, at + 32, sync);
 }
 
 /** Returns true if the header at `at` is all zeros, meaning that no record was written there. */
@@ -69,14 +69,14 @@ export function isBlank(view: DataView, at: number): boolean {
  * Returns true if the bytes are a plausible record header. The caller must still verify the
  * checksum.
  */
-export function looksLikeHead(view: DataView, at: number, spaceLeft: number): boolean {
+export function isPlausibleHeader(view: DataView, at: number, spaceLeft: number): boolean {
   const kind = view.getUint32(at + 12, true);
   return (
     kind >= entryKind &&
     kind <= commitKind &&
     recordBytes(view.getUint32(at + 8, true)) <= spaceLeft &&
-    Number.isSafeInteger(wholeAt(view, at + 16)) &&
-    Number.isSafeInteger(wholeAt(view, at + 24)) &&
-    Number.isSafeInteger(wholeAt(view, at + 32))
+    Number.isSafeInteger(readU64(view, at + 16)) &&
+    Number.isSafeInteger(readU64(view, at + 24)) &&
+    Number.isSafeInteger(readU64(view, at + 32))
   );
 }

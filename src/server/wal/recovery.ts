@@ -6,27 +6,27 @@ import type { Disk, ReadableFile } from '../../io/interfaces/index.ts';
 import { decodeEntry } from '../../protocol/index.ts';
 import {
   type CorruptError,
-  corrupt,
+  corruptError,
   type Damage,
+  dataLostError,
   decodeVerified,
-  lost,
-  unknownContents,
+  unknownContentsError,
 } from './corrupt.ts';
 import { openExisting, withFile } from './files.ts';
 import type { Identity } from './identity.ts';
-import { names, recordsFrom } from './layout.ts';
+import { names, recordsOffset } from './layout.ts';
 
 import { furthest, reaches } from './position.ts';
 import { Replay } from './replay.ts';
-import { type Cover, salvage } from './salvage.ts';
-import { type ChainEnd, type Mark, Scanner } from './scanner.ts';
-import { readRing } from './segment.ts';
-import { type Gap, isGap, type Segment } from './segments.ts';
-import type { HeldSnapshot } from './snapshot-list.ts';
-import { Stretches } from './stretches.ts';
-import { PatchedFile, unreadable } from './unreadable.ts';
+import { type SnapshotCoverage, salvage } from './salvage.ts';
+import { readRing } from './segment-header.ts';
+import { type ChainEnd, SegmentScanner, type SyncMark } from './segment-scanner.ts';
+import { isGap, type Segment, type SegmentGap } from './segments.ts';
+import type { StoredSnapshot } from './snapshot-list.ts';
+import { SparseIndex } from './sparse-index.ts';
+import { ErrorMaskingFile, unreadable } from './unreadable.ts';
 
-const pieceBytes = 1024 * 1024;
+const chunkBytes = 1024 * 1024;
 
 const origin: Position = { index: logIndex(0), term: noTerm };
 
@@ -49,7 +49,7 @@ export type LogImage = {
   readonly replay: Replay;
   /** The segment in which the log ends. `mark` is the end within that segment. */
   readonly last: Segment;
-  readonly mark: Mark;
+  readonly mark: SyncMark;
   /** The offset at which the last sync starts. */
   readonly lastFrom: number;
   /** The segments up to and including `last`. */
@@ -59,9 +59,9 @@ export type LogImage = {
    * need them.
    */
   readonly old: number;
-  readonly stretches: Stretches;
+  readonly stretches: SparseIndex;
   /** The files after `last`, which contain no usable data. */
-  readonly unusable: readonly (Segment | Gap)[];
+  readonly unusable: readonly (Segment | SegmentGap)[];
   /** Files that a gap separates from the start of `segments`. A snapshot covers them. */
   readonly dead: readonly string[];
   readonly covered: readonly CoveredDamage[];
@@ -91,43 +91,46 @@ export type LogImage = {
  */
 export async function readLog(
   disk: Disk,
-  places: readonly (Segment | Gap)[],
-  cover: Cover,
+  segmentFiles: readonly (Segment | SegmentGap)[],
+  cover: SnapshotCoverage,
 ): Promise<LogImage> {
   const { through } = cover;
-  const end = places.at(-1);
-  if (end === undefined) throw noLog();
+  const end = segmentFiles.at(-1);
+  if (end === undefined) throw missingLogError();
   // The last segment contains the latest acknowledged entries. Without it, their extent is unknown.
   if (isGap(end))
-    throw lost(end.damage, 'the end of the log, including acknowledged entries, is lost');
+    throw dataLostError(end.damage, 'the end of the log, including acknowledged entries, is lost');
   // All surviving entries after `through` were written after a segment that started at or before
   // `through`, so reading can start at the last such segment.
-  const found = places.findLastIndex(
-    (place) => !isGap(place) && place.header.previous.index <= through.index,
+  const found = segmentFiles.findLastIndex(
+    (segmentFile) => !isGap(segmentFile) && segmentFile.header.previous.index <= through.index,
   );
   const startAt = Math.max(0, found);
-  const first = places[startAt];
+  const first = segmentFiles[startAt];
   assert(first !== undefined, 'the log must have a segment');
-  if (isGap(first)) throw lost(first.damage, 'part of the log is lost');
-  const covered: CoveredDamage[] = places
+  if (isGap(first)) throw dataLostError(first.damage, 'part of the log is lost');
+  const covered: CoveredDamage[] = segmentFiles
     .slice(0, startAt)
     .filter(isGap)
     .map(({ damage }) => ({ ...damage, resumedAt: null }));
-  const begins = places.findLastIndex((place, i) => i < startAt && isGap(place)) + 1;
-  const old = places.slice(begins, startAt).filter((place): place is Segment => !isGap(place));
-  const stretches = new Stretches();
+  const firstContiguous =
+    segmentFiles.findLastIndex((segmentFile, i) => i < startAt && isGap(segmentFile)) + 1;
+  const old = segmentFiles
+    .slice(firstContiguous, startAt)
+    .filter((segmentFile): segmentFile is Segment => !isGap(segmentFile));
+  const stretches = new SparseIndex();
   for (const [i, segment] of old.entries()) {
     stretches.addClosed(segment, (old[i + 1] ?? first).header.previous);
   }
   const { previous, base, previousSync, previousChecksum } = first.header;
   let replay = new Replay(previous, base, through.index);
-  let mark: Mark = { offset: recordsFrom, sync: previousSync, chain: previousChecksum };
+  let mark: SyncMark = { offset: recordsOffset, sync: previousSync, chain: previousChecksum };
   for (let at = startAt; ; at++) {
-    const segment = places[at];
+    const segment = segmentFiles[at];
     assert(segment !== undefined && !isGap(segment), 'reading must continue in a readable segment');
-    const after = places[at + 1];
+    const after = segmentFiles[at + 1];
     const next = after === undefined || isGap(after) ? null : after;
-    const start = { ...mark, offset: recordsFrom };
+    const start = { ...mark, offset: recordsOffset };
     stretches.begin(segment, start, replay.extent.last);
     const read = await readSegment({ disk, cover, stretches }, segment, next, start, replay);
     if (read.damage !== null) covered.push(read.damage);
@@ -135,17 +138,21 @@ export async function readLog(
     const { end: ended } = read;
     mark = ended.mark;
     if (follows(next, mark, replay)) continue;
-    const before = places.slice(0, begins);
+    const before = segmentFiles.slice(0, firstContiguous);
     return finishImage(disk, through, {
       replay,
       last: segment,
       mark,
       lastFrom: ended.lastFrom,
-      segments: places.slice(begins, at + 1).filter((place): place is Segment => !isGap(place)),
+      segments: segmentFiles
+        .slice(firstContiguous, at + 1)
+        .filter((segmentFile): segmentFile is Segment => !isGap(segmentFile)),
       old: old.length,
       stretches,
-      unusable: places.slice(at + 1),
-      dead: before.filter((place) => !isGap(place) || place.isThere).map(({ path }) => path),
+      unusable: segmentFiles.slice(at + 1),
+      dead: before
+        .filter((segmentFile) => !isGap(segmentFile) || segmentFile.exists)
+        .map(({ path }) => path),
       covered,
       broken: ended.broken,
     });
@@ -156,53 +163,53 @@ export async function readLog(
  * A segment is only started once everything before it is durable, so a mismatch means that data was
  * lost.
  */
-const follows = (next: Segment | null, mark: Mark, { extent }: Replay): boolean =>
+const follows = (next: Segment | null, mark: SyncMark, { extent }: Replay): boolean =>
   next !== null &&
   next.header.previousSync === mark.sync &&
   next.header.previousChecksum === mark.chain &&
   next.header.previous.index === extent.last.index;
 
-type ReadSegment = {
+type SegmentReadResult = {
   readonly replay: Replay;
   readonly end: ChainEnd;
   readonly damage: CoveredDamage | null;
 };
 
-type ReadingParts = {
+type ReadingDeps = {
   readonly disk: Disk;
-  readonly cover: Cover;
-  readonly stretches: Stretches;
+  readonly cover: SnapshotCoverage;
+  readonly stretches: SparseIndex;
 };
 
 /** Follows the checksum chain through `segment`, skipping corruption that a snapshot covers. */
 async function readSegment(
-  { disk, cover, stretches }: ReadingParts,
+  { disk, cover, stretches }: ReadingDeps,
   segment: Segment,
   next: Segment | null,
-  start: Mark,
+  start: SyncMark,
   replay: Replay,
-): Promise<ReadSegment> {
+): Promise<SegmentReadResult> {
   return withFile(await openExisting(disk, segment.path, 'read'), async (opened) => {
-    const file = new PatchedFile(opened);
-    const scanner = new Scanner(file, await file.size(), segment.seed);
-    const end = await scanner.chain(start, (records, mark) => {
-      for (const record of records) replay.take(record, segment.path);
-      stretches.take(records, mark, replay.extent.last);
+    const file = new ErrorMaskingFile(opened);
+    const scanner = new SegmentScanner(file, await file.size(), segment.seed);
+    const end = await scanner.followChain(start, (records, mark) => {
+      for (const record of records) replay.apply(record, segment.path);
+      stretches.addSync(records, mark, replay.extent.last);
     });
-    const saved = follows(next, end.mark, replay)
+    const salvaged = follows(next, end.mark, replay)
       ? null
       : await salvage(file, scanner, segment, end, cover, next);
-    if (saved === null) return { replay, end, damage: null };
+    if (salvaged === null) return { replay, end, damage: null };
     const damage = {
       file: segment.path,
       offset: end.broken?.offset ?? end.mark.offset,
       expected: `a record of sync ${end.mark.sync + 1}`,
       found: file.badAt === null ? (end.broken?.reason ?? 'zeros') : unreadable,
-      resumedAt: saved.resumedAt,
+      resumedAt: salvaged.resumedAt,
     };
-    stretches.forget();
-    stretches.synced(saved.end.mark, saved.replay.extent.last);
-    return { replay: saved.replay, end: saved.end, damage };
+    stretches.clear();
+    stretches.synced(salvaged.end.mark, salvaged.replay.extent.last);
+    return { replay: salvaged.replay, end: salvaged.end, damage };
   });
 }
 
@@ -217,20 +224,20 @@ async function finishImage(
   const { ring, dirtyTo, badAt } = await withFile(
     await openExisting(disk, last.path, 'read'),
     async (opened) => {
-      const file = new PatchedFile(opened);
+      const file = new ErrorMaskingFile(opened);
       const ring = (await readRing(file, last.seed)).filter(({ sync }) => sync >= unread);
-      return { ring, dirtyTo: await endOfBytes(file, mark.offset), badAt: file.badAt };
+      return { ring, dirtyTo: await findNonZeroEnd(file, mark.offset), badAt: file.badAt };
     },
   );
-  const bad = unreadableBehind(last, badAt, unusable);
-  if (bad !== undefined) throw lost(bad, 'some data of this node is lost');
-  const traces: Trace[] = [...ring];
-  for (const place of unusable) {
-    if (isGap(place)) continue;
-    const { previous, previousSync } = place.header;
-    const file = await openExisting(disk, place.path, 'read');
+  const bad = findReadErrorAfterEnd(last, badAt, unusable);
+  if (bad !== undefined) throw dataLostError(bad, 'some data of this node is lost');
+  const traces: SyncEvidence[] = [...ring];
+  for (const segmentFile of unusable) {
+    if (isGap(segmentFile)) continue;
+    const { previous, previousSync } = segmentFile.header;
+    const file = await openExisting(disk, segmentFile.path, 'read');
     traces.push({ sync: previousSync, last: previous });
-    traces.push(...(await withFile(file, () => readRing(file, place.seed))));
+    traces.push(...(await withFile(file, () => readRing(file, segmentFile.seed))));
   }
   const [after] = unusable;
   const isGone = broken === null && after !== undefined && isGap(after);
@@ -247,7 +254,7 @@ async function finishImage(
     dirtyTo,
     staleSyncs: ring.map(({ sync }) => sync),
     damage: traces.length === 0 ? null : damage,
-    ...lostAfter(image, traces, through),
+    ...inferLoss(image, traces, through),
   };
 }
 
@@ -256,10 +263,10 @@ async function finishImage(
  * cleared, but a read error may be temporary, and the data may be the only remaining copy of
  * acknowledged entries.
  */
-function unreadableBehind(
+function findReadErrorAfterEnd(
   last: Segment,
   badAt: number | null,
-  unusable: readonly (Segment | Gap)[],
+  unusable: readonly (Segment | SegmentGap)[],
 ): Damage | undefined {
   if (badAt !== null) {
     return { file: last.path, offset: badAt, expected: 'the end of the log', found: unreadable };
@@ -269,11 +276,11 @@ function unreadableBehind(
 }
 
 /** Returns the end of the non-zero bytes, or `from` if there are only zeros after it. */
-async function endOfBytes(file: ReadableFile, from: number): Promise<number> {
+async function findNonZeroEnd(file: ReadableFile, from: number): Promise<number> {
   const size = await file.size();
   let end = from;
-  for (let at = from; at < size; at += pieceBytes) {
-    const bytes = await file.read(at, Math.min(pieceBytes, size - at));
+  for (let at = from; at < size; at += chunkBytes) {
+    const bytes = await file.read(at, Math.min(chunkBytes, size - at));
     let used = bytes.length;
     while (used > 0 && bytes[used - 1] === 0) used--;
     if (used > 0) end = at + used;
@@ -282,12 +289,12 @@ async function endOfBytes(file: ReadableFile, from: number): Promise<number> {
 }
 
 /** The last log position after a sync, as recorded in a ring slot or a segment header. */
-type Trace = { readonly sync: number; readonly last: Position };
+type SyncEvidence = { readonly sync: number; readonly last: Position };
 
 /** Infers the effect of the unreadable syncs on the log. */
-function lostAfter(
+function inferLoss(
   { replay: { extent }, mark }: Pick<LogImage, 'replay' | 'mark'>,
-  traces: readonly Trace[],
+  traces: readonly SyncEvidence[],
   through: Position,
 ): Pick<LogImage, 'truncatedTo' | 'suspect'> {
   const suspect = furthest(traces.map((trace) => trace.last));
@@ -295,11 +302,14 @@ function lostAfter(
   if (suspect === null || first === undefined) return { truncatedTo: null, suspect: null };
   const { last } = extent;
   if (!reaches(last, suspect)) return { truncatedTo: null, suspect };
-  const newest = others.reduce((most, one) => (one.sync > most.sync ? one : most), first);
+  const newest = others.reduce(
+    (latest, candidate) => (candidate.sync > latest.sync ? candidate : latest),
+    first,
+  );
   // Two logs that contain an entry with the same index and term are identical up to it (R5). The
   // resulting log is therefore fully known, and everything after it was truncated (D2).
   const isKnown =
-    newest.sync >= mark.sync && newest.last.index >= through.index && extent.holds(newest.last);
+    newest.sync >= mark.sync && newest.last.index >= through.index && extent.contains(newest.last);
   if (isKnown) {
     return { truncatedTo: newest.last.index < last.index ? newest.last : null, suspect: null };
   }
@@ -313,13 +323,13 @@ function lostAfter(
  * Returns the latest snapshot that belongs to this log, and the snapshots that do not belong to it.
  */
 export function chooseSnapshot(
-  held: readonly HeldSnapshot[],
+  held: readonly StoredSnapshot[],
   replay: Replay,
-): { readonly chosen: HeldSnapshot | null; readonly unwanted: readonly HeldSnapshot[] } {
-  const belongs = ({ meta, confirmed }: HeldSnapshot): boolean =>
+): { readonly chosen: StoredSnapshot | null; readonly unwanted: readonly StoredSnapshot[] } {
+  const belongs = ({ meta, confirmed }: StoredSnapshot): boolean =>
     confirmed ||
     (meta.index === replay.base.index && meta.term === replay.base.term) ||
-    replay.extent.holds(meta);
+    replay.extent.contains(meta);
   const chosen = held.findLast(belongs) ?? null;
   // A snapshot from a leader is ignored if it arrived completely but the log was never restarted
   // from it.
@@ -346,11 +356,11 @@ export function entriesAfter(
       expected: `a log that starts at index ${snapshot.index + 1}, after the latest intact snapshot`,
       found: `a log that starts at index ${floor.index + 1}`,
     };
-    throw lost(damaged ?? damage, 'some data of this node is lost');
+    throw dataLostError(damaged ?? damage, 'some data of this node is lost');
   }
   // The log ends before the snapshot or diverges from it, so none of its entries follow the
   // snapshot.
-  if (!replay.extent.holds(snapshot)) return [];
+  if (!replay.extent.contains(snapshot)) return [];
   const skip = snapshot.index + 1 - replay.bodiesFrom;
   assert(
     skip >= 0 || replay.bodies.length === 0,
@@ -361,15 +371,18 @@ export function entriesAfter(
     const index = logIndex(snapshot.index + 1 + i);
     if (entry.index === index && entry.term === replay.extent.termAt(index)) return entry;
     const reason = `record ${index} contains entry ${entry.index} of term ${entry.term}`;
-    throw unknownContents(names.log, reason);
+    throw unknownContentsError(names.log, reason);
   });
 }
 
 /** @throws ERR_DISK_CORRUPT when a segment belongs to another node. */
-export function checkOwner(places: readonly (Segment | Gap)[], identity: Identity): void {
-  for (const place of places) {
-    if (isGap(place)) continue;
-    const { header, path } = place;
+export function checkOwner(
+  segmentFiles: readonly (Segment | SegmentGap)[],
+  identity: Identity,
+): void {
+  for (const segmentFile of segmentFiles) {
+    if (isGap(segmentFile)) continue;
+    const { header, path } = segmentFile;
     const { nodeId, lineage } = header;
     const wrongNode = nodeId !== identity.nodeId;
     const wrongCluster =
@@ -379,7 +392,7 @@ export function checkOwner(places: readonly (Segment | Gap)[], identity: Identit
     if (!wrongNode && !wrongCluster) continue;
     const name = (id: string, cluster: string | undefined) =>
       `a log of node ${id} in cluster ${cluster ?? 'unknown'}`;
-    throw corrupt({
+    throw corruptError({
       file: path,
       offset: 0,
       expected: name(identity.nodeId, identity.lineage?.clusterId),
@@ -388,8 +401,8 @@ export function checkOwner(places: readonly (Segment | Gap)[], identity: Identit
   }
 }
 
-const noLog = (): CorruptError =>
-  lost(
+const missingLogError = (): CorruptError =>
+  dataLostError(
     { file: names.log, offset: 0, expected: 'a segment', found: 'none' },
     'the log, including acknowledged entries, is lost',
   );

@@ -1,10 +1,10 @@
-import { assert, joined, type Lineage, type NodeId } from '../../base/index.ts';
+import { assert, concatBytes, type Lineage, type NodeId } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
-import { corrupt, decodeVerified } from './corrupt.ts';
+import { corruptError, decodeVerified } from './corrupt.ts';
 import { readWrapped, writeWrapped } from './envelope.ts';
-import { readNodeId, text } from './fields.ts';
-import { lineageFields, readLineage } from './identity.ts';
+import { encodeText, readNodeId } from './fields.ts';
+import { encodeLineage, readLineage } from './identity.ts';
 import { names } from './layout.ts';
 
 /**
@@ -28,7 +28,7 @@ export async function readRejoinNote(disk: Disk): Promise<RejoinNote | null> {
   const body = await readWrapped(disk, names.rejoin, format);
   if (body === null) return null;
   if (typeof body === 'string') {
-    throw corrupt(
+    throw corruptError(
       { file: names.rejoin, offset: 0, expected: 'the rejoin note of a removed node', found: body },
       'move the whole data directory aside and attach a new node',
     );
@@ -48,17 +48,22 @@ export async function writeRejoinNote(disk: Disk, note: RejoinNote): Promise<voi
   const { lineage, clusterName, addresses } = note;
   assert(addresses.length < 256, 'a rejoin note must not have more than 255 addresses');
   const count = Uint8Array.of(addresses.length);
-  const fields = [lineageFields(lineage), text(clusterName), text(note.nodeId), count];
-  await writeWrapped(disk, names.rejoin, format, joined([...fields, ...addresses.map(text)]));
+  const fields = [encodeLineage(lineage), encodeText(clusterName), encodeText(note.nodeId), count];
+  await writeWrapped(
+    disk,
+    names.rejoin,
+    format,
+    concatBytes([...fields, ...addresses.map(encodeText)]),
+  );
 }
 
 export async function clearRejoinNote(disk: Disk): Promise<void> {
   await disk.remove(names.rejoin);
-  await disk.syncFolder('');
+  await disk.syncDirectory('');
 }
 
 /** The identity moves last, so its presence shows that the move is incomplete. */
-const moved = [
+const movedNames = [
   names.log,
   names.snapshots,
   names.damaged,
@@ -71,16 +76,16 @@ const moved = [
  * Durably moves the node's data to `aside/<n>`, leaving the lock and the note. Idempotent: after a
  * crash, calling it again completes the move.
  */
-export async function setAside(disk: Disk): Promise<void> {
-  const there: string[] = [];
-  for (const name of moved) if (await disk.exists(name)) there.push(name);
-  if (there.length === 0) return;
-  const target = `${names.aside}/${await nextAside(disk, there)}`;
-  await disk.makeFolder(target);
-  for (const name of there) {
+export async function moveDataAside(disk: Disk): Promise<void> {
+  const existing: string[] = [];
+  for (const name of movedNames) if (await disk.exists(name)) existing.push(name);
+  if (existing.length === 0) return;
+  const target = `${names.aside}/${await nextAsideNumber(disk, existing)}`;
+  await disk.makeDirectory(target);
+  for (const name of existing) {
     await disk.rename(name, `${target}/${name}`);
-    await disk.syncFolder(target);
-    await disk.syncFolder('');
+    await disk.syncDirectory(target);
+    await disk.syncDirectory('');
   }
 }
 
@@ -88,13 +93,13 @@ export async function setAside(disk: Disk): Promise<void> {
  * Returns the number of the target directory. An incomplete one is reused. It is recognised by
  * containing neither an identity nor any of the files still to be moved.
  */
-async function nextAside(disk: Disk, left: readonly string[]): Promise<number> {
+async function nextAsideNumber(disk: Disk, remaining: readonly string[]): Promise<number> {
   const newest = (await disk.list(names.aside))
     .map(Number)
     .filter(Number.isSafeInteger)
-    .reduce((most, n) => Math.max(most, n), 0);
+    .reduce((max, n) => Math.max(max, n), 0);
   if (newest === 0) return 1;
-  for (const name of [names.identity, ...left]) {
+  for (const name of [names.identity, ...remaining]) {
     if (await disk.exists(`${names.aside}/${newest}/${name}`)) return newest + 1;
   }
   return newest;

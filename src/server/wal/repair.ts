@@ -1,12 +1,12 @@
 import type { Disk, DiskFile } from '../../io/interfaces/index.ts';
-import { copyForPeople } from './damaged.ts';
+import { copyToDamaged } from './damaged.ts';
 import { openExisting, withFile } from './files.ts';
-import { names, ringSlotAt, ringSlotBytes } from './layout.ts';
+import { names, ringSlotBytes, ringSlotOffset } from './layout.ts';
 import type { LogImage } from './recovery.ts';
-import { encodeRingEntry, ringEntryBytes } from './segment.ts';
-import { writeNext } from './segments.ts';
+import { encodeRingEntry, ringEntryBytes } from './segment-header.ts';
+import { writeNextMarker } from './segments.ts';
 
-const pieceBytes = 1024 * 1024;
+const chunkBytes = 1024 * 1024;
 
 /**
  * Makes the disk match the readable log. Removes the segments after the end and zeroes the rest of
@@ -21,37 +21,37 @@ export async function repair(disk: Disk, image: LogImage): Promise<void> {
   const staleSyncs = image.staleSyncs.filter((sync) => !isKept(sync));
   if (damage !== null) {
     for (const { path } of [last, ...unusable]) {
-      await copyForPeople(disk, path, `after-sync-${mark.sync}`);
+      await copyToDamaged(disk, path, `after-sync-${mark.sync}`);
     }
-    await disk.syncFolder(names.damaged);
+    await disk.syncDirectory(names.damaged);
   }
-  const isNoted = unusable.length === 0 && image.staleSyncs.every(isKept);
-  if (truncatedTo !== null && !isNoted) {
+  const isRecorded = unusable.length === 0 && image.staleSyncs.every(isKept);
+  if (truncatedTo !== null && !isRecorded) {
     const slot = new Uint8Array(ringEntryBytes);
     const sync = mark.sync + 1;
     const end = { sync, last: truncatedTo, end: mark.offset, checksum: mark.chain };
     encodeRingEntry(slot, end, last.seed);
-    await change(disk, last.path, (file) => file.write(ringSlotAt(sync), [slot]));
+    await writeAndSync(disk, last.path, (file) => file.write(ringSlotOffset(sync), [slot]));
   }
   // Clear the marker before removing the segment that it names, which would otherwise appear to be
   // missing.
-  if (last.next !== null) await writeNext(disk, last.path, null);
+  if (last.next !== null) await writeNextMarker(disk, last.path, null);
   // Remove in reverse order, so that a crash cannot leave a gap.
   for (const { path } of unusable.toReversed()) {
     await disk.remove(path);
-    await disk.syncFolder(names.log);
+    await disk.syncDirectory(names.log);
   }
   if (dirtyTo === mark.offset && staleSyncs.length === 0) return;
-  await change(disk, last.path, async (file) => {
+  await writeAndSync(disk, last.path, async (file) => {
     await fillZero(file, mark.offset, dirtyTo);
     for (const sync of staleSyncs) {
-      await file.write(ringSlotAt(sync), [new Uint8Array(ringSlotBytes)]);
+      await file.write(ringSlotOffset(sync), [new Uint8Array(ringSlotBytes)]);
     }
   });
 }
 
 /** Modifies a file and syncs it. */
-const change = async (
+const writeAndSync = async (
   disk: Disk,
   path: string,
   write: (file: DiskFile) => Promise<void>,
@@ -62,7 +62,7 @@ const change = async (
   });
 
 async function fillZero(file: DiskFile, from: number, to: number): Promise<void> {
-  const zeros = new Uint8Array(Math.min(pieceBytes, to - from));
+  const zeros = new Uint8Array(Math.min(chunkBytes, to - from));
   for (let at = from; at < to; at += zeros.length) {
     await file.write(at, [zeros.subarray(0, Math.min(zeros.length, to - at))]);
   }

@@ -1,9 +1,9 @@
 import { type LogIndex, logIndex, noTerm, type Term, term } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
-import { corrupt } from './corrupt.ts';
+import { corruptError } from './corrupt.ts';
 import { LogExtent } from './extent.ts';
 import { entryKind, restartKind, truncateKind } from './record.ts';
-import type { ReadRecord } from './scanner.ts';
+import type { ReadRecord } from './segment-scanner.ts';
 
 /** Applies log records from a starting position and collects the entries that remain at the end. */
 export class Replay {
@@ -28,23 +28,23 @@ export class Replay {
     return this.bodies.length === 0 ? noTerm : this.extent.last.term;
   }
 
-  take(record: ReadRecord, file: string): void {
+  apply(record: ReadRecord, file: string): void {
     const index = logIndex(record.index);
     if (record.kind === truncateKind && index === 0) {
       const expected = 'a truncation from index 1 or later';
-      throw corrupt({ file, offset: record.at, expected, found: 'index 0' });
+      throw corruptError({ file, offset: record.at, expected, found: 'index 0' });
     }
-    if (record.kind === entryKind) this.#entry(index, record, file);
+    if (record.kind === entryKind) this.#append(index, record, file);
     else if (record.kind === truncateKind) this.#truncate(index, term(record.term));
     else if (record.kind === restartKind) this.#restart({ index, term: term(record.term) });
   }
 
-  #entry(index: LogIndex, record: ReadRecord, file: string): void {
+  #append(index: LogIndex, record: ReadRecord, file: string): void {
     const { at, body } = record;
     const entryTerm = term(record.term);
     const { last } = this.extent;
     if (index !== last.index + 1 || entryTerm < last.term) {
-      throw corrupt({
+      throw corruptError({
         file,
         offset: at,
         expected: `an entry after index ${last.index} of term ${last.term}`,

@@ -1,12 +1,12 @@
 // Logs the findings of recovery.
 import type { Logger } from '../../io/interfaces/index.ts';
-import type { Examined } from './examine.ts';
+import type { ExaminedDataDir } from './examine.ts';
 import { names } from './layout.ts';
 
-export function logFound(logger: Logger, { image, suspect }: Examined): void {
+export function logRecoveryFindings(logger: Logger, { image, suspect }: ExaminedDataDir): void {
   const { dirtyTo, last, mark, covered, damage } = image;
-  for (const { resumedAt, ...place } of covered) {
-    const fields = { ...place, ...(resumedAt !== null && { goodFrom: resumedAt }) };
+  for (const { resumedAt, ...location } of covered) {
+    const fields = { ...location, ...(resumedAt !== null && { goodFrom: resumedAt }) };
     logger.error(fields, 'log is damaged in a range covered by a snapshot: nothing is lost');
   }
   const isLost = image.suspect !== null && suspect !== null;

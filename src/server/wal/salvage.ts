@@ -6,11 +6,11 @@ import type { ReadableFile } from '../../io/interfaces/index.ts';
 import { CorruptError } from './corrupt.ts';
 import { commitKind, entryKind, restartKind, truncateKind } from './record.ts';
 import { Replay } from './replay.ts';
-import type { ChainEnd, Mark, Scanner, StrayRecord } from './scanner.ts';
-import { readRing } from './segment.ts';
+import { readRing } from './segment-header.ts';
+import type { ChainEnd, SegmentScanner, StrayRecord, SyncMark } from './segment-scanner.ts';
 import type { Segment } from './segments.ts';
 
-export type Salvage = {
+export type SalvageResult = {
   readonly replay: Replay;
   readonly end: ChainEnd;
   /** The offset at which reading resumed. */
@@ -18,7 +18,7 @@ export type Salvage = {
 };
 
 /** The positions covered by intact snapshots. */
-export type Cover = {
+export type SnapshotCoverage = {
   /**
    * The latest snapshot whose position was in the log when it was finished. Has index 0 if there is
    * none.
@@ -34,7 +34,11 @@ export type Cover = {
 /**
  * A point from which the checksum chain can be followed, and the last log position at that point.
  */
-type Resumption = { readonly start: Mark; readonly position: Position; readonly base: Position };
+type ResumePoint = {
+  readonly start: SyncMark;
+  readonly position: Position;
+  readonly base: Position;
+};
 
 /**
  * Resumes reading after a break in the checksum chain. It resumes after the last intact record that
@@ -49,37 +53,37 @@ type Resumption = { readonly start: Mark; readonly position: Position; readonly 
  */
 export async function salvage(
   file: ReadableFile,
-  scanner: Scanner,
+  scanner: SegmentScanner,
   segment: Segment,
   chainEnd: ChainEnd,
-  cover: Cover,
+  cover: SnapshotCoverage,
   next: Segment | null,
-): Promise<Salvage | null> {
+): Promise<SalvageResult | null> {
   const { through, waiting } = cover;
   if (through.index === 0 && waiting.length === 0) return null;
   const ring = await readRing(file, segment.seed);
   const { mark, broken } = chainEnd;
   if (broken === null && next === null && ring.every(({ sync }) => sync <= mark.sync)) return null;
-  let last: Resumption | null = null;
-  for await (const record of scanner.strays(mark.offset, mark.sync + 1)) {
-    last = resumption(record, segment, cover) ?? last;
+  let last: ResumePoint | null = null;
+  for await (const record of scanner.findStrayRecords(mark.offset, mark.sync + 1)) {
+    last = toResumePoint(record, segment, cover) ?? last;
   }
   if (last === null) return null;
   const { start, position, base } = last;
-  const isKnown = (at: Mark): boolean =>
+  const isKnown = (at: SyncMark): boolean =>
     ring.some(({ sync, checksum }) => sync === at.sync && checksum === at.chain);
   const replay = new Replay(position, base, logIndex(Math.max(position.index, through.index)));
-  let proven = isKnown(start);
+  let isVerified = isKnown(start);
   try {
-    const end = await scanner.chain(start, (records, at) => {
-      for (const record of records) replay.take(record, segment.path);
-      proven ||= isKnown(at);
+    const end = await scanner.followChain(start, (records, at) => {
+      for (const record of records) replay.apply(record, segment.path);
+      isVerified ||= isKnown(at);
     });
-    proven ||=
+    isVerified ||=
       next !== null &&
       next.header.previousSync === end.mark.sync &&
       next.header.previousChecksum === end.mark.chain;
-    return proven ? { replay, end, resumedAt: start.offset } : null;
+    return isVerified ? { replay, end, resumedAt: start.offset } : null;
   } catch (error) {
     // The following records contradict this starting point, so it is not valid.
     if (error instanceof CorruptError) return null;
@@ -87,23 +91,26 @@ export async function salvage(
   }
 }
 
-function resumption(
+function toResumePoint(
   record: StrayRecord,
   { header }: Segment,
-  { through, waiting }: Cover,
-): Resumption | null {
-  const { kind, index, term: of, sync, checksum, previous } = record;
-  const after: Mark = {
+  { through, waiting }: SnapshotCoverage,
+): ResumePoint | null {
+  const { kind, index, term: recordTerm, sync, checksum, previous } = record;
+  const after: SyncMark = {
     offset: record.end,
     sync: kind === commitKind ? sync : sync - 1,
     chain: checksum,
   };
   if (kind === entryKind && index === through.index + 1) {
-    const before: Mark = { offset: record.at, sync: sync - 1, chain: previous };
+    const before: SyncMark = { offset: record.at, sync: sync - 1, chain: previous };
     return { start: before, position: through, base: header.base };
   }
-  const position = endWith(record);
-  if (kind === restartKind && waiting.some((one) => one.index === index && one.term === of)) {
+  const position = positionAfter(record);
+  if (
+    kind === restartKind &&
+    waiting.some((snapshot) => snapshot.index === index && snapshot.term === recordTerm)
+  ) {
     return { start: after, position, base: position };
   }
   if (position.index > through.index) return null;
@@ -112,7 +119,7 @@ function resumption(
 }
 
 /** Returns the last log position after this record is applied. */
-const endWith = ({ kind, index, term: of }: StrayRecord): Position => ({
+const positionAfter = ({ kind, index, term: recordTerm }: StrayRecord): Position => ({
   index: logIndex(kind === truncateKind ? Math.max(0, index - 1) : index),
-  term: term(of),
+  term: term(recordTerm),
 });

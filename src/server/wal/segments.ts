@@ -1,20 +1,27 @@
 // Creates and lists segment files. A segment is zero-filled in advance and gets its header and
 // number when it becomes active.
 import type { Disk } from '../../io/interfaces/index.ts';
-import { corrupt, type Damage, decodeVerified, isLaterRelease } from './corrupt.ts';
-import { checksumOf } from './envelope.ts';
+import { corruptError, type Damage, decodeVerified, isLaterRelease } from './corrupt.ts';
+import { readChecksum } from './envelope.ts';
 import { openExisting, withFile } from './files.ts';
-import { headerBytes, names, nextAt, preparedPath, segmentNumber, segmentPath } from './layout.ts';
-import type { PreparedSegment } from './preparer.ts';
+import {
+  headerBytes,
+  names,
+  nextMarkerOffset,
+  parseSegmentNumber,
+  preparedPath,
+  segmentPath,
+} from './layout.ts';
 import {
   decodeHeader,
-  decodeNext,
+  decodeNextMarker,
   encodeHeader,
-  encodeNext,
-  type Next,
+  encodeNextMarker,
+  type NextSegmentMarker,
   type SegmentHeader,
-} from './segment.ts';
-import { readOr, unreadable } from './unreadable.ts';
+} from './segment-header.ts';
+import type { PreparedSegment } from './segment-preallocator.ts';
+import { tryRead, unreadable } from './unreadable.ts';
 
 /** A segment on disk with a valid header. */
 export type Segment = {
@@ -23,7 +30,7 @@ export type Segment = {
   /** The seed of every checksum in the segment. */
   readonly seed: number;
   /** The next-segment marker at the time the header was read. */
-  readonly next: Next | null;
+  readonly next: NextSegmentMarker | null;
   /** The file size. */
   bytes: number;
 };
@@ -32,7 +39,7 @@ export type Segment = {
  * Gives a prepared segment its header and number. The header is durable before the rename, so a
  * numbered segment without a valid header is corrupt rather than torn.
  */
-export async function beginSegment(
+export async function activateSegment(
   disk: Disk,
   prepared: PreparedSegment,
   header: SegmentHeader,
@@ -42,68 +49,74 @@ export async function beginSegment(
   await prepared.file.write(0, [block]);
   await prepared.file.sync();
   await disk.rename(preparedPath, path);
-  await disk.syncFolder(names.log);
-  return { path, header, seed: checksumOf(block), next: null, bytes: prepared.size };
+  await disk.syncDirectory(names.log);
+  return { path, header, seed: readChecksum(block), next: null, bytes: prepared.size };
 }
 
 /** A missing or unreadable segment. */
-export type Gap = {
+export type SegmentGap = {
   readonly path: string;
   /** True if the file exists but has no valid header. */
-  readonly isThere: boolean;
+  readonly exists: boolean;
   readonly damage: Damage;
 };
 
-export const isGap = (place: Segment | Gap): place is Gap => 'damage' in place;
+export const isGap = (segmentFile: Segment | SegmentGap): segmentFile is SegmentGap =>
+  'damage' in segmentFile;
 
 /** Lists all segments in order, with a gap entry for missing or unreadable ones. */
-export async function listSegments(disk: Disk): Promise<(Segment | Gap)[]> {
-  const numbers = await segmentNumbers(disk);
-  const places: (Segment | Gap)[] = [];
+export async function listSegments(disk: Disk): Promise<(Segment | SegmentGap)[]> {
+  const numbers = await listSegmentNumbers(disk);
+  const segmentFiles: (Segment | SegmentGap)[] = [];
   let before: number | null = null;
   for (const number of numbers) {
     if (before !== null && number > before + 1) {
-      places.push(
-        missing(before + 1, `a segment between ${segmentPath(before)} and ${segmentPath(number)}`),
+      segmentFiles.push(
+        missingSegment(
+          before + 1,
+          `a segment between ${segmentPath(before)} and ${segmentPath(number)}`,
+        ),
       );
     }
     before = number;
-    places.push(await readSegment(disk, number));
+    segmentFiles.push(await readSegment(disk, number));
   }
-  const last = places.at(-1);
+  const last = segmentFiles.at(-1);
   if (
     last !== undefined &&
     !isGap(last) &&
     last.next !== null &&
     last.next.number > last.header.number
   ) {
-    places.push(missing(last.header.number + 1, `the segment that follows ${last.path}`));
+    segmentFiles.push(
+      missingSegment(last.header.number + 1, `the segment that follows ${last.path}`),
+    );
   }
-  return places;
+  return segmentFiles;
 }
 
 /** Returns the segment numbers in ascending order. */
-export const segmentNumbers = async (disk: Disk): Promise<number[]> =>
+export const listSegmentNumbers = async (disk: Disk): Promise<number[]> =>
   (await disk.list(names.log))
-    .map(segmentNumber)
+    .map(parseSegmentNumber)
     .filter((number) => number !== null)
     .sort((a, b) => a - b);
 
 /** One gap represents any number of consecutive missing files. */
-function missing(number: number, expected: string): Gap {
+function missingSegment(number: number, expected: string): SegmentGap {
   const path = segmentPath(number);
-  return { path, isThere: false, damage: { file: path, offset: 0, expected, found: 'no file' } };
+  return { path, exists: false, damage: { file: path, offset: 0, expected, found: 'no file' } };
 }
 
-async function readSegment(disk: Disk, number: number): Promise<Segment | Gap> {
+async function readSegment(disk: Disk, number: number): Promise<Segment | SegmentGap> {
   const path = segmentPath(number);
   const { block, bytes } = await withFile(await openExisting(disk, path, 'read'), async (file) => ({
-    block: await readOr(() => file.read(0, headerBytes)),
+    block: await tryRead(() => file.read(0, headerBytes)),
     bytes: await file.size(),
   }));
   const decoded = block === unreadable ? block : decodeVerified(path, () => decodeHeader(block));
   if (block !== unreadable && typeof decoded !== 'string' && decoded.header.number === number) {
-    return { path, ...decoded, next: decodeNext(block), bytes };
+    return { path, ...decoded, next: decodeNextMarker(block), bytes };
   }
   const damage = {
     file: path,
@@ -112,14 +125,18 @@ async function readSegment(disk: Disk, number: number): Promise<Segment | Gap> {
     found: typeof decoded === 'string' ? decoded : `the header of segment ${decoded.header.number}`,
   };
   // An intact file from a later release must not be treated as corrupt.
-  if (isLaterRelease(damage)) throw corrupt(damage);
-  return { path, isThere: true, damage };
+  if (isLaterRelease(damage)) throw corruptError(damage);
+  return { path, exists: true, damage };
 }
 
 /** Durably writes the next-segment marker of the segment at `path`. `null` clears it. */
-export async function writeNext(disk: Disk, path: string, next: Next | null): Promise<void> {
+export async function writeNextMarker(
+  disk: Disk,
+  path: string,
+  next: NextSegmentMarker | null,
+): Promise<void> {
   await withFile(await openExisting(disk, path, 'write'), async (file) => {
-    await file.write(nextAt, [encodeNext(next)]);
+    await file.write(nextMarkerOffset, [encodeNextMarker(next)]);
     await file.sync();
   });
 }

@@ -13,20 +13,20 @@
 
 import { crc32 } from 'node:zlib';
 import type { NodeId } from '../../base/index.ts';
-import { joined } from '../../base/index.ts';
+import { concatBytes } from '../../base/index.ts';
 import type { SnapshotMeta } from '../../core/raft/index.ts';
 import type { ReadableFile } from '../../io/interfaces/index.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta, Reader } from '../../protocol/index.ts';
-import { corrupt, decodeVerified } from './corrupt.ts';
+import { corruptError, decodeVerified } from './corrupt.ts';
 import { envelopeBytes, unwrap, wrap } from './envelope.ts';
-import { flag, text, u32, viewOf, whole } from './fields.ts';
+import { encodeFlag, encodeText, encodeU32, encodeU64, toDataView } from './fields.ts';
 
 const headerFormat = { magic: 'dzr-snap', version: 1 };
 const trailerFormat = { magic: 'dzr-sEND', version: 1 };
 
 /** Each chunk has its own checksum, so corruption is located with this granularity. */
-export const pieceBytes = 256 * 1024;
-const pieceSumBytes = 4;
+export const chunkBytes = 256 * 1024;
+const chunkChecksumBytes = 4;
 const trailerBytes = envelopeBytes + 13;
 /** The limit for reading the header. Real headers are far smaller. */
 const headerBytesMax = 1024 * 1024;
@@ -35,7 +35,7 @@ export type SnapshotLayout = {
   /** The node that wrote it. */
   readonly nodeId: string;
   readonly meta: SnapshotMeta;
-  readonly pieceBytes: number;
+  readonly chunkBytes: number;
   readonly headerBytes: number;
   readonly seed: number;
   readonly bodyBytes: number;
@@ -48,19 +48,20 @@ export type SnapshotLayout = {
 
 export function encodeSnapshotHeader(nodeId: NodeId, meta: SnapshotMeta): Uint8Array {
   const bytes = encodeSnapshotMeta(meta);
-  const fields = [text(nodeId), u32(pieceBytes), u32(bytes.length), bytes];
-  return wrap(headerFormat, joined(fields));
+  const fields = [encodeText(nodeId), encodeU32(chunkBytes), encodeU32(bytes.length), bytes];
+  return wrap(headerFormat, concatBytes(fields));
 }
 
 export const encodeSnapshotTrailer = (
   bodyBytes: number,
   confirmed: boolean,
   seed: number,
-): Uint8Array => wrap(trailerFormat, joined([whole(bodyBytes), flag(confirmed), u32(seed)]));
+): Uint8Array =>
+  wrap(trailerFormat, concatBytes([encodeU64(bodyBytes), encodeFlag(confirmed), encodeU32(seed)]));
 
 /** Returns the stored size of a body, including the chunk checksums. */
-const storedBytes = (bodyBytes: number, piece: number): number =>
-  bodyBytes + Math.ceil(bodyBytes / piece) * pieceSumBytes;
+const storedBytes = (bodyBytes: number, chunk: number): number =>
+  bodyBytes + Math.ceil(bodyBytes / chunk) * chunkChecksumBytes;
 
 /**
  * Reads the header and trailer, and verifies them against each other and the file size.
@@ -69,7 +70,7 @@ const storedBytes = (bodyBytes: number, piece: number): number =>
  */
 export async function readLayout(file: ReadableFile, path: string): Promise<SnapshotLayout> {
   const damaged = (offset: number, expected: string, found: string) =>
-    corrupt({ file: path, offset, expected, found });
+    corruptError({ file: path, offset, expected, found });
   const size = await file.size();
   const header = unwrap(headerFormat, await file.read(0, Math.min(size, headerBytesMax)));
   if (typeof header === 'string') throw damaged(0, 'the header of a snapshot', header);
@@ -90,29 +91,29 @@ export async function readLayout(file: ReadableFile, path: string): Promise<Snap
     throw damaged(trailerAt, 'the end of this snapshot', 'the end of a different snapshot');
   }
   const headerBytes = header.bytes;
-  return { nodeId, meta, pieceBytes: piece, headerBytes, seed, bodyBytes, confirmed };
+  return { nodeId, meta, chunkBytes: piece, headerBytes, seed, bodyBytes, confirmed };
 }
 
 /** @throws ERR_DISK_CORRUPT if the chunk is truncated or its checksum is wrong. */
-export async function readPiece(
+export async function readChunk(
   file: ReadableFile,
   path: string,
   layout: SnapshotLayout,
   number: number,
 ): Promise<Uint8Array> {
-  const offset = layout.headerBytes + number * (layout.pieceBytes + pieceSumBytes);
-  const length = Math.min(layout.pieceBytes, layout.bodyBytes - number * layout.pieceBytes);
-  const stored = await file.read(offset, length + pieceSumBytes);
-  const isWhole = stored.length === length + pieceSumBytes;
-  const found = isWhole ? viewOf(stored).getUint32(length, true) : null;
+  const offset = layout.headerBytes + number * (layout.chunkBytes + chunkChecksumBytes);
+  const length = Math.min(layout.chunkBytes, layout.bodyBytes - number * layout.chunkBytes);
+  const stored = await file.read(offset, length + chunkChecksumBytes);
+  const isComplete = stored.length === length + chunkChecksumBytes;
+  const found = isComplete ? toDataView(stored).getUint32(length, true) : null;
   const bytes = stored.subarray(0, length);
-  if (found === crc32(bytes, pieceSeed(layout.seed, number))) return bytes;
-  throw corrupt({
+  if (found === crc32(bytes, chunkSeed(layout.seed, number))) return bytes;
+  throw corruptError({
     file: path,
     offset,
     expected: `chunk ${number} of the snapshot at index ${layout.meta.index}`,
-    found: isWhole ? 'a wrong checksum' : 'the end of the file',
+    found: isComplete ? 'a wrong checksum' : 'the end of the file',
   });
 }
 
-export const pieceSeed = (headerSum: number, number: number): number => (headerSum ^ number) >>> 0;
+export const chunkSeed = (headerSum: number, number: number): number => (headerSum ^ number) >>> 0;

@@ -3,14 +3,14 @@
 import type { NodeId } from '../../base/index.ts';
 import type { SnapshotMeta } from '../../core/raft/index.ts';
 import type { Disk, ReadableFile } from '../../io/interfaces/index.ts';
-import { CorruptError, corrupt } from './corrupt.ts';
+import { CorruptError, corruptError } from './corrupt.ts';
 import { withFile } from './files.ts';
 import { isSnapshotName, names } from './layout.ts';
-import { readLayout, readPiece, type SnapshotLayout } from './snapshot-format.ts';
-import { readOr, unreadable } from './unreadable.ts';
+import { readChunk, readLayout, type SnapshotLayout } from './snapshot-format.ts';
+import { tryRead, unreadable } from './unreadable.ts';
 
 /** An intact, durable snapshot. */
-export type HeldSnapshot = {
+export type StoredSnapshot = {
   readonly path: string;
   readonly meta: SnapshotMeta;
   /**
@@ -21,7 +21,7 @@ export type HeldSnapshot = {
 
 export type SnapshotList = {
   /** In ascending order of index. */
-  readonly held: readonly HeldSnapshot[];
+  readonly held: readonly StoredSnapshot[];
   readonly damaged: readonly { readonly path: string; readonly error: CorruptError }[];
 };
 
@@ -30,24 +30,24 @@ export type SnapshotList = {
  * reported as damaged.
  */
 export async function listSnapshots(disk: Disk, owner: NodeId | null): Promise<SnapshotList> {
-  const held: HeldSnapshot[] = [];
+  const held: StoredSnapshot[] = [];
   const damaged: { path: string; error: CorruptError }[] = [];
   for (const name of await disk.list(names.snapshots)) {
     if (!isSnapshotName(name)) continue;
     const path = `${names.snapshots}/${name}`;
     try {
-      const layout = await readOr(async () => {
+      const layout = await tryRead(async () => {
         const file = await disk.open(path, 'read');
-        return file && withFile(file, () => readThrough(file, path));
+        return file && withFile(file, () => verifySnapshotFile(file, path));
       });
       if (layout === null) continue;
       if (layout === unreadable) {
-        throw corrupt({ file: path, offset: 0, expected: 'a snapshot', found: layout });
+        throw corruptError({ file: path, offset: 0, expected: 'a snapshot', found: layout });
       }
       const { nodeId, meta, confirmed } = layout;
       if (owner !== null && nodeId !== owner) {
         const [expected, found] = [`a snapshot of node ${owner}`, `a snapshot of node ${nodeId}`];
-        throw corrupt({ file: path, offset: 0, expected, found });
+        throw corruptError({ file: path, offset: 0, expected, found });
       }
       held.push({ path, meta, confirmed });
     } catch (error) {
@@ -64,10 +64,13 @@ export async function listSnapshots(disk: Disk, owner: NodeId | null): Promise<S
  *
  * @throws CorruptError at the first corruption.
  */
-export async function readThrough(file: ReadableFile, path: string): Promise<SnapshotLayout> {
+export async function verifySnapshotFile(
+  file: ReadableFile,
+  path: string,
+): Promise<SnapshotLayout> {
   const layout = await readLayout(file, path);
-  for (let i = 0; i * layout.pieceBytes < layout.bodyBytes; i++) {
-    await readPiece(file, path, layout, i);
+  for (let i = 0; i * layout.chunkBytes < layout.bodyBytes; i++) {
+    await readChunk(file, path, layout, i);
   }
   return layout;
 }

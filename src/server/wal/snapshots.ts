@@ -9,26 +9,32 @@ import type {
   SnapshotSource,
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
-import { keepForPeople } from './damaged.ts';
-import { checksumOf } from './envelope.ts';
+import { moveToDamaged } from './damaged.ts';
+import { readChecksum } from './envelope.ts';
 import type { LogExtent } from './extent.ts';
-import { viewOf } from './fields.ts';
+import { toDataView } from './fields.ts';
 import { createFile } from './files.ts';
-import { evidencePath, isEvidenceName, names, snapshotPartPath, snapshotPath } from './layout.ts';
 import {
+  divergedStatePath,
+  isDivergedStateName,
+  names,
+  snapshotPartPath,
+  snapshotPath,
+} from './layout.ts';
+import {
+  chunkBytes,
+  chunkSeed,
   encodeSnapshotHeader,
   encodeSnapshotTrailer,
-  pieceBytes,
-  pieceSeed,
   readLayout,
 } from './snapshot-format.ts';
-import type { HeldSnapshot, SnapshotList } from './snapshot-list.ts';
-import { snapshotSource } from './snapshot-source.ts';
+import type { SnapshotList, StoredSnapshot } from './snapshot-list.ts';
+import { createSnapshotSource } from './snapshot-source.ts';
 
 /** Syncing a snapshot in steps lets the log use the disk in between. */
 const syncEveryBytes = 4 * 1024 * 1024;
 
-export type SnapshotParts = {
+export type SnapshotDeps = {
   readonly disk: Disk;
   readonly logger: Logger;
   readonly nodeId: NodeId;
@@ -37,37 +43,37 @@ export type SnapshotParts = {
 };
 
 /** The snapshots of one data directory. */
-export class Snapshots implements SnapshotStore {
-  readonly #parts: SnapshotParts;
+export class DiskSnapshotStore implements SnapshotStore {
+  readonly #deps: SnapshotDeps;
   /** In ascending order of index. */
-  #held: HeldSnapshot[];
+  #stored: StoredSnapshot[];
   #writing = false;
-  #damaged: HeldSnapshot | null = null;
+  #damaged: StoredSnapshot | null = null;
   /** The path of the most recently finished snapshot. */
   #latest = '';
 
-  constructor(parts: SnapshotParts, { held }: SnapshotList) {
-    this.#parts = parts;
-    this.#held = [...held];
+  constructor(deps: SnapshotDeps, { held }: SnapshotList) {
+    this.#deps = deps;
+    this.#stored = [...held];
   }
 
-  get held(): readonly HeldSnapshot[] {
-    return this.#held;
+  get held(): readonly StoredSnapshot[] {
+    return this.#stored;
   }
 
   /** Moves corrupt snapshots to the `damaged` directory, so that they are never read or sent. */
-  async clear({ damaged }: SnapshotList): Promise<void> {
-    const { disk, logger } = this.#parts;
+  async moveDamagedAside({ damaged }: SnapshotList): Promise<void> {
+    const { disk, logger } = this.#deps;
     for (const { path, error } of damaged) {
       logger.error({ ...error.damage, kept: names.damaged }, 'snapshot is damaged');
-      await keepForPeople(disk, path);
+      await moveToDamaged(disk, path);
     }
   }
 
   async begin(meta: SnapshotMeta): Promise<SnapshotSink> {
     assert(!this.#writing, 'only one snapshot may be written at a time');
     this.#writing = true;
-    const file = await this.#parts.disk
+    const file = await this.#deps.disk
       .remove(snapshotPartPath)
       .then(() => this.#create(snapshotPartPath, meta))
       .catch((error: unknown) => {
@@ -81,7 +87,7 @@ export class Snapshots implements SnapshotStore {
     };
     const finish = async () => {
       assert(this.#writing, 'a snapshot must be finished only once');
-      const confirmed = this.#parts.extent.holds(meta);
+      const confirmed = this.#deps.extent.contains(meta);
       await file.finish(confirmed);
       await this.#publish(meta, confirmed);
       this.#writing = false;
@@ -94,34 +100,34 @@ export class Snapshots implements SnapshotStore {
    * back.
    */
   async setAside(meta: SnapshotMeta): Promise<SnapshotSink | null> {
-    const { disk } = this.#parts;
-    await disk.makeFolder(names.damaged);
-    const kept = (await disk.list(names.damaged)).filter(isEvidenceName);
-    const path = evidencePath(meta.index, meta.term);
+    const { disk } = this.#deps;
+    await disk.makeDirectory(names.damaged);
+    const kept = (await disk.list(names.damaged)).filter(isDivergedStateName);
+    const path = divergedStatePath(meta.index, meta.term);
     if (kept.length >= limits.evidenceMax || (await disk.exists(path))) return null;
     const file = await this.#create(path, meta);
     const finish = async () => {
       await file.finish(false);
-      await disk.syncFolder(names.damaged);
+      await disk.syncDirectory(names.damaged);
     };
     return { write: (bytes) => file.write(bytes), finish, abort: () => file.abort() };
   }
 
-  async #create(path: string, meta: SnapshotMeta): Promise<SnapshotFile> {
-    const { disk, nodeId } = this.#parts;
+  async #create(path: string, meta: SnapshotMeta): Promise<SnapshotWriter> {
+    const { disk, nodeId } = this.#deps;
     const file = await createFile(disk, path);
-    return new SnapshotFile(disk, path, file, encodeSnapshotHeader(nodeId, meta));
+    return new SnapshotWriter(disk, path, file, encodeSnapshotHeader(nodeId, meta));
   }
 
   /** Stops serving a corrupt snapshot until the next one replaces it. */
   markDamaged(path: string): void {
-    for (const held of this.#held) if (held.path === path) this.#damaged = held;
+    for (const held of this.#stored) if (held.path === path) this.#damaged = held;
   }
 
   async newest(): Promise<SnapshotSource | null> {
-    const { disk } = this.#parts;
+    const { disk } = this.#deps;
     for (;;) {
-      const held = this.#held.at(-1);
+      const held = this.#stored.at(-1);
       if (held === undefined || held === this.#damaged) return null;
       const file = await disk.open(held.path, 'read');
       if (file !== null) {
@@ -129,11 +135,11 @@ export class Snapshots implements SnapshotStore {
           await file.close();
           throw error;
         });
-        return snapshotSource(file, held.path, layout);
+        return createSnapshotSource(file, held.path, layout);
       }
       // Retry if a newer snapshot replaced the file in the meantime. Otherwise something else
       // deleted it.
-      if (this.#held.at(-1) === held) {
+      if (this.#stored.at(-1) === held) {
         throw new ClusterError(
           'ERR_DISK_FAILED',
           `Cannot open "${held.path}": the file is missing`,
@@ -144,7 +150,7 @@ export class Snapshots implements SnapshotStore {
 
   /** Marks a snapshot as belonging to the log, and removes older ones. */
   async confirm(position: Position): Promise<void> {
-    for (const held of this.#held) {
+    for (const held of this.#stored) {
       if (held.meta.index === position.index && held.meta.term === position.term)
         held.confirmed = true;
     }
@@ -152,32 +158,32 @@ export class Snapshots implements SnapshotStore {
   }
 
   /** Confirms snapshots that were finished before their last entry became durable locally. */
-  async confirmHeld(): Promise<void> {
-    for (const held of this.#held) {
-      if (held.confirmed || !this.#parts.extent.holds(held.meta)) continue;
+  async confirmDurable(): Promise<void> {
+    for (const held of this.#stored) {
+      if (held.confirmed || !this.#deps.extent.contains(held.meta)) continue;
       held.confirmed = true;
     }
     await this.#prune();
   }
 
   /** Removes snapshots that do not belong to the log. */
-  async drop(unwanted: readonly HeldSnapshot[]): Promise<void> {
+  async drop(unwanted: readonly StoredSnapshot[]): Promise<void> {
     if (unwanted.length === 0) return;
-    const { disk } = this.#parts;
-    this.#held = this.#held.filter((held) => !unwanted.includes(held));
+    const { disk } = this.#deps;
+    this.#stored = this.#stored.filter((held) => !unwanted.includes(held));
     for (const { path } of unwanted) await disk.remove(path);
-    await disk.syncFolder(names.snapshots);
+    await disk.syncDirectory(names.snapshots);
   }
 
   async #publish(meta: SnapshotMeta, confirmed: boolean): Promise<void> {
-    const { disk, logger } = this.#parts;
+    const { disk, logger } = this.#deps;
     const path = snapshotPath(meta.index, meta.term);
     await disk.rename(snapshotPartPath, path);
-    await disk.syncFolder(names.snapshots);
-    this.#held = this.#held.filter((held) => held.path !== path);
+    await disk.syncDirectory(names.snapshots);
+    this.#stored = this.#stored.filter((held) => held.path !== path);
     this.#latest = path;
-    this.#held.push({ path, meta, confirmed });
-    this.#held.sort((a, b) => a.meta.index - b.meta.index || a.meta.term - b.meta.term);
+    this.#stored.push({ path, meta, confirmed });
+    this.#stored.sort((a, b) => a.meta.index - b.meta.index || a.meta.term - b.meta.term);
     logger.debug({ index: meta.index, term: meta.term }, 'snapshot is durable');
     await this.#prune();
   }
@@ -188,25 +194,25 @@ export class Snapshots implements SnapshotStore {
    * recovery needs the previous one.
    */
   async #prune(): Promise<void> {
-    const keep = this.#held.findLast((held) => held.confirmed);
-    const waits = (held: HeldSnapshot) => !held.confirmed && held.path === this.#latest;
+    const keep = this.#stored.findLast((held) => held.confirmed);
+    const isPending = (held: StoredSnapshot) => !held.confirmed && held.path === this.#latest;
     await this.drop(
-      this.#held.filter((held) => held !== keep && !(waits(held) && isAfter(held, keep))),
+      this.#stored.filter((held) => held !== keep && !(isPending(held) && isAfter(held, keep))),
     );
   }
 }
 
-const isAfter = (held: HeldSnapshot, keep: HeldSnapshot | undefined): boolean =>
+const isAfter = (held: StoredSnapshot, keep: StoredSnapshot | undefined): boolean =>
   keep === undefined || held.meta.index > keep.meta.index;
 
 /** Writes a snapshot file: the header, chunks with their checksums, and the trailer. */
-class SnapshotFile {
+class SnapshotWriter {
   readonly #disk: Disk;
   readonly #path: string;
   readonly #file: DiskFile;
   readonly #header: Uint8Array;
   readonly #seed: number;
-  readonly #piece = new Uint8Array(pieceBytes + 4);
+  readonly #chunk = new Uint8Array(chunkBytes + 4);
   #filled = 0;
   #number = 0;
   #bodyBytes = 0;
@@ -218,21 +224,21 @@ class SnapshotFile {
     this.#path = path;
     this.#file = file;
     this.#header = header;
-    this.#seed = checksumOf(header);
+    this.#seed = readChecksum(header);
   }
 
   async write(bytes: Uint8Array): Promise<void> {
     for (let from = 0; from < bytes.length; ) {
-      const count = Math.min(bytes.length - from, pieceBytes - this.#filled);
-      this.#piece.set(bytes.subarray(from, from + count), this.#filled);
+      const count = Math.min(bytes.length - from, chunkBytes - this.#filled);
+      this.#chunk.set(bytes.subarray(from, from + count), this.#filled);
       this.#filled += count;
       from += count;
-      if (this.#filled === pieceBytes) await this.#endPiece();
+      if (this.#filled === chunkBytes) await this.#flushChunk();
     }
   }
 
   async finish(confirmed: boolean): Promise<void> {
-    if (this.#filled > 0) await this.#endPiece();
+    if (this.#filled > 0) await this.#flushChunk();
     const trailer = encodeSnapshotTrailer(this.#bodyBytes, confirmed, this.#seed);
     await this.#put(trailer);
     await this.#file.sync();
@@ -244,11 +250,11 @@ class SnapshotFile {
     await this.#disk.remove(this.#path);
   }
 
-  async #endPiece(): Promise<void> {
-    const body = this.#piece.subarray(0, this.#filled);
-    const sum = crc32(body, pieceSeed(this.#seed, this.#number));
-    viewOf(this.#piece).setUint32(this.#filled, sum, true);
-    const stored = this.#piece.subarray(0, this.#filled + 4);
+  async #flushChunk(): Promise<void> {
+    const body = this.#chunk.subarray(0, this.#filled);
+    const sum = crc32(body, chunkSeed(this.#seed, this.#number));
+    toDataView(this.#chunk).setUint32(this.#filled, sum, true);
+    const stored = this.#chunk.subarray(0, this.#filled + 4);
     this.#bodyBytes += this.#filled;
     this.#number++;
     await this.#put(stored);

@@ -1,4 +1,4 @@
-import { joined, limits, type NodeId, textOf, utf8 } from '../../base/index.ts';
+import { concatBytes, decodeUtf8, limits, type NodeId, utf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { decodeKnownStarts, encodeKnownStarts, type KnownStarts } from '../../protocol/index.ts';
 import { decodeVerified } from './corrupt.ts';
@@ -14,10 +14,10 @@ const idLength = 16;
  * file, because releases that predate this file leave it in place when they move the data aside.
  */
 export async function readStarts(disk: Disk, nodeId: NodeId): Promise<KnownStarts> {
-  const nothing = { own: [], peers: new Map() };
+  const empty = { own: [], peers: new Map() };
   const body = await readWrapped(disk, names.starts, format);
-  if (body === null || typeof body === 'string') return nothing;
-  if (textOf(body.subarray(0, idLength)) !== nodeId) return nothing;
+  if (body === null || typeof body === 'string') return empty;
+  if (decodeUtf8(body.subarray(0, idLength)) !== nodeId) return empty;
   return decodeVerified(names.starts, () => decodeKnownStarts(body.subarray(idLength)));
 }
 
@@ -28,5 +28,10 @@ export async function writeStarts(
   { own, peers }: KnownStarts,
 ): Promise<void> {
   const kept = { own: own.slice(-limits.startsKept), peers };
-  await writeWrapped(disk, names.starts, format, joined([utf8(nodeId), encodeKnownStarts(kept)]));
+  await writeWrapped(
+    disk,
+    names.starts,
+    format,
+    concatBytes([utf8(nodeId), encodeKnownStarts(kept)]),
+  );
 }

@@ -1,6 +1,6 @@
 // Handles EIO on reads. Disks report bad sectors this way, and checksumming file systems report all
 // corruption this way.
-import { ClusterError, joined } from '../../base/index.ts';
+import { ClusterError, concatBytes } from '../../base/index.ts';
 import type { ReadableFile } from '../../io/interfaces/index.ts';
 
 /** The description of an unreadable range in messages. Also used as a sentinel value. */
@@ -16,13 +16,13 @@ export const isUnreadable = (error: unknown): boolean =>
  * Returns the result of `read`, or `unreadable` after EIO. Retries once, because some read errors
  * are transient.
  */
-export async function readOr<T>(read: () => Promise<T>): Promise<T | typeof unreadable> {
-  for (let tries = 1; ; tries++) {
+export async function tryRead<T>(read: () => Promise<T>): Promise<T | typeof unreadable> {
+  for (let attempt = 1; ; attempt++) {
     try {
       return await read();
     } catch (error) {
       if (!isUnreadable(error)) throw error;
-      if (tries === 2) return unreadable;
+      if (attempt === 2) return unreadable;
     }
   }
 }
@@ -39,7 +39,7 @@ const badPagesMax = 16;
  * Wraps a file and returns 0xff bytes for unreadable pages, which are neither a valid record nor
  * unwritten space.
  */
-export class PatchedFile implements ReadableFile {
+export class ErrorMaskingFile implements ReadableFile {
   readonly #file: ReadableFile;
   #badPages = 0;
   /** The offset of the first failed read. */
@@ -55,7 +55,7 @@ export class PatchedFile implements ReadableFile {
 
   async read(position: number, length: number): Promise<Uint8Array> {
     if (this.#badPages < badPagesMax) {
-      const bytes = await readOr(() => this.#file.read(position, length));
+      const bytes = await tryRead(() => this.#file.read(position, length));
       if (bytes !== unreadable) return bytes;
     }
     const end = position + length;
@@ -71,6 +71,6 @@ export class PatchedFile implements ReadableFile {
       pages.push(await this.read(at, next - at));
       at = next;
     }
-    return joined(pages);
+    return concatBytes(pages);
   }
 }

@@ -2,7 +2,7 @@ import type { Disk } from '../../io/interfaces/index.ts';
 import { openExisting, withFile } from './files.ts';
 import { wasEverStarted } from './hard-state.ts';
 import { names } from './layout.ts';
-import { readRing } from './segment.ts';
+import { readRing } from './segment-header.ts';
 import { isGap, listSegments } from './segments.ts';
 
 /**

@@ -23,28 +23,28 @@ import type {
   StartsStore,
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
-import { finishWriteAgain, writeAgain } from './again.ts';
-import { corrupt } from './corrupt.ts';
-import { examine, newestMembership } from './examine.ts';
-import { openExisting, writeAside } from './files.ts';
-import { clearForRestore, refuseForeign } from './foreign.ts';
+import { corruptError } from './corrupt.ts';
+import { examine, readLatestMembership } from './examine.ts';
+import { openExisting, writeAtomically } from './files.ts';
+import { clearForRestore, rejectForeignFiles } from './foreign.ts';
 import { createHardState, type HardStateFile, openHardState } from './hard-state.ts';
 import { type Identity, readIdentity, writeIdentity } from './identity.ts';
 import { names, preparingPath, segmentBytesMin, snapshotPartPath } from './layout.ts';
 import { Log } from './log.ts';
-import { Preparer } from './preparer.ts';
 import type { LogImage } from './recovery.ts';
 import {
   clearRejoinNote,
+  moveDataAside,
   type RejoinNote,
   readRejoinNote,
-  setAside,
   writeRejoinNote,
 } from './rejoin.ts';
 import { repair } from './repair.ts';
-import { logFound } from './report.ts';
-import { beginSegment, writeNext } from './segments.ts';
-import { Snapshots } from './snapshots.ts';
+import { logRecoveryFindings } from './report.ts';
+import { finishTailRewrite, rewriteTail } from './rewrite-tail.ts';
+import { SegmentPreallocator } from './segment-preallocator.ts';
+import { activateSegment, writeNextMarker } from './segments.ts';
+import { DiskSnapshotStore } from './snapshots.ts';
 import { readStarts, writeStarts } from './starts.ts';
 import { wasUsed } from './used.ts';
 
@@ -69,7 +69,7 @@ export const walDefaults: WalOptions = {
   readableBytes: limits.logReadableBytes,
 };
 
-export type WalParts = {
+export type WalDeps = {
   readonly disk: Disk;
   readonly logger: Logger;
   /** Paces the background scrubber, which is disabled without a clock. */
@@ -84,16 +84,16 @@ export type WalParts = {
  *
  * @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED
  */
-export async function openWal(parts: WalParts): Promise<Wal> {
-  const lock = await parts.disk.lock(names.lock).catch(async (error: unknown) => {
+export async function openWal(deps: WalDeps): Promise<Wal> {
+  const lock = await deps.disk.lock(names.lock).catch(async (error: unknown) => {
     if (!isDiskFull(error)) throw error;
     // Startup needs some space too. Free the reserve, which is refilled once there is space again.
-    await parts.disk.remove(names.reserve);
-    return parts.disk.lock(names.lock);
+    await deps.disk.remove(names.reserve);
+    return deps.disk.lock(names.lock);
   });
   try {
-    const wal = new Wal(parts, lock);
-    if (parts.isRestore) await clearForRestore(parts.disk);
+    const wal = new Wal(deps, lock);
+    if (deps.isRestore) await clearForRestore(deps.disk);
     else await wal.open();
     return wal;
   } catch (error) {
@@ -114,18 +114,18 @@ export class Wal {
   readonly #clock: Clock | null;
   readonly #lock: DiskLock;
   #identity: Identity | null = null;
-  #open: { readonly log: Log; readonly snapshots: Snapshots } | null = null;
+  #open: { readonly log: Log; readonly snapshots: DiskSnapshotStore } | null = null;
 
-  constructor(parts: WalParts, lock: DiskLock) {
-    this.#disk = parts.disk;
-    this.#logger = parts.logger;
-    const options = { ...walDefaults, ...parts.options };
+  constructor(deps: WalDeps, lock: DiskLock) {
+    this.#disk = deps.disk;
+    this.#logger = deps.logger;
+    const options = { ...walDefaults, ...deps.options };
     const { segmentBytes, firstSegmentBytes } = options;
     assert(
       segmentBytes >= segmentBytesMin,
       `a segment must have at least ${segmentBytesMin} bytes`,
     );
-    this.#clock = parts.clock ?? null;
+    this.#clock = deps.clock ?? null;
     this.#options = {
       ...options,
       firstSegmentBytes: Math.min(firstSegmentBytes, segmentBytes),
@@ -135,7 +135,7 @@ export class Wal {
 
   async open(): Promise<void> {
     this.#identity = await readIdentity(this.#disk);
-    if (this.#identity === null) await refuseForeign(this.#disk);
+    if (this.#identity === null) await rejectForeignFiles(this.#disk);
   }
 
   /** `null` if no node owns the directory yet. */
@@ -154,9 +154,9 @@ export class Wal {
 
   /** Durably marks or unmarks the directory as belonging to a replica. */
   async setReplica(isReplica: boolean): Promise<void> {
-    if (isReplica) return writeAside(this.#disk, names.replica, noBytes);
+    if (isReplica) return writeAtomically(this.#disk, names.replica, noBytes);
     await this.#disk.remove(names.replica);
-    await this.#disk.syncFolder('');
+    await this.#disk.syncDirectory('');
   }
 
   /**
@@ -170,23 +170,23 @@ export class Wal {
     const disk = this.#disk;
     // Mark a restore first, so that its leftovers cannot be mistaken for a node's data.
     if (identity.isUnfinished) await writeIdentity(disk, identity);
-    await disk.makeFolder(names.log);
-    await disk.makeFolder(names.snapshots);
+    await disk.makeDirectory(names.log);
+    await disk.makeDirectory(names.snapshots);
     await createHardState(disk, identity.nodeId);
     // These names must be durable before the identity is.
-    await disk.syncFolder('');
-    const preparer = new Preparer(disk, this.#logger);
+    await disk.syncDirectory('');
+    const preparer = new SegmentPreallocator(disk, this.#logger);
     const prepared = await preparer.take(this.#options.firstSegmentBytes);
     const origin: Position = { index: logIndex(0), term: noTerm };
     const { nodeId, lineage } = identity;
-    const place = {
+    const firstHeader = {
       number: 1,
       previous: origin,
       base: origin,
       previousSync: 0,
       previousChecksum: 0,
     };
-    await beginSegment(disk, prepared, { nodeId, lineage, ...place });
+    await activateSegment(disk, prepared, { nodeId, lineage, ...firstHeader });
     await prepared.file.close();
     await writeIdentity(disk, identity);
     this.#identity = identity;
@@ -196,9 +196,9 @@ export class Wal {
    * Durably updates the identity. The node id cannot change, and a known lineage cannot be cleared.
    */
   async updateIdentity(change: Partial<Omit<Identity, 'nodeId'>>): Promise<void> {
-    const identity = { ...this.#known(), ...change };
+    const identity = { ...this.#requireIdentity(), ...change };
     assert(
-      this.#known().lineage === null || identity.lineage !== null,
+      this.#requireIdentity().lineage === null || identity.lineage !== null,
       'a known lineage must not be cleared',
     );
     await writeIdentity(this.#disk, identity);
@@ -211,15 +211,15 @@ export class Wal {
    */
   async recover(): Promise<Recovered> {
     assert(this.#open === null, 'an open log must not be recovered again');
-    const identity = this.#known();
+    const identity = this.#requireIdentity();
     const disk = this.#disk;
     const free = (await disk.free?.()) ?? null;
     if (free !== null && free < limits.diskLowBytes) await disk.remove(names.reserve);
     // File contents and directory entries may exist only in the page cache (see `rewrite-tail.ts`).
     await writeIdentity(disk, identity);
-    for (const folder of [names.log, names.snapshots]) await disk.syncFolder(folder);
-    await finishWriteAgain(disk);
-    for (const draft of [preparingPath, snapshotPartPath]) await disk.remove(draft);
+    for (const directory of [names.log, names.snapshots]) await disk.syncDirectory(directory);
+    await finishTailRewrite(disk);
+    for (const tempPath of [preparingPath, snapshotPartPath]) await disk.remove(tempPath);
     const hardState = await openHardState(disk, identity.nodeId);
     const found = await examine(disk, identity, hardState.state).catch(async (error: unknown) => {
       await hardState.close();
@@ -228,8 +228,8 @@ export class Wal {
     const { image, snapshot, entries, suspect } = found;
     const { nodeId } = identity;
     const { extent } = image.replay;
-    const parts = { disk, logger: this.#logger, nodeId, extent };
-    const snapshots = new Snapshots(parts, found.snapshots);
+    const deps = { disk, logger: this.#logger, nodeId, extent };
+    const snapshots = new DiskSnapshotStore(deps, found.snapshots);
     // After a crash between the two writes, the snapshot's term may be ahead of the hard state. No
     // vote was cast in that term.
     const raised = snapshot.term > hardState.state.term;
@@ -237,12 +237,12 @@ export class Wal {
     const votedFor = raised ? null : hardState.state.votedFor;
     const boot = bootNumber(hardState.state.boot + 1);
     await hardState.save({ term, votedFor, boot, suspect });
-    logFound(this.#logger, found);
+    logRecoveryFindings(this.#logger, found);
     await repair(disk, image);
-    await this.#nameLast(image);
-    await writeAgain(disk, image);
+    await this.#markLastSegment(image);
+    await rewriteTail(disk, image);
     await snapshots.drop(found.unwanted);
-    await snapshots.clear(found.snapshots);
+    await snapshots.moveDamagedAside(found.snapshots);
     await this.#openLog(image, hardState, snapshots, snapshot);
     const end = entries.at(-1) ?? snapshot;
     this.#logger.info(
@@ -257,7 +257,7 @@ export class Wal {
    * distinguishes it from a start on a copy of the directory.
    */
   async begin(boot: BootNumber, nonce: string): Promise<StartsStore> {
-    const { nodeId } = this.#known();
+    const { nodeId } = this.#requireIdentity();
     const { own, peers } = await readStarts(this.#disk, nodeId);
     const found = { own: [...own, { boot, nonce, beats: 0 }], peers };
     const save = (known: KnownStarts) => writeStarts(this.#disk, nodeId, known);
@@ -272,7 +272,7 @@ export class Wal {
    */
   async resumeAfter(term: Term, known: KnownStarts): Promise<void> {
     await this.#close();
-    const { nodeId } = this.#known();
+    const { nodeId } = this.#requireIdentity();
     const hardState = await openHardState(this.#disk, nodeId);
     try {
       const boots = [hardState.state.boot, ...known.own.map(({ boot }) => boot)];
@@ -291,11 +291,11 @@ export class Wal {
   }
 
   get log(): LogStore {
-    return this.#opened().log;
+    return this.#requireOpen().log;
   }
 
   get snapshots(): SnapshotStore {
-    return this.#opened().snapshots;
+    return this.#requireOpen().snapshots;
   }
 
   readRejoinNote(): Promise<RejoinNote | null> {
@@ -315,15 +315,15 @@ export class Wal {
    * hints.
    */
   async knownAddresses(): Promise<string[]> {
-    const { nodeId } = this.#known();
-    const { membership } = await newestMembership(this.#disk, this.#known());
+    const { nodeId } = this.#requireIdentity();
+    const { membership } = await readLatestMembership(this.#disk, this.#requireIdentity());
     return [...membership.addresses].filter(([id]) => id !== nodeId).map(([, address]) => address);
   }
 
   /** Moves all data into a new numbered subdirectory. Afterwards the directory has no owner. */
   async setAside(): Promise<void> {
     await this.#close();
-    await setAside(this.#disk);
+    await moveDataAside(this.#disk);
     this.#identity = null;
   }
 
@@ -338,12 +338,12 @@ export class Wal {
     this.#open = null;
   }
 
-  #known(): Identity {
+  #requireIdentity(): Identity {
     assert(this.#identity !== null, 'the directory must have an identity before it is used');
     return this.#identity;
   }
 
-  #opened(): { readonly log: Log; readonly snapshots: Snapshots } {
+  #requireOpen(): { readonly log: Log; readonly snapshots: DiskSnapshotStore } {
     assert(this.#open !== null, 'the log must be recovered before it is used');
     return this.#open;
   }
@@ -351,12 +351,12 @@ export class Wal {
   async #openLog(
     image: LogImage,
     hardState: HardStateFile,
-    snapshots: Snapshots,
+    snapshots: DiskSnapshotStore,
     snapshot: SnapshotMeta,
   ): Promise<void> {
     const { last, truncatedTo, replay } = image;
     const file = await openExisting(this.#disk, last.path, 'write');
-    const parts = {
+    const deps = {
       disk: this.#disk,
       logger: this.#logger,
       clock: this.#clock,
@@ -365,28 +365,28 @@ export class Wal {
       lineage: () => this.#identity?.lineage ?? null,
       ...this.#options,
     };
-    const log = new Log(parts, image, file, await file.size());
+    const log = new Log(deps, image, file, await file.size());
     this.#open = { log, snapshots };
-    if (!replay.extent.holds(snapshot)) await log.restart(snapshot);
-    else if (truncatedTo !== null) await log.truncateAgain(truncatedTo);
+    if (!replay.extent.contains(snapshot)) await log.restart(snapshot);
+    else if (truncatedTo !== null) await log.redoTruncation(truncatedTo);
     await snapshots.confirm(snapshot);
     assert(replay.extent.last.index >= snapshot.index, 'D1: the log must reach its snapshot');
   }
 
   /** Rewrites the marker that names the last segment, which a crash may have left unwritten. */
-  async #nameLast({ segments }: LogImage): Promise<void> {
+  async #markLastSegment({ segments }: LogImage): Promise<void> {
     const [before, last] = segments.slice(-2);
     if (before === undefined || last === undefined) return;
     const { number } = last.header;
     const lowest = before.next?.number === number ? before.next.lowest : null;
-    await writeNext(this.#disk, before.path, { number, lowest });
+    await writeNextMarker(this.#disk, before.path, { number, lowest });
   }
 
   /** Removes the leftovers of a first start that was interrupted before it wrote the identity. */
   async #clearUnused(): Promise<void> {
     const disk = this.#disk;
     if (await this.wasUsedByUnknown()) {
-      throw corrupt({
+      throw corruptError({
         file: names.identity,
         offset: 0,
         expected: 'the identity of the node that wrote this log',
@@ -394,6 +394,6 @@ export class Wal {
       });
     }
     for (const name of [names.hardState, names.log, names.snapshots]) await disk.remove(name);
-    await disk.syncFolder('');
+    await disk.syncDirectory('');
   }
 }

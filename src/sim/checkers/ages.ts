@@ -36,11 +36,11 @@ const slackMs = 2;
  * state is also no older than reported, apart from messages in flight. Its true age is the time
  * since any node first applied a newer revision.
  */
-export class Ages {
+export class AgeChecker {
   readonly #counts: Pick<Counts, 'ages'>;
   readonly #heard = new Map<NodeId, Map<NodeId, number>>();
   /** The time at which each new highest revision was first applied, in order. */
-  readonly #newest: { readonly revision: number; readonly atMs: number }[] = [];
+  readonly #firstApplied: { readonly revision: number; readonly atMs: number }[] = [];
 
   constructor(counts: Pick<Counts, 'ages'>) {
     this.#counts = counts;
@@ -61,8 +61,8 @@ export class Ages {
   }
 
   applied(revision: number, nowMs: number): void {
-    if (revision <= (this.#newest.at(-1)?.revision ?? 0)) return;
-    this.#newest.push({ revision, atMs: nowMs });
+    if (revision <= (this.#firstApplied.at(-1)?.revision ?? 0)) return;
+    this.#firstApplied.push({ revision, atMs: nowMs });
   }
 
   sampled(sample: AgeSample): void {
@@ -71,10 +71,10 @@ export class Ages {
     this.#counts.ages++;
     const silentMs = leader === node ? this.#majorityMs(sample) : this.#silentMs(sample, leader);
     if (ageMs < silentMs - aheadMs - slackMs) {
-      const whom = leader === node ? 'a majority' : leader;
+      const source = leader === node ? 'a majority' : leader;
       throw new Violation(
         'age',
-        `${node} reports at ${nowMs.toFixed(1)} that its state is ${ageMs.toFixed(1)} ms old, but has not heard from ${whom} for ${silentMs.toFixed(1)} ms`,
+        `${node} reports at ${nowMs.toFixed(1)} that its state is ${ageMs.toFixed(1)} ms old, but has not heard from ${source} for ${silentMs.toFixed(1)} ms`,
       );
     }
     const staleMs = nowMs - this.#supersededMs(revision, nowMs);
@@ -109,6 +109,6 @@ export class Ages {
    * none yet.
    */
   #supersededMs(revision: number, nowMs: number): number {
-    return this.#newest[countThrough(this.#newest, revision)]?.atMs ?? nowMs;
+    return this.#firstApplied[countThrough(this.#firstApplied, revision)]?.atMs ?? nowMs;
   }
 }

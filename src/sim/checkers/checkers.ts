@@ -1,39 +1,39 @@
 import {
   emptyMembership,
+  listMembers,
+  listVoters,
   type Membership,
-  membersOf,
   type NodeId,
-  votersOf,
 } from '../../base/index.ts';
-import { controlFolder } from '../../core/paths/index.ts';
+import { controlDirectory } from '../../core/paths/index.ts';
 import type { Persist } from '../../core/raft/index.ts';
 import type { Event, TreeState } from '../../core/tree/index.ts';
 import type { PeerFrame } from '../../protocol/index.ts';
 import type { NodeStatus } from '../../server/node/index.ts';
-import type { History, Operation } from '../history.ts';
-import { type LifeName, Violation, type Witness } from '../witness.ts';
-import { Ages } from './ages.ts';
-import { Cluster } from './cluster.ts';
-import { Commands, commandOf } from './commands.ts';
-import { Copies } from './copies.ts';
-import { type Counts, noCounts } from './counts.ts';
-import { Elections } from './election.ts';
+import type { History, HistoryOperation } from '../history.ts';
+import { type InstanceId, Violation, type Witness } from '../witness.ts';
+import { AgeChecker } from './ages.ts';
+import { ClusterModel } from './cluster-model.ts';
+import { CommandChecker, decodeEntryCommand } from './commands.ts';
+import { type Counts, createCounts } from './counts.ts';
+import { ElectionChecker } from './election.ts';
 import { EventTable } from './events.ts';
-import { LeaseClock } from './lease-clock.ts';
-import { Memberships } from './membership.ts';
-import { Book } from './naive/book.ts';
+import { FeedChecker } from './feed.ts';
+import { checkFencing } from './fencing.ts';
+import { LeaseChecker } from './leases.ts';
+import { MembershipChecker } from './membership.ts';
+import { ReferenceModel } from './naive/model.ts';
 import type { NaiveTree } from './naive/tree.ts';
 import type { LogCopy, NodeLog } from './node-log.ts';
-import { Outcomes } from './outcomes.ts';
-import { Replicas } from './replicas.ts';
-import { configOf, placeText } from './seen-entries.ts';
-import { States } from './states.ts';
-import { Streams } from './streams.ts';
-import { checkTurns } from './turns.ts';
+import { OutcomeChecker } from './outcomes.ts';
+import { ReplicaChecker } from './replicas.ts';
+import { findMembershipEntry, formatPosition } from './seen-entries.ts';
+import { StateChecker } from './states.ts';
+import { StreamChecker } from './streams.ts';
 import { areDrained, checkWatch } from './watches.ts';
-import { Writes } from './writes.ts';
+import { WriteChecker } from './writes.ts';
 
-export type CheckersParts = {
+export type CheckersDeps = {
   readonly history: History;
   /** The minimum number of voters that the autopilot keeps. */
   readonly minVoters: number;
@@ -42,7 +42,7 @@ export type CheckersParts = {
   /** Whether this node was ever rolled back to an older copy of its data directory. */
   readonly wasCopied: (node: NodeId) => boolean;
   /** Whether this node was reachable by its peers throughout the run. */
-  readonly isAlwaysThere: (node: NodeId) => boolean;
+  readonly isAlwaysReachable: (node: NodeId) => boolean;
   /**
    * Whether a disk fault may have made this node lose durable data without noticing. Losses that
    * the node suspects appear in its status instead.
@@ -52,7 +52,7 @@ export type CheckersParts = {
    * Whether a node may have answered REV without a quorum, because the request lasted as long as
    * the quorum timeout.
    */
-  readonly mayBeStale: (operation: Operation) => boolean;
+  readonly mayBeStale: (operation: HistoryOperation) => boolean;
   /**
    * Whether this client guarantees monotonic revisions across all its connections, as the native
    * client does.
@@ -68,33 +68,35 @@ export type CheckersParts = {
 };
 
 /** The result of replaying the committed log. */
-export type Log = Pick<Commands, 'endOfRange' | 'revisionAt'> & { readonly tree: NaiveTree };
+export type ReplayedLog = Pick<CommandChecker, 'endOfRange' | 'revisionAt'> & {
+  readonly tree: NaiveTree;
+};
 
 /**
  * Combines the checkers for all rules that must hold in a run. They observe the nodes during the
  * run and check the client history afterwards. A broken rule throws a `Violation`.
  */
 export class Checkers implements Omit<Witness, 'met'> {
-  readonly counts: Counts = noCounts();
-  readonly #parts: CheckersParts;
-  readonly cluster = new Cluster();
-  readonly #elections = new Elections(this.cluster, this.counts);
-  readonly #memberships: Memberships;
-  readonly #states = new States();
+  readonly counts: Counts = createCounts();
+  readonly #deps: CheckersDeps;
+  readonly cluster = new ClusterModel();
+  readonly #elections = new ElectionChecker(this.cluster, this.counts);
+  readonly #memberships: MembershipChecker;
+  readonly #states = new StateChecker();
   readonly #events = new EventTable();
-  readonly replicas = new Replicas(this.#states, this.#events);
+  readonly replicas = new ReplicaChecker(this.#states, this.#events);
   /** Checks the staleness that nodes report. */
-  readonly ages = new Ages(this.counts);
+  readonly ages = new AgeChecker(this.counts);
   /** Checks the watch messages sent to native clients, at the wire level. */
-  readonly streams = new Streams(this.counts);
+  readonly streams = new StreamChecker(this.counts);
   /** Checks the entries that readers of the log feed receive. */
-  readonly copies = new Copies(this.counts);
-  readonly #leases: LeaseClock;
+  readonly copies = new FeedChecker(this.counts);
+  readonly #leases: LeaseChecker;
 
-  constructor(parts: CheckersParts) {
-    this.#parts = parts;
-    this.#memberships = new Memberships(this.cluster, this.counts, parts);
-    this.#leases = new LeaseClock(parts.history, this.counts, parts.clocks);
+  constructor(deps: CheckersDeps) {
+    this.#deps = deps;
+    this.#memberships = new MembershipChecker(this.cluster, this.counts, deps);
+    this.#leases = new LeaseChecker(deps.history, this.counts, deps.clocks);
   }
 
   /** The latest committed membership that any node has applied. It is empty until the first one. */
@@ -109,86 +111,88 @@ export class Checkers implements Omit<Witness, 'met'> {
    */
   isCommittedHeld(asker: NodeId): boolean {
     const { cluster, membership } = this;
-    const others = membersOf(membership).filter((id) => id !== asker);
+    const others = listMembers(membership).filter((id) => id !== asker);
     const members = others.map((id) => cluster.node(id));
     const isKnown = (id: NodeId): boolean =>
-      members.every(({ tip }) => votersOf(configOf(tip)?.membership ?? membership).includes(id));
-    return votersOf(membership).some(
+      members.every(({ tip }) =>
+        listVoters(findMembershipEntry(tip)?.membership ?? membership).includes(id),
+      );
+    return listVoters(membership).some(
       (id) => cluster.node(id).hasDurable(cluster.tip) && isKnown(id),
     );
   }
 
   /** Returns true if every open watch has received all events so far. */
   watchesDrained(): boolean {
-    return areDrained(this.#parts.history.watches, this.#events);
+    return areDrained(this.#deps.history.watches, this.#events);
   }
 
   // Node events
 
-  readonly started = (life: LifeName, status: NodeStatus, view: TreeState): void => {
-    const node = this.cluster.node(life.node);
-    const again = node.boot !== null;
+  readonly started = (instanceId: InstanceId, status: NodeStatus, view: TreeState): void => {
+    const node = this.cluster.node(instanceId.node);
+    const isRestart = node.boot !== null;
     // A node that only waited for peers and now bootstraps the cluster keeps its boot number.
-    const isSame = life.boot === node.boot && node.everDurable === 0;
-    if (node.alive || (node.boot !== null && life.boot <= node.boot && !isSame)) {
+    const isSame = instanceId.boot === node.boot && node.everDurable === 0;
+    if (node.alive || (node.boot !== null && instanceId.boot <= node.boot && !isSame)) {
       throw new Violation(
         'boot',
-        `${life.node} starts with boot ${life.boot}, but boot ${node.boot} ${node.alive ? 'is still running' : 'has already run'}`,
+        `${instanceId.node} starts with boot ${instanceId.boot}, but boot ${node.boot} ${node.alive ? 'is still running' : 'has already run'}`,
       );
     }
-    node.boot = life.boot;
-    this.ages.started(life.node);
+    node.boot = instanceId.boot;
+    this.ages.started(instanceId.node);
     node.alive = true;
-    if (again) this.counts.restarts++;
+    if (isRestart) this.counts.restarts++;
     if (status.raft.suspect !== null) this.counts.suspects++;
-    node.recover(status.raft, this.cluster.seenEntries, this.#parts.lostByFault(life.node));
+    node.recover(status.raft, this.cluster.seenEntries, this.#deps.lostByFault(instanceId.node));
     this.#events.started(node, view.revision);
     this.#commit(node, view);
     this.#states.started(node, view);
   };
 
-  readonly ended = (life: LifeName): void => {
-    const node = this.cluster.node(life.node);
+  readonly ended = (instanceId: InstanceId): void => {
+    const node = this.cluster.node(instanceId.node);
     node.alive = false;
     node.leadsIn = null;
   };
 
-  readonly saving = (life: LifeName, batch: Persist): void => {
+  readonly saving = (instanceId: InstanceId, batch: Persist): void => {
     this.counts.saves++;
-    const node = this.cluster.node(life.node);
+    const node = this.cluster.node(instanceId.node);
     if (batch.snapshot !== null) this.counts.installs++;
     else if (batch.truncateFrom !== null) this.counts.truncations++;
     node.save(
       batch,
       this.cluster.seenEntries,
-      (made, fresh) => {
-        if (fresh && made.membership !== null) this.#memberships.appended(node, made);
+      (entry, fresh) => {
+        if (fresh && entry.membership !== null) this.#memberships.appended(node, entry);
       },
-      (made) => {
-        if (this.cluster.committedBefore(node.term + 1) < made.index) return;
-        if (this.cluster.committed[made.index] !== made) return;
+      (entry) => {
+        if (this.cluster.committedBefore(node.term + 1) < entry.index) return;
+        if (this.cluster.committed[entry.index] !== entry) return;
         throw new Violation(
           'durable',
-          `${node.id} truncates the committed entry ${placeText(made)} in term ${node.term}`,
+          `${node.id} truncates the committed entry ${formatPosition(entry)} in term ${node.term}`,
         );
       },
     );
   };
 
-  readonly saved = (life: LifeName): void => {
-    const node = this.cluster.node(life.node);
+  readonly saved = (instanceId: InstanceId): void => {
+    const node = this.cluster.node(instanceId.node);
     node.saved();
     this.cluster.held(node);
   };
 
-  readonly sent = (life: LifeName, to: NodeId, frame: PeerFrame): void => {
+  readonly sent = (instanceId: InstanceId, to: NodeId, frame: PeerFrame): void => {
     if (frame.messages.length > 0) {
-      this.#elections.sent(this.cluster.node(life.node), life, to, frame);
+      this.#elections.sent(this.cluster.node(instanceId.node), instanceId, to, frame);
     }
   };
 
   /** Checks the rules that still hold after permanent data loss. */
-  sentAfterLoss({ node }: LifeName, { messages }: PeerFrame): void {
+  sentAfterLoss({ node }: InstanceId, { messages }: PeerFrame): void {
     const log = this.cluster.node(node);
     for (const message of messages) {
       this.#elections.leadsAfterLoss(node, message);
@@ -212,46 +216,46 @@ export class Checkers implements Omit<Witness, 'met'> {
    * is `null` if the copy exists alongside the original instead of replacing it.
    */
   putBack(id: NodeId, log: LogCopy | null): void {
-    if (log !== null) this.cluster.node(id).putBack(log);
+    if (log !== null) this.cluster.node(id).rollBack(log);
     this.#memberships.putBack(id);
   }
 
-  readonly heard = (life: LifeName, from: NodeId, localMs: number): void => {
-    this.ages.heard(life.node, from, localMs);
+  readonly onReceive = (instanceId: InstanceId, from: NodeId, localMs: number): void => {
+    this.ages.heard(instanceId.node, from, localMs);
   };
 
-  readonly applied = (life: LifeName, view: TreeState): void => {
-    const node = this.cluster.node(life.node);
+  readonly applied = (instanceId: InstanceId, view: TreeState): void => {
+    const node = this.cluster.node(instanceId.node);
     this.#commit(node, view);
     this.#states.applied(node, view);
   };
 
-  readonly event = (life: LifeName, event: Event): void => {
-    const { history } = this.#parts;
+  readonly event = (instanceId: InstanceId, event: Event): void => {
+    const { history } = this.#deps;
     if (event.revision > history.ceiling) history.ceiling = event.revision;
-    this.#events.event(this.cluster.node(life.node), event);
+    this.#events.event(this.cluster.node(instanceId.node), event);
   };
 
-  readonly jumped = (life: LifeName, oldest: number): void => {
-    this.#events.jumped(this.cluster.node(life.node), oldest);
+  readonly jumped = (instanceId: InstanceId, oldest: number): void => {
+    this.#events.jumped(this.cluster.node(instanceId.node), oldest);
   };
 
-  readonly status = (life: LifeName, status: NodeStatus): void => {
-    const node = this.cluster.node(life.node);
+  readonly status = (instanceId: InstanceId, status: NodeStatus): void => {
+    const node = this.cluster.node(instanceId.node);
     const { commitIndex, last } = status.raft;
     if (commitIndex < node.commit || commitIndex > last.index) {
       throw new Violation(
         'stateMachine',
-        `${node.id} has commit index ${commitIndex}, previously ${node.commit}, and its log ends at ${placeText(last)}`,
+        `${node.id} has commit index ${commitIndex}, previously ${node.commit}, and its log ends at ${formatPosition(last)}`,
       );
     }
     node.commit = commitIndex;
     this.#elections.status(node, status);
   };
 
-  readonly setsAside = (life: LifeName): void => {
+  readonly setsAside = (instanceId: InstanceId): void => {
     this.counts.setAside++;
-    this.#memberships.setsAside(this.cluster.node(life.node));
+    this.#memberships.setsAside(this.cluster.node(instanceId.node));
   };
 
   // Client history
@@ -263,21 +267,21 @@ export class Checkers implements Omit<Witness, 'met'> {
    * @param isDrained true if the cluster was healed and had time to settle, so outstanding events
    * will never arrive.
    */
-  finish(isDrained = true): Log {
+  finish(isDrained = true): ReplayedLog {
     const { counts } = this;
-    const { history } = this.#parts;
-    this.#events.checkWhole();
-    const book = new Book();
+    const { history } = this.#deps;
+    this.#events.checkNoGaps();
+    const book = new ReferenceModel();
     const { tree } = book;
-    const writes = new Writes({ history, tree, isShared });
+    const writes = new WriteChecker({ history, tree, isShared });
     const views = new Map<string, TreeState>();
     for (const { id, view } of this.cluster.nodes.values()) if (view !== null) views.set(id, view);
-    const commands = new Commands({ counts, events: this.#events, book, writes, views });
+    const commands = new CommandChecker({ counts, events: this.#events, book, writes, views });
     commands.run(this.cluster.committed);
     this.copies.check(this.cluster.committed);
     const { endOfRange } = commands;
     this.#leases.check();
-    new Outcomes({ ...this.#parts, counts, tree, writes, endOfRange }).check();
+    new OutcomeChecker({ ...this.#deps, counts, tree, writes, endOfRange }).check();
     for (const watch of history.watches) {
       counts.watches++;
       for (const { kind } of watch.notes) {
@@ -285,32 +289,32 @@ export class Checkers implements Omit<Witness, 'met'> {
       }
       checkWatch(watch, tree, isDrained);
     }
-    checkTurns(history, tree, counts);
+    checkFencing(history, tree, counts);
     this.streams.check(tree, endOfRange);
     return { tree, endOfRange, revisionAt: commands.revisionAt };
   }
 
   #commit(node: NodeLog, view: TreeState): void {
-    const { history } = this.#parts;
+    const { history } = this.#deps;
     if (view.revision > history.ceiling) history.ceiling = view.revision;
     this.ages.applied(view.revision, history.nowMs);
     if (view.appliedIndex === 0) return;
-    const made = this.cluster.seenEntries.find({
+    const entry = this.cluster.seenEntries.find({
       index: view.appliedIndex,
       term: view.appliedTerm,
     });
-    if (made === null) {
+    if (entry === null) {
       throw new Violation(
         'stateMachine',
         `${node.id} applied ${view.appliedIndex}@${view.appliedTerm}, which no node appended`,
       );
     }
-    const fresh = this.cluster.commit(node, made);
-    if (fresh.length > 0) this.#memberships.checkQuorum(node, made);
-    for (const one of fresh) {
-      this.#memberships.committed(node, one);
-      const envelope = commandOf(one);
-      if (envelope !== null) this.#leases.committed(one, envelope.command, view);
+    const fresh = this.cluster.commit(node, entry);
+    if (fresh.length > 0) this.#memberships.checkQuorum(node, entry);
+    for (const freshEntry of fresh) {
+      this.#memberships.committed(node, freshEntry);
+      const envelope = decodeEntryCommand(freshEntry);
+      if (envelope !== null) this.#leases.committed(freshEntry, envelope.command, view);
     }
     this.#elections.checkLeaders();
   }
@@ -318,4 +322,4 @@ export class Checkers implements Omit<Witness, 'met'> {
 
 /** Returns true for paths that the nodes or the run driver also write to. */
 const isShared = (path: string): boolean =>
-  path === '/alive' || path === controlFolder || path.startsWith(`${controlFolder}/`);
+  path === '/alive' || path === controlDirectory || path.startsWith(`${controlDirectory}/`);

@@ -1,28 +1,28 @@
 import { AssertionError, type LogIndex, noTime, type Term } from '../../base/index.ts';
 import {
   apply,
-  byNobody,
   type Change,
   type CommandEnvelope,
   checkTree,
   describeReply,
   type Event,
   emptyTree,
+  noAuthorship,
   type Reply,
   type TreeState,
 } from '../../core/tree/index.ts';
 import { decodeEnvelope } from '../../protocol/index.ts';
 import { Violation } from '../witness.ts';
-import { agrees, differAt } from './agrees.ts';
 import type { Counts } from './counts.ts';
 import { type EventTable, sameEvent } from './events.ts';
-import type { Book, Expected } from './naive/book.ts';
-import { type Made, placeText } from './seen-entries.ts';
-import { shown } from './text.ts';
-import type { Writes } from './writes.ts';
+import { findFirstDifference, matchesPartially } from './matches-partially.ts';
+import type { ExpectedOutcome, ReferenceModel } from './naive/model.ts';
+import { formatPosition, type SeenEntry } from './seen-entries.ts';
+import { formatValue } from './text.ts';
+import type { WriteChecker } from './writes.ts';
 
 /** The rule to report when a command of each kind misbehaves. */
-const ruleOf = {
+const ruleByCommand = {
   set: 'guard',
   delete: 'guard',
   nop: 'guard',
@@ -41,7 +41,7 @@ const ruleOf = {
 } as const;
 
 /** A committed entry and its result. It produced the revisions `before + 1` to `after`. */
-export type Step = {
+export type ReplayedEntry = {
   readonly index: number;
   readonly term: number;
   /** `null` for a leader's first entry and for a membership entry. */
@@ -52,11 +52,11 @@ export type Step = {
   readonly events: readonly Event[];
 };
 
-export type CommandsParts = {
+export type CommandsDeps = {
   readonly counts: Counts;
   readonly events: EventTable;
-  readonly book: Book;
-  readonly writes: Pick<Writes, 'ran'>;
+  readonly book: ReferenceModel;
+  readonly writes: Pick<WriteChecker, 'ran'>;
   /** The final state of each node, by node id. */
   readonly views: ReadonlyMap<string, TreeState>;
 };
@@ -74,28 +74,28 @@ export type CommandsParts = {
  * - `model`: the final state of each node matches the model.
  * - `tree`: the final state is consistent (T1 to T7).
  */
-export class Commands {
-  readonly #parts: CommandsParts;
+export class CommandChecker {
+  readonly #deps: CommandsDeps;
   readonly #rangeEnds = new Map<number, number>();
   /** The revision after each entry, by log index. */
   readonly #revisions = [0];
 
-  constructor(parts: CommandsParts) {
-    this.#parts = parts;
+  constructor(deps: CommandsDeps) {
+    this.#deps = deps;
   }
 
-  run(committed: readonly Made[]): void {
-    const { events: told } = this.#parts;
+  run(committed: readonly SeenEntry[]): void {
+    const { events: emitted } = this.#deps;
     let state = emptyTree();
     for (const made of committed.slice(1)) {
-      const envelope = commandOf(made);
-      const done = apply(state, changeOf(made, envelope));
+      const envelope = decodeEntryCommand(made);
+      const done = apply(state, toChange(made, envelope));
       for (const event of done.events) {
-        const other = told.at(event.revision);
+        const other = emitted.at(event.revision);
         if (other !== undefined && sameEvent(other, event)) continue;
         throw new Violation(
           'stateMachine',
-          `entry ${placeText(made)} produces ${shown(event)}, but the nodes emitted ${shown(other)}`,
+          `entry ${formatPosition(made)} produces ${formatValue(event)}, but the nodes emitted ${formatValue(other)}`,
         );
       }
       const { index, term } = made;
@@ -103,10 +103,10 @@ export class Commands {
       this.take({ index, term, envelope, before, after, reply: done.reply, events: done.events });
       state = done.state;
     }
-    if (told.newest <= state.revision) return;
+    if (emitted.newest <= state.revision) return;
     throw new Violation(
       'stateMachine',
-      `the nodes emitted ${shown(told.at(told.newest))}, but the log ends at revision ${state.revision}`,
+      `the nodes emitted ${formatValue(emitted.at(emitted.newest))}, but the log ends at revision ${state.revision}`,
     );
   }
 
@@ -116,35 +116,36 @@ export class Commands {
   /** The revision after the entry at `index`. */
   readonly revisionAt = (index: number): number => this.#revisions[index] ?? 0;
 
-  take(step: Step): void {
+  take(step: ReplayedEntry): void {
     const { envelope, reply, events, before, after, index } = step;
     this.#revisions[index] = after;
-    const { book, views } = this.#parts;
-    if (envelope === null || reply === null || isNodes(envelope)) {
-      book.tree.begin(envelope ?? byNobody);
+    const { book, views } = this.#deps;
+    if (envelope === null || reply === null || isInternalCommand(envelope)) {
+      book.tree.begin(envelope ?? noAuthorship);
       for (const event of events) book.tree.follow(event);
-    } else this.#judge(step, envelope, reply);
+    } else this.#checkCommand(step, envelope, reply);
     for (let at = before + 1; at < after; at++) this.#rangeEnds.set(at, after);
     for (const [id, view] of views) if (view.appliedIndex === index) this.#compare(id, view);
   }
 
-  #judge(step: Step, envelope: CommandEnvelope, reply: Reply): void {
-    const { book, writes } = this.#parts;
+  #checkCommand(step: ReplayedEntry, envelope: CommandEnvelope, reply: Reply): void {
+    const { book, writes } = this.#deps;
     const expected = book.take(step, envelope, reply);
     const { events } = book.tree;
-    if (!agrees(events, step.events) || !agrees(expected.reply, reply)) {
-      const rule = expected.standing === 'new' ? ruleOf[envelope.command.kind] : 'exactlyOnce';
+    if (!matchesPartially(events, step.events) || !matchesPartially(expected.reply, reply)) {
+      const rule =
+        expected.standing === 'new' ? ruleByCommand[envelope.command.kind] : 'exactlyOnce';
       throw new Violation(
         rule,
-        `entry ${placeText(step)}, ${shown(envelope)} (${expected.standing}), produces ${shown(step.events)} and replies ${describeReply(reply)}; expected ${shown(events)} and ${describeReply(expected.reply)}`,
+        `entry ${formatPosition(step)}, ${formatValue(envelope)} (${expected.standing}), produces ${formatValue(step.events)} and replies ${describeReply(reply)}; expected ${formatValue(events)} and ${describeReply(expected.reply)}`,
       );
     }
     this.#count(envelope, expected);
     if (expected.standing === 'new') writes.ran({ ...step, ...envelope, reply });
   }
 
-  #count({ command }: CommandEnvelope, { standing, reply }: Expected): void {
-    const { counts } = this.#parts;
+  #count({ command }: CommandEnvelope, { standing, reply }: ExpectedOutcome): void {
+    const { counts } = this.#deps;
     if (standing === 'answered') counts.answeredAgain++;
     else if (standing === 'lost') counts.sessionsLost++;
     else if (standing === 'number') counts.numbersRefused++;
@@ -159,13 +160,13 @@ export class Commands {
   }
 
   #compare(id: string, view: TreeState): void {
-    const { tree, leases } = this.#parts.book;
+    const { tree, leases } = this.#deps.book;
     const check = (what: string, made: readonly unknown[], held: readonly unknown[]): void => {
-      const at = differAt(made, held);
+      const at = findFirstDifference(made, held);
       if (at === -1) return;
       throw new Violation(
         'model',
-        `${id} at index ${view.appliedIndex} has the ${what} ${shown(held[at])}, but the log produces ${shown(made[at])}`,
+        `${id} at index ${view.appliedIndex} has the ${what} ${formatValue(held[at])}, but the log produces ${formatValue(made[at])}`,
       );
     };
     check('file', tree.walk('/**'), [...view.files.entries()]);
@@ -200,10 +201,13 @@ export class Commands {
 }
 
 /** Returns the entry's command, or `null` if the entry is not a command. */
-export const commandOf = ({ payload }: Made): CommandEnvelope | null =>
+export const decodeEntryCommand = ({ payload }: SeenEntry): CommandEnvelope | null =>
   payload?.kind === 'command' ? decodeEnvelope(payload.bytes) : null;
 
-function changeOf({ index, term, membership }: Made, envelope: CommandEnvelope | null): Change {
+function toChange(
+  { index, term, membership }: SeenEntry,
+  envelope: CommandEnvelope | null,
+): Change {
   const at = { index: index as LogIndex, term: term as Term, time: noTime };
   if (envelope !== null) return { ...at, body: { kind: 'command', envelope } };
   return {
@@ -213,5 +217,5 @@ function changeOf({ index, term, membership }: Made, envelope: CommandEnvelope |
 }
 
 /** Returns true for commands that the nodes issue themselves, including the bootstrap. */
-const isNodes = ({ command: { kind } }: CommandEnvelope): boolean =>
+const isInternalCommand = ({ command: { kind } }: CommandEnvelope): boolean =>
   kind === 'found' || kind === 'publish' || kind === 'raiseVersion' || kind === 'unreadable';

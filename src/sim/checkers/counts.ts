@@ -53,5 +53,5 @@ export const countNames = [
 export type CountName = (typeof countNames)[number];
 export type Counts = Record<CountName, number>;
 
-export const noCounts = (): Counts =>
+export const createCounts = (): Counts =>
   Object.fromEntries(countNames.map((name) => [name, 0])) as Counts;

@@ -2,11 +2,11 @@ import type { NodeId } from '../../base/index.ts';
 import type { Message } from '../../core/raft/index.ts';
 import type { PeerFrame } from '../../protocol/index.ts';
 import type { NodeStatus } from '../../server/node/index.ts';
-import { type LifeName, Violation } from '../witness.ts';
-import type { Cluster } from './cluster.ts';
+import { type InstanceId, Violation } from '../witness.ts';
+import type { ClusterModel } from './cluster-model.ts';
 import type { Counts } from './counts.ts';
 import type { NodeLog } from './node-log.ts';
-import { configOf, placeText } from './seen-entries.ts';
+import { findMembershipEntry, formatPosition } from './seen-entries.ts';
 
 /**
  * Checks these rules:
@@ -17,13 +17,13 @@ import { configOf, placeText } from './seen-entries.ts';
  * - `promise`: a node sends a vote, vote request or acknowledgement only after the state behind it
  *   is durable (R8).
  */
-export class Elections {
-  readonly #cluster: Cluster;
+export class ElectionChecker {
+  readonly #cluster: ClusterModel;
   readonly #counts: Counts;
   /** The leader of each term. */
   readonly #leaders = new Map<number, NodeId>();
 
-  constructor(cluster: Cluster, counts: Counts) {
+  constructor(cluster: ClusterModel, counts: Counts) {
     this.#cluster = cluster;
     this.#counts = counts;
   }
@@ -34,7 +34,7 @@ export class Elections {
       node.leadsIn = null;
       return;
     }
-    this.#leads(node.id, raft.term, 'claims leadership');
+    this.#recordLeader(node.id, raft.term, 'claims leadership');
     if (node.leadsIn === raft.term) return;
     node.leadsIn = raft.term;
     this.checkComplete(node);
@@ -47,10 +47,10 @@ export class Elections {
     const index = this.#cluster.committedBefore(term);
     const made = this.#cluster.committed[index];
     if (made === undefined || node.holds(made)) return;
-    const there = node.at(index);
+    const actual = node.at(index);
     throw new Violation(
       'election',
-      `${node.id} is leader in term ${term} without the previously committed entry ${placeText(made)}; ${there === null ? `its log ends at ${placeText(node.tip)}` : `it holds ${placeText(there)} at that index`}`,
+      `${node.id} is leader in term ${term} without the previously committed entry ${formatPosition(made)}; ${actual === null ? `its log ends at ${formatPosition(node.tip)}` : `it holds ${formatPosition(actual)} at that index`}`,
     );
   }
 
@@ -61,8 +61,8 @@ export class Elections {
     }
   }
 
-  sent(node: NodeLog, life: LifeName, to: NodeId, { messages }: PeerFrame): void {
-    for (const message of messages) this.#message(node, life, to, message);
+  sent(node: NodeLog, instanceId: InstanceId, to: NodeId, { messages }: PeerFrame): void {
+    for (const message of messages) this.#message(node, instanceId, to, message);
   }
 
   /**
@@ -74,20 +74,21 @@ export class Elections {
   }
 
   leadsAfterLoss(id: NodeId, { kind, term }: Message): void {
-    if (kind === 'heartbeat' || kind === 'appendRequest') this.#leads(id, term, `sends "${kind}"`);
+    if (kind === 'heartbeat' || kind === 'appendRequest')
+      this.#recordLeader(id, term, `sends "${kind}"`);
   }
 
-  #message(node: NodeLog, life: LifeName, to: NodeId, message: Message): void {
+  #message(node: NodeLog, instanceId: InstanceId, to: NodeId, message: Message): void {
     switch (message.kind) {
       case 'appendRequest':
       case 'heartbeat':
       case 'snapshot':
       case 'timeoutNow':
-        if (message.kind === 'heartbeat') this.#checkOffice(node, message.term);
+        if (message.kind === 'heartbeat') this.#checkLeaderIsVoter(node, message.term);
         if (message.kind === 'heartbeat' || message.kind === 'appendRequest')
           this.#checkCommit(node, message);
-        if (this.#leaders.get(message.term) === life.node) return;
-        this.#leads(life.node, message.term, `sends "${message.kind}"`);
+        if (this.#leaders.get(message.term) === instanceId.node) return;
+        this.#recordLeader(instanceId.node, message.term, `sends "${message.kind}"`);
         return;
       case 'voteReply':
         if (!message.granted) return;
@@ -96,8 +97,8 @@ export class Elections {
         this.#checkVote(node, message.term, to, `grants ${to} its vote`);
         return;
       case 'voteRequest':
-        node.vote(message.term, life.node);
-        this.#checkVote(node, message.term, life.node, 'requests votes');
+        node.vote(message.term, instanceId.node);
+        this.#checkVote(node, message.term, instanceId.node, 'requests votes');
         return;
       case 'appendReply':
         this.#checkMatched(node, to, message.term, message.matched);
@@ -125,13 +126,13 @@ export class Elections {
     );
   }
 
-  #leads(id: NodeId, term: number, how: string): void {
+  #recordLeader(id: NodeId, term: number, action: string): void {
     const leader = this.#leaders.get(term);
     if (leader === undefined) {
       this.#leaders.set(term, id);
       this.#counts.elections++;
     } else if (leader !== id) {
-      throw new Violation('election', `${id} ${how} in term ${term}, whose leader is ${leader}`);
+      throw new Violation('election', `${id} ${action} in term ${term}, whose leader is ${leader}`);
     }
   }
 
@@ -139,7 +140,7 @@ export class Elections {
    * A leader steps down once it has applied a membership in which it is not a voter (Raft thesis
    * 4.2.2).
    */
-  #checkOffice(node: NodeLog, term: number): void {
+  #checkLeaderIsVoter(node: NodeLog, term: number): void {
     const { config } = this.#cluster;
     const membership = config?.membership ?? null;
     if (config === null || membership === null || membership.outgoing !== null) return;
@@ -148,21 +149,21 @@ export class Elections {
     // to date.
     if ((this.#cluster.committed[node.applied]?.term ?? 0) < term) return;
     // The node may be a voter in a membership that is in force but not yet committed.
-    const own = configOf(node.tip)?.membership ?? null;
+    const own = findMembershipEntry(node.tip)?.membership ?? null;
     if (own?.voters.includes(node.id) === true || own?.outgoing?.includes(node.id) === true) return;
     throw new Violation(
       'election',
-      `${node.id} sends heartbeats in term ${term} after applying ${placeText(config)}, in which it is not a voter`,
+      `${node.id} sends heartbeats in term ${term} after applying ${formatPosition(config)}, in which it is not a voter`,
     );
   }
 
-  #checkVote(node: NodeLog, term: number, candidate: NodeId, what: string): void {
+  #checkVote(node: NodeLog, term: number, candidate: NodeId, action: string): void {
     const { durableTerm, durableVote } = node;
     if (durableTerm > term) return;
     if (durableTerm === term && (durableVote === candidate || durableVote === 'any')) return;
     throw new Violation(
       'promise',
-      `${node.id} ${what} in term ${term}, but has durable term ${durableTerm}, vote ${durableVote ?? 'none'}`,
+      `${node.id} ${action} in term ${term}, but has durable term ${durableTerm}, vote ${durableVote ?? 'none'}`,
     );
   }
 
@@ -177,7 +178,7 @@ export class Elections {
     if (matched > durable.index) {
       throw new Violation(
         'promise',
-        `${node.id} acknowledges ${matched} to ${to} in term ${term}, but its log is durable only to ${placeText(durable)}`,
+        `${node.id} acknowledges ${matched} to ${to} in term ${term}, but its log is durable only to ${formatPosition(durable)}`,
       );
     }
     const leader = this.#cluster.nodes.get(to);
@@ -186,7 +187,7 @@ export class Elections {
     if (mine !== null && theirs !== null && mine !== theirs) {
       throw new Violation(
         'promise',
-        `${node.id} acknowledges ${matched} to ${to} in term ${term}, but holds ${placeText(mine)} where the leader holds ${placeText(theirs)}`,
+        `${node.id} acknowledges ${matched} to ${to} in term ${term}, but holds ${formatPosition(mine)} where the leader holds ${formatPosition(theirs)}`,
       );
     }
   }

@@ -64,7 +64,7 @@ export class EventTable {
   }
 
   /** Checks that every revision has an event. */
-  checkWhole(): void {
+  checkNoGaps(): void {
     if (this.known === this.newest) return;
     throw new Violation(
       'revision',

@@ -1,9 +1,9 @@
-import { isVoter, limits, type Membership, membersOf, type NodeId } from '../../base/index.ts';
+import { isVoter, limits, listMembers, type Membership, type NodeId } from '../../base/index.ts';
 import { Violation } from '../witness.ts';
-import type { Cluster } from './cluster.ts';
+import type { ClusterModel } from './cluster-model.ts';
 import type { Counts } from './counts.ts';
 import type { NodeLog } from './node-log.ts';
-import { configOf, type Made, placeText } from './seen-entries.ts';
+import { findMembershipEntry, formatPosition, type SeenEntry } from './seen-entries.ts';
 
 export type MembershipRules = {
   /** The minimum number of voters that the autopilot keeps. */
@@ -16,10 +16,10 @@ export type MembershipRules = {
    */
   readonly wasCopied: (id: NodeId) => boolean;
   /** Whether the node was reachable by its peers throughout the run. */
-  readonly isAlwaysThere: (id: NodeId) => boolean;
+  readonly isAlwaysReachable: (id: NodeId) => boolean;
 };
 
-const textOf = ({ voters, outgoing, learners }: Membership): string =>
+const formatMembership = ({ voters, outgoing, learners }: Membership): string =>
   `voters ${voters.join(' ')}${outgoing === null ? '' : `, leaving ${outgoing.join(' ')}`}${learners.length === 0 ? '' : `, learners ${learners.join(' ')}`}`;
 
 const sameSet = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>
@@ -34,8 +34,8 @@ const sameSet = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>
  *   sets its data aside.
  * - `quorum`: an entry is durable on a majority (on both, while joint) before any node applies it.
  */
-export class Memberships {
-  readonly #cluster: Cluster;
+export class MembershipChecker {
+  readonly #cluster: ClusterModel;
   readonly #counts: Counts;
   readonly #rules: MembershipRules;
   /**
@@ -46,18 +46,18 @@ export class Memberships {
   /** The last committed membership that was not joint. */
   #final: Membership | null = null;
 
-  constructor(cluster: Cluster, counts: Counts, rules: MembershipRules) {
+  constructor(cluster: ClusterModel, counts: Counts, rules: MembershipRules) {
     this.#cluster = cluster;
     this.#counts = counts;
     this.#rules = rules;
   }
 
   /** A new membership entry was appended. */
-  appended(node: NodeLog, made: Made): void {
+  appended(node: NodeLog, made: SeenEntry): void {
     const { membership, previous } = made;
     if (membership === null || previous === null) return;
     this.#checkSizes(node, made, membership);
-    const before = configOf(previous);
+    const before = findMembershipEntry(previous);
     if (before === null || before.membership === null) return;
     this.#checkStep(node, made, membership, before.membership);
     this.#checkAdmitted(made, membership, before.membership);
@@ -65,30 +65,30 @@ export class Memberships {
     if (termStart === made || !this.#cluster.isHeld(termStart, previous)) {
       throw new Violation(
         'membership',
-        `${node.id} appends the membership ${placeText(made)} before any entry of term ${made.term} is committed: ${placeText(termStart)} is held by ${this.#cluster.holdersText(termStart)}`,
+        `${node.id} appends the membership ${formatPosition(made)} before any entry of term ${made.term} is committed: ${formatPosition(termStart)} is held by ${this.#cluster.formatHolders(termStart)}`,
       );
     }
     if (before.index > termStart.index && !this.#cluster.isHeldBy(before, before.membership)) {
       throw new Violation(
         'membership',
-        `${node.id} appends the membership ${placeText(made)} while ${placeText(before)} is not committed: held by ${this.#cluster.holdersText(before)}`,
+        `${node.id} appends the membership ${formatPosition(made)} while ${formatPosition(before)} is not committed: held by ${this.#cluster.formatHolders(before)}`,
       );
     }
   }
 
   /** Called when `node` is the first to apply an entry. */
-  committed(node: NodeLog, made: Made): void {
+  committed(node: NodeLog, made: SeenEntry): void {
     this.#counts.committed++;
     const { membership } = made;
     if (membership === null) return;
-    for (const id of membersOf(membership)) {
+    for (const id of listMembers(membership)) {
       if (!this.#left.has(id)) continue;
       // An instance on a copy of the data directory may request to join until it meets a peer that
       // knows of the removal.
       if (this.#rules.wasCopied(id) && !isVoter(membership, id)) continue;
       throw new Violation(
         'membership',
-        `${id} is a member again at ${placeText(made)}, although it was removed and set its data aside`,
+        `${id} is a member again at ${formatPosition(made)}, although it was removed and set its data aside`,
       );
     }
     if (membership.outgoing !== null) return;
@@ -98,7 +98,7 @@ export class Memberships {
   }
 
   /** Checks that the log through `tip` was durable on a majority before it was applied. */
-  checkQuorum(node: NodeLog, tip: Made): void {
+  checkQuorum(node: NodeLog, tip: SeenEntry): void {
     const upto = node.holds(tip) ? node.tip : tip;
     if (this.#cluster.isHeld(tip, upto)) return;
     // The leader may be counting with a membership that this node has not received.
@@ -107,7 +107,7 @@ export class Memberships {
     }
     throw new Violation(
       'quorum',
-      `${node.id} applied ${placeText(tip)}, which is durable only on ${this.#cluster.holdersText(tip)}`,
+      `${node.id} applied ${formatPosition(tip)}, which is durable only on ${this.#cluster.formatHolders(tip)}`,
     );
   }
 
@@ -122,31 +122,31 @@ export class Memberships {
     if (config?.membership?.addresses.has(node.id) !== true) return;
     throw new Violation(
       'membership',
-      `${node.id} sets its data aside, but is still a member: ${placeText(config)} is ${textOf(config.membership)}`,
+      `${node.id} sets its data aside, but is still a member: ${formatPosition(config)} is ${formatMembership(config.membership)}`,
     );
   }
 
-  #changed(node: NodeLog, made: Made, before: Membership, after: Membership): void {
+  #changed(node: NodeLog, made: SeenEntry, before: Membership, after: Membership): void {
     const counts = this.#counts;
     counts.membershipChanges++;
-    const was = membersOf(before);
-    const is = membersOf(after);
-    const gone = was.filter((id) => !is.includes(id));
-    const came = after.voters.filter((id) => !before.voters.includes(id));
+    const membersBefore = listMembers(before);
+    const membersAfter = listMembers(after);
+    const removed = membersBefore.filter((id) => !membersAfter.includes(id));
+    const promoted = after.voters.filter((id) => !before.voters.includes(id));
     const left = before.voters.filter((id) => !after.voters.includes(id));
-    for (const id of left) this.#checkSilent(made, id);
-    counts.removals += gone.length;
-    counts.additions += is.filter((id) => !was.includes(id)).length;
-    if (came.length > 0 && left.length > 0) counts.replacements++;
-    counts.promotions += came.length;
-    counts.demotions += left.filter((id) => is.includes(id)).length;
+    for (const id of left) this.#checkDemotion(made, id);
+    counts.removals += removed.length;
+    counts.additions += membersAfter.filter((id) => !membersBefore.includes(id)).length;
+    if (promoted.length > 0 && left.length > 0) counts.replacements++;
+    counts.promotions += promoted.length;
+    counts.demotions += left.filter((id) => membersAfter.includes(id)).length;
     if (after.voters.length >= before.voters.length) return;
     counts.shrinks++;
     const { minVoters, operatorShrinks, wasCopied } = this.#rules;
     if (after.voters.length >= minVoters || operatorShrinks() || left.some(wasCopied)) return;
     throw new Violation(
       'membership',
-      `${node.id} applied ${placeText(made)}, which leaves ${after.voters.length} of ${before.voters.length} voters without an operator's request; the minimum is ${minVoters}`,
+      `${node.id} applied ${formatPosition(made)}, which leaves ${after.voters.length} of ${before.voters.length} voters without an operator's request; the minimum is ${minVoters}`,
     );
   }
 
@@ -154,46 +154,46 @@ export class Memberships {
    * Checks that a reachable voter is not demoted. A leader must not blame its peers for silence
    * during its own stall.
    */
-  #checkSilent(made: Made, id: NodeId): void {
-    const { operatorShrinks, isAlwaysThere } = this.#rules;
-    if (operatorShrinks() || !isAlwaysThere(id)) return;
+  #checkDemotion(made: SeenEntry, id: NodeId): void {
+    const { operatorShrinks, isAlwaysReachable } = this.#rules;
+    if (operatorShrinks() || !isAlwaysReachable(id)) return;
     throw new Violation(
       'membership',
-      `${id} loses its vote at ${placeText(made)} without an operator's request, although it was always reachable`,
+      `${id} loses its vote at ${formatPosition(made)} without an operator's request, although it was always reachable`,
     );
   }
 
   /** Checks that every new voter has received data. A node that never has may be dead. */
-  #checkAdmitted(made: Made, { voters }: Membership, before: Membership): void {
+  #checkAdmitted(made: SeenEntry, { voters }: Membership, before: Membership): void {
     for (const id of voters) {
       if (before.voters.includes(id)) continue;
       const log = this.#cluster.nodes.get(id);
       if (log !== undefined && (log.everDurable > 0 || log.installed > 0)) continue;
       throw new Violation(
         'membership',
-        `${id} becomes a voter at ${placeText(made)}, but has never stored an entry`,
+        `${id} becomes a voter at ${formatPosition(made)}, but has never stored an entry`,
       );
     }
   }
 
-  #checkStep(node: NodeLog, made: Made, after: Membership, before: Membership): void {
+  #checkStep(node: NodeLog, made: SeenEntry, after: Membership, before: Membership): void {
     const { voters, outgoing } = before;
-    const fits =
+    const isValidStep =
       outgoing === null
         ? sameSet(after.outgoing ?? after.voters, voters)
         : after.outgoing === null && sameSet(after.voters, voters);
-    if (fits) return;
+    if (isValidStep) return;
     throw new Violation(
       'membership',
-      `${node.id} appends ${placeText(made)}: ${textOf(after)}, after ${textOf(before)}: their quorums may not intersect`,
+      `${node.id} appends ${formatPosition(made)}: ${formatMembership(after)}, after ${formatMembership(before)}: their quorums may not intersect`,
     );
   }
 
-  #checkSizes(node: NodeLog, made: Made, { voters, addresses }: Membership): void {
+  #checkSizes(node: NodeLog, made: SeenEntry, { voters, addresses }: Membership): void {
     if (voters.length <= limits.votersMax && addresses.size <= limits.membersMax) return;
     throw new Violation(
       'bounds',
-      `${node.id} appends ${placeText(made)} with ${voters.length} voters and ${addresses.size} members`,
+      `${node.id} appends ${formatPosition(made)} with ${voters.length} voters and ${addresses.size} members`,
     );
   }
 }

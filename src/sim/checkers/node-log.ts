@@ -2,7 +2,7 @@ import type { BootNumber, NodeId } from '../../base/index.ts';
 import type { HardState, Persist, Position, RaftView } from '../../core/raft/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import { Violation } from '../witness.ts';
-import { type Made, placeText, root, type SeenEntries } from './seen-entries.ts';
+import { formatPosition, root, type SeenEntries, type SeenEntry } from './seen-entries.ts';
 
 /** The state that a copy of a data directory must contain. */
 export type LogCopy = Readonly<
@@ -46,10 +46,10 @@ export class NodeLog {
   durableTerm = 0;
   durableVote: NodeId | null | 'any' = null;
   /** The position before `log`, which lists the entries that the node submitted for saving. */
-  base: Made;
-  readonly log: Made[] = [];
+  base: SeenEntry;
+  readonly log: SeenEntry[] = [];
   /** The last entry up to which the current log is durable. */
-  durable: Made;
+  durable: SeenEntry;
   /** The highest index that was ever durable. */
   everDurable = 0;
   /** The highest index covered by an installed snapshot. */
@@ -61,34 +61,34 @@ export class NodeLog {
   forgot = false;
   #pending: Persist | null = null;
 
-  constructor(id: NodeId, bit: number, root: Made) {
+  constructor(id: NodeId, bit: number, root: SeenEntry) {
     this.id = id;
     this.bit = bit;
     this.base = root;
     this.durable = root;
   }
 
-  get tip(): Made {
+  get tip(): SeenEntry {
     return this.log.at(-1) ?? this.base;
   }
 
   /** Returns the entry at `index`, or `null` if there is none or it was compacted. */
-  at(index: number): Made | null {
+  at(index: number): SeenEntry | null {
     if (index === this.base.index) return this.base;
     return this.log[index - this.base.index - 1] ?? null;
   }
 
-  holds(made: Made): boolean {
+  holds(made: SeenEntry): boolean {
     return made.index <= this.base.index || this.at(made.index) === made;
   }
 
-  hasDurable(made: Made): boolean {
-    let at: Made | null = this.durable;
+  hasDurable(made: SeenEntry): boolean {
+    let at: SeenEntry | null = this.durable;
     while (at !== null && at.index > made.index) at = at.previous;
     return at === made;
   }
 
-  held(made: Made): boolean {
+  held(made: SeenEntry): boolean {
     return this.bit === 0 || (made.holders & this.bit) !== 0 || made.index <= this.installed;
   }
 
@@ -99,8 +99,8 @@ export class NodeLog {
   save(
     batch: Persist,
     seenEntries: SeenEntries,
-    appended: (made: Made, fresh: boolean) => void,
-    truncated: (made: Made) => void,
+    appended: (made: SeenEntry, fresh: boolean) => void,
+    truncated: (made: SeenEntry) => void,
   ): void {
     this.#pending = batch;
     const { snapshot, hardState, truncateFrom, entries } = batch;
@@ -125,11 +125,11 @@ export class NodeLog {
     if (batch.snapshot !== null) this.installed = Math.max(this.installed, batch.snapshot.index);
     this.durable = this.tip;
     this.everDurable = Math.max(this.everDurable, this.tip.index);
-    this.#noteHeld();
+    this.#recordHeld();
   }
 
-  #noteHeld(): void {
-    for (let made: Made | null = this.tip; made !== null; made = made.previous) {
+  #recordHeld(): void {
+    for (let made: SeenEntry | null = this.tip; made !== null; made = made.previous) {
       if ((made.holders & this.bit) !== 0 || made.index <= this.installed) break;
       made.holders |= this.bit;
     }
@@ -141,7 +141,7 @@ export class NodeLog {
   }
 
   /** Returns true if the node may have made a promise since the copy was taken. */
-  wentOnSince({ durable, durableTerm, durableVote }: LogCopy): boolean {
+  hasAdvancedSince({ durable, durableTerm, durableVote }: LogCopy): boolean {
     return (
       durable !== this.durable ||
       durableTerm !== this.durableTerm ||
@@ -150,8 +150,8 @@ export class NodeLog {
   }
 
   /** Rolls the model back to the state of the copy. */
-  putBack(copy: LogCopy): void {
-    this.forgot ||= this.wentOnSince(copy);
+  rollBack(copy: LogCopy): void {
+    this.forgot ||= this.hasAdvancedSince(copy);
     const { boot, durable, durableTerm, durableVote, pending } = copy;
     this.boot = boot;
     this.durable = durable;
@@ -166,17 +166,17 @@ export class NodeLog {
    */
   recover(raft: RaftView, seenEntries: SeenEntries, mayHaveLost: boolean): void {
     this.#recoverTerm(raft.term);
-    const last = seenEntries.find(raft.last) ?? this.#found(raft, seenEntries);
+    const last = seenEntries.find(raft.last) ?? this.#registerBootstrapEntry(raft, seenEntries);
     if (last === null) {
       throw new Violation(
         'logMatching',
-        `${this.id} recovered a log that ends at ${placeText(raft.last)}, which no node appended`,
+        `${this.id} recovered a log that ends at ${formatPosition(raft.last)}, which no node appended`,
       );
     }
-    if (!mayHaveLost) this.#checkKept(last, raft.suspect);
+    if (!mayHaveLost) this.#checkDurable(last, raft.suspect);
     this.#rebuild(last, raft.firstIndex - 1);
     this.installed = Math.max(this.installed, raft.firstIndex - 1);
-    this.#noteHeld();
+    this.#recordHeld();
     this.#pending = null;
     this.durable = last;
     this.commit = 0;
@@ -215,7 +215,7 @@ export class NodeLog {
     if (made === null) {
       throw new Violation(
         'logMatching',
-        `${this.id} installs a snapshot at ${placeText(at)}, which no node appended`,
+        `${this.id} installs a snapshot at ${formatPosition(at)}, which no node appended`,
       );
     }
     this.durable = this.base;
@@ -223,7 +223,7 @@ export class NodeLog {
     this.log.length = 0;
   }
 
-  #truncate(from: number, truncated: (made: Made) => void): void {
+  #truncate(from: number, truncated: (made: SeenEntry) => void): void {
     if (from <= this.base.index) {
       throw new Violation(
         'durable',
@@ -259,28 +259,31 @@ export class NodeLog {
    * Registers and returns the cluster's bootstrap entry if the log ends with it. Otherwise returns
    * `null`.
    */
-  #found({ last, membership }: RaftView, seenEntries: SeenEntries): Made | null {
+  #registerBootstrapEntry(
+    { last, membership }: RaftView,
+    seenEntries: SeenEntries,
+  ): SeenEntry | null {
     return last.index === 1 ? seenEntries.first(last, membership) : null;
   }
 
   /** Checks that the node recovered every durable entry, or suspects that entries are missing. */
-  #checkKept(last: Made, suspect: Position | null): void {
+  #checkDurable(last: SeenEntry, suspect: Position | null): void {
     const { durable } = this;
     if (last.index >= durable.index && this.#reaches(last, durable)) return;
-    const doubts =
+    const isSuspected =
       suspect !== null &&
       (suspect.term > durable.term ||
         (suspect.term === durable.term && suspect.index >= durable.index));
-    if (doubts) return;
+    if (isSuspected) return;
     throw new Violation(
       'durable',
-      `${this.id} recovered a log that ends at ${placeText(last)} without suspecting a loss (${suspect === null ? 'no suspect' : placeText(suspect)}), but had made ${placeText(durable)} durable`,
+      `${this.id} recovered a log that ends at ${formatPosition(last)} without suspecting a loss (${suspect === null ? 'no suspect' : formatPosition(suspect)}), but had made ${formatPosition(durable)} durable`,
     );
   }
 
   /** Whether the log that ends at `last` holds `made`. */
-  #reaches(last: Made, made: Made): boolean {
-    let at: Made | null = last;
+  #reaches(last: SeenEntry, made: SeenEntry): boolean {
+    let at: SeenEntry | null = last;
     // Shortcut: most of the recovered log equals the previous one.
     while (at !== null && at.index > made.index) {
       if (this.at(at.index) === at && this.at(made.index) === made) return true;
@@ -289,9 +292,9 @@ export class NodeLog {
     return at === made;
   }
 
-  #rebuild(last: Made, baseIndex: number): void {
-    const fresh: Made[] = [];
-    let at: Made | null = last;
+  #rebuild(last: SeenEntry, baseIndex: number): void {
+    const fresh: SeenEntry[] = [];
+    let at: SeenEntry | null = last;
     while (at !== null && at.index > baseIndex && this.at(at.index) !== at) {
       fresh.push(at);
       at = at.previous;

@@ -1,20 +1,20 @@
-import type { History, Operation } from '../history.ts';
+import type { History, HistoryOperation } from '../history.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
-import { Reads, type ReadsParts, stateOf } from './reads.ts';
-import { operationText } from './text.ts';
-import type { Writes } from './writes.ts';
+import { getReadRevision, ReadChecker, type ReadsDeps } from './reads.ts';
+import { formatOperation } from './text.ts';
+import type { WriteChecker } from './writes.ts';
 
-export type OutcomesParts = ReadsParts & {
+export type OutcomesDeps = ReadsDeps & {
   readonly history: Pick<History, 'operations'>;
   readonly counts: Counts;
-  readonly writes: Writes;
+  readonly writes: WriteChecker;
   readonly keepsFloor: (workload: string) => boolean;
   readonly hasSession: (workload: string) => boolean;
 };
 
 /** The client library's default timeout is at least this long. */
-const patienceMsMin = 5000;
+const timeoutMsMin = 5000;
 
 /**
  * Checks the responses to clients in real-time order. The event history orders all writes, so a run
@@ -26,9 +26,9 @@ const patienceMsMin = 5000;
  *   client gave up.
  * - `session`: the revisions that one client sees never decrease.
  */
-export class Outcomes {
-  readonly #parts: OutcomesParts;
-  readonly #reads: Reads;
+export class OutcomeChecker {
+  readonly #deps: OutcomesDeps;
+  readonly #reads: ReadChecker;
   /** The highest revision assigned to any completed operation. */
   #floor = 0;
   readonly #floors: number[] = [];
@@ -36,13 +36,13 @@ export class Outcomes {
   readonly #seen = new Map<string, number>();
   readonly #seenAtBegin: number[] = [];
 
-  constructor(parts: OutcomesParts) {
-    this.#parts = parts;
-    this.#reads = new Reads(parts);
+  constructor(deps: OutcomesDeps) {
+    this.#deps = deps;
+    this.#reads = new ReadChecker(deps);
   }
 
   check(): void {
-    const { history, writes } = this.#parts;
+    const { history, writes } = this.#deps;
     const moments: { readonly at: number; readonly pass: () => void }[] = [];
     for (const operation of history.operations) {
       this.#count(operation);
@@ -52,63 +52,64 @@ export class Outcomes {
     }
     for (const { pass } of moments.sort((a, b) => a.at - b.at)) pass();
     for (const operation of history.operations) {
-      if (operation.endedAt === null) writes.placeOf(operation, operation.floor);
+      if (operation.endedAt === null) writes.linearize(operation, operation.floor);
     }
     writes.check();
   }
 
-  #began({ n, workload, floor }: Operation): void {
+  #began({ n, workload, floor }: HistoryOperation): void {
     this.#floors[n] = Math.max(floor, this.#floor);
     this.#seenAtBegin[n] = this.#seen.get(workload) ?? 0;
   }
 
-  #ended(operation: Operation): void {
+  #ended(operation: HistoryOperation): void {
     const floor = this.#floors[operation.n] ?? 0;
     this.#checkUnknown(operation);
-    const place =
-      this.#parts.writes.placeOf(operation, floor) ?? this.#reads.placeOf(operation, floor) ?? 0;
-    if (place > this.#floor) this.#floor = place;
-    this.#checkSession(operation, place);
+    const linearizedAt =
+      this.#deps.writes.linearize(operation, floor) ?? this.#reads.linearize(operation, floor) ?? 0;
+    if (linearizedAt > this.#floor) this.#floor = linearizedAt;
+    this.#checkSession(operation, linearizedAt);
   }
 
   /**
    * Checks that a request in a session has a known outcome, unless the client gave up or the
    * session was lost.
    */
-  #checkUnknown(operation: Operation): void {
+  #checkUnknown(operation: HistoryOperation): void {
     const { workload, told, tookMs, asked } = operation;
-    if (told?.kind !== 'unknown' || !this.#parts.hasSession(workload)) return;
+    if (told?.kind !== 'unknown' || !this.#deps.hasSession(workload)) return;
     if (told.code === 'ERR_CANCELLED' || told.code === 'ERR_SESSION_LOST') return;
-    if (told.code === 'ERR_OUTCOME_UNKNOWN' && tookMs >= patienceMsMin) return;
+    if (told.code === 'ERR_OUTCOME_UNKNOWN' && tookMs >= timeoutMsMin) return;
     // The library may have prefetched the keys before the caller requested them.
     if (asked.kind === 'keys' && told.code === 'ERR_OUTCOME_UNKNOWN') return;
     // A renewal is idempotent and is not sent within a session.
-    if (asked.kind === 'renew' && told.code === 'ERR_TIMEOUT' && tookMs >= patienceMsMin) return;
+    if (asked.kind === 'renew' && told.code === 'ERR_TIMEOUT' && tookMs >= timeoutMsMin) return;
     throw new Violation(
       'outcome',
-      `the outcome is unknown after ${tookMs.toFixed(1)} ms: ${operationText(operation)}`,
+      `the outcome is unknown after ${tookMs.toFixed(1)} ms: ${formatOperation(operation)}`,
     );
   }
 
-  #checkSession(operation: Operation, place: number): void {
+  #checkSession(operation: HistoryOperation, linearizedAt: number): void {
     const { workload, told, n, asked } = operation;
     if (told === null || told.kind === 'refused') return;
     const isNear = 'least' in asked && asked.least !== undefined;
-    const revision = told.kind === 'revision' ? told.revision : (stateOf(told) ?? place);
+    const revision =
+      told.kind === 'revision' ? told.revision : (getReadRevision(told) ?? linearizedAt);
     const seen = this.#seenAtBegin[n] ?? 0;
-    const mayBeOld = told.kind !== 'revision' && (!isNear || stateOf(told) === null);
-    if (!mayBeOld && revision < seen && this.#parts.keepsFloor(workload)) {
+    const mayBeOld = told.kind !== 'revision' && (!isNear || getReadRevision(told) === null);
+    if (!mayBeOld && revision < seen && this.#deps.keepsFloor(workload)) {
       throw new Violation(
         'session',
-        `${workload} had seen revision ${seen}: ${operationText(operation)}`,
+        `${workload} had seen revision ${seen}: ${formatOperation(operation)}`,
       );
     }
-    if (isNear) this.#parts.counts.nearReads++;
+    if (isNear) this.#deps.counts.nearReads++;
     if (revision > (this.#seen.get(workload) ?? 0)) this.#seen.set(workload, revision);
   }
 
-  #count({ asked, told }: Operation): void {
-    const { counts } = this.#parts;
+  #count({ asked, told }: HistoryOperation): void {
+    const { counts } = this.#deps;
     counts.operations++;
     if (asked.kind === 'wait') counts.waits++;
     else if (['get', 'stat', 'list', 'walk', 'rev', 'renew'].includes(asked.kind)) counts.reads++;

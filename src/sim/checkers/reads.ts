@@ -1,13 +1,13 @@
-import { textOf } from '../../base/index.ts';
-import type { Asked, Operation, Told } from '../history.ts';
+import { decodeUtf8 } from '../../base/index.ts';
+import type { ClientRequest, ClientResponse, HistoryOperation } from '../history.ts';
 import { Violation } from '../witness.ts';
-import { agrees } from './agrees.ts';
-import { type NaiveTree, toldBy } from './naive/tree.ts';
-import { operationText } from './text.ts';
+import { matchesPartially } from './matches-partially.ts';
+import { type NaiveTree, toWrittenBy } from './naive/tree.ts';
+import { formatOperation } from './text.ts';
 
-type Looking = Extract<Asked, { readonly kind: 'get' | 'stat' | 'list' | 'walk' }>;
+type ReadRequest = Extract<ClientRequest, { readonly kind: 'get' | 'stat' | 'list' | 'walk' }>;
 
-export type ReadsParts = {
+export type ReadsDeps = {
   readonly tree: NaiveTree;
   /**
    * Returns the first revision at or after this one that ends an entry. Reads are served from such
@@ -15,7 +15,7 @@ export type ReadsParts = {
    */
   readonly endOfRange: (revision: number) => number;
   /** Whether REV may have been answered without a quorum, after the timeout. */
-  readonly mayBeStale: (operation: Operation) => boolean;
+  readonly mayBeStale: (operation: HistoryOperation) => boolean;
 };
 
 /**
@@ -26,90 +26,96 @@ export type ReadsParts = {
  *   state. No read returns a future state.
  * - `wait`: a wait returns the first matching event.
  */
-export class Reads {
-  readonly #parts: ReadsParts;
+export class ReadChecker {
+  readonly #deps: ReadsDeps;
 
-  constructor(parts: ReadsParts) {
-    this.#parts = parts;
+  constructor(deps: ReadsDeps) {
+    this.#deps = deps;
   }
 
   /**
    * Returns the earliest revision that the read can have seen, or `null` if the response does not
    * constrain it.
    */
-  placeOf(operation: Operation, floor: number): number | null {
+  linearize(operation: HistoryOperation, floor: number): number | null {
     const { asked, told, ceiling } = operation;
     if (told === null || told.kind === 'unknown') return null;
     const from = asked.kind === 'wait' ? asked.from : 'at' in asked ? (asked.at ?? 0) : 0;
     if (told.kind === 'refused' && told.code === 'ERR_COMPACTED' && from > ceiling) {
       throw new Violation(
         'wait',
-        `a future revision was reported as compacted: ${operationText(operation)}`,
+        `a future revision was reported as compacted: ${formatOperation(operation)}`,
       );
     }
     switch (asked.kind) {
       case 'rev':
-        return told.kind === 'revision' ? this.#rev(operation, told.revision, floor) : null;
+        return told.kind === 'revision' ? this.#checkRev(operation, told.revision, floor) : null;
       case 'wait':
-        return told.kind === 'event' ? this.#wait(operation, asked, told.event) : null;
+        return told.kind === 'event' ? this.#checkWait(operation, asked, told.event) : null;
       case 'get':
       case 'stat':
       case 'list':
       case 'walk':
-        if (told.kind === 'refused' && !telling.includes(told.code)) return null;
-        return this.#look(operation, asked, told, floor);
+        if (told.kind === 'refused' && !stateErrorCodes.includes(told.code)) return null;
+        return this.#checkRead(operation, asked, told, floor);
       default:
         return null;
     }
   }
 
-  #rev(operation: Operation, revision: number, floor: number): number | null {
+  #checkRev(operation: HistoryOperation, revision: number, floor: number): number | null {
     const isStale = revision < floor;
-    if (isStale && this.#parts.mayBeStale(operation)) return null;
+    if (isStale && this.#deps.mayBeStale(operation)) return null;
     if (!isStale && revision <= operation.ceiling) return revision;
     throw new Violation(
       'linearizable',
-      `the result is in the future, or older than the known revision ${floor}: ${operationText(operation)}`,
+      `the result is in the future, or older than the known revision ${floor}: ${formatOperation(operation)}`,
     );
   }
 
-  #wait(
-    operation: Operation,
-    { glob, from }: Extract<Asked, { kind: 'wait' }>,
-    event: Extract<Told, { kind: 'event' }>['event'],
+  #checkWait(
+    operation: HistoryOperation,
+    { glob, from }: Extract<ClientRequest, { kind: 'wait' }>,
+    event: Extract<ClientResponse, { kind: 'event' }>['event'],
   ): number {
-    const first = this.#parts.tree.matching(glob, from, operation.ceiling).next().value;
-    if (first !== undefined && agrees(event, first)) return event.revision;
+    const first = this.#deps.tree.matching(glob, from, operation.ceiling).next().value;
+    if (first !== undefined && matchesPartially(event, first)) return event.revision;
     throw new Violation(
       glob === '/**' ? 'follower' : 'wait',
-      `expected ${first?.kind} ${first?.path} at ${first?.revision} first: ${operationText(operation)}`,
+      `expected ${first?.kind} ${first?.path} at ${first?.revision} first: ${formatOperation(operation)}`,
     );
   }
 
-  #look(operation: Operation, asked: Looking, told: Told, floor: number): number | null {
-    const { endOfRange } = this.#parts;
+  #checkRead(
+    operation: HistoryOperation,
+    asked: ReadRequest,
+    told: ClientResponse,
+    floor: number,
+  ): number | null {
+    const { endOfRange } = this.#deps;
     const { at, least } = asked;
-    const seen = at === null ? stateOf(told) : Math.max(1, at);
+    const seen = at === null ? getReadRevision(told) : Math.max(1, at);
     const from = Math.max(at === null ? (least ?? floor) : 1, seen ?? 0);
     const to = Math.min(operation.ceiling, seen ?? operation.ceiling);
     for (let revision = from; revision <= to; revision++) {
       const state = at === null ? revision : endOfRange(revision);
-      if (!agrees({ ...told, state: undefined }, this.#answer(asked, state))) continue;
+      if (!matchesPartially({ ...told, state: undefined }, this.#expectedResponse(asked, state)))
+        continue;
       // A local read may be stale, so it does not constrain later operations.
       return least === undefined ? revision : null;
     }
     throw new Violation(
       'linearizable',
-      `no state from ${from} to ${to} matches: ${operationText(operation)}`,
+      `no state from ${from} to ${to} matches: ${formatOperation(operation)}`,
     );
   }
 
   /** Returns the expected response for the state at `revision`. */
-  #answer(asked: Looking, revision: number): Told {
-    const { tree } = this.#parts;
+  #expectedResponse(asked: ReadRequest, revision: number): ClientResponse {
+    const { tree } = this.#deps;
     if (asked.kind === 'walk') {
       const files = tree.walk(asked.glob, revision).map(([path, { body, changed }]) => {
-        return { path, body: textOf(body), revision: changed };
+        return { path, body: decodeUtf8(body), revision: changed };
       });
       return { kind: 'files', files };
     }
@@ -120,8 +126,8 @@ export class Reads {
       if (isDirectory) return { kind: 'refused', code: 'ERR_IS_DIRECTORY' };
       if (file === null) return { kind: 'value', file };
       const { body, changed: revision, created, lease } = file;
-      const by = toldBy(file);
-      return { kind: 'value', file: { body: textOf(body), revision, created, lease, by } };
+      const by = toWrittenBy(file);
+      return { kind: 'value', file: { body: decodeUtf8(body), revision, created, lease, by } };
     }
     const names = isDirectory ? tree.namesAt(path, revision) : [];
     if (kind === 'list') {
@@ -137,10 +143,14 @@ export class Reads {
 }
 
 /** Errors that depend on the state of the tree. */
-const telling: readonly string[] = ['ERR_IS_DIRECTORY', 'ERR_NOT_DIRECTORY', 'ERR_NO_ENTRY'];
+const stateErrorCodes: readonly string[] = [
+  'ERR_IS_DIRECTORY',
+  'ERR_NOT_DIRECTORY',
+  'ERR_NO_ENTRY',
+];
 
 /** Returns the revision of the state that was read, if the response includes it. */
-export const stateOf = (told: Told): number | null =>
+export const getReadRevision = (told: ClientResponse): number | null =>
   told.kind === 'value' || told.kind === 'names' || told.kind === 'files'
     ? (told.state ?? null)
     : null;

@@ -6,13 +6,13 @@ import { Violation } from '../witness.ts';
  * An entry that some node submitted to its log. An index and a term identify one entry and its
  * predecessor.
  */
-export type Made = {
+export type SeenEntry = {
   readonly index: number;
   readonly term: number;
   /** `null` only for the root, which precedes every log. */
-  readonly previous: Made | null;
+  readonly previous: SeenEntry | null;
   /** The first entry of this term in this log. */
-  readonly termStart: Made;
+  readonly termStart: SeenEntry;
   /** `null` if the entry already existed when its first node was first observed. */
   payload: EntryPayload | null;
   /** The membership that the entry sets, if any. */
@@ -22,19 +22,24 @@ export type Made = {
 };
 
 /** Formats a log position: `5@2` is index 5 in term 2. */
-export const placeText = ({ index, term }: { readonly index: number; readonly term: number }) =>
-  `${index}@${term}`;
+export const formatPosition = ({
+  index,
+  term,
+}: {
+  readonly index: number;
+  readonly term: number;
+}) => `${index}@${term}`;
 
 /** The last entry at or before `made` that changes the membership. */
-export function configOf(made: Made): Made | null {
-  let at: Made | null = made;
+export function findMembershipEntry(made: SeenEntry): SeenEntry | null {
+  let at: SeenEntry | null = made;
   while (at !== null && at.membership === null) at = at.previous;
   return at;
 }
 
-export const root: Made = makeRoot();
+export const root: SeenEntry = makeRoot();
 
-function makeRoot(): Made {
+function makeRoot(): SeenEntry {
   const made = {
     index: 0,
     term: 0,
@@ -43,7 +48,7 @@ function makeRoot(): Made {
     membership: null,
     holders: 0,
   };
-  return Object.assign(made, { termStart: made as unknown as Made });
+  return Object.assign(made, { termStart: made as unknown as SeenEntry });
 }
 
 /**
@@ -52,29 +57,33 @@ function makeRoot(): Made {
  * whole log.
  */
 export class SeenEntries {
-  readonly #byIndex: Made[][] = [];
+  readonly #byIndex: SeenEntry[][] = [];
 
   /** The sentinel that precedes every log. */
-  get root(): Made {
+  get root(): SeenEntry {
     return root;
   }
 
-  find({ index, term }: { readonly index: number; readonly term: number }): Made | null {
+  find({ index, term }: { readonly index: number; readonly term: number }): SeenEntry | null {
     if (index === 0) return root;
-    const there = this.#byIndex[index];
-    if (there === undefined) return null;
-    for (const made of there) if (made.term === term) return made;
+    const candidates = this.#byIndex[index];
+    if (candidates === undefined) return null;
+    for (const made of candidates) if (made.term === term) return made;
     return null;
   }
 
   /** @param nodeName  names the node in a violation message. */
-  add(entry: Entry, previous: Made, who: string): { readonly made: Made; readonly fresh: boolean } {
+  add(
+    entry: Entry,
+    previous: SeenEntry,
+    nodeName: string,
+  ): { readonly made: SeenEntry; readonly fresh: boolean } {
     const known = this.find(entry);
-    if (known === null) return { made: this.#make(entry, entry, previous, who), fresh: true };
+    if (known === null) return { made: this.#make(entry, entry, previous, nodeName), fresh: true };
     if (known.previous !== previous) {
       throw new Violation(
         'logMatching',
-        `${who} holds ${placeText(entry)} after ${placeText(previous)}, but other nodes hold it after ${placeText(known.previous ?? root)}`,
+        `${nodeName} holds ${formatPosition(entry)} after ${formatPosition(previous)}, but other nodes hold it after ${formatPosition(known.previous ?? root)}`,
       );
     }
     if (known.payload === null) {
@@ -82,14 +91,14 @@ export class SeenEntries {
     } else if (!samePayload(known.payload, entry)) {
       throw new Violation(
         'logMatching',
-        `${who} holds a ${entry.kind} at ${placeText(entry)} that differs from the ${known.payload.kind} on other nodes`,
+        `${nodeName} holds a ${entry.kind} at ${formatPosition(entry)} that differs from the ${known.payload.kind} on other nodes`,
       );
     }
     return { made: known, fresh: false };
   }
 
   /** Registers the bootstrap entry of a cluster, which is written before observation starts. */
-  first(at: Position, membership: Membership): Made {
+  first(at: Position, membership: Membership): SeenEntry {
     const made = this.#make(at, null, root, 'the bootstrap node');
     made.membership = membership.voters.length > 0 ? membership : null;
     return made;
@@ -98,13 +107,13 @@ export class SeenEntries {
   #make(
     { index, term }: { readonly index: number; readonly term: number },
     payload: EntryPayload | null,
-    previous: Made,
-    who: string,
-  ): Made {
+    previous: SeenEntry,
+    nodeName: string,
+  ): SeenEntry {
     if (index !== previous.index + 1 || term < previous.term) {
       throw new Violation(
         'logMatching',
-        `${who} appends ${placeText({ index, term })} after ${placeText(previous)}`,
+        `${nodeName} appends ${formatPosition({ index, term })} after ${formatPosition(previous)}`,
       );
     }
     const made = {
@@ -115,11 +124,11 @@ export class SeenEntries {
       membership: payload?.kind === 'membership' ? payload.membership : null,
       holders: 0,
     };
-    const whole = made as typeof made & { termStart: Made };
+    const whole = made as typeof made & { termStart: SeenEntry };
     whole.termStart = previous.term === term ? previous.termStart : whole;
-    const there = this.#byIndex[index];
-    if (there === undefined) this.#byIndex[index] = [whole];
-    else there.push(whole);
+    const candidates = this.#byIndex[index];
+    if (candidates === undefined) this.#byIndex[index] = [whole];
+    else candidates.push(whole);
     return whole;
   }
 }

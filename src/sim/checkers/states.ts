@@ -1,10 +1,10 @@
 import { type Lineage, sameLineage, sameMembership } from '../../base/index.ts';
-import { digestText, type TreeState } from '../../core/tree/index.ts';
+import { formatStateDigest, type TreeState } from '../../core/tree/index.ts';
 import type { NodeHandle } from '../../server/node/index.ts';
 import { Violation } from '../witness.ts';
 import type { NodeLog } from './node-log.ts';
 
-type Kept = { readonly view: TreeState; readonly node: string };
+type RecordedState = { readonly view: TreeState; readonly node: string };
 
 /**
  * Checks these rules:
@@ -13,8 +13,8 @@ type Kept = { readonly view: TreeState; readonly node: string };
  * - `digest`: nodes with the same applied index have the same state (T2).
  * - `stateMachine`: the applied index and the revision never decrease within one instance.
  */
-export class States {
-  readonly #byIndex = new Map<number, Kept>();
+export class StateChecker {
+  readonly #byIndex = new Map<number, RecordedState>();
   #lineage: Lineage | null = null;
 
   started(node: NodeLog, view: TreeState): void {
@@ -39,15 +39,15 @@ export class States {
   #compare(node: NodeLog, view: TreeState): void {
     node.view = view;
     this.#checkLineage(node, view);
-    const kept = this.#byIndex.get(view.appliedIndex);
-    if (kept === undefined) {
+    const recorded = this.#byIndex.get(view.appliedIndex);
+    if (recorded === undefined) {
       this.#byIndex.set(view.appliedIndex, { view, node: node.id });
       return;
     }
-    if (sameState(kept.view, view)) return;
+    if (sameState(recorded.view, view)) return;
     throw new Violation(
       'digest',
-      `at index ${view.appliedIndex} ${node.id} has revision ${view.revision}, ${view.files.size} files, digest ${digestText(view)}; ${kept.node} revision ${kept.view.revision}, ${kept.view.files.size} files, digest ${digestText(kept.view)}`,
+      `at index ${view.appliedIndex} ${node.id} has revision ${view.revision}, ${view.files.size} files, digest ${formatStateDigest(view)}; ${recorded.node} revision ${recorded.view.revision}, ${recorded.view.files.size} files, digest ${formatStateDigest(recorded.view)}`,
     );
   }
 
@@ -89,7 +89,7 @@ function sameState(a: TreeState, b: TreeState): boolean {
 }
 
 /** Returns true if all these nodes have the same state. */
-export function doAgree(nodes: readonly NodeHandle[]): boolean {
+export function haveSameState(nodes: readonly NodeHandle[]): boolean {
   const [first, ...others] = nodes.map((node) => node.view());
   return others.every((view) => first !== undefined && sameState(view, first));
 }

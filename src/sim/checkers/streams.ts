@@ -1,11 +1,11 @@
-import { textOf } from '../../base/index.ts';
+import { decodeUtf8 } from '../../base/index.ts';
 import { compileGlob } from '../../core/paths/index.ts';
 import type { NativeReply, NativeRequest } from '../../protocol/native/index.ts';
 import type { NativeTap } from '../net/network.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
 import type { NaiveTree } from './naive/tree.ts';
-import { faultOf } from './watches.ts';
+import { findEventMismatch } from './watches.ts';
 
 type WatchRequest = Extract<NativeRequest, { readonly kind: 'watch' }>;
 type Events = Extract<NativeReply, { readonly kind: 'events' }>;
@@ -42,7 +42,7 @@ type Stream = {
  *
  * @see https://github.com/etcd-io/etcd/blob/main/tests/robustness/validate/watch.go
  */
-export class Streams implements NativeTap {
+export class StreamChecker implements NativeTap {
   readonly #counts: Counts;
   readonly #open = new Map<object, Map<number, Stream>>();
   readonly #all: Stream[] = [];
@@ -70,7 +70,7 @@ export class Streams implements NativeTap {
     } else if (stream !== undefined) {
       streams?.delete(reply.tag);
       if (reply.code !== 'ERR_COMPACTED' || reply.oldest === null) return;
-      const next = progressOf(stream) + 1;
+      const next = getProgress(stream) + 1;
       if (reply.oldest <= next) {
         fail(
           stream,
@@ -91,8 +91,8 @@ export class Streams implements NativeTap {
    */
   check(tree: NaiveTree, endOfRange: (revision: number) => number): void {
     for (const stream of this.#all) {
-      const { glob, previous: isWanted } = stream.request;
-      let after = startOf(stream);
+      const { glob, previous: wantsPrevious } = stream.request;
+      let after = getStartRevision(stream);
       for (const { events, progress } of stream.pieces) {
         if (progress < after || progress > tree.revision) {
           fail(
@@ -100,14 +100,14 @@ export class Streams implements NativeTap {
             `receives progress ${progress} after ${after}, with the tree at ${tree.revision}`,
           );
         }
-        const told = events.map(({ kind, path, revision, body, previous }) => ({
+        const received = events.map(({ kind, path, revision, body, previous }) => ({
           kind,
           path,
           revision,
-          body: textOf(body),
-          ...(isWanted && { previous: previous && textOf(previous) }),
+          body: decodeUtf8(body),
+          ...(wantsPrevious && { previous: previous && decodeUtf8(previous) }),
         }));
-        const fault = faultOf(told, tree, { glob, from: after + 1, to: progress });
+        const fault = findEventMismatch(received, tree, { glob, from: after + 1, to: progress });
         if (fault !== null) fail(stream, fault);
         if (events.length === 0 && endOfRange(progress) !== progress) {
           fail(stream, `receives a progress mark at ${progress}, which is inside a transaction`);
@@ -137,9 +137,10 @@ export class Streams implements NativeTap {
   }
 }
 
-const startOf = ({ request }: Stream): number => Math.max(1, request.from) - 1;
-const progressOf = (stream: Stream): number => stream.pieces.at(-1)?.progress ?? startOf(stream);
+const getStartRevision = ({ request }: Stream): number => Math.max(1, request.from) - 1;
+const getProgress = (stream: Stream): number =>
+  stream.pieces.at(-1)?.progress ?? getStartRevision(stream);
 
-function fail({ name }: Stream, what: string): never {
-  throw new Violation('stream', `${name} ${what}`);
+function fail({ name }: Stream, problem: string): never {
+  throw new Violation('stream', `${name} ${problem}`);
 }

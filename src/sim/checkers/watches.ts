@@ -1,23 +1,25 @@
 import { compileGlob } from '../../core/paths/index.ts';
-import type { Shown, WatchRecord } from '../history.ts';
+import type { ClientEvent, WatchRecord } from '../history.ts';
 import { Violation } from '../witness.ts';
-import { differAt } from './agrees.ts';
 import type { EventTable } from './events.ts';
+import { findFirstDifference } from './matches-partially.ts';
 import type { NaiveTree } from './naive/tree.ts';
-import { shown } from './text.ts';
+import { formatValue } from './text.ts';
 
 /**
  * Compares received events with all matching events between two revisions. Returns a description of
  * the first difference, or `null`.
  */
-export function faultOf(
-  told: readonly Shown[],
+export function findEventMismatch(
+  received: readonly ClientEvent[],
   tree: NaiveTree,
   { glob, from, to }: { readonly glob: string; readonly from: number; readonly to: number },
 ): string | null {
-  const happened = [...tree.matching(glob, from, to)];
-  const at = differAt(told, happened);
-  return at === -1 ? null : `receives ${shown(told[at])}, expected ${shown(happened[at])}`;
+  const expected = [...tree.matching(glob, from, to)];
+  const at = findFirstDifference(received, expected);
+  return at === -1
+    ? null
+    : `receives ${formatValue(received[at])}, expected ${formatValue(expected[at])}`;
 }
 
 /**
@@ -29,28 +31,28 @@ export function faultOf(
  */
 export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: boolean): void {
   const { workload, glob, from: asked, floor, notes } = record;
-  const fail = (what: string): never => {
+  const fail = (problem: string): never => {
     const from = asked ?? `now (${floor} or later)`;
-    throw new Violation('watch', `watch of ${workload} on ${glob} from ${from} ${what}`);
+    throw new Violation('watch', `watch of ${workload} on ${glob} from ${from} ${problem}`);
   };
-  const told: Shown[] = [];
+  const received: ClientEvent[] = [];
   for (const [i, note] of notes.entries()) {
     if (note.kind === 'event') {
-      told.push(note.event);
+      received.push(note.event);
       if (note.event.revision > note.ceiling)
-        fail(`receives an event from the future: ${shown(note.event)}`);
+        fail(`receives an event from the future: ${formatValue(note.event)}`);
     } else if (i < notes.length - 1) fail('continues after it ended');
   }
   // A watch without a start revision may begin anywhere.
-  const from = asked ?? told[0]?.revision ?? tree.revision + 1;
-  const last = told.at(-1)?.revision ?? from - 1;
+  const from = asked ?? received[0]?.revision ?? tree.revision + 1;
+  const last = received.at(-1)?.revision ?? from - 1;
   const end = notes.at(-1);
   const isOver = end !== undefined && end.kind !== 'event';
   const to = isDrained && !isOver ? tree.revision : last;
-  const fault = faultOf(told, tree, { glob, from, to });
+  const fault = findEventMismatch(received, tree, { glob, from, to });
   if (fault !== null) fail(fault);
   if (end?.kind !== 'compacted' || end.oldest === null) return;
-  const next = told.length > 0 ? last + 1 : Math.max(1, asked ?? 1);
+  const next = received.length > 0 ? last + 1 : Math.max(1, asked ?? 1);
   if (end.oldest > next && end.oldest <= tree.revision) return;
   fail(
     `fails as compacted up to ${end.oldest}, but the next revision is ${next} of ${tree.revision}`,

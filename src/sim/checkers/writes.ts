@@ -1,17 +1,17 @@
-import { type ErrorCode, fileLeaseWindow, noSession, textOf } from '../../base/index.ts';
+import { decodeUtf8, type ErrorCode, fileLeaseWindow, noSession } from '../../base/index.ts';
 import { errorFile, type Path } from '../../core/paths/index.ts';
 import { type Author, type Command, describeReply, type Reply } from '../../core/tree/index.ts';
-import type { Asked, History, Operation } from '../history.ts';
+import type { ClientRequest, History, HistoryOperation } from '../history.ts';
 import { Violation } from '../witness.ts';
-import { toldBy } from '../workloads/commands.ts';
-import { isOfTurns } from '../workloads/turns.ts';
-import { agrees } from './agrees.ts';
-import { misplaced, notes } from './naive/commands.ts';
+import { replyToResponse } from '../workloads/commands.ts';
+import { isLockCommand } from '../workloads/locks.ts';
+import { matchesPartially } from './matches-partially.ts';
+import { errorTexts, findWriteError } from './naive/commands.ts';
 import type { NaiveTree } from './naive/tree.ts';
-import { operationText } from './text.ts';
+import { formatOperation } from './text.ts';
 
 /** An executed command. It produced the revisions `before + 1` to `after`. */
-export type Ran = {
+export type ExecutedCommand = {
   readonly command: Command;
   readonly session: number;
   readonly by: Author | null;
@@ -20,7 +20,7 @@ export type Ran = {
   readonly after: number;
 };
 
-export type WritesParts = {
+export type WritesDeps = {
   readonly history: Pick<History, 'operations' | 'notDone'>;
   readonly tree: NaiveTree;
   /** Returns true for paths that writers outside the history also change. */
@@ -31,17 +31,18 @@ export type WritesParts = {
  * A request that has no unique mark, or that left only a record of its rejection. It took effect
  * after `floor`.
  */
-type Unmarked = { readonly operation: Operation; readonly floor: number };
+type UnmarkedRequest = { readonly operation: HistoryOperation; readonly floor: number };
 
 /** Errors that only the state machine returns. */
-const ofTheTree: readonly ErrorCode[] = [
+const treeErrorCodes: readonly ErrorCode[] = [
   'ERR_REV_MISMATCH',
   'ERR_NOT_DIRECTORY',
   'ERR_IS_DIRECTORY',
   'ERR_BAD_SLOT',
 ];
 
-const isOpen = ({ told }: Operation): boolean => told === null || told.kind === 'unknown';
+const hasUnknownOutcome = ({ told }: HistoryOperation): boolean =>
+  told === null || told.kind === 'unknown';
 
 /**
  * Matches client writes with executed commands. Most writes carry a unique mark (a body, a delta or
@@ -53,42 +54,42 @@ const isOpen = ({ told }: Operation): boolean => told === null || told.kind === 
  * - `linearizable`: a write ran after all operations that completed before it started, and before
  *   its response.
  */
-export class Writes {
-  readonly #parts: WritesParts;
-  readonly #marked = new Map<string, Operation>();
-  readonly #ran = new Map<Operation, Ran>();
+export class WriteChecker {
+  readonly #deps: WritesDeps;
+  readonly #marked = new Map<string, HistoryOperation>();
+  readonly #ran = new Map<HistoryOperation, ExecutedCommand>();
   /** Revisions produced by transactions, counters, sequential names and lease ends. */
   readonly #taken = new Set<number>();
-  readonly #unmarked: Unmarked[] = [];
+  readonly #unmarked: UnmarkedRequest[] = [];
 
-  constructor(parts: WritesParts) {
-    this.#parts = parts;
-    for (const operation of parts.history.operations) {
-      const mark = markOf(operation.asked);
+  constructor(deps: WritesDeps) {
+    this.#deps = deps;
+    for (const operation of deps.history.operations) {
+      const mark = getMark(operation.asked);
       if (mark !== null) this.#marked.set(mark, operation);
     }
   }
 
   /** Records a command that its session treated as new. */
-  ran(ran: Ran): void {
-    const { history, isShared } = this.#parts;
+  ran(ran: ExecutedCommand): void {
+    const { history, isShared } = this.#deps;
     const { by, command, session, reply, before, after } = ran;
     const isPlain = command.kind === 'set' || command.kind === 'delete' || command.kind === 'nop';
     if (!isPlain && reply.kind !== 'refused') {
       for (let at = before + 1; at <= after; at++) this.#taken.add(at);
     }
-    const mark = markOf(command);
+    const mark = getMark(command);
     if (mark === null) return;
     const operation = this.#marked.get(mark);
     if (operation === undefined) {
-      if (command.kind === 'set' && history.notDone.has(bodyOf(command).trimEnd())) {
+      if (command.kind === 'set' && history.notDone.has(getBodyText(command).trimEnd())) {
         throw new Violation(
           'outcome',
           `${mark.trimEnd()} ran at ${after}, although it was reported as having no effect`,
         );
       }
       // A client revokes its leases automatically when it closes.
-      if (command.kind === 'revoke' || isOfTurns(command)) return;
+      if (command.kind === 'revoke' || isLockCommand(command)) return;
       // The library prefetches keys, and the node draws the random bits.
       if (command.kind === 'takeKeys') return;
       if (command.kind === 'set' && isShared(command.path)) return;
@@ -98,16 +99,16 @@ export class Writes {
     if (command.kind === 'revoke' && by?.name && by.name !== operation.workload) return;
     // A revoke outside a session comes from a closing client, so it is not the one that was
     // rejected earlier.
-    const isFarewell = command.kind === 'revoke' && session === noSession;
-    if (isFarewell && operation.told?.kind === 'refused') return;
+    const isRevokeOnClose = command.kind === 'revoke' && session === noSession;
+    if (isRevokeOnClose && operation.told?.kind === 'refused') return;
     const first = this.#ran.get(operation);
     // A request rejected for overload may be retried under a new request number.
-    const isOver = first?.reply.kind === 'refused' && first.reply.code === 'ERR_OVERLOADED';
+    const wasOverloaded = first?.reply.kind === 'refused' && first.reply.code === 'ERR_OVERLOADED';
     if (first !== undefined && command.kind === 'revoke') return;
-    if (first !== undefined && !isOver) {
+    if (first !== undefined && !wasOverloaded) {
       throw new Violation(
         'exactlyOnce',
-        `a request ran twice (${describeReply(first.reply)}, then ${describeReply(reply)}): ${operationText(operation)}`,
+        `a request ran twice (${describeReply(first.reply)}, then ${describeReply(reply)}): ${formatOperation(operation)}`,
       );
     }
     this.#ran.set(operation, ran);
@@ -118,21 +119,21 @@ export class Writes {
    * Returns the earliest revision after `floor` at which the write can have taken effect, or `null`
    * if that is unknown.
    */
-  placeOf(operation: Operation, floor: number): number | null {
+  linearize(operation: HistoryOperation, floor: number): number | null {
     const { asked, told } = operation;
     const ran = this.#ran.get(operation);
-    if (ran !== undefined) return placeOfRan(operation, ran, floor);
+    if (ran !== undefined) return linearizeExecuted(operation, ran, floor);
     const isRefused = told?.kind === 'refused';
     const isUnmarked = asked.kind === 'delete' || asked.kind === 'nop';
     if (isUnmarked || (asked.kind === 'set' && isRefused)) {
-      if (isRefused && !ofTheTree.includes(told.code)) return null;
+      if (isRefused && !treeErrorCodes.includes(told.code)) return null;
       this.#unmarked.push({ operation, floor });
-      if (isOpen(operation)) return null;
-      const [place] = this.#placesOf({ operation, floor });
-      return place ?? isNowhere(operation);
+      if (hasUnknownOutcome(operation)) return null;
+      const [place] = this.#candidateRevisions({ operation, floor });
+      return place ?? failUnexplained(operation);
     }
-    if (markOf(asked) === null || isOpen(operation) || isRefused) return null;
-    return isNowhere(operation);
+    if (getMark(asked) === null || hasUnknownOutcome(operation) || isRefused) return null;
+    return failUnexplained(operation);
   }
 
   /**
@@ -140,111 +141,119 @@ export class Writes {
    * request has a distinct event.
    */
   check(): void {
-    const { tree, isShared } = this.#parts;
+    const { tree, isShared } = this.#deps;
     const found: number[] = [];
     for (let at = 1; at <= tree.revision; at++) {
       const event = tree.shown(at);
       if (event === undefined || event.kind === 'set' || this.#taken.has(at)) continue;
-      if (!isShared(event.path) && !this.#isNote(at)) found.push(at);
+      if (!isShared(event.path) && !this.#isRejectionRecord(at)) found.push(at);
     }
-    const wishes = this.#unmarked.filter(({ operation }) => operation.told?.kind !== 'refused');
-    const [extra] = unmatched(found, (at) => wishes.filter((wish) => this.#fits(wish, at)));
+    const requests = this.#unmarked.filter(({ operation }) => operation.told?.kind !== 'refused');
+    const [extra] = findUnmatched(found, (at) =>
+      requests.filter((request) => this.#fits(request, at)),
+    );
     if (extra !== undefined) {
       const { kind, path } = tree.shown(extra) ?? {};
       throw new Violation('exactlyOnce', `no client requested ${kind} ${path} at ${extra}`);
     }
-    const told = this.#unmarked.filter(({ operation }) => !isOpen(operation));
-    const [lost] = unmatched(told, (one) => [...this.#placesOf(one)]);
-    if (lost !== undefined) isNowhere(lost.operation);
+    const told = this.#unmarked.filter(({ operation }) => !hasUnknownOutcome(operation));
+    const [lost] = findUnmatched(told, (item) => [...this.#candidateRevisions(item)]);
+    if (lost !== undefined) failUnexplained(lost.operation);
   }
 
-  #checkGuard(operation: Operation, before: number): void {
+  #checkGuard(operation: HistoryOperation, before: number): void {
     const { asked } = operation;
     if (asked.kind !== 'set') return;
-    const code = this.#refusal(asked, before);
+    const code = this.#findError(asked, before);
     if (code === null) return;
     throw new Violation(
       'guard',
-      `a write succeeded after revision ${before}, but should have been rejected with ${code}: ${operationText(operation)}`,
+      `a write succeeded after revision ${before}, but should have been rejected with ${code}: ${formatOperation(operation)}`,
     );
   }
 
   /** Returns the error with which the state at `before` rejects the write, or `null`. */
-  #refusal({ path, guard }: { path: string; guard: number }, before: number): ErrorCode | null {
-    return misplaced(this.#parts.tree, path as Path, guard, before);
+  #findError({ path, guard }: { path: string; guard: number }, before: number): ErrorCode | null {
+    return findWriteError(this.#deps.tree, path as Path, guard, before);
   }
 
   /** Yields every revision at which the request can have taken effect. */
-  *#placesOf(one: Unmarked): Generator<number> {
-    for (let at = one.floor + 1; at <= one.operation.ceiling; at++)
-      if (this.#fits(one, at)) yield at;
+  *#candidateRevisions(item: UnmarkedRequest): Generator<number> {
+    for (let at = item.floor + 1; at <= item.operation.ceiling; at++)
+      if (this.#fits(item, at)) yield at;
   }
 
-  #fits({ operation, floor }: Unmarked, at: number): boolean {
-    const { tree } = this.#parts;
+  #fits({ operation, floor }: UnmarkedRequest, at: number): boolean {
+    const { tree } = this.#deps;
     const { asked, told, ceiling } = operation;
-    if (at <= floor || (!isOpen(operation) && at > ceiling) || this.#taken.has(at)) return false;
+    if (at <= floor || (!hasUnknownOutcome(operation) && at > ceiling) || this.#taken.has(at))
+      return false;
     if (asked.kind === 'nop') return tree.shown(at)?.kind === 'nop';
     if (asked.kind !== 'set' && asked.kind !== 'delete') return false;
     if (told?.kind === 'refused') {
-      if (!this.#isNote(at, told.code)) return false;
+      if (!this.#isRejectionRecord(at, told.code)) return false;
       if (told.code === 'ERR_BAD_SLOT') return true;
-      return this.#refusal(asked, at - 1) === told.code;
+      return this.#findError(asked, at - 1) === told.code;
     }
     if (told?.kind === 'wrote' && told.revision !== null && told.revision !== at) return false;
     const { kind, path } = asked;
-    const isThis = agrees({ kind, path }, tree.shown(at));
-    return isThis && this.#refusal(asked, at - 1) === null;
+    const isThis = matchesPartially({ kind, path }, tree.shown(at));
+    return isThis && this.#findError(asked, at - 1) === null;
   }
 
   /**
    * Returns true if the event records a rejection: a write to `/ctl/err`, or a nop if that path
    * cannot be written.
    */
-  #isNote(at: number, code?: ErrorCode): boolean {
-    const { tree } = this.#parts;
+  #isRejectionRecord(at: number, code?: ErrorCode): boolean {
+    const { tree } = this.#deps;
     const event = tree.shown(at);
-    if (event?.kind === 'nop') return misplaced(tree, errorFile, -1, at - 1) !== null;
-    return event?.path === errorFile && (code === undefined || event.body === notes[code]);
+    if (event?.kind === 'nop') return findWriteError(tree, errorFile, -1, at - 1) !== null;
+    return event?.path === errorFile && (code === undefined || event.body === errorTexts[code]);
   }
 }
 
-function placeOfRan(operation: Operation, ran: Ran, floor: number): number | null {
+function linearizeExecuted(
+  operation: HistoryOperation,
+  ran: ExecutedCommand,
+  floor: number,
+): number | null {
   const { asked, told, ceiling } = operation;
   const { before, after, reply } = ran;
   // The legacy protocol does not always report the revision.
-  const said = told?.kind === 'wrote' ? { ...told, revision: told.revision ?? undefined } : told;
-  if (!isOpen(operation) && !agrees(said, toldBy(asked, reply))) {
+  const reported =
+    told?.kind === 'wrote' ? { ...told, revision: told.revision ?? undefined } : told;
+  if (!hasUnknownOutcome(operation) && !matchesPartially(reported, replyToResponse(asked, reply))) {
     throw new Violation(
       'durable',
-      `the response differs from the logged result ${describeReply(reply)}: ${operationText(operation)}`,
+      `the response differs from the logged result ${describeReply(reply)}: ${formatOperation(operation)}`,
     );
   }
   if (asked.kind === 'grant' || asked.kind === 'revoke') return null;
-  if (before < floor || (!isOpen(operation) && after > ceiling)) {
+  if (before < floor || (!hasUnknownOutcome(operation) && after > ceiling)) {
     throw new Violation(
       'linearizable',
-      `a write ran between revisions ${before} and ${after}, but it started after ${floor} and completed when only ${ceiling} was applied: ${operationText(operation)}`,
+      `a write ran between revisions ${before} and ${after}, but it started after ${floor} and completed when only ${ceiling} was applied: ${formatOperation(operation)}`,
     );
   }
-  return isOpen(operation) ? null : after;
+  return hasUnknownOutcome(operation) ? null : after;
 }
 
-function isNowhere(operation: Operation): never {
+function failUnexplained(operation: HistoryOperation): never {
   const [rule, what] =
     operation.told?.kind === 'refused'
       ? ['guard', 'rejected, but no concurrent state explains why']
       : ['durable', 'acknowledged, but not in the log'];
-  throw new Violation(rule, `${what}: ${operationText(operation)}`);
+  throw new Violation(rule, `${what}: ${formatOperation(operation)}`);
 }
 
 /** Returns a key that identifies the request within a run, or `null` if it has none. */
-function markOf(what: Asked | Command): string | null {
+function getMark(what: ClientRequest | Command): string | null {
   switch (what.kind) {
     case 'set':
-      return `set ${what.path} ${bodyOf(what)}`;
+      return `set ${what.path} ${getBodyText(what)}`;
     case 'create':
-      return `create ${bodyOf(what)}`;
+      return `create ${getBodyText(what)}`;
     case 'count':
       return `count ${what.path} ${what.delta}`;
     case 'transact':
@@ -263,23 +272,23 @@ function markOf(what: Asked | Command): string | null {
   }
 }
 
-const bodyOf = ({ body }: { readonly body: string | Uint8Array }): string =>
-  typeof body === 'string' ? body : textOf(body);
+const getBodyText = ({ body }: { readonly body: string | Uint8Array }): string =>
+  typeof body === 'string' ? body : decodeUtf8(body);
 
 /**
  * Returns the items left unmatched by a maximum bipartite matching. If each side can be matched
  * separately, both can be matched at once (Mendelsohn and Dulmage).
  */
-function unmatched<L, R>(left: readonly L[], partnersOf: (one: L) => readonly R[]): L[] {
+function findUnmatched<L, R>(left: readonly L[], partnersOf: (item: L) => readonly R[]): L[] {
   const takenBy = new Map<R, L>();
-  const place = (one: L, tried: Set<R>): boolean =>
-    partnersOf(one).some((other) => {
+  const place = (item: L, tried: Set<R>): boolean =>
+    partnersOf(item).some((other) => {
       if (tried.has(other)) return false;
       tried.add(other);
       const before = takenBy.get(other);
       if (before !== undefined && !place(before, tried)) return false;
-      takenBy.set(other, one);
+      takenBy.set(other, item);
       return true;
     });
-  return left.filter((one) => !place(one, new Set()));
+  return left.filter((item) => !place(item, new Set()));
 }

@@ -1,25 +1,32 @@
 // Disk faults that lose or corrupt durable data.
 import { compareText, type Prng } from '../../base/index.ts';
+import { type EntryLocation, eachFile } from './directory-tree.ts';
 import type { SimDisk } from './disk.ts';
 import { type FileImage, pageBytes, sectorBytes } from './image.ts';
-import { eachFile, type Place } from './names.ts';
 
 /** The kinds of file whose loss a node must detect, by path within the data directory. */
 const kinds = ['log/', 'snapshots/', 'state', 'node'] as const;
 
-const matters = (path: string): boolean =>
+const isCritical = (path: string): boolean =>
   path === 'state' || path === 'node' || isSegment(path) || isSnapshot(path);
 
 const isSegment = (path: string): boolean => /^log\/\d+\.seg$/.test(path);
 const isSnapshot = (path: string): boolean => /^snapshots\/.*\.snap$/.test(path);
 
-type Found = { readonly path: string; readonly file: FileImage; readonly place: Place };
+type DurableFile = {
+  readonly path: string;
+  readonly file: FileImage;
+  readonly place: EntryLocation;
+};
 
 /** Returns the durable files that pass the filter, sorted by path. */
-function durable(disk: SimDisk, wanted: (path: string, file: FileImage) => boolean): Found[] {
-  const found: Found[] = [];
+function listDurableFiles(
+  disk: SimDisk,
+  filter: (path: string, file: FileImage) => boolean,
+): DurableFile[] {
+  const found: DurableFile[] = [];
   eachFile(disk.names.root, (path, file, place) => {
-    if (wanted(path, file) && disk.names.isDurable(place)) found.push({ path, file, place });
+    if (filter(path, file) && disk.names.isDurable(place)) found.push({ path, file, place });
   });
   return found.sort((a, b) => compareText(a.path, b.path));
 }
@@ -28,49 +35,53 @@ function durable(disk: SimDisk, wanted: (path: string, file: FileImage) => boole
  * Picks a critical file. The kind is chosen first, so that the two small files are hit as often as
  * the log.
  */
-function chooseFile(disk: SimDisk, wanted: (file: FileImage) => boolean): Found | null {
-  const found = durable(disk, (path, file) => matters(path) && wanted(file));
-  const there = kinds
+function chooseFile(disk: SimDisk, filter: (file: FileImage) => boolean): DurableFile | null {
+  const found = listDurableFiles(disk, (path, file) => isCritical(path) && filter(file));
+  const byKind = kinds
     .map((kind) => found.filter(({ path }) => path.startsWith(kind)))
     .filter((files) => files.length > 0);
-  return oneOf(oneOf(there, disk.chance) ?? [], disk.chance);
+  return pickOne(pickOne(byKind, disk.prng) ?? [], disk.prng);
 }
 
-const oneOf = <T>(list: readonly T[], { below }: Prng): T | null =>
+const pickOne = <T>(list: readonly T[], { below }: Prng): T | null =>
   list.length === 0 ? null : (list[below(list.length)] ?? null);
 
 /** Damages a disk and describes the damage. Returns `null` if there was nothing to damage. */
 export type Damage = (disk: SimDisk) => string | null;
 
 /** Flips a durable bit in a critical file. */
-export const rot: Damage = (disk) => {
+export const flipBit: Damage = (disk) => {
   const found = chooseFile(disk, (file) => file.durableSectors().length > 0);
   return flip(disk, found, found?.file.durableSectors() ?? []);
 };
 
 /** Flips a bit at the tail of the log, in the most recently acknowledged entries. */
-export const rotTail: Damage = (disk) => {
-  const found = durable(disk, isSegment).at(-1) ?? null;
+export const flipTailBit: Damage = (disk) => {
+  const found = listDurableFiles(disk, isSegment).at(-1) ?? null;
   return flip(disk, found, found?.file.durableSectors().slice(-2) ?? []);
 };
 
 /** Makes a durable page of a critical file unreadable. */
 export const loseSector: Damage = (disk) => {
   const found = chooseFile(disk, (file) => file.durableSectors().length > 0);
-  const sector = oneOf(found?.file.durableSectors() ?? [], disk.chance);
+  const sector = pickOne(found?.file.durableSectors() ?? [], disk.prng);
   if (found === null || sector === null) return null;
   const page = Math.floor((sector * sectorBytes) / pageBytes);
   found.file.unreadable.add(page);
-  return lost(disk, 'pagesUnreadable', `page ${page} of ${found.path}, which is now unreadable`);
+  return recordDamage(
+    disk,
+    'pagesUnreadable',
+    `page ${page} of ${found.path}, which is now unreadable`,
+  );
 };
 
-function flip(disk: SimDisk, found: Found | null, sectors: readonly number[]): string | null {
-  const sector = oneOf(sectors, disk.chance);
+function flip(disk: SimDisk, found: DurableFile | null, sectors: readonly number[]): string | null {
+  const sector = pickOne(sectors, disk.prng);
   if (found === null || sector === null) return null;
   const { path, file } = found;
-  const at = sector * sectorBytes + disk.chance.below(file.lastUsed(sector) + 1);
-  file.flip(at, 1 << disk.chance.below(8));
-  return lost(disk, 'bitsFlipped', `a bit of byte ${at} of ${path}`);
+  const at = sector * sectorBytes + disk.prng.below(file.lastUsed(sector) + 1);
+  file.flip(at, 1 << disk.prng.below(8));
+  return recordDamage(disk, 'bitsFlipped', `a bit of byte ${at} of ${path}`);
 }
 
 /** Removes a durable directory entry, and its file with it. */
@@ -78,26 +89,26 @@ export const loseName: Damage = (disk) => {
   const found = chooseFile(disk, () => true);
   if (found === null) return null;
   disk.names.lose(found.place);
-  return lost(disk, 'entriesVanished', `the name ${found.path}`);
+  return recordDamage(disk, 'entriesVanished', `the name ${found.path}`);
 };
 
 /** Truncates the latest snapshot on disk. */
 export const truncateSnapshot: Damage = (disk) => {
   // Snapshot names start with a fixed-width index, so they sort by age.
-  const found = durable(disk, (path, { size }) => isSnapshot(path) && size > 0).at(-1);
+  const found = listDurableFiles(disk, (path, { size }) => isSnapshot(path) && size > 0).at(-1);
   if (found === undefined) return null;
   const { path, file } = found;
-  const was = file.size;
-  file.cut(disk.chance.below(was));
-  return lost(disk, 'snapshotsCut', `${path} from byte ${file.size} of ${was} on`);
+  const oldSize = file.size;
+  file.cut(disk.prng.below(oldSize));
+  return recordDamage(disk, 'snapshotsCut', `${path} from byte ${file.size} of ${oldSize} on`);
 };
 
-function lost(
+function recordDamage(
   disk: SimDisk,
-  what: 'bitsFlipped' | 'pagesUnreadable' | 'entriesVanished' | 'snapshotsCut',
+  counter: 'bitsFlipped' | 'pagesUnreadable' | 'entriesVanished' | 'snapshotsCut',
   text: string,
 ): string {
-  disk.counts[what]++;
+  disk.counts[counter]++;
   disk.say(() => `loses ${text}`);
   return text;
 }
@@ -114,10 +125,10 @@ export function misdirect(
   position: number,
   parts: readonly Uint8Array[],
 ): boolean {
-  const { chance } = disk;
+  const { prng } = disk;
   let target = own;
   let path = ownPath;
-  if (chance.below(4) === 0) {
+  if (prng.below(4) === 0) {
     const other = chooseFile(disk, (file) => file !== own);
     if (other !== null) ({ file: target, path } = other);
   }
@@ -125,12 +136,12 @@ export function misdirect(
   const inSector = position % sectorBytes;
   const places = Math.floor((target.size - inSector - length) / sectorBytes) + 1;
   if (places < 1 || length === 0) return false;
-  const sector = chance.below(places);
+  const sector = prng.below(places);
   const at = sector * sectorBytes + inSector;
   if (target === own && at === position) return false;
   let next = at;
   for (const part of parts) {
-    target.strike(next, part);
+    target.overwriteSilently(next, part);
     next += part.length;
   }
   disk.counts.misdirected++;

@@ -8,12 +8,12 @@
 //   still return it. A full disk rejects writes.
 // - Durable data is lost on demand (damage.ts).
 import { assert, ClusterError, type Prng } from '../../base/index.ts';
-import type { Process } from '../process.ts';
-import { tallyOf } from '../tally.ts';
+import type { SimProcess } from '../process.ts';
+import { createTally } from '../tally.ts';
 import type { World } from '../world.ts';
-import { refused } from './failure.ts';
-import { diskCountNames, type Mood } from './image.ts';
-import { eachFile, Names } from './names.ts';
+import { DirectoryTree, eachFile } from './directory-tree.ts';
+import { createDiskError } from './failure.ts';
+import { diskCountNames, type PowerCutMode } from './image.ts';
 
 export type DiskSpeed = {
   /** The mean duration of a sync or a directory change, which varies by ±50 %. 0 means instant. */
@@ -23,7 +23,7 @@ export type DiskSpeed = {
 };
 
 /** The kinds of operation that can be made to fail. `sync` covers files and directories. */
-export type Failing = 'read' | 'write' | 'sync';
+export type FailingOperation = 'read' | 'write' | 'sync';
 
 /** A disk operation that a process has requested. */
 export type DiskRequest<T> = {
@@ -43,30 +43,30 @@ export type DiskRequest<T> = {
 export class SimDisk {
   readonly name: string;
   readonly world: World;
-  readonly chance: Prng;
-  readonly names = new Names();
+  readonly prng: Prng;
+  readonly names = new DirectoryTree();
   /** Counts the faults that occurred. */
-  readonly counts = tallyOf(diskCountNames);
+  readonly counts = createTally(diskCountNames);
   speed: DiskSpeed;
   /** `null` means unlimited. Lowering the capacity does not truncate existing files. */
   capacityBytes: number | null = null;
   /** The number of upcoming operations of each kind that will fail with EIO. */
-  readonly #failing = tallyOf(['read', 'write', 'sync']);
+  readonly #failing = createTally(['read', 'write', 'sync']);
   /** The path of a failed read that has not been retried yet. */
-  #unread: string | null = null;
+  #failedReadPath: string | null = null;
   /** The number of upcoming writes that will be misdirected. */
   #misdirected = 0;
   /** The process that holds the lock on the data directory. */
-  #holder: Process | null = null;
+  #holder: SimProcess | null = null;
   /** The operations in flight, oldest first. */
-  readonly #underWay = new Set<DiskRequest<unknown>>();
+  readonly #inFlight = new Set<DiskRequest<unknown>>();
   /** Incremented when a process ends, which invalidates its open files. */
   life = 0;
 
   constructor(world: World, name: string, speed: DiskSpeed) {
     this.world = world;
     this.name = name;
-    this.chance = world.chance(`disk ${name}`);
+    this.prng = world.prng(`disk ${name}`);
     this.speed = speed;
   }
 
@@ -79,9 +79,9 @@ export class SimDisk {
   processEnded(): void {
     this.life++;
     this.#holder = null;
-    for (const { apply, applyPart = apply } of this.#underWay) {
+    for (const { apply, applyPart = apply } of this.#inFlight) {
       this.counts.inFlight++;
-      const fate = this.chance.below(3);
+      const fate = this.prng.below(3);
       if (fate === 0) continue;
       try {
         if (fate === 1) applyPart();
@@ -91,25 +91,26 @@ export class SimDisk {
         if (!(error instanceof ClusterError)) throw error;
       }
     }
-    this.#underWay.clear();
+    this.#inFlight.clear();
   }
 
   /** Simulates a power cut: the process ends, and only data that reached the disk survives. */
   powerCut(): void {
-    const { chance, counts, names, world } = this;
+    const { prng, counts, names, world } = this;
     this.processEnded();
     counts.powerCuts++;
-    const draw = chance.below(8);
-    const mood: Mood = draw === 0 ? 'all lost' : draw === 1 ? 'all kept' : 'each for itself';
-    names.powerCut(chance, mood, counts);
-    eachFile(names.root, (_, file) => file.powerCut(chance, mood, counts));
+    const draw = prng.below(8);
+    const mood: PowerCutMode =
+      draw === 0 ? 'all lost' : draw === 1 ? 'all kept' : 'each for itself';
+    names.powerCut(prng, mood, counts);
+    eachFile(names.root, (_, file) => file.powerCut(prng, mood, counts));
     world.mark(counts.sectorsLost * 31 + counts.sectorsKept);
     this.say(() => `loses power, ${mood}`);
   }
 
   /** Cancels pending faults and removes the capacity limit. Lost data stays lost. */
   heal(): void {
-    Object.assign(this.#failing, tallyOf(['read', 'write', 'sync']));
+    Object.assign(this.#failing, createTally(['read', 'write', 'sync']));
     this.#misdirected = 0;
     this.capacityBytes = null;
   }
@@ -118,9 +119,9 @@ export class SimDisk {
    * Makes the next operation of this kind fail. Calls accumulate except for reads, because a read
    * that fails twice counts as corruption.
    */
-  failNext(what: Failing): void {
-    if (what === 'read') this.#failing.read = 1;
-    else this.#failing[what]++;
+  failNext(kind: FailingOperation): void {
+    if (kind === 'read') this.#failing.read = 1;
+    else this.#failing[kind]++;
   }
 
   misdirectNext(): void {
@@ -133,24 +134,24 @@ export class SimDisk {
   time(share: number): number {
     const { slowMs, tailMs } = this.speed;
     if (slowMs === 0 && tailMs === 0) return 0;
-    const { chance } = this;
-    const usualMs = slowMs * share * (0.5 + chance.below(1024) / 1024);
-    if (chance.below(50) > 0) return usualMs;
-    return Math.max(usualMs, (tailMs * chance.below(1024)) / 1024);
+    const { prng } = this;
+    const usualMs = slowMs * share * (0.5 + prng.below(1024) / 1024);
+    if (prng.below(50) > 0) return usualMs;
+    return Math.max(usualMs, (tailMs * prng.below(1024)) / 1024);
   }
 
   /**
    * Starts an operation. It takes effect on completion, even if the process is paused by then, and
    * `after` is called at that moment. The process receives the result when it next runs.
    */
-  begin<T>(process: Process, ms: number, request: DiskRequest<T>): Promise<T> {
+  begin<T>(process: SimProcess, ms: number, request: DiskRequest<T>): Promise<T> {
     const { life } = this;
-    if (request.onlyLooks !== true) this.#underWay.add(request);
+    if (request.onlyLooks !== true) this.#inFlight.add(request);
     return new Promise((resolve, reject) => {
       this.world.after(ms, () => {
         // The process has ended, and `processEnded` has already decided the outcome.
         if (life !== this.life) return;
-        this.#underWay.delete(request);
+        this.#inFlight.delete(request);
         try {
           const value = request.apply();
           process.run('disk', () => resolve(value));
@@ -168,20 +169,25 @@ export class SimDisk {
    *
    * @throws ERR_DISK_FAILED  if this operation must fail.
    */
-  failIfTold(what: Failing, operation: string, path: string, partly?: () => void): void {
-    if (what === 'read' && this.#unread === path) {
+  failIfInjected(
+    kind: FailingOperation,
+    operation: string,
+    path: string,
+    partly?: () => void,
+  ): void {
+    if (kind === 'read' && this.#failedReadPath === path) {
       // Let the retry succeed: this fault is transient, and a second failure would count as
       // corruption.
-      this.#unread = null;
+      this.#failedReadPath = null;
       return;
     }
-    if (this.#failing[what] === 0) return;
-    if (what === 'read') this.#unread = path;
-    this.#failing[what]--;
-    this.counts[`${what}sFailed`]++;
-    this.say(() => `fails a ${what}`);
+    if (this.#failing[kind] === 0) return;
+    if (kind === 'read') this.#failedReadPath = path;
+    this.#failing[kind]--;
+    this.counts[`${kind}sFailed`]++;
+    this.say(() => `fails a ${kind}`);
     partly?.();
-    throw refused(operation, path, 'EIO');
+    throw createDiskError(operation, path, 'EIO');
   }
 
   /** Returns true if this write must be misdirected. Call it once per write. */
@@ -210,7 +216,7 @@ export class SimDisk {
   /** Counts and returns an ENOSPC error. */
   full(operation: string, path: string): ClusterError {
     this.counts.full++;
-    return refused(operation, path, 'ENOSPC');
+    return createDiskError(operation, path, 'ENOSPC');
   }
 
   /**
@@ -218,7 +224,7 @@ export class SimDisk {
    *
    * @throws ERR_LOCKED  if a live process holds the lock.
    */
-  take(process: Process): void {
+  take(process: SimProcess): void {
     const holder = this.#holder;
     if (holder !== null && holder.state !== 'ended') {
       throw new ClusterError(
@@ -230,7 +236,7 @@ export class SimDisk {
     this.#holder = process;
   }
 
-  giveBack(process: Process): void {
+  unlock(process: SimProcess): void {
     if (this.#holder === process) this.#holder = null;
   }
 

@@ -5,7 +5,7 @@ type SystemCode = 'EIO' | 'ENOSPC' | 'EEXIST' | 'ENOENT' | 'EISDIR';
 /**
  * Creates a disk error in the form that every `Disk` uses, with the system error code in the cause.
  */
-export function refused(operation: string, path: string, code: SystemCode): ClusterError {
+export function createDiskError(operation: string, path: string, code: SystemCode): ClusterError {
   const cause = Object.assign(new Error(`${code}: ${operation} "${path}"`), { code });
   return new ClusterError('ERR_DISK_FAILED', `Cannot ${operation} "${path}": ${code}`, { cause });
 }

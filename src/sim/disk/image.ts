@@ -1,5 +1,5 @@
 import { assert, type Prng } from '../../base/index.ts';
-import { tallyOf } from '../tally.ts';
+import { createTally } from '../tally.ts';
 
 export const diskCountNames = [
   'powerCuts',
@@ -37,7 +37,7 @@ export type DiskCounts = Record<(typeof diskCountNames)[number], number>;
  * The fate of unsynced data at a power cut. With 'each for itself', each sector and directory
  * change is decided separately.
  */
-export type Mood = 'each for itself' | 'all kept' | 'all lost';
+export type PowerCutMode = 'each for itself' | 'all kept' | 'all lost';
 
 /** The unit of writing. A sector is written atomically, except during a power cut. */
 export const sectorBytes = 512;
@@ -113,7 +113,7 @@ export class FileImage {
     if (part.length === 0) return;
     const end = at + part.length;
     this.#reserve(end);
-    this.#layGhosts(at, end);
+    this.#redirtyGhosts(at, end);
     this.#undo.push({
       from: at,
       to: end,
@@ -128,7 +128,7 @@ export class FileImage {
 
   resize(size: number): void {
     if (size < this.#size) {
-      this.#layGhosts(size, this.#size);
+      this.#redirtyGhosts(size, this.#size);
       this.#undo.push({ from: size, to: this.#size, old: this.#bytes.slice(size, this.#size) });
       this.#bytes.fill(0, size, this.#size);
     }
@@ -146,12 +146,12 @@ export class FileImage {
    * Simulates a failed sync. Each dirty sector is marked clean without being written, and then
    * reads as either its old or its new contents.
    */
-  failSync(chance: Prng, counts: DiskCounts): void {
-    for (const [sector, undos] of this.#touched()) {
+  failSync(prng: Prng, counts: DiskCounts): void {
+    for (const [sector, undos] of this.#dirtySectors()) {
       counts.sectorsDropped++;
       const written = this.#sector(sector).slice();
       this.#rollBack(sector, undos, 0);
-      if (chance.below(2) === 0) continue;
+      if (prng.below(2) === 0) continue;
       this.#ghosts ??= new Map();
       this.#ghosts.set(sector, this.#sector(sector).slice());
       this.#sector(sector).set(written);
@@ -161,12 +161,12 @@ export class FileImage {
   }
 
   /** Decides the fate of unsynced data, and resets the file to what is on disk. */
-  powerCut(chance: Prng, mood: Mood, counts: DiskCounts): void {
+  powerCut(prng: Prng, mode: PowerCutMode, counts: DiskCounts): void {
     if (!this.isDirty) return;
-    const size = this.#sizeAfter(chance, mood);
+    const size = this.#sizeAfter(prng, mode);
     if (size !== this.#size) counts.sizesLost++;
-    for (const [sector, undos] of this.#touched())
-      this.#decide(sector, undos, chance, mood, counts);
+    for (const [sector, undos] of this.#dirtySectors())
+      this.#decide(sector, undos, prng, mode, counts);
     for (const [sector, held] of this.#ghosts ?? []) this.#sector(sector).set(held);
     this.#bytes.fill(0, size);
     this.#size = size;
@@ -176,25 +176,25 @@ export class FileImage {
   }
 
   /** Returns the file as it would be on disk after a power cut at this moment. */
-  copy(chance: Prng, mood: Mood): FileImage {
+  copy(prng: Prng, mode: PowerCutMode): FileImage {
     const copy = new FileImage();
     copy.#bytes = this.#bytes.slice();
     copy.#size = this.#size;
     copy.#durableSize = this.#durableSize;
     copy.#undo = [...this.#undo];
     copy.#ghosts = this.#ghosts;
-    copy.powerCut(chance, mood, tallyOf(diskCountNames));
+    copy.powerCut(prng, mode, createTally(diskCountNames));
     return copy;
   }
 
-  #sizeAfter(chance: Prng, mood: Mood): number {
+  #sizeAfter(prng: Prng, mode: PowerCutMode): number {
     const [size, durable] = [this.#size, this.#durableSize];
-    if (size === durable || mood === 'all kept') return size;
-    if (mood === 'all lost') return durable;
-    const fate = chance.below(3);
+    if (size === durable || mode === 'all kept') return size;
+    if (mode === 'all lost') return durable;
+    const fate = prng.below(3);
     if (fate === 2 && size > durable) {
       const sectors = Math.ceil((size - durable) / sectorBytes);
-      return Math.min(size, roundUp(durable) + chance.below(sectors) * sectorBytes);
+      return Math.min(size, roundUp(durable) + prng.below(sectors) * sectorBytes);
     }
     return fate === 0 ? durable : size;
   }
@@ -202,25 +202,25 @@ export class FileImage {
   #decide(
     sector: number,
     undos: readonly Undo[],
-    chance: Prng,
-    mood: Mood,
+    prng: Prng,
+    mode: PowerCutMode,
     counts: DiskCounts,
   ): void {
-    const fate = mood === 'all kept' ? 0 : mood === 'all lost' ? 7 : chance.below(16);
+    const fate = mode === 'all kept' ? 0 : mode === 'all lost' ? 7 : prng.below(16);
     if (fate < 7) {
       counts.sectorsKept++;
       // The disk may have received only an earlier version of the sector.
-      if (mood === 'each for itself' && undos.length > 1 && chance.below(4) === 0)
-        this.#rollBack(sector, undos, 1 + chance.below(undos.length - 1));
+      if (mode === 'each for itself' && undos.length > 1 && prng.below(4) === 0)
+        this.#rollBack(sector, undos, 1 + prng.below(undos.length - 1));
     } else if (fate < 13) {
       counts.sectorsLost++;
       this.#rollBack(sector, undos, 0);
     } else if (fate < 15) {
       counts.sectorsTorn++;
-      this.#tear(sector, undos, chance);
+      this.#tear(sector, undos, prng);
     } else {
       counts.sectorsGarbage++;
-      this.#spoil(sector, undos, chance);
+      this.#fillWithGarbage(sector, undos, prng);
     }
   }
 
@@ -236,20 +236,20 @@ export class FileImage {
   }
 
   /** Tears a write, so that only the front or the back of the sector is updated. */
-  #tear(sector: number, undos: readonly Undo[], chance: Prng): void {
-    const version = chance.below(undos.length);
+  #tear(sector: number, undos: readonly Undo[], prng: Prng): void {
+    const version = prng.below(undos.length);
     this.#rollBack(sector, undos, version + 1);
     const bytes = this.#sector(sector);
     const written = bytes.slice();
     this.#rollBack(sector, undos.slice(0, version + 1), version);
-    const cut = (1 + chance.below(sectorBytes / wordBytes - 1)) * wordBytes;
-    if (chance.below(4) === 0) bytes.set(written.subarray(cut), cut);
+    const cut = (1 + prng.below(sectorBytes / wordBytes - 1)) * wordBytes;
+    if (prng.below(4) === 0) bytes.set(written.subarray(cut), cut);
     else bytes.set(written.subarray(0, cut));
   }
 
   /** Fills the written ranges of the sector with garbage. */
-  #spoil(sector: number, undos: readonly Undo[], chance: Prng): void {
-    let word = chance.below(2 ** 32);
+  #fillWithGarbage(sector: number, undos: readonly Undo[], prng: Prng): void {
+    let word = prng.below(2 ** 32);
     for (const undo of undos) {
       const [from, to] = within(sector, undo);
       for (let at = from; at < to; at++) {
@@ -260,7 +260,7 @@ export class FileImage {
   }
 
   /** Silently overwrites durable bytes. Unsynced writes in the range stay unsynced. */
-  strike(position: number, bytes: Uint8Array): void {
+  overwriteSilently(position: number, bytes: Uint8Array): void {
     assert(position + bytes.length <= this.#size, 'the overwritten range is inside the file');
     this.#bytes.set(bytes, position);
   }
@@ -280,7 +280,7 @@ export class FileImage {
 
   /** Returns the sectors that are durable and not all zeros. */
   durableSectors(): number[] {
-    const dirty = this.#undo.length === 0 ? null : new Set(this.#touched().keys());
+    const dirty = this.#undo.length === 0 ? null : new Set(this.#dirtySectors().keys());
     const sectors: number[] = [];
     const end = Math.min(this.#size, this.#durableSize);
     for (let sector = 0; sector * sectorBytes < end; sector++) {
@@ -303,7 +303,7 @@ export class FileImage {
   }
 
   /** Returns the sectors written since the last sync, each with its writes, oldest first. */
-  #touched(): Map<number, Undo[]> {
+  #dirtySectors(): Map<number, Undo[]> {
     const touched = new Map<number, Undo[]>();
     for (const undo of this.#undo) {
       const last = Math.ceil(undo.to / sectorBytes);
@@ -320,7 +320,7 @@ export class FileImage {
    * Makes dropped sectors in this range dirty again. A write dirties the whole sector, so the next
    * sync writes all of it.
    */
-  #layGhosts(from: number, to: number): void {
+  #redirtyGhosts(from: number, to: number): void {
     if (this.#ghosts === null) return;
     for (let sector = Math.floor(from / sectorBytes); sector * sectorBytes < to; sector++) {
       const old = this.#ghosts.get(sector);

@@ -1,9 +1,9 @@
 import type { Disk, DiskFile, DiskLock } from '../../io/interfaces/index.ts';
-import type { Process } from '../process.ts';
+import type { SimProcess } from '../process.ts';
+import { SimDirectory } from './directory-tree.ts';
 import type { SimDisk } from './disk.ts';
-import { refused } from './failure.ts';
+import { createDiskError } from './failure.ts';
 import { FileImage } from './image.ts';
-import { Folder } from './names.ts';
 import { OpenFile } from './open-file.ts';
 
 /** Returns a promise that never settles, because an ended process receives no results. */
@@ -15,42 +15,42 @@ const readShare = 1 / 8;
 /** One process's view of the disk. */
 export class MountedDisk implements Disk {
   readonly #disk: SimDisk;
-  readonly #process: Process;
-  readonly #life: number;
+  readonly #process: SimProcess;
+  readonly #instanceId: number;
 
-  constructor(disk: SimDisk, process: Process) {
+  constructor(disk: SimDisk, process: SimProcess) {
     this.#disk = disk;
     this.#process = process;
-    this.#life = disk.life;
+    this.#instanceId = disk.life;
   }
 
   get name(): string {
     return this.#disk.name;
   }
 
-  get #isOver(): boolean {
-    return this.#process.state === 'ended' || this.#life !== this.#disk.life;
+  get #isStale(): boolean {
+    return this.#process.state === 'ended' || this.#instanceId !== this.#disk.life;
   }
 
   readonly open = (path: string, how: 'create' | 'write' | 'read'): Promise<DiskFile | null> =>
     how === 'create'
       ? this.#create(path)
-      : this.#look(() => {
+      : this.#query(() => {
           const node = this.#disk.names.find(path);
-          if (node instanceof Folder) throw refused('open', path, 'EISDIR');
+          if (node instanceof SimDirectory) throw createDiskError('open', path, 'EISDIR');
           return node && this.#opened(node, path);
         });
 
   readonly list = (path: string): Promise<readonly string[]> =>
-    this.#look(() => {
+    this.#query(() => {
       const folder = this.#disk.names.find(path);
-      return folder instanceof Folder ? [...folder.names.keys()].sort() : [];
+      return folder instanceof SimDirectory ? [...folder.names.keys()].sort() : [];
     });
 
   readonly exists = (path: string): Promise<boolean> =>
-    this.#look(() => this.#disk.names.find(path) !== null);
+    this.#query(() => this.#disk.names.find(path) !== null);
 
-  readonly makeFolder = (path: string): Promise<void> =>
+  readonly makeDirectory = (path: string): Promise<void> =>
     this.#change(() => this.#disk.names.makeFolders(path));
 
   readonly rename = (from: string, to: string): Promise<void> =>
@@ -58,53 +58,53 @@ export class MountedDisk implements Disk {
       const { names } = this.#disk;
       const [source, target] = [names.place(from), names.place(to)];
       if (source === null || target === null || !source.folder.names.has(source.name))
-        throw refused('rename', from, 'ENOENT');
+        throw createDiskError('rename', from, 'ENOENT');
       names.rename(source, target);
     });
 
   readonly remove = (path: string): Promise<void> => {
-    const remove = (most?: number): void => {
+    const remove = (entriesMax?: number): void => {
       const place = this.#disk.names.place(path);
-      if (place?.folder.names.has(place.name) === true) this.#disk.names.remove(place, most);
+      if (place?.folder.names.has(place.name) === true) this.#disk.names.remove(place, entriesMax);
     };
     // An interrupted removal may delete only part of a directory.
     return this.#change(
       () => remove(),
-      () => remove(this.#disk.chance.below(8)),
+      () => remove(this.#disk.prng.below(8)),
     );
   };
 
-  readonly syncFolder = (path: string): Promise<void> => {
+  readonly syncDirectory = (path: string): Promise<void> => {
     // The sync does not cover changes made while it is in flight.
     const mark = this.#disk.names.mark;
     return this.#change(() => {
       const folder = this.#disk.names.find(path);
-      if (!(folder instanceof Folder)) throw refused('sync folder', path, 'ENOENT');
-      this.#disk.failIfTold('sync', 'sync folder', path);
+      if (!(folder instanceof SimDirectory)) throw createDiskError('sync folder', path, 'ENOENT');
+      this.#disk.failIfInjected('sync', 'sync folder', path);
       this.#disk.counts.syncs++;
       this.#disk.names.sync(folder, mark);
     });
   };
 
   readonly lock = (_path: string): Promise<DiskLock> =>
-    this.#look(() => {
+    this.#query(() => {
       this.#disk.take(this.#process);
       return {
         release: () => {
-          if (!this.#isOver) this.#disk.giveBack(this.#process);
-          return this.#isOver ? never<void>() : Promise.resolve();
+          if (!this.#isStale) this.#disk.unlock(this.#process);
+          return this.#isStale ? never<void>() : Promise.resolve();
         },
       };
     });
 
   /** Returns the free space in bytes, or `null` if it is unknown. */
-  readonly free = (): Promise<number | null> => this.#look(() => this.#disk.free());
+  readonly free = (): Promise<number | null> => this.#query(() => this.#disk.free());
 
   #create(path: string): Promise<DiskFile> {
     return this.#change(() => {
       const place = this.#disk.names.place(path);
-      if (place === null) throw refused('create', path, 'ENOENT');
-      if (place.folder.names.has(place.name)) throw refused('create', path, 'EEXIST');
+      if (place === null) throw createDiskError('create', path, 'ENOENT');
+      if (place.folder.names.has(place.name)) throw createDiskError('create', path, 'EEXIST');
       if (this.#disk.free() === 0) throw this.#disk.full('create', path);
       const image = new FileImage();
       this.#disk.names.create(place, image);
@@ -113,25 +113,25 @@ export class MountedDisk implements Disk {
   }
 
   #opened(image: FileImage, path: string): DiskFile {
-    const [disk, process, life] = [this.#disk, this.#process, this.#life];
+    const [disk, process, life] = [this.#disk, this.#process, this.#instanceId];
     return new OpenFile({ disk, process, life, image, path });
   }
 
   /** Runs a read-only operation, which may complete immediately. */
-  #look<T>(see: () => T): Promise<T> {
-    if (this.#isOver) return never();
+  #query<T>(read: () => T): Promise<T> {
+    if (this.#isStale) return never();
     const ms = this.#disk.time(readShare);
-    if (ms > 0) return this.#disk.begin(this.#process, ms, { apply: see, onlyLooks: true });
+    if (ms > 0) return this.#disk.begin(this.#process, ms, { apply: read, onlyLooks: true });
     try {
-      return Promise.resolve(see());
+      return Promise.resolve(read());
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
   #change<T>(apply: () => T, applyPart?: () => void): Promise<T> {
-    if (this.#isOver) return never();
-    const what = applyPart === undefined ? { apply } : { apply, applyPart };
-    return this.#disk.begin(this.#process, this.#disk.time(1), what);
+    if (this.#isStale) return never();
+    const request = applyPart === undefined ? { apply } : { apply, applyPart };
+    return this.#disk.begin(this.#process, this.#disk.time(1), request);
   }
 }

@@ -1,18 +1,18 @@
 import { assert } from '../../base/index.ts';
 import type { DiskFile } from '../../io/interfaces/index.ts';
-import type { Process } from '../process.ts';
+import type { SimProcess } from '../process.ts';
 import { misdirect } from './damage.ts';
 import type { SimDisk } from './disk.ts';
-import { refused } from './failure.ts';
+import { createDiskError } from './failure.ts';
 import { type FileImage, sectorBytes } from './image.ts';
 
 /** Costs relative to a sync. Writes go to the page cache, and most reads hit it. */
 const writeShare = 1 / 16;
 const readShare = 1 / 8;
 
-type Parts = {
+type Deps = {
   readonly disk: SimDisk;
-  readonly process: Process;
+  readonly process: SimProcess;
   /** The disk's `life` counter when the file was opened. */
   readonly life: number;
   readonly image: FileImage;
@@ -20,7 +20,7 @@ type Parts = {
 };
 
 /** Describes a file operation. Operations on one file run sequentially. */
-type Step = {
+type FileOperation = {
   readonly share: number;
   /** Whether it may complete immediately when the disk has no latency. */
   readonly onTheSpot: boolean;
@@ -28,12 +28,12 @@ type Step = {
   readonly applyPart?: () => void;
 };
 
-const reading: Step = { share: readShare, onTheSpot: true, onlyLooks: true };
+const reading: FileOperation = { share: readShare, onTheSpot: true, onlyLooks: true };
 
 export class OpenFile implements DiskFile {
   readonly #disk: SimDisk;
-  readonly #process: Process;
-  readonly #life: number;
+  readonly #process: SimProcess;
+  readonly #instanceId: number;
   readonly #image: FileImage;
   readonly #path: string;
   #isOpen = true;
@@ -42,61 +42,64 @@ export class OpenFile implements DiskFile {
   /** The operations that wait for the one in flight. */
   #queue: (() => void)[] = [];
 
-  constructor({ disk, process, life, image, path }: Parts) {
+  constructor({ disk, process, life, image, path }: Deps) {
     this.#disk = disk;
     this.#process = process;
-    this.#life = life;
+    this.#instanceId = life;
     this.#image = image;
     this.#path = path;
   }
 
   readonly read = (position: number, length: number): Promise<Uint8Array> =>
-    this.#do(reading, () => {
-      this.#disk.failIfTold('read', 'read', this.#path);
-      if (!this.#image.isReadable(position, length)) throw refused('read', this.#path, 'EIO');
+    this.#enqueue(reading, () => {
+      this.#disk.failIfInjected('read', 'read', this.#path);
+      if (!this.#image.isReadable(position, length))
+        throw createDiskError('read', this.#path, 'EIO');
       return this.#image.read(position, length);
     });
 
-  readonly size = (): Promise<number> => this.#do(reading, () => this.#image.size);
+  readonly size = (): Promise<number> => this.#enqueue(reading, () => this.#image.size);
 
   readonly write = (position: number, parts: readonly Uint8Array[]): Promise<void> =>
-    this.#do(
+    this.#enqueue(
       {
         share: writeShare,
-        onTheSpot: this.#disk.chance.below(4) > 0,
+        onTheSpot: this.#disk.prng.below(4) > 0,
         applyPart: () => this.#writePart(position, parts),
       },
       () => this.#write(position, parts),
     );
 
   readonly truncate = (size: number): Promise<void> =>
-    this.#do({ share: writeShare, onTheSpot: false }, () => {
-      this.#disk.failIfTold('write', 'truncate', this.#path);
-      const room = this.#disk.free() ?? Number.POSITIVE_INFINITY;
-      if (size - this.#image.size > room) throw this.#disk.full('truncate', this.#path);
+    this.#enqueue({ share: writeShare, onTheSpot: false }, () => {
+      this.#disk.failIfInjected('write', 'truncate', this.#path);
+      const freeBytes = this.#disk.free() ?? Number.POSITIVE_INFINITY;
+      if (size - this.#image.size > freeBytes) throw this.#disk.full('truncate', this.#path);
       this.#image.resize(size);
     });
 
   readonly sync = (): Promise<void> =>
-    this.#do({ share: 1, onTheSpot: false }, () => {
-      const { counts, chance } = this.#disk;
-      this.#disk.failIfTold('sync', 'sync', this.#path, () => this.#image.failSync(chance, counts));
+    this.#enqueue({ share: 1, onTheSpot: false }, () => {
+      const { counts, prng } = this.#disk;
+      this.#disk.failIfInjected('sync', 'sync', this.#path, () =>
+        this.#image.failSync(prng, counts),
+      );
       counts.syncs++;
       this.#image.sync();
     });
 
   readonly close = (): Promise<void> => {
-    if (this.#isOver) return new Promise(() => {});
+    if (this.#isStale) return new Promise(() => {});
     this.#isOpen = false;
     return Promise.resolve();
   };
 
-  get #isOver(): boolean {
-    return this.#process.state === 'ended' || this.#life !== this.#disk.life;
+  get #isStale(): boolean {
+    return this.#process.state === 'ended' || this.#instanceId !== this.#disk.life;
   }
 
-  #do<T>(step: Step, apply: () => T): Promise<T> {
-    if (this.#isOver) return new Promise(() => {});
+  #enqueue<T>(step: FileOperation, apply: () => T): Promise<T> {
+    if (this.#isStale) return new Promise(() => {});
     assert(this.#isOpen, 'a closed file is not used');
     if (this.#busy) {
       return new Promise((resolve, reject) => {
@@ -106,7 +109,7 @@ export class OpenFile implements DiskFile {
     return this.#begin(step, apply);
   }
 
-  #begin<T>(step: Step, apply: () => T): Promise<T> {
+  #begin<T>(step: FileOperation, apply: () => T): Promise<T> {
     const ms = this.#disk.time(step.share);
     if (ms === 0 && step.onTheSpot) {
       // Complete synchronously, then start the next queued operation.
@@ -132,12 +135,12 @@ export class OpenFile implements DiskFile {
 
   #write(position: number, parts: readonly Uint8Array[]): void {
     const [disk, image] = [this.#disk, this.#image];
-    disk.failIfTold('write', 'write', this.#path, () => this.#writePart(position, parts));
-    const length = lengthOf(parts);
-    const room = disk.free() ?? Number.POSITIVE_INFINITY;
-    if (position + length - image.size > room) {
-      const fits = Math.max(0, image.size + room - position);
-      image.write(position, firstOf(parts, disk.chance.below(fits + 1)));
+    disk.failIfInjected('write', 'write', this.#path, () => this.#writePart(position, parts));
+    const length = totalLength(parts);
+    const freeBytes = disk.free() ?? Number.POSITIVE_INFINITY;
+    if (position + length - image.size > freeBytes) {
+      const fits = Math.max(0, image.size + freeBytes - position);
+      image.write(position, takePrefix(parts, disk.prng.below(fits + 1)));
       throw disk.full('write', this.#path);
     }
     if (disk.misdirects() && misdirect(disk, image, this.#path, position, parts)) return;
@@ -146,26 +149,26 @@ export class OpenFile implements DiskFile {
 
   /** Writes a prefix of the data, which ends at a sector boundary and may be empty. */
   #writePart(position: number, parts: readonly Uint8Array[]): void {
-    const length = lengthOf(parts);
+    const length = totalLength(parts);
     const first = Math.floor(position / sectorBytes);
     const sectors = Math.ceil((position + length) / sectorBytes) - first;
-    const end = (first + this.#disk.chance.below(Math.max(1, sectors))) * sectorBytes;
+    const end = (first + this.#disk.prng.below(Math.max(1, sectors))) * sectorBytes;
     const fits = Math.min(length, Math.max(0, end - position));
-    const room = this.#disk.free() ?? Number.POSITIVE_INFINITY;
-    if (position + fits - this.#image.size <= room) {
-      this.#image.write(position, firstOf(parts, fits));
+    const freeBytes = this.#disk.free() ?? Number.POSITIVE_INFINITY;
+    if (position + fits - this.#image.size <= freeBytes) {
+      this.#image.write(position, takePrefix(parts, fits));
     }
   }
 }
 
-function lengthOf(parts: readonly Uint8Array[]): number {
+function totalLength(parts: readonly Uint8Array[]): number {
   let length = 0;
   for (const part of parts) length += part.length;
   return length;
 }
 
 /** Returns the first `length` bytes of the buffers. */
-function firstOf(parts: readonly Uint8Array[], length: number): Uint8Array[] {
+function takePrefix(parts: readonly Uint8Array[], length: number): Uint8Array[] {
   const first: Uint8Array[] = [];
   let left = length;
   for (const part of parts) {

@@ -2,21 +2,21 @@
 import { type ClusterError, type NodeId, utf8 } from '../../base/index.ts';
 import type { Path } from '../../core/paths/index.ts';
 import type { MembershipChange } from '../../core/raft/index.ts';
-import type { Cluster } from '../cluster.ts';
+import type { SimCluster } from '../cluster.ts';
 import type { Machine } from '../machine.ts';
 import { split } from '../net/shapes.ts';
-import type { Step } from '../plan.ts';
-import { Process } from '../process.ts';
+import type { PlanStep } from '../plan.ts';
+import { SimProcess } from '../process.ts';
 import { runDoozerTasks } from '../workloads/doozer.ts';
 import { Requester } from '../workloads/requester.ts';
-import { drawTasks, type Verb } from '../workloads/tasks.ts';
+import { drawTasks, type TaskVerb } from '../workloads/tasks.ts';
 
 /** How often the operator polls for a new leader. */
-const lookMs = 3;
+const pollMs = 3;
 const visitorTasks = 20;
 /** The duration and interval of lease renewals through a single node. */
-const leanMs = 3000;
-const leanEveryMs = 40;
+const renewForMs = 3000;
+const renewEveryMs = 40;
 
 /**
  * Isolates the leader, alone or with one follower, while a membership change is in its log. The
@@ -24,7 +24,7 @@ const leanEveryMs = 40;
  * change meanwhile. The other nodes may see its connections reset at once. Their next leader may be
  * asked for a membership change before it has committed anything.
  */
-export function cutOff(cluster: Cluster, machine: Machine, step: Step): void {
+export function cutOff(cluster: SimCluster, machine: Machine, step: PlanStep): void {
   const leader = cluster.leader();
   const { id } = machine;
   if (leader === null || id === null) return;
@@ -33,7 +33,7 @@ export function cutOff(cluster: Cluster, machine: Machine, step: Step): void {
   // Sometimes heal early, so that delayed messages arrive while the old leader still believes that
   // it leads.
   const forMs = (choice >> 15) % 2 === 0 ? step.forMs : step.forMs % 500;
-  change(cluster, leader, changeOf(id, choice));
+  change(cluster, leader, pickChange(id, choice));
   const other = addresses[(choice >> 12) % addresses.length] as string;
   const side = choice % 2 === 0 ? [leader.address] : [leader.address, other];
   const shape = split(addresses, side, (who >> 2) % 3 === 0 ? 'out' : 'both');
@@ -44,35 +44,40 @@ export function cutOff(cluster: Cluster, machine: Machine, step: Step): void {
     }
     write(cluster, leader, (choice >> 8) % 9);
     visit(cluster, leader, ['get', 'get', 'get', 'rev']);
-    if ((choice >> 10) % 2 === 0) lean(cluster, leader);
-    whenNext(cluster, leader, forMs, (next) => {
-      if ((choice >> 7) % 2 === 0) change(cluster, next, changeOf(id, choice >> 3));
+    if ((choice >> 10) % 2 === 0) renewThroughNode(cluster, leader);
+    onNextLeader(cluster, leader, forMs, (next) => {
+      if ((choice >> 7) % 2 === 0) change(cluster, next, pickChange(id, choice >> 3));
       visit(cluster, next, ['overwrite', 'nop']);
     });
   });
 }
 
-const changeOf = (id: NodeId, choice: number): MembershipChange =>
+const pickChange = (id: NodeId, choice: number): MembershipChange =>
   choice % 3 === 0
     ? { kind: 'promote', id }
     : choice % 3 === 1
       ? { kind: 'demote', id, park: true }
       : { kind: 'remove', id };
 
-function change(cluster: Cluster, { node }: Machine, what: MembershipChange): void {
+function change(cluster: SimCluster, { node }: Machine, membershipChange: MembershipChange): void {
   cluster.happened.operatorChanges++;
   cluster.operatorShrinks = true;
-  node?.changeMembership(what, null).catch(() => {});
+  node?.changeMembership(membershipChange, null).catch(() => {});
 }
 
 /** Writes more events at once than a watcher has credits for, or than the history retains. */
-export function flood(cluster: Cluster, _: Machine, { choice }: Step): void {
+export function flood(cluster: SimCluster, _: Machine, { choice }: PlanStep): void {
   const leader = cluster.leader();
   if (leader !== null) write(cluster, leader, 200 + (choice % 200));
 }
 
 /** Proposes writes directly on a node, to the run driver's own path, which no client uses. */
-export function write(cluster: Cluster, { node, isUp }: Machine, count: number, bytes = 0): void {
+export function write(
+  cluster: SimCluster,
+  { node, isUp }: Machine,
+  count: number,
+  bytes = 0,
+): void {
   if (node === null || !isUp) return;
   const { history } = cluster;
   for (let n = 0; n < count; n++) {
@@ -87,27 +92,27 @@ export function write(cluster: Cluster, { node, isUp }: Machine, count: number, 
 }
 
 /** Starts a legacy client that knows only this node and repeatedly reads or writes one path. */
-export function visit(cluster: Cluster, host: Machine, verbs: Verb[]): void {
+export function visit(cluster: SimCluster, host: Machine, verbs: TaskVerb[]): void {
   const { world, history } = cluster;
-  const process = new Process(world);
+  const process = new SimProcess(world);
   cluster.clients.add(process);
   const name = `v${cluster.visitors++}`;
-  const chance = world.chance(name);
-  const tasks = drawTasks(chance, visitorTasks, 5 + chance.below(30), 0).map((task) => ({
+  const prng = world.prng(name);
+  const tasks = drawTasks(prng, visitorTasks, 5 + prng.below(30), 0).map((task) => ({
     ...task,
     verb: verbs[task.choice % verbs.length] ?? 'get',
     // Make all tasks use the same path.
     choice: task.choice - (task.choice % 12),
   }));
   const requester = new Requester(name, history);
-  void runDoozerTasks({ cluster, process, requester, chance }, [host], tasks);
+  void runDoozerTasks({ cluster, process, requester, prng }, [host], tasks);
 }
 
 /**
  * Repeatedly renews an existing lease through this node only. After each successful renewal the
  * client may rely on the lease for the returned time, whichever node is leader.
  */
-function lean(cluster: Cluster, host: Machine): void {
+function renewThroughNode(cluster: SimCluster, host: Machine): void {
   const { world, history } = cluster;
   const { node } = host;
   const workload = `s${cluster.visitors++}`;
@@ -118,10 +123,10 @@ function lean(cluster: Cluster, host: Machine): void {
   const { id, lengthMs } = held;
   let sign: { readonly sentMs: number; readonly holdsMs: number } | null = null;
   history.leans.set(id, { workload, lease: id, lengthMs, sign: () => sign });
-  const endMs = world.nowMs + leanMs;
-  const ask = (): void => {
+  const endMs = world.nowMs + renewForMs;
+  const renew = (): void => {
     if (cluster.calm || world.nowMs > endMs) return;
-    world.after(leanEveryMs, ask);
+    world.after(renewEveryMs, renew);
     const sentMs = world.nowMs;
     host.ask((asked) => {
       asked.keepAlive([id], true, {
@@ -132,12 +137,12 @@ function lean(cluster: Cluster, host: Machine): void {
       });
     });
   };
-  ask();
+  renew();
 }
 
 /** Calls `act` as soon as another node becomes leader. */
-function whenNext(
-  cluster: Cluster,
+function onNextLeader(
+  cluster: SimCluster,
   before: Machine,
   forMs: number,
   act: (next: Machine) => void,
@@ -146,14 +151,14 @@ function whenNext(
   const { counts } = checkers;
   const endMs = world.nowMs + forMs;
   let known = counts.elections;
-  const look = (): void => {
+  const poll = (): void => {
     if (cluster.calm || world.nowMs > endMs) return;
-    world.after(lookMs, look);
+    world.after(pollMs, poll);
     // Poll only after an election, because querying a slow node advances its clock.
     if (counts.elections === known) return;
     known = counts.elections;
     const leader = cluster.leader();
     if (leader !== null && leader !== before) act(leader);
   };
-  look();
+  poll();
 }

@@ -1,10 +1,10 @@
 // A fault step that leaves one node as the only reachable holder of acknowledged writes.
-import type { Cluster } from '../cluster.ts';
+import type { SimCluster } from '../cluster.ts';
 import type { Machine } from '../machine.ts';
 import { split } from '../net/shapes.ts';
-import type { Step } from '../plan.ts';
+import type { PlanStep } from '../plan.ts';
+import { corruptTail } from './corrupt.ts';
 import { visit, write } from './cut-off.ts';
-import { spoilTail } from './spoil.ts';
 
 /** The maximum downtime after the power cut or kill. */
 const restartMsMax = 120;
@@ -16,35 +16,35 @@ const restartMsMax = 120;
  * with the bad disk is in the majority, it is the one that restarts, sometimes with a corrupt log
  * tail.
  */
-export function lastHolder(cluster: Cluster, _: Machine, step: Step): void {
+export function lastHolder(cluster: SimCluster, _: Machine, step: PlanStep): void {
   const { bad, world, plan, checkers } = cluster;
   const leader = cluster.leader();
   const voters = checkers.cluster.votersInForce().at(-1) ?? [];
-  const there = cluster.machines.filter(
+  const available = cluster.machines.filter(
     ({ id, isUp }) => isUp && id !== null && voters.includes(id),
   );
   const awayCount = Math.ceil(voters.length / 2) - 1;
-  if (leader === null || there.length < voters.length || awayCount < 1) return;
+  if (leader === null || available.length < voters.length || awayCount < 1) return;
   const { choice } = step;
-  const others = there.filter((machine) => machine !== leader);
-  const turned = [
+  const others = available.filter((machine) => machine !== leader);
+  const rotated = [
     ...others.slice(choice % others.length),
     ...others.slice(0, choice % others.length),
   ];
   // Keep the machine with the bad disk among the holders.
-  const behind = turned.filter((machine) => machine !== bad).slice(0, awayCount);
-  const holders = there.filter((machine) => !behind.includes(machine));
-  const one =
+  const behind = rotated.filter((machine) => machine !== bad).slice(0, awayCount);
+  const holders = available.filter((machine) => !behind.includes(machine));
+  const survivor =
     bad !== null && holders.includes(bad)
       ? bad
       : (holders[(choice >> 4) % holders.length] as Machine);
   // With an even number of voters two holders stay, because one holder and the lagging voters are
   // not a majority.
   const staying = Math.floor(voters.length / 2) + 1 - behind.length;
-  const rest = holders.filter((machine) => machine !== one).slice(staying - 1);
+  const rest = holders.filter((machine) => machine !== survivor).slice(staying - 1);
   const cut = (side: readonly Machine[], forMs: number): void => {
-    const those = side.map(({ address }) => address);
-    cluster.partition(split(cluster.addresses, those), forMs);
+    const sideAddresses = side.map(({ address }) => address);
+    cluster.partition(split(cluster.addresses, sideAddresses), forMs);
   };
   const { electionTimeoutTicks, tickMs } = plan.shape.timing;
   const electionMs = electionTimeoutTicks * tickMs;
@@ -54,10 +54,10 @@ export function lastHolder(cluster: Cluster, _: Machine, step: Step): void {
   write(cluster, leader, 1 + ((choice >> 16) % 6));
   visit(cluster, leader, ['overwrite', 'get']);
   world.after(aloneMs, () => {
-    if (cluster.calm || one.state === 'down') return;
+    if (cluster.calm || survivor.state === 'down') return;
     cut(rest, 3 * electionMs + (step.forMs % 1000));
-    const isRotten = one === bad && (choice >> 20) % 2 === 0 && spoilTail(cluster);
-    const how = isRotten || (choice >> 21) % 3 > 0 ? 'cutPower' : 'kill';
-    cluster.restart(one, how, (choice >> 23) % restartMsMax);
+    const isCorrupt = survivor === bad && (choice >> 20) % 2 === 0 && corruptTail(cluster);
+    const how = isCorrupt || (choice >> 21) % 3 > 0 ? 'cutPower' : 'kill';
+    cluster.restart(survivor, how, (choice >> 23) % restartMsMax);
   });
 }

@@ -1,6 +1,6 @@
 // The plan for the total loss of a cluster, drawn before the run starts.
-import { prng } from '../../base/index.ts';
-import type { StoreTrouble } from '../store.ts';
+import { createPrng } from '../../base/index.ts';
+import type { ScheduledStoreFault } from '../store.ts';
 
 /**
  * How all machines are lost at once:
@@ -11,7 +11,7 @@ import type { StoreTrouble } from '../store.ts';
  * - `cutOff`: they keep running, but are unreachable.
  * - `inSight`: like `cutOff`, but they can still reach the backup store.
  */
-export type Loss = {
+export type LossPlan = {
   readonly how: 'killed' | 'stopped' | 'oneLeft' | 'cutOff' | 'inSight';
   /** Whether the cluster is healed first, so that the backup is complete. */
   readonly isCalm: boolean;
@@ -34,32 +34,32 @@ export type Loss = {
   /** When to kill and immediately restart a new machine, and which one. */
   readonly crashes: readonly { readonly atMs: number; readonly who: number }[];
   /** Backup store faults before the loss. `after` lists those once the new machines start. */
-  readonly before: readonly StoreTrouble[];
-  readonly after: readonly StoreTrouble[];
+  readonly before: readonly ScheduledStoreFault[];
+  readonly after: readonly ScheduledStoreFault[];
 };
 
 /** Draws a loss plan from a separate PRNG. */
 export function drawLoss(
   seed: number,
   { voters, lengthMs }: { readonly voters: number; readonly lengthMs: number },
-): Loss {
-  const { below } = prng(seed ^ 0x10557a11);
-  const among = <T>(...values: T[]): T => values[below(values.length)] as T;
-  const troubles = (withinMs: number): StoreTrouble[] =>
-    Array.from({ length: among(0, 1, 1, 2, 4) }, () => ({
-      kind: among('away', 'refuses', 'slow', 'forgets', 'forgets', 'full', 'late'),
+): LossPlan {
+  const { below } = createPrng(seed ^ 0x10557a11);
+  const pick = <T>(...values: T[]): T => values[below(values.length)] as T;
+  const troubles = (withinMs: number): ScheduledStoreFault[] =>
+    Array.from({ length: pick(0, 1, 1, 2, 4) }, () => ({
+      kind: pick('away', 'refuses', 'slow', 'forgets', 'forgets', 'full', 'late'),
       atMs: below(4) === 0 ? 0 : below(withinMs),
-      forMs: among(500, 3000, 8000),
-      who: among(null, null, 'ABCDE'.charAt(below(voters))),
+      forMs: pick(500, 3000, 8000),
+      who: pick(null, null, 'ABCDE'.charAt(below(voters))),
     }));
   return {
-    how: among('killed', 'killed', 'stopped', 'stopped', 'oneLeft', 'cutOff', 'inSight'),
+    how: pick('killed', 'killed', 'stopped', 'stopped', 'oneLeft', 'cutOff', 'inSight'),
     isCalm: below(3) > 0,
     writesMs: 200 + below(3000),
     awayMs: 100 + below(3000),
-    apartMs: among(1, 300, 5000),
+    apartMs: pick(1, 300, 5000),
     who: below(2 ** 20),
-    crashes: Array.from({ length: among(0, 0, 1, 3) }, () => ({
+    crashes: Array.from({ length: pick(0, 0, 1, 3) }, () => ({
       atMs: below(3000),
       who: below(voters),
     })),

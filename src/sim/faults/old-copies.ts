@@ -1,11 +1,11 @@
 // Fault steps that copy data directories and later roll machines back to those copies.
-import type { Cluster, OldCopy } from '../cluster.ts';
-import type { Mood } from '../disk/image.ts';
+import type { OldCopy, SimCluster } from '../cluster.ts';
+import type { PowerCutMode } from '../disk/image.ts';
 import type { Machine } from '../machine.ts';
-import type { Step } from '../plan.ts';
+import type { PlanStep } from '../plan.ts';
 
 /** How much unsynced data a copy of a running node's data directory contains. */
-const moods: readonly Mood[] = ['all kept', 'all lost', 'each for itself'];
+const modes: readonly PowerCutMode[] = ['all kept', 'all lost', 'each for itself'];
 const restartMsMax = 300;
 
 /**
@@ -13,34 +13,34 @@ const restartMsMax = 300;
  * `forMs`, the copy either replaces the directory or is started on another machine alongside the
  * original.
  */
-export function copyFolders(cluster: Cluster, machine: Machine, step: Step): void {
+export function copyFolders(cluster: SimCluster, machine: Machine, step: PlanStep): void {
   const { world, machines } = cluster;
   const { kind, choice, forMs } = step;
-  const isOne = (_: Machine, i: number): boolean => (choice >> (10 + i)) % 2 === 0;
-  const copied = kind === 'oldCopies' ? machines.filter(isOne) : [machine];
+  const isSelected = (_: Machine, i: number): boolean => (choice >> (10 + i)) % 2 === 0;
+  const copied = kind === 'oldCopies' ? machines.filter(isSelected) : [machine];
   for (const [i, each] of copied.entries()) {
-    const copy = copyOf(cluster, each, choice >> i);
+    const copy = takeCopy(cluster, each, choice >> i);
     world.after(forMs + ((choice >> i) % 20), () => {
       if (cluster.calm) return;
-      if (kind === 'clone') startBeside(cluster, copy);
-      else putBack(cluster, each, copy, choice >> i);
+      if (kind === 'clone') startClone(cluster, copy);
+      else rollBack(cluster, each, copy, choice >> i);
     });
   }
 }
 
-function copyOf(cluster: Cluster, machine: Machine, choice: number): OldCopy {
+function takeCopy(cluster: SimCluster, machine: Machine, choice: number): OldCopy {
   const isRunning = choice % 4 === 0;
   if (!isRunning) cluster.restart(machine, 'kill', (choice >> 4) % restartMsMax);
-  return cluster.copy(machine, isRunning ? moods[(choice >> 2) % 3] : 'all kept');
+  return cluster.copy(machine, isRunning ? modes[(choice >> 2) % 3] : 'all kept');
 }
 
-function putBack(cluster: Cluster, machine: Machine, copy: OldCopy, choice: number): void {
+function rollBack(cluster: SimCluster, machine: Machine, copy: OldCopy, choice: number): void {
   cluster.happened.oldCopies++;
   cluster.restart(machine, choice % 2 === 0 ? 'kill' : 'cutPower', (choice >> 6) % restartMsMax);
   cluster.putBack(machine, copy);
 }
 
-function startBeside(cluster: Cluster, copy: OldCopy): void {
+function startClone(cluster: SimCluster, copy: OldCopy): void {
   // A sole member has no peer that could tell it from its copy.
   const members = cluster.machines.map(
     ({ node }) => node?.status().raft.membership.addresses.size ?? 0,

@@ -1,12 +1,12 @@
 // A fault step in which a later leader replaces the tail of a log with entries of earlier terms.
-import type { Cluster } from '../cluster.ts';
+import type { SimCluster } from '../cluster.ts';
 import type { Machine } from '../machine.ts';
 import { split } from '../net/shapes.ts';
-import type { Step } from '../plan.ts';
+import type { PlanStep } from '../plan.ts';
+import { corruptTail } from './corrupt.ts';
 import { write } from './cut-off.ts';
-import { spoilTail } from './spoil.ts';
 
-const lookMs = 0.2;
+const pollMs = 0.2;
 const electionsMax = 4;
 /**
  * Two such bodies do not fit in one append, so the first leader's entries are sent without its next
@@ -22,7 +22,7 @@ const bytesPerSecond = 10_000_000;
  * then re-elected, and its entries replace those writes. The log on the bad disk now ends in an
  * earlier term than before, and its tail is corrupted.
  */
-export function overrule(cluster: Cluster, _: Machine, step: Step): void {
+export function overrule(cluster: SimCluster, _: Machine, step: PlanStep): void {
   const { bad, world, net, plan, happened } = cluster;
   const first = cluster.leader();
   if (bad === null || first === null || first === bad) return;
@@ -35,14 +35,14 @@ export function overrule(cluster: Cluster, _: Machine, step: Step): void {
    * Calls `act` once the condition holds. On a timeout it calls `open` instead, so that the
    * partition always heals.
    */
-  const when = (isSo: () => boolean, act: () => void, open: () => void): void => {
+  const when = (condition: () => boolean, act: () => void, open: () => void): void => {
     const endMs = world.nowMs + waitMs;
-    const look = (): void => {
+    const poll = (): void => {
       if (cluster.calm || world.nowMs > endMs) open();
-      else if (first.observed(() => bad.observed(isSo))) act();
-      else world.after(lookMs, look);
+      else if (first.observed(() => bad.observed(condition))) act();
+      else world.after(pollMs, poll);
     };
-    look();
+    poll();
   };
   const leads = ({ node }: Machine) => node?.leads() === true;
   const lastTerm = ({ node }: Machine) => node?.status().raft.last.term ?? 0;
@@ -50,14 +50,14 @@ export function overrule(cluster: Cluster, _: Machine, step: Step): void {
    * Returns true once the machine with the bad disk has acknowledged its whole log to the first
    * leader.
    */
-  const isPromised = (): boolean => {
+  const isAcknowledged = (): boolean => {
     const { last } = bad.node?.status().raft ?? {};
     const known = first.node?.status().raft.progress.find(({ id }) => id === bad.id);
     return last !== undefined && known?.matched === last.index;
   };
 
-  const spoil = (): void => {
-    if (cluster.calm || bad.state === 'down' || !spoilTail(cluster)) return;
+  const corrupt = (): void => {
+    if (cluster.calm || bad.state === 'down' || !corruptTail(cluster)) return;
     happened.overruled++;
     cluster.restart(bad, 'cutPower', (step.choice >> 8) % 100);
   };
@@ -65,7 +65,7 @@ export function overrule(cluster: Cluster, _: Machine, step: Step): void {
     const before = lastTerm(bad);
     world.after(waitMs, net.throttle(first.address, bytesPerSecond));
     openBad();
-    when(() => lastTerm(bad) < before && isPromised(), spoil, openBad);
+    when(() => lastTerm(bad) < before && isAcknowledged(), corrupt, openBad);
   };
   const openFirst = cut(first);
   write(cluster, first, 2, bodyBytes);

@@ -1,8 +1,8 @@
 // Links with little bandwidth: as a fault during a run, and as a liveness check after it.
-import type { Cluster } from '../cluster.ts';
+import type { SimCluster } from '../cluster.ts';
 import type { Machine } from '../machine.ts';
 import { calmSettings } from '../net/network.ts';
-import type { Step } from '../plan.ts';
+import type { PlanStep } from '../plan.ts';
 import { sleep, until } from '../until.ts';
 import { Violation } from '../witness.ts';
 import { write } from './cut-off.ts';
@@ -10,7 +10,7 @@ import { write } from './cut-off.ts';
 const kib = 1024;
 
 /** Limits all traffic to and from one machine, and writes enough to fill its links for a while. */
-export function throttle(cluster: Cluster, machine: Machine, { choice, forMs }: Step): void {
+export function throttle(cluster: SimCluster, machine: Machine, { choice, forMs }: PlanStep): void {
   cluster.netTouched = true;
   cluster.happened.throttles++;
   const bytesPerSecond = (64 * kib) << (choice % 3);
@@ -31,7 +31,7 @@ const overhead = 1.3;
  * Checks that a member of a healthy cluster receives large entries over a slow link, in little more
  * time and bytes than they need.
  */
-export async function checkSlowLink(cluster: Cluster, core: readonly Machine[]): Promise<void> {
+export async function checkSlowLink(cluster: SimCluster, core: readonly Machine[]): Promise<void> {
   const { net, world } = cluster;
   cluster.endClients();
   net.settings = calmSettings;
@@ -52,8 +52,8 @@ export async function checkSlowLink(cluster: Cluster, core: readonly Machine[]):
   const { last, term } = leader.node?.status().raft ?? {};
   const bytesMax = overhead * checkValues * checkValueBytes;
   const hasAll = (): boolean => (slow.node?.view().appliedIndex ?? 0) >= (last?.index ?? 0);
-  const what = `${slow.name} catches up over a slow link`;
-  await until(world, hasAll, what, (1000 * bytesMax) / checkBytesPerSecond);
+  const description = `${slow.name} catches up over a slow link`;
+  await until(world, hasAll, description, (1000 * bytesMax) / checkBytesPerSecond);
   const sentBytes = way.sentBytes - sentBefore;
   if (sentBytes > bytesMax) {
     throw new Violation('progress', `${slow.name} was sent ${sentBytes} bytes, over ${bytesMax}`);

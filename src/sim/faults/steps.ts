@@ -2,32 +2,32 @@
 import type { NodeId } from '../../base/index.ts';
 import { slotPath } from '../../core/paths/index.ts';
 import type { MembershipChange } from '../../core/raft/index.ts';
-import type { Cluster } from '../cluster.ts';
-import { loseName, loseSector, rot, truncateSnapshot } from '../disk/damage.ts';
-import type { Failing } from '../disk/disk.ts';
+import type { SimCluster } from '../cluster.ts';
+import { flipBit, loseName, loseSector, truncateSnapshot } from '../disk/damage.ts';
+import type { FailingOperation } from '../disk/disk.ts';
 import type { Machine } from '../machine.ts';
-import { shapeOf } from '../net/shapes.ts';
-import type { Step, StepKind } from '../plan.ts';
+import { drawPartition } from '../net/shapes.ts';
+import type { PlanStep, StepKind } from '../plan.ts';
+import { corrupt, corruptDisk, corruptTail } from './corrupt.ts';
 import { cutOff, flood } from './cut-off.ts';
 import { lastHolder } from './last-holder.ts';
 import { copyFolders } from './old-copies.ts';
 import { overrule } from './overrule.ts';
 import { throttle } from './slow-links.ts';
-import { spoil, spoilDisk, spoilTail } from './spoil.ts';
 
-type Act = (cluster: Cluster, machine: Machine, step: Step) => void;
+type StepHandler = (cluster: SimCluster, machine: Machine, step: PlanStep) => void;
 
-export function carryOut(cluster: Cluster, step: Step): void {
+export function executeStep(cluster: SimCluster, step: PlanStep): void {
   if (cluster.calm) return;
   cluster.world.say(() => `-- ${step.kind} ${step.forMs} ms`);
-  acts[step.kind](cluster, cluster.victim(step.who), step);
+  handlers[step.kind](cluster, cluster.victim(step.who), step);
 }
 
-const any = ({ machines }: Cluster, { choice }: Step): Machine =>
+const pickMachine = ({ machines }: SimCluster, { choice }: PlanStep): Machine =>
   machines[choice % machines.length] as Machine;
 
 const pause =
-  (clockStops: boolean): Act =>
+  (clockStops: boolean): StepHandler =>
   ({ happened, touched, world }, machine, { forMs }) => {
     touched.add(machine);
     happened.pauses++;
@@ -36,7 +36,7 @@ const pause =
   };
 
 const failNext =
-  (what: Failing): Act =>
+  (what: FailingOperation): StepHandler =>
   (cluster, machine) => {
     cluster.touched.add(machine);
     cluster.troubled.add(machine);
@@ -45,8 +45,8 @@ const failNext =
   };
 
 /** Creates a step in which an operator writes to a slot. */
-const toSlot =
-  (bodyOf: (cluster: Cluster, step: Step) => string): Act =>
+const slotWrite =
+  (bodyOf: (cluster: SimCluster, step: PlanStep) => string): StepHandler =>
   (cluster, _, step) => {
     cluster.operatorShrinks = true;
     const slot = slotPath(`${step.choice % 6}`);
@@ -54,8 +54,10 @@ const toSlot =
   };
 
 /** Creates a step in which an operator requests a membership change. */
-const toMembers =
-  (changeOf: (id: NodeId, step: Step, cluster: Cluster) => MembershipChange | null): Act =>
+const membershipStep =
+  (
+    changeOf: (id: NodeId, step: PlanStep, cluster: SimCluster) => MembershipChange | null,
+  ): StepHandler =>
   (cluster, { id }, step) => {
     const change = id === null ? null : changeOf(id, step, cluster);
     if (change === null) return;
@@ -63,12 +65,12 @@ const toMembers =
     cluster.attempt((client) => client.changeMembership(change, null));
   };
 
-const remove = toMembers((id) => ({ kind: 'remove', id }));
+const remove = membershipStep((id) => ({ kind: 'remove', id }));
 
 /**
  * Crashes the machine in the middle of its startup or shutdown, and restarts it shortly afterwards.
  */
-function killSoon(cluster: Cluster, machine: Machine, ms: number): void {
+function killSoon(cluster: SimCluster, machine: Machine, ms: number): void {
   cluster.touched.add(machine);
   cluster.world.after(ms, () => {
     if (machine.state === 'down') return;
@@ -76,9 +78,10 @@ function killSoon(cluster: Cluster, machine: Machine, ms: number): void {
   });
 }
 
-const idOrNobody = (cluster: Cluster, step: Step): string => any(cluster, step).id ?? 'NOBODY';
+const pickNodeId = (cluster: SimCluster, step: PlanStep): string =>
+  pickMachine(cluster, step).id ?? 'NOBODY';
 
-const scribbled = (id: string): readonly string[] => [
+const controlPaths = (id: string): readonly string[] => [
   '/ctl/err',
   '/ctl/name',
   '/ctl/cal/0',
@@ -93,7 +96,7 @@ const scribbled = (id: string): readonly string[] => [
   '/ctl/x',
 ];
 
-const acts: Readonly<Record<StepKind, Act>> = {
+const handlers: Readonly<Record<StepKind, StepHandler>> = {
   // Processes and power
   crash: (cluster, machine, { forMs }) => cluster.restart(machine, 'kill', forMs),
   powerCut: (cluster, machine, { forMs }) => cluster.restart(machine, 'cutPower', forMs),
@@ -122,7 +125,8 @@ const acts: Readonly<Record<StepKind, Act>> = {
   move: (cluster, machine, step) => {
     const { happened, machines } = cluster;
     happened.moves++;
-    const some = [[machine], [machine, any(cluster, step)]][(step.choice >> 8) % 3] ?? machines;
+    const some =
+      [[machine], [machine, pickMachine(cluster, step)]][(step.choice >> 8) % 3] ?? machines;
     cluster.move([...new Set(some)]);
     for (const each of some) {
       cluster.touched.add(each);
@@ -137,17 +141,17 @@ const acts: Readonly<Record<StepKind, Act>> = {
 
   // Network
   partition: (cluster, { address }, { choice, forMs }) =>
-    cluster.partition(shapeOf(cluster.addresses, choice, address), forMs),
+    cluster.partition(drawPartition(cluster.addresses, choice, address), forMs),
   heal: ({ net }) => net.healAll(),
   clog: (cluster, { address }, step) => {
     cluster.netTouched = true;
-    cluster.net.clog(address, any(cluster, step).address, step.forMs);
+    cluster.net.clog(address, pickMachine(cluster, step).address, step.forMs);
   },
   reset: (cluster, { address }, step) => {
     cluster.netTouched = true;
     cluster.happened.resets++;
     const side = (['both', 'a', 'b'] as const)[step.choice % 3] ?? 'both';
-    cluster.net.reset(address, any(cluster, step).address, side);
+    cluster.net.reset(address, pickMachine(cluster, step).address, side);
   },
   resetClients: (cluster, { address }) => {
     cluster.netTouched = true;
@@ -184,24 +188,24 @@ const acts: Readonly<Record<StepKind, Act>> = {
       disk.capacityBytes = null;
     });
   },
-  rot: (cluster) => spoilDisk(cluster, rot),
+  rot: (cluster) => corruptDisk(cluster, flipBit),
   rotTail: (cluster, _, { choice }) => {
-    if (cluster.bad === null || !spoilTail(cluster)) return;
+    if (cluster.bad === null || !corruptTail(cluster)) return;
     // Restart at once so that the damage is detected. Sometimes restart all machines.
     for (const each of choice % 4 === 0 ? cluster.machines : [cluster.bad]) {
       if (each.state !== 'down') cluster.restart(each, 'cutPower', 10 + ((choice >> 4) % 200));
     }
   },
   misdirect: (cluster) =>
-    spoilDisk(cluster, (disk) => {
+    corruptDisk(cluster, (disk) => {
       disk.misdirectNext();
       return 'a misdirected write';
     }),
-  loseName: (cluster) => spoilDisk(cluster, loseName),
-  loseSector: (cluster) => spoilDisk(cluster, loseSector),
-  truncateSnapshot: (cluster) => spoilDisk(cluster, truncateSnapshot),
+  loseName: (cluster) => corruptDisk(cluster, loseName),
+  loseSector: (cluster) => corruptDisk(cluster, loseSector),
+  truncateSnapshot: (cluster) => corruptDisk(cluster, truncateSnapshot),
   loseFolder: (cluster, _, { forMs }) =>
-    spoil(cluster, (machine) => {
+    corrupt(cluster, (machine) => {
       cluster.restart(machine, 'kill', forMs);
       machine.loseFolder();
       cluster.happened.foldersLost++;
@@ -221,8 +225,8 @@ const acts: Readonly<Record<StepKind, Act>> = {
   },
   addSlot: (cluster, _, { choice }) =>
     cluster.attempt((client) => client.set(slotPath(`${choice % 6}`), '', 0)),
-  emptySlot: toSlot(() => ''),
-  nameSlot: toSlot(idOrNobody),
+  emptySlot: slotWrite(() => ''),
+  nameSlot: slotWrite(pickNodeId),
   deleteSlot: (cluster, _, { choice }) => {
     cluster.operatorShrinks = true;
     cluster.attempt((client) => client.delete(slotPath(`${choice % 6}`), -1));
@@ -231,21 +235,21 @@ const acts: Readonly<Record<StepKind, Act>> = {
     const { atMs, choice } = step;
     cluster.happened.scribbles++;
     cluster.operatorShrinks = true;
-    const paths = scribbled(idOrNobody(cluster, step));
+    const paths = controlPaths(pickNodeId(cluster, step));
     const path = paths[choice % paths.length] as string;
     cluster.attempt((client) =>
       choice % 5 === 0 ? client.delete(path, -1) : client.set(path, `scribble ${atMs}`, -1),
     );
   },
-  promote: toMembers((id) => ({ kind: 'promote', id })),
-  demote: toMembers((id, { choice }) => ({ kind: 'demote', id, park: choice % 2 === 0 })),
+  promote: membershipStep((id) => ({ kind: 'promote', id })),
+  demote: membershipStep((id, { choice }) => ({ kind: 'demote', id, park: choice % 2 === 0 })),
   remove: (cluster, machine, step) => {
     // Crash it while it sets its data aside and returns under a new id.
     if (step.choice % 3 === 0) killSoon(cluster, machine, (step.choice >> 4) % 400);
     remove(cluster, machine, step);
   },
-  replace: toMembers((id, step, cluster) => {
-    const other = any(cluster, step).id;
+  replace: membershipStep((id, step, cluster) => {
+    const other = pickMachine(cluster, step).id;
     if (other === null || other === id) return null;
     return { kind: 'replace', out: id, in: other, keep: step.choice % 2 === 0 };
   }),

@@ -4,20 +4,20 @@
 import { ClusterError, keyForms, type Lineage, must, utf8 } from '../../base/index.ts';
 import type { Lock } from '../../client/index.ts';
 import { initStore } from '../../server/backup/index.ts';
-import { Heirs, type Past, pastOf } from '../checkers/heirs.ts';
-import type { Cluster, Stored } from '../cluster.ts';
-import { givesKeys, takeKeys } from '../key-taker.ts';
+import { type LostCluster, RestoreChecker, toLostCluster } from '../checkers/restore.ts';
+import type { BackupProgress, SimCluster } from '../cluster.ts';
+import { checkIssuesKeys, takeKeys } from '../key-taker.ts';
 import type { Machine } from '../machine.ts';
 import { SimNet } from '../net/net.ts';
 import { calmSettings } from '../net/network.ts';
-import { stayAlive } from '../stay-alive.ts';
-import { listedAfterMs, type SimStore, type StoreTrouble, slowMs } from '../store.ts';
+import { listedAfterMs, type ScheduledStoreFault, type SimStore, slowMs } from '../store.ts';
 import { sleep, until } from '../until.ts';
-import { visitorOf } from '../visitor.ts';
+import { createVisitor } from '../visitor.ts';
 import { Violation } from '../witness.ts';
-import type { Loss } from './loss.ts';
-import { oneLeft } from './one-left.ts';
-import { restoreByHand } from './restore-by-hand.ts';
+import { writeUntilAcknowledged } from '../write-until-acknowledged.ts';
+import type { LossPlan } from './loss.ts';
+import { restoreManually } from './manual-restore.ts';
+import { pickSurvivor } from './pick-survivor.ts';
 
 /** Allows for a copier's backoff after many failures, and for another copier taking over. */
 const copiedWithinMs = 60_000;
@@ -39,29 +39,29 @@ const lossMsMax = 1300;
 
 type Acknowledged = { readonly revision: number; readonly atMs: number };
 
-const endOf = (troubles: readonly StoreTrouble[]): number =>
+const getEndMs = (troubles: readonly ScheduledStoreFault[]): number =>
   Math.max(0, ...troubles.map(({ atMs, forMs }) => atMs + forMs));
 
 export class TotalLoss {
-  readonly #cluster: Cluster;
-  readonly #loss: Loss;
+  readonly #cluster: SimCluster;
+  readonly #loss: LossPlan;
   readonly #store: SimStore;
-  #heirs = new Heirs();
+  #restoreChecker = new RestoreChecker();
   #acknowledged: Acknowledged[] = [];
   #lineage: Lineage | null = null;
   /** A lock that a surviving client holds during the loss. */
   #lock: Lock | null = null;
   /** True during the second loss, which always uses SIGKILL. */
-  #isAgain = false;
+  #isSecondLoss = false;
   /** The revision that was restored. */
   #revision = 0;
   /** True if an operator chose to restore an older state. */
-  #isOld = false;
+  #isOlderRestore = false;
   #troubledUntilMs = 0;
   /** The copier reports of the cluster that will be lost next. */
-  #stored: Stored[];
+  #stored: BackupProgress[];
 
-  constructor(cluster: Cluster, loss: Loss, store: SimStore) {
+  constructor(cluster: SimCluster, loss: LossPlan, store: SimStore) {
     this.#cluster = cluster;
     this.#loss = loss;
     this.#store = store;
@@ -79,12 +79,12 @@ export class TotalLoss {
     const { before } = this.#loss;
     const [first] = this.#cluster.machines;
     this.#lineage = first?.node?.view().lineage ?? null;
-    this.#trouble(before);
+    this.#scheduleStoreFaults(before);
   }
 
-  #trouble(troubles: readonly StoreTrouble[]): void {
-    this.#store.trouble(troubles);
-    this.#troubledUntilMs = this.#cluster.world.nowMs + endOf(troubles);
+  #scheduleStoreFaults(troubles: readonly ScheduledStoreFault[]): void {
+    this.#store.scheduleFaults(troubles);
+    this.#troubledUntilMs = this.#cluster.world.nowMs + getEndMs(troubles);
   }
 
   /** @param isAlive  true if the cluster was healed and accepts writes. */
@@ -93,50 +93,50 @@ export class TotalLoss {
     const { how, awayMs, writesMs } = this.#loss;
     takeKeys(this.#cluster, this.#cluster.net, keyForms);
     if (isAlive) {
-      await this.#copied();
+      await this.#awaitBackup();
       this.#write(this.#cluster.net);
       this.#watch(this.#cluster.net).catch(this.#cluster.failed);
-      await this.#hold(this.#cluster.net);
+      await this.#acquireLock(this.#cluster.net);
       await sleep(world, writesMs);
     }
     world.say(() => `-- total loss: ${how}`);
     const lostMs = world.nowMs;
-    const livesOn = how === 'cutOff' || how === 'inSight';
-    const left = how === 'oneLeft' ? oneLeft(this.#cluster, this.#loss.who) : [];
-    const lost = machines.filter((machine) => !left.includes(machine));
-    if (livesOn) this.#hide(how);
+    const keepsRunning = how === 'cutOff' || how === 'inSight';
+    const survivors = how === 'oneLeft' ? pickSurvivor(this.#cluster, this.#loss.who) : [];
+    const lost = machines.filter((machine) => !survivors.includes(machine));
+    if (keepsRunning) this.#isolate(how);
     else await this.#lose(lost);
-    const net = livesOn ? new SimNet(world) : this.#cluster.net;
+    const net = keepsRunning ? new SimNet(world) : this.#cluster.net;
     await sleep(world, awayMs);
     const storedIndex = this.#storedIndex();
     this.#stored = [];
-    this.#trouble(this.#loss.after);
+    this.#scheduleStoreFaults(this.#loss.after);
     await this.#replace(lost, net, how !== 'inSight' && how !== 'oneLeft');
     this.#crash();
-    if (how === 'inSight') await this.#loseLast(machines, isAlive);
-    if (left.length > 0) {
-      await this.#loseLast(left, isAlive);
-      await this.#replace(left, net, false);
+    if (how === 'inSight') await this.#loseSurvivors(machines, isAlive);
+    if (survivors.length > 0) {
+      await this.#loseSurvivors(survivors, isAlive);
+      await this.#replace(survivors, net, false);
     }
-    await this.#isBack(net);
-    if (how === 'cutOff' && !this.#isAnother) await this.#isRefused();
+    await this.#awaitRestore(net);
+    if (how === 'cutOff' && !this.#isNewCluster) await this.#checkSuperseded();
     this.#cluster.observe();
-    const past = pastOf(
+    const past = toLostCluster(
       this.#cluster.checkers.finish(false),
       must(this.#lineage, 'the cluster was bootstrapped'),
     );
-    this.#check(past, { lostMs, storedIndex, isSure: isAlive && !livesOn });
-    if (!livesOn) await this.#lockAgain(net);
+    this.#check(past, { lostMs, storedIndex, isSure: isAlive && !keepsRunning });
+    if (!keepsRunning) await this.#checkLockPassesOn(net);
     if (this.#loss.isTwice) await this.#runAgain(net);
     this.#cluster.history.keys.check();
   }
 
   /** Checks that a lock holder learns of its loss before another client acquires the lock. */
-  async #lockAgain(net: SimNet): Promise<void> {
+  async #checkLockPassesOn(net: SimNet): Promise<void> {
     const before = this.#lock;
     // A lock acquired too late to be in the backup is protected only by its fencing token.
     if (before === null || before.token > this.#revision) return;
-    const { client, process } = visitorOf(this.#cluster, net);
+    const { client, process } = createVisitor(this.#cluster, net);
     let isTaken = false;
     const take = async (): Promise<void> => {
       while (!isTaken) {
@@ -158,9 +158,9 @@ export class TotalLoss {
   /** Loses the restored cluster too, and restores it again. */
   async #runAgain(net: SimNet): Promise<void> {
     const { heirs, world } = this.#cluster;
-    const before = this.#heirs;
+    const before = this.#restoreChecker;
     const lost = [...heirs];
-    this.#isAgain = true;
+    this.#isSecondLoss = true;
     this.#acknowledged = [];
     this.#write(net);
     await sleep(world, this.#loss.writesMs);
@@ -172,18 +172,18 @@ export class TotalLoss {
     await sleep(world, listedAfterMs);
     const storedIndex = this.#storedIndex();
     this.#stored = [];
-    this.#heirs = new Heirs();
+    this.#restoreChecker = new RestoreChecker();
     await this.#replace(lost, net, true);
     this.#crash();
-    await this.#isBack(net);
+    await this.#awaitRestore(net);
     this.#cluster.observe();
     // An older state may date from the original cluster, so it cannot be checked here.
-    if (!this.#isOld) this.#check(before.past, { lostMs, storedIndex, isSure: true });
+    if (!this.#isOlderRestore) this.#check(before.past, { lostMs, storedIndex, isSure: true });
   }
 
   // The loss
 
-  async #copied(): Promise<void> {
+  async #awaitBackup(): Promise<void> {
     const { checkers, stored, world } = this.#cluster;
     // A copier may still be waiting for a lost response.
     await sleep(world, this.#troubledUntilMs + 2 * slowMs - world.nowMs);
@@ -195,7 +195,7 @@ export class TotalLoss {
   /** Writes at a steady rate and records the acknowledged writes. */
   #write(net: SimNet): void {
     const { world } = this.#cluster;
-    const { client, process } = visitorOf(this.#cluster, net);
+    const { client, process } = createVisitor(this.#cluster, net);
     this.#cluster.clients.add(process);
     const acknowledged = this.#acknowledged;
     const next = (n: number): void => {
@@ -212,12 +212,12 @@ export class TotalLoss {
    * Runs a watch that survives the loss, and checks that it is notified of the gap in its events.
    */
   async #watch(net: SimNet): Promise<void> {
-    const { client, process } = visitorOf(this.#cluster, net);
+    const { client, process } = createVisitor(this.#cluster, net);
     for (;;) {
       let before = Number.POSITIVE_INFINITY;
       try {
         for await (const { revision } of client.watch('/alive')) {
-          const begins = this.#heirs.first?.revision ?? 0;
+          const begins = this.#restoreChecker.first?.revision ?? 0;
           if (before < begins && revision >= begins) {
             throw new Violation(
               'return',
@@ -234,8 +234,8 @@ export class TotalLoss {
     }
   }
 
-  async #hold(net: SimNet): Promise<void> {
-    const { client } = visitorOf(this.#cluster, net);
+  async #acquireLock(net: SimNet): Promise<void> {
+    const { client } = createVisitor(this.#cluster, net);
     this.#lock = await client.lock(lockFolder, { lengthMs: lockMs }).catch((error: unknown) => {
       // The leader can change even without faults.
       if (error instanceof ClusterError) return null;
@@ -244,7 +244,7 @@ export class TotalLoss {
   }
 
   /** Keeps the old machines running, isolated from the new ones. */
-  #hide(how: Loss['how']): void {
+  #isolate(how: LossPlan['how']): void {
     const { machines } = this.#cluster;
     this.#cluster.calm = true;
     if (how === 'cutOff') for (const { name } of machines) this.#store.cutOff.add(name);
@@ -255,7 +255,7 @@ export class TotalLoss {
     const { world, net } = cluster;
     const { how } = this.#loss;
     cluster.calm = true;
-    for (const machine of lost) machine.startsNoMore();
+    for (const machine of lost) machine.preventRestart();
     if (how === 'stopped') {
       for (const machine of lost) machine.terminate();
       const areDown = (): boolean => lost.every(({ state }) => state !== 'runs');
@@ -294,7 +294,7 @@ export class TotalLoss {
     const heirs = lost.map((machine) =>
       this.#cluster.replace(machine, {
         net,
-        witness: this.#heirs,
+        witness: this.#restoreChecker,
         copied: ({ index }) => {
           stored.push({ atMs: world.nowMs, index });
         },
@@ -304,11 +304,11 @@ export class TotalLoss {
     if (mayBeOld && oldPercent !== null && first !== undefined) {
       // If the last response is lost, the cluster restores itself automatically, but to that older
       // state.
-      this.#isOld = true;
-      await restoreByHand(this.#cluster, this.#store, first, oldPercent);
+      this.#isOlderRestore = true;
+      await restoreManually(this.#cluster, this.#store, first, oldPercent);
     }
-    for (const [i, heir] of heirs.entries()) {
-      world.after((who >> i) % apartMs, () => heir.start([]));
+    for (const [i, replacement] of heirs.entries()) {
+      world.after((who >> i) % apartMs, () => replacement.start([]));
     }
   }
 
@@ -316,10 +316,10 @@ export class TotalLoss {
     const { heirs, world } = this.#cluster;
     for (const { atMs, who } of this.#loss.crashes) {
       world.after(atMs, () => {
-        const heir = heirs[who % heirs.length];
-        if (heir === undefined || heir.state === 'down') return;
-        heir.kill();
-        world.after(atMs % 300, () => heir.start([]));
+        const replacement = heirs[who % heirs.length];
+        if (replacement === undefined || replacement.state === 'down') return;
+        replacement.kill();
+        world.after(atMs % 300, () => replacement.start([]));
       });
     }
   }
@@ -328,40 +328,42 @@ export class TotalLoss {
    * Checks that no new cluster takes over while a survivor holds the data, or else that the
    * survivor yields. Then loses the survivors too.
    */
-  async #loseLast(left: readonly Machine[], isAlive: boolean): Promise<void> {
+  async #loseSurvivors(survivors: readonly Machine[], isAlive: boolean): Promise<void> {
     const { checkers, world } = this.#cluster;
     const { after, apartMs, how } = this.#loss;
     const { voters } = checkers.membership;
-    const votes = left.some(({ ids }) => voters.some((id) => ids.has(id)));
+    const votes = survivors.some(({ ids }) => voters.some((id) => ids.has(id)));
     // A survivor eventually joins the new machines.
     const untilMs = world.nowMs + apartMs + leftMs;
-    while (world.nowMs < untilMs && this.#heirs.first === null) await sleep(world, 25);
-    if (this.#heirs.first !== null) {
+    while (world.nowMs < untilMs && this.#restoreChecker.first === null) await sleep(world, 25);
+    if (this.#restoreChecker.first !== null) {
       if (isAlive && votes && after.length === 0) {
         throw new Violation(
           'return',
           'the cluster was restored while a surviving voter still held its data',
         );
       }
-      if (how === 'inSight' && !this.#isAnother) await this.#isRefused();
+      if (how === 'inSight' && !this.#isNewCluster) await this.#checkSuperseded();
     }
-    for (const machine of left) machine.retire();
+    for (const machine of survivors) machine.retire();
     await sleep(world, 100);
   }
 
-  async #isBack(net: SimNet): Promise<void> {
+  async #awaitRestore(net: SimNet): Promise<void> {
     const { heirs, world } = this.#cluster;
     await sleep(world, Math.max(this.#loss.apartMs, this.#troubledUntilMs - world.nowMs));
-    const { client, process } = visitorOf(this.#cluster, net);
+    const { client, process } = createVisitor(this.#cluster, net);
     let isBack = false;
     const done = (): void => {
       isBack = true;
     };
-    stayAlive(client, process, () => isBack).then(done, this.#cluster.failed);
+    writeUntilAcknowledged(client, process, () => isBack).then(done, this.#cluster.failed);
     await until(world, () => isBack, 'the restored cluster accepts a write', backWithinMs);
     world.say(() => '-- back');
     const areEqual = (): boolean => {
-      const views = heirs.map((heir) => (heir.isUp ? heir.node?.view() : undefined));
+      const views = heirs.map((replacement) =>
+        replacement.isUp ? replacement.node?.view() : undefined,
+      );
       const [one] = views;
       return views.every(
         (view) =>
@@ -379,17 +381,17 @@ export class TotalLoss {
     const index = must(heirs[0]?.node, 'the first restored node is up').view().appliedIndex;
     const isStored = (): boolean => this.#stored.some((one) => one.index >= index);
     await until(world, isStored, 'the new epoch is in the backup', copiedWithinMs);
-    const first = must(this.#heirs.first, 'a node was restored');
-    await givesKeys(this.#cluster, net, first, this.#isAnother);
+    const first = must(this.#restoreChecker.first, 'a node was restored');
+    await checkIssuesKeys(this.#cluster, net, first, this.#isNewCluster);
   }
 
   /** True if the backup held nothing of the lost cluster, so a new cluster was bootstrapped. */
-  get #isAnother(): boolean {
-    return this.#heirs.first?.lineage?.clusterId !== this.#lineage?.clusterId;
+  get #isNewCluster(): boolean {
+    return this.#restoreChecker.first?.lineage?.clusterId !== this.#lineage?.clusterId;
   }
 
   /** Checks that the old cluster finds its successor in the store and rejects requests. */
-  async #isRefused(): Promise<void> {
+  async #checkSuperseded(): Promise<void> {
     const { machines, world } = this.#cluster;
     this.#store.cutOff.clear();
     const refused = new Set<Machine>();
@@ -415,11 +417,11 @@ export class TotalLoss {
       'the old cluster rejects requests as superseded',
       refusedWithinMs,
     );
-    await this.#isRefusedAgain();
+    await this.#checkSupersededAfterRestart();
   }
 
   /** Checks that the old cluster still rejects writes after its machines restart. */
-  async #isRefusedAgain(): Promise<void> {
+  async #checkSupersededAfterRestart(): Promise<void> {
     const { machines, net, world } = this.#cluster;
     for (const machine of machines) this.#cluster.restart(machine, 'kill', 10);
     // The nodes check the store at startup, which takes seconds on slow machines.
@@ -436,19 +438,19 @@ export class TotalLoss {
 
   /** Checks the restored state. `isSure` is true if only the most recent writes may be missing. */
   #check(
-    past: Past,
+    past: LostCluster,
     { lostMs, storedIndex, isSure }: { lostMs: number; storedIndex: number; isSure: boolean },
   ): void {
     const { happened } = this.#cluster;
     happened.returns++;
-    if (storedIndex === 0 && this.#isAnother) {
-      this.#lineage = this.#heirs.first?.lineage ?? null;
+    if (storedIndex === 0 && this.#isNewCluster) {
+      this.#lineage = this.#restoreChecker.first?.lineage ?? null;
       return;
     }
-    const revision = this.#heirs.check(past);
+    const revision = this.#restoreChecker.check(past);
     this.#revision = revision;
     const stored = past.revisionAt(storedIndex);
-    if (this.#isOld) return;
+    if (this.#isOlderRestore) return;
     if (revision < stored) {
       throw new Violation(
         'return',
@@ -458,7 +460,7 @@ export class TotalLoss {
     const missing = this.#acknowledged.filter((write) => write.revision > revision);
     happened.writesLost += missing.length;
     const oldest = lostMs - Math.min(lostMs, ...missing.map(({ atMs }) => atMs));
-    const isStopped = this.#loss.how === 'stopped' && !this.#isAgain;
+    const isStopped = this.#loss.how === 'stopped' && !this.#isSecondLoss;
     if (!isSure || (isStopped ? missing.length === 0 : oldest <= lossMsMax)) return;
     throw new Violation(
       'return',

@@ -1,9 +1,9 @@
 import { assert, type Direction, TransferMeter } from '../../base/index.ts';
 import type { Wire } from '../../server/api/rpc/index.ts';
 import type { LinkWire } from '../../server/peer/index.ts';
-import type { Process } from '../process.ts';
+import type { SimProcess } from '../process.ts';
 import { Lane, type Parcel, type Receiver } from './lane.ts';
-import type { Network, Way } from './network.ts';
+import type { Network, NetworkRoute } from './network.ts';
 
 /**
  * The protocol of a connection. The real listener detects it from the first byte and the request
@@ -15,13 +15,13 @@ export type WireKind = 'peer' | 'native' | 'doozer';
 const kernelBytes = 64 * 1024;
 
 /** The percentage of byte stream chunks that are split in two at a random position. */
-const cutPercent = 5;
+const splitPercent = 5;
 
 /** The close code for a connection that ended without a close frame (RFC 6455, 7.4.1). */
-const noByeCode = 1006;
+const abnormalCloseCode = 1006;
 
 /** How long an endpoint waits for the reply to its close frame, as a WebSocket does. */
-const byeMs = 30_000;
+const closeTimeoutMs = 30_000;
 
 /** The events that an endpoint reports to its owner. */
 export type EndEvents = {
@@ -40,58 +40,58 @@ export type EndEvents = {
   readonly drained?: () => void;
 };
 
-export type EndParts = {
+export type EndDeps = {
   readonly network: Network;
   /** The route of outgoing data. */
-  readonly way: Way;
-  readonly process: Process;
+  readonly way: NetworkRoute;
+  readonly process: SimProcess;
   readonly kind: WireKind;
   /** Names the process queue for this endpoint, which keeps incoming data in order. */
   readonly name: string;
-  readonly gone: (end: End) => void;
+  readonly gone: (end: Endpoint) => void;
 };
 
 /**
  * One endpoint of a simulated connection. It is `open` once accepted, `closing` after it has sent a
  * close frame and while it waits for the peer's, and finally `closed`.
  */
-export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
+export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   readonly address = undefined;
   /** The owner sets the handlers before any event can occur. */
   events: EndEvents = { message: () => {}, closed: () => {} };
   /** If true, data that arrives after this endpoint is gone does not trigger a reset. */
   isMute = false;
-  readonly #parts: EndParts;
-  readonly #meter = new TransferMeter(() => this.#parts.process.localMs);
+  readonly #deps: EndDeps;
+  readonly #meter = new TransferMeter(() => this.#deps.process.localMs);
   #lane: Lane | null = null;
-  #other: End | null = null;
+  #other: Endpoint | null = null;
   #state: 'opening' | 'open' | 'closing' | 'closed' = 'opening';
   /** True if the process ended, or the connection was cut on this side. */
   #dead = false;
   #reading = true;
   #stuck = false;
 
-  constructor(parts: EndParts) {
-    this.#parts = parts;
+  constructor(deps: EndDeps) {
+    this.#deps = deps;
   }
 
   /** Pairs this endpoint with the other end of the connection. */
-  join(other: End): void {
-    const { network, way } = this.#parts;
+  join(other: Endpoint): void {
+    const { network, way } = this.#deps;
     this.#other = other;
     this.#lane = new Lane(network, way, other, () => this.#drain());
   }
 
   get kind(): WireKind {
-    return this.#parts.kind;
+    return this.#deps.kind;
   }
 
-  get way(): Way {
-    return this.#parts.way;
+  get way(): NetworkRoute {
+    return this.#deps.way;
   }
 
   /** The peer endpoint, or `null` until a listener takes the connection. */
-  get other(): End | null {
+  get other(): Endpoint | null {
     return this.#other;
   }
 
@@ -104,7 +104,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   }
 
   get #isGone(): boolean {
-    return this.isClosed || this.#parts.process.state === 'ended';
+    return this.isClosed || this.#deps.process.state === 'ended';
   }
 
   get #isBacklogged(): boolean {
@@ -130,11 +130,11 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   /** Sends a message. It is dropped if the connection is not open. */
   send(bytes: Uint8Array): void {
     if (!this.isOpen) return;
-    const { kind, network } = this.#parts;
-    const isCut = kind === 'doozer' && bytes.length > 1 && network.hits(cutPercent);
-    const at = isCut ? 1 + network.chance.below(bytes.length - 1) : bytes.length;
+    const { kind, network } = this.#deps;
+    const isSplit = kind === 'doozer' && bytes.length > 1 && network.hits(splitPercent);
+    const at = isSplit ? 1 + network.prng.below(bytes.length - 1) : bytes.length;
     this.#lane?.put({ kind: 'message', bytes: bytes.subarray(0, at) });
-    if (isCut) this.#lane?.put({ kind: 'message', bytes: bytes.subarray(at) });
+    if (isSplit) this.#lane?.put({ kind: 'message', bytes: bytes.subarray(at) });
     this.#stuck ||= this.isFull;
   }
 
@@ -144,7 +144,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
    * the old one arrives late.
    */
   sendFrame(bytes: Uint8Array): void {
-    const { network, way } = this.#parts;
+    const { network, way } = this.#deps;
     const { counts, settings } = network;
     const [lane, other] = [this.#lane, this.#other];
     if (!this.isOpen || lane === null || other === null) return;
@@ -175,12 +175,12 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   resume(): void {
     if (this.#reading) return;
     this.#reading = true;
-    this.#soon(() => this.#other?.goOn());
+    this.#soon(() => this.#other?.resumeDelivery());
   }
 
   /** Called when the peer resumes reading. */
-  goOn(): void {
-    this.#lane?.goOn();
+  resumeDelivery(): void {
+    this.#lane?.resumeDelivery();
   }
 
   /** Sends a close frame after the pending data. The endpoint closes when the peer replies. */
@@ -189,14 +189,14 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     if (!this.isOpen) return;
     this.#state = 'closing';
     this.#lane?.put({ kind: 'bye', code, reason });
-    this.#parts.network.world.after(byeMs, () => this.cutFromOutside(reason));
+    this.#deps.network.world.after(closeTimeoutMs, () => this.cutFromOutside(reason));
   }
 
   /** Closes immediately. The peer receives a reset if it is reachable. */
   cut(reason = 'cut'): void {
     if (this.#isGone) return;
-    this.#parts.network.counts.resets++;
-    this.#other?.resetComes();
+    this.#deps.network.counts.resets++;
+    this.#other?.deliverReset();
     this.cutFromOutside(reason);
   }
 
@@ -204,7 +204,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   cutFromOutside(reason: string): void {
     if (this.isClosed) return;
     this.#dead = true;
-    this.#soon(() => this.#over(noByeCode, reason));
+    this.#soon(() => this.#finishClose(abnormalCloseCode, reason));
   }
 
   /** Called when the process ends. With `silently`, the peer receives no reset. */
@@ -213,13 +213,13 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     this.#dead = true;
     this.#state = 'closed';
     this.isMute = silently;
-    if (!silently) this.#other?.resetComes();
+    if (!silently) this.#other?.deliverReset();
   }
 
   /** Delivers a reset from the peer. The reset is lost if the route is blocked. */
-  resetComes(): void {
+  deliverReset(): void {
     if (this.isClosed) return;
-    const { network, way } = this.#parts;
+    const { network, way } = this.#deps;
     const back = network.way(way.to, way.from);
     network.world.after(network.delayMs(), () => {
       if (back.open) this.cutFromOutside('connection reset');
@@ -227,11 +227,11 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   }
 
   /** Returns true if a ping sent now would be answered. The ping may trigger a reset instead. */
-  answersSigns(): boolean {
+  answersPings(): boolean {
     const other = this.#other;
     if (other === null || !this.way.open || !other.way.open) return false;
-    if (!other.#isGone) return other.#parts.process.state === 'runs' && !other.#isBacklogged;
-    if (!other.isMute) this.resetComes();
+    if (!other.#isGone) return other.#deps.process.state === 'runs' && !other.#isBacklogged;
+    if (!other.isMute) this.deliverReset();
     return false;
   }
 
@@ -240,10 +240,10 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   arrived(take: () => void): boolean {
     if (this.#isGone) {
       // No reset is needed after a clean close.
-      if (this.#dead && !this.isMute) this.#other?.resetComes();
+      if (this.#dead && !this.isMute) this.#other?.deliverReset();
       return false;
     }
-    this.#parts.process.run(this.#parts.name, take);
+    this.#deps.process.run(this.#deps.name, take);
     return true;
   }
 
@@ -260,10 +260,10 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
         return this.events.opened?.();
       case 'bye':
         if (this.#state !== 'closing') this.#lane?.put(parcel);
-        return this.#over(parcel.code, parcel.reason);
+        return this.#finishClose(parcel.code, parcel.reason);
       default:
         if (this.#state === 'closing') return;
-        if (parcel.kind === 'frame') this.#parts.network.counts.delivered++;
+        if (parcel.kind === 'frame') this.#deps.network.counts.delivered++;
         this.#meter.received(0, true);
         this.events.message(parcel.bytes);
     }
@@ -288,14 +288,14 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   }
 
   #soon(then: () => void): void {
-    const { name, network, process } = this.#parts;
+    const { name, network, process } = this.#deps;
     network.world.after(0, () => process.run(name, then));
   }
 
-  #over(code: number, reason: string): void {
+  #finishClose(code: number, reason: string): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
-    this.#parts.gone(this);
+    this.#deps.gone(this);
     this.events.closed(code, reason);
   }
 }

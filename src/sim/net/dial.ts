@@ -1,16 +1,16 @@
 import { ClusterError } from '../../base/index.ts';
 import type { Dial, Socket } from '../../io/interfaces/index.ts';
-import type { Process } from '../process.ts';
+import type { SimProcess } from '../process.ts';
 import type { WireKind } from './connection.ts';
 import type { SimNet } from './net.ts';
 
 /** How long a close handshake may take, as for real sockets. */
-const farewellMs = 250;
+const closeTimeoutMs = 250;
 
 /** Opens a client connection from this process, following the contract of `Dial`. */
 export const connect = (
   net: SimNet,
-  process: Process,
+  process: SimProcess,
   kind: WireKind,
   address: string,
   timeoutMs: number,
@@ -36,7 +36,7 @@ export const connect = (
       close: () => {
         if (end.isClosed) return;
         end.close(1000, 'the client is done');
-        process.after(farewellMs, () => end.cut('closed'));
+        process.after(closeTimeoutMs, () => end.cut('closed'));
       },
     };
     end.events = {
@@ -54,6 +54,6 @@ export const connect = (
   });
 
 /** Creates the `Dial` that the client library uses. */
-export const dialFrom = (net: SimNet, process: Process): Dial => ({
+export const dialFrom = (net: SimNet, process: SimProcess): Dial => ({
   connect: (address, timeoutMs) => connect(net, process, 'native', address, timeoutMs),
 });

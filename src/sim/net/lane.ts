@@ -1,4 +1,4 @@
-import type { Network, Way } from './network.ts';
+import type { Network, NetworkRoute } from './network.ts';
 
 /** A unit of data in transit on a connection. */
 export type Parcel =
@@ -21,7 +21,7 @@ export type Receiver = {
 };
 
 /** `parcel` is `null` if it was lost or evicted. */
-type Place = { parcel: Parcel | null };
+type Slot = { parcel: Parcel | null };
 
 /** With limited bandwidth a parcel arrives in chunks of this size. */
 const chunkBytes = 4096;
@@ -34,41 +34,41 @@ const sizeOf = (parcel: Parcel): number => ('bytes' in parcel ? parcel.bytes.len
  */
 export class Lane {
   readonly #network: Network;
-  readonly #way: Way;
+  readonly #way: NetworkRoute;
   readonly #to: Receiver;
   /** Called after a parcel is delivered. */
-  readonly #took: () => void;
-  readonly #underWay: Place[] = [];
+  readonly #onDelivered: () => void;
+  readonly #inTransit: Slot[] = [];
   /** Parcels that reached the machine, but that the process has not read. */
-  readonly #arrived: Place[] = [];
+  readonly #arrived: Slot[] = [];
   #lastAtMs = 0;
   /** When the last byte of the last parcel leaves the sender. */
   #sentAtMs = 0;
   /** The number of deliveries deferred while the receiver was paused. */
-  #owed = 0;
+  #deferred = 0;
   /** The size of all undelivered parcels. */
   bytes = 0;
 
-  constructor(network: Network, way: Way, to: Receiver, took: () => void) {
+  constructor(network: Network, way: NetworkRoute, to: Receiver, onDelivered: () => void) {
     this.#network = network;
     this.#way = way;
     this.#to = to;
-    this.#took = took;
+    this.#onDelivered = onDelivered;
   }
 
   put(parcel: Parcel): void {
     const { world } = this.#network;
-    const place = { parcel };
+    const slot = { parcel };
     const size = sizeOf(parcel);
     const delayMs = this.#network.delayMs();
     const msPerByte = 1000 / this.#way.bytesPerSecond;
     const startMs = Math.max(this.#sentAtMs, world.nowMs);
     for (let sent = chunkBytes; msPerByte > 0 && sent < size; sent += chunkBytes) {
-      world.at(startMs + sent * msPerByte + delayMs, () => this.#arriveChunk(place));
+      world.at(startMs + sent * msPerByte + delayMs, () => this.#arriveChunk(slot));
     }
     this.#sentAtMs = startMs + size * msPerByte;
     this.#lastAtMs = Math.max(this.#lastAtMs, this.#sentAtMs + delayMs);
-    this.#underWay.push(place);
+    this.#inTransit.push(slot);
     this.bytes += size;
     this.#way.sentBytes += size;
     if (parcel.kind === 'frame') this.#evict();
@@ -83,67 +83,67 @@ export class Lane {
 
   /** True if the lane is empty or holds only frames, which may be overtaken. */
   get holdsFramesOnly(): boolean {
-    const isFrame = ({ parcel }: Place): boolean => parcel === null || parcel.kind === 'frame';
-    return this.#underWay.every(isFrame) && this.#arrived.every(isFrame);
+    const isFrame = ({ parcel }: Slot): boolean => parcel === null || parcel.kind === 'frame';
+    return this.#inTransit.every(isFrame) && this.#arrived.every(isFrame);
   }
 
   /** Delivers the deferred parcels when the receiver resumes reading. */
-  goOn(): void {
-    while (this.#owed > 0 && this.#to.reads()) {
-      this.#owed--;
+  resumeDelivery(): void {
+    while (this.#deferred > 0 && this.#to.reads()) {
+      this.#deferred--;
       this.#takeNext();
     }
   }
 
   readonly #arrive = (): void => {
     const way = this.#way;
-    const [next] = this.#underWay;
+    const [next] = this.#inTransit;
     if (next === undefined) return;
     if (way.blocked && way.drops && next.parcel?.kind === 'frame') {
       this.#network.counts.blocked++;
-      this.#forget(next);
+      this.#release(next);
     }
     if (next.parcel !== null && !way.admits(this.#arrive)) return;
-    this.#underWay.shift();
+    this.#inTransit.shift();
     if (next.parcel === null) return;
     this.#arrived.push(next);
     if (this.#to.arrived(this.#take)) return;
     this.#arrived.pop();
-    this.#forget(next);
+    this.#release(next);
   };
 
-  #arriveChunk(place: Place): void {
-    if (this.#underWay[0] !== place || place.parcel === null || !this.#way.open) return;
+  #arriveChunk(slot: Slot): void {
+    if (this.#inTransit[0] !== slot || slot.parcel === null || !this.#way.open) return;
     if (this.#to.reads()) this.#to.arrived(() => this.#to.takeChunk(chunkBytes));
   }
 
   readonly #take = (): void => {
     if (this.#to.reads()) this.#takeNext();
-    else this.#owed++;
+    else this.#deferred++;
   };
 
   #takeNext(): void {
     const next = this.#arrived.shift();
     const parcel = next?.parcel;
     if (next === undefined || parcel === null || parcel === undefined) return;
-    this.#forget(next);
+    this.#release(next);
     this.#to.take(parcel);
-    this.#took();
+    this.#onDelivered();
   }
 
-  #forget(place: Place): void {
-    if (place.parcel !== null) this.bytes -= sizeOf(place.parcel);
-    place.parcel = null;
+  #release(slot: Slot): void {
+    if (slot.parcel !== null) this.bytes -= sizeOf(slot.parcel);
+    slot.parcel = null;
   }
 
   /** Drops a random frame if too many are queued. */
   #evict(): void {
-    const { chance, counts, settings } = this.#network;
-    if (this.#underWay.length + this.#arrived.length <= settings.linkFramesMax) return;
-    const isFrame = ({ parcel }: Place): boolean => parcel?.kind === 'frame';
-    const frames = [...this.#arrived, ...this.#underWay].filter(isFrame);
+    const { prng, counts, settings } = this.#network;
+    if (this.#inTransit.length + this.#arrived.length <= settings.linkFramesMax) return;
+    const isFrame = ({ parcel }: Slot): boolean => parcel?.kind === 'frame';
+    const frames = [...this.#arrived, ...this.#inTransit].filter(isFrame);
     if (frames.length <= settings.linkFramesMax) return;
-    this.#forget(frames[chance.below(frames.length)] as Place);
+    this.#release(frames[prng.below(frames.length)] as Slot);
     counts.evicted++;
   }
 }

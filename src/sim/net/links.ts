@@ -1,35 +1,35 @@
 import { assert, noBytes } from '../../base/index.ts';
-import type { LinksOf } from '../../server/lifecycle/index.ts';
+import type { LinkIdentity } from '../../server/lifecycle/index.ts';
 import {
   closeCodes,
-  helloOf,
+  createHello,
   Links,
   PeerLink,
-  type PeerLinkParts,
+  type PeerLinkDeps,
 } from '../../server/peer/index.ts';
-import type { Process } from '../process.ts';
-import type { End } from './connection.ts';
+import type { SimProcess } from '../process.ts';
+import type { Endpoint } from './connection.ts';
 import type { SimNet } from './net.ts';
 
 /** The real peer links, running over simulated connections. They never use a secret. */
 export class SimLinks extends Links {
-  readonly #of: LinksOf & { readonly process: Process };
+  readonly #of: LinkIdentity & { readonly process: SimProcess };
 
-  constructor(net: SimNet, of: LinksOf & { readonly process: Process }) {
+  constructor(net: SimNet, options: LinkIdentity & { readonly process: SimProcess }) {
     super({
-      ...of,
-      clock: of.process,
-      prng: net.chance,
+      ...options,
+      clock: options.process,
+      prng: net.prng,
       dial: (to, expect, events) =>
-        linkOver(net.call(of.process, to, 'peer'), of, { dialled: true, expect, events }),
+        linkOver(net.call(options.process, to, 'peer'), options, { dialled: true, expect, events }),
     });
-    this.#of = of;
+    this.#of = options;
   }
 
   /**
    * Accepts an inbound peer connection. If it returns false, the connection is closed immediately.
    */
-  open(end: End): boolean {
+  open(end: Endpoint): boolean {
     if (!this.isRunning || this.isFull) return false;
     const events = this.inboundEvents('a peer');
     this.accept(linkOver(end, this.#of, { dialled: false, expect: () => null, events }));
@@ -38,14 +38,14 @@ export class SimLinks extends Links {
 }
 
 function linkOver(
-  end: End,
-  of: LinksOf & { readonly process: Process },
-  parts: Pick<PeerLinkParts, 'dialled' | 'expect' | 'events'>,
+  end: Endpoint,
+  options: LinkIdentity & { readonly process: SimProcess },
+  deps: Pick<PeerLinkDeps, 'dialled' | 'expect' | 'events'>,
 ): PeerLink {
   const link: PeerLink = new PeerLink({
-    ...parts,
-    clock: of.process,
-    hello: () => helloOf(of, noBytes),
+    ...deps,
+    clock: options.process,
+    hello: () => createHello(options, noBytes),
     proofs: [],
     wrongProof: () => 0,
     wire: {
@@ -59,7 +59,7 @@ function linkOver(
       send: (bytes) => (link.peer === null ? end.send(bytes) : end.sendFrame(bytes)),
       // To save work, check whether a pong would arrive instead of sending a ping.
       ping: () => {
-        if (end.answersSigns()) link.sign();
+        if (end.answersPings()) link.onHeartbeat();
       },
       close: (code, reason) => {
         // The network never alters frames, so a decoding error indicates an encoder bug.

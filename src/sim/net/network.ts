@@ -1,8 +1,8 @@
 import type { Prng } from '../../base/index.ts';
 import type { NativeReply, NativeRequest } from '../../protocol/native/index.ts';
-import { tallyOf } from '../tally.ts';
+import { createTally } from '../tally.ts';
 import type { World } from '../world.ts';
-import type { Shape } from './shapes.ts';
+import type { PartitionShape } from './shapes.ts';
 
 /**
  * The baseline behaviour of the network. The plan draws it for each run and may change it during
@@ -50,13 +50,13 @@ export type NativeTap = {
 };
 
 /** The pseudo-address of all processes that have no address. */
-export const clientsWay = 'workloads';
+export const clientsAddress = 'workloads';
 
 /** The kernel retransmits within this time once a route is open again. */
 const resendMs = 200;
 
 /** One direction between two machines, with its faults and the data that they hold back. */
-export class Way {
+export class NetworkRoute {
   readonly #network: Network;
   readonly from: string;
   readonly to: string;
@@ -89,8 +89,8 @@ export class Way {
   unblock(): void {
     if (!this.blocked) return;
     this.blocked = false;
-    const { world, chance } = this.#network;
-    const atMs = world.nowMs + this.#network.delayMs() + chance.below(resendMs);
+    const { world, prng } = this.#network;
+    const atMs = world.nowMs + this.#network.delayMs() + prng.below(resendMs);
     const held = this.#held;
     this.#held = [];
     for (const then of held) world.at(atMs, then);
@@ -130,10 +130,10 @@ export class Way {
  */
 export class Network {
   readonly world: World;
-  readonly chance: Prng;
+  readonly prng: Prng;
   settings: NetSettings = calmSettings;
   /** Coverage counters. Frames are those between nodes. */
-  readonly counts = tallyOf([
+  readonly counts = createTally([
     'sent',
     'delivered',
     'lost',
@@ -151,24 +151,24 @@ export class Network {
     'dials',
     'refusedDials',
   ]);
-  readonly #ways = new Map<string, Way>();
+  readonly #routes = new Map<string, NetworkRoute>();
   readonly #bandwidths = new Map<string, number>();
 
   constructor(world: World) {
     this.world = world;
-    this.chance = world.chance('net');
+    this.prng = world.prng('net');
   }
 
   /** Returns true with the given probability. `percent` may have two decimals. */
   hits(percent: number): boolean {
-    return percent > 0 && this.chance.below(10_000) < percent * 100;
+    return percent > 0 && this.prng.below(10_000) < percent * 100;
   }
 
   /** Draws a message delay. */
   delayMs(): number {
     const { delayMs, delayMeanMs, tailPercent } = this.settings;
     let ms = delayMs;
-    if (delayMeanMs > 0) ms -= delayMeanMs * Math.log(1 - this.chance.below(65_536) / 65_536);
+    if (delayMeanMs > 0) ms -= delayMeanMs * Math.log(1 - this.prng.below(65_536) / 65_536);
     if (this.hits(tailPercent)) ms += this.tailMs();
     return ms;
   }
@@ -176,15 +176,15 @@ export class Network {
   /** Draws the additional delay of a slow message. */
   tailMs(): number {
     const { tailMs } = this.settings;
-    return tailMs >= 1 ? this.chance.below(Math.floor(tailMs)) + 1 : 0;
+    return tailMs >= 1 ? this.prng.below(Math.floor(tailMs)) + 1 : 0;
   }
 
-  way(from: string, to: string): Way {
+  way(from: string, to: string): NetworkRoute {
     const name = `${from} ${to}`;
-    let way = this.#ways.get(name);
+    let way = this.#routes.get(name);
     if (way === undefined) {
-      way = new Way(this, from, to);
-      this.#ways.set(name, way);
+      way = new NetworkRoute(this, from, to);
+      this.#routes.set(name, way);
     }
     return way;
   }
@@ -197,11 +197,11 @@ export class Network {
     const way = this.way(from, to);
     if (way.blocked) return;
     way.blocked = true;
-    way.drops = this.chance.below(2) === 0;
+    way.drops = this.prng.below(2) === 0;
   }
 
   /** Blocks all directions in `shape`, and returns a function that unblocks them. */
-  cut(shape: Shape): () => void {
+  cut(shape: PartitionShape): () => void {
     for (const [from, to] of shape) this.block(from, to);
     return () => {
       for (const [from, to] of shape) this.way(from, to).unblock();
@@ -221,7 +221,7 @@ export class Network {
   /** Unblocks every route and lifts bandwidth limits. Clogs still run their course. */
   healAll(): void {
     this.#bandwidths.clear();
-    for (const way of this.#ways.values()) way.unblock();
+    for (const way of this.#routes.values()) way.unblock();
   }
 
   /** Delays all arrivals on the route until `forMs` has passed. */

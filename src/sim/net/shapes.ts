@@ -1,7 +1,7 @@
-import { prng } from '../../base/index.ts';
+import { createPrng } from '../../base/index.ts';
 
 /** The directions that a partition blocks, as address pairs. */
-export type Shape = readonly (readonly [from: string, to: string])[];
+export type PartitionShape = readonly (readonly [from: string, to: string])[];
 
 /** The directions blocked between two sides: both, only into the first side, or only out of it. */
 export type Direction = 'both' | 'in' | 'out';
@@ -22,14 +22,14 @@ export const patterns = {
 } as const satisfies Readonly<Record<string, Pattern>>;
 
 /** Blocks every pair that the pattern does not connect. */
-export const shaped = (
+export const buildPartition = (
   addresses: readonly string[],
-  sees: Pattern,
+  isConnected: Pattern,
   direction: Direction = 'both',
-): Shape =>
+): PartitionShape =>
   addresses.flatMap((a, i) =>
     addresses.flatMap((b, j) => {
-      if (i >= j || sees(i, j, addresses.length)) return [];
+      if (i >= j || isConnected(i, j, addresses.length)) return [];
       if (direction === 'both') return [[a, b] as const, [b, a] as const];
       return [direction === 'out' ? ([a, b] as const) : ([b, a] as const)];
     }),
@@ -40,17 +40,21 @@ export function split(
   addresses: readonly string[],
   side: readonly string[],
   direction: Direction = 'both',
-): Shape {
+): PartitionShape {
   const others = addresses.filter((address) => !side.includes(address));
   const count = side.length;
-  return shaped([...side, ...others], (i, j) => i < count === j < count, direction);
+  return buildPartition([...side, ...others], (i, j) => i < count === j < count, direction);
 }
 
 /**
  * Draws a partition of `addresses`, centred on `first`. The same `choice` gives the same partition.
  */
-export function shapeOf(addresses: readonly string[], choice: number, first: string): Shape {
-  const { below } = prng(choice);
+export function drawPartition(
+  addresses: readonly string[],
+  choice: number,
+  first: string,
+): PartitionShape {
+  const { below } = createPrng(choice);
   const direction = (['both', 'both', 'in', 'out'] as const)[below(4)];
   const rest = addresses.filter((address) => address !== first);
   const order = [first];
@@ -62,7 +66,7 @@ export function shapeOf(addresses: readonly string[], choice: number, first: str
     return split(order, side, direction);
   }
   // A ring of three nodes is fully connected, so use a chain instead.
-  return shaped(
+  return buildPartition(
     order,
     kind === patterns.ring && order.length < 4 ? patterns.chain : kind,
     direction,

@@ -3,16 +3,16 @@
 // its own identity and tries to revoke other clients' leases.
 import type { LeaseId, SessionId } from '../../base/index.ts';
 import type { Command, InSession, Reply } from '../../core/tree/index.ts';
-import type { Asked, Told } from '../history.ts';
+import type { ClientRequest, ClientResponse } from '../history.ts';
 import type { Machine } from '../machine.ts';
-import { commandOf, toldBy } from './commands.ts';
+import { replyToResponse, requestToCommand } from './commands.ts';
 import type { Task } from './tasks.ts';
 import type { Workload } from './workload.ts';
 
 /** The result of one attempt, or `null` if there was no response. */
-type Answer = { readonly reply: Reply } | { readonly effect: 'none' | 'unknown' } | null;
+type AttemptResult = { readonly reply: Reply } | { readonly effect: 'none' | 'unknown' } | null;
 
-type Session = {
+type CallerSession = {
   readonly id: SessionId;
   readonly window: number;
   next: number;
@@ -22,7 +22,7 @@ type Session = {
 };
 
 /** The maximum number of attempts per request. */
-const copiesMax = 40;
+const attemptsMax = 40;
 
 export async function runCallerTasks(
   workload: Workload,
@@ -35,19 +35,19 @@ export async function runCallerTasks(
   for (const task of tasks) {
     await process.sleep(task.pauseMs);
     const asked = requester.request(task);
-    const command = commandOf(asked);
+    const command = requestToCommand(asked);
     if (command === null) continue;
     const operation = requester.began(asked);
-    const patienceMs = task.patienceMs ?? 20_000;
-    const done = caller.perform(asked, command, patienceMs).then((told) => {
+    const waitMaxMs = task.waitMaxMs ?? 20_000;
+    const done = caller.perform(asked, command, waitMaxMs).then((told) => {
       requester.ended(operation, told);
       open.delete(done);
     });
     open.add(done);
     const isAlone = asked.kind !== 'count' && asked.kind !== 'create';
     if (isAlone || task.choice % 3 > 0) await done;
-    if (task.choice % 16 === 0) caller.reachBeyond();
-    if (task.choice % 16 === 8) caller.trespass(task.choice);
+    if (task.choice % 16 === 0) caller.sendBeyondWindow();
+    if (task.choice % 16 === 8) caller.revokeForeignLease(task.choice);
   }
   await Promise.all(open);
 }
@@ -55,21 +55,25 @@ export async function runCallerTasks(
 class Caller {
   readonly #workload: Workload;
   readonly #sessionLengthMs: number;
-  #session: Session | null = null;
+  #session: CallerSession | null = null;
 
   constructor(workload: Workload, sessionLengthMs: number) {
     this.#workload = workload;
     this.#sessionLengthMs = sessionLengthMs;
   }
 
-  async perform(asked: Asked, command: Command, patienceMs: number): Promise<Told> {
-    const { process, chance, requester } = this.#workload;
-    const endMs = process.now() + patienceMs;
-    const beganMs = requester.history.nowMs;
+  async perform(
+    asked: ClientRequest,
+    command: Command,
+    waitMaxMs: number,
+  ): Promise<ClientResponse> {
+    const { process, prng, requester } = this.#workload;
+    const endMs = process.now() + waitMaxMs;
+    const startMs = requester.history.nowMs;
     for (;;) {
-      const session = await this.#entered(endMs);
+      const session = await this.#ensureSession(endMs);
       if (session === null) return { kind: 'refused', code: 'ERR_NO_LEADER' };
-      const seq = await this.#take(session);
+      const seq = await this.#nextSeq(session);
       const answer = await this.#untilAnswered(session, seq, command, endMs);
       session.open.delete(seq);
       if (answer === null) return { kind: 'unknown', code: 'ERR_CANCELLED' };
@@ -79,8 +83,8 @@ class Caller {
         if (!isFirst) return { kind: 'unknown', code: 'ERR_SESSION_LOST' };
         continue;
       }
-      if (chance.below(6) === 0) this.#repeatLate(session, seq, command);
-      return this.#told(asked, reply, beganMs);
+      if (prng.below(6) === 0) this.#repeatLate(session, seq, command);
+      return this.#toResponse(asked, reply, startMs);
     }
   }
 
@@ -88,11 +92,11 @@ class Caller {
    * Sends a request number beyond the session's window. It must have no effect, unless the window
    * has advanced by the time it arrives.
    */
-  reachBeyond(): void {
-    const { requester, chance } = this.#workload;
+  sendBeyondWindow(): void {
+    const { requester, prng } = this.#workload;
     const session = this.#session;
     if (session === null) return;
-    const seq = this.#ackedBelow(session) + session.window + chance.below(3);
+    const seq = this.#ackedBelow(session) + session.window + prng.below(3);
     session.spent.add(seq);
     const operation = requester.began({ kind: 'nop' });
     const inSession = { session: session.id, seq, ackedBelow: this.#ackedBelow(session) };
@@ -105,7 +109,7 @@ class Caller {
   }
 
   /** Tries to revoke another client's lease, which must be invisible to this client. */
-  trespass(choice: number): void {
+  revokeForeignLease(choice: number): void {
     const { requester } = this.#workload;
     const others = [...requester.history.holders.values()].filter(
       ({ workload }) => workload !== requester.name,
@@ -122,22 +126,22 @@ class Caller {
     lengthMs: number,
     answered: (sentMs: number, holdsMs: number) => void,
   ): void {
-    const { process, cluster, requester, chance } = this.#workload;
+    const { process, cluster, requester, prng } = this.#workload;
     // One lease in three is renewed so late that it may just have expired.
-    const everyMs = lengthMs * (chance.below(3) === 0 ? 0.9 + chance.below(25) / 100 : 0.25);
-    const again = async (): Promise<void> => {
-      for (let isThere = true; isThere && !cluster.calm; ) {
+    const everyMs = lengthMs * (prng.below(3) === 0 ? 0.9 + prng.below(25) / 100 : 0.25);
+    const renewLoop = async (): Promise<void> => {
+      for (let isAlive = true; isAlive && !cluster.calm; ) {
         await process.sleep(everyMs);
         const sentMs = requester.history.nowMs;
         const leftMs = await this.#keepAlive(lease, lengthMs / 3);
-        if (leftMs === 0) isThere = false;
+        if (leftMs === 0) isAlive = false;
         else if (leftMs !== null) answered(sentMs, leftMs);
       }
     };
-    void again();
+    void renewLoop();
   }
 
-  #ackedBelow({ open, next }: Session): number {
+  #ackedBelow({ open, next }: CallerSession): number {
     return Math.min(next, ...open);
   }
 
@@ -145,11 +149,11 @@ class Caller {
    * Returns the session, opening one if necessary. Returns `null` if that does not succeed by
    * `endMs`.
    */
-  async #entered(endMs: number): Promise<Session | null> {
-    const { process, chance } = this.#workload;
+  async #ensureSession(endMs: number): Promise<CallerSession | null> {
+    const { process, prng } = this.#workload;
     const lengthMs = this.#sessionLengthMs;
     while (this.#session === null) {
-      const window = 2 + chance.below(8);
+      const window = 2 + prng.below(8);
       const answer = await this.#send({ kind: 'grant', lengthMs, window }, null);
       if (answer !== null && 'reply' in answer && answer.reply.kind === 'granted') {
         const { lease } = answer.reply;
@@ -164,14 +168,14 @@ class Caller {
       } else if (process.now() >= endMs) {
         return null;
       } else {
-        await process.sleep(20 + chance.below(100));
+        await process.sleep(20 + prng.below(100));
       }
     }
     return this.#session;
   }
 
   /** Returns the next unused request number, once it fits in the window. */
-  async #take(session: Session): Promise<number> {
+  async #nextSeq(session: CallerSession): Promise<number> {
     for (;;) {
       while (session.spent.has(session.next)) session.next++;
       if (session.next < this.#ackedBelow(session) + session.window) break;
@@ -183,20 +187,20 @@ class Caller {
   }
 
   async #untilAnswered(
-    session: Session,
+    session: CallerSession,
     seq: number,
     command: Command,
     endMs: number,
   ): Promise<{ readonly reply: Reply; readonly isFirst: boolean } | null> {
-    const { process, chance } = this.#workload;
+    const { process, prng } = this.#workload;
     let isFirst = true;
-    for (let copy = 0; copy < copiesMax && process.now() < endMs; copy++) {
+    for (let attempt = 0; attempt < attemptsMax && process.now() < endMs; attempt++) {
       const ackedBelow = this.#ackedBelow(session);
       const answer = await this.#send(command, { session: session.id, seq, ackedBelow });
       if (answer !== null && 'reply' in answer) return { reply: answer.reply, isFirst };
       // An effect of 'none' applies only to this attempt.
       if (answer === null || answer.effect === 'unknown') isFirst = false;
-      await process.sleep(chance.below(80));
+      await process.sleep(prng.below(80));
     }
     return null;
   }
@@ -205,31 +209,34 @@ class Caller {
    * Sends a late duplicate of a request whose reply the client has already received and
    * acknowledged.
    */
-  #repeatLate(session: Session, seq: number, command: Command): void {
-    const { process, chance } = this.#workload;
+  #repeatLate(session: CallerSession, seq: number, command: Command): void {
+    const { process, prng } = this.#workload;
     const ackedBelow = this.#ackedBelow(session);
-    const old = chance.below(2) === 0 ? Math.min(seq, ackedBelow) : ackedBelow;
-    process.after(chance.below(1500), () => {
+    const old = prng.below(2) === 0 ? Math.min(seq, ackedBelow) : ackedBelow;
+    process.after(prng.below(1500), () => {
       void this.#send(command, { session: session.id, seq, ackedBelow: old });
     });
   }
 
   /** Sends one attempt to a random machine. */
-  #send(command: Command, inSession: InSession | null): Promise<Answer> {
-    return this.#exchange<Answer>(150 + this.#workload.chance.below(1200), (machine, answer) => {
-      machine.ask((node) => {
-        const waiter = {
-          applied: (reply: Reply) => answer({ reply }),
-          failed: ({ effect }: { readonly effect: 'none' | 'unknown' }) => answer({ effect }),
-        };
-        const author = { name: this.#workload.requester.name, address: 'n9' };
-        node.propose(command, waiter, inSession ?? undefined, author);
-      });
-    });
+  #send(command: Command, inSession: InSession | null): Promise<AttemptResult> {
+    return this.#exchange<AttemptResult>(
+      150 + this.#workload.prng.below(1200),
+      (machine, answer) => {
+        machine.ask((node) => {
+          const waiter = {
+            applied: (reply: Reply) => answer({ reply }),
+            failed: ({ effect }: { readonly effect: 'none' | 'unknown' }) => answer({ effect }),
+          };
+          const author = { name: this.#workload.requester.name, address: 'n9' };
+          node.propose(command, waiter, inSession ?? undefined, author);
+        });
+      },
+    );
   }
 
-  #keepAlive(lease: LeaseId, patienceMs: number): Promise<number | null> {
-    return this.#exchange<number | null>(patienceMs, (machine, answer) => {
+  #keepAlive(lease: LeaseId, waitMaxMs: number): Promise<number | null> {
+    return this.#exchange<number | null>(waitMaxMs, (machine, answer) => {
       machine.ask((node) => {
         node.keepAlive([lease], true, {
           left: ([leftMs]) => answer(leftMs ?? null),
@@ -241,21 +248,21 @@ class Caller {
 
   /** Simulates a round trip in which either direction may be slow or lost. */
   #exchange<T>(
-    patienceMs: number,
+    waitMaxMs: number,
     ask: (machine: Machine, answer: (what: T) => void) => void,
   ): Promise<T | null> {
-    const { cluster, chance, process } = this.#workload;
+    const { cluster, prng, process } = this.#workload;
     const { machines } = cluster;
-    const machine = machines[chance.below(machines.length)];
+    const machine = machines[prng.below(machines.length)];
     if (machine === undefined) throw new TypeError('the cluster has no machines');
-    const [there, back] = [this.#delayMs(), this.#delayMs()];
+    const [requestMs, responseMs] = [this.#delayMs(), this.#delayMs()];
     return new Promise((resolve) => {
-      const timer = process.after(patienceMs, () => resolve(null));
-      if (there === null) return;
-      process.after(there, () => {
+      const timer = process.after(waitMaxMs, () => resolve(null));
+      if (requestMs === null) return;
+      process.after(requestMs, () => {
         ask(machine, (what) => {
-          if (back === null) return;
-          process.after(back, () => {
+          if (responseMs === null) return;
+          process.after(responseMs, () => {
             timer.cancel();
             resolve(what);
           });
@@ -265,19 +272,23 @@ class Caller {
   }
 
   #delayMs(): number | null {
-    const { below } = this.#workload.chance;
+    const { below } = this.#workload.prng;
     if (below(20) === 0) return null;
     return below(12) === 0 ? below(1000) : 0.2 + below(30) / 10;
   }
 
-  #told(asked: Asked, reply: Reply, beganMs: number): Told {
+  #toResponse(asked: ClientRequest, reply: Reply, startMs: number): ClientResponse {
     if (reply.kind === 'granted' && asked.kind === 'grant') {
-      this.#granted(asked, reply.lease, beganMs);
+      this.#granted(asked, reply.lease, startMs);
     }
-    return toldBy(asked, reply);
+    return replyToResponse(asked, reply);
   }
 
-  #granted({ lengthMs, keep = false }: Asked & { kind: 'grant' }, id: LeaseId, atMs: number): void {
+  #granted(
+    { lengthMs, keep = false }: ClientRequest & { kind: 'grant' },
+    id: LeaseId,
+    atMs: number,
+  ): void {
     const { history, name: workload } = this.#workload.requester;
     let sign = { sentMs: atMs, holdsMs: lengthMs };
     history.holders.set(id, {

@@ -1,30 +1,36 @@
-import { fileLeaseWindow, keysIn, type LeaseId, textOf, utf8 } from '../../base/index.ts';
+import {
+  createKeyGetter,
+  decodeUtf8,
+  fileLeaseWindow,
+  type LeaseId,
+  utf8,
+} from '../../base/index.ts';
 import { type Path, parsePath } from '../../core/paths/index.ts';
 import type { Command, Compare, Operation, Reply, Write } from '../../core/tree/index.ts';
 import type {
-  Asked,
-  AskedCompare,
-  AskedOperation,
-  AskedWrite,
-  Told,
-  ToldResult,
+  ClientRequest,
+  ClientResponse,
+  ClientResult,
+  RequestedCompare,
+  RequestedOperation,
+  RequestedWrite,
 } from '../history.ts';
 
 /**
  * Converts a request to the command in its log entry. Returns `null` if the request is not a
  * command.
  */
-export function commandOf(asked: Asked): Command | null {
+export function requestToCommand(asked: ClientRequest): Command | null {
   switch (asked.kind) {
     case 'set':
     case 'delete':
     case 'create':
     case 'count':
-      return writeOf(asked);
+      return toWrite(asked);
     case 'nop':
       return asked;
     case 'transact':
-      return transactionOf(asked);
+      return toTransaction(asked);
     case 'grant': {
       const window = asked.isForOneFile ? fileLeaseWindow : 0;
       return { kind: 'grant', lengthMs: asked.lengthMs, window };
@@ -41,42 +47,42 @@ export function commandOf(asked: Asked): Command | null {
   }
 }
 
-export const transactionOf = (asked: Extract<Asked, { kind: 'transact' }>) => ({
+export const toTransaction = (asked: Extract<ClientRequest, { kind: 'transact' }>) => ({
   kind: 'transaction' as const,
-  compares: asked.compares.map(compareOf),
-  ifTrue: asked.ifTrue.map(operationOf),
-  ifFalse: asked.ifFalse.map(operationOf),
+  compares: asked.compares.map(toCompare),
+  ifTrue: asked.ifTrue.map(toOperation),
+  ifFalse: asked.ifFalse.map(toOperation),
 });
 
-function pathOf(text: string): Path {
+function toPath(text: string): Path {
   const path = parsePath(text);
   if (path === null) throw new TypeError(`a workload used an invalid path: ${text}`);
   return path;
 }
 
-function writeOf(asked: AskedWrite): Write {
+function toWrite(asked: RequestedWrite): Write {
   switch (asked.kind) {
     case 'set': {
       const lease = (asked.lease ?? 0) as LeaseId;
       const { guard } = asked;
-      return { kind: 'set', path: pathOf(asked.path), body: utf8(asked.body), guard, lease };
+      return { kind: 'set', path: toPath(asked.path), body: utf8(asked.body), guard, lease };
     }
     case 'delete':
-      return { kind: 'delete', path: pathOf(asked.path), guard: asked.guard };
+      return { kind: 'delete', path: toPath(asked.path), guard: asked.guard };
     case 'create': {
       const lease = (asked.lease ?? 0) as LeaseId;
       return { kind: 'create', prefix: asked.prefix, body: utf8(asked.body), lease };
     }
     case 'count':
-      return { ...asked, path: pathOf(asked.path) };
+      return { ...asked, path: toPath(asked.path) };
   }
 }
 
-const operationOf = (asked: AskedOperation): Operation =>
-  asked.kind === 'get' ? { kind: 'get', path: pathOf(asked.path) } : writeOf(asked);
+const toOperation = (asked: RequestedOperation): Operation =>
+  asked.kind === 'get' ? { kind: 'get', path: toPath(asked.path) } : toWrite(asked);
 
-function compareOf(asked: AskedCompare): Compare {
-  const path = pathOf(asked.path);
+function toCompare(asked: RequestedCompare): Compare {
+  const path = toPath(asked.path);
   switch (asked.kind) {
     case 'value':
       return { ...asked, path, body: utf8(asked.body) };
@@ -88,7 +94,7 @@ function compareOf(asked: AskedCompare): Compare {
 }
 
 /** Converts a reply to the response that the client sees. */
-export function toldBy(asked: Asked, reply: Reply): Told {
+export function replyToResponse(asked: ClientRequest, reply: Reply): ClientResponse {
   const { revision } = reply;
   switch (reply.kind) {
     case 'refused':
@@ -99,12 +105,12 @@ export function toldBy(asked: Asked, reply: Reply): Told {
       return { kind: 'granted', lease: reply.lease };
     case 'decided': {
       const { succeeded } = reply;
-      return { kind: 'decided', succeeded, revision, results: reply.results.map(resultOf) };
+      return { kind: 'decided', succeeded, revision, results: reply.results.map(toResult) };
     }
     case 'keys':
       return {
         kind: 'keys',
-        keys: Array.from({ length: reply.count }, (_, i) => keysIn(reply)(i)),
+        keys: Array.from({ length: reply.count }, (_, i) => createKeyGetter(reply)(i)),
       };
     case 'applied':
       if (asked.kind === 'revoke') return { kind: 'ended' };
@@ -117,10 +123,10 @@ export function toldBy(asked: Asked, reply: Reply): Told {
   }
 }
 
-function resultOf(result: Extract<Reply, { kind: 'decided' }>['results'][number]): ToldResult {
+function toResult(result: Extract<Reply, { kind: 'decided' }>['results'][number]): ClientResult {
   if (result.kind !== 'read') return result;
   const { file } = result;
   if (file === null) return { kind: 'read', file };
   const { body, changed, created, lease } = file;
-  return { kind: 'read', file: { body: textOf(body), revision: changed, created, lease } };
+  return { kind: 'read', file: { body: decodeUtf8(body), revision: changed, created, lease } };
 }

@@ -1,5 +1,5 @@
 // Legacy clients: one connection to one node, tagged requests, and no retries.
-import { type ErrorCode, limits, noBytes, textOf, utf8 } from '../../base/index.ts';
+import { decodeUtf8, type ErrorCode, limits, noBytes, utf8 } from '../../base/index.ts';
 import type { Socket } from '../../io/interfaces/index.ts';
 import {
   DoozerFramer,
@@ -12,7 +12,7 @@ import {
   emptyDoozerRequest,
   encodeDoozerRequest,
 } from '../../protocol/legacy/index.ts';
-import type { Asked, Shown, Told } from '../history.ts';
+import type { ClientEvent, ClientRequest, ClientResponse } from '../history.ts';
 import { connect } from '../net/dial.ts';
 import type { Requester } from './requester.ts';
 import type { Task } from './tasks.ts';
@@ -22,7 +22,7 @@ import type { Workload } from './workload.ts';
 type Hosts = readonly { readonly address: string }[];
 
 /** A legacy client drops a connection that does not respond within this time. */
-const patienceMs = 8000;
+const responseTimeoutMs = 8000;
 const redialMs = 100;
 
 /** Runs the tasks in sequence, reconnecting when necessary. */
@@ -32,25 +32,29 @@ export async function runDoozerTasks(
   tasks: Iterable<Task>,
 ): Promise<void> {
   const { requester, process } = workload;
-  const line = new Line(workload, hosts);
+  const connection = new LegacyConnection(workload, hosts);
   for (const task of tasks) {
     await process.sleep(task.pauseMs);
-    const asked = await pinned(requester, line, requester.request(task));
+    const asked = await pinRevision(requester, connection, requester.request(task));
     if (asked === null) continue;
     const operation = requester.began(asked);
-    requester.ended(operation, await perform(line, asked));
+    requester.ended(operation, await perform(connection, asked));
   }
-  line.hangUp();
+  connection.hangUp();
 }
 
 /**
  * Pins a listing to the current revision, because the legacy protocol fetches its entries one
  * request at a time.
  */
-async function pinned(requester: Requester, line: Line, asked: Asked): Promise<Asked | null> {
+async function pinRevision(
+  requester: Requester,
+  connection: LegacyConnection,
+  asked: ClientRequest,
+): Promise<ClientRequest | null> {
   if ((asked.kind !== 'list' && asked.kind !== 'walk') || asked.at !== null) return asked;
   const operation = requester.began({ kind: 'rev' });
-  const told = await perform(line, operation.asked);
+  const told = await perform(connection, operation.asked);
   requester.ended(operation, told);
   if (told.kind !== 'revision' || told.revision < 1) return null;
   return { ...asked, at: told.revision };
@@ -59,30 +63,31 @@ async function pinned(requester: Requester, line: Line, asked: Asked): Promise<A
 /** Follows all events with repeated WAIT requests. */
 export async function followByWait(workload: Workload): Promise<void> {
   const { cluster, requester, process } = workload;
-  const line = new Line(workload, cluster.machines);
+  const connection = new LegacyConnection(workload, cluster.machines);
   let from = 1;
   while (!cluster.calm) {
-    const asked: Asked = { kind: 'wait', glob: '/**', from };
+    const asked: ClientRequest = { kind: 'wait', glob: '/**', from };
     const operation = requester.began(asked);
-    const told = await perform(line, asked);
+    const told = await perform(connection, asked);
     requester.ended(operation, told);
     if (told.kind === 'event') {
       from = told.event.revision + 1;
     } else {
       await process.sleep(redialMs);
-      const now = told.kind === 'refused' && told.code === 'ERR_COMPACTED' ? await rev(line) : null;
+      const now =
+        told.kind === 'refused' && told.code === 'ERR_COMPACTED' ? await rev(connection) : null;
       if (now !== null) from = now;
     }
   }
-  line.hangUp();
+  connection.hangUp();
 }
 
-async function rev(line: Line): Promise<number | null> {
-  return (await line.ask({ verb: doozerVerbs.REV }))?.rev ?? null;
+async function rev(connection: LegacyConnection): Promise<number | null> {
+  return (await connection.ask({ verb: doozerVerbs.REV }))?.rev ?? null;
 }
 
 /** Holds one connection at a time, to a random node. */
-class Line {
+class LegacyConnection {
   readonly #workload: Workload;
   readonly #hosts: Hosts;
   #socket: Socket | null = null;
@@ -103,7 +108,7 @@ class Line {
     if (socket === null) return null;
     const tag = ++this.#tag;
     return new Promise((resolve) => {
-      const timer = this.#workload.process.after(patienceMs, () => this.hangUp());
+      const timer = this.#workload.process.after(responseTimeoutMs, () => this.hangUp());
       this.#answered = (response) => {
         if (response !== null && response.tag !== tag) return;
         timer.cancel();
@@ -119,8 +124,8 @@ class Line {
   }
 
   async #connected(): Promise<Socket | null> {
-    const { cluster, process, chance } = this.#workload;
-    const { address } = this.#hosts[chance.below(this.#hosts.length)] ?? { address: '' };
+    const { cluster, process, prng } = this.#workload;
+    const { address } = this.#hosts[prng.below(this.#hosts.length)] ?? { address: '' };
     const dialled = connect(cluster.net, process, 'doozer', address, limits.requestTimeoutMs);
     const socket = await dialled.catch(() => null);
     const framer = new DoozerFramer();
@@ -144,30 +149,33 @@ class Line {
 
 // Requests and responses
 
-async function perform(line: Line, asked: Asked): Promise<Told> {
+async function perform(
+  connection: LegacyConnection,
+  asked: ClientRequest,
+): Promise<ClientResponse> {
   switch (asked.kind) {
     case 'list':
     case 'walk':
-      return browse(line, asked);
+      return browse(connection, asked);
     default: {
       if (!isSingle(asked))
         throw new TypeError(`the legacy protocol does not support ${asked.kind}`);
-      const response = await line.ask(requestOf(asked));
+      const response = await connection.ask(requestOf(asked));
       return response === null ? nobody(asked) : toldBy(asked, response);
     }
   }
 }
 
 /** The requests that map to a single legacy request. */
-type Single = Extract<
-  Asked,
+type SingleRequest = Extract<
+  ClientRequest,
   { readonly kind: 'set' | 'delete' | 'nop' | 'get' | 'stat' | 'rev' | 'wait' }
 >;
 
-export const isSingle = (asked: Asked): asked is Single =>
+export const isSingle = (asked: ClientRequest): asked is SingleRequest =>
   ['set', 'delete', 'nop', 'get', 'stat', 'rev', 'wait'].includes(asked.kind);
 
-export function requestOf(asked: Single): Partial<DoozerRequest> & { verb: number } {
+export function requestOf(asked: SingleRequest): Partial<DoozerRequest> & { verb: number } {
   switch (asked.kind) {
     case 'set':
       return {
@@ -191,15 +199,16 @@ export function requestOf(asked: Single): Partial<DoozerRequest> & { verb: numbe
   }
 }
 
-const isWrite = ({ kind }: Asked): boolean => kind === 'set' || kind === 'delete' || kind === 'nop';
+const isWrite = ({ kind }: ClientRequest): boolean =>
+  kind === 'set' || kind === 'delete' || kind === 'nop';
 
-export const nobody = (asked: Asked): Told =>
+export const nobody = (asked: ClientRequest): ClientResponse =>
   isWrite(asked)
     ? { kind: 'unknown', code: 'ERR_OUTCOME_UNKNOWN' }
     : { kind: 'refused', code: 'ERR_UNREACHABLE' };
 
 /** Matches the details of generic errors that guarantee that the request had no effect. */
-const certainlyNot = /^(no quorum|no leader|overloaded|not done|stopping|disk full)/;
+const noEffectPattern = /^(no quorum|no leader|overloaded|not done|stopping|disk full)/;
 
 const codes: Readonly<Record<number, ErrorCode>> = {
   [doozerErrors.TOO_LATE]: 'ERR_COMPACTED',
@@ -211,14 +220,14 @@ const codes: Readonly<Record<number, ErrorCode>> = {
   [doozerErrors.NOENT]: 'ERR_NO_ENTRY',
 };
 
-export function toldBy(asked: Single, response: DoozerResponse): Told {
+export function toldBy(asked: SingleRequest, response: DoozerResponse): ClientResponse {
   const { errCode, rev, value, len } = response;
   if (errCode !== null && errCode !== 0) {
-    const isNot = certainlyNot.test(response.errDetail ?? '');
-    const code = codes[errCode] ?? (isNot ? 'ERR_UNREACHABLE' : undefined);
+    const hadNoEffect = noEffectPattern.test(response.errDetail ?? '');
+    const code = codes[errCode] ?? (hadNoEffect ? 'ERR_UNREACHABLE' : undefined);
     return code === undefined ? nobody(asked) : { kind: 'refused', code };
   }
-  const body = textOf(value ?? noBytes);
+  const body = decodeUtf8(value ?? noBytes);
   switch (asked.kind) {
     case 'set':
       return { kind: 'wrote', revision: rev };
@@ -228,34 +237,37 @@ export function toldBy(asked: Single, response: DoozerResponse): Told {
     case 'get':
       return { kind: 'value', file: rev === 0 || rev === null ? null : { body, revision: rev } };
     case 'stat':
-      return statOf(rev ?? 0, len ?? 0);
+      return toStatResponse(rev ?? 0, len ?? 0);
     case 'rev':
       return { kind: 'revision', revision: rev ?? 0 };
     case 'wait':
-      return { kind: 'event', event: shownBy(response) };
+      return { kind: 'event', event: toClientEvent(response) };
   }
 }
 
 const directoryRev = -2;
 
-function statOf(rev: number, len: number): Told {
+function toStatResponse(rev: number, len: number): ClientResponse {
   if (rev === directoryRev) return { kind: 'stat', what: 'directory', revision: 0, count: len };
   if (rev === 0) return { kind: 'stat', what: 'missing', revision: 0, count: 0 };
   return { kind: 'stat', what: 'file', revision: rev, count: len };
 }
 
-function shownBy({ path, value, rev, flags }: DoozerResponse): Shown {
+function toClientEvent({ path, value, rev, flags }: DoozerResponse): ClientEvent {
   const kind = flags === doozerFlags.set ? 'set' : flags === doozerFlags.deleted ? 'delete' : 'nop';
-  return { kind, path: path ?? '', body: textOf(value ?? noBytes), revision: rev ?? 0 };
+  return { kind, path: path ?? '', body: decodeUtf8(value ?? noBytes), revision: rev ?? 0 };
 }
 
 /** Lists a directory or walks a glob with one request per entry, as legacy clients do. */
-async function browse(line: Line, asked: Asked & { kind: 'list' | 'walk' }): Promise<Told> {
+async function browse(
+  connection: LegacyConnection,
+  asked: ClientRequest & { kind: 'list' | 'walk' },
+): Promise<ClientResponse> {
   const { at } = asked;
   const names: string[] = [];
   const files: { path: string; body: string; revision: number }[] = [];
   for (let offset = 0; ; offset++) {
-    const response = await line.ask(
+    const response = await connection.ask(
       asked.kind === 'list'
         ? { verb: doozerVerbs.GETDIR, path: asked.path, rev: at, offset }
         : { verb: doozerVerbs.WALK, path: asked.glob, rev: at, offset },
@@ -267,7 +279,7 @@ async function browse(line: Line, asked: Asked & { kind: 'list' | 'walk' }): Pro
       return { kind: 'refused', code: codes[errCode] ?? 'ERR_UNREACHABLE' };
     }
     names.push(path ?? '');
-    files.push({ path: path ?? '', body: textOf(value ?? noBytes), revision: revision ?? 0 });
+    files.push({ path: path ?? '', body: decodeUtf8(value ?? noBytes), revision: revision ?? 0 });
   }
   return asked.kind === 'list' ? { kind: 'names', names } : { kind: 'files', files };
 }

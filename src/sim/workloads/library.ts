@@ -1,7 +1,7 @@
 import type { Client, Lease } from '../../client/index.ts';
-import { ask } from './library-asks.ts';
+import { ask } from './library-requests.ts';
 import { toldOf } from './requester.ts';
-import { cutOf, type Task } from './tasks.ts';
+import { getDisconnection, type Task } from './tasks.ts';
 import type { Workload } from './workload.ts';
 
 /** Runs the tasks in sequence through the client library. */
@@ -21,13 +21,13 @@ export async function runTasks(
     await process.sleep(task.pauseMs);
     const asked = requester.request(task);
     const operation = requester.began(asked);
-    const patience = new AbortController();
+    const timeout = new AbortController();
     // A wait may never be satisfied, so it always gets a timeout.
-    const patienceMs = task.patienceMs ?? (asked.kind === 'wait' ? 1500 : null);
-    const timer = patienceMs === null ? null : process.after(patienceMs, () => patience.abort());
-    const cut = cutOf(task);
+    const waitMaxMs = task.waitMaxMs ?? (asked.kind === 'wait' ? 1500 : null);
+    const timer = waitMaxMs === null ? null : process.after(waitMaxMs, () => timeout.abort());
+    const cut = getDisconnection(task);
     if (cut !== null) process.after(cut.afterMs, () => cutOff(cut.forMs));
-    const asking = { workload, client, history, leases, signal: patience.signal };
+    const asking = { workload, client, history, leases, signal: timeout.signal };
     const told = await ask(asking, asked).catch(toldOf);
     timer?.cancel();
     requester.ended(operation, told);

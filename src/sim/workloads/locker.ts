@@ -7,33 +7,33 @@ import {
   put,
   when,
 } from '../../client/index.ts';
-import type { AskedCompare, AskedOperation, Hold, Told } from '../history.ts';
-import { holderOf } from './library-asks.ts';
+import type { ClientResponse, LockHold, RequestedCompare, RequestedOperation } from '../history.ts';
+import { registerHolder } from './library-requests.ts';
+import { getGuardedPath, lockDirectories, lockLeaseMs } from './locks.ts';
 import { toldOf } from './requester.ts';
-import { turnFileOf, turnFolders, turnLengthMs } from './turns.ts';
 import type { Workload } from './workload.ts';
 
 /** The upper bound on the random part of the wait for a lock. */
 const patienceMsMax = 2500;
 
 /** A held lock or leadership, which behave alike for the holder. */
-type Turn = { readonly held: Omit<Lock, 'release'>; readonly letGo: () => Promise<void> };
+type HeldLock = { readonly held: Omit<Lock, 'release'>; readonly letGo: () => Promise<void> };
 
 /**
  * Competes for the library's locks and elections in a loop: acquires, makes guarded writes, and
  * releases. The client sometimes stalls for longer than its lease, and does not always check that
  * it is still the holder.
  */
-export async function takeTurns(workload: Workload, client: Client): Promise<void> {
+export async function runLocker(workload: Workload, client: Client): Promise<void> {
   const locker = new Locker(workload, client);
-  const { chance, cluster, process } = workload;
+  const { prng, cluster, process } = workload;
   while (!cluster.calm) {
     try {
-      await locker.turn();
+      await locker.acquireAndUse();
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
     }
-    await process.sleep(chance.below(120));
+    await process.sleep(prng.below(120));
   }
 }
 
@@ -47,25 +47,25 @@ class Locker {
     this.#client = client;
   }
 
-  async turn(): Promise<void> {
-    const { chance, process, requester } = this.#workload;
+  async acquireAndUse(): Promise<void> {
+    const { prng, process, requester } = this.#workload;
     const client = this.#client;
-    const n = chance.below(turnFolders.length);
-    const folder = turnFolders[n] as string;
-    const patience = new AbortController();
-    const timer = process.after(200 + chance.below(patienceMsMax), () => patience.abort());
-    const options = { lengthMs: turnLengthMs(chance.below(200)), signal: patience.signal };
+    const n = prng.below(lockDirectories.length);
+    const folder = lockDirectories[n] as string;
+    const timeout = new AbortController();
+    const timer = process.after(200 + prng.below(patienceMsMax), () => timeout.abort());
+    const options = { lengthMs: lockLeaseMs(prng.below(200)), signal: timeout.signal };
     const taken =
       n === 0 ? client.lock(folder, options) : client.campaign(folder, requester.name, options);
     const held = await taken.finally(() => timer.cancel());
-    await this.#use(folder, turnOf(held));
+    await this.#use(folder, toHeldLock(held));
   }
 
-  async #use(folder: string, { held, letGo }: Turn): Promise<void> {
-    const { chance, cluster, process, requester } = this.#workload;
+  async #use(folder: string, { held, letGo }: HeldLock): Promise<void> {
+    const { prng, cluster, process, requester } = this.#workload;
     const { history, name } = requester;
-    const holder = holderOf(history, name, held.lease);
-    const hold: Hold = {
+    const holder = registerHolder(history, name, held.lease);
+    const hold: LockHold = {
       workload: name,
       path: folder,
       token: held.token,
@@ -74,20 +74,20 @@ class Locker {
       releasedMs: null,
     };
     history.holds.push(hold);
-    for (let left = 1 + chance.below(5); left > 0 && !cluster.calm; left--) {
+    for (let left = 1 + prng.below(5); left > 0 && !cluster.calm; left--) {
       holder.sign();
-      if (chance.below(8) === 0) {
+      if (prng.below(8) === 0) {
         // Pause the process without its knowledge.
         cluster.happened.clientsStalled++;
         process.pause();
-        cluster.world.after(chance.below(2 * held.lease.lengthMs), () => process.resume(chance));
+        cluster.world.after(prng.below(2 * held.lease.lengthMs), () => process.resume(prng));
         await process.sleep(1);
       }
       holder.sign();
       // A guarded write must be safe even without this check.
-      if (held.isLost && chance.below(3) > 0) break;
+      if (held.isLost && prng.below(3) > 0) break;
       await this.#write(folder, held);
-      await process.sleep(chance.below(60));
+      await process.sleep(prng.below(60));
     }
     holder.sign();
     hold.releasedMs = history.nowMs;
@@ -95,13 +95,13 @@ class Locker {
   }
 
   /** Writes with the guard that the library gives the holder. */
-  async #write(folder: string, { guard, token }: Turn['held']): Promise<void> {
+  async #write(folder: string, { guard, token }: HeldLock['held']): Promise<void> {
     const { history, name } = this.#workload.requester;
     const mark = `/mark/${name}/${this.#n}`;
     const body = `${name}.turn.${this.#n++}`;
-    const path = turnFileOf(folder);
-    const always: AskedCompare = { kind: 'exists', path: mark, exists: false };
-    const ifTrue: AskedOperation[] = [{ kind: 'set', path, body, guard: -1 }];
+    const path = getGuardedPath(folder);
+    const always: RequestedCompare = { kind: 'exists', path: mark, exists: false };
+    const ifTrue: RequestedOperation[] = [{ kind: 'set', path, body, guard: -1 }];
     if (guard.kind !== 'created')
       throw new TypeError('a lock guard must compare the creation revision');
     const compares = [always, guard];
@@ -113,14 +113,17 @@ class Locker {
   }
 }
 
-const decided = ({ succeeded, revision }: Pick<Decision, 'succeeded' | 'revision'>): Told => ({
+const decided = ({
+  succeeded,
+  revision,
+}: Pick<Decision, 'succeeded' | 'revision'>): ClientResponse => ({
   kind: 'decided',
   succeeded,
   revision,
   results: succeeded ? [{ kind: 'written', revision }] : [],
 });
 
-const turnOf = (held: Lock | Leadership): Turn => ({
+const toHeldLock = (held: Lock | Leadership): HeldLock => ({
   held,
   letGo: () => ('release' in held ? held.release() : held.resign()),
 });

@@ -1,4 +1,10 @@
-import { type Asked, type History, type Operation, revisionOf, type Told } from '../history.ts';
+import {
+  type ClientRequest,
+  type ClientResponse,
+  getHighestRevision,
+  type History,
+  type HistoryOperation,
+} from '../history.ts';
 import type { Task } from './tasks.ts';
 
 const hotPaths = ['/hot/a', '/hot/b', '/hot/deep/c', '/hot'] as const;
@@ -13,7 +19,7 @@ export class PlainRequester {
   #n = 0;
   /** The last revision seen for each path. */
   readonly #known = new Map<string, number>();
-  readonly #mine: string[] = [];
+  readonly #ownPaths: string[] = [];
   /** The highest revision that this client has seen. */
   #seen = 0;
 
@@ -23,14 +29,14 @@ export class PlainRequester {
   }
 
   /** Builds the request for a task from what this client has seen so far. */
-  request({ verb, choice, bulk }: Task): Asked {
+  request({ verb, choice, bulk }: Task): ClientRequest {
     const hot = hotPaths[choice % 3] as string;
     const past = this.#seen < 2 ? null : Math.max(1, this.#seen - (choice % 40));
     const at = choice % 4 === 0 ? past : null;
     switch (verb) {
       case 'create': {
         const path = `/new/${this.name}/${this.#n}`;
-        this.#mine.push(path);
+        this.#ownPaths.push(path);
         return { kind: 'set', path, body: this.body(bulk), guard: choice % 2 === 0 ? 0 : -1 };
       }
       case 'overwrite': {
@@ -41,18 +47,18 @@ export class PlainRequester {
       case 'exchange':
         return { kind: 'set', path: hot, body: this.body(bulk), guard: this.known(hot) };
       case 'delete': {
-        const path = choice % 3 > 0 ? (this.#oneOfMine(choice) ?? hot) : hot;
+        const path = choice % 3 > 0 ? (this.#pickOwnPath(choice) ?? hot) : hot;
         return { kind: 'delete', path, guard: choice % 5 === 0 ? this.known(hot) : -1 };
       }
       case 'nop':
       case 'rev':
         return { kind: verb };
       case 'get':
-        return { kind: 'get', path: this.#somewhere(choice), at: null };
+        return { kind: 'get', path: this.#pickPath(choice), at: null };
       case 'getAt':
-        return { kind: 'get', path: this.#somewhere(choice), at: past };
+        return { kind: 'get', path: this.#pickPath(choice), at: past };
       case 'stat':
-        return { kind: 'stat', path: this.#somewhere(choice), at };
+        return { kind: 'stat', path: this.#pickPath(choice), at };
       case 'list':
         return { kind: 'list', path: '/hot', at };
       case 'walk':
@@ -62,21 +68,21 @@ export class PlainRequester {
         return { kind: 'wait', glob: choice % 3 === 0 ? hot : '/hot/**', from };
       }
       case 'near':
-        return this.#near(choice);
+        return this.#localRead(choice);
       default:
         throw new TypeError(`${verb} is not a legacy task`);
     }
   }
 
-  began(asked: Asked): Operation {
+  began(asked: ClientRequest): HistoryOperation {
     return this.history.began(this.name, asked);
   }
 
   /** Records a response in the history, and remembers it for later requests. */
-  ended(operation: Operation, told: Told): void {
+  ended(operation: HistoryOperation, told: ClientResponse): void {
     this.history.ended(operation, told);
     const { asked } = operation;
-    this.#seen = Math.max(this.#seen, revisionOf(told));
+    this.#seen = Math.max(this.#seen, getHighestRevision(told));
     const isNewest = asked.kind === 'get' && asked.at === null && asked.least === undefined;
     if (told.kind === 'wrote' && asked.kind === 'set') {
       this.#known.set(asked.path, told.revision ?? 0);
@@ -98,9 +104,9 @@ export class PlainRequester {
   }
 
   /** Builds a local read, which one node serves without a quorum. */
-  #near(choice: number): Asked {
+  #localRead(choice: number): ClientRequest {
     const fresh = { at: null, least: choice % 3 === 0 ? 0 : this.#seen };
-    const path = this.#somewhere(choice >>> 2);
+    const path = this.#pickPath(choice >>> 2);
     switch (choice % 5) {
       case 0:
         return { kind: 'stat', path, ...fresh };
@@ -113,12 +119,12 @@ export class PlainRequester {
     }
   }
 
-  #oneOfMine(choice: number): string | undefined {
-    return this.#mine[choice % Math.max(1, this.#mine.length)];
+  #pickOwnPath(choice: number): string | undefined {
+    return this.#ownPaths[choice % Math.max(1, this.#ownPaths.length)];
   }
 
-  #somewhere(choice: number): string {
-    const mine = choice % 3 === 0 ? this.#oneOfMine(choice) : undefined;
+  #pickPath(choice: number): string {
+    const mine = choice % 3 === 0 ? this.#pickOwnPath(choice) : undefined;
     return mine ?? (hotPaths[choice % hotPaths.length] as string);
   }
 }

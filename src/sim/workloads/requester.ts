@@ -1,9 +1,16 @@
 import { ClusterError, type KeyForm, keyForms } from '../../base/index.ts';
-import type { Asked, AskedCompare, AskedOperation, Hold, Operation, Told } from '../history.ts';
+import type {
+  ClientRequest,
+  ClientResponse,
+  HistoryOperation,
+  LockHold,
+  RequestedCompare,
+  RequestedOperation,
+} from '../history.ts';
 import { PlainRequester } from './plain-requester.ts';
 import type { Task } from './tasks.ts';
 
-const places = ['/hot/a', '/hot/b', '/hot/deep/c', '/new/x', '/eph/y'] as const;
+const sharedPaths = ['/hot/a', '/hot/b', '/hot/deep/c', '/new/x', '/eph/y'] as const;
 const locks = ['/lock/a', '/lock/b'] as const;
 /** Client numbers are below this limit. */
 const workloadsMax = 16;
@@ -11,19 +18,19 @@ const workloadsMax = 16;
 /** Adds the requests that the legacy protocol lacks. Each carries a unique mark. */
 export class Requester extends PlainRequester {
   /** This client's number. */
-  readonly #i = Number(this.name.slice(1)) % workloadsMax;
+  readonly #clientNumber = Number(this.name.slice(1)) % workloadsMax;
   #n = 0;
   /** The lease that this client believes it has, or 0. */
   #lease = 0;
-  #hold: Hold | null = null;
+  #hold: LockHold | null = null;
 
-  override request(task: Task): Asked {
+  override request(task: Task): ClientRequest {
     const asked = this.#compound(task) ?? super.request(task);
-    this.#begins(asked);
+    this.#noteRelease(asked);
     return asked;
   }
 
-  #compound({ verb, choice, bulk }: Task): Asked | null {
+  #compound({ verb, choice, bulk }: Task): ClientRequest | null {
     switch (verb) {
       case 'sequence': {
         const prefix = ['/seq/a-', '/seq/b/'][choice % 2] as string;
@@ -54,7 +61,7 @@ export class Requester extends PlainRequester {
         return { kind: 'renew', lease: this.#lease, isQuestion: choice % 4 === 0 };
       case 'leased': {
         if (this.#lease === 0) return this.#grant(choice);
-        const path = choice % 3 === 0 ? (places[choice % 4] as string) : `/eph/${this.name}`;
+        const path = choice % 3 === 0 ? (sharedPaths[choice % 4] as string) : `/eph/${this.name}`;
         return { kind: 'set', path, body: this.body(bulk), guard: -1, lease: this.#lease };
       }
       case 'lock':
@@ -65,7 +72,7 @@ export class Requester extends PlainRequester {
   }
 
   /** Marks the lock as released as soon as the client sends a request that releases it. */
-  #begins(asked: Asked): void {
+  #noteRelease(asked: ClientRequest): void {
     const hold = this.#hold;
     const isEnd = asked.kind === 'revoke' || (asked.kind === 'transact' && isUnlock(asked));
     if (hold === null || !isEnd) return;
@@ -73,7 +80,7 @@ export class Requester extends PlainRequester {
     this.#hold = null;
   }
 
-  override ended(operation: Operation, told: Told): void {
+  override ended(operation: HistoryOperation, told: ClientResponse): void {
     super.ended(operation, told);
     const { asked } = operation;
     if (asked.kind === 'revoke') this.#lease = 0;
@@ -84,8 +91,8 @@ export class Requester extends PlainRequester {
   }
 
   #locked(
-    { ifTrue: [first] }: Extract<Asked, { kind: 'transact' }>,
-    told: Extract<Told, { kind: 'decided' }>,
+    { ifTrue: [first] }: Extract<ClientRequest, { kind: 'transact' }>,
+    told: Extract<ClientResponse, { kind: 'decided' }>,
   ): void {
     const { history, name } = this;
     const [result] = told.results;
@@ -105,40 +112,40 @@ export class Requester extends PlainRequester {
 
   /** Returns a number that is unique across all clients. */
   #mark(): number {
-    return 1 + this.#i + workloadsMax * this.#n++;
+    return 1 + this.#clientNumber + workloadsMax * this.#n++;
   }
 
-  #grant(choice: number): Asked {
+  #grant(choice: number): ClientRequest {
     // Use an even length, because odd lengths identify the leases of locks.
     const lengthMs = 1000 + 2 * this.#mark();
     return { kind: 'grant', lengthMs, keep: choice % 4 > 0, isForOneFile: choice % 5 === 0 };
   }
 
   #transact(
-    compares: AskedCompare[],
-    ifTrue: AskedOperation[],
-    ifFalse: AskedOperation[],
-  ): Extract<Asked, { kind: 'transact' }> {
+    compares: RequestedCompare[],
+    ifTrue: RequestedOperation[],
+    ifFalse: RequestedOperation[],
+  ): Extract<ClientRequest, { kind: 'transact' }> {
     const mark = `/mark/${this.#mark()}`;
-    const always: AskedCompare = { kind: 'exists', path: mark, exists: false };
+    const always: RequestedCompare = { kind: 'exists', path: mark, exists: false };
     return { kind: 'transact', mark, compares: [always, ...compares], ifTrue, ifFalse };
   }
 
   /** Builds a transaction that acquires the lock, makes a guarded write, or releases the lock. */
-  #lock(choice: number): Asked {
+  #lock(choice: number): ClientRequest {
     const hold = this.#hold;
     if (hold !== null) {
       const { path, token: revision } = hold;
-      const isHeld: AskedCompare = { kind: 'created', path, relation: 'equal', revision };
-      const act: AskedOperation =
+      const isHeld: RequestedCompare = { kind: 'created', path, relation: 'equal', revision };
+      const act: RequestedOperation =
         choice % 3 === 0
           ? { kind: 'delete', path, guard: -1 }
           : { kind: 'set', path: '/fenced', body: this.body(0), guard: -1 };
       return this.#transact([isHeld], [act], [{ kind: 'get', path }]);
     }
     const path = locks[choice % 2] as string;
-    const isFree: AskedCompare = { kind: 'created', path, relation: 'equal', revision: 0 };
-    const take: AskedOperation = {
+    const isFree: RequestedCompare = { kind: 'created', path, relation: 'equal', revision: 0 };
+    const take: RequestedOperation = {
       kind: 'set',
       path,
       body: this.body(0),
@@ -148,7 +155,7 @@ export class Requester extends PlainRequester {
     return this.#transact([isFree], [take], [{ kind: 'get', path }]);
   }
 
-  #transaction(choice: number): Asked {
+  #transaction(choice: number): ClientRequest {
     const some = <T>(count: number, shift: number, of: (n: number) => T): T[] =>
       Array.from({ length: count }, (_, i) => of((choice >>> (shift + 3 * i)) ^ (i * 5)));
     return this.#transact(
@@ -158,8 +165,8 @@ export class Requester extends PlainRequester {
     );
   }
 
-  #compare(n: number): AskedCompare {
-    const path = places[n % places.length] as string;
+  #compare(n: number): RequestedCompare {
+    const path = sharedPaths[n % sharedPaths.length] as string;
     const relation = (['equal', 'unequal', 'less', 'greater'] as const)[(n >>> 3) % 4] ?? 'equal';
     const known = this.known(path);
     switch ((n >>> 5) % 5) {
@@ -176,8 +183,8 @@ export class Requester extends PlainRequester {
     }
   }
 
-  #operation(n: number): AskedOperation {
-    const path = places[n % places.length] as string;
+  #operation(n: number): RequestedOperation {
+    const path = sharedPaths[n % sharedPaths.length] as string;
     const guard = n % 11 === 0 ? this.known(path) : -1;
     switch ((n >>> 3) % 6) {
       case 0:
@@ -199,14 +206,14 @@ export class Requester extends PlainRequester {
 
 const isLock = (path: string): boolean => path.startsWith('/lock/');
 
-const isUnlock = ({ ifTrue: [first] }: Extract<Asked, { kind: 'transact' }>): boolean =>
+const isUnlock = ({ ifTrue: [first] }: Extract<ClientRequest, { kind: 'transact' }>): boolean =>
   first?.kind === 'delete' && isLock(first.path);
 
 /**
  * Converts a cluster error to a response with either no effect or an unknown outcome. Any other
  * error is a bug and is rethrown.
  */
-export function toldOf(error: unknown): Told {
+export function toldOf(error: unknown): ClientResponse {
   if (!(error instanceof ClusterError)) throw error;
   const { code, effect } = error;
   return effect === 'none' ? { kind: 'refused', code } : { kind: 'unknown', code };

@@ -4,7 +4,7 @@ import type { Prng } from '../../base/index.ts';
 import { draw, type NamesOf, type Weights } from '../weights.ts';
 
 /** The request mixes that a client can get, as a weight for each verb. */
-const appetites = [
+const legacyMixes = [
   {
     create: 4,
     overwrite: 3,
@@ -25,7 +25,7 @@ const appetites = [
 ] as const;
 
 /** Request mixes that go beyond the legacy protocol. */
-const newAppetites = [
+const nativeMixes = [
   { transact: 5, get: 2, overwrite: 2, near: 1, grant: 1 },
   { count: 5, sequence: 3, exchange: 2, get: 1, rev: 1 },
   { leased: 6, grant: 1, renew: 2, revoke: 1, sequence: 2, near: 1 },
@@ -35,31 +35,31 @@ const newAppetites = [
 ] as const;
 
 /** The mix for clients that only take keys. */
-const keyAppetite = { keys: 1 } as const;
+const keyMix = { keys: 1 } as const;
 
-export type Verb = NamesOf<(typeof appetites | typeof newAppetites)[number] | typeof keyAppetite>;
+export type TaskVerb = NamesOf<(typeof legacyMixes | typeof nativeMixes)[number] | typeof keyMix>;
 
 /** One request. The meaning of `choice` depends on the verb. */
 export type Task = {
-  readonly verb: Verb;
+  readonly verb: TaskVerb;
   /** The delay before the request, in simulated ms. */
   readonly pauseMs: number;
   readonly choice: number;
   /** Bytes added to a body. */
   readonly bulk: number;
   /** The timeout, or `null` to wait for the response. */
-  readonly patienceMs: number | null;
+  readonly waitMaxMs: number | null;
 };
 
 /** Disconnects a client for `forMs`, starting `afterMs` after it sent a request. */
-export type Cut = { readonly afterMs: number; readonly forMs: number };
+export type Disconnection = { readonly afterMs: number; readonly forMs: number };
 
 /**
  * Decides whether the client is disconnected while this request is in flight. The outage is either
  * brief, so that the response is lost and the request retried, or longer than a short session or
  * lease.
  */
-export function cutOf({ choice }: Task): Cut | null {
+export function getDisconnection({ choice }: Task): Disconnection | null {
   const n = choice >>> 17;
   if (n % 24 !== 0) return null;
   const m = Math.floor(n / 24);
@@ -81,39 +81,34 @@ export type WorkloadPlan = {
   /** The lease length of its session, or `null` for no session. */
   readonly sessionLengthMs: number | null;
   /** The library's request timeout, unless the task overrides it. */
-  readonly patienceMs: number;
+  readonly waitMaxMs: number;
 };
 
 /** @param nativePercent  the chance, in percent, of a mix that goes beyond the legacy protocol. */
 export function drawTasks(
-  chance: Prng,
+  prng: Prng,
   count: number,
   meanPauseMs: number,
-  newPercent: number,
+  nativePercent: number,
 ): Task[] {
-  const offered = chance.below(100) < newPercent ? newAppetites : appetites;
-  const appetite = offered[chance.below(offered.length)] as Weights<Verb>;
-  return drawWith(appetite, chance, count, meanPauseMs);
+  const offered = prng.below(100) < nativePercent ? nativeMixes : legacyMixes;
+  const mix = offered[prng.below(offered.length)] as Weights<TaskVerb>;
+  return drawWith(mix, prng, count, meanPauseMs);
 }
 
-export const drawKeyTasks = (chance: Prng, count: number, meanPauseMs: number): Task[] =>
-  drawWith(keyAppetite, chance, count, meanPauseMs);
+export const drawKeyTasks = (prng: Prng, count: number, meanPauseMs: number): Task[] =>
+  drawWith(keyMix, prng, count, meanPauseMs);
 
-function drawWith(
-  appetite: Weights<Verb>,
-  chance: Prng,
-  count: number,
-  meanPauseMs: number,
-): Task[] {
-  const bulkMax = chance.below(3) === 0 ? 2000 : 60;
+function drawWith(mix: Weights<TaskVerb>, prng: Prng, count: number, meanPauseMs: number): Task[] {
+  const bulkMax = prng.below(3) === 0 ? 2000 : 60;
   const tasks: Task[] = [];
   for (let i = 0; i < count; i++) {
     tasks.push({
-      verb: draw([appetite], chance),
-      pauseMs: chance.below(2 * meanPauseMs + 1),
-      choice: chance.below(2 ** 30),
-      bulk: chance.below(4) === 0 ? chance.below(bulkMax) : 0,
-      patienceMs: chance.below(12) === 0 ? 1 + chance.below(400) : null,
+      verb: draw([mix], prng),
+      pauseMs: prng.below(2 * meanPauseMs + 1),
+      choice: prng.below(2 ** 30),
+      bulk: prng.below(4) === 0 ? prng.below(bulkMax) : 0,
+      waitMaxMs: prng.below(12) === 0 ? 1 + prng.below(400) : null,
     });
   }
   return tasks;

@@ -1,7 +1,7 @@
 import { ClusterError } from '../../base/index.ts';
 import { type Client, oldestRevision } from '../../client/index.ts';
 import type { WatchRecord } from '../history.ts';
-import { shown, shownWithPrevious } from './library-asks.ts';
+import { shown, toEventWithPrevious } from './library-requests.ts';
 import type { Workload } from './workload.ts';
 
 const globs = ['/**', '/**', '/hot/*', '/hot/**', '/hot/a', '/new/*/*', '/ctl/cal/*'] as const;
@@ -10,18 +10,18 @@ const globs = ['/**', '/**', '/hot/*', '/hot/**', '/hot/a', '/new/*/*', '/ctl/ca
  * Watches until the run ends. The client pauses, cancels and resumes its watch, and restarts it
  * after falling behind compaction.
  */
-export async function watchOn(workload: Workload, client: Client): Promise<void> {
-  const { chance, process, requester } = workload;
+export async function runWatcher(workload: Workload, client: Client): Promise<void> {
+  const { prng, process, requester } = workload;
   const { history, name } = requester;
-  const glob = globs[chance.below(globs.length)] as string;
-  let from: number | null = chance.below(2) === 0 ? null : 1;
+  const glob = globs[prng.below(globs.length)] as string;
+  let from: number | null = prng.below(2) === 0 ? null : 1;
   for (;;) {
     const record = history.watching(name, glob, from);
     const stop = new AbortController();
     try {
-      const previous = chance.below(2) === 0;
+      const previous = prng.below(2) === 0;
       const options = { signal: stop.signal, previous, ...(from !== null && { from }) };
-      const show = previous ? shownWithPrevious : shown;
+      const show = previous ? toEventWithPrevious : shown;
       from = await consume(workload, record, client.watch(glob, options), stop, show);
       history.noted(record, { kind: 'ended' });
     } catch (error) {
@@ -39,7 +39,7 @@ export async function watchOn(workload: Workload, client: Client): Promise<void>
 }
 
 async function consume(
-  { chance, cluster, process }: Workload,
+  { prng, cluster, process }: Workload,
   record: WatchRecord,
   stream: AsyncIterable<Parameters<typeof shown>[0]>,
   stop: AbortController,
@@ -47,16 +47,16 @@ async function consume(
 ): Promise<number> {
   const { history } = cluster;
   let next = record.from ?? 1;
-  const leaves = chance.below(3) === 0 ? 1 + chance.below(30) : 1_000_000;
+  const eventsMax = prng.below(3) === 0 ? 1 + prng.below(30) : 1_000_000;
   let count = 0;
   for await (const event of stream) {
     history.noted(record, { kind: 'event', event: show(event), ceiling: history.ceiling });
     next = event.revision + 1;
-    if (++count >= leaves) {
+    if (++count >= eventsMax) {
       stop.abort();
       break;
     }
-    if (chance.below(20) === 0 && !cluster.calm) await process.sleep(chance.below(800));
+    if (prng.below(20) === 0 && !cluster.calm) await process.sleep(prng.below(800));
   }
   return next;
 }

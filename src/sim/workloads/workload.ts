@@ -1,12 +1,12 @@
 import type { Prng } from '../../base/index.ts';
-import type { Cluster } from '../cluster.ts';
-import type { Process } from '../process.ts';
+import type { SimCluster } from '../cluster.ts';
+import type { SimProcess } from '../process.ts';
 import type { Requester } from './requester.ts';
 
 /** The context of one client in a run. */
 export type Workload = {
-  readonly cluster: Cluster;
-  readonly process: Process;
+  readonly cluster: SimCluster;
+  readonly process: SimProcess;
   readonly requester: Requester;
-  readonly chance: Prng;
+  readonly prng: Prng;
 };

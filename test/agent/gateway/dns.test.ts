@@ -4,18 +4,18 @@ import { connect } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { DnsServer } from '../../../src/agent/gateway/dns.ts';
 import { limits } from '../../../src/base/index.ts';
-import { question, readMessage, told } from '../../support/dns.ts';
-import { noting } from '../../support/noting.ts';
-import { tableOf } from './support/tables.ts';
+import { encodeQuery, formatAnswers, readMessage } from '../../support/dns.ts';
+import { lineLogger } from '../../support/line-logger.ts';
+import { createTable } from './support/tables.ts';
 
 const open: { close(): void }[] = [];
 afterEach(() => {
   for (const one of open.splice(0)) one.close();
 });
 
-async function serverOf(files: Readonly<Record<string, unknown>>) {
-  const { table } = tableOf(files);
-  const dns = new DnsServer({ directory: table, domain: 'doozer', logger: noting([]) });
+async function startDnsServer(files: Readonly<Record<string, unknown>>) {
+  const { table } = createTable(files);
+  const dns = new DnsServer({ directory: table, domain: 'doozer', logger: lineLogger([]) });
   open.push(dns);
   const address = await dns.listen('127.0.0.1:0');
   return { dns, address, port: Number(address.split(':')[1]) };
@@ -25,15 +25,15 @@ const framed = (message: Uint8Array): Buffer =>
   Buffer.concat([Buffer.from([message.length >> 8, message.length & 0xff]), message]);
 
 test('serves UDP and TCP on one port and counts the responses', async () => {
-  const { dns, port } = await serverOf({ '/service/web/a': { address: '10.0.0.5:80' } });
+  const { dns, port } = await startDnsServer({ '/service/web/a': { address: '10.0.0.5:80' } });
   const socket = createSocket('udp4');
   open.push(socket);
-  socket.send(question('web.service.doozer', 'A'), port, '127.0.0.1');
+  socket.send(encodeQuery('web.service.doozer', 'A'), port, '127.0.0.1');
   const [datagram] = (await once(socket, 'message')) as [Buffer];
-  expect(told(readMessage(datagram))).toEqual(['A 10.0.0.5']);
+  expect(formatAnswers(readMessage(datagram))).toEqual(['A 10.0.0.5']);
   const tcp = connect(port, '127.0.0.1');
   open.push({ close: () => tcp.destroy() });
-  tcp.write(framed(question('none.service.doozer', 'A')));
+  tcp.write(framed(encodeQuery('none.service.doozer', 'A')));
   const [answer] = (await once(tcp, 'data')) as [Buffer];
   expect(readMessage(answer.subarray(2)).rcode).toBe('NXDOMAIN');
   expect([...dns.counts()]).toEqual([
@@ -49,12 +49,12 @@ test('answers pipelined, fragmented TCP queries, with backpressure for a slow re
       { address: `10.0.0.${i + 1}:80` },
     ]),
   );
-  const { dns, port } = await serverOf(many);
+  const { dns, port } = await startDnsServer(many);
   const tcp = connect(port, '127.0.0.1');
   open.push({ close: () => tcp.destroy() });
   const count = 3000;
   const all = Buffer.concat(
-    Array.from({ length: count }, () => framed(question('web.service.doozer', 'A'))),
+    Array.from({ length: count }, () => framed(encodeQuery('web.service.doozer', 'A'))),
   );
   tcp.write(all.subarray(0, 1001));
   await once(tcp, 'connect');
@@ -68,12 +68,12 @@ test('answers pipelined, fragmented TCP queries, with backpressure for a slow re
     bytes += chunk.length;
   });
   tcp.resume();
-  const size = 2 + question('web.service.doozer', 'A').length + 250 * 16;
+  const size = 2 + encodeQuery('web.service.doozer', 'A').length + 250 * 16;
   await expect.poll(() => bytes, { timeout: 5000 }).toBe(count * size);
 });
 
 test('closes the longest-idle connection at the connection limit', async () => {
-  const { port } = await serverOf({});
+  const { port } = await startDnsServer({});
   const sockets = [];
   for (let i = 0; i <= limits.dnsConnectionsMax; i++) {
     const socket = connect(port, '127.0.0.1');
@@ -89,11 +89,11 @@ test('closes the longest-idle connection at the connection limit', async () => {
 });
 
 test('reports a port that is in use, with advice', async () => {
-  const { address } = await serverOf({});
+  const { address } = await startDnsServer({});
   const other = new DnsServer({
-    directory: tableOf({}).table,
+    directory: createTable({}).table,
     domain: 'doozer',
-    logger: noting([]),
+    logger: lineLogger([]),
   });
   open.push(other);
   await expect(other.listen(address)).rejects.toThrow(/the address is in use.*use another port/);

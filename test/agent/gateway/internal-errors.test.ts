@@ -4,14 +4,14 @@ import { once } from 'node:events';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { AdminPort } from '../../../src/agent/gateway/admin.ts';
 import { DnsServer } from '../../../src/agent/gateway/dns.ts';
-import { registryOf } from '../../../src/agent/gateway/metrics.ts';
+import { createRegistry } from '../../../src/agent/gateway/metrics.ts';
 import { ProxiedInstance } from '../../../src/agent/gateway/proxy/instance.ts';
 import { InternalErrors } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/io/system/index.ts';
 import { silentLogger as logger } from '../../server/api/rpc/support/silent.ts';
-import { question, readMessage } from '../../support/dns.ts';
-import { ask, instance, proxied } from './proxy/support/proxied.ts';
-import { tableOf } from './support/tables.ts';
+import { encodeQuery, readMessage } from '../../support/dns.ts';
+import { instance, sendRequest, startProxy } from './proxy/support/proxied.ts';
+import { createTable } from './support/tables.ts';
 
 const boom = (): never => {
   throw new TypeError('boom');
@@ -23,25 +23,25 @@ afterEach(() => vi.restoreAllMocks());
 
 test('the proxy responds 500, and says whether the service may have had the request', async () => {
   const errors = newErrors();
-  const { directory, port, proxy } = await proxied({ errors });
+  const { directory, port, proxy } = await startProxy({ errors });
   directory.serve('web', [(await instance((_, response) => response.end('ok'))).port]);
   vi.spyOn(directory, 'route').mockImplementationOnce(boom);
-  expect(await ask(port, 'web.localhost')).toMatchObject({
+  expect(await sendRequest(port, 'web.localhost')).toMatchObject({
     status: 500,
     body: expect.stringContaining('not forwarded'),
   });
   vi.spyOn(ProxiedInstance.prototype, 'worked').mockImplementationOnce(boom);
-  expect(await ask(port, 'web.localhost')).toMatchObject({
+  expect(await sendRequest(port, 'web.localhost')).toMatchObject({
     status: 500,
     body: expect.stringContaining('may have processed'),
   });
-  expect((await ask(port, 'web.localhost')).body).toBe('ok');
+  expect((await sendRequest(port, 'web.localhost')).body).toBe('ok');
   expect(errors.counts).toEqual([['proxy', 2]]);
   await vi.waitFor(() => expect(proxy.figures().open).toBe(0), 10_000);
 });
 
 test('DNS responds SERVFAIL', async () => {
-  const [errors, { table }] = [newErrors(), tableOf(files)];
+  const [errors, { table }] = [newErrors(), createTable(files)];
   const dns = new DnsServer({ directory: table, domain: 'doozer', logger, errors });
   const port = Number((await dns.listen('127.0.0.1:0')).split(':')[1]);
   const socket = createSocket('udp4');
@@ -51,15 +51,15 @@ test('DNS responds SERVFAIL', async () => {
   });
   vi.spyOn(table, 'endpoints').mockImplementationOnce(boom);
   for (const code of ['SERVFAIL', 'NOERROR']) {
-    socket.send(question('web.service.doozer', 'A'), port, '127.0.0.1');
+    socket.send(encodeQuery('web.service.doozer', 'A'), port, '127.0.0.1');
     expect(readMessage((await once(socket, 'message'))[0]).rcode).toBe(code);
   }
   expect(errors.counts).toEqual([['dns', 1]]);
 });
 
 test('the admin port responds 500', async () => {
-  const [errors, { table }] = [newErrors(), tableOf(files)];
-  const admin = new AdminPort(table, registryOf([]), errors);
+  const [errors, { table }] = [newErrors(), createTable(files)];
+  const admin = new AdminPort(table, createRegistry([]), errors);
   const url = `http://${await admin.listen('127.0.0.1:0')}/services`;
   onTestFinished(() => admin.close());
   vi.spyOn(table, 'list').mockImplementationOnce(boom);
@@ -69,7 +69,7 @@ test('the admin port responds 500', async () => {
 });
 
 test('a file whose parser throws is ignored, with a reason and a log line', () => {
-  const { table, set, lines } = tableOf(files);
+  const { table, set, lines } = createTable(files);
   // The parser of instances is the first to call it.
   vi.spyOn(Object, 'entries').mockImplementationOnce(boom);
   set('/service/web/b', { address: '10.0.0.6:80' });

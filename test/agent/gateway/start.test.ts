@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { request } from 'node:http';
 import { afterAll, expect, test } from 'vitest';
 import { type Gateway, startGateway } from '../../../src/agent/gateway/index.ts';
-import { Town } from '../../server/daemon/support/town.ts';
-import { question, readMessage, told } from '../../support/dns.ts';
-import { noting } from '../../support/noting.ts';
+import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { encodeQuery, formatAnswers, readMessage } from '../../support/dns.ts';
+import { lineLogger } from '../../support/line-logger.ts';
 
-const town = new Town();
+const town = new TestNodes();
 const gateways = new Set<Gateway>();
 afterAll(async () => {
   await Promise.all([...gateways].map((gateway) => gateway.stop()));
@@ -27,7 +27,7 @@ async function started(address: string, options = {}) {
     tableFile: `${town.folder}/table`,
     domain: 'doozer',
     logForm: 'json',
-    logger: noting(lines),
+    logger: lineLogger(lines),
     ...options,
   });
   gateways.add(gateway);
@@ -38,10 +38,10 @@ async function started(address: string, options = {}) {
 async function ask(dns: string, name: string): Promise<string> {
   const socket = createSocket('udp4');
   try {
-    socket.send(question(name, 'A'), Number(dns.split(':')[1]), '127.0.0.1');
+    socket.send(encodeQuery(name, 'A'), Number(dns.split(':')[1]), '127.0.0.1');
     const [answer] = (await once(socket, 'message')) as [Buffer];
     const message = readMessage(answer);
-    return [message.rcode, ...told(message)].join(' ');
+    return [message.rcode, ...formatAnswers(message)].join(' ');
   } finally {
     socket.close();
   }

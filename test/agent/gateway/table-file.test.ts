@@ -10,11 +10,11 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { bridgeOutages } from '../../../src/agent/gateway/outage.ts';
+import { handleOutages } from '../../../src/agent/gateway/outage.ts';
 import { TableFile } from '../../../src/agent/gateway/table-file.ts';
 import { limits } from '../../../src/base/index.ts';
-import { noting } from '../../support/noting.ts';
-import { tableOf } from './support/tables.ts';
+import { lineLogger } from '../../support/line-logger.ts';
+import { createTable } from './support/tables.ts';
 
 const files = {
   '/service/web/a': { address: '10.0.0.5:80', tags: ['größer'] },
@@ -24,23 +24,23 @@ const files = {
 const dayMs = limits.tableTrustMs;
 
 /** Saves the table of `given` in a new directory, as a gateway does when it stops. */
-async function written(given: ReturnType<typeof tableOf> = tableOf(files)) {
+async function written(given: ReturnType<typeof createTable> = createTable(files)) {
   const folder = mkdtempSync(join(tmpdir(), 'doozer-table-'));
   const path = join(folder, 'state', 'table');
-  const file = new TableFile(path, given.clock, noting(given.lines));
-  await file.keep(given.table, AbortSignal.abort());
+  const file = new TableFile(path, given.clock, lineLogger(given.lines));
+  await file.saveOnChange(given.table, AbortSignal.abort());
   return { folder, path };
 }
 
 /** Starts a gateway from the file at `path`, with no reachable cluster. */
 async function started(path: string, atMs = Date.now()) {
-  const of = tableOf(null);
-  const saved = await new TableFile(path, of.clock, noting(of.lines)).read();
+  const of = createTable(null);
+  const saved = await new TableFile(path, of.clock, lineLogger(of.lines)).read();
   if (saved !== null) of.table.load(saved, atMs);
   const end = new AbortController();
   const { clock, lines, table } = of;
-  const parts = { table, clock, logger: noting(lines), reason: () => 'nobody is there' };
-  const bridged = bridgeOutages(parts, end.signal);
+  const parts = { table, clock, logger: lineLogger(lines), reason: () => 'nobody is there' };
+  const bridged = handleOutages(parts, end.signal);
   return {
     ...of,
     end: () => {
@@ -70,7 +70,7 @@ test('falls back to the saved table when the cluster does not respond in time', 
 });
 
 test('keeps a recently deleted instance across a restart, until another one registers', async () => {
-  const of = tableOf(files);
+  const of = createTable(files);
   of.remove('/service/web/a');
   const { path } = await written(of);
   const { clock, end, set, table } = await started(path);
@@ -89,7 +89,7 @@ test('uses addresses that are a day old only if they accept connections', async 
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
   const { port } = server.address() as { port: number };
   const { path } = await written(
-    tableOf({
+    createTable({
       // The health state is a day old too.
       '/service/web/a': { address: `127.0.0.1:${port}`, state: 'failing' },
       '/service/web/b': { address: '127.0.0.1:1' },
@@ -136,12 +136,12 @@ test('writes changes at most once a second, and removes stale temporary files', 
   const left = `${path}.12345.new`;
   writeFileSync(left, 'half');
   utimesSync(left, 1, 1);
-  const { clock, lines, set, table } = tableOf(files);
-  const file = new TableFile(path, clock, noting(lines));
+  const { clock, lines, set, table } = createTable(files);
+  const file = new TableFile(path, clock, lineLogger(lines));
   await file.read();
   expect(readdirSync(join(folder, 'state'))).toEqual(['table']);
   const end = new AbortController();
-  const kept = file.keep(table, end.signal);
+  const kept = file.saveOnChange(table, end.signal);
   const holds = (text: string) => () => readFileSync(path, 'utf8').includes(text);
   set('/service/web/b', { address: '10.0.0.6:80' });
   await expect.poll(holds('10.0.0.6')).toBe(true);
@@ -159,10 +159,10 @@ test('writes changes at most once a second, and removes stale temporary files', 
 
 test('logs an unwritable directory only once', async () => {
   const { folder } = await written();
-  const of = tableOf(files);
+  const of = createTable(files);
   writeFileSync(join(folder, 'plain'), '');
-  const file = new TableFile(join(folder, 'plain', 'table'), of.clock, noting(of.lines));
-  await file.keep(of.table, AbortSignal.abort());
-  await file.keep(of.table, AbortSignal.abort());
+  const file = new TableFile(join(folder, 'plain', 'table'), of.clock, lineLogger(of.lines));
+  await file.saveOnChange(of.table, AbortSignal.abort());
+  await file.saveOnChange(of.table, AbortSignal.abort());
   expect(of.lines).toEqual([expect.stringContaining('failed to save the table')]);
 });

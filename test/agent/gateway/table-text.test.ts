@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { readTable } from '../../../src/agent/gateway/table-text.ts';
+import { parseTable } from '../../../src/agent/gateway/table-format.ts';
 
 const cluster = { name: 'local', id: 'CLUSTERAAAAAAAAA', epoch: '1' };
 const valid = { cluster, confirmedAtMs: 5, services: [], lapsing: [], routes: [] };
@@ -8,7 +8,7 @@ const valid = { cluster, confirmedAtMs: 5, services: [], lapsing: [], routes: []
 function read(table: unknown) {
   const body = JSON.stringify(table);
   const head = { format: 'doozer gateway table', version: 1, crc32: crc32(body) };
-  return readTable(`${JSON.stringify(head)}\n${body}\n`);
+  return parseTable(`${JSON.stringify(head)}\n${body}\n`);
 }
 
 test('reads a table with a correct checksum', () => {

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { cluster, tableOf } from './support/tables.ts';
+import { cluster, createTable } from './support/tables.ts';
 
 const web = { address: '10.0.0.5:80' };
 
 test("routes by the host's own routes, then by service name, then by the default routes", () => {
-  const { table } = tableOf({
+  const { table } = createTable({
     '/service/web/a': web,
     '/route/shop.example': { '/': 'shop', '/api': { service: 'api', tag: 'blue' } },
     '/route/-': { '/': 'other' },
@@ -21,7 +21,7 @@ test("routes by the host's own routes, then by service name, then by the default
 });
 
 test('logs invalid routes and does not route their host', () => {
-  const { lines, table } = tableOf({
+  const { lines, table } = createTable({
     '/route/shop.example': '{"/":7}',
     '/route/-': { '/': 'other' },
   });
@@ -30,16 +30,16 @@ test('logs invalid routes and does not route their host', () => {
 });
 
 test('logs and ignores routes for a host in upper case', () => {
-  const { lines, table } = tableOf({ '/route/Shop.Example': { '/': 'shop' } });
+  const { lines, table } = createTable({ '/route/Shop.Example': { '/': 'shop' } });
   expect(table.route('shop.example', '/')).toBeNull();
   expect(lines).toEqual([expect.stringMatching(/^error ignoring routes .*lower case/)]);
 });
 
 test('is confirmed only after the current cluster has sent both services and routes', () => {
-  const { clock, table, tell } = tableOf({ '/service/web/a': web });
+  const { clock, table, tell } = createTable({ '/service/web/a': web });
   expect(table.isKnown).toBe(true);
   expect(table.ageMs).toBe(0);
-  table.begin({ ...cluster, epoch: '2' });
+  table.setCluster({ ...cluster, epoch: '2' });
   table.confirm(clock.now() + 5);
   expect(table.ageMs).toBe(0);
   tell();
@@ -48,7 +48,7 @@ test('is confirmed only after the current cluster has sent both services and rou
 });
 
 test('notifies a listener of each change until it unsubscribes', () => {
-  const { remove, set, table } = tableOf({ '/service/web/a': web });
+  const { remove, set, table } = createTable({ '/service/web/a': web });
   let calls = 0;
   const end = table.onChange(() => calls++);
   set('/service/web/b', { address: '10.0.0.6:80' });
@@ -64,7 +64,7 @@ test('notifies a listener of each change until it unsubscribes', () => {
 });
 
 test('expires a vanished instance even if its service is never looked up', async () => {
-  const { clock, remove, table } = tableOf({ '/service/web/a': web, '/service/db/a': web });
+  const { clock, remove, table } = createTable({ '/service/web/a': web, '/service/db/a': web });
   remove('/service/web/a');
   expect(table.saved(0)?.lapsing).toHaveLength(1);
   expect(table.list()).toHaveLength(2);

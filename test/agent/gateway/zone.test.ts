@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Zone } from '../../../src/agent/gateway/zone.ts';
-import { question, readMessage, told } from '../../support/dns.ts';
-import { tableOf } from './support/tables.ts';
+import { encodeQuery, formatAnswers, readMessage } from '../../support/dns.ts';
+import { createTable } from './support/tables.ts';
 
 const files = {
   '/service/web/a': { address: '10.0.0.5:80', ports: { Metrics: 9090 } },
@@ -13,8 +13,8 @@ const files = {
   '/service/off/x.weight': '0',
 };
 
-function zoneOf(given: Readonly<Record<string, unknown>> = files, random = () => 0) {
-  const of = tableOf(given);
+function createZone(given: Readonly<Record<string, unknown>> = files, random = () => 0) {
+  const of = createTable(given);
   const zone = new Zone({
     directory: of.table,
     domain: 'doozer',
@@ -22,7 +22,7 @@ function zoneOf(given: Readonly<Record<string, unknown>> = files, random = () =>
     random,
   });
   const ask = (name: string, type = 'A', edns: number | null = null, isDatagram = true) => {
-    const answer = zone.answer(question(name, type, edns), isDatagram);
+    const answer = zone.answer(encodeQuery(name, type, edns), isDatagram);
     if (answer === null) throw new Error('no answer');
     return { ...readMessage(answer), bytes: answer };
   };
@@ -54,8 +54,8 @@ test.each([
   ['notdoozer', 'A', 'REFUSED', []],
   ['example.com', 'A', 'REFUSED', []],
 ])('%s %s is %s %j', (name, type, code, records) => {
-  const answer = zoneOf().ask(name, type);
-  expect([answer.rcode, told(answer)]).toEqual([code, records]);
+  const answer = createZone().ask(name, type);
+  expect([answer.rcode, formatAnswers(answer)]).toEqual([code, records]);
   const isNothing = records.length === 0 && code !== 'REFUSED';
   // Negative responses are also cached for one second.
   expect(
@@ -65,15 +65,15 @@ test.each([
 });
 
 test('matches names case-insensitively and preserves their case', () => {
-  const { ask } = zoneOf();
+  const { ask } = createZone();
   const answer = ask('WeB.Service.DOOZER');
   expect(answer.questions[0]?.name).toBe('WeB.Service.DOOZER');
-  expect(told(answer)).toHaveLength(2);
-  expect(told(ask('web.service.doozer'))).toHaveLength(2);
+  expect(formatAnswers(answer)).toHaveLength(2);
+  expect(formatAnswers(ask('web.service.doozer'))).toHaveLength(2);
 });
 
 test('responds SERVFAIL instead of NXDOMAIN until it has a table', () => {
-  const { ask, table, tell } = zoneOf();
+  const { ask, table, tell } = createZone();
   Object.defineProperty(table, 'isKnown', { value: false, configurable: true });
   expect(ask('none.service.doozer').rcode).toBe('SERVFAIL');
   expect(ask('web.service.doozer').rcode).toBe('SERVFAIL');
@@ -83,21 +83,24 @@ test('responds SERVFAIL instead of NXDOMAIN until it has a table', () => {
 });
 
 test('invalidates cached answers on a change', () => {
-  const { ask, remove, set } = zoneOf();
-  expect(told(ask('db.service.doozer'))).toEqual(['A 10.0.0.9']);
-  expect(told(ask('one.db.service.doozer'))).toEqual(['A 10.0.0.9']);
+  const { ask, remove, set } = createZone();
+  expect(formatAnswers(ask('db.service.doozer'))).toEqual(['A 10.0.0.9']);
+  expect(formatAnswers(ask('one.db.service.doozer'))).toEqual(['A 10.0.0.9']);
   set('/service/db/one', { address: '10.0.0.10:5432' });
-  expect(told(ask('db.service.doozer'))).toEqual(['A 10.0.0.10']);
-  expect(told(ask('one.db.service.doozer'))).toEqual(['A 10.0.0.10']);
+  expect(formatAnswers(ask('db.service.doozer'))).toEqual(['A 10.0.0.10']);
+  expect(formatAnswers(ask('one.db.service.doozer'))).toEqual(['A 10.0.0.10']);
   set('/service/db/two', { address: '10.0.0.11:5432' });
   remove('/service/db/one');
-  expect(told(ask('db.service.doozer'))).toEqual(['A 10.0.0.11']);
+  expect(formatAnswers(ask('db.service.doozer'))).toEqual(['A 10.0.0.11']);
 });
 
 test('puts each address first in proportion to its weight', () => {
   let at = 0;
-  const { ask } = zoneOf({ ...files, '/service/web/a.weight': '300' }, () => (at++ % 100) / 100);
-  const firsts = Array.from({ length: 100 }, () => told(ask('web.service.doozer'))[0]);
+  const { ask } = createZone(
+    { ...files, '/service/web/a.weight': '300' },
+    () => (at++ % 100) / 100,
+  );
+  const firsts = Array.from({ length: 100 }, () => formatAnswers(ask('web.service.doozer'))[0]);
   expect(firsts.filter((it) => it === 'A 10.0.0.5')).toHaveLength(75);
   expect(new Set(firsts).size).toBe(2);
 });
@@ -109,7 +112,7 @@ test('truncates a response that does not fit a datagram, and sets TC', () => {
       { address: `10.0.0.${i + 1}:80` },
     ]),
   );
-  const { ask } = zoneOf(many);
+  const { ask } = createZone(many);
   for (const [edns, sizeMax] of [
     [null, 512],
     [100, 512],
@@ -138,14 +141,14 @@ test('compresses names so that ten instances and their addresses fit a datagram'
       { address: `10.0.0.${i + 1}:80` },
     ]),
   );
-  const answer = zoneOf(ten).ask('web.service.doozer', 'SRV', 1232);
+  const answer = createZone(ten).ask('web.service.doozer', 'SRV', 1232);
   expect(answer.additionals.filter(({ type }) => type === 'A')).toHaveLength(10);
 });
 
 test('handles a malformed query with a short response or none, and never throws', () => {
-  const { zone } = zoneOf();
+  const { zone } = createZone();
   const questions = ['web.service.doozer', 'a.web.service.doozer', 'doozer', 'x'].flatMap((name) =>
-    ['A', 'SRV', 'ANY'].map((type) => question(name, type, 1232)),
+    ['A', 'SRV', 'ANY'].map((type) => encodeQuery(name, type, 1232)),
   );
   const change = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }));
   const broken = fc
@@ -174,7 +177,7 @@ test('handles a malformed query with a short response or none, and never throws'
 });
 
 test('never responds to a response', () => {
-  const bytes = Uint8Array.from(question('web.service.doozer', 'A'));
+  const bytes = Uint8Array.from(encodeQuery('web.service.doozer', 'A'));
   bytes[2] = 0x81;
-  expect(zoneOf().zone.answer(bytes, true)).toBeNull();
+  expect(createZone().zone.answer(bytes, true)).toBeNull();
 });

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { keepChecking, parseCheck, runCheck } from '../../../src/agent/registration/index.ts';
-import { formatHostPort, ownHosts, portOf } from '../../../src/io/system/index.ts';
+import { monitorHealth, parseCheck, runCheck } from '../../../src/agent/registration/index.ts';
+import { formatHostPort, listLocalAddresses, portOf } from '../../../src/io/system/index.ts';
 import { silentPort } from '../../client/fake-server.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
@@ -29,8 +29,8 @@ describe('parsing a check', () => {
     ['https://web', 'use https:/'],
     ['http:/a b', 'without spaces'],
     ['http:/a#b', 'without spaces or "#"'],
-  ])('rejects %j with advice', (text, why) => {
-    expect(() => parseCheck(text)).toThrow(why);
+  ])('rejects %j with advice', (text, reason) => {
+    expect(() => parseCheck(text)).toThrow(reason);
   });
 });
 
@@ -51,14 +51,14 @@ describe('runCheck()', () => {
     [302, null],
     [404, 'GET /health: status 404'],
     [503, 'GET /health: status 503'],
-  ])('with status %i: %j', async (status, why) => {
+  ])('with status %i: %j', async (status, reason) => {
     const asked: unknown[] = [];
     const address = await httpService(({ headers, url }, response) => {
       asked.push(url, headers.host);
       response.writeHead(status, { location: 'http://192.0.2.1/' }).end('x');
     });
     const check = { kind: 'http', path: '/health' } as const;
-    expect(await runCheck(check, address, { name: 'web.example:80' })).toBe(why);
+    expect(await runCheck(check, address, { name: 'web.example:80' })).toBe(reason);
     expect(asked).toEqual(['/health', 'web.example:80']);
   });
 
@@ -91,7 +91,7 @@ describe('runCheck()', () => {
     expect(await runCheck({ kind: 'tcp' }, address)).toBe(`${address}: connection refused`);
   });
 
-  const [own] = ownHosts();
+  const [own] = listLocalAddresses();
   it.runIf(own)('adds a hint when the service listens only on 127.0.0.1', async () => {
     const port = portOf(await httpService((_, response) => response.end()));
     expect(await runCheck({ kind: 'http', path: '/' }, formatHostPort(own ?? '', port))).toBe(
@@ -118,20 +118,21 @@ describe('monitorHealth()', () => {
     const clock = new FakeClock();
     const end = new AbortController();
     const left = [...outcomes];
-    const told: string[] = [];
-    const checking = keepChecking(
+    const reports: string[] = [];
+    const checking = monitorHealth(
       async () => {
         const next = left.shift();
         if (left.length === 0) end.abort();
         return next === '.' ? null : (next ?? '');
       },
-      (state, why = '') => told.push(`${outcomes.length - left.length} ${state} ${why}`.trim()),
+      (state, reason = '') =>
+        reports.push(`${outcomes.length - left.length} ${state} ${reason}`.trim()),
       end.signal,
       clock,
     );
     while (!end.signal.aborted) await clock.advance(1000);
     await checking;
-    return told;
+    return reports;
   }
 
   it('reports the third consecutive failure and the first success', async () => {

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { linesSinceStart } from '../../../src/agent/supervisor/output/last-lines.ts';
 import { PortOwner } from '../../../src/agent/supervisor/port-owner.ts';
-import { aRun, until } from './runs.ts';
+import { createTestRun, until } from './runs.ts';
 
 async function listen(port = 0) {
   const server = createServer((socket) => socket.destroy()).listen(port, 'localhost');
@@ -16,7 +16,7 @@ async function listen(port = 0) {
 }
 
 async function firstDeath(program) {
-  const run = aRun();
+  const run = createTestRun();
   run.start(program);
   await until(() => Boolean(run.now()?.record?.lastDeath), 'the program to die');
   return run.now().record.lastDeath;
@@ -25,7 +25,7 @@ async function firstDeath(program) {
 describe('a port that another process holds', () => {
   it('fails the health check until the program listens itself', async () => {
     const { port, server } = await listen();
-    const run = aRun();
+    const run = createTestRun();
     const script = `const server = require('net').createServer((socket) => socket.destroy());
       const listen = () => server.listen(${port}, 'localhost');
       server.on('error', () => setTimeout(listen, 50));
@@ -45,7 +45,7 @@ describe('a port that another process holds', () => {
     ['a container', `process.title = 'docker'; setInterval(() => {}, 1000)`],
   ])('passes as a proxy if the program serves through %s', async (_, script) => {
     const { port } = await listen();
-    const run = aRun();
+    const run = createTestRun();
     run.start([process.execPath, '-e', script, join(run.state, 'socket')], '-port', String(port));
     await until(() => run.now()?.record?.health?.state === 'passing', 'a passing check');
     expect(run.now().record.deaths).toBe(0);
@@ -78,7 +78,7 @@ describe('the cause of a death', () => {
   });
 
   const linesOf = (text) => {
-    const { folder } = aRun();
+    const { folder } = createTestRun();
     folder.make();
     appendFileSync(join(folder.path, 'output'), `old\ndoozer: web is started\n${text}`);
     return linesSinceStart(folder);
@@ -101,7 +101,7 @@ it.runIf(process.getuid() === 0 && process.platform === 'linux')(
   async () => {
     const script = 'touch "$DOOZER_ALIVE" && echo "$DOOZER_ALIVE" >/dev/stderr && exit 78';
     const drop = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
-    const { exit, said } = aRun().start(
+    const { exit, said } = createTestRun().start(
       [...drop, 'sh', '-c', `${script}; exit 78`],
       '-watchdog',
       '9s',

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { runCommand } from '../../../src/agent/supervisor/keep/command.ts';
-import { aRun, until } from './runs.ts';
+import { createTestRun, until } from './runs.ts';
 
 const env = {
   'spring.profiles.active': 'prod',
@@ -18,7 +18,7 @@ const env = {
 };
 
 it('passes variables of any name to the program, also after the supervisor was replaced', async () => {
-  const run = aRun('web', env);
+  const run = createTestRun('web', env);
   const { said } = run.start(['env', '-0']);
   const starts = () => said.output.split('doozer: web is started\n').slice(1);
   const expectAll = (text) => {
@@ -45,7 +45,7 @@ it.each([
   ['echo "$status" >out', 'mine\n'],
   ['cd . && printenv status >out', 'mine\n'],
 ])('passes variables to a -save or -load command: %s', async (line, expected) => {
-  const { folder, state } = aRun();
+  const { folder, state } = createTestRun();
   folder.make();
   const given = { 'spring.profiles.active': 'prod', status: 'mine' };
   const command = { option: '-save', line, cwd: state, env: given, msMax: 30_000 };
@@ -54,7 +54,7 @@ it.each([
 });
 
 it.runIf(existsSync('/proc/self'))('keeps the values out of the process list', async () => {
-  const run = aRun('web', { 'db.password': 'very-secret' });
+  const run = createTestRun('web', { 'db.password': 'very-secret' });
   run.start(['sh', '-c', 'cat /proc/$PPID/cmdline >"$0"; exit 78', join(run.state, 'args')]);
   await until(() => run.now()?.record?.state === 'misconfigured', 'the program to exit');
   const args = readFileSync(join(run.state, 'args'), 'utf8');

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { untilUntouched } from '../../../src/agent/supervisor/hang.ts';
-import { Pace } from '../../../src/agent/supervisor/pace.ts';
+import { StallDetector } from '../../../src/agent/supervisor/stall-detector.ts';
 import { silentPort } from '../../client/fake-server.ts';
-import { aRun, until } from './runs.ts';
+import { createTestRun, until } from './runs.ts';
 
 /** A web server whose /livez fails after a request for /hang, but succeeds at least once. */
 const server = `let answered = false, hangs = false;
@@ -22,7 +22,7 @@ describe('a program that hangs', () => {
     const free = await silentPort();
     const port = free.address.split(':').at(-1) ?? '';
     await free.close();
-    const run = aRun();
+    const run = createTestRun();
     const alive = ['-port', port, '-alive', 'http:/livez', '-grace', '100ms'];
     run.start([process.execPath, '-e', server, port], ...alive);
     await until(() => run.now()?.record?.health?.state === 'passing', 'a passing check');
@@ -33,7 +33,7 @@ describe('a program that hangs', () => {
   });
 
   it('is detected when it stops touching its alive file', async () => {
-    const run = aRun();
+    const run = createTestRun();
     const script = 'for i in 1 2 3 4 5; do touch "$DOOZER_ALIVE"; sleep 0.1; done; exec sleep 1000';
     run.start(['sh', '-c', script], '-watchdog', '300ms', '-grace', '100ms');
     await until(() => Boolean(run.now()?.record?.lastDeath) && run.pid() > 0, 'a restart');
@@ -44,7 +44,7 @@ describe('a program that hangs', () => {
 });
 
 describe('the hang detector', () => {
-  const judge = (pace: Pace, startMs = 0) => {
+  const startDetector = (pace: StallDetector, startMs = 0) => {
     const folder = mkdtempSync(join(tmpdir(), 'doozer-run-'));
     const file = join(folder, 'alive');
     writeFileSync(file, '');
@@ -58,20 +58,20 @@ describe('the hang detector', () => {
   };
 
   it('reports nothing while its own process is stalled', async () => {
-    const late = new Pace();
-    let looks = 0;
+    const late = new StallDetector();
+    let checks = 0;
     late.isOnTimeSince = () => {
-      looks += 1;
+      checks += 1;
       return false;
     };
-    const { over, verdict } = judge(late);
-    await until(() => looks > 10, 'ten checks');
+    const { over, verdict } = startDetector(late);
+    await until(() => checks > 10, 'ten checks');
     over.abort();
     expect(await verdict).toBeNull();
   });
 
   it('applies the start timeout only until the first sign of life', async () => {
-    const { file, verdict } = judge(new Pace(), 3_600_000);
+    const { file, verdict } = startDetector(new StallDetector(), 3_600_000);
     let isOver = false;
     void verdict.then(() => {
       isOver = true;

@@ -2,12 +2,12 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { startProgram } from '../../../src/agent/supervisor/program.ts';
-import { endAlone } from '../../../src/agent/supervisor/second.ts';
+import { crashSupervisor } from '../../../src/agent/supervisor/watchdog.ts';
 import { ClusterError } from '../../../src/base/index.ts';
-import { aRun, until } from './runs.ts';
+import { createTestRun, until } from './runs.ts';
 
 it('reports why a program cannot start, whether Node throws or emits the error', async () => {
-  const { folder, state } = aRun();
+  const { folder, state } = createTestRun();
   folder.make();
   const file = join(state, 'file');
   writeFileSync(file, '');
@@ -27,11 +27,11 @@ it('reports why a program cannot start, whether Node throws or emits the error',
 
 it('ends the run after a ClusterError instead of crashing the supervisor', () => {
   const known = new ClusterError('ERR_BAD_ARGUMENT', 'the store is another run’s');
-  expect(() => endAlone(known)).toThrow(known);
+  expect(() => crashSupervisor(known)).toThrow(known);
 });
 
 it('runs without a watchdog under systemd, and stops gracefully', async () => {
-  const run = aRun('web', { DOOZER_RUN_UNIT: 'web.service' });
+  const run = createTestRun('web', { DOOZER_RUN_UNIT: 'web.service' });
   const { child, exit } = run.start(['sleep', '600']);
   await until(() => run.pid() > 0, 'the program');
   const now = run.now();

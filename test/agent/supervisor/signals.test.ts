@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { order } from '../../../src/agent/supervisor/index.ts';
+import { sendOrder } from '../../../src/agent/supervisor/index.ts';
 import { allProcesses } from '../../../src/agent/supervisor/processes.ts';
-import { lineOf } from '../../../src/agent/supervisor/second.ts';
+import { toShellLine } from '../../../src/agent/supervisor/watchdog.ts';
 import { launcher } from '../../cli/program.ts';
-import { aRun, isThere, until } from './runs.ts';
+import { createTestRun, isRunning, until } from './runs.ts';
 
 const idle = 'while :; do sleep 0.05 & wait $!; done';
 const forwarded = ['USR1', 'USR2', 'WINCH', 'HUP'] as const;
@@ -16,7 +16,7 @@ const reporter = `for s in ${forwarded.join(' ')} TERM; do trap "echo $s >>'$0';
 
 /** A run whose shell scripts append events to the file `$0`. */
 function runWithEvents() {
-  const run = aRun('web', { NODE_OPTIONS: '--debug-port=0' });
+  const run = createTestRun('web', { NODE_OPTIONS: '--debug-port=0' });
   const file = join(run.state, 'events');
   const events = () => (existsSync(file) ? readFileSync(file, 'utf8').trim().split('\n') : []);
   const untilEvent = (event: string) => until(() => events().includes(event), event);
@@ -58,7 +58,7 @@ describe('a stop', () => {
     const keepers = run.now()?.keepers ?? [];
     for (const signal of ['SIGSTOP', 'SIGKILL'])
       for (const pid of keepers) process.kill(pid, signal);
-    expect(await order(run.folder, 'stop', { graceMs: 20_000, stopMs: 30_000 })).toBeNull();
+    expect(await sendOrder(run.folder, 'stop', { graceMs: 20_000, stopMs: 30_000 })).toBeNull();
     expect(run.events()).toEqual(['ready', 'INT', 'ready', 'INT']);
   });
 });
@@ -74,7 +74,11 @@ it('forwards USR1, USR2, WINCH and HUP to the main process only, and opens no de
   }
   const [sleeper, ...events] = run.events();
   expect(events).toEqual(['ready', ...forwarded]);
-  expect([isThere(Number(sleeper)), child.exitCode, child.signalCode]).toEqual([true, null, null]);
+  expect([isRunning(Number(sleeper)), child.exitCode, child.signalCode]).toEqual([
+    true,
+    null,
+    null,
+  ]);
   expect(said.errors).not.toMatch(/debugger|inspector/i);
 });
 
@@ -82,7 +86,7 @@ const hasScript = spawnSync('script', ['-qec', 'true', '/dev/null']).status === 
 
 it.runIf(hasScript)('forwards neither a resize nor the hang-up of its terminal', async () => {
   const run = runWithEvents();
-  const terminal = spawn('script', ['-qec', `tty; exec ${lineOf(run.line)}`, '/dev/null']);
+  const terminal = spawn('script', ['-qec', `tty; exec ${toShellLine(run.line)}`, '/dev/null']);
   onTestFinished(() => void terminal.kill('SIGKILL'));
   const [device = ''] = String(await once(terminal.stdout, 'data')).split(/\s/);
   await run.untilEvent('ready');

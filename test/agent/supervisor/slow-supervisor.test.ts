@@ -1,13 +1,13 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Keeper } from '../../../src/agent/supervisor/keeper.ts';
-import { aRun } from './runs.ts';
+import { Supervisor } from '../../../src/agent/supervisor/supervisor.ts';
+import { createTestRun } from './runs.ts';
 
 it('writes a heartbeat in every iteration of a slow event loop', async () => {
-  const { folder, state } = aRun();
+  const { folder, state } = createTestRun();
   folder.make();
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
-  const keeper = new Keeper({
+  const keeper = new Supervisor({
     folder,
     program: ['sleep', '1000'],
     begunBy: { line: [], unit: null },

@@ -9,10 +9,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { lastLines } from '../../../src/agent/supervisor/index.ts';
-import { processWith } from '../../../src/agent/supervisor/processes.ts';
+import { findProcessByArgument } from '../../../src/agent/supervisor/processes.ts';
 import { readRecord } from '../../../src/agent/supervisor/record.ts';
 import { launcher } from '../../cli/program.ts';
-import { aRun, until } from './runs.ts';
+import { createTestRun, until } from './runs.ts';
 import { canHideProc, startWithoutProc } from './without-proc.ts';
 
 const numbers = (count) => Array.from({ length: count }, (_, i) => `${i + 1}\n`).join('');
@@ -21,7 +21,7 @@ const withoutNotes = (text) => text.replaceAll(/^doozer: .*\n/gm, '');
 it('prints both streams separately, also when the program opens them by name', async () => {
   const script =
     'echo 1; echo a >/dev/stderr; echo 2 >/dev/stdout; echo b >&2; printf 3; printf c >&2; exit 78';
-  const { exit, said } = aRun().start(['sh', '-c', script]);
+  const { exit, said } = createTestRun().start(['sh', '-c', script]);
   await exit;
   expect(said.output).toMatch(
     /^doozer: web is started\n1\n2\n3\ndoozer: web exited with status 78/,
@@ -30,14 +30,18 @@ it('prints both streams separately, also when the program opens them by name', a
 });
 
 it('prints every line of a burst on both streams before it exits', async () => {
-  const { exit, said } = aRun().start(['sh', '-c', 'seq 900000 >&2 & seq 900000; wait; exit 78']);
+  const { exit, said } = createTestRun().start([
+    'sh',
+    '-c',
+    'seq 900000 >&2 & seq 900000; wait; exit 78',
+  ]);
   await exit;
   const expected = numbers(900_000);
   expect([withoutNotes(said.output) === expected, said.errors === expected]).toEqual([true, true]);
 });
 
 it('lets the program write without any supervisor, and prints that output later', async () => {
-  const run = aRun();
+  const run = createTestRun();
   const [go, done] = [join(run.state, 'go'), join(run.state, 'done')];
   writeFileSync(done, '');
   const script =
@@ -60,19 +64,19 @@ it.runIf(process.platform === 'linux' && spawnSync('perl', ['-e', '1']).status =
   'prints a large write that Node follows with process.exit()',
   async () => {
     const script = `process.stdout.write('123456789\\n'.repeat(50000)); process.exit(78)`;
-    const { exit, said } = aRun().start([process.execPath, '-e', script]);
+    const { exit, said } = createTestRun().start([process.execPath, '-e', script]);
     await exit;
     expect(withoutNotes(said.output).length).toBe(500_000);
   },
 );
 
 it('replaces a relay that was killed', async () => {
-  const run = aRun();
+  const run = createTestRun();
   const go = join(run.state, 'go');
   const script = 'until [ -e "$0" ]; do sleep 0.05; done; seq 3; exit 78';
   const { exit, said } = run.start(['sh', '-c', script, go]);
   await until(() => run.pid() > 0, 'the program');
-  const relay = () => processWith(`relay-${run.folder.mark().slice(-32)}-stdout`)?.pid;
+  const relay = () => findProcessByArgument(`relay-${run.folder.mark().slice(-32)}-stdout`)?.pid;
   const first = relay();
   process.kill(-first, 'SIGKILL');
   await until(() => ![first, undefined].includes(relay()), 'the next relay');
@@ -84,7 +88,7 @@ it('replaces a relay that was killed', async () => {
 });
 
 it('does not block the program while nothing reads the output', async () => {
-  const run = aRun();
+  const run = createTestRun();
   const { child, exit, said } = run.start(['sh', '-c', 'seq 500000; exec sleep 1000']);
   child.stdout.pause();
   await until(() => run.now() !== null && lastLines(run.folder).includes('500000'), 'the burst');
@@ -98,7 +102,7 @@ it.runIf(canHideProc)('delivers output and detects a taken port without /proc', 
   const other = createServer((socket) => socket.destroy()).listen(0, 'localhost');
   await once(other, 'listening');
   onTestFinished(() => void other.close());
-  const { folder, state } = aRun();
+  const { folder, state } = createTestRun();
   const options = ['-state', state, '-local', '-port', String(other.address().port)];
   const program = ['sh', '-c', 'seq 300000; echo error >&2; exec sleep 1000'];
   const { child, exit, said } = startWithoutProc([
@@ -122,7 +126,7 @@ it.runIf(canHideProc)('delivers output and detects a taken port without /proc', 
 it.runIf(spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'none', tmpdir()]).status === 0)(
   'keeps the program running on a full disk, and says that output may be lost',
   async () => {
-    const { state } = aRun();
+    const { state } = createTestRun();
     const script =
       'cat /dev/zero >"$0/fill"; seq 900000 && sleep 0.3 && rm "$0/fill" && seq 3; exit 78';
     const mount = 'mount -t tmpfs -o size=5m none "$0" && exec "$@"';

@@ -3,12 +3,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { claimByFile } from '../../../src/agent/supervisor/claim.ts';
-import { processAt } from '../../../src/agent/supervisor/processes.ts';
-import { aRun, isThere, until } from './runs.ts';
+import { readProcess } from '../../../src/agent/supervisor/processes.ts';
+import { createTestRun, isRunning, until } from './runs.ts';
 import { canHideProc, startWithoutProc } from './without-proc.ts';
 
 it.runIf(canHideProc)('starts once, is recognised, taken over, restarted and stopped', async () => {
-  const run = aRun();
+  const run = createTestRun();
   const file = join(run.state, 'pids');
   let zone = 0;
   const doozer = (...words: string[]) =>
@@ -39,13 +39,13 @@ it.runIf(canHideProc)('starts once, is recognised, taken over, restarted and sto
   });
 
   expect((await doozer('-restart', 'web').exit).code).toBe(0);
-  expect(pids().map(isThere)).toEqual([false, false, true, true]);
+  expect(pids().map(isRunning)).toEqual([false, false, true, true]);
   expect([(await doozer('-stop', 'web').exit).code, (await exit).code]).toEqual([0, 0]);
-  expect(pids().filter(isThere)).toEqual([]);
+  expect(pids().filter(isRunning)).toEqual([]);
 });
 
 it('refuses a claim by file only while the other claimant runs', () => {
-  const { folder } = aRun();
+  const { folder } = createTestRun();
   const claims = () => readdirSync(folder.path).filter((name) => name.startsWith('claim.'));
   const stale = `claim.${process.ppid}.0`;
   folder.write(stale, '');
@@ -53,7 +53,7 @@ it('refuses a claim by file only while the other claimant runs', () => {
   expect(claim).not.toBeNull();
   claim?.release();
   expect(claims()).toEqual([]);
-  const live = `claim.${process.ppid}.${processAt(process.ppid)?.start}`;
+  const live = `claim.${process.ppid}.${readProcess(process.ppid)?.start}`;
   folder.write(live, '');
   expect([claimByFile(folder.path), claims()]).toEqual([null, [live]]);
 });

@@ -11,13 +11,13 @@ export const hasBrowser = existsSync(executablePath);
 export const mustHaveBrowser = process.env['CI'] !== undefined;
 
 /** The timeout for browser waits. It is generous, because the machine may be busy. */
-const patienceMs = 30_000;
+const timeoutMs = 30_000;
 
 /** One browser per test file. It collects page errors and requests to other hosts. */
 export class Chromium {
-  readonly #complaints: string[] = [];
+  readonly #errors: string[] = [];
   #browser: Browser | null = null;
-  #usual: Page | null = null;
+  #sharedPage: Page | null = null;
 
   /**
    * Runs the browser for the tests of the current `describe`. A test fails if one of its pages had
@@ -33,34 +33,35 @@ export class Chromium {
     afterAll(() => this.#browser?.close());
     afterEach(async () => {
       await this.#closePages();
-      expect(this.#complaints.splice(0)).toEqual([]);
+      expect(this.#errors.splice(0)).toEqual([]);
     });
   }
 
   /** Returns a page in a new context. Without options, it reuses one page, which is faster. */
   async page(options: BrowserContextOptions | null = null): Promise<Page> {
     if (this.#browser === null) throw new Error('the browser was not launched');
-    if (options === null && this.#usual !== null) return this.#usual;
+    if (options === null && this.#sharedPage !== null) return this.#sharedPage;
     const context = await this.#browser.newContext({
       viewport: { width: 1100, height: 700 },
       ...options,
     });
     const page = await context.newPage();
-    if (options === null) this.#usual = page;
-    page.setDefaultTimeout(patienceMs);
-    page.on('pageerror', (error) => this.#complaints.push(error.message));
+    if (options === null) this.#sharedPage = page;
+    page.setDefaultTimeout(timeoutMs);
+    page.on('pageerror', (error) => this.#errors.push(error.message));
     page.on('request', (request) => {
       const url = new URL(request.url());
-      if (url.hostname !== '127.0.0.1') this.#complaints.push(`unexpected request to ${url.href}`);
+      if (url.hostname !== '127.0.0.1') this.#errors.push(`unexpected request to ${url.href}`);
     });
     return page;
   }
 
   /** Blanks the shared page and closes all other contexts. */
   async #closePages(): Promise<void> {
-    await this.#usual?.goto('about:blank');
+    await this.#sharedPage?.goto('about:blank');
     const others = this.#browser?.contexts() ?? [];
-    for (const context of others) if (context !== this.#usual?.context()) await context.close();
+    for (const context of others)
+      if (context !== this.#sharedPage?.context()) await context.close();
   }
 }
 

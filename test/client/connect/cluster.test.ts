@@ -1,7 +1,7 @@
 // Tests the library against real nodes, for behaviour that the fakes in test/client cannot verify.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { textOf, utf8 } from '../../../src/base/index.ts';
+import { decodeUtf8, utf8 } from '../../../src/base/index.ts';
 import {
   type Client,
   count,
@@ -12,10 +12,10 @@ import {
   when,
 } from '../../../src/client/connect/index.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
-import { Town } from '../../server/daemon/support/town.ts';
+import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { until } from '../../support/until.ts';
 
-const town = new Town();
+const town = new TestNodes();
 let nodes: Daemon[] = [];
 let client: Client;
 
@@ -25,9 +25,9 @@ beforeAll(async () => {
 });
 afterAll(() => town.end());
 
-const bodyOf = async (path: string): Promise<string | null> => {
+const readText = async (path: string): Promise<string | null> => {
   const file = await client.get(path);
-  return file === null ? null : textOf(file.body);
+  return file === null ? null : decodeUtf8(file.body);
 };
 
 describe('a client of real nodes', () => {
@@ -160,11 +160,11 @@ describe('a client of real nodes', () => {
     await client.set('/w', 'zero', -1);
     for (let round = 0; round < 20; round++) {
       const watch = client.watch('/w', { previous: true });
-      const before = await bodyOf('/w');
+      const before = await readText('/w');
       const revision = await client.set('/w', `${round}`, -1);
       const { value } = await watch.next();
       expect(value?.revision).toBe(revision);
-      expect(value?.previous && textOf(value.previous)).toBe(before);
+      expect(value?.previous && decodeUtf8(value.previous)).toBe(before);
       await watch.return?.();
     }
   });
@@ -206,6 +206,6 @@ describe('a client of real nodes', () => {
     await until(async () => done > 100, '100 counts have completed');
     await victim?.stop();
     await Promise.all(counting);
-    expect(await bodyOf('/counter')).toBe('400');
+    expect(await readText('/counter')).toBe('400');
   });
 });

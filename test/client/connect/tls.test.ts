@@ -12,7 +12,7 @@ async function start(name: string | null, cluster = new FakeCluster()) {
   const server = await serve(cluster, secured && createServer(secured));
   return { cluster, server };
 }
-function called(name: string): FakeCluster {
+function clusterNamed(name: string): FakeCluster {
   const cluster = new FakeCluster();
   cluster.name = name;
   return cluster;
@@ -37,8 +37,8 @@ describe('connect() with TLS', () => {
   });
 
   it('looks names up in a boot cluster with its own TLS settings', async () => {
-    const { server: plain } = await start(null, called('plain'));
-    const { server: secured } = await start('node', called('secured'));
+    const { server: plain } = await start(null, clusterNamed('plain'));
+    const { server: secured } = await start('node', clusterNamed('secured'));
     const { cluster: names, server: boot } = await start('node2');
     names.set('/ctl/ns/plain/1', plain.address);
     names.set('/ctl/ns/secured/1', secured.address);
@@ -57,8 +57,8 @@ describe('connect() with TLS', () => {
     const without = connect({ uri: uri.replace('doozer', 'doozers'), tls: false });
     await expect(without).rejects.toThrow('must begin with "doozer:?"');
     const tls = { caFile: pemFile('ca') };
-    const wanted = { addresses: [server.address], tls, openTimeoutMs: 300 };
-    await expect(connect(wanted)).rejects.toMatchObject({ code: 'ERR_UNREACHABLE' });
+    const options = { addresses: [server.address], tls, openTimeoutMs: 300 };
+    await expect(connect(options)).rejects.toMatchObject({ code: 'ERR_UNREACHABLE' });
     cluster.set('/a', '1');
     expect(await (await connected(uri)).get('/a')).toMatchObject({ body: utf8('1') });
   });

@@ -94,8 +94,8 @@ describe('parseUri()', () => {
       'doozers:?cn=prod&tlscert=c%26.pem&tlskey=k.pem',
       { clusterName: 'prod', tls: { certFile: 'c&.pem', keyFile: 'k.pem' } },
     ],
-  ])('parses %s', (text, said) => {
-    expect(parseUri(text)).toEqual({ ...uri, ...said });
+  ])('parses %s', (text, expected) => {
+    expect(parseUri(text)).toEqual({ ...uri, ...expected });
   });
 
   it.each([
@@ -118,9 +118,9 @@ describe('parseUri()', () => {
     ['doozer:?ca=a:1&sk=%zz', 'hexadecimal'],
     ['doozer:?ca=a:1&sk=%ff', 'hexadecimal'],
   ])('rejects %j with a reason', (text, reason) => {
-    const read = parseUri(text);
-    expect(read).toMatchObject({ kind: 'invalid' });
-    expect(read.kind === 'invalid' && read.reason).toContain(reason);
+    const parsed = parseUri(text);
+    expect(parsed).toMatchObject({ kind: 'invalid' });
+    expect(parsed.kind === 'invalid' && parsed.reason).toContain(reason);
   });
 
   it('never includes the secret in the reason', () => {
@@ -132,8 +132,8 @@ describe('parseUri()', () => {
       'doozer:?ca=h:1?sk=hush',
       'doozer:?ca=h:1%26sk=hush',
     ]) {
-      const read = parseUri(text);
-      expect(read.kind === 'invalid' && read.reason).not.toContain('hush');
+      const parsed = parseUri(text);
+      expect(parsed.kind === 'invalid' && parsed.reason).not.toContain('hush');
     }
   });
 });

@@ -35,50 +35,50 @@ export type Case = {
   readonly steps: readonly Step[];
 };
 
-type Head = Omit<Case, 'steps'>;
+type CaseHeader = Omit<Case, 'steps'>;
 
-const folder = new URL('../', import.meta.url);
+const casesDirectory = new URL('../', import.meta.url);
 const settings: readonly Setting[] = ['plain', 'rw', 'both', 'forgetful'];
 const kinds = { '>': 'send', '<': 'receive', '~': 'receiveAny', '!': 'closed' } as const;
 
-export const caseFiles: readonly string[] = readdirSync(folder)
+export const caseFiles: readonly string[] = readdirSync(casesDirectory)
   .filter((name) => name.endsWith('.txt'))
   .sort();
 
 export function readCases(file: string): readonly Case[] {
-  const cases: (Head & { readonly steps: Step[] })[] = [];
-  const text = readFileSync(new URL(file, folder), 'utf8');
+  const cases: (CaseHeader & { readonly steps: Step[] })[] = [];
+  const text = readFileSync(new URL(file, casesDirectory), 'utf8');
   for (const [index, raw] of text.split('\n').entries()) {
     const line = index + 1;
-    const said = raw.trimEnd();
-    if (said === '' || said.startsWith('#')) continue;
-    const fail = (why: string): never => {
-      throw new Error(`test/conformance/${file}:${line}: ${why}`);
+    const trimmed = raw.trimEnd();
+    if (trimmed === '' || trimmed.startsWith('#')) continue;
+    const fail = (reason: string): never => {
+      throw new Error(`test/conformance/${file}:${line}: ${reason}`);
     };
-    if (said.startsWith('= ')) {
-      const name = said.slice(2);
+    if (trimmed.startsWith('= ')) {
+      const name = trimmed.slice(2);
       cases.push({ name, file, line, differs: null, setting: 'plain', steps: [] });
       continue;
     }
     const last = cases.at(-1) ?? fail('a line before the first case');
-    const step = stepOf(said, line);
+    const step = parseStep(trimmed, line);
     if (step !== null) last.steps.push(step);
-    else cases[cases.length - 1] = { ...last, ...headOf(said, fail) };
+    else cases[cases.length - 1] = { ...last, ...parseHeader(trimmed, fail) };
   }
   return cases;
 }
 
-function headOf(said: string, fail: (why: string) => never): Partial<Head> {
-  const [word = '', ...rest] = said.split(' ');
+function parseHeader(trimmed: string, fail: (reason: string) => never): Partial<CaseHeader> {
+  const [word = '', ...rest] = trimmed.split(' ');
   const value = rest.join(' ');
   if (word === 'differs') return { differs: value };
   const setting = settings.find((known) => known === value);
   if (word === 'at' && setting !== undefined) return { setting };
-  return fail(`"${said}" is not a valid line of a case`);
+  return fail(`"${trimmed}" is not a valid line of a case`);
 }
 
-function stepOf(said: string, line: number): Step | null {
-  const form = /^(b?)([<>~!]) ?([^;]*?) *(?:; (.*))?$/.exec(said);
+function parseStep(trimmed: string, line: number): Step | null {
+  const form = /^(b?)([<>~!]) ?([^;]*?) *(?:; (.*))?$/.exec(trimmed);
   if (form === null) return null;
   const [, b, sign = '', bytes = '', comment = ''] = form;
   const kind = kinds[sign as keyof typeof kinds];

@@ -1,27 +1,30 @@
 // Runs one conformance case against one node.
 import type { Case, Step } from './cases.ts';
-import { replyIn, requestsIn } from './reading.ts';
-import { type Bound, fill, match, say } from './template.ts';
-import type { Wire } from './wire.ts';
+import { formatReplyFrame, formatRequests } from './format.ts';
+import type { FrameSocket } from './frame-socket.ts';
+import { type Bindings, fill, fillAnnotation, match } from './template.ts';
 
 /** Sent at the end of a case. Any frame that arrives before its response is unexpected. */
 const probe = { send: '{len} 08ffffffff07 1014', reply: '{len} 08ffffffff07 32 10 {ID:16}' };
 
 /** Returns `null` if the case passes, otherwise the failure with its file and line. */
-export async function runCase(item: Case, dial: () => Promise<Wire>): Promise<string | null> {
-  const run = new Run(dial);
+export async function runCase(
+  item: Case,
+  dial: () => Promise<FrameSocket>,
+): Promise<string | null> {
+  const run = new CaseRun(dial);
   let at = item.line;
   try {
-    for (const group of grouped(item.steps)) {
+    for (const group of groupSteps(item.steps)) {
       at = group[0]?.line ?? at;
       await run.take(group);
     }
     at = item.line;
-    await run.nothingMore();
+    await run.expectNoMoreFrames();
     return null;
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    return `${item.file}:${at}: ${item.name}: ${why}`;
+    const reason = error instanceof Error ? error.message : String(error);
+    return `${item.file}:${at}: ${item.name}: ${reason}`;
   } finally {
     run.close();
   }
@@ -31,7 +34,7 @@ export async function runCase(item: Case, dial: () => Promise<Wire>): Promise<st
  * Groups adjacent steps whose responses may arrive in any order. Every other step forms its own
  * group.
  */
-function grouped(steps: readonly Step[]): Step[][] {
+function groupSteps(steps: readonly Step[]): Step[][] {
   const groups: Step[][] = [];
   for (const step of steps) {
     const last = groups.at(-1)?.[0];
@@ -45,12 +48,12 @@ function grouped(steps: readonly Step[]): Step[][] {
   return groups;
 }
 
-class Run {
-  readonly #dial: () => Promise<Wire>;
-  readonly #wires = new Map<'a' | 'b', Wire>();
-  #bound: Bound = new Map();
+class CaseRun {
+  readonly #dial: () => Promise<FrameSocket>;
+  readonly #wires = new Map<'a' | 'b', FrameSocket>();
+  #bound: Bindings = new Map();
 
-  constructor(dial: () => Promise<Wire>) {
+  constructor(dial: () => Promise<FrameSocket>) {
     this.#dial = dial;
   }
 
@@ -66,17 +69,17 @@ class Run {
         return await this.#receive(wire, group);
       case 'closed':
         this.#wires.delete(step.connection);
-        return await endsSilently(wire);
+        return await expectSilentClose(wire);
     }
   }
 
-  async nothingMore(): Promise<void> {
+  async expectNoMoreFrames(): Promise<void> {
     for (const wire of this.#wires.values()) {
       wire.write(fill(probe.send, this.#bound));
       const frame = await wire.frame();
       const bound = new Map([...this.#bound].filter(([name]) => name !== 'ID'));
       if (match(probe.reply, frame, bound) === null) {
-        throw new Error(`unexpected frame at the end: ${replyIn(frame)}`);
+        throw new Error(`unexpected frame at the end: ${formatReplyFrame(frame)}`);
       }
     }
   }
@@ -85,7 +88,7 @@ class Run {
     for (const wire of this.#wires.values()) wire.close();
   }
 
-  async #wire(connection: 'a' | 'b'): Promise<Wire> {
+  async #wire(connection: 'a' | 'b'): Promise<FrameSocket> {
     const open = this.#wires.get(connection);
     if (open !== undefined) return open;
     const wire = await this.#dial();
@@ -93,14 +96,18 @@ class Run {
     return wire;
   }
 
-  #send(wire: Wire, step: Step): void {
+  #send(wire: FrameSocket, step: Step): void {
     const bytes = fill(step.bytes, this.#bound);
     if (step.reads !== null)
-      same('the bytes sent', requestsIn(bytes), say(step.reads, this.#bound));
+      checkAnnotation(
+        'the bytes sent',
+        formatRequests(bytes),
+        fillAnnotation(step.reads, this.#bound),
+      );
     wire.write(bytes);
   }
 
-  async #receive(wire: Wire, group: readonly Step[]): Promise<void> {
+  async #receive(wire: FrameSocket, group: readonly Step[]): Promise<void> {
     const left = [...group];
     while (left.length > 0) {
       const frame = await wire.frame();
@@ -108,24 +115,28 @@ class Run {
       const [step] = at === -1 ? [] : left.splice(at, 1);
       const bound = step === undefined ? null : match(step.bytes, frame, this.#bound);
       if (step === undefined || bound === null) {
-        const wanted = left.map((one) => `${one.bytes} ; ${one.reads}`).join(' or ');
-        throw new Error(`received ${hexOf(frame)} ; ${replyIn(frame)}, expected ${wanted}`);
+        const expected = left.map((one) => `${one.bytes} ; ${one.reads}`).join(' or ');
+        throw new Error(
+          `received ${toHex(frame)} ; ${formatReplyFrame(frame)}, expected ${expected}`,
+        );
       }
       this.#bound = bound;
-      if (step.reads !== null) same('the reply', replyIn(frame), say(step.reads, bound));
+      if (step.reads !== null)
+        checkAnnotation('the reply', formatReplyFrame(frame), fillAnnotation(step.reads, bound));
     }
   }
 }
 
-async function endsSilently(wire: Wire): Promise<void> {
+async function expectSilentClose(wire: FrameSocket): Promise<void> {
   const rest = await wire.end();
-  if (rest.length > 0) throw new Error(`received ${hexOf(rest)} before the close`);
+  if (rest.length > 0) throw new Error(`received ${toHex(rest)} before the close`);
 }
 
-function same(what: string, reads: string, said: string): void {
-  if (reads !== said) throw new Error(`${what} decoded as ${reads}, but the case says ${said}`);
+function checkAnnotation(what: string, reads: string, annotation: string): void {
+  if (reads !== annotation)
+    throw new Error(`${what} decoded as ${reads}, but the case says ${annotation}`);
 }
 
 const shownBytesMax = 120;
-const hexOf = (bytes: Uint8Array): string =>
+const toHex = (bytes: Uint8Array): string =>
   Buffer.from(bytes.subarray(0, shownBytesMax)).toString('hex');

@@ -13,9 +13,9 @@ type Token =
   | { readonly kind: 'text'; readonly name: string; readonly length: number };
 
 /** The values of a case's variables: a number for `{R}`, bytes for `{ID:16}`. */
-export type Bound = ReadonlyMap<string, bigint | Uint8Array>;
+export type Bindings = ReadonlyMap<string, bigint | Uint8Array>;
 
-function tokensOf(template: string): Token[] {
+function tokenize(template: string): Token[] {
   const tokens: Token[] = [];
   for (const [part, inside] of template.matchAll(/\{([^}]*)\}|[^{]+/g)) {
     tokens.push(inside === undefined ? literal(part) : variable(inside));
@@ -43,23 +43,23 @@ function variable(inside: string): Token {
 }
 
 /** Renders a template to bytes. All its variables must be bound. */
-export function fill(template: string, bound: Bound): Uint8Array {
+export function fill(template: string, bound: Bindings): Uint8Array {
   const parts: Buffer[] = [];
   let open: Buffer | null = null;
-  for (const token of tokensOf(template)) {
+  for (const token of tokenize(template)) {
     if (token.kind === 'length') {
       open = Buffer.alloc(4);
       parts.push(open);
       continue;
     }
-    const bytes = bytesOf(token, bound);
+    const bytes = renderToken(token, bound);
     open?.writeInt32BE(open.readInt32BE(0) + bytes.length);
     parts.push(Buffer.from(bytes));
   }
   return Buffer.concat(parts);
 }
 
-function bytesOf(token: Exclude<Token, { kind: 'length' }>, bound: Bound): Uint8Array {
+function renderToken(token: Exclude<Token, { kind: 'length' }>, bound: Bindings): Uint8Array {
   if (token.kind === 'bytes') return token.bytes;
   const value = bound.get(token.name);
   if (token.kind === 'text') {
@@ -72,10 +72,10 @@ function bytesOf(token: Exclude<Token, { kind: 'length' }>, bound: Bound): Uint8
  * Matches a length-prefixed frame against a template, binding each new variable to the frame's
  * value. Returns the updated bindings, or `null` if the frame does not match.
  */
-export function match(template: string, frame: Uint8Array, bound: Bound): Bound | null {
+export function match(template: string, frame: Uint8Array, bound: Bindings): Bindings | null {
   const after = new Map(bound);
   let at = 0;
-  for (const token of tokensOf(template)) {
+  for (const token of tokenize(template)) {
     if (token.kind === 'length') {
       at += 4;
       continue;
@@ -84,13 +84,13 @@ export function match(template: string, frame: Uint8Array, bound: Bound): Bound 
       if (token.kind === 'text') after.set(token.name, frame.slice(at, at + token.length));
       else after.set(token.name, readVarint(frame, at) - token.plus);
     }
-    at += bytesOf(token, after).length;
+    at += renderToken(token, after).length;
   }
   return Buffer.compare(fill(template, after), frame) === 0 ? after : null;
 }
 
 /** Substitutes the values of the variables into an annotation. */
-export function say(reads: string, bound: Bound): string {
+export function fillAnnotation(reads: string, bound: Bindings): string {
   return reads.replaceAll(/\{([A-Z]+)([+-]\d+)?(?::\d+)?\}/g, (_, name: string, plus = '0') => {
     const value = bound.get(name);
     if (value instanceof Uint8Array) return JSON.stringify(Buffer.from(value).toString('latin1'));

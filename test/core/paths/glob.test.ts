@@ -62,31 +62,34 @@ describe('matches()', () => {
   for (const [text, yes, no] of table) {
     test(`${text}`, () => {
       const compiled = glob(text);
-      for (const one of yes.split(' ')) expect(compiled.matches(path(one)), one).toBe(true);
-      for (const one of no.split(' ').filter(Boolean)) {
-        expect(compiled.matches(path(one)), one).toBe(false);
+      for (const candidate of yes.split(' '))
+        expect(compiled.matches(path(candidate)), candidate).toBe(true);
+      for (const candidate of no.split(' ').filter(Boolean)) {
+        expect(compiled.matches(path(candidate)), candidate).toBe(false);
       }
     });
   }
 
   /** A slow but obviously correct reference matcher. */
-  function slowly(pattern: string, text: string): boolean {
+  function referenceMatch(pattern: string, text: string): boolean {
     if (pattern === '') return text === '';
     if (pattern.startsWith('**')) {
       for (let i = 0; i <= text.length; i++) {
-        if (slowly(pattern.slice(2), text.slice(i))) return true;
+        if (referenceMatch(pattern.slice(2), text.slice(i))) return true;
       }
       return false;
     }
     const [first = '', rest] = [pattern[0], pattern.slice(1)];
     if (first === '*') {
       for (let i = 0; i === 0 || (i <= text.length && text[i - 1] !== '/'); i++) {
-        if (slowly(rest, text.slice(i))) return true;
+        if (referenceMatch(rest, text.slice(i))) return true;
       }
       return false;
     }
     if (text === '') return false;
-    return (first === '?' ? text[0] !== '/' : first === text[0]) && slowly(rest, text.slice(1));
+    return (
+      (first === '?' ? text[0] !== '/' : first === text[0]) && referenceMatch(rest, text.slice(1))
+    );
   }
 
   const part = (letters: string) =>
@@ -99,7 +102,7 @@ describe('matches()', () => {
         const [compiled, checked] = [compileGlob(`/${pattern}`), parsePath(`/${text}`)];
         fc.pre(compiled !== null && checked !== null);
         if (compiled.matches(checked)) matched++;
-        expect(compiled.matches(checked)).toBe(slowly(compiled.text, checked));
+        expect(compiled.matches(checked)).toBe(referenceMatch(compiled.text, checked));
       }),
       { numRuns: 2000 },
     );

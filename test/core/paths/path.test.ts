@@ -2,21 +2,21 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { nodeId, utf8 } from '../../../src/base/index.ts';
 import {
-  ancestorsOf,
+  ancestorPaths,
+  baseName,
   bootFile,
-  childOf,
   comparePaths,
   endOfSubtree,
   isBelow,
   isInSlots,
-  isNextBeside,
+  isLaterSibling,
   isSlot,
-  nameOf,
+  joinPath,
   nameServiceFile,
+  nodeDirectoryPath,
   nodeFile,
-  nodeFolder,
-  nodeOfFolder,
-  parentOf,
+  parentPath,
+  parseNodeDirectory,
   parsePath,
   path,
   slotName,
@@ -73,20 +73,20 @@ describe('parsePath()', () => {
 test('a joined path splits back into its parent and name', () => {
   fc.assert(
     fc.property(anyPath, name, (parent, last) => {
-      const child = childOf(parent, last);
-      expect(parentOf(child)).toBe(parent);
-      expect(nameOf(child)).toBe(last);
+      const child = joinPath(parent, last);
+      expect(parentPath(child)).toBe(parent);
+      expect(baseName(child)).toBe(last);
       expect(isBelow(child, parent)).toBe(true);
-      expect(ancestorsOf(child)).toEqual([parent, ...ancestorsOf(parent)]);
+      expect(ancestorPaths(child)).toEqual([parent, ...ancestorPaths(parent)]);
     }),
   );
 });
 
 test('the root has no parent, no name and no ancestors', () => {
-  expect(parentOf(path('/'))).toBe(null);
-  expect(nameOf(path('/'))).toBe('');
-  expect(ancestorsOf(path('/'))).toEqual([]);
-  expect(ancestorsOf(path('/a/b'))).toEqual(['/a', '/']);
+  expect(parentPath(path('/'))).toBe(null);
+  expect(baseName(path('/'))).toBe('');
+  expect(ancestorPaths(path('/'))).toEqual([]);
+  expect(ancestorPaths(path('/a/b'))).toEqual(['/a', '/']);
 });
 
 test('isBelow() distinguishes a descendant from a sibling with the same prefix', () => {
@@ -151,16 +151,16 @@ describe('the layout of /ctl', () => {
     expect(slotPath('3')).toBe('/ctl/cal/3');
     expect(slotName(path('/ctl/cal/3'))).toBe('3');
     expect(nodeFile(id, 'addr')).toBe('/ctl/node/ABCDEFGHIJKLMN27/addr');
-    expect(nodeFolder(id)).toBe('/ctl/node/ABCDEFGHIJKLMN27');
+    expect(nodeDirectoryPath(id)).toBe('/ctl/node/ABCDEFGHIJKLMN27');
     expect(nameServiceFile('local', id)).toBe('/ctl/ns/local/ABCDEFGHIJKLMN27');
     expect(bootFile('local')).toBe('/ctl/boot/local');
     expect(() => slotPath('a b')).toThrow();
   });
 
   test('extracts the node id from a node directory', () => {
-    expect(nodeOfFolder(nodeFolder(id))).toBe(id);
-    expect(nodeOfFolder(path('/ctl/node/x'))).toBe(null);
-    expect(nodeOfFolder(path(`/ctl/${id}`))).toBe(null);
+    expect(parseNodeDirectory(nodeDirectoryPath(id))).toBe(id);
+    expect(parseNodeDirectory(path('/ctl/node/x'))).toBe(null);
+    expect(parseNodeDirectory(path(`/ctl/${id}`))).toBe(null);
   });
 
   test('a slot is a file directly in /ctl/cal', () => {
@@ -179,7 +179,7 @@ describe('the layout of /ctl', () => {
 test('the bytewise sibling check agrees with the string functions', () => {
   const unit = fc.constantFrom('/', '/', 'a', 'b', '-', '~', '!', '\u00e9');
   const rest = fc.string({ unit, maxLength: 5 });
-  const placeOf = (text, before) => {
+  const toPathBytes = (text, before) => {
     const bytes = utf8(`${before}${text}x`);
     return { bytes, at: before.length, length: bytes.length - before.length - 1 };
   };
@@ -190,9 +190,11 @@ test('the bytewise sibling check agrees with the string functions', () => {
       const text = last.slice(0, -kept || undefined) + added;
       const next = parsePath(text);
       const isNext =
-        next !== null && parentOf(next) === parentOf(last) && comparePaths(last, next) < 0;
+        next !== null && parentPath(next) === parentPath(last) && comparePaths(last, next) < 0;
       const nameAt = last.lastIndexOf('/') + 1;
-      expect(isNextBeside(placeOf(last, ''), nameAt, placeOf(text, 'before'))).toBe(isNext);
+      expect(isLaterSibling(toPathBytes(last, ''), nameAt, toPathBytes(text, 'before'))).toBe(
+        isNext,
+      );
       if (isNext) found++;
     }),
     { numRuns: 2000 },

@@ -3,20 +3,27 @@ import { describe, expect, test } from 'vitest';
 import { clusterTime, logIndex, term } from '../../../src/base/index.ts';
 import { checkLog, checkRaft, checkStep } from '../../../src/core/raft/index.ts';
 import type { StepMark } from '../../../src/core/raft/invariants.ts';
-import { markOf } from '../../../src/core/raft/invariants.ts';
-import { newProgress } from '../../../src/core/raft/progress.ts';
+import { createStepMark } from '../../../src/core/raft/invariants.ts';
+import { createProgress } from '../../../src/core/raft/progress.ts';
 import type { RaftState } from '../../../src/core/raft/state.ts';
-import { newState } from '../../../src/core/raft/state.ts';
+import { createRaftState } from '../../../src/core/raft/state.ts';
 import { step } from '../../../src/core/raft/step.ts';
-import { at, command, id, membershipOf, optionsOf, snapshotOf } from './support/cluster.ts';
-import { append, Core, entriesOf } from './support/core.ts';
+import {
+  at,
+  command,
+  createMembership,
+  createRaftOptions,
+  createSnapshotMeta,
+  id,
+} from './support/cluster.ts';
+import { append, Core, createEntries } from './support/core.ts';
 
 /** Creates node 1 as a follower with three entries, two of them committed and applied. */
 function follower(): RaftState {
-  const state = newState(
-    optionsOf(1, {
-      snapshot: snapshotOf(membershipOf([1, 2, 3])),
-      entries: entriesOf([1, 1, 2]),
+  const state = createRaftState(
+    createRaftOptions(1, {
+      snapshot: createSnapshotMeta(createMembership([1, 2, 3])),
+      entries: createEntries([1, 1, 2]),
       hardState: { term: term(2), votedFor: id(2) },
     }),
   );
@@ -27,13 +34,13 @@ function follower(): RaftState {
 /** Creates the same node as an established leader that tracks one follower. */
 function leader(): RaftState {
   const state = follower();
-  const progress = new Map([[id(2), newProgress(logIndex(3))]]);
+  const progress = new Map([[id(2), createProgress(logIndex(3))]]);
   state.role = { kind: 'leader', progress, termStart: logIndex(3) };
   Object.assign(state, { commitIndex: 3, handedIndex: 3, votedFor: id(1) });
   return state;
 }
 
-function progressOf(state: RaftState) {
+function getProgress(state: RaftState) {
   if (state.role.kind !== 'leader') throw new Error('the node is not the leader');
   const progress = state.role.progress.get(id(2));
   if (progress === undefined) throw new Error('the leader has no progress for node 2');
@@ -42,7 +49,7 @@ function progressOf(state: RaftState) {
 
 const memberships = (state: RaftState, ...indexes: number[]) =>
   state.memberships.push(
-    ...indexes.map((index) => ({ at: at(index, 1), membership: membershipOf([1, 2, 3]) })),
+    ...indexes.map((index) => ({ at: at(index, 1), membership: createMembership([1, 2, 3]) })),
   );
 
 describe('checkRaft()', () => {
@@ -60,7 +67,7 @@ describe('checkRaft()', () => {
     [
       'R1: snapshot <= applied',
       follower,
-      (s) => Object.assign(s, { snapshot: snapshotOf(membershipOf([1]), 3, 1) }),
+      (s) => Object.assign(s, { snapshot: createSnapshotMeta(createMembership([1]), 3, 1) }),
     ],
     ['R1: the snapshot must cover the log base', follower, (s) => s.log.compact(logIndex(2))],
     ['R2: no term in the log exceeds', follower, (s) => Object.assign(s, { term: 1 })],
@@ -74,16 +81,16 @@ describe('checkRaft()', () => {
       follower,
       (s) => Object.assign(s.outbox, { unsavedFrom: 2 }),
     ],
-    ['R9: 0 <= matched', leader, (s) => Object.assign(progressOf(s), { matched: -1 })],
-    ['R9: matched < next', leader, (s) => Object.assign(progressOf(s), { matched: 4 })],
-    ['R9: next <= last + 1', leader, (s) => Object.assign(progressOf(s), { next: 5 })],
+    ['R9: 0 <= matched', leader, (s) => Object.assign(getProgress(s), { matched: -1 })],
+    ['R9: matched < next', leader, (s) => Object.assign(getProgress(s), { matched: 4 })],
+    ['R9: next <= last + 1', leader, (s) => Object.assign(getProgress(s), { next: 5 })],
     [
       'R9: in-flight appends must be in order and after matched',
       leader,
       (s) => {
         const inFlight = [{ last: logIndex(2), bytes: 1 }];
         const flow = { mode: 'replicate', inFlight, inFlightBytes: 1 };
-        Object.assign(progressOf(s), { matched: 2, flow });
+        Object.assign(getProgress(s), { matched: 2, flow });
       },
     ],
     [
@@ -92,14 +99,14 @@ describe('checkRaft()', () => {
       (s) => {
         const inFlight = [{ last: logIndex(3), bytes: 1 }];
         const flow = { mode: 'replicate', inFlight, inFlightBytes: 1 };
-        Object.assign(progressOf(s), { next: 3, flow });
+        Object.assign(getProgress(s), { next: 3, flow });
       },
     ],
     [
       'R9: inFlightBytes must equal the size of the in-flight appends',
       leader,
       (s) =>
-        Object.assign(progressOf(s), {
+        Object.assign(getProgress(s), {
           flow: { mode: 'replicate', inFlight: [], inFlightBytes: 1 },
         }),
     ],
@@ -110,14 +117,14 @@ describe('checkRaft()', () => {
       (s) => {
         s.log.append({ ...command(4, 2) });
         s.log.append({ ...command(5, 2) });
-        s.memberships.push({ at: at(4, 2), membership: membershipOf([1]) });
-        s.memberships.push({ at: at(5, 2), membership: membershipOf([1]) });
+        s.memberships.push({ at: at(4, 2), membership: createMembership([1]) });
+        s.memberships.push({ at: at(5, 2), membership: createMembership([1]) });
       },
     ],
     ['R12: a leader must not be suspect', leader, (s) => Object.assign(s, { suspect: at(9, 9) })],
   ];
-  test.each(broken)('%s', (claim, begin, breakIt) => {
-    const state = begin();
+  test.each(broken)('%s', (claim, createState, breakIt) => {
+    const state = createState();
     breakIt(state);
     expect(() => checkRaft(state)).toThrow(claim);
   });
@@ -130,7 +137,7 @@ describe('checkRaft()', () => {
 
   test('R10: checkLog() detects an untracked membership entry', () => {
     const state = follower();
-    const membership = membershipOf([1, 2]);
+    const membership = createMembership([1, 2]);
     state.log.append({ ...command(4, 2), kind: 'membership', membership });
     expect(() => checkLog(state)).toThrow('R10: every membership entry in the log must be tracked');
   });
@@ -138,7 +145,7 @@ describe('checkRaft()', () => {
 
 describe('checkStep()', () => {
   const mark = (state: RaftState, more: Partial<StepMark>): StepMark => ({
-    ...markOf(state),
+    ...createStepMark(state),
     ...more,
   });
 
@@ -149,9 +156,9 @@ describe('checkStep()', () => {
     ['R1: the applied index must not decrease', follower, { appliedIndex: logIndex(3) }],
     ['R7: a leader never shortens its log', leader, { last: at(4, 2) }],
     ['R7: a leader never overwrites its log', leader, { last: at(3, 1) }],
-  ] as const)('%s', (claim, begin, before) => {
-    const state = begin();
-    checkStep(markOf(state), state);
+  ] as const)('%s', (claim, createState, before) => {
+    const state = createState();
+    checkStep(createStepMark(state), state);
     expect(() => checkStep(mark(state, before), state)).toThrow(claim);
   });
 
@@ -174,9 +181,9 @@ describe('handlers reject inputs that would break an invariant', () => {
   test('R7: rejects and reports an append that would overwrite committed entries', () => {
     const core = new Core({ terms: [1, 1] });
     core.receive(2, append(1, at(2, 1), [], 2));
-    core.turn();
+    core.iterate();
     core.receive(2, append(2, at(1, 1), [2]));
-    const { notices, persist } = core.turn();
+    const { notices, persist } = core.iterate();
     expect(notices).toContainEqual({ kind: 'overruled', by: '2' });
     expect(persist?.truncateFrom ?? null).toBe(null);
   });
@@ -188,9 +195,9 @@ describe('handlers reject inputs that would break an invariant', () => {
     });
     const core = new Core();
     core.receive(2, later(append(1, at(0, 0), [1]), 9));
-    core.turn();
+    core.iterate();
     core.receive(2, later(append(2, at(1, 1), [2]), 8));
-    const { notices, persist } = core.turn();
+    const { notices, persist } = core.iterate();
     expect(notices).toContainEqual({ kind: 'overruled', by: '2' });
     expect(persist?.entries ?? []).toEqual([]);
   });
@@ -198,11 +205,11 @@ describe('handlers reject inputs that would break an invariant', () => {
   test('R9: probes at the last entry when a follower acknowledges more than the leader has', () => {
     const core = new Core();
     core.lead();
-    core.turn();
+    core.iterate();
     core.receive(2, { kind: 'appendReply', term: term(1), matched: logIndex(9) });
     core.receive(2, { kind: 'heartbeatReply', term: term(1), round: 0 });
     const { last, commitIndex } = core.view;
-    const { sendNow } = core.turn();
+    const { sendNow } = core.iterate();
     expect(commitIndex).toBe(0);
     expect(sendNow).toContainEqual({
       to: '2',
@@ -216,14 +223,14 @@ describe('handlers reject inputs that would break an invariant', () => {
   ])('R7: reports an append that conflicts with the snapshot: %s', (_, previous) => {
     const core = new Core({
       term: 3,
-      more: { snapshot: snapshotOf(membershipOf([1, 2, 3]), 5, 3) },
+      more: { snapshot: createSnapshotMeta(createMembership([1, 2, 3]), 5, 3) },
     });
     core.receive(2, append(5, previous));
-    expect(core.turn().notices).toContainEqual({ kind: 'overruled', by: '2' });
+    expect(core.iterate().notices).toContainEqual({ kind: 'overruled', by: '2' });
   });
 
   test('R11: does not finalise a joint membership before a commit in the current term', () => {
-    const joint = { ...membershipOf([1, 2]), outgoing: [id(1)] };
+    const joint = { ...createMembership([1, 2]), outgoing: [id(1)] };
     const core = new Core({ membership: joint });
     core.lead();
     expect(core.view.last).toEqual(at(1, 1));

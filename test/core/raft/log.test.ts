@@ -10,12 +10,12 @@ import {
 } from '../../../src/base/index.ts';
 import { entryBytes } from '../../../src/core/raft/index.ts';
 import { comparePositions, Log } from '../../../src/core/raft/log.ts';
-import { at, command, membershipOf } from './support/cluster.ts';
+import { at, command, createMembership } from './support/cluster.ts';
 
 const emptyBase = { index: noIndex, term: noTerm, time: noTime };
 
 /** Creates a log whose entries have these terms, starting at index 1. */
-const logOf = (...terms: number[]): Log =>
+const createLog = (...terms: number[]): Log =>
   new Log(
     emptyBase,
     terms.map((it, i) => command(i + 1, it)),
@@ -32,14 +32,14 @@ describe('Log', () => {
   });
 
   test('rejects an append that leaves a gap or lowers the term', () => {
-    const log = logOf(1, 2);
+    const log = createLog(1, 2);
     expect(() => log.append(command(4, 2))).toThrow('an append must not leave a gap');
     expect(() => log.append(command(3, 1))).toThrow('R2');
     expect(() => log.append(command(2, 2))).toThrow(AssertionError);
   });
 
   test('truncation removes the tail, and appends continue from there', () => {
-    const log = logOf(1, 2, 2, 3);
+    const log = createLog(1, 2, 2, 3);
     log.truncateFrom(logIndex(3));
     expect(log.last).toEqual(at(2, 2));
     log.append(command(3, 5));
@@ -50,7 +50,7 @@ describe('Log', () => {
   test.each([1, 2, 3, 5, 6])(
     'compaction through %i preserves the indexes of the remaining entries',
     (through) => {
-      const log = logOf(1, 1, 2, 3, 3, 4);
+      const log = createLog(1, 1, 2, 3, 3, 4);
       log.compact(logIndex(through));
       expect(log.base.index).toBe(through);
       expect(log.lastIndex).toBe(6);
@@ -66,7 +66,7 @@ describe('Log', () => {
   );
 
   test('stays consistent when compacted one entry at a time', () => {
-    const log = logOf(...Array.from({ length: 100 }, () => 1));
+    const log = createLog(...Array.from({ length: 100 }, () => 1));
     for (let i = 1; i <= 99; i++) log.compact(logIndex(i));
     expect(log.slice(logIndex(100), logIndex(101))).toHaveLength(1);
     log.truncateFrom(logIndex(100));
@@ -85,7 +85,7 @@ describe('Log', () => {
     { terms: [1, 2], index: 9, ofTerm: 2, found: 2 },
     { terms: [], index: 0, ofTerm: 3, found: 0 },
   ])('lastIndexWithTermAtMost($index, $ofTerm) in $terms is $found', (row) => {
-    const log = logOf(...row.terms);
+    const log = createLog(...row.terms);
     expect(log.lastIndexWithTermAtMost(logIndex(row.index), term(row.ofTerm))).toBe(row.found);
   });
 
@@ -121,6 +121,6 @@ test('entryBytes() counts the payload plus a fixed overhead', () => {
   expect(entryBytes({ kind: 'noop' })).toBe(small);
   expect(entryBytes(command(1, 1, 'x'.repeat(100)))).toBe(small + 100);
   expect(utf8('x'.repeat(100))).toHaveLength(100);
-  const membership = membershipOf([1, 2, 3]);
+  const membership = createMembership([1, 2, 3]);
   expect(entryBytes({ kind: 'membership', membership })).toBeGreaterThan(small);
 });

@@ -1,15 +1,15 @@
 // A log that packs its applied entries must behave like a plain array of entries.
 import { expect, test } from 'vitest';
-import { logIndex, noIndex, noTerm, noTime, prng } from '../../../src/base/index.ts';
+import { createPrng, logIndex, noIndex, noTerm, noTime } from '../../../src/base/index.ts';
 import type { Entry } from '../../../src/core/raft/index.ts';
 import { Log } from '../../../src/core/raft/log.ts';
-import { command, membershipOf } from './support/cluster.ts';
+import { command, createMembership } from './support/cluster.ts';
 
 const packedCount = 16;
 const emptyBase = { index: noIndex, term: noTerm, time: noTime };
 
 /** Converts an entry to a form that is fast to compare. */
-const told = (entry: Entry | null | undefined) =>
+const toComparable = (entry: Entry | null | undefined) =>
   entry && {
     ...entry,
     bytes: entry.kind === 'command' ? Buffer.from(entry.bytes).toString('hex') : null,
@@ -18,7 +18,7 @@ const told = (entry: Entry | null | undefined) =>
 test.each([1, 2, 3, 4])(
   'matches a plain array under random appends, packing, truncation and compaction (seed %i)',
   (seed) => {
-    const random = prng(seed);
+    const random = createPrng(seed);
     const log = new Log(emptyBase, [], packedCount);
     /** Every entry, including compacted ones, at its index minus one. */
     const all: Entry[] = [];
@@ -29,7 +29,7 @@ test.each([1, 2, 3, 4])(
       time += random.below(3);
       const head = { index: all.length + 1, term, time };
       const length = [0, 1, 40, 300, 4096, 4097][random.below(random.below(20) === 0 ? 6 : 4)];
-      const payload = [{ kind: 'noop' }, { kind: 'membership', membership: membershipOf([1]) }][
+      const payload = [{ kind: 'noop' }, { kind: 'membership', membership: createMembership([1]) }][
         random.below(60)
       ] ?? { kind: 'command', bytes: new Uint8Array(length).fill(random.below(256)) };
       all.push({ ...head, ...payload });
@@ -51,8 +51,12 @@ test.each([1, 2, 3, 4])(
       expect(log.at(log.base.index)).toBeNull();
       const from = between(log.firstIndex, all.length + 1);
       const upto = between(from, Math.min(from + 40, all.length + 1));
-      expect(log.slice(from, upto).map(told)).toEqual(all.slice(from - 1, upto - 1).map(told));
-      expect(told(log.at(log.firstIndex))).toEqual(told(all[log.firstIndex - 1] ?? null));
+      expect(log.slice(from, upto).map(toComparable)).toEqual(
+        all.slice(from - 1, upto - 1).map(toComparable),
+      );
+      expect(toComparable(log.at(log.firstIndex))).toEqual(
+        toComparable(all[log.firstIndex - 1] ?? null),
+      );
     }
   },
 );

@@ -4,34 +4,34 @@
 import { describe, expect, test } from 'vitest';
 import { clusterTime, isJoint, logIndex, term, utf8 } from '../../../src/base/index.ts';
 import type { Entry, Message, VoteAnswer } from '../../../src/core/raft/index.ts';
-import { at, id, membershipOf, snapshotOf } from './support/cluster.ts';
+import { at, createMembership, createSnapshotMeta, id } from './support/cluster.ts';
 import {
+  allSent,
   append,
   appendReply,
-  asksVote,
   Core,
-  entriesOf,
-  everything,
+  createEntries,
   heartbeat,
   heartbeatReply,
-  nowhere,
   ofKind,
+  voteRequest,
+  zeroPosition,
 } from './support/core.ts';
 
 describe('5.1 terms', () => {
   test('a server that sees a later term persists it and becomes a follower', () => {
     const core = new Core();
     core.lead();
-    core.receive(2, append(9, nowhere));
+    core.receive(2, append(9, zeroPosition));
     expect(core.view).toMatchObject({ role: 'follower', term: 9, leader: '2' });
     expect(core.take().persist?.hardState).toEqual({ term: 9, votedFor: null });
   });
 
   test.each([
-    { asked: append(2, nowhere), answer: 'appendReply' },
+    { asked: append(2, zeroPosition), answer: 'appendReply' },
     { asked: heartbeat(2), answer: 'heartbeatReply' },
-    { asked: asksVote('voteRequest', 2, at(9, 2)), answer: 'voteReply' },
-    { asked: asksVote('preVoteRequest', 2, at(9, 2)), answer: 'preVoteReply' },
+    { asked: voteRequest('voteRequest', 2, at(9, 2)), answer: 'voteReply' },
+    { asked: voteRequest('preVoteRequest', 2, at(9, 2)), answer: 'preVoteReply' },
   ] as const)(
     'replies to a stale $asked.kind with the current term and changes nothing',
     ({ asked, answer }) => {
@@ -40,7 +40,7 @@ describe('5.1 terms', () => {
       expect(core.view).toMatchObject({ term: 5, leader: null });
       const output = core.take();
       expect(output.persist).toBeNull();
-      expect(ofKind(everything(output), answer)).toMatchObject([{ to: '2', term: 5 }]);
+      expect(ofKind(allSent(output), answer)).toMatchObject([{ to: '2', term: 5 }]);
     },
   );
 
@@ -67,9 +67,9 @@ describe('5.2 leader election', () => {
   test('casts one vote per term and persists it before replying', () => {
     // The term is already durable, so only the vote needs saving.
     const core = new Core({ term: 1 });
-    core.receive(2, asksVote('voteRequest', 1, nowhere));
-    core.receive(3, asksVote('voteRequest', 1, nowhere));
-    core.receive(2, asksVote('voteRequest', 1, nowhere));
+    core.receive(2, voteRequest('voteRequest', 1, zeroPosition));
+    core.receive(3, voteRequest('voteRequest', 1, zeroPosition));
+    core.receive(2, voteRequest('voteRequest', 1, zeroPosition));
     const output = core.take();
     expect(output.persist?.hardState).toEqual({ term: 1, votedFor: '2' });
     expect(ofKind(output.sendNow, 'voteReply')).toEqual([]);
@@ -86,10 +86,8 @@ describe('5.2 leader election', () => {
 
   test('a vote survives a restart', () => {
     const core = new Core({ term: 1, votedFor: 2 });
-    core.receive(3, asksVote('voteRequest', 1, nowhere));
-    expect(ofKind(everything(core.take()), 'voteReply')).toMatchObject([
-      { to: '3', granted: false },
-    ]);
+    core.receive(3, voteRequest('voteRequest', 1, zeroPosition));
+    expect(ofKind(allSent(core.take()), 'voteReply')).toMatchObject([{ to: '3', granted: false }]);
   });
 
   test('a candidate persists its vote before counting it or sending vote requests', () => {
@@ -111,18 +109,18 @@ describe('5.2 leader election', () => {
     const core = new Core({ voters: [1] });
     core.tick(1);
     expect(core.view).toMatchObject({ role: 'candidate', term: 1 });
-    core.turn();
+    core.iterate();
     expect(core.view.role).toBe('leader');
   });
 
   test('ignores votes from non-voters and from other terms', () => {
     const core = new Core({ learners: [4] });
     for (let i = 0; core.view.role === 'follower' && i < 200; i++) core.tick(1);
-    core.turn();
+    core.iterate();
     core.receive(4, { kind: 'preVoteReply', term: term(1), granted: true, doubt: null });
     expect(core.view.role).toBe('preCandidate');
     core.receive(2, { kind: 'preVoteReply', term: term(1), granted: true, doubt: null });
-    core.turn();
+    core.iterate();
     core.receive(4, { kind: 'voteReply', term: term(1), granted: true, doubt: null });
     core.receive(9, { kind: 'voteReply', term: term(1), granted: true, doubt: null });
     expect(core.view.role).toBe('candidate');
@@ -133,9 +131,9 @@ describe('5.2 leader election', () => {
   test('a candidate becomes a follower on hearing from the leader of its term', () => {
     const core = new Core({ term: 3 });
     for (let i = 0; core.view.role === 'follower' && i < 200; i++) core.tick(1);
-    core.turn();
+    core.iterate();
     core.receive(2, { kind: 'preVoteReply', term: term(4), granted: true, doubt: null });
-    core.turn();
+    core.iterate();
     core.receive(3, heartbeat(4));
     expect(core.view).toMatchObject({ role: 'follower', term: 4, leader: '3' });
   });
@@ -146,7 +144,7 @@ describe('5.3 log replication', () => {
     const core = new Core({ terms: [1, 1, 2] });
     core.receive(2, append(5, at(3, 4), [5]));
     core.receive(2, append(5, at(7, 5), [5]));
-    const refusals = ofKind(everything(core.take()), 'appendRefusal');
+    const refusals = ofKind(allSent(core.take()), 'appendRefusal');
     expect(refusals).toMatchObject([
       { previous: 3, hint: { index: 3, term: 2 } },
       { previous: 7, hint: { index: 3, term: 2 } },
@@ -181,9 +179,9 @@ describe('5.3 log replication', () => {
 
   test('sends one acknowledgement per iteration, after the save', () => {
     const core = new Core();
-    core.receive(2, append(1, nowhere, [1]));
+    core.receive(2, append(1, zeroPosition, [1]));
     core.receive(2, append(1, at(1, 1), [1, 1]));
-    core.receive(2, append(1, nowhere, [1]));
+    core.receive(2, append(1, zeroPosition, [1]));
     const output = core.take();
     expect(output.persist?.entries).toHaveLength(3);
     expect(ofKind(output.sendNow, 'appendReply')).toEqual([]);
@@ -225,18 +223,18 @@ describe('5.3 log replication', () => {
     const core = new Core();
     core.establish(2, 3);
     core.propose('x');
-    core.turn();
+    core.iterate();
     core.receive(2, appendReply(1, 2));
-    const alone = ofKind(core.turn().sendNow, 'appendRequest');
+    const alone = ofKind(core.iterate().sendNow, 'appendRequest');
     expect(alone).toMatchObject([
       { to: '2', commit: 2, entries: [] },
       { to: '3', commit: 2, entries: [] },
     ]);
     core.propose('y');
-    core.turn();
+    core.iterate();
     core.receive(2, appendReply(1, 3));
     core.propose('z');
-    const together = ofKind(core.turn().sendNow, 'appendRequest');
+    const together = ofKind(core.iterate().sendNow, 'appendRequest');
     expect(together).toMatchObject([
       { commit: 3, entries: [{ index: 4 }] },
       { commit: 3, entries: [{ index: 4 }] },
@@ -247,9 +245,9 @@ describe('5.3 log replication', () => {
     const core = new Core();
     core.establish(2, 3);
     core.propose('x');
-    core.turn();
+    core.iterate();
     core.receive(2, heartbeatReply(1));
-    expect(ofKind(core.turn().sendNow, 'appendRequest')).toMatchObject([
+    expect(ofKind(core.iterate().sendNow, 'appendRequest')).toMatchObject([
       { to: '2', previous: { index: 2 }, entries: [] },
     ]);
     core.receive(2, {
@@ -258,7 +256,7 @@ describe('5.3 log replication', () => {
       previous: logIndex(2),
       hint: at(1, 1),
     });
-    expect(ofKind(core.turn().sendNow, 'appendRequest')).toMatchObject([
+    expect(ofKind(core.iterate().sendNow, 'appendRequest')).toMatchObject([
       { to: '2', previous: { index: 1 }, entries: [{ index: 2 }] },
     ]);
   });
@@ -270,7 +268,7 @@ describe('5.3 log replication', () => {
     core.establish(2);
     core.propose('a', 'b', 'c', 'd', 'e', 'f', 'g');
     const sizes = () =>
-      ofKind(core.turn().sendNow, 'appendRequest')
+      ofKind(core.iterate().sendNow, 'appendRequest')
         .filter(({ to }) => to === '2')
         .map(({ entries }) => entries.map(({ index }) => index));
     expect(sizes()).toEqual([
@@ -284,7 +282,7 @@ describe('5.3 log replication', () => {
     const big = new Core({ more: { appendBytesMax: 100, inFlightBytesMax: 200 } });
     big.establish(2);
     big.propose('x'.repeat(90), 'x'.repeat(90), 'x'.repeat(90));
-    const sent = ofKind(big.turn().sendNow, 'appendRequest').filter(({ to }) => to === '2');
+    const sent = ofKind(big.iterate().sendNow, 'appendRequest').filter(({ to }) => to === '2');
     expect(sent.map(({ entries }) => entries.length)).toEqual([1, 1]);
   });
 });
@@ -298,15 +296,15 @@ describe('5.4 safety', () => {
   ])('a vote for a candidate whose log ends at $last is granted: $granted', ({ last, granted }) => {
     for (const kind of ['voteRequest', 'preVoteRequest'] as const) {
       const core = new Core({ terms: [1, 2, 2] });
-      core.receive(2, asksVote(kind, 5, last));
+      core.receive(2, voteRequest(kind, 5, last));
       const reply = kind === 'voteRequest' ? 'voteReply' : 'preVoteReply';
-      expect(ofKind(everything(core.take()), reply)).toMatchObject([{ granted }]);
+      expect(ofKind(allSent(core.take()), reply)).toMatchObject([{ granted }]);
     }
   });
 
   test('a learner votes and persists its vote, because it may have been promoted', () => {
     const core = new Core({ voters: [2, 3], learners: [1] });
-    core.receive(2, asksVote('voteRequest', 1, nowhere));
+    core.receive(2, voteRequest('voteRequest', 1, zeroPosition));
     const output = core.take();
     expect(output.persist?.hardState?.votedFor).toBe('2');
     expect(ofKind(output.sendAfterPersist, 'voteReply')).toMatchObject([{ granted: true }]);
@@ -314,7 +312,10 @@ describe('5.4 safety', () => {
 });
 
 describe('7 log compaction', () => {
-  const meta = { ...snapshotOf(membershipOf([1, 2, 3], [4]), 5, 2), membershipAt: at(4, 2) };
+  const meta = {
+    ...createSnapshotMeta(createMembership([1, 2, 3], [4]), 5, 2),
+    membershipAt: at(4, 2),
+  };
   const snapshot: Message = { kind: 'snapshot', term: term(3), meta };
 
   test('discards a log that lacks the last entry of the snapshot', () => {
@@ -340,7 +341,7 @@ describe('7 log compaction', () => {
   test('acknowledges an already committed snapshot without installing it', () => {
     const core = new Core({ terms: [1, 1, 2, 2, 2, 2] });
     core.receive(2, append(3, at(6, 2), [], 6));
-    core.turn();
+    core.iterate();
     core.receive(2, snapshot);
     const output = core.take();
     expect(output.persist).toBeNull();
@@ -351,13 +352,16 @@ describe('7 log compaction', () => {
     const core = new Core();
     core.establish(2, 3);
     for (const text of ['a', 'b']) core.propose(text);
-    core.turn();
+    core.iterate();
     core.receive(2, appendReply(1, 3));
-    core.turn();
-    const compacted = { ...snapshotOf(membershipOf([1, 2, 3]), 3, 1), membershipAt: nowhere };
+    core.iterate();
+    const compacted = {
+      ...createSnapshotMeta(createMembership([1, 2, 3]), 3, 1),
+      membershipAt: zeroPosition,
+    };
     core.step({ kind: 'compacted', meta: compacted, compactThrough: logIndex(3) });
     core.receive(3, heartbeatReply(1), 2);
-    expect(ofKind(core.turn().sendNow, 'snapshot')).toMatchObject([
+    expect(ofKind(core.iterate().sendNow, 'snapshot')).toMatchObject([
       { to: '3', meta: { index: 3 } },
     ]);
     core.step({ kind: 'snapshotSent', to: id(3), index: logIndex(3), delivered: true });
@@ -370,7 +374,7 @@ describe('7 log compaction', () => {
     core.tick(1);
     expect(mode()).toBe('probe');
     core.receive(3, heartbeatReply(1), 2);
-    expect(ofKind(core.turn().sendNow, 'snapshot')).toHaveLength(1);
+    expect(ofKind(core.iterate().sendNow, 'snapshot')).toHaveLength(1);
     core.receive(3, appendReply(1, 3), 2);
     expect(mode()).toBe('replicate');
   });
@@ -379,20 +383,20 @@ describe('7 log compaction', () => {
 describe('8 a leader starts its term with a no-op', () => {
   test('appends the no-op after the existing entries', () => {
     const core = new Core();
-    core.receive(2, append(1, nowhere, [1, 1]));
-    core.turn();
+    core.receive(2, append(1, zeroPosition, [1, 1]));
+    core.iterate();
     expect(core.lead().persist?.entries).toMatchObject([{ index: 3, kind: 'noop' }]);
   });
 
   test('entry times never decrease', () => {
     const core = new Core({ voters: [1] });
     core.tick(1);
-    core.turn();
-    core.turn();
+    core.iterate();
+    core.iterate();
     const commands = [utf8('x')];
     core.step({ kind: 'propose', ref: 1, commands, time: clusterTime(700), onlyInTerm: null });
     core.step({ kind: 'propose', ref: 2, commands, time: clusterTime(300), onlyInTerm: null });
-    expect(core.turn().persist?.entries).toMatchObject([{ time: 700 }, { time: 700 }]);
+    expect(core.iterate().persist?.entries).toMatchObject([{ time: 700 }, { time: 700 }]);
   });
 });
 
@@ -405,7 +409,7 @@ describe('proposals', () => {
     core.establish(2);
     core.step({ kind: 'propose', ref: 1, commands, time: clusterTime(0), onlyInTerm: term(7) });
     core.step({ kind: 'propose', ref: 2, commands, time: clusterTime(0), onlyInTerm: term(1) });
-    expect(core.turn().receipts).toMatchObject([
+    expect(core.iterate().receipts).toMatchObject([
       { ref: 1, kind: 'refused', reason: 'notLeader' },
       { ref: 2, kind: 'appended', first: 2, count: 1, term: 1 },
     ]);
@@ -416,18 +420,18 @@ describe('proposals', () => {
     core.establish(2);
     core.propose('x'.repeat(500));
     core.propose('y');
-    expect(core.turn().receipts).toMatchObject([{ kind: 'appended' }, { reason: 'overloaded' }]);
+    expect(core.iterate().receipts).toMatchObject([{ kind: 'appended' }, { reason: 'overloaded' }]);
     core.receive(2, appendReply(1, 2));
     core.propose('y');
-    expect(core.turn().receipts).toMatchObject([{ kind: 'appended', first: 3 }]);
+    expect(core.iterate().receipts).toMatchObject([{ kind: 'appended', first: 3 }]);
   });
 
   test('returns all committed entries once, in a single batch', () => {
     const core = new Core({ voters: [1], terms: Array.from({ length: 5000 }, () => 1) });
     core.tick(1);
-    core.turn();
-    core.turn();
-    const { committed } = core.turn();
+    core.iterate();
+    core.iterate();
+    const { committed } = core.iterate();
     expect([committed.length, core.take().committed.length]).toEqual([5001, 0]);
   });
 });
@@ -437,14 +441,16 @@ describe('thesis 3.10 leadership transfer', () => {
     const core = new Core();
     core.establish(2, 3);
     core.propose('x');
-    core.turn();
+    core.iterate();
     core.step({ kind: 'transfer', ref: 5, to: id(3) });
     core.propose('y');
-    const output = core.turn();
+    const output = core.iterate();
     expect(output.receipts).toMatchObject([{ kind: 'done' }, { reason: 'transferring' }]);
     expect(ofKind(output.sendNow, 'timeoutNow')).toEqual([]);
     core.receive(3, appendReply(1, 2));
-    expect(ofKind(core.turn().sendNow, 'timeoutNow')).toMatchObject([{ to: '3', last: at(2, 1) }]);
+    expect(ofKind(core.iterate().sendNow, 'timeoutNow')).toMatchObject([
+      { to: '3', last: at(2, 1) },
+    ]);
   });
 
   test('aborts after an election timeout', () => {
@@ -464,7 +470,7 @@ describe('thesis 3.10 leadership transfer', () => {
     core.establish(2);
     core.step({ kind: 'transfer', ref: 1, to: id(3) });
     core.step({ kind: 'transfer', ref: 2, to: id(4) });
-    expect(core.turn().receipts).toMatchObject([
+    expect(core.iterate().receipts).toMatchObject([
       { reason: 'notCaughtUp' },
       { reason: 'notAMember' },
     ]);
@@ -490,24 +496,24 @@ describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
   test('rejects votes while the leader is live, except for a transfer', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
-    core.turn();
+    core.iterate();
     core.tick(49);
-    core.receive(3, asksVote('voteRequest', 9, at(9, 9)));
-    core.receive(3, asksVote('preVoteRequest', 9, at(9, 9)));
+    core.receive(3, voteRequest('voteRequest', 9, at(9, 9)));
+    core.receive(3, voteRequest('preVoteRequest', 9, at(9, 9)));
     expect(core.view.term).toBe(1);
-    expect(ofKind(everything(core.take()), 'preVoteReply')).toMatchObject([
+    expect(ofKind(allSent(core.take()), 'preVoteReply')).toMatchObject([
       { granted: false, term: 1 },
     ]);
-    core.receive(3, asksVote('voteRequest', 9, at(9, 9), { transfer: true }));
+    core.receive(3, voteRequest('voteRequest', 9, at(9, 9), { transfer: true }));
     expect(core.view.term).toBe(9);
   });
 
   test('grants a pre-vote to the known leader, which must have stepped down', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
-    core.turn();
-    core.receive(2, asksVote('preVoteRequest', 2, nowhere));
-    expect(ofKind(everything(core.take()), 'preVoteReply')).toMatchObject([
+    core.iterate();
+    core.receive(2, voteRequest('preVoteRequest', 2, zeroPosition));
+    expect(ofKind(allSent(core.take()), 'preVoteReply')).toMatchObject([
       { granted: true, term: 2 },
     ]);
   });
@@ -515,25 +521,25 @@ describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
   test('a pre-vote does not change the term, the vote or the election timer', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
-    core.turn();
+    core.iterate();
     core.tick(50);
-    core.receive(3, asksVote('preVoteRequest', 2, nowhere));
+    core.receive(3, voteRequest('preVoteRequest', 2, zeroPosition));
     const output = core.take();
     expect(output.persist).toBeNull();
     expect(ofKind(output.sendNow, 'preVoteReply')).toMatchObject([{ granted: true }]);
     expect(core.view).toMatchObject({ term: 1, leader: '2' });
-    core.receive(3, asksVote('preVoteRequest', 2, nowhere));
+    core.receive(3, voteRequest('preVoteRequest', 2, zeroPosition));
     expect(ofKind(core.take().sendNow, 'preVoteReply')).toMatchObject([{ granted: true }]);
   });
 
   test('a granted pre-vote counts neither as a vote nor for another term', () => {
     const core = new Core();
     for (let i = 0; core.view.role === 'follower' && i < 200; i++) core.tick(1);
-    core.turn();
+    core.iterate();
     core.receive(2, { kind: 'preVoteReply', term: term(5), granted: true, doubt: null });
     expect(core.view).toMatchObject({ role: 'preCandidate', term: 0 });
     core.receive(2, { kind: 'preVoteReply', term: term(1), granted: true, doubt: null });
-    core.turn();
+    core.iterate();
     core.receive(2, { kind: 'preVoteReply', term: term(1), granted: true, doubt: null });
     expect(core.view).toMatchObject({ role: 'candidate', term: 1 });
   });
@@ -541,7 +547,7 @@ describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
   test('a pre-candidate adopts the later term of a rejection', () => {
     const core = new Core();
     for (let i = 0; core.view.role === 'follower' && i < 200; i++) core.tick(1);
-    core.turn();
+    core.iterate();
     core.receive(2, { kind: 'preVoteReply', term: term(6), granted: false, doubt: null });
     expect(core.view).toMatchObject({ role: 'follower', term: 6 });
   });
@@ -549,12 +555,12 @@ describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
   test('grants pre-votes after the link to the leader closes, but not after another link closes', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
-    core.turn();
+    core.iterate();
     core.step({ kind: 'linkClosed', peer: id(3) });
-    core.receive(3, asksVote('preVoteRequest', 2, nowhere));
+    core.receive(3, voteRequest('preVoteRequest', 2, zeroPosition));
     expect(ofKind(core.take().sendNow, 'preVoteReply')).toMatchObject([{ granted: false }]);
     core.step({ kind: 'linkClosed', peer: id(2) });
-    core.receive(3, asksVote('preVoteRequest', 2, nowhere));
+    core.receive(3, voteRequest('preVoteRequest', 2, zeroPosition));
     expect(ofKind(core.take().sendNow, 'preVoteReply')).toMatchObject([{ granted: true }]);
   });
 });
@@ -565,7 +571,7 @@ describe('the campaign input', () => {
     core.step({ kind: 'campaign' });
     expect(ofKind(core.take().sendNow, 'preVoteRequest')).toHaveLength(2);
     core.receive(2, heartbeat(1));
-    core.turn();
+    core.iterate();
     core.step({ kind: 'campaign' });
     expect(ofKind(core.take().sendNow, 'preVoteRequest')).toEqual([]);
   });
@@ -589,7 +595,7 @@ describe('follower restarts', () => {
     const core = new Core();
     core.establish(2);
     core.propose('x');
-    core.turn();
+    core.iterate();
     core.receive(3, heartbeatReply(1), 4);
     core.receive(3, appendReply(1, 2), 3);
     expect(core.view.commitIndex).toBe(1);
@@ -609,26 +615,26 @@ describe('a suspect node, which may have lost entries', () => {
   test('attaches a doubt to its vote for a log that ends before the suspect position', () => {
     const core = new Core({ terms: [1, 2], more: { suspect } });
     for (const kind of ['preVoteRequest', 'voteRequest'] as const) {
-      core.receive(2, asksVote(kind, 5, at(3, 2)));
+      core.receive(2, voteRequest(kind, 5, at(3, 2)));
     }
-    const output = core.turn();
+    const output = core.iterate();
     const inDoubt = [{ granted: true, doubt: suspect }];
-    expect(ofKind(everything(output), 'preVoteReply')).toMatchObject(inDoubt);
+    expect(ofKind(allSent(output), 'preVoteReply')).toMatchObject(inDoubt);
     // It is still a real vote: cast once per term, and durable before it is sent.
     expect(ofKind(output.sendAfterPersist, 'voteReply')).toMatchObject(inDoubt);
     expect(output.persist?.hardState).toEqual({ term: 5, votedFor: '2' });
-    core.receive(3, asksVote('voteRequest', 5, at(4, 2)));
-    expect(ofKind(everything(core.turn()), 'voteReply')).toMatchObject([{ granted: false }]);
-    core.receive(2, asksVote('voteRequest', 6, at(4, 2)));
-    expect(ofKind(everything(core.take()), 'voteReply')).toMatchObject([granted]);
+    core.receive(3, voteRequest('voteRequest', 5, at(4, 2)));
+    expect(ofKind(allSent(core.iterate()), 'voteReply')).toMatchObject([{ granted: false }]);
+    core.receive(2, voteRequest('voteRequest', 6, at(4, 2)));
+    expect(ofKind(allSent(core.take()), 'voteReply')).toMatchObject([granted]);
   });
 
   test('rejects a candidate whose log is shorter than its remaining log', () => {
     const core = new Core({ terms: [1, 2], more: { suspect } });
     for (const kind of ['preVoteRequest', 'voteRequest'] as const) {
-      core.receive(2, asksVote(kind, 5, at(1, 1)));
+      core.receive(2, voteRequest(kind, 5, at(1, 1)));
     }
-    const output = everything(core.turn());
+    const output = allSent(core.iterate());
     const refused = [{ granted: false, doubt: null }];
     expect(ofKind(output, 'preVoteReply')).toMatchObject(refused);
     expect(ofKind(output, 'voteReply')).toMatchObject(refused);
@@ -638,8 +644,8 @@ describe('a suspect node, which may have lost entries', () => {
     const alone = new Core({ voters: [1], terms: [1, 2], more: { suspect } });
     alone.tick(500);
     expect(alone.view).toMatchObject({ role: 'follower', leader: null, term: 2 });
-    const told = alone.turn().notices.filter(({ kind }) => kind === 'aloneInDoubt');
-    expect(told).toEqual([{ kind: 'aloneInDoubt', suspect }]);
+    const isRemovedSent = alone.iterate().notices.filter(({ kind }) => kind === 'aloneInDoubt');
+    expect(isRemovedSent).toEqual([{ kind: 'aloneInDoubt', suspect }]);
     const core = new Core({ terms: [1, 2], more: { suspect } });
     core.receive(2, heartbeat(2));
     core.receive(2, { kind: 'timeoutNow', term: term(2), last: at(2, 2) });
@@ -650,11 +656,11 @@ describe('a suspect node, which may have lost entries', () => {
   function candidate(answers: Readonly<Record<number, VoteAnswer>>, voters = [1, 2, 3]): Core {
     const core = new Core({ voters, terms: [1, 2], more: { suspect } });
     for (let i = 0; i < 300 && core.view.role === 'follower'; i++) core.tick(1);
-    core.turn();
+    core.iterate();
     for (const [voter, answer] of Object.entries(answers)) {
       core.receive(Number(voter), { kind: 'preVoteReply', term: term(3), ...answer });
     }
-    core.turn();
+    core.iterate();
     return core;
   }
 
@@ -662,15 +668,15 @@ describe('a suspect node, which may have lost entries', () => {
     const core = candidate({ 2: granted });
     expect(core.view).toMatchObject({ role: 'preCandidate', term: 2 });
     core.receive(3, { kind: 'preVoteReply', term: term(3), ...granted });
-    core.turn();
+    core.iterate();
     expect(core.view).toMatchObject({ role: 'candidate', term: 3, suspect });
     core.receive(2, { kind: 'voteReply', term: term(3), ...granted });
     expect(core.view).toMatchObject({ role: 'candidate', suspect });
     core.receive(3, { kind: 'voteReply', term: term(3), ...granted });
     expect(core.view).toMatchObject({ role: 'leader', suspect: null });
-    const { notices } = core.turn();
-    const news = { kind: 'givenUp', after: at(2, 2), through: suspect, neverHeld: true };
-    expect(notices).toContainEqual(news);
+    const { notices } = core.iterate();
+    const notice = { kind: 'givenUp', after: at(2, 2), through: suspect, neverHeld: true };
+    expect(notices).toContainEqual(notice);
   });
 
   test('wins despite doubts only if every voter grants its vote, and reports the highest doubt', () => {
@@ -682,8 +688,8 @@ describe('a suspect node, which may have lost entries', () => {
     expect(core.view.role).toBe('candidate');
     core.receive(3, { kind: 'voteReply', term: term(3), granted: true, doubt: suspect });
     expect(core.view).toMatchObject({ role: 'leader', suspect: null });
-    const news = { kind: 'givenUp', after: at(2, 2), through: doubt, neverHeld: false };
-    expect(core.turn().notices).toContainEqual(news);
+    const notice = { kind: 'givenUp', after: at(2, 2), through: doubt, neverHeld: false };
+    expect(core.iterate().notices).toContainEqual(notice);
   });
 
   test('does not win unanimously while a peer reports a later membership', () => {
@@ -691,7 +697,7 @@ describe('a suspect node, which may have lost entries', () => {
       const core = new Core({ voters: [1, 2], terms: [1, 2], more: { suspect } });
       core.step({ kind: 'toldOfMembership', at: toldAt });
       for (let i = 0; i < 300 && core.view.role === 'follower'; i++) core.tick(1);
-      core.turn();
+      core.iterate();
       core.receive(2, { kind: 'preVoteReply', term: term(3), granted: true, doubt });
       return core.view.role;
     };
@@ -721,7 +727,7 @@ describe('a suspect node, which may have lost entries', () => {
     core.receive(2, { kind: 'voteReply', term: term(3), granted: true, doubt: suspect });
     core.receive(2, { kind: 'voteReply', term: term(3), granted: false, doubt: null });
     core.receive(3, { kind: 'voteReply', term: term(3), ...granted });
-    expect(core.turn().notices).toContainEqual(expect.objectContaining({ neverHeld: true }));
+    expect(core.iterate().notices).toContainEqual(expect.objectContaining({ neverHeld: true }));
   });
 
   test('is suspect again after a restart, until an entry of a later term is durable', () => {
@@ -740,30 +746,30 @@ describe('a suspect node, which may have lost entries', () => {
     const core = new Core({ voters: [1], learners: [2] });
     core.lead();
     core.receive(2, appendReply(1, 1));
-    core.turn();
+    core.iterate();
     core.receive(2, appendReply(1, core.view.last.index));
-    core.turn();
+    core.iterate();
     core.propose('x');
-    expect(core.turn().persist?.alone).toBe(true);
+    expect(core.iterate().persist?.alone).toBe(true);
     core.receive(2, appendReply(1, core.view.last.index));
-    core.turn();
+    core.iterate();
     core.change({ kind: 'promote', id: id(2) });
     expect(isJoint(core.view.membership)).toBe(true);
     expect(
-      core.turn().persist,
+      core.iterate().persist,
       'the node would be the sole voter if the joint entry were lost',
     ).toMatchObject({
       alone: true,
       entries: [{ kind: 'membership' }],
     });
     core.propose('y');
-    expect(core.turn().persist?.alone, 'the second voter can clear a suspect mark').toBe(false);
+    expect(core.iterate().persist?.alone, 'the second voter can clear a suspect mark').toBe(false);
   });
 
   test('acknowledges only the verified prefix, and recovers once the lost entries are durable again', () => {
     const core = new Core({ terms: [1, 2], more: { suspect } });
     core.receive(2, append(3, at(2, 2)));
-    expect(ofKind(core.turn().sendAfterPersist, 'appendReply')).toMatchObject([{ matched: 2 }]);
+    expect(ofKind(core.iterate().sendAfterPersist, 'appendReply')).toMatchObject([{ matched: 2 }]);
     core.receive(2, append(3, at(2, 2), [2, 2]));
     const output = core.take();
     expect(core.view.suspect).toEqual(suspect);
@@ -773,24 +779,24 @@ describe('a suspect node, which may have lost entries', () => {
 
   test('stays suspect after a save that started before the entries arrived', () => {
     const core = new Core({ terms: [1, 2], more: { suspect } });
-    core.receive(2, asksVote('voteRequest', 3, suspect));
+    core.receive(2, voteRequest('voteRequest', 3, suspect));
     const vote = core.take();
     core.receive(2, append(3, at(2, 2), [3]));
     core.persisted(vote);
     expect(core.view.suspect).toEqual(suspect);
-    core.turn();
+    core.iterate();
     expect(core.view.suspect).toBeNull();
   });
 
   test('stays suspect when its log regains its length with entries of an earlier term', () => {
     const core = new Core({ terms: [1, 1], term: 2, more: { suspect: at(2, 2) } });
-    core.receive(2, asksVote('voteRequest', 3, at(2, 2)));
-    core.turn();
+    core.receive(2, voteRequest('voteRequest', 3, at(2, 2)));
+    core.iterate();
     core.receive(3, append(3, at(2, 1), [1]));
-    core.turn();
+    core.iterate();
     expect(core.view).toMatchObject({ last: at(3, 1), suspect: at(2, 2) });
     core.receive(3, append(3, at(3, 1), [3]));
-    core.turn();
+    core.iterate();
     expect(core.view.suspect).toBeNull();
   });
 
@@ -798,11 +804,11 @@ describe('a suspect node, which may have lost entries', () => {
     // The corrupted save had replaced 2@1 with 2@2, which was acknowledged and committed.
     const core = new Core({ terms: [1, 1], term: 2, more: { suspect: at(2, 2) } });
     core.receive(2, heartbeat(2, 2));
-    expect(core.turn().committed).toEqual([]);
+    expect(core.iterate().committed).toEqual([]);
     core.receive(2, append(2, at(1, 1), [2], 2));
-    expect(core.turn().committed).toMatchObject([{ index: 1 }, { index: 2, term: 2 }]);
+    expect(core.iterate().committed).toMatchObject([{ index: 1 }, { index: 2, term: 2 }]);
     core.receive(2, heartbeat(2, 2));
-    expect(core.turn().committed).toEqual([]);
+    expect(core.iterate().committed).toEqual([]);
   });
 });
 
@@ -811,44 +817,44 @@ describe('thesis 6.4 reads', () => {
     const core = new Core();
     core.establish(2, 3);
     core.step({ kind: 'read', ref: 1 });
-    expect(ofKind(core.turn().sendNow, 'heartbeat')).toMatchObject([{ round: 1 }, { round: 1 }]);
+    expect(ofKind(core.iterate().sendNow, 'heartbeat')).toMatchObject([{ round: 1 }, { round: 1 }]);
     core.step({ kind: 'read', ref: 2 });
-    core.turn();
+    core.iterate();
     core.receive(3, heartbeatReply(1, 0));
     expect(core.take().reads).toEqual([]);
     core.receive(3, heartbeatReply(1, 1));
-    expect(core.turn().reads).toEqual([{ ref: 1, index: 1 }]);
+    expect(core.iterate().reads).toEqual([{ ref: 1, index: 1 }]);
     core.receive(2, heartbeatReply(1, 2));
-    expect(core.turn().reads).toEqual([{ ref: 2, index: 1 }]);
+    expect(core.iterate().reads).toEqual([{ ref: 2, index: 1 }]);
   });
 
   test('a read returns the commit index from the start of its round', () => {
     const core = new Core();
     core.establish(2, 3);
     core.propose('x');
-    core.turn();
+    core.iterate();
     core.step({ kind: 'read', ref: 1 });
-    core.turn();
+    core.iterate();
     core.receive(2, appendReply(1, 2));
     core.receive(2, heartbeatReply(1, 1));
-    expect(core.turn().reads).toEqual([{ ref: 1, index: 1 }]);
+    expect(core.iterate().reads).toEqual([{ ref: 1, index: 1 }]);
   });
 
   test('a read waits until an entry of the current term is committed', () => {
     const core = new Core();
     core.lead();
     core.step({ kind: 'read', ref: 1 });
-    expect(ofKind(core.turn().sendNow, 'heartbeat')).toEqual([]);
+    expect(ofKind(core.iterate().sendNow, 'heartbeat')).toEqual([]);
     core.receive(2, appendReply(1, 1));
-    expect(ofKind(core.turn().sendNow, 'heartbeat')).toMatchObject([{ round: 1 }, { round: 1 }]);
+    expect(ofKind(core.iterate().sendNow, 'heartbeat')).toMatchObject([{ round: 1 }, { round: 1 }]);
   });
 
   test('a sole voter serves a read immediately', () => {
     const core = new Core({ voters: [1] });
     core.tick(1);
-    for (let i = 0; i < 3; i++) core.turn();
+    for (let i = 0; i < 3; i++) core.iterate();
     core.step({ kind: 'read', ref: 1 });
-    expect(core.turn().reads).toEqual([{ ref: 1, index: 1 }]);
+    expect(core.iterate().reads).toEqual([{ ref: 1, index: 1 }]);
   });
 
   test('pending reads complete when the voter that they wait for is removed', () => {
@@ -857,13 +863,13 @@ describe('thesis 6.4 reads', () => {
     const asked = Array.from({ length: 12 }, (_, i) => i + 1);
     for (const ref of asked) {
       core.step({ kind: 'read', ref });
-      expect(core.turn().reads).toEqual([]);
+      expect(core.iterate().reads).toEqual([]);
     }
     // Node 2 acknowledges the entry, but no further read round.
     core.change({ kind: 'remove', id: id(2) });
-    core.turn();
+    core.iterate();
     core.receive(2, appendReply(1, 2));
-    const answered = [core.turn(), core.turn(), core.turn()].flatMap(({ reads }) => reads);
+    const answered = [core.iterate(), core.iterate(), core.iterate()].flatMap(({ reads }) => reads);
     expect(core.view.membership).toMatchObject({ voters: ['1'], outgoing: null });
     expect(answered.map(({ ref }) => ref)).toEqual(asked);
   });
@@ -871,62 +877,62 @@ describe('thesis 6.4 reads', () => {
   test('a follower sends one request per iteration, and a reply covers all earlier requests', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
-    core.turn();
+    core.iterate();
     core.step({ kind: 'read', ref: 1 });
     core.step({ kind: 'read', ref: 2 });
-    const [first] = ofKind(core.turn().sendNow, 'readRequest');
+    const [first] = ofKind(core.iterate().sendNow, 'readRequest');
     core.step({ kind: 'read', ref: 3 });
-    const [second] = ofKind(core.turn().sendNow, 'readRequest');
+    const [second] = ofKind(core.iterate().sendNow, 'readRequest');
     core.step({ kind: 'read', ref: 4 });
-    core.turn();
+    core.iterate();
     const n = second?.n ?? 0;
     expect(n).toBe((first?.n ?? 0) + 1);
     core.receive(2, { kind: 'readReply', term: term(1), n, index: logIndex(8) });
-    expect(core.turn().reads).toEqual([1, 2, 3].map((ref) => ({ ref, index: 8 })));
+    expect(core.iterate().reads).toEqual([1, 2, 3].map((ref) => ({ ref, index: 8 })));
   });
 
   test('a follower ignores replies from another term or to an earlier boot', () => {
     const core = new Core({ term: 3 });
     core.receive(2, heartbeat(3));
-    core.turn();
+    core.iterate();
     core.step({ kind: 'read', ref: 1 });
-    const n = ofKind(core.turn().sendNow, 'readRequest')[0]?.n ?? 0;
+    const n = ofKind(core.iterate().sendNow, 'readRequest')[0]?.n ?? 0;
     core.receive(2, { kind: 'readReply', term: term(2), n, index: logIndex(1) });
     core.receive(2, { kind: 'readReply', term: term(3), n: 1, index: logIndex(1) });
-    expect(core.turn().reads).toEqual([]);
+    expect(core.iterate().reads).toEqual([]);
     core.receive(2, { kind: 'readReply', term: term(3), n, index: logIndex(1) });
-    expect(core.turn().reads).toEqual([{ ref: 1, index: 1 }]);
+    expect(core.iterate().reads).toEqual([{ ref: 1, index: 1 }]);
   });
 
   test('a follower retries a read and fails it after an election timeout', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
-    core.turn();
+    core.iterate();
     core.step({ kind: 'read', ref: 1 });
-    core.turn();
+    core.iterate();
     let asked = 0;
     for (let i = 1; i < 50; i++) {
       core.receive(2, heartbeat(1));
       core.tick(1);
-      asked += ofKind(core.turn().sendNow, 'readRequest').length;
+      asked += ofKind(core.iterate().sendNow, 'readRequest').length;
     }
     expect(asked).toBe(4);
     core.tick(1);
-    expect(core.turn().reads).toEqual([{ ref: 1, index: null }]);
+    expect(core.iterate().reads).toEqual([{ ref: 1, index: null }]);
   });
 
   test('N3: the leader queues only the latest read request of each follower', () => {
     const leader = new Core();
     leader.lead();
-    leader.turn();
+    leader.iterate();
     // No entry of this term is committed yet, so the leader does not reply.
     for (const n of [5, 6, 8, 7]) leader.receive(3, { kind: 'readRequest', term: term(1), n });
     leader.receive(2, { kind: 'readRequest', term: term(1), n: 1 });
-    expect(ofKind(leader.turn().sendNow, 'readReply')).toEqual([]);
+    expect(ofKind(leader.iterate().sendNow, 'readReply')).toEqual([]);
     leader.receive(2, appendReply(1, 1));
-    leader.turn();
+    leader.iterate();
     leader.receive(2, heartbeatReply(1, 1));
-    expect(ofKind(leader.turn().sendNow, 'readReply')).toMatchObject([
+    expect(ofKind(leader.iterate().sendNow, 'readReply')).toMatchObject([
       { to: '3', n: 8 },
       { to: '2', n: 1 },
     ]);
@@ -936,7 +942,7 @@ describe('thesis 6.4 reads', () => {
     const leader = new Core();
     leader.establish(2, 3);
     leader.step({ kind: 'read', ref: 1 });
-    leader.turn();
+    leader.iterate();
     leader.step({ kind: 'read', ref: 2 });
     leader.receive(3, { kind: 'readRequest', term: term(1), n: 7 });
     leader.receive(2, heartbeat(4));
@@ -945,13 +951,13 @@ describe('thesis 6.4 reads', () => {
       { ref: 1, index: null },
       { ref: 2, index: null },
     ]);
-    expect(ofKind(everything(output), 'readReply')).toMatchObject([{ to: '3', n: 7, index: null }]);
+    expect(ofKind(allSent(output), 'readReply')).toMatchObject([{ to: '3', n: 7, index: null }]);
 
     const follower = new Core();
     follower.receive(2, heartbeat(1));
-    follower.turn();
+    follower.iterate();
     follower.step({ kind: 'read', ref: 1 });
-    follower.turn();
+    follower.iterate();
     follower.receive(3, heartbeat(2));
     expect(follower.take().reads).toEqual([{ ref: 1, index: null }]);
   });
@@ -962,11 +968,14 @@ describe('thesis 4.3 membership', () => {
     const core = new Core();
     core.lead();
     core.change({ kind: 'add', id: id(4), address: 'x:1' });
-    expect(core.turn().receipts).toMatchObject([{ reason: 'notReady' }]);
+    expect(core.iterate().receipts).toMatchObject([{ reason: 'notReady' }]);
     core.receive(2, appendReply(1, 1));
     core.change({ kind: 'add', id: id(4), address: 'x:1' });
     core.change({ kind: 'add', id: id(5), address: 'x:1' });
-    expect(core.turn().receipts).toMatchObject([{ kind: 'appended' }, { reason: 'changePending' }]);
+    expect(core.iterate().receipts).toMatchObject([
+      { kind: 'appended' },
+      { reason: 'changePending' },
+    ]);
     expect(core.view.membership.learners).toEqual(['4']);
   });
 
@@ -1006,7 +1015,7 @@ describe('thesis 4.3 membership', () => {
     const core = new Core({ learners: [4] });
     core.establish(2);
     core.change(change);
-    const [receipt] = core.turn().receipts;
+    const [receipt] = core.iterate().receipts;
     expect(receipt?.kind === 'refused' ? receipt.reason : receipt?.kind).toBe(kind);
   });
 
@@ -1014,17 +1023,17 @@ describe('thesis 4.3 membership', () => {
     const core = new Core();
     core.establish(2);
     core.change({ kind: 'add', id: id(4), address: 'x:1' }, at(0, 1));
-    core.change({ kind: 'add', id: id(4), address: 'x:1' }, nowhere);
-    expect(core.turn().receipts).toMatchObject([{ reason: 'stale' }, { kind: 'appended' }]);
+    core.change({ kind: 'add', id: id(4), address: 'x:1' }, zeroPosition);
+    expect(core.iterate().receipts).toMatchObject([{ reason: 'stale' }, { kind: 'appended' }]);
   });
 
   test('rejects demoting the last voter and exceeding the member limit', () => {
     const core = new Core({ voters: [1], more: { membersMax: 1 } });
     core.tick(1);
-    for (let i = 0; i < 3; i++) core.turn();
+    for (let i = 0; i < 3; i++) core.iterate();
     core.change({ kind: 'demote', id: id(1), park: false });
     core.change({ kind: 'add', id: id(2), address: 'x:1' });
-    expect(core.turn().receipts).toMatchObject([{ reason: 'lastVoter' }, { reason: 'tooMany' }]);
+    expect(core.iterate().receipts).toMatchObject([{ reason: 'lastVoter' }, { reason: 'tooMany' }]);
   });
 
   test('replaces a voter in place and can keep it as a parked learner', () => {
@@ -1039,7 +1048,7 @@ describe('thesis 4.3 membership', () => {
       learnersNext: ['2'],
       parked: ['2'],
     });
-    core.turn();
+    core.iterate();
     core.receive(4, appendReply(1, 2));
     expect(isJoint(core.view.membership), 'a majority of the new voters alone cannot commit').toBe(
       true,
@@ -1051,16 +1060,16 @@ describe('thesis 4.3 membership', () => {
 
   test('a node removed by an uncommitted entry can still win an election', () => {
     const joint = {
-      ...membershipOf([2, 3]),
+      ...createMembership([2, 3]),
       outgoing: [1, 2, 3].map(id),
-      addresses: membershipOf([1, 2, 3]).addresses,
+      addresses: createMembership([1, 2, 3]).addresses,
     };
-    const final = membershipOf([2, 3]);
+    const final = createMembership([2, 3]);
     const core = new Core({ membership: joint });
-    const entry = append(1, nowhere, [1]);
+    const entry = append(1, zeroPosition, [1]);
     const [only] = entry.entries;
     core.receive(2, { ...entry, entries: [{ ...only, kind: 'membership', membership: final }] });
-    core.turn();
+    core.iterate();
     core.lead();
     expect(core.view.term).toBe(2);
     core.receive(2, appendReply(2, 2));
@@ -1075,19 +1084,19 @@ describe('thesis 4.3 membership', () => {
     // Its log has the joint membership and then the final one, which implies that the joint one is
     // committed.
     const joint = {
-      ...membershipOf([2]),
+      ...createMembership([2]),
       outgoing: [1, 2].map(id),
-      addresses: membershipOf([1, 2]).addresses,
+      addresses: createMembership([1, 2]).addresses,
     };
-    const final = { ...membershipOf([2], [1]), addresses: joint.addresses };
+    const final = { ...createMembership([2], [1]), addresses: joint.addresses };
     const entries = [joint, final].map((membership, i) => ({
-      ...(entriesOf([1], i + 1)[0] as Entry),
+      ...(createEntries([1], i + 1)[0] as Entry),
       kind: 'membership' as const,
       membership,
     }));
     const core = new Core({ voters: [2], learners: [1], term: 1, more: { entries } });
     core.tick(200);
-    core.turn();
+    core.iterate();
     expect(core.view.role).toBe('preCandidate');
   });
 
@@ -1095,9 +1104,10 @@ describe('thesis 4.3 membership', () => {
     const core = new Core({ learners: [4] });
     core.establish(2);
     core.receive(4, appendReply(1, 1));
-    core.turn();
+    core.iterate();
     core.change({ kind: 'remove', id: id(4) });
-    const to4 = () => ofKind(core.turn().sendNow, 'appendRequest').filter(({ to }) => to === '4');
+    const to4 = () =>
+      ofKind(core.iterate().sendNow, 'appendRequest').filter(({ to }) => to === '4');
     expect(to4()).toMatchObject([{ entries: [{ index: 2 }], commit: 1 }]);
     core.receive(2, appendReply(1, 2));
     core.receive(4, appendReply(1, 2));
@@ -1110,9 +1120,9 @@ describe('thesis 4.3 membership', () => {
 
 describe('removed nodes', () => {
   /** Creates node 1 with an applied membership of 1, 2 and 3 at 1@1. */
-  function settled(): Core {
+  function coreWithAppliedMembership(): Core {
     const core = new Core({
-      more: { snapshot: snapshotOf(membershipOf([1, 2, 3]), 3, 1) },
+      more: { snapshot: createSnapshotMeta(createMembership([1, 2, 3]), 3, 1) },
       term: 1,
     });
     return core;
@@ -1121,48 +1131,50 @@ describe('removed nodes', () => {
   test.each([
     { name: 'a non-member whose last membership is older', memberIndex: 0, told: true },
     { name: 'a non-member that is in a later membership', memberIndex: 2, told: false },
-  ])('replies removed to $name: $told', ({ memberIndex, told }) => {
+  ])('replies removed to $name: $told', ({ memberIndex, told: isRemovedSent }) => {
     for (const kind of ['preVoteRequest', 'voteRequest'] as const) {
-      const core = settled();
-      core.receive(9, asksVote(kind, 2, at(3, 1), { memberIndex }));
-      const sent = everything(core.take());
-      expect(ofKind(sent, 'removed')).toHaveLength(told ? 1 : 0);
+      const core = coreWithAppliedMembership();
+      core.receive(9, voteRequest(kind, 2, at(3, 1), { memberIndex }));
+      const sent = allSent(core.take());
+      expect(ofKind(sent, 'removed')).toHaveLength(isRemovedSent ? 1 : 0);
       const reply = kind === 'voteRequest' ? 'voteReply' : 'preVoteReply';
-      expect(ofKind(sent, reply)).toHaveLength(told ? 0 : 1);
+      expect(ofKind(sent, reply)).toHaveLength(isRemovedSent ? 0 : 1);
     }
   });
 
   test('replies removed, regardless of index, if the whole log of the sender predates the term of the removal', () => {
     const membershipAt = at(3, 2);
-    const snapshot = { ...snapshotOf(membershipOf([1, 2, 3]), 3, 2), membershipAt };
+    const snapshot = { ...createSnapshotMeta(createMembership([1, 2, 3]), 3, 2), membershipAt };
     const asked: readonly [Message, number][] = [
-      [asksVote('preVoteRequest', 2, at(9, 1), { memberIndex: 9 }), 1],
-      [asksVote('preVoteRequest', 3, at(9, 2), { memberIndex: 9 }), 0],
+      [voteRequest('preVoteRequest', 2, at(9, 1), { memberIndex: 9 }), 1],
+      [voteRequest('preVoteRequest', 3, at(9, 2), { memberIndex: 9 }), 0],
       [{ kind: 'lookFor', term: term(1), memberIndex: logIndex(9) }, 1],
       [{ kind: 'lookFor', term: term(2), memberIndex: logIndex(9) }, 0],
     ];
-    for (const [message, told] of asked) {
+    for (const [message, isRemovedSent] of asked) {
       const core = new Core({ more: { snapshot }, term: 2 });
       core.receive(9, message);
-      expect(ofKind(everything(core.take()), 'removed')).toHaveLength(told);
+      expect(ofKind(allSent(core.take()), 'removed')).toHaveLength(isRemovedSent);
     }
     const listed = new Core({
-      membership: membershipOf([1, 2]),
-      more: { snapshot: { ...snapshotOf(membershipOf([1, 2]), 9, 1), membershipAt: at(9, 1) } },
+      membership: createMembership([1, 2]),
+      more: {
+        snapshot: { ...createSnapshotMeta(createMembership([1, 2]), 9, 1), membershipAt: at(9, 1) },
+      },
       term: 1,
     });
     listed.receive(2, { kind: 'removed', term: term(2), membershipAt: at(4, 1) });
     expect(listed.take().notices).toEqual([]);
     listed.receive(2, { kind: 'removed', term: term(2), membershipAt: at(4, 2) });
-    expect(listed.take().notices).toMatchObject([{ kind: 'toldRemoved' }]);
+    expect(listed.take().notices).toMatchObject([{ kind: 'onRemovalNotice' }]);
   });
 
   test('never replies removed to a member, or while the membership is empty or joint', () => {
-    const member = settled();
+    const member = coreWithAppliedMembership();
     member.receive(2, { kind: 'lookFor', term: term(1), memberIndex: logIndex(0) });
     const fresh = new Core({ voters: [] });
     fresh.receive(9, { kind: 'lookFor', term: term(1), memberIndex: logIndex(0) });
-    const joint = { ...membershipOf([1, 2]), outgoing: [id(1)] };
+    const joint = { ...createMembership([1, 2]), outgoing: [id(1)] };
     const between = new Core({ membership: joint });
     between.receive(9, { kind: 'lookFor', term: term(1), memberIndex: logIndex(0) });
     for (const core of [member, fresh, between]) expect(core.take().sendNow).toEqual([]);
@@ -1172,9 +1184,9 @@ describe('removed nodes', () => {
     const core = new Core();
     core.establish(2);
     core.change({ kind: 'add', id: id(9), address: 'x:1' });
-    core.turn();
+    core.iterate();
     core.receive(9, { kind: 'lookFor', term: term(1), memberIndex: logIndex(0) });
-    expect(ofKind(core.turn().sendNow, 'removed')).toEqual([]);
+    expect(ofKind(core.iterate().sendNow, 'removed')).toEqual([]);
   });
 
   test('a learner without a leader keeps checking its membership and never campaigns', () => {
@@ -1182,7 +1194,7 @@ describe('removed nodes', () => {
     let asked = 0;
     for (let i = 0; i < 400; i++) {
       core.tick(1);
-      asked += ofKind(core.turn().sendNow, 'lookFor').length;
+      asked += ofKind(core.iterate().sendNow, 'lookFor').length;
     }
     expect(asked).toBeGreaterThanOrEqual(6);
     expect(core.view).toMatchObject({ role: 'follower', term: 0 });
@@ -1193,17 +1205,19 @@ describe('removed nodes', () => {
     let asked = 0;
     for (let i = 0; i < 400; i++) {
       core.tick(1);
-      asked += ofKind(core.turn().sendNow, 'preVoteRequest').length;
+      asked += ofKind(core.iterate().sendNow, 'preVoteRequest').length;
     }
     expect(asked).toBeGreaterThanOrEqual(6);
     expect(core.view.term).toBe(1);
   });
 
   test('ignores a removed message that is older than the last membership with this node', () => {
-    const core = settled();
-    core.receive(2, { kind: 'removed', term: term(1), membershipAt: nowhere });
+    const core = coreWithAppliedMembership();
+    core.receive(2, { kind: 'removed', term: term(1), membershipAt: zeroPosition });
     expect(core.take().notices).toEqual([]);
     core.receive(2, { kind: 'removed', term: term(1), membershipAt: at(4, 1) });
-    expect(core.take().notices).toEqual([{ kind: 'toldRemoved', by: '2', membershipAt: at(4, 1) }]);
+    expect(core.take().notices).toEqual([
+      { kind: 'onRemovalNotice', by: '2', membershipAt: at(4, 1) },
+    ]);
   });
 });

@@ -3,11 +3,11 @@ import { bootNumber, logIndex } from '../../../src/base/index.ts';
 import type { Progress } from '../../../src/core/raft/index.ts';
 import {
   acknowledge,
-  finishRound,
-  hear,
+  createProgress,
+  finishCatchUpRound,
   isCaughtUp,
-  newProgress,
-  refuse,
+  recordRejection,
+  recordReply,
   toSnapshot,
 } from '../../../src/core/raft/progress.ts';
 
@@ -18,8 +18,8 @@ const boot = bootNumber(1);
  * Creates the progress of a follower that has acknowledged `matched` of the leader's 10 entries.
  */
 function streaming(matched: number): Progress {
-  const p = newProgress(logIndex(10));
-  hear(p, boot, logIndex(matched));
+  const p = createProgress(logIndex(10));
+  recordReply(p, boot, logIndex(matched));
   acknowledge(p, logIndex(matched), one);
   return p;
 }
@@ -35,7 +35,7 @@ function inFlight(p: Progress, ...lasts: number[]): void {
 
 describe('probe', () => {
   test('starts after the end of the log', () => {
-    expect(newProgress(logIndex(10))).toMatchObject({ matched: 0, next: 11, active: false });
+    expect(createProgress(logIndex(10))).toMatchObject({ matched: 0, next: 11, active: false });
   });
 
   test.each([
@@ -44,8 +44,8 @@ describe('probe', () => {
     { previous: 10, agreeing: 0, next: 1, news: true },
     { previous: 9, agreeing: 4, next: 11, news: false },
   ])('a rejection of $previous with hint $agreeing sets next to $next', (row) => {
-    const p = newProgress(logIndex(10));
-    expect(refuse(p, logIndex(row.previous), logIndex(row.agreeing))).toBe(row.news);
+    const p = createProgress(logIndex(10));
+    expect(recordRejection(p, logIndex(row.previous), logIndex(row.agreeing))).toBe(row.news);
     expect(p.next).toBe(row.next);
   });
 
@@ -54,7 +54,7 @@ describe('probe', () => {
   });
 
   test('ignores an acknowledgement that is unrelated to the probe', () => {
-    const p = newProgress(logIndex(10));
+    const p = createProgress(logIndex(10));
     acknowledge(p, logIndex(0), one);
     expect(p).toMatchObject({ next: 11, flow: { mode: 'probe' } });
   });
@@ -83,13 +83,13 @@ describe('replicate', () => {
   test('a rejection returns to probe mode, no lower than the match index', () => {
     const p = streaming(4);
     inFlight(p, 6, 8);
-    expect(refuse(p, logIndex(6), logIndex(1))).toBe(true);
+    expect(recordRejection(p, logIndex(6), logIndex(1))).toBe(true);
     expect(p).toMatchObject({ matched: 4, next: 5, flow: { mode: 'probe' } });
   });
 
   test('ignores a rejection of an index that has since been acknowledged', () => {
     const p = streaming(4);
-    expect(refuse(p, logIndex(3), logIndex(1))).toBe(false);
+    expect(recordRejection(p, logIndex(3), logIndex(1))).toBe(false);
     expect(p.flow.mode).toBe('replicate');
   });
 });
@@ -102,7 +102,7 @@ describe('snapshot', () => {
   ])(
     'acknowledging $matched of a log that starts at $first results in $mode mode',
     ({ matched, first, mode }) => {
-      const p = newProgress(logIndex(10));
+      const p = createProgress(logIndex(10));
       toSnapshot(p, logIndex(9), logIndex(10));
       acknowledge(p, logIndex(matched), logIndex(first));
       expect(p.flow.mode).toBe(mode);
@@ -113,45 +113,45 @@ describe('snapshot', () => {
 describe('boot', () => {
   test('a higher boot number resets the progress', () => {
     const p = streaming(7);
-    expect(hear(p, bootNumber(2), logIndex(7))).toBe(true);
+    expect(recordReply(p, bootNumber(2), logIndex(7))).toBe(true);
     expect(p).toMatchObject({ matched: 0, next: 8, boot: 2, flow: { mode: 'probe' } });
   });
 
   test('ignores replies from an older boot', () => {
-    const p = newProgress(logIndex(10));
-    expect(hear(p, bootNumber(3), logIndex(0))).toBe(true);
+    const p = createProgress(logIndex(10));
+    expect(recordReply(p, bootNumber(3), logIndex(0))).toBe(true);
     p.ticksQuiet = 5;
-    expect(hear(p, bootNumber(2), logIndex(0))).toBe(false);
+    expect(recordReply(p, bootNumber(2), logIndex(0))).toBe(false);
     expect(p.ticksQuiet).toBe(5);
   });
 });
 
 describe('catching up', () => {
   test('a round ends when the follower reaches the commit index from its start', () => {
-    const p = newProgress(logIndex(10));
-    hear(p, boot, logIndex(8));
+    const p = createProgress(logIndex(10));
+    recordReply(p, boot, logIndex(8));
     acknowledge(p, logIndex(7), one);
-    finishRound(p, logIndex(9));
+    finishCatchUpRound(p, logIndex(9));
     expect(isCaughtUp(p, 50)).toBe(false);
     acknowledge(p, logIndex(8), one);
-    finishRound(p, logIndex(9));
+    finishCatchUpRound(p, logIndex(9));
     expect(isCaughtUp(p, 50)).toBe(true);
     expect(p.roundTarget).toBe(9);
   });
 
   test('an unresponsive follower is not caught up', () => {
     const p = streaming(4);
-    finishRound(p, logIndex(4));
+    finishCatchUpRound(p, logIndex(4));
     p.ticksQuiet = 50;
     expect(isCaughtUp(p, 50)).toBe(false);
   });
 
   test('a follower that needs a snapshot starts a new round', () => {
     const p = streaming(4);
-    finishRound(p, logIndex(4));
+    finishCatchUpRound(p, logIndex(4));
     toSnapshot(p, logIndex(9), logIndex(10));
     acknowledge(p, logIndex(9), one);
-    finishRound(p, logIndex(10));
+    finishCatchUpRound(p, logIndex(10));
     expect(isCaughtUp(p, 50)).toBe(false);
   });
 });

@@ -3,9 +3,15 @@
 // throughout, and the cluster must make progress once the faults stop.
 import { describe, expect, test } from 'vitest';
 import type { LogIndex, Membership, NodeId, Term } from '../../../src/base/index.ts';
-import { clusterTime, isMember, prng, utf8 } from '../../../src/base/index.ts';
+import { clusterTime, createPrng, isMember, utf8 } from '../../../src/base/index.ts';
 import type { Entry, MembershipChange, Output, Persist } from '../../../src/core/raft/index.ts';
-import { id, membershipOf, snapshotOf, TestCluster, type TestNode } from './support/cluster.ts';
+import {
+  createMembership,
+  createSnapshotMeta,
+  id,
+  TestCluster,
+  type TestNode,
+} from './support/cluster.ts';
 
 /** Counts events over all runs, to prove that the generator reaches every case. */
 const coverage = {
@@ -31,7 +37,7 @@ function expectSame(entry: Entry, known: Entry, what: string): void {
 }
 
 /** Checks the safety properties of a whole cluster from its outputs. */
-class Checker {
+class SafetyChecker {
   readonly #leaders = new Map<Term, NodeId>();
   readonly #committed = new Map<LogIndex, Entry>();
   readonly #reads = new Map<number, LogIndex>();
@@ -40,7 +46,7 @@ class Checker {
   output(node: TestNode, output: Output): void {
     for (const notice of output.notices) {
       expect(notice.kind, 'R7: committed entries must not be overwritten').not.toBe('overruled');
-      if (notice.kind === 'toldRemoved') coverage.removed++;
+      if (notice.kind === 'onRemovalNotice') coverage.removed++;
       if (notice.kind === 'givenUp') coverage[notice.neverHeld ? 'neverHeld' : 'heldByNobody']++;
       if (notice.kind !== 'role' || notice.role !== 'leader') continue;
       const known = this.#leaders.get(notice.term);
@@ -51,12 +57,12 @@ class Checker {
     if ((output.persist?.snapshot ?? null) !== null) coverage.snapshots++;
     for (const entry of output.committed) this.#commit(entry);
     for (const read of output.reads) {
-      const least = this.#reads.get(read.ref);
-      expect(least, 'a read must complete only once').toBeDefined();
+      const minIndex = this.#reads.get(read.ref);
+      expect(minIndex, 'a read must complete only once').toBeDefined();
       this.#reads.delete(read.ref);
       if (read.index === null) continue;
       expect(read.index, 'a read must see every entry committed before it').toBeGreaterThanOrEqual(
-        least ?? 0,
+        minIndex ?? 0,
       );
       coverage.reads++;
     }
@@ -111,26 +117,26 @@ class Checker {
 }
 
 /** Returns how many nodes may be corrupted at once under this node's memberships. */
-function rottenMax({ disk }: TestNode): number {
+function corruptedNodesMax({ disk }: TestNode): number {
   const memberships: Membership[] = [disk.snapshot.membership];
   for (const entry of disk.entries) {
     if (entry.kind === 'membership') memberships.push(entry.membership);
   }
-  let most = Infinity;
+  let limit = Infinity;
   for (const { voters, outgoing } of memberships) {
     if (voters.length === 0) continue;
     for (const some of [voters, outgoing ?? voters]) {
-      most = Math.min(most, Math.floor(some.length / 2));
+      limit = Math.min(limit, Math.floor(some.length / 2));
     }
   }
-  return most;
+  return limit;
 }
 
-class Life {
-  readonly #dice;
+class RandomRun {
+  readonly #prng;
   readonly cluster: TestCluster;
-  readonly checker = new Checker();
-  readonly #paces = new Map<NodeId, number>();
+  readonly checker = new SafetyChecker();
+  readonly #clockSpeeds = new Map<NodeId, number>();
   readonly #actions: readonly { readonly weight: number; readonly act: () => void }[];
   readonly #total: number;
   readonly #lossPercent: number;
@@ -138,7 +144,7 @@ class Life {
   #ref = 0;
 
   constructor(seed: number) {
-    this.#dice = prng(seed);
+    this.#prng = createPrng(seed);
     const { checker } = this;
     this.cluster = new TestCluster({
       seed,
@@ -153,14 +159,15 @@ class Life {
       },
     });
     const voters = [1, 2, 3, 4, 5].slice(0, 1 + this.#roll(5));
-    for (const name of voters) this.cluster.addNode(name, snapshotOf(membershipOf(voters), 1, 1));
+    for (const name of voters)
+      this.cluster.addNode(name, createSnapshotMeta(createMembership(voters), 1, 1));
     for (const name of [6, 7]) this.cluster.addNode(name);
-    for (const name of this.cluster.nodes.keys()) this.#paces.set(name, 1 + this.#roll(4));
+    for (const name of this.cluster.nodes.keys()) this.#clockSpeeds.set(name, 1 + this.#roll(4));
     // Each run draws its own fault weights: some never crash, and some do little else. A fixed mix
     // would only reach the states that are likely under that mix.
     const swing = (weight: number) => weight * ([0, 1, 1, 3, 8][this.#roll(5)] ?? 0);
     // Some runs have unreliable disks.
-    const isSick = this.#roll(3) === 0;
+    const hasBadDisks = this.#roll(3) === 0;
     this.#lossPercent = [0, 3, 10, 30][this.#roll(4)] ?? 0;
     this.#latePercent = [0, 10, 50][this.#roll(3)] ?? 0;
     this.#actions = [
@@ -176,14 +183,14 @@ class Life {
       { weight: swing(10), act: () => this.#linkClosed() },
       { weight: swing(4), act: () => this.cluster.step(this.#someNode(), { kind: 'campaign' }) },
       { weight: swing(15), act: () => this.#holdOrPersist() },
-      { weight: isSick ? 40 : swing(4), act: () => this.#rot() },
-      { weight: isSick ? 20 : swing(2), act: () => this.#blackout() },
+      { weight: hasBadDisks ? 40 : swing(4), act: () => this.#corrupt() },
+      { weight: hasBadDisks ? 20 : swing(2), act: () => this.#blackout() },
     ];
     this.#total = this.#actions.reduce((sum, { weight }) => sum + weight, 0);
   }
 
   #roll(below: number): number {
-    return this.#dice.below(below);
+    return this.#prng.below(below);
   }
 
   #someNode(): TestNode {
@@ -207,7 +214,7 @@ class Life {
   #tickSome(): void {
     for (const node of this.cluster.nodes.values()) {
       // Clocks run at different speeds on different nodes.
-      const pace = this.#paces.get(node.name) ?? 0;
+      const pace = this.#clockSpeeds.get(node.name) ?? 0;
       if (node.raft !== null && this.#roll(4) < pace) this.cluster.tick(node);
     }
   }
@@ -318,15 +325,18 @@ class Life {
    * Crashes a node and corrupts the end of its log. A majority of any past or present voter set is
    * never corrupted at once, because no protocol could recover entries that all of them lose.
    */
-  #rot(): void {
+  #corrupt(): void {
     const node = this.#someNode();
     const { disk } = node;
     const nodes = [...this.cluster.nodes.values()];
-    const sick = nodes.filter((other) => other !== node && other.disk.rotten !== null).length;
-    if (disk.rottable === 0 || sick + 1 > Math.min(...nodes.map(rottenMax))) return;
+    const corrupted = nodes.filter(
+      (other) => other !== node && other.disk.corruptedThrough !== null,
+    ).length;
+    if (disk.corruptibleSaves === 0 || corrupted + 1 > Math.min(...nodes.map(corruptedNodesMax)))
+      return;
     this.#crash(node);
-    disk.rot(1 + this.#roll(Math.min(4, disk.rottable)));
-    if (disk.rotten !== null) coverage.rotten++;
+    disk.corrupt(1 + this.#roll(Math.min(4, disk.corruptibleSaves)));
+    if (disk.corruptedThrough !== null) coverage.rotten++;
     if (this.#roll(2) === 0) this.cluster.start(node);
   }
 
@@ -396,14 +406,14 @@ class Life {
   }
 }
 
-function live(seed: number, steps: number): void {
-  const life = new Life(seed);
+function runSeed(seed: number, steps: number): void {
+  const run = new RandomRun(seed);
   for (let i = 0; i < steps; i++) {
-    life.step();
-    if (i % 200 === 0) life.checker.compareDisks(life.cluster.nodes.values());
+    run.step();
+    if (i % 200 === 0) run.checker.compareDisks(run.cluster.nodes.values());
   }
-  life.healAndProgress();
-  life.checker.compareDisks(life.cluster.nodes.values());
+  run.healAndProgress();
+  run.checker.compareDisks(run.cluster.nodes.values());
 }
 
 const seeds = Number(process.env['RAFT_SEEDS'] ?? 60);
@@ -416,7 +426,7 @@ describe('randomised runs', () => {
   }, () => {
     for (let seed = first; seed < first + seeds; seed++) {
       try {
-        live(seed, steps);
+        runSeed(seed, steps);
       } catch (error) {
         throw new Error(`RAFT_SEED=${seed} RAFT_SEEDS=1 RAFT_STEPS=${steps}: ${String(error)}`, {
           cause: error,

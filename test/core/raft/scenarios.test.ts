@@ -1,4 +1,4 @@
 import { describeScenarios } from '../../support/datadriven.ts';
-import { beginStory } from './support/story.ts';
+import { createScenarioHandlers } from './support/scenario.ts';
 
-describeScenarios(new URL('../../scenarios/raft/', import.meta.url), beginStory);
+describeScenarios(new URL('../../scenarios/raft/', import.meta.url), createScenarioHandlers);

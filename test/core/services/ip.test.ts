@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { ipBytes, ipText } from '../../../src/core/services/index.ts';
+import { formatIp, parseIp } from '../../../src/core/services/index.ts';
 
 it.each([
   ['10.0.0.1', '10.0.0.1'],
@@ -13,7 +13,7 @@ it.each([
   ['64:ff9b::192.0.2.1', '64:ff9b::c000:201'],
   ['::ffff:10.0.0.1', '10.0.0.1'],
 ])('normalises %s to %s', (text, canonical) => {
-  expect(ipText(ipBytes(text) ?? [])).toBe(canonical);
+  expect(formatIp(parseIp(text) ?? [])).toBe(canonical);
 });
 
 it('accepts exactly the addresses that net.isIP accepts', () => {
@@ -22,9 +22,9 @@ it('accepts exactly the addresses that net.isIP accepts', () => {
   fc.assert(
     fc.property(text, ([parts, between]) => {
       const address = parts.join(between);
-      const bytes = ipBytes(address);
+      const bytes = parseIp(address);
       expect(bytes !== null, address).toBe(isIP(address) !== 0);
-      if (bytes !== null) expect(ipBytes(ipText(bytes))).toEqual(bytes);
+      if (bytes !== null) expect(parseIp(formatIp(bytes))).toEqual(bytes);
     }),
     { seed: 1, numRuns: 5000 },
   );

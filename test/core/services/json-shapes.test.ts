@@ -1,25 +1,25 @@
 // Feeds arbitrary JSON to every reader of every file format that is stored in the tree.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { readTable, tableText } from '../../../src/agent/gateway/table-text.ts';
+import { formatTable, parseTable } from '../../../src/agent/gateway/table-format.ts';
 import { Zone } from '../../../src/agent/gateway/zone.ts';
-import { limits, textOf, trimmed, utf8 } from '../../../src/base/index.ts';
+import { decodeUtf8, limits, trimBlanks, utf8 } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { parseInstance, parseRoutes } from '../../../src/core/services/index.ts';
-import { authorsVersion, digestText } from '../../../src/core/tree/index.ts';
-import { bodyOf } from '../../../src/core/tree/keys.ts';
+import { authorsVersion, formatStateDigest } from '../../../src/core/tree/index.ts';
+import { encodeKeySpace } from '../../../src/core/tree/keys.ts';
 import { readAccess } from '../../../src/protocol/index.ts';
-import { healthOf } from '../../../src/server/api/rpc/common/health.ts';
-import { tableOf } from '../../agent/gateway/support/tables.ts';
+import { getNodeHealth } from '../../../src/server/api/rpc/common/health.ts';
+import { createTable } from '../../agent/gateway/support/tables.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { serve } from '../../client/fake-server.ts';
 import { World } from '../../client/world.ts';
+import { accessFile } from '../../server/api/rpc/support/accounts.ts';
 import { FakeNode, fakeId, otherId } from '../../server/api/rpc/support/fake-node.ts';
-import { accessFile } from '../../server/api/rpc/support/names.ts';
 import { get, NativeConversation, request } from '../../server/api/rpc/support/native.ts';
-import { Gallery } from '../../server/api/web/support/page.ts';
-import { question, readMessage } from '../../support/dns.ts';
+import { LiveViewFixture } from '../../server/api/web/support/page.ts';
+import { encodeQuery, readMessage } from '../../support/dns.ts';
 import { jsonLike, validInstance } from '../../support/json-shapes.ts';
 
 const instances = jsonLike(validInstance);
@@ -39,7 +39,7 @@ const crashing = '{"address":"10.0.0.5:80","state":{"toString":1}}';
 describe('arbitrary JSON', { timeout: 60_000 }, () => {
   it('in instances, weights and routes does not stop a gateway from serving the valid instance', () => {
     const property = fc.property(instances, weights, routes, (instance, weight, route) => {
-      const { table, lines } = tableOf({
+      const { table, lines } = createTable({
         ...{ '/service/web/a': instance, '/service/web/a.weight': weight },
         ...{ '/service/web/good': good, '/route/shop': route },
       });
@@ -52,10 +52,10 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
         servers: () => [],
         random: () => 0,
       });
-      const answer = zone.answer(question('web.service.doozer', 'SRV'), true);
+      const answer = zone.answer(encodeQuery('web.service.doozer', 'SRV'), true);
       expect(readMessage(Buffer.from(answer ?? [])).rcode).toBe('NOERROR');
       const saved = table.saved(0);
-      expect(saved && readTable(tableText(saved))).toHaveProperty('services');
+      expect(saved && parseTable(formatTable(saved))).toHaveProperty('services');
       expect(lines.join()).not.toContain('internal error');
     });
     fc.assert(property, { numRuns: 500 });
@@ -73,7 +73,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
   });
 
   it('in services and /ctl/node does not break the web view or the health report', async () => {
-    const gallery = new Gallery();
+    const gallery = new LiveViewFixture();
     const page = gallery.page();
     for (const list of ['s/service', 's/service/web']) page.ask({ kind: 'open', list });
     page.ask({ kind: 'cluster', on: true });
@@ -86,7 +86,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
       for (const path of ['/service/web/a.weight', '/ctl/cal/0', ...nodeFiles])
         gallery.node.set(path, other);
       await gallery.pass(600);
-      expect(healthOf(gallery.node, null).members).toHaveLength(2);
+      expect(getNodeHealth(gallery.node, null).members).toHaveLength(2);
     });
     await fc.assert(property, { numRuns: 100 });
     expect([page.closedFor, page.all('refused')]).toEqual([null, []]);
@@ -115,7 +115,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
       expect(talk.ask(request('keys', { space: 'k' }))).toMatch(
         /^1 (keys \w+ 1 from \d+|ERR_BAD_ARGUMENT.*)$/,
       );
-      expect(digestText(node.view())).not.toBe('');
+      expect(formatStateDigest(node.view())).not.toBe('');
     });
     const deep = `{"form":"uuid","sets":1,"x":${'['.repeat(50_000)}${']'.repeat(50_000)}}`;
     const negative = '{"form":"short","sets":1,"next":-1,"start":1,"skip":1}';
@@ -126,7 +126,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
     fc.assert(
       fc.property(fc.json(), (text) => {
         const space = { form: 'uuid', sets: 1, other: JSON.parse(text) } as const;
-        expect(textOf(bodyOf(space))).toBe(JSON.stringify(space));
+        expect(decodeUtf8(encodeKeySpace(space))).toBe(JSON.stringify(space));
       }),
     );
   });
@@ -199,5 +199,5 @@ it('rejects nesting beyond the limit in every format, but not brackets in a stri
 it('trims a maximum-size value with inner whitespace', () => {
   // A backtracking regular expression would not finish on this input.
   const text = `1${' '.repeat(limits.valueBytesMax - 4)}2`;
-  expect(trimmed(` ${text}\n`) === text).toBe(true);
+  expect(trimBlanks(` ${text}\n`) === text).toBe(true);
 });

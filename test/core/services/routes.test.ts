@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
 import {
+  formatRoutes,
   type HostRoutes,
+  matchRoute,
+  normaliseRouteHost,
+  normaliseRoutePath,
   parseRoutes,
-  routeHost,
-  routeIn,
-  routePath,
-  routesText,
   serviceOfHost,
 } from '../../../src/core/services/index.ts';
 
@@ -43,7 +43,7 @@ it.each([
   ['/100%', 'web'],
   ['/..x/.y/z..', 'web'],
 ])('routes %s to %s', (target, service) => {
-  expect(routeIn(routes, routePath(target) ?? '')?.service).toBe(service);
+  expect(matchRoute(routes, normaliseRoutePath(target) ?? '')?.service).toBe(service);
 });
 
 it.each([
@@ -56,12 +56,12 @@ it.each([
   '/api/..;a=b/x',
   '/api/x%5C..',
 ])('rejects the ambiguous path %s', (target) => {
-  expect(routePath(target)).toBeNull();
+  expect(normaliseRoutePath(target)).toBeNull();
 });
 
 it('returns null if no route matches', () => {
-  expect(routeIn(parsed({ '/api': 'api' }), '/')).toBeNull();
-  expect(routeIn(parsed({}), '/')).toBeNull();
+  expect(matchRoute(parsed({ '/api': 'api' }), '/')).toBeNull();
+  expect(matchRoute(parsed({}), '/')).toBeNull();
 });
 
 it.each([
@@ -77,7 +77,7 @@ it.each([
   ['a/b', null],
   ['x'.repeat(254), null],
 ])('normalises the host %s to %s', (text, host) => {
-  expect(routeHost(text)).toBe(host);
+  expect(normaliseRouteHost(text)).toBe(host);
 });
 
 it.each([
@@ -107,5 +107,5 @@ it.each([
 });
 
 it('round-trips routes', () => {
-  expect(parsed(JSON.parse(routesText(routes)))).toEqual(routes);
+  expect(parsed(JSON.parse(formatRoutes(routes)))).toEqual(routes);
 });

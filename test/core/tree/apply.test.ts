@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { clusterTime, logIndex, term, textOf } from '../../../src/base/index.ts';
+import { clusterTime, decodeUtf8, logIndex, term } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
 import { apply, fileAt } from '../../../src/core/tree/index.ts';
 import { Driver, idOf, lineageOf, pathsOf } from './driver.ts';
 
-const noteOf = (driver: Driver): string | null => {
+const readErrorNote = (driver: Driver): string | null => {
   const file = fileAt(driver.state, path('/ctl/err'));
-  return file === null ? null : textOf(file.body);
+  return file === null ? null : decodeUtf8(file.body);
 };
 
 describe('size limits', () => {
@@ -15,7 +15,7 @@ describe('size limits', () => {
     driver.found({}, { valueBytesMax: 4, pathBytesMax: 5 });
     expect(driver.set('/abcd', '1234').reply?.kind).toBe('applied');
     expect(driver.set('/abcd', '12345').reply).toMatchObject({ code: 'ERR_TOO_LARGE' });
-    expect(noteOf(driver)).toBe('too large');
+    expect(readErrorNote(driver)).toBe('too large');
     expect(driver.set('/abcde', '').reply).toMatchObject({ code: 'ERR_TOO_LARGE' });
     expect(driver.delete('/abcde').reply).toMatchObject({ code: 'ERR_TOO_LARGE' });
     expect(driver.state.revision).toBe(4);
@@ -35,7 +35,7 @@ describe('bootstrap', () => {
       lineage: { epoch: 1 },
     });
     expect(driver.found({ '/x': '' }).reply).toMatchObject({ kind: 'refused', revision: 3 });
-    expect(noteOf(driver)).toBe('bad mutation');
+    expect(readErrorNote(driver)).toBe('bad mutation');
     expect(pathsOf(driver.state)).toEqual(['/ctl/cal/0', '/ctl/err', '/ctl/name']);
   });
 
@@ -103,7 +103,7 @@ test('rejects an unreadable command and writes a note', () => {
     code: 'ERR_BAD_ARGUMENT',
     revision: 1,
   });
-  expect(noteOf(driver)).toBe('bad mutation');
+  expect(readErrorNote(driver)).toBe('bad mutation');
 });
 
 test('a refusal takes its revision with a nop if /ctl/err cannot be written', () => {

@@ -2,16 +2,16 @@ import { expect, test } from 'vitest';
 import { leaseId, must, utf8 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
 import {
-  authorOf,
   type Command,
-  digestText,
   fileAt,
+  formatStateDigest,
+  internAuthor,
   newestVersion,
   type Reply,
 } from '../../../src/core/tree/index.ts';
 import { Driver } from './driver.ts';
 
-const founded = (behaviourVersion = newestVersion): Driver => {
+const bootstrapped = (behaviourVersion = newestVersion): Driver => {
   const driver = new Driver();
   driver.found({}, {}, behaviourVersion);
   return driver;
@@ -21,8 +21,13 @@ const founded = (behaviourVersion = newestVersion): Driver => {
  * Applies a command as client `name`, or as the cluster itself if `name` is `null`, and returns the
  * reply.
  */
-function ask(driver: Driver, name: string | null, command: Command, inSession?: number[]): Reply {
-  const by = name === null ? null : authorOf(name, '10.0.0.7');
+function sendAs(
+  driver: Driver,
+  name: string | null,
+  command: Command,
+  inSession?: number[],
+): Reply {
+  const by = name === null ? null : internAuthor(name, '10.0.0.7');
   driver.authorship = { by, wallSeconds: by === null ? 0 : 1_798_034_707 };
   const [session, seq] = inSession ?? [];
   if (session === undefined || seq === undefined) {
@@ -38,78 +43,80 @@ const grant: Command = { kind: 'grant', lengthMs: 5000, window: 4 };
 const revoke = (lease: number): Command => ({ kind: 'revoke', lease: leaseId(lease) });
 
 function granted(driver: Driver, name: string): number {
-  const reply = ask(driver, name, grant);
+  const reply = sendAs(driver, name, grant);
   if (reply.kind !== 'granted') throw new Error(`expected a granted reply, got ${reply.kind}`);
   return reply.lease;
 }
 
 test('files and events record their author and time', () => {
-  const driver = founded();
-  ask(driver, 'deploy', set('/a'));
+  const driver = bootstrapped();
+  sendAs(driver, 'deploy', set('/a'));
   const deploy = { by: { name: 'deploy', address: '10.0.0.7' }, wallSeconds: 1_798_034_707 };
   expect(fileAt(driver.state, path('/a'))).toMatchObject(deploy);
   expect(driver.state.lastEvent).toMatchObject({ kind: 'set', ...deploy });
-  ask(driver, 'web', { kind: 'delete', path: path('/a'), guard: -1 });
+  sendAs(driver, 'web', { kind: 'delete', path: path('/a'), guard: -1 });
   expect(driver.state.lastEvent).toMatchObject({ kind: 'delete', by: { name: 'web' } });
-  ask(driver, null, set('/a'));
+  sendAs(driver, null, set('/a'));
   expect(fileAt(driver.state, path('/a'))).toMatchObject({ by: null, wallSeconds: 0 });
 });
 
 test.each(['web', 'Deploy'])("another client's lease appears not to exist to %s", (other) => {
-  const driver = founded();
+  const driver = bootstrapped();
   const lease = granted(driver, 'deploy');
-  ask(driver, 'deploy', set('/of-deploy', lease), [lease, 1]);
+  sendAs(driver, 'deploy', set('/of-deploy', lease), [lease, 1]);
   /** Returns the replies to a fixed set of requests for lease `id`. Lease 999 was never granted. */
-  const answersAbout = (id: number) =>
+  const repliesFor = (id: number) =>
     [
-      ask(driver, other, set('/a', id)),
-      ask(driver, other, set('/of-deploy', id)),
-      ask(driver, other, revoke(id)),
+      sendAs(driver, other, set('/a', id)),
+      sendAs(driver, other, set('/of-deploy', id)),
+      sendAs(driver, other, revoke(id)),
       // Only the owner may receive the reply cached under this number.
-      ask(driver, other, set('/a'), [id, 1]),
-      ask(driver, other, set('/a'), [id, 2]),
+      sendAs(driver, other, set('/a'), [id, 1]),
+      sendAs(driver, other, set('/a'), [id, 2]),
     ].map((reply) => JSON.stringify({ ...reply, revision: 0 }).replaceAll(`${id}`, 'ID'));
-  expect(answersAbout(lease)).toEqual(answersAbout(999));
-  expect(answersAbout(999).join()).toMatch(/NO_LEASE.*NO_LEASE.*NO_LEASE.*SESSION_LOST.*SESSION/);
+  expect(repliesFor(lease)).toEqual(repliesFor(999));
+  expect(repliesFor(999).join()).toMatch(/NO_LEASE.*NO_LEASE.*NO_LEASE.*SESSION_LOST.*SESSION/);
   expect(fileAt(driver.state, path('/a'))).toBeNull();
-  expect(ask(driver, 'deploy', set('/a', lease), [lease, 2])).toMatchObject({ kind: 'applied' });
+  expect(sendAs(driver, 'deploy', set('/a', lease), [lease, 2])).toMatchObject({ kind: 'applied' });
 });
 
 test.each(['deploy', 'operator', '', null])(
   'allows the owner, operators and unnamed authors to use a lease: %s',
   (name) => {
-    const driver = founded();
+    const driver = bootstrapped();
     const lease = granted(driver, 'deploy');
-    expect(ask(driver, name, set('/a', lease), [lease, 1])).toMatchObject({ kind: 'applied' });
-    expect(ask(driver, name, revoke(lease))).toMatchObject({ kind: 'applied' });
+    expect(sendAs(driver, name, set('/a', lease), [lease, 1])).toMatchObject({ kind: 'applied' });
+    expect(sendAs(driver, name, revoke(lease))).toMatchObject({ kind: 'applied' });
     expect(fileAt(driver.state, path('/a'))).toBeNull();
   },
 );
 
 test("incrementing another client's counter keeps its lease", () => {
-  const driver = founded();
+  const driver = bootstrapped();
   const lease = granted(driver, 'deploy');
-  ask(driver, 'deploy', { ...set('/n', lease), body: utf8('1') } as Command);
+  sendAs(driver, 'deploy', { ...set('/n', lease), body: utf8('1') } as Command);
   const count: Command = { kind: 'count', path: path('/n'), delta: 1, guard: -1 };
-  expect(ask(driver, 'web', count)).toMatchObject({ kind: 'counted', value: 2 });
+  expect(sendAs(driver, 'web', count)).toMatchObject({ kind: 'counted', value: 2 });
   expect(fileAt(driver.state, path('/n'))).toMatchObject({ lease });
 });
 
 test('behaviour version 2 rejects a command with an author until the version is raised', () => {
-  const driver = founded(2);
-  ask(driver, null, set('/a'));
-  expect(ask(driver, 'deploy', set('/a'))).toMatchObject({ code: 'ERR_BAD_ARGUMENT' });
+  const driver = bootstrapped(2);
+  sendAs(driver, null, set('/a'));
+  expect(sendAs(driver, 'deploy', set('/a'))).toMatchObject({ code: 'ERR_BAD_ARGUMENT' });
   expect(driver.state.lastEvent).toMatchObject({ path: '/ctl/err', by: null });
   const { revision } = driver.state;
   const raise: Command = { kind: 'raiseVersion', behaviourVersion: 3 };
-  expect(ask(driver, null, raise)).toEqual({ kind: 'applied', revision });
-  expect(ask(driver, null, raise)).toEqual({ kind: 'applied', revision });
-  expect(ask(driver, null, { ...raise, behaviourVersion: 2 })).toMatchObject({ kind: 'applied' });
+  expect(sendAs(driver, null, raise)).toEqual({ kind: 'applied', revision });
+  expect(sendAs(driver, null, raise)).toEqual({ kind: 'applied', revision });
+  expect(sendAs(driver, null, { ...raise, behaviourVersion: 2 })).toMatchObject({
+    kind: 'applied',
+  });
   expect(driver.state.behaviourVersion).toBe(3);
-  expect(ask(driver, 'deploy', set('/a'))).toMatchObject({ kind: 'applied' });
-  expect(ask(driver, null, { ...raise, behaviourVersion: newestVersion + 1 })).toMatchObject({
+  expect(sendAs(driver, 'deploy', set('/a'))).toMatchObject({ kind: 'applied' });
+  expect(sendAs(driver, null, { ...raise, behaviourVersion: newestVersion + 1 })).toMatchObject({
     kind: 'refused',
   });
   const other = new Driver(driver.state);
-  expect(digestText(other.state)).toBe(digestText(driver.state));
+  expect(formatStateDigest(other.state)).toBe(formatStateDigest(driver.state));
 });

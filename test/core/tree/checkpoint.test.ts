@@ -3,10 +3,10 @@ import { expect, test } from 'vitest';
 import { leaseId, term } from '../../../src/base/index.ts';
 import {
   checkTree,
-  digestText,
+  createSnapshotDecoder,
   encodeSnapshot,
+  formatStateDigest,
   leaseKey,
-  snapshotDecoder,
 } from '../../../src/core/tree/index.ts';
 import { Driver } from './driver.ts';
 
@@ -38,10 +38,10 @@ test('includes deadlines in the digest and in format 2 snapshots', () => {
   const [one, other] = [withLease(4), withLease(4)];
   one.checkpoint(0);
   other.checkpoint(1);
-  expect(digestText(one.driver.state)).not.toBe(digestText(other.driver.state));
+  expect(formatStateDigest(one.driver.state)).not.toBe(formatStateDigest(other.driver.state));
   const chunks = [...encodeSnapshot(one.driver.state)];
   expect(chunks[0]?.[0]).toBe(2);
-  const decoder = snapshotDecoder();
+  const decoder = createSnapshotDecoder();
   for (const chunk of chunks) decoder.push(chunk);
   expect(decoder.finish().leases.get(leaseKey(one.lease))?.deadline).toBe(one.deadline());
 });
@@ -50,6 +50,6 @@ test('under behaviour version 3, has the same effect as an unreadable command in
   const [current, released] = [withLease(3), withLease(3)];
   current.checkpoint(5000);
   released.driver.command({ kind: 'unreadable' });
-  expect(digestText(current.driver.state)).toBe(digestText(released.driver.state));
+  expect(formatStateDigest(current.driver.state)).toBe(formatStateDigest(released.driver.state));
   expect([...encodeSnapshot(current.driver.state)][0]?.[0]).toBe(1);
 });

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { must } from '../../../src/base/index.ts';
 import { compileGlob, type Path, path } from '../../../src/core/paths/index.ts';
-import { Cursors, children, fileAt, type View, walk } from '../../../src/core/tree/index.ts';
+import { CursorCache, children, fileAt, type View, walk } from '../../../src/core/tree/index.ts';
 import { PathMapBuilder } from '../../../src/core/tree/path-map-builder.ts';
 import type { File } from '../../../src/core/tree/types.ts';
 import { childAt, matchAt } from '../../support/scan.ts';
@@ -14,7 +14,7 @@ const glob = (text: string) => must(compileGlob(text), 'the glob must be valid')
  * Returns a tree with `count` names in /d, every third a directory. It uses builders, because
  * applying writes would dominate the test's run time.
  */
-function treeOf(count: number): View {
+function buildTree(count: number): View {
   const driver = new Driver();
   driver.set('/d/x');
   const file = must(fileAt(driver.state, path('/d/x')), 'the file must exist');
@@ -51,11 +51,11 @@ const directory = path('/d');
 
 describe('listing and walking by offset', () => {
   test('matches a full listing or walk for any offsets in any order', () => {
-    const view = treeOf(500);
+    const view = buildTree(500);
     const names = [...children(view, directory)];
     const patterns = ['/**', '/d/*', '/d/**/x', '/d/00001*', '/c', '/none/**'].map(glob);
     const walks = patterns.map((one) => [...walk(view, one)].map(({ path }) => path));
-    const cursors = new Cursors(50);
+    const cursors = new CursorCache(50);
     fc.assert(
       fc.property(
         fc.nat({ max: patterns.length }),
@@ -79,7 +79,7 @@ describe('listing and walking by offset', () => {
   test('does not confuse a file named like a result kind with that result', () => {
     const driver = new Driver();
     driver.set('/range');
-    const cursors = new Cursors(10);
+    const cursors = new CursorCache(10);
     expect(childAt(driver.state, path('/'), 0, cursors)).toEqual({ kind: 'name', name: 'range' });
     expect(childAt(driver.state, path('/range'), 0, cursors)).toEqual({ kind: 'notDirectory' });
     expect(childAt(driver.state, path('/x'), 0, cursors)).toEqual({ kind: 'noEntry' });
@@ -88,20 +88,20 @@ describe('listing and walking by offset', () => {
 
   const readers = ['a directory', 'a walk'] as const;
   for (const what of readers) {
-    const ask = (view: View, offset: number, cursors: Cursors): boolean =>
+    const hasItemAt = (view: View, offset: number, cursors: CursorCache): boolean =>
       what === 'a directory'
         ? childAt(view, directory, offset, cursors).kind === 'name'
         : matchAt(view, glob('/d/**'), offset, cursors) !== null;
 
     test(`takes constant steps per item through ${what} of 100,000 names`, () => {
       const count = 100_000;
-      const { view, steps } = counted(treeOf(count));
-      const cursors = new Cursors(10_000);
+      const { view, steps } = counted(buildTree(count));
+      const cursors = new CursorCache(10_000);
       for (let offset = 0; offset < count; offset++) {
-        if (!ask(view, offset, cursors)) expect.fail(`no item at offset ${offset}`);
+        if (!hasItemAt(view, offset, cursors)) expect.fail(`no item at offset ${offset}`);
       }
-      expect(ask(view, count, cursors)).toBe(false);
-      expect(ask(view, count, cursors)).toBe(false);
+      expect(hasItemAt(view, count, cursors)).toBe(false);
+      expect(hasItemAt(view, count, cursors)).toBe(false);
       // Allow two steps per item: the previous position and the item itself.
       expect(steps()).toBeLessThan(2.1 * count);
       expect(cursors.size).toBeLessThanOrEqual(10_000);
@@ -109,25 +109,25 @@ describe('listing and walking by offset', () => {
 
     test(`takes constant steps per item through ${what} with interleaved readers and near cached positions`, () => {
       const count = 3000;
-      const { view, steps } = counted(treeOf(count));
-      const cursors = new Cursors(10_000);
+      const { view, steps } = counted(buildTree(count));
+      const cursors = new CursorCache(10_000);
       const starts = [0, 1, 700, 1500, 2900];
-      for (const start of starts) expect(ask(view, start, cursors)).toBe(true);
+      for (const start of starts) expect(hasItemAt(view, start, cursors)).toBe(true);
       const before = steps();
-      for (let i = 1; i < 100; i++) for (const start of starts) ask(view, start + i, cursors);
+      for (let i = 1; i < 100; i++) for (const start of starts) hasItemAt(view, start + i, cursors);
       expect(steps() - before).toBeLessThan(2.1 * 100 * starts.length);
       // Going back or repeating an offset costs at most the distance between checkpoints.
       for (const offset of [2998, 2997, 2997, 1234, 17]) {
         const before = steps();
-        expect(ask(view, offset, cursors)).toBe(true);
+        expect(hasItemAt(view, offset, cursors)).toBe(true);
         expect(steps() - before).toBeLessThan(40);
       }
     });
   }
 
   test('bounds the total cached positions across many listings, including empty ones', () => {
-    const view = treeOf(1000);
-    const cursors = new Cursors(100);
+    const view = buildTree(1000);
+    const cursors = new CursorCache(100);
     for (let i = 0; i < 500; i++) {
       matchAt(view, glob(`/d/**${i}*`), 0, cursors);
       matchAt(view, glob(`/none/${i}*`), 0, cursors);
@@ -138,8 +138,8 @@ describe('listing and walking by offset', () => {
   });
 
   test('bounds the positions of one listing and stays correct after dropping checkpoints', () => {
-    const view = treeOf(140_000);
-    const cursors = new Cursors(1_000_000);
+    const view = buildTree(140_000);
+    const cursors = new CursorCache(1_000_000);
     const names = [...children(view, directory)];
     expect(childAt(view, directory, 139_999, cursors)).toEqual({
       kind: 'name',
@@ -157,7 +157,7 @@ describe('listing and walking by offset', () => {
   test('does not share cursors between views', () => {
     const driver = new Driver();
     for (const name of 'abc') driver.set(`/${name}`);
-    const [cursors, before] = [new Cursors(100), driver.state];
+    const [cursors, before] = [new CursorCache(100), driver.state];
     expect(matchAt(before, glob('/*'), 1, cursors)?.path).toBe('/b');
     driver.delete('/a');
     expect(matchAt(driver.state, glob('/*'), 1, cursors)?.path).toBe('/c');

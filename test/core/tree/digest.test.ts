@@ -2,19 +2,24 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { leaseId, revision } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
-import { DigestSum, digestHex, digestOfBytes, noDigest } from '../../../src/core/tree/digest.ts';
-import { byNobody, type File } from '../../../src/core/tree/index.ts';
+import {
+  computeBytesDigest,
+  DigestSum,
+  digestHex,
+  zeroDigest,
+} from '../../../src/core/tree/digest.ts';
+import { type File, noAuthorship } from '../../../src/core/tree/index.ts';
 
-const fileOf = (body: Uint8Array, created = 1, changed = 2, lease = 0): File => ({
+const createFile = (body: Uint8Array, created = 1, changed = 2, lease = 0): File => ({
   body,
   created: revision(created),
   changed: revision(changed),
   lease: leaseId(lease),
-  ...byNobody,
+  ...noAuthorship,
 });
 
-const digestOf = (at: string, file: File): string => {
-  const sum = new DigestSum(noDigest);
+const fileDigestHex = (at: string, file: File): string => {
+  const sum = new DigestSum(zeroDigest);
   sum.add(path(at), file);
   return digestHex(sum.sum);
 };
@@ -23,12 +28,12 @@ test('a digest sum is independent of order, and subtraction undoes addition', ()
   const some = fc.record({ n: fc.nat({ max: 99 }), body: fc.uint8Array({ maxLength: 70 }) });
   fc.assert(
     fc.property(fc.array(some), fc.array(some), (kept, passing) => {
-      const [one, other] = [new DigestSum(noDigest), new DigestSum(noDigest)];
+      const [one, other] = [new DigestSum(zeroDigest), new DigestSum(zeroDigest)];
       const at = (n: number) => path(`/some/where/${n}`);
-      for (const { n, body } of passing) one.add(at(n), fileOf(body));
-      for (const { n, body } of kept) one.add(at(n), fileOf(body));
-      for (const { n, body } of passing) one.subtract(at(n), fileOf(body));
-      for (const { n, body } of kept.toReversed()) other.add(at(n), fileOf(body));
+      for (const { n, body } of passing) one.add(at(n), createFile(body));
+      for (const { n, body } of kept) one.add(at(n), createFile(body));
+      for (const { n, body } of passing) one.subtract(at(n), createFile(body));
+      for (const { n, body } of kept.toReversed()) other.add(at(n), createFile(body));
       expect(one.sum).toEqual(other.sum);
     }),
   );
@@ -41,14 +46,15 @@ test('detects every difference, including trailing zeros and numbers above 32 bi
     seen.add(digest);
     count++;
   };
-  for (let length = 0; length < 70; length++) note(digestOf('/a', fileOf(new Uint8Array(length))));
+  for (let length = 0; length < 70; length++)
+    note(fileDigestHex('/a', createFile(new Uint8Array(length))));
   for (let bit = 0; bit < 40 * 8; bit++) {
     const body = new Uint8Array(40);
     body[bit >> 3] = 1 << (bit & 7);
-    note(digestOf('/a', fileOf(body)));
+    note(fileDigestHex('/a', createFile(body)));
   }
   for (let length = 1; length < 70; length++) {
-    note(digestOf(`/${'b'.repeat(length)}`, fileOf(new Uint8Array())));
+    note(fileDigestHex(`/${'b'.repeat(length)}`, createFile(new Uint8Array())));
   }
   const high = 2 ** 40;
   for (const [created, changed, lease] of [
@@ -59,7 +65,7 @@ test('detects every difference, including trailing zeros and numbers above 32 bi
     [1 + high, 2 + high, 0],
     [1, 2, high],
   ] as const) {
-    note(digestOf('/a', fileOf(new Uint8Array(), created, changed, lease)));
+    note(fileDigestHex('/a', createFile(new Uint8Array(), created, changed, lease)));
   }
   const [name, address, wallSeconds] = ['deploy', '10.0.0.7', 1_798_000_000];
   for (const authorship of [
@@ -68,7 +74,7 @@ test('detects every difference, including trailing zeros and numbers above 32 bi
     { by: { name: '', address: name + address }, wallSeconds },
     { by: { name, address: '' }, wallSeconds },
   ]) {
-    note(digestOf('/a', { ...fileOf(new Uint8Array()), ...authorship }));
+    note(fileDigestHex('/a', { ...createFile(new Uint8Array()), ...authorship }));
   }
   expect(seen.size).toBe(count);
 });
@@ -77,7 +83,7 @@ test('each digest bit is set about half of the time', () => {
   const counts = new Array<number>(128).fill(0);
   const rounds = 4000;
   for (let n = 0; n < rounds; n++) {
-    const digest = BigInt(`0x${digestOf(`/n/${n}`, fileOf(new Uint8Array([n & 255])))}`);
+    const digest = BigInt(`0x${fileDigestHex(`/n/${n}`, createFile(new Uint8Array([n & 255])))}`);
     for (let bit = 0; bit < 128; bit++)
       if ((digest >> BigInt(bit)) & 1n) counts[bit] = (counts[bit] ?? 0) + 1;
   }
@@ -87,11 +93,11 @@ test('each digest bit is set about half of the time', () => {
 });
 
 test('digests match fixed values, because nodes of different releases compare them', () => {
-  expect(digestHex(digestOfBytes(new Uint8Array()))).toBe('bd09a6414b269bb7618ff58ea5f6d9c8');
-  expect(digestHex(digestOfBytes(new Uint8Array(33).map((_, i) => i)))).toBe(
+  expect(digestHex(computeBytesDigest(new Uint8Array()))).toBe('bd09a6414b269bb7618ff58ea5f6d9c8');
+  expect(digestHex(computeBytesDigest(new Uint8Array(33).map((_, i) => i)))).toBe(
     '558e8af127be9e6306261eedd3bcb801',
   );
-  expect(digestOf('/svc/web/0123456789abcdef', fileOf(new Uint8Array([1, 2, 3])))).toBe(
+  expect(fileDigestHex('/svc/web/0123456789abcdef', createFile(new Uint8Array([1, 2, 3])))).toBe(
     '0bdf5b78f046d8a56223a56b5c490fe8',
   );
 });
@@ -100,6 +106,8 @@ test('the digest of a body does not depend on its offset in the buffer', () => {
   const memory = new Uint8Array(100).map((_, i) => i);
   for (const from of [0, 1, 2, 3, 5]) {
     const body = memory.subarray(from, from + 50);
-    expect(digestOf('/a', fileOf(body))).toBe(digestOf('/a', fileOf(body.slice())));
+    expect(fileDigestHex('/a', createFile(body))).toBe(
+      fileDigestHex('/a', createFile(body.slice())),
+    );
   }
 });

@@ -1,29 +1,29 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
-  ancestorsOf,
+  ancestorPaths,
+  baseName,
   comparePaths,
-  nameOf,
-  parentOf,
+  parentPath,
   path,
 } from '../../../src/core/paths/index.ts';
 import { shallowDepthMax } from '../../../src/core/tree/directories.ts';
-import { checkTree, encodeSnapshot, snapshotDecoder } from '../../../src/core/tree/index.ts';
-import { fileAbove } from '../../../src/core/tree/places.ts';
+import { checkTree, createSnapshotDecoder, encodeSnapshot } from '../../../src/core/tree/index.ts';
+import { fileAbove } from '../../../src/core/tree/namespace.ts';
 import { Driver } from './driver.ts';
 
 function reloaded(state) {
-  const decoder = snapshotDecoder();
+  const decoder = createSnapshotDecoder();
   for (const chunk of encodeSnapshot(state)) decoder.push(chunk);
   return decoder.finish();
 }
 
 /** Computes the names in every directory from the file paths. */
-function namesOf(files) {
+function namesByDirectory(files) {
   const names = new Map([['/', new Set()]]);
   for (const file of files) {
-    for (const at of [file, ...ancestorsOf(file)].slice(0, -1)) {
-      names.set(parentOf(at), (names.get(parentOf(at)) ?? new Set()).add(nameOf(at)));
+    for (const at of [file, ...ancestorPaths(file)].slice(0, -1)) {
+      names.set(parentPath(at), (names.get(parentPath(at)) ?? new Set()).add(baseName(at)));
     }
   }
   return names;
@@ -60,7 +60,7 @@ test('directory counts match the files at any depth, in old states and after a s
         }
         states.push(driver.state);
       }
-      const places = new Set(steps.flatMap(([, at]) => [at, ...ancestorsOf(at)]));
+      const places = new Set(steps.flatMap(([, at]) => [at, ...ancestorPaths(at)]));
       for (const state of [
         ...states.filter((_, i) => i % 8 === 0),
         driver.state,
@@ -68,8 +68,8 @@ test('directory counts match the files at any depth, in old states and after a s
       ]) {
         checkTree(state);
         const files = [...state.files.entries()].map(([file]) => file);
-        const names = namesOf(files);
-        const above = (at) => ancestorsOf(at).find((each) => files.includes(each)) ?? null;
+        const names = namesByDirectory(files);
+        const above = (at) => ancestorPaths(at).find((each) => files.includes(each)) ?? null;
         expect(
           [...places].map((at) => [at, state.directories.get(at), fileAbove(state, at)]),
         ).toEqual([...places].map((at) => [at, names.get(at)?.size, above(at)]));

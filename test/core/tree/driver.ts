@@ -13,19 +13,19 @@ import {
 } from '../../../src/base/index.ts';
 import { type Path, path } from '../../../src/core/paths/index.ts';
 import {
-  type Applied,
+  type ApplyResult,
   type Authorship,
   apply,
-  byNobody,
   type Change,
   type Command,
   checkTree,
   checkTreeStep,
+  defaultTreeLimits,
   emptyTree,
+  noAuthorship,
   type Reply,
   type TreeLimits,
   type TreeState,
-  usualLimits,
 } from '../../../src/core/tree/index.ts';
 import { envelopeOf } from '../../support/envelope.ts';
 
@@ -69,7 +69,7 @@ export class Driver {
     this.#checked = checked;
   }
 
-  take(body: Change['body'], time = this.state.clusterTime as number): Applied {
+  take(body: Change['body'], time = this.state.clusterTime as number): ApplyResult {
     const before = this.state;
     const applied = apply(before, {
       index: logIndex(before.appliedIndex + 1),
@@ -84,9 +84,9 @@ export class Driver {
   }
 
   /** The author and time of subsequent commands. */
-  authorship: Authorship = byNobody;
+  authorship: Authorship = noAuthorship;
 
-  command(command: Command, time?: number): Applied {
+  command(command: Command, time?: number): ApplyResult {
     const envelope = { ...envelopeOf(command), ...this.authorship };
     return this.take({ kind: 'command', envelope }, time);
   }
@@ -98,16 +98,16 @@ export class Driver {
     return must(this.take({ kind: 'command', envelope }).reply, 'a command must have a reply');
   }
 
-  set(at: string, body: string | Uint8Array = 'x', guard = -1): Applied {
+  set(at: string, body: string | Uint8Array = 'x', guard = -1): ApplyResult {
     const bytes = typeof body === 'string' ? utf8(body) : body;
     return this.command({ kind: 'set', path: path(at), body: bytes, guard });
   }
 
-  delete(at: string, guard = -1): Applied {
+  delete(at: string, guard = -1): ApplyResult {
     return this.command({ kind: 'delete', path: path(at), guard });
   }
 
-  members(names: MembershipNames): Applied {
+  members(names: MembershipNames): ApplyResult {
     return this.take({ kind: 'membership', membership: membershipOf(names) });
   }
 
@@ -121,12 +121,12 @@ export class Driver {
       lineage: lineageOf('C', 1),
       name: 'local',
       behaviourVersion,
-      limits: { ...usualLimits, valueBytesMax: 1000, pathBytesMax: 100, ...bounds },
+      limits: { ...defaultTreeLimits, valueBytesMax: 1000, pathBytesMax: 100, ...bounds },
       files: Object.entries(files).map(([at, body]) => ({ path: path(at), body: utf8(body) })),
     });
   }
 
-  publish(node: string, files: Readonly<Record<string, string>>): Applied {
+  publish(node: string, files: Readonly<Record<string, string>>): ApplyResult {
     const named = Object.entries(files).map(([name, body]) => ({ name, body: utf8(body) }));
     return this.command({ kind: 'publish', node: idOf(node), files: named });
   }

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { leaseId, must, noBytes, revision, utf8 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
-import { DigestSum, noDigest } from '../../../src/core/tree/digest.ts';
+import { DigestSum, zeroDigest } from '../../../src/core/tree/digest.ts';
 import { checkTree, checkTreeStep, type TreeState } from '../../../src/core/tree/index.ts';
 import { Driver, idOf } from './driver.ts';
 
-function sound(): TreeState {
+function validState(): TreeState {
   const driver = new Driver();
   driver.members({ voters: 'AB' });
   driver.found({ '/ctl/cal/0': idOf('A'), '/ctl/cal/1': idOf('B') });
@@ -13,7 +13,7 @@ function sound(): TreeState {
   return driver.state;
 }
 
-const state = sound();
+const state = validState();
 const file = must(state.files.get(path('/a/b')), 'a file');
 
 describe('checkTree() detects violations', () => {
@@ -65,7 +65,7 @@ describe('checkTree() detects violations', () => {
    */
   function withDigest(broken: TreeState, claim: RegExp): TreeState {
     if (!String(claim).includes('T7')) return broken;
-    const sum = new DigestSum(noDigest);
+    const sum = new DigestSum(zeroDigest);
     for (const [at, one] of broken.files.entries()) sum.add(at, one);
     return { ...broken, filesDigest: sum.sum };
   }

@@ -1,60 +1,62 @@
 import { expect, test } from 'vitest';
 import {
+  createKeyGetter,
+  decodeUtf8,
   type KeyForm,
   type KeySet,
-  keysIn,
   limits,
   must,
-  textOf,
   utf8,
 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
 import {
-  authorOf,
   type Command,
-  digestText,
+  createSnapshotDecoder,
   encodeSnapshot,
   fileAt,
+  formatStateDigest,
+  internAuthor,
   keysInNextEpoch,
   newestVersion,
   type Reply,
-  snapshotDecoder,
   type TreeState,
 } from '../../../src/core/tree/index.ts';
-import { leftIn } from '../../../src/core/tree/keys.ts';
+import { remainingKeys } from '../../../src/core/tree/keys.ts';
 import { Driver } from './driver.ts';
 
-type Asked = Partial<Extract<Command, { kind: 'takeKeys' }>>;
+type KeysRequest = Partial<Extract<Command, { kind: 'takeKeys' }>>;
 
-const take = (space: string, asked: Asked = {}): Command => ({
+const take = (space: string, request: KeysRequest = {}): Command => ({
   ...{ kind: 'takeKeys', space, form: null, count: 1, random: 5 },
-  ...{ start: null, skip: null, begin: null, ...asked },
+  ...{ start: null, skip: null, begin: null, ...request },
 });
 
-const founded = (version = newestVersion, files = {}): Driver => {
+const bootstrapped = (version = newestVersion, files = {}): Driver => {
   const driver = new Driver();
   driver.found(files, {}, version);
   return driver;
 };
 
-const ask = (driver: Driver, space: string, asked?: Asked): Reply =>
-  must(driver.command(take(space, asked)).reply, 'a command must have a reply');
+const ask = (driver: Driver, space: string, request?: KeysRequest): Reply =>
+  must(driver.command(take(space, request)).reply, 'a command must have a reply');
 
 /** Returns the issued keys, or the refusal's detail. */
-function keys(driver: Driver, space: string, asked?: Asked): readonly unknown[] | string {
-  const reply = ask(driver, space, asked);
+function keys(driver: Driver, space: string, request?: KeysRequest): readonly unknown[] | string {
+  const reply = ask(driver, space, request);
   if (reply.kind === 'refused') return reply.detail;
   const set = reply as KeySet;
-  return Array.from({ length: set.count }, (_, place) => keysIn(set)(place));
+  return Array.from({ length: set.count }, (_, place) => createKeyGetter(set)(place));
 }
 
 const spaceAt = (state: TreeState, space: string): unknown =>
   JSON.parse(
-    textOf(must(fileAt(state, path(`/ctl/keys/${space}`)), 'the key space file must exist').body),
+    decodeUtf8(
+      must(fileAt(state, path(`/ctl/keys/${space}`)), 'the key space file must exist').body,
+    ),
   );
 
 test('number keys start with the epoch, and short keys at the requested start', () => {
-  const driver = founded();
+  const driver = bootstrapped();
   expect(keys(driver, 'tickets', { form: 'number', count: 2 })).toEqual([1e12 + 1, 1e12 + 2]);
   expect(keys(driver, 'tickets')).toEqual([1e12 + 3]);
   expect(keys(driver, 'invoices', { form: 'short', start: 10_001 })).toEqual([10_001]);
@@ -67,7 +69,7 @@ test('number keys start with the epoch, and short keys at the requested start', 
 });
 
 test('a UUID contains the revision, random bits and index, in that order', () => {
-  const driver = founded();
+  const driver = bootstrapped();
   const all: unknown[] = [];
   for (const [revision, random] of [
     [1, 0],
@@ -79,9 +81,9 @@ test('a UUID contains the revision, random bits and index, in that order', () =>
       'one',
     );
     expect(reply).toMatchObject({ form: 'uuid', first: reply.revision, random });
-    all.push(...[0, 1, 2 ** 20 - 1].map(keysIn(reply as KeySet)));
+    all.push(...[0, 1, 2 ** 20 - 1].map(createKeyGetter(reply as KeySet)));
     // Reset the state, because the skipped revisions would fail the driver's checks.
-    driver.state = founded().state;
+    driver.state = bootstrapped().state;
   }
   expect(all).toEqual([
     '00000000-0000-8100-8000-000000000000',
@@ -94,22 +96,22 @@ test('a UUID contains the revision, random bits and index, in that order', () =>
 });
 
 test('a retried session request returns the same keys, also after loading a snapshot', () => {
-  const driver = founded();
+  const driver = bootstrapped();
   const session = driver.command({ kind: 'grant', lengthMs: 5000, window: 4 }).reply;
   const lease = session?.kind === 'granted' ? session.lease : 0;
   const first = driver.ask(take('orders', { count: 3 }), lease, 1);
-  const digest = digestText(driver.state);
-  const decoder = snapshotDecoder();
+  const digest = formatStateDigest(driver.state);
+  const decoder = createSnapshotDecoder();
   for (const chunk of encodeSnapshot(driver.state)) decoder.push(chunk);
   const restored = new Driver(decoder.finish());
-  expect(digestText(restored.state)).toBe(digest);
+  expect(formatStateDigest(restored.state)).toBe(digest);
   for (const one of [driver, restored]) {
     expect(one.ask(take('orders', { count: 3, random: 9 }), lease, 1)).toEqual(first);
     expect(spaceAt(one.state, 'orders')).toEqual({ form: 'uuid', sets: 1 });
   }
 });
 
-test.each<[string, string, Asked, RegExp]>([
+test.each<[string, string, KeysRequest, RegExp]>([
   ['a different form', 'orders', { form: 'number' }, /has the form uuid for good.*ask for uuid/],
   ['a capital letter', 'Orders', {}, /has a capital letter.*take "orders"/],
   ['a slash', 'orders/eu', {}, /has a slash.*take "orders-eu"/],
@@ -124,21 +126,21 @@ test.each<[string, string, Asked, RegExp]>([
   ['a begin below the issued keys', 'invoices', { begin: 1 }, /given 1: begin above it/],
   ['an epoch that was already used', 'tickets', { begin: 1 }, /an epoch from 2 to 9006, not 1/],
   ['a begin for UUIDs', 'orders', { begin: 7 }, /leave -begin out/],
-])('rejects %s and suggests a fix', (_, space, asked, words) => {
-  const driver = founded();
+])('rejects %s and suggests a fix', (_, space, request, words) => {
+  const driver = bootstrapped();
   for (const form of ['uuid', 'number', 'short'] as const) {
     const name = { uuid: 'orders', number: 'tickets', short: 'invoices' }[form];
     keys(driver, name, { form });
   }
   const { files } = driver.state;
-  expect(keys(driver, space, asked)).toMatch(words);
+  expect(keys(driver, space, request)).toMatch(words);
   expect([...driver.state.files.entries()].filter(([at]) => at !== '/ctl/err')).toEqual([
     ...files.entries(),
   ]);
 });
 
 test('reports an exhausted space and suggests an alternative', () => {
-  const driver = founded();
+  const driver = bootstrapped();
   const most = Number.MAX_SAFE_INTEGER;
   keys(driver, 'invoices', { form: 'short', start: most - 2 });
   expect(keys(driver, 'invoices', { count: 2 })).toMatch(/used up, with 1 keys left: take another/);
@@ -148,19 +150,19 @@ test('reports an exhausted space and suggests an alternative', () => {
   expect(keys(driver, 'tickets')).toEqual([9006e12 + 1]);
   // Each restore starts a new epoch, and keys above 2^53 would not be distinct.
   const space = { form: 'number', sets: 1, next: 1 };
-  expect(leftIn({ ...space, epoch: 9007 })).toBe(2 ** 53 - 9007e12 - 1);
-  expect(leftIn({ ...space, epoch: 9008 })).toBe(0);
+  expect(remainingKeys({ ...space, epoch: 9007 })).toBe(2 ** 53 - 9007e12 - 1);
+  expect(remainingKeys({ ...space, epoch: 9008 })).toBe(0);
 });
 
 test('limits the number of key spaces', () => {
-  const driver = founded();
+  const driver = bootstrapped();
   const directories = driver.state.directories.withCount(path('/ctl/keys'), limits.keySpacesMax);
   const full = new Driver({ ...driver.state, directories }, false);
   expect(keys(full, 'orders')).toMatch(/has 10000 key spaces.*take one that is there/);
 });
 
 test('K5: rejects other writes to key space files, alone or in a transaction', () => {
-  const driver = founded();
+  const driver = bootstrapped();
   keys(driver, 'orders');
   const given = driver.state.files.get(path('/ctl/keys/orders'));
   const [file, body, guard] = [path('/ctl/keys/orders'), utf8('{}'), -1];
@@ -173,7 +175,7 @@ test('K5: rejects other writes to key space files, alone or in a transaction', (
     { kind: 'create', prefix: '/ctl/keys/x', body },
     { kind: 'set', path: path('/ctl/keys/HELD'), body, guard },
   ];
-  for (const by of [null, authorOf('operator', '10.0.0.7')]) {
+  for (const by of [null, internAuthor('operator', '10.0.0.7')]) {
     driver.authorship = { by, wallSeconds: 0 };
     for (const write of writes) {
       const why = { code: 'ERR_BAD_ARGUMENT', detail: expect.stringContaining('"doozer keys"') };
@@ -187,7 +189,7 @@ test('K5: rejects other writes to key space files, alone or in a transaction', (
 });
 
 test('a file that predates key spaces is not a space and can be deleted', () => {
-  const driver = founded(2, { '/ctl/keys/orders': 'mine' });
+  const driver = bootstrapped(2, { '/ctl/keys/orders': 'mine' });
   expect(ask(driver, 'tickets')).toMatchObject({ code: 'ERR_UNKNOWN_VERB' });
   driver.command({ kind: 'raiseVersion', behaviourVersion: 3 });
   expect(keys(driver, 'orders')).toMatch(/was there before.*delete it/);
@@ -198,7 +200,7 @@ test('a file that predates key spaces is not a space and can be deleted', () => 
 const forms: readonly KeyForm[] = ['uuid', 'number', 'short'];
 
 test('a copied cluster issues no counter-based keys until an operator sets the start', () => {
-  const before = founded();
+  const before = bootstrapped();
   for (const form of forms) keys(before, `old-${form}`, { form, count: 9 });
   const driver = new Driver(keysInNextEpoch(before.state, 2, null));
   expect(keys(driver, 'old-uuid')).toHaveLength(1);
@@ -217,11 +219,11 @@ test('a copied cluster issues no counter-based keys until an operator sets the s
 });
 
 test('after an operator sets the start and skip, requests with the same options succeed', () => {
-  const driver = new Driver(keysInNextEpoch(founded().state, 2, null));
-  const asked = { form: 'short', start: 10_001 } as const;
-  expect(keys(driver, 'invoices', asked)).toContain('-start 10001 -begin N invoices');
-  keys(driver, 'invoices', { ...asked, begin: 20_001, count: 0 });
-  expect(keys(driver, 'invoices', asked)).toEqual([20_001]);
+  const driver = new Driver(keysInNextEpoch(bootstrapped().state, 2, null));
+  const request = { form: 'short', start: 10_001 } as const;
+  expect(keys(driver, 'invoices', request)).toContain('-start 10001 -begin N invoices');
+  keys(driver, 'invoices', { ...request, begin: 20_001, count: 0 });
+  expect(keys(driver, 'invoices', request)).toEqual([20_001]);
   const other = { start: 7, skip: 50 };
   expect(keys(driver, 'invoices', other)).toContain('with -start 7 -skip 50 -begin 20002 or');
   keys(driver, 'invoices', { ...other, begin: 20_002, count: 0 });
@@ -229,7 +231,7 @@ test('after an operator sets the start and skip, requests with the same options 
 });
 
 test('an exclusive new epoch continues above the keys of all earlier epochs', () => {
-  const old = founded();
+  const old = bootstrapped();
   keys(old, 'tickets', { form: 'number', count: 9 });
   keys(old, 'invoices', { form: 'short', skip: 100 });
   const newest = new Driver(old.state);
@@ -243,7 +245,7 @@ test('an exclusive new epoch continues above the keys of all earlier epochs', ()
 });
 
 test('a held space stays on hold in the next epoch', () => {
-  const before = founded();
+  const before = bootstrapped();
   keys(before, 'tickets', { form: 'number' });
   const copy = keysInNextEpoch(before.state, 2, null);
   const driver = new Driver(keysInNextEpoch(copy, 3, [copy]));

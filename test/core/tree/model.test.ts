@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { textOf, utf8 } from '../../../src/base/index.ts';
-import { ancestorsOf, type Path, path } from '../../../src/core/paths/index.ts';
+import { decodeUtf8, utf8 } from '../../../src/base/index.ts';
+import { ancestorPaths, type Path, path } from '../../../src/core/paths/index.ts';
 import {
   type Command,
   children,
@@ -38,14 +38,14 @@ class Model {
     const { guard } = command;
     const at: Path = command.path;
     const note = this.#refusal(at, guard);
-    if (note === null && command.kind === 'set') this.write(at, textOf(command.body));
+    if (note === null && command.kind === 'set') this.write(at, decodeUtf8(command.body));
     else if (note === null) this.files.delete(at);
     else if (this.#refusal(path('/ctl/err'), -1) === null) this.write('/ctl/err', note);
     return note;
   }
 
   #refusal(at: Path, guard: number): string | null {
-    if (ancestorsOf(at).some((above) => this.files.has(above))) return 'not a directory';
+    if (ancestorPaths(at).some((above) => this.files.has(above))) return 'not a directory';
     const current = this.isDirectory(at) ? -2 : (this.files.get(at)?.changed ?? 0);
     if (guard !== -1 && guard < current) return 'rev mismatch';
     return current === -2 ? 'is a directory' : null;
@@ -77,7 +77,7 @@ const command: fc.Arbitrary<Extract<Command, { kind: 'set' | 'delete' }>> = fc.o
 const seen = (state: TreeState) =>
   [...state.files.entries()].map(([at, { body, created, changed }]) => [
     at,
-    { body: textOf(body), created: created, changed: changed },
+    { body: decodeUtf8(body), created, changed },
   ]);
 
 test('the tree matches a naive model, and old views do not change', () => {
@@ -94,7 +94,7 @@ test('the tree matches a naive model, and old views do not change', () => {
         expect(state.revision).toBe(model.revision);
         expect(events.map(({ revision }) => revision)).toEqual([model.revision]);
         old.push([state, seen(state)]);
-        for (const at of [one.path, ...ancestorsOf(one.path)]) {
+        for (const at of [one.path, ...ancestorPaths(one.path)]) {
           const here = stat(state, at);
           const names = model.isDirectory(at) ? model.namesIn(at) : null;
           expect(here.kind === 'directory' ? here.count : null).toBe(names?.length ?? null);

@@ -1,23 +1,23 @@
 // Snapshot files stay packed until nearby files are written. Readers must not see any difference.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { noLease, textOf, utf8 } from '../../../src/base/index.ts';
+import { decodeUtf8, noLease, utf8 } from '../../../src/base/index.ts';
 import { comparePaths, path } from '../../../src/core/paths/index.ts';
-import { authorOf } from '../../../src/core/tree/authors.ts';
+import { internAuthor } from '../../../src/core/tree/authors.ts';
 import { ByteWriter } from '../../../src/core/tree/bytes.ts';
-import { hashOf } from '../../../src/core/tree/hash.ts';
-import { KeptFile } from '../../../src/core/tree/kept.ts';
+import { hashPath } from '../../../src/core/tree/hash.ts';
 import { PackedFilesBuilder } from '../../../src/core/tree/packed-files-builder.ts';
 import { PathMap } from '../../../src/core/tree/path-map.ts';
+import { StoredFile } from '../../../src/core/tree/stored.ts';
 
 const numbered = (i) => path(`/d${i % 7}/n-${i % 3}/${i}`);
 const inOrder = (count) => Array.from({ length: count }, (_, i) => numbered(i)).sort(comparePaths);
-const authors = [null, authorOf('deploy', '10.0.0.7'), authorOf('backup', 'fe80::1')];
+const authors = [null, internAuthor('deploy', '10.0.0.7'), internAuthor('backup', 'fe80::1')];
 
 /** Returns test file `n`. Most are small, and some are larger than a snapshot chunk. */
 function fileOf(n, bytes = n % 97 === 0 ? 70_000 : n % 40) {
   const by = authors[n % authors.length];
-  return new KeptFile(utf8(`${n}`.padEnd(bytes, '-')), n + 1, n + 2, noLease, by, by ? n : 0);
+  return new StoredFile(utf8(`${n}`.padEnd(bytes, '-')), n + 1, n + 2, noLease, by, by ? n : 0);
 }
 
 function packed(paths) {
@@ -45,7 +45,7 @@ function packed(paths) {
 const plain = (file) => {
   if (file === undefined) return undefined;
   const { created, changed, lease, by, wallSeconds, body } = file;
-  return { created, changed, lease, by, wallSeconds, body: textOf(body) };
+  return { created, changed, lease, by, wallSeconds, body: decodeUtf8(body) };
 };
 const listed = (entries) => [...entries].map(([each, file]) => [each, plain(file)]);
 
@@ -98,7 +98,7 @@ test('finds paths whose hashes collide', () => {
   const paths = [];
   for (let i = 0; paths.length < 700; i++) {
     const each = path(`/${i}`);
-    if ((hashOf(each) & 2047) === 7) paths.push(each);
+    if ((hashPath(each) & 2047) === 7) paths.push(each);
   }
   paths.sort(comparePaths);
   const map = packed(paths);

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { prng } from '../../../src/base/index.ts';
+import { createPrng } from '../../../src/base/index.ts';
 import { SavedReplies, type SavedReply } from '../../../src/core/tree/saved-replies.ts';
 
 const saved = (seq: number, bytes = 0): SavedReply =>
   ({ seq, bytes, reply: { kind: 'applied', revision: seq } }) as never;
 
 test('every version contains exactly the replies that were added, in any insertion order', () => {
-  const random = prng(5);
+  const random = createPrng(5);
   type Model = { readonly replies: SavedReplies; readonly seqs: readonly number[] };
   let now: Model = { replies: SavedReplies.of(), seqs: [] };
   let [next, ackedBelow] = [1, 1];

@@ -1,8 +1,8 @@
-import { must, textOf } from '../../../src/base/index.ts';
+import { decodeUtf8, must } from '../../../src/base/index.ts';
 import { compileGlob, path } from '../../../src/core/paths/index.ts';
 import {
-  type Applied,
-  Cursors,
+  type ApplyResult,
+  CursorCache,
   describeEvent,
   describeReply,
   fileAt,
@@ -19,9 +19,11 @@ const brief = (text: string): string => text.replaceAll(/([A-Z])\1{15}/g, (id) =
 const full = (text: string): string => text.replaceAll(/\b[A-Z]\b/g, (letter) => letter.repeat(16));
 
 /** Formats the reply and one line per event, including the body of each `set`. */
-function described({ reply, events }: Applied): string {
+function described({ reply, events }: ApplyResult): string {
   const lines = events.map((event) =>
-    event.kind === 'set' ? `${describeEvent(event)} "${textOf(event.body)}"` : describeEvent(event),
+    event.kind === 'set'
+      ? `${describeEvent(event)} "${decodeUtf8(event.body)}"`
+      : describeEvent(event),
   );
   const why = reply?.kind === 'refused' ? [`  ${reply.detail}`] : [];
   return brief([reply === null ? [] : describeReply(reply), why, lines].flat().join('\n'));
@@ -30,8 +32,8 @@ function described({ reply, events }: Applied): string {
 describeScenarios(new URL('../../scenarios/tree/', import.meta.url), () => {
   const driver = new Driver();
   const views: View[] = [driver.state];
-  const cursors = new Cursors(1000);
-  const done = (applied: Applied): string => {
+  const cursors = new CursorCache(1000);
+  const done = (applied: ApplyResult): string => {
     views[applied.state.revision] = applied.state;
     return described(applied);
   };
@@ -64,14 +66,14 @@ describeScenarios(new URL('../../scenarios/tree/', import.meta.url), () => {
     // files [at=N]: every file, in walk order
     files: (d) =>
       [...walk(viewOf(d), must(compileGlob('/**'), 'a glob'))]
-        .map(({ path, file }) => brief(`${path} "${textOf(file.body)}" @${file.changed}`))
+        .map(({ path, file }) => brief(`${path} "${decodeUtf8(file.body)}" @${file.changed}`))
         .join('\n'),
     // get PATH [at=N]
     get: (d) => {
       const file = fileAt(viewOf(d), path(word(d, 0)));
       return file === null
         ? 'missing'
-        : brief(`"${textOf(file.body)}" changed=${file.changed} created=${file.created}`);
+        : brief(`"${decodeUtf8(file.body)}" changed=${file.changed} created=${file.created}`);
     },
     // stat PATH [at=N]
     stat: (d) => {

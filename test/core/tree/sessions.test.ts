@@ -5,10 +5,10 @@ import { path } from '../../../src/core/paths/index.ts';
 import {
   authorsVersion,
   type Command,
-  digestText,
+  createSnapshotDecoder,
   encodeSnapshot,
   fileAt,
-  snapshotDecoder,
+  formatStateDigest,
 } from '../../../src/core/tree/index.ts';
 import { Driver } from './driver.ts';
 
@@ -20,7 +20,7 @@ const set = (at: string, body = 'x', lease = 0): Command => ({
   ...(lease > 0 && { lease: leaseId(lease) }),
 });
 
-function founded(): Driver {
+function bootstrapped(): Driver {
   const driver = new Driver();
   driver.found({ '/ctl/name': 'local' }, {}, 2);
   return driver;
@@ -33,22 +33,22 @@ function grant(driver: Driver, window = 0, lengthMs = 5000): number {
   return reply.lease;
 }
 
-const again = (driver: Driver): Driver => {
-  const decoder = snapshotDecoder();
+const reloadFromSnapshot = (driver: Driver): Driver => {
+  const decoder = createSnapshotDecoder();
   for (const piece of encodeSnapshot(driver.state)) decoder.push(piece);
   return new Driver(decoder.finish());
 };
 
 describe('a session', () => {
   test('takes no revision when it is granted', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const before = driver.state.revision;
     grant(driver, 4);
     expect(driver.state.revision).toBe(before);
   });
 
   test('runs a retried request once and returns the same reply each time', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const session = grant(driver, 4);
     const count: Command = { kind: 'count', path: path('/n'), delta: 5, guard: -1 };
     const first = driver.ask(count, session, 1);
@@ -56,13 +56,13 @@ describe('a session', () => {
     expect(driver.ask(count, session, 1)).toEqual(first);
     expect(driver.ask(count, session, 2)).toMatchObject({ value: 10 });
     // The same holds on a node that started from a snapshot.
-    const other = again(driver);
+    const other = reloadFromSnapshot(driver);
     expect(other.ask(count, session, 1)).toEqual(first);
-    expect(digestText(other.state)).toBe(digestText(again(other).state));
+    expect(formatStateDigest(other.state)).toBe(formatStateDigest(reloadFromSnapshot(other).state));
   });
 
   test('returns the cached refusal even if the retry would succeed', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const session = grant(driver, 4);
     driver.set('/a', 'there');
     const absent: Command = { kind: 'set', path: path('/a'), body: utf8('y'), guard: 0 };
@@ -74,7 +74,7 @@ describe('a session', () => {
   });
 
   test('never runs a request that is acknowledged or beyond the window', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const session = grant(driver, 2);
     driver.ask(set('/a', '1'), session, 1);
     driver.ask(set('/a', '2'), session, 2, 2);
@@ -87,7 +87,7 @@ describe('a session', () => {
   });
 
   test('accepts requests in any order', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const session = grant(driver, 4);
     const third = driver.ask(set('/c'), session, 3);
     const first = driver.ask(set('/a'), session, 1);
@@ -96,7 +96,7 @@ describe('a session', () => {
   });
 
   test('runs no requests if it has ended or never existed', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const session = grant(driver, 4);
     driver.command({ kind: 'revoke', lease: leaseId(session) });
     const { revision } = driver.state;
@@ -108,7 +108,7 @@ describe('a session', () => {
   });
 
   test('can revoke itself', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const session = grant(driver, 4);
     driver.ask(set('/mine', 'x', session), session, 1);
     const end: Command = { kind: 'revoke', lease: leaseId(session) };
@@ -149,7 +149,7 @@ describe('a session', () => {
 
 describe('a lease', () => {
   test('deletes its files when revoked, in walk order, one revision each', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const lease = grant(driver);
     for (const at of ['/b', '/a/2', '/a/1']) driver.command(set(at, 'x', lease));
     driver.set('/stays');
@@ -163,14 +163,16 @@ describe('a lease', () => {
   });
 
   test('releases a file that is rewritten without it or with another lease', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const [one, other] = [grant(driver), grant(driver)];
     driver.command(set('/a', 'x', one));
     driver.command(set('/b', 'x', one));
     driver.set('/a');
     driver.command(set('/b', 'x', other));
     expect(driver.command({ kind: 'revoke', lease: leaseId(one) }).events).toEqual([]);
-    expect(again(driver).command({ kind: 'revoke', lease: leaseId(other) }).events).toHaveLength(1);
+    expect(
+      reloadFromSnapshot(driver).command({ kind: 'revoke', lease: leaseId(other) }).events,
+    ).toHaveLength(1);
   });
 
   test('for a single file ends when the file is deleted, moved to another lease or rewritten without it', () => {
@@ -211,21 +213,21 @@ describe('a lease', () => {
     driver.delete('/a');
     driver.delete('/b');
     expect(driver.state.leases.size).toBe(2);
-    const old = founded();
+    const old = bootstrapped();
     old.command(set('/a', 'x', grant(old, fileLeaseWindow)));
     old.delete('/a');
     expect(old.state.leases.size).toBe(1);
   });
 
   test('must exist when a file is attached to it', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const { reply } = driver.command(set('/a', 'x', 77));
     expect(reply).toMatchObject({ kind: 'refused', code: 'ERR_NO_LEASE' });
     expect(fileAt(driver.state, path('/a'))).toBeNull();
   });
 
   test('can be expired only by the leader of the current term', () => {
-    const driver = founded();
+    const driver = bootstrapped();
     const lease = grant(driver);
     driver.command(set('/a', 'x', lease));
     const leases = [leaseId(lease), leaseId(98)];

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
-import { prng } from '../../../src/base/index.ts';
+import { createPrng } from '../../../src/base/index.ts';
 import { type Path, path } from '../../../src/core/paths/index.ts';
 import { PathMap } from '../../../src/core/tree/path-map.ts';
 import { ShardedMap, unshardedMax } from '../../../src/core/tree/sharded-map.ts';
@@ -16,7 +16,7 @@ describe('a sharded map', () => {
   test('matches a Map before and after sharding starts', () => {
     const map = filled(unshardedMax - 50);
     const model = new Map(map);
-    const { below } = prng(1);
+    const { below } = createPrng(1);
     let each = numbered(0);
     for (let step = 0; step < 20_000; step++) {
       // Often reuse the previous path.
@@ -43,9 +43,9 @@ describe('a sharded map', () => {
       const map = filled(count);
       for (let i = 0; i < count; i += 2) map.delete(numbered(i));
       for (let i = 0; i < count; i += 4) map.set(numbered(i), -i - 1);
-      const wanted = (i: number) => [-i - 1, i, undefined, i][i % 4];
+      const expected = (i: number) => [-i - 1, i, undefined, i][i % 4];
       const all = Array.from({ length: count }, (_, i) => i);
-      expect(all.filter((i) => map.get(numbered(i)) !== wanted(i))).toEqual([]);
+      expect(all.filter((i) => map.get(numbered(i)) !== expected(i))).toEqual([]);
       expect([map.size, [...map].length]).toEqual([0.75 * count, 0.75 * count]);
     }
   });

@@ -9,9 +9,9 @@ test('values in slabs are independent copies', () => {
   const lengths = [1, 100, 0, 7, 256, 257, 511, 512, 5000, 100, 3, 400, 511, 511, 511, 511, 100];
   const source = lengths.map((length, i) => some(length + 2, i));
   const copies = source.map((bytes) => slabs.copy(bytes, 1, bytes.length - 1));
-  const wanted = source.map((bytes) => bytes.slice(1, -1));
+  const expected = source.map((bytes) => bytes.slice(1, -1));
   for (const bytes of source) bytes.fill(255);
-  expect(copies).toEqual(wanted);
+  expect(copies).toEqual(expected);
 });
 
 test('small values share 4 KiB slabs, so no value retains more than 4 KiB', () => {

@@ -3,31 +3,31 @@ import { describe, expect, test } from 'vitest';
 import {
   ClusterError,
   clusterTime,
+  decodeUtf8,
   must,
   noBytes,
   noLease,
   sameBytes,
-  textOf,
   utf8,
 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
 import {
-  authorOf,
   authorsVersion,
-  byNobody,
   checkTree,
-  digestText,
+  createSnapshotDecoder,
   encodeSnapshot,
   type File,
   fileAt,
-  snapshotDecoder,
+  formatStateDigest,
+  internAuthor,
+  noAuthorship,
   type TreeState,
 } from '../../../src/core/tree/index.ts';
 import { PathMap } from '../../../src/core/tree/path-map.ts';
 import { plainEvent, plainFile } from '../../support/plain.ts';
 import { Driver, idOf } from './driver.ts';
 
-function wholeOf(state: TreeState): Uint8Array {
+function encodeWhole(state: TreeState): Uint8Array {
   const chunks = [...encodeSnapshot(state)];
   const whole = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
@@ -39,7 +39,7 @@ function wholeOf(state: TreeState): Uint8Array {
 }
 
 function load(...chunks: readonly Uint8Array[]): TreeState {
-  const decoder = snapshotDecoder();
+  const decoder = createSnapshotDecoder();
   for (const chunk of chunks) decoder.push(chunk);
   return decoder.finish();
 }
@@ -53,7 +53,7 @@ function fullState(behaviourVersion = 1): TreeState {
   driver.members({ voters: 'A', learners: 'BC', parked: 'C' });
   driver.members({ voters: 'AB', outgoing: 'A', learners: 'C', learnersNext: '', parked: 'C' });
   if (behaviourVersion >= authorsVersion) {
-    const deploy = authorOf('deploy', '10.0.0.7');
+    const deploy = internAuthor('deploy', '10.0.0.7');
     driver.authorship = { by: deploy, wallSeconds: 1_798_034_707 };
     driver.command({ kind: 'grant', lengthMs: 5000, window: 0 });
     driver.set('/a/c', 'of deploy');
@@ -72,7 +72,7 @@ const hexOf = (bytes: Uint8Array): string =>
 // on disk.
 describe('the format', () => {
   test('matches format 1 byte for byte', () => {
-    expect(hexOf(wholeOf(fullState())).match(/.{1,96}/g)).toEqual([
+    expect(hexOf(encodeWhole(fullState())).match(/.{1,96}/g)).toEqual([
       '014f01000001070107040110434343434343434343434343434343430100056c6f63616ce80764011041414141414141',
       '414141414141414141000210424242424242424242424242424242421043434343434343434343434343434343000110',
       '4343434343434343434343434343434303104141414141414141414141414141414103413a3110424242424242424242',
@@ -86,7 +86,7 @@ describe('the format', () => {
   });
 
   test('includes authors and lease owners from behaviour version 3', () => {
-    expect(hexOf(wholeOf(fullState(3))).match(/.{1,96}/g)).toEqual([
+    expect(hexOf(encodeWhole(fullState(3))).match(/.{1,96}/g)).toEqual([
       '017b010000030b0107070110434343434343434343434343434343430100056c6f63616ce807648001808040a08d0680',
       '08e80780b899298008808080040110414141414141414141414141414141410002104242424242424242424242424242',
       '424210434343434343434343434343434343430001104343434343434343434343434343434303104141414141414141',
@@ -103,7 +103,7 @@ describe('the format', () => {
   });
 
   test('matches format 1 for an empty tree', () => {
-    expect(hexOf(wholeOf(new Driver().state)).match(/.{1,96}/g)).toEqual([
+    expect(hexOf(encodeWhole(new Driver().state)).match(/.{1,96}/g)).toEqual([
       '011c00000000000000000000808040802000000000000000000000000000000000100000005cbe4d7d9dca05d337855f',
       'ede70a5cd9',
     ]);
@@ -119,7 +119,7 @@ describe('the format', () => {
       ...state,
       membership: { ...state.membership, addresses: new Map(pairs) },
     }));
-    expect(wholeOf(must(one, 'a state'))).toEqual(wholeOf(must(other, 'a state')));
+    expect(encodeWhole(must(one, 'a state'))).toEqual(encodeWhole(must(other, 'a state')));
   });
 });
 
@@ -135,14 +135,14 @@ describe('loading', () => {
     'restores every field under behaviour version %d, and later changes give the same digest',
     (version) => {
       const state = fullState(version);
-      const loaded = load(wholeOf(state));
+      const loaded = load(encodeWhole(state));
       checkTree(loaded);
       const lastEvent = must(state.lastEvent, 'the state must have a last event');
-      expect(textOf(lastEvent.previous ?? noBytes)).toBe('body');
+      expect(decodeUtf8(lastEvent.previous ?? noBytes)).toBe('body');
       // A behaviour version 1 snapshot does not store the last event's previous value.
       const known = version === 1 ? { ...plainEvent(lastEvent), previous: null } : lastEvent;
       expect(everything(loaded)).toEqual(everything({ ...state, lastEvent: known }));
-      expect(digestText(loaded)).toBe(digestText(state));
+      expect(formatStateDigest(loaded)).toBe(formatStateDigest(state));
       const [there, here] = [new Driver(state), new Driver(loaded)];
       for (const driver of [there, here]) {
         driver.members({ voters: 'AB', learners: 'C' });
@@ -150,7 +150,7 @@ describe('loading', () => {
         driver.set('/a/b', 'x');
         driver.delete('/ctl/name');
       }
-      expect(digestText(here.state)).toBe(digestText(there.state));
+      expect(formatStateDigest(here.state)).toBe(formatStateDigest(there.state));
     },
   );
 
@@ -176,14 +176,14 @@ describe('loading', () => {
             else if (verb === 'delete') driver.delete(at);
             else driver.command({ kind: 'nop' });
           }
-          const whole = wholeOf(driver.state);
+          const whole = encodeWhole(driver.state);
           const places = [...new Set([0, ...cuts.filter((cut) => cut < whole.length)])];
           places.sort((a, b) => a - b);
           const loaded = load(...places.map((from, i) => whole.subarray(from, places[i + 1])));
           checkTree(loaded);
           expect(everything(loaded)).toEqual(everything(driver.state));
-          expect(digestText(loaded)).toBe(digestText(driver.state));
-          expect(wholeOf(loaded)).toEqual(whole);
+          expect(formatStateDigest(loaded)).toBe(formatStateDigest(driver.state));
+          expect(encodeWhole(loaded)).toEqual(whole);
         },
       ),
       { numRuns: 150 },
@@ -192,13 +192,13 @@ describe('loading', () => {
 
   test('handles non-ASCII strings', () => {
     const state = { ...fullState(), name: 'a'.repeat(20).concat('ä𝄞b') };
-    expect(load(wholeOf(state)).name).toBe(state.name);
+    expect(load(encodeWhole(state)).name).toBe(state.name);
   });
 
   test('accepts one byte at a time', () => {
-    const whole = wholeOf(fullState());
+    const whole = encodeWhole(fullState());
     const loaded = load(...[...whole].map((byte) => new Uint8Array([byte])));
-    expect(digestText(loaded)).toBe(digestText(fullState()));
+    expect(formatStateDigest(loaded)).toBe(formatStateDigest(fullState()));
   });
 
   test('handles bodies that span chunks, and emits no chunk above 64 KiB', () => {
@@ -211,21 +211,21 @@ describe('loading', () => {
     const loaded = load(...chunks);
     // Not `toEqual`, which takes seconds for a body of this size.
     expect(sameBytes(fileAt(loaded, path('/large'))?.body ?? noBytes, body)).toBe(true);
-    expect(digestText(loaded)).toBe(digestText(driver.state));
+    expect(formatStateDigest(loaded)).toBe(formatStateDigest(driver.state));
   });
 
   test('does not retain the pushed chunks', () => {
-    const whole = wholeOf(fullState());
+    const whole = encodeWhole(fullState());
     const loaded = load(whole);
     whole.fill(0);
-    expect(digestText(loaded)).toBe(digestText(fullState()));
+    expect(formatStateDigest(loaded)).toBe(formatStateDigest(fullState()));
     checkTree(loaded);
   });
 });
 
 describe.each([1, 2, 3])('a corrupt snapshot of behaviour version %d', (version) => {
-  const whole = wholeOf(fullState(version));
-  const errorOf = (bytes: Uint8Array): ClusterError | null => {
+  const whole = encodeWhole(fullState(version));
+  const loadError = (bytes: Uint8Array): ClusterError | null => {
     try {
       load(bytes);
       return null;
@@ -240,14 +240,14 @@ describe.each([1, 2, 3])('a corrupt snapshot of behaviour version %d', (version)
       for (const bit of [1, 16, 128]) {
         const damaged = whole.slice();
         damaged[at] = (damaged[at] ?? 0) ^ bit;
-        expect(errorOf(damaged)?.code, `byte ${at}, bit ${bit}`).toBe('ERR_DISK_CORRUPT');
+        expect(loadError(damaged)?.code, `byte ${at}, bit ${bit}`).toBe('ERR_DISK_CORRUPT');
       }
     }
   });
 
   test('is detected when truncated at any byte', () => {
     for (let length = 0; length < whole.length; length++) {
-      expect(errorOf(whole.subarray(0, length))?.message).toContain('unexpected end of data');
+      expect(loadError(whole.subarray(0, length))?.message).toContain('unexpected end of data');
     }
   });
 
@@ -260,7 +260,7 @@ describe.each([1, 2, 3])('a corrupt snapshot of behaviour version %d', (version)
     test(`reports ${name}`, () => {
       const damaged = whole.slice();
       damaged[at] = damaged[at] === byte ? byte + 1 : byte;
-      expect(errorOf(damaged)?.message).toMatch(message);
+      expect(loadError(damaged)?.message).toMatch(message);
     });
   }
 
@@ -269,28 +269,32 @@ describe.each([1, 2, 3])('a corrupt snapshot of behaviour version %d', (version)
     created: 1 as never,
     changed: 1 as never,
     lease: noLease,
-    ...byNobody,
+    ...noAuthorship,
   };
   for (const paths of [['/a', '/a/b'], ['/a', '/a/b/c', '/b'], ['/a/b', '/a/b/c/d'], ['/']]) {
     test(`reports an impossible set of files: ${paths.join(' ')}`, () => {
       let files = PathMap.empty<File>();
       for (const one of paths) files = files.with(path(one), file);
       const impossible = { ...fullState(), files };
-      expect(errorOf(wholeOf(impossible))?.message).toMatch(/file below another file/);
+      expect(loadError(encodeWhole(impossible))?.message).toMatch(/file below another file/);
     });
   }
 
   test('reports paths out of order', () => {
     const files = PathMap.empty<File>().with(path('/a'), file).with(path('/b'), file);
-    const bytes = wholeOf({ ...fullState(), files });
-    const at = bytes.findIndex((_, i) => textOf(bytes.subarray(i, i + 3)) === '\x02/a');
+    const bytes = encodeWhole({ ...fullState(), files });
+    const at = bytes.findIndex((_, i) => decodeUtf8(bytes.subarray(i, i + 3)) === '\x02/a');
     bytes[at + 2] = 'b'.charCodeAt(0);
-    expect(errorOf(bytes)?.message).toMatch(/paths out of order/);
+    expect(loadError(bytes)?.message).toMatch(/paths out of order/);
   });
 
   test('reports trailing data', () => {
-    expect(errorOf(new Uint8Array([...whole, 0, 0, 0, 0]))?.message).toMatch(/data after the digest/);
-    expect(errorOf(new Uint8Array([...whole, 0]))?.message).toMatch(/unexpected end|after the digest/);
+    expect(loadError(new Uint8Array([...whole, 0, 0, 0, 0]))?.message).toMatch(
+      /data after the digest/,
+    );
+    expect(loadError(new Uint8Array([...whole, 0]))?.message).toMatch(
+      /unexpected end|after the digest/,
+    );
   });
 });
 
@@ -311,7 +315,7 @@ test('the digest covers every field of the state', () => {
     { ...base, lastEvent: null },
     new Driver(base, false).set('/a/b', 'u').state,
   ];
-  const digests = [base, ...other].map(digestText);
+  const digests = [base, ...other].map(formatStateDigest);
   expect(new Set(digests).size).toBe(digests.length);
   expect(file.body.length).toBe(2);
 });

@@ -4,19 +4,19 @@ import { limits } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
 import {
   commandGrowth,
+  createSnapshotDecoder,
+  defaultTreeLimits,
   encodeSnapshot,
-  snapshotDecoder,
   treeUsage,
-  usualLimits,
 } from '../../../src/core/tree/index.ts';
 import { PathMap } from '../../../src/core/tree/path-map.ts';
-import { Undo, undoBytesMax } from '../../../src/core/tree/undo.ts';
+import { UndoChunk, undoBytesMax } from '../../../src/core/tree/undo.ts';
 import { Driver } from './driver.ts';
 
-function founded() {
+function bootstrapped() {
   const driver = new Driver();
   driver.members({ voters: 'A' });
-  driver.found({}, usualLimits, 3);
+  driver.found({}, defaultTreeLimits, 3);
   // A rejected command writes this file, so create it up front with the longest note.
   driver.set('/ctl/err', 'x'.repeat(100));
   return driver;
@@ -49,13 +49,13 @@ test('commandGrowth bounds the real growth, and a snapshot restores the same usa
   );
   fc.assert(
     fc.property(fc.array(command, { maxLength: 30 }), (commands) => {
-      const driver = founded();
+      const driver = bootstrapped();
       expect(driver.command({ kind: 'grant', lengthMs: 5000, window: 0 }).reply.lease).toBe(4);
       for (const each of commands) {
         const bound = treeUsage(driver.state) + commandGrowth(driver.state, each);
         expect(treeUsage(driver.command(each).state)).toBeLessThanOrEqual(bound);
       }
-      const decoder = snapshotDecoder();
+      const decoder = createSnapshotDecoder();
       for (const chunk of encodeSnapshot(driver.state)) decoder.push(chunk);
       expect(treeUsage(decoder.finish())).toBe(treeUsage(driver.state));
     }),
@@ -63,23 +63,23 @@ test('commandGrowth bounds the real growth, and a snapshot restores the same usa
 });
 
 test('overwriting or shrinking a file does not count as growth', () => {
-  const driver = founded();
+  const driver = bootstrapped();
   driver.set('/a', 'x'.repeat(100));
   const growth = [100, 1, 101].map((length) => commandGrowth(driver.state, set('/a', length)));
   expect(growth).toEqual([0, 0, 1]);
 });
 
 test('slots are exempt only up to their limit', () => {
-  const driver = new Driver(founded().state, false);
+  const driver = new Driver(bootstrapped().state, false);
   expect(commandGrowth(driver.state, set('/ctl/cal/new', 0))).toBe(0);
   for (let i = 0; i < limits.slotsMax; i++) driver.set(`/ctl/cal/${i}`, '');
   expect(commandGrowth(driver.state, set('/ctl/cal/new', 0))).toBeGreaterThan(0);
 });
 
 test('the undo log starts a new chunk once its replaced values are large', () => {
-  const piece = new Undo();
-  expect(piece.note(path('/a'), 1, undoBytesMax - 1)).toBe(piece);
-  expect(piece.note(path('/a'), 2, 1)).not.toBe(piece);
+  const chunk = new UndoChunk();
+  expect(chunk.note(path('/a'), 1, undoBytesMax - 1)).toBe(chunk);
+  expect(chunk.note(path('/a'), 2, 1)).not.toBe(chunk);
 });
 
 test('later() finds old versions across chunks of different lengths', () => {

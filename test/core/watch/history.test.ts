@@ -3,22 +3,22 @@ import { must } from '../../../src/base/index.ts';
 import { parsePath } from '../../../src/core/paths/index.ts';
 import {
   checkTree,
+  createSnapshotDecoder,
   type Event,
   encodeSnapshot,
-  snapshotDecoder,
 } from '../../../src/core/tree/index.ts';
 import { History, type HistoryOptions } from '../../../src/core/watch/index.ts';
 import { plainEvent } from '../../support/plain.ts';
 import { Driver } from '../tree/driver.ts';
 
-const roomy: HistoryOptions = {
+const generousOptions: HistoryOptions = {
   revisionsMax: 1000,
   bytesMax: 1e9,
   eventSweeps: 0,
   eventBytesMax: 1e9,
 };
 
-function recorded(options = roomy) {
+function setUp(options = generousOptions) {
   const [driver, history] = [new Driver(), new History(options)];
   history.start(driver.state);
   const push = ({ state, events }: { state: Driver['state']; events: readonly Event[] }) =>
@@ -29,12 +29,12 @@ function recorded(options = roomy) {
   return { driver, history, push, write };
 }
 
-const revisionsOf = (events: Iterable<Event> | 'compacted') =>
+const toRevisions = (events: Iterable<Event> | 'compacted') =>
   events === 'compacted' ? events : [...events].map(({ revision }) => revision as number);
 
 describe('history', () => {
   test('returns the view and event of every revision since it started', () => {
-    const { history, write } = recorded();
+    const { history, write } = setUp();
     write(30);
     for (let revision = 1; revision <= 30; revision++) {
       const [view, event] = [history.viewAt(revision), history.eventAt(revision)];
@@ -43,30 +43,30 @@ describe('history', () => {
     }
     expect(history.viewAt(31)).toBe('future');
     expect(history.eventAt(31)).toBe('future');
-    expect(revisionsOf(history.eventsFrom(28))).toEqual([28, 29, 30]);
-    expect(revisionsOf(history.eventsFrom(31))).toEqual([]);
+    expect(toRevisions(history.eventsFrom(28))).toEqual([28, 29, 30]);
+    expect(toRevisions(history.eventsFrom(31))).toEqual([]);
   });
 
   test('treats a revision below 1 as 1', () => {
-    const { history, write } = recorded();
+    const { history, write } = setUp();
     expect(history.viewAt(0)).toBe('future');
     write(2);
     for (const revision of [1, 0, -1, -5]) {
       expect(history.viewAt(revision)).toMatchObject({ revision: 1 });
-      expect(revisionsOf(history.eventsFrom(revision))).toEqual([1, 2]);
+      expect(toRevisions(history.eventsFrom(revision))).toEqual([1, 2]);
     }
   });
 
   test('returns the final state for any revision within a multi-event change', () => {
-    const { driver, history, push } = recorded();
+    const { driver, history, push } = setUp();
     push(driver.members({ voters: 'A' }));
     push(driver.found({ '/a': '', '/b': '', '/c': '' }));
     for (const revision of [1, 2, 3]) expect(history.viewAt(revision)).toBe(driver.state);
-    expect(revisionsOf(history.eventsFrom(2))).toEqual([2, 3]);
+    expect(toRevisions(history.eventsFrom(2))).toEqual([2, 3]);
   });
 
   test('returns the latest state after an entry that does not advance the revision', () => {
-    const { driver, history, push, write } = recorded();
+    const { driver, history, push, write } = setUp();
     write(1);
     push(driver.take({ kind: 'nothing' }, 77));
     expect(history.viewAt(1)).toMatchObject({ clusterTime: 77 });
@@ -74,7 +74,7 @@ describe('history', () => {
   });
 
   test('rejects a gap', () => {
-    const { driver, history } = recorded();
+    const { driver, history } = setUp();
     driver.set('/lost');
     const { state, events } = driver.set('/a');
     expect(() => history.push(state, events)).toThrow('T1: history has no gap');
@@ -82,7 +82,7 @@ describe('history', () => {
   });
 
   test('evicts revisions beyond revisionsMax, but only in a sweep', () => {
-    const { history, write } = recorded({ ...roomy, revisionsMax: 20 });
+    const { history, write } = setUp({ ...generousOptions, revisionsMax: 20 });
     write(60);
     expect(history.oldest).toBe(0);
     history.sweep();
@@ -98,9 +98,9 @@ describe('history', () => {
   });
 
   test('keeps only the latest view when past views are evicted, and continues from it', () => {
-    const { history, write } = recorded({ ...roomy, revisionsMax: 20 });
+    const { history, write } = setUp({ ...generousOptions, revisionsMax: 20 });
     write(10);
-    history.outrun();
+    history.evictPastViews();
     expect(history.oldest).toBe(10);
     expect(history.viewAt(9)).toBe('compacted');
     expect(history.eventAt(10)).toMatchObject({ revision: 10 });
@@ -111,7 +111,7 @@ describe('history', () => {
   });
 
   test('stays consistent over thousands of revisions and sweeps', () => {
-    const { history, write } = recorded({ ...roomy, revisionsMax: 50 });
+    const { history, write } = setUp({ ...generousOptions, revisionsMax: 50 });
     for (let i = 0; i < 150; i++) {
       write(40);
       history.sweep();
@@ -126,7 +126,7 @@ describe('history', () => {
   });
 
   test('retains every view that was current within the last viewSweeps sweeps', () => {
-    const { history, write } = recorded({ ...roomy, viewSweeps: 3, eventSweeps: 5 });
+    const { history, write } = setUp({ ...generousOptions, viewSweeps: 3, eventSweeps: 5 });
     const seen: number[][] = [];
     for (let i = 0; i < 8; i++) {
       write(10);
@@ -145,7 +145,7 @@ describe('history', () => {
   });
 
   test('remembers when a file was deleted for as long as it retains the event', () => {
-    const { driver, history, push, write } = recorded({ ...roomy, revisionsMax: 5 });
+    const { driver, history, push, write } = setUp({ ...generousOptions, revisionsMax: 5 });
     write(1);
     push(driver.delete('/n/0'));
     const goneAt = () => history.goneAt(must(parsePath('/n/0'), 'a path'));
@@ -157,7 +157,7 @@ describe('history', () => {
   });
 
   test('applies a long retention time to within 0.1 %', () => {
-    const { history, write } = recorded({ ...roomy, revisionsMax: 1e6, viewSweeps: 3000 });
+    const { history, write } = setUp({ ...generousOptions, revisionsMax: 1e6, viewSweeps: 3000 });
     for (let i = 0; i < 6000; i++) {
       write(1);
       history.sweep();
@@ -167,30 +167,30 @@ describe('history', () => {
   });
 
   test('retains events after their views are evicted, up to eventBytesMax', () => {
-    const options = { ...roomy, revisionsMax: 20, eventSweeps: 3, eventBytesMax: 50_000 };
-    const { history, write } = recorded(options);
+    const options = { ...generousOptions, revisionsMax: 20, eventSweeps: 3, eventBytesMax: 50_000 };
+    const { history, write } = setUp(options);
     write(60);
     history.sweep();
     expect([history.oldest, history.oldestEvent]).toEqual([41, 0]);
     expect(history.viewAt(7)).toBe('compacted');
     expect(history.eventAt(7)).toMatchObject({ revision: 7 });
-    history.outrun();
+    history.evictPastViews();
     expect([history.oldest, history.oldestEvent]).toEqual([60, 0]);
     for (let i = 0; i < 4; i++) history.sweep();
     expect([history.oldest, history.oldestEvent]).toEqual([60, 60]);
     write(200, 'x'.repeat(1000));
-    history.outrun();
+    history.evictPastViews();
     // Each event counts its own 1,000 bytes and those of the replaced file.
     expect(260 - history.oldestEvent).toBeGreaterThan(20);
     expect(260 - history.oldestEvent).toBeLessThan(25);
     write(1);
-    expect(revisionsOf(history.eventsFrom(history.oldestEvent))).toHaveLength(
+    expect(toRevisions(history.eventsFrom(history.oldestEvent))).toHaveLength(
       262 - history.oldestEvent,
     );
   });
 
   test('evicts the oldest views immediately above bytesMax, but never the latest', () => {
-    const { history, write } = recorded({ ...roomy, bytesMax: 100_000 });
+    const { history, write } = setUp({ ...generousOptions, bytesMax: 100_000 });
     // The replaced body also counts, because only the history may still reference it.
     write(100, 'x'.repeat(4000));
     expect(history.current.revision - history.oldest).toBeLessThan(13);
@@ -219,11 +219,11 @@ test('history starts with the last event of a loaded snapshot', () => {
     driver.found({ '/a': 'older' }, {}, 2);
     driver.set('/a', 'old');
     end(driver);
-    const decoder = snapshotDecoder();
+    const decoder = createSnapshotDecoder();
     for (const chunk of encodeSnapshot(driver.state)) decoder.push(chunk);
     const state = decoder.finish();
     checkTree(state);
-    const history = new History(roomy);
+    const history = new History(generousOptions);
     history.start(state);
     expect(history.oldest).toBe(3);
     const [known, last] = [history.eventAt(3) as Event, must(driver.state.lastEvent, 'an event')];

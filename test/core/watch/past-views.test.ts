@@ -3,34 +3,36 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { textOf, utf8 } from '../../../src/base/index.ts';
+import { decodeUtf8, utf8 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
-import { Cursors, leaseKey, type Operation, type View } from '../../../src/core/tree/index.ts';
+import { CursorCache, leaseKey, type Operation, type View } from '../../../src/core/tree/index.ts';
 import { History } from '../../../src/core/watch/index.ts';
 import { childAt } from '../../support/scan.ts';
 import { Driver } from '../tree/driver.ts';
 
-const roomy = { revisionsMax: 1000, bytesMax: 1e9, eventSweeps: 0, eventBytesMax: 1e9 };
+const generousOptions = { revisionsMax: 1000, bytesMax: 1e9, eventSweeps: 0, eventBytesMax: 1e9 };
 
-type Deed = {
+type ViewAction = {
   readonly kind: 'write' | 'delete' | 'refused' | 'nop' | 'grant' | 'both' | 'nothing' | 'look';
   readonly n: number;
 };
-const deed: fc.Arbitrary<Deed> = fc.record({
+const action: fc.Arbitrary<ViewAction> = fc.record({
   // Mostly overwrites, which produce runs of revisions derived from one view.
-  kind: fc.constantFrom<Deed['kind']>(
+  kind: fc.constantFrom<ViewAction['kind']>(
     ...(['write', 'write', 'write', 'write', 'write', 'write', 'write'] as const),
     ...(['delete', 'refused', 'nop', 'grant', 'both', 'nothing', 'look'] as const),
   ),
   n: fc.nat({ max: 9 }),
 });
 
-const inView = ({ files, directories }: View) => ({
-  files: [...files.entries()].map(([at, { body, changed }]) => `${at} ${textOf(body)} ${changed}`),
+const contents = ({ files, directories }: View) => ({
+  files: [...files.entries()].map(
+    ([at, { body, changed }]) => `${at} ${decodeUtf8(body)} ${changed}`,
+  ),
   directories: [...directories.entries()],
 });
 
-function act(driver: Driver, { kind, n }: Deed, body: string) {
+function applyAction(driver: Driver, { kind, n }: ViewAction, body: string) {
   const at = path(`/f/${n}`);
   const set: Operation = { kind: 'set', path: at, body: utf8(body), guard: -1 };
   switch (kind) {
@@ -55,51 +57,52 @@ function act(driver: Driver, { kind, n }: Deed, body: string) {
 
 test('a past view matches the tree at its revision, regardless of later writes and reads', () => {
   fc.assert(
-    fc.property(fc.array(deed, { maxLength: 400, size: 'max' }), (deeds) => {
-      const [driver, history] = [new Driver(undefined, false), new History(roomy)];
+    fc.property(fc.array(action, { maxLength: 400, size: 'max' }), (actions) => {
+      const [driver, history] = [new Driver(undefined, false), new History(generousOptions)];
       driver.found({ '/f/1': 'first' }, {}, 2);
       history.start(driver.state);
-      const was = new Map<number, ReturnType<typeof inView>>();
+      const expected = new Map<number, ReturnType<typeof contents>>();
       // The first revision that the latest view serves. An entry that takes no revision modifies
       // that view.
       let from = driver.state.revision as number;
-      const note = () => {
-        for (let at = from; at <= driver.state.revision; at++) was.set(at, inView(driver.state));
+      const record = () => {
+        for (let at = from; at <= driver.state.revision; at++)
+          expected.set(at, contents(driver.state));
       };
-      note();
-      for (const [i, one] of deeds.entries()) {
+      record();
+      for (const [i, next] of actions.entries()) {
         const before = driver.state.revision;
-        if (one.kind === 'look') {
-          const at = Math.max(1, before - one.n * 20);
-          expect(inView(history.viewAt(at) as View)).toEqual(was.get(at));
+        if (next.kind === 'look') {
+          const at = Math.max(1, before - next.n * 20);
+          expect(contents(history.viewAt(at) as View)).toEqual(expected.get(at));
           continue;
         }
-        const { state, events } = act(driver, one, `${i}`);
+        const { state, events } = applyAction(driver, next, `${i}`);
         history.push(state, events);
         if (events.length > 0) from = before + 1;
-        note();
+        record();
       }
-      for (const [at, seen] of was) expect(inView(history.viewAt(at) as View)).toEqual(seen);
+      for (const [at, seen] of expected) expect(contents(history.viewAt(at) as View)).toEqual(seen);
     }),
     { numRuns: 60 },
   );
 });
 
 test('a past view has the current leases', () => {
-  const [driver, history] = [new Driver(undefined, false), new History(roomy)];
+  const [driver, history] = [new Driver(undefined, false), new History(generousOptions)];
   driver.found({ '/f/1': 'first' }, {}, 2);
   history.start(driver.state);
   const first = driver.state.revision;
   const written = driver.set('/f/1', 'second');
   history.push(written.state, written.events);
   const past = history.viewAt(first) as View;
-  const { state, events, reply } = act(driver, { kind: 'grant', n: 0 }, '');
+  const { state, events, reply } = applyAction(driver, { kind: 'grant', n: 0 }, '');
   history.push(state, events);
   expect(past.leases.get(leaseKey(reply.lease))?.lengthMs).toBe(5000);
 });
 
 test('repeated reads of a revision return the same view, so cursors stay valid', () => {
-  const [driver, history] = [new Driver(), new History({ ...roomy, revisionsMax: 200 })];
+  const [driver, history] = [new Driver(), new History({ ...generousOptions, revisionsMax: 200 })];
   history.start(driver.state);
   const write = (at: string) => {
     const { state, events } = driver.set(at);
@@ -107,7 +110,7 @@ test('repeated reads of a revision return the same view, so cursors stay valid',
   };
   for (let i = 0; i < 100; i++) write(`/n/${i}`);
   for (let i = 0; i < 30; i++) write('/n/7');
-  const cursors = new Cursors(1000);
+  const cursors = new CursorCache(1000);
   for (let offset = 0; offset < 100; offset++) {
     const view = history.viewAt(120) as View;
     expect(view).toBe(history.viewAt(120));
@@ -123,7 +126,7 @@ test('the values that a large transaction deletes are released without a further
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc');
   const driver = new Driver(undefined, false);
-  const history = new History({ ...roomy, bytesMax: 1000, eventBytesMax: 0 });
+  const history = new History({ ...generousOptions, bytesMax: 1000, eventBytesMax: 0 });
   const paths = Array.from({ length: 8 }, (_, i) => path(`/d/${i}`));
   const take = ({ state, events }) => history.push(state, events);
   // In a function of its own, so that no stack slot of this one references an old state.

@@ -1,10 +1,10 @@
 // A listing in progress keeps its revision, within limits of time and memory.
 import { expect, test } from 'vitest';
-import { limits, textOf } from '../../../src/base/index.ts';
+import { decodeUtf8, limits } from '../../../src/base/index.ts';
 import { History } from '../../../src/core/watch/index.ts';
 import { Driver } from '../tree/driver.ts';
 
-function begin(bytesMax = 1e9) {
+function setUp(bytesMax = 1e9) {
   const driver = new Driver(undefined, false);
   const history = new History({ revisionsMax: 10, bytesMax, eventSweeps: 0, eventBytesMax: 1e9 });
   history.start(driver.state);
@@ -24,13 +24,13 @@ function begin(bytesMax = 1e9) {
   const read = (at) => {
     const view = history.viewAt(at);
     if (typeof view === 'string') return view;
-    return [...view.files.entries()].map(([path, { body }]) => `${path}=${textOf(body)}`);
+    return [...view.files.entries()].map(([path, { body }]) => `${path}=${decodeUtf8(body)}`);
   };
   return { history, set, remove: (path) => take(driver.delete(path)), pin, sweep, compact, read };
 }
 
 test('a pinned revision and the events after it outlive the history', () => {
-  const { compact, history, pin, read, remove, set } = begin();
+  const { compact, history, pin, read, remove, set } = setUp();
   for (const name of 'ab') set(`/d/${name}`, 'old');
   const at = pin();
   set('/d/a');
@@ -44,7 +44,7 @@ test('a pinned revision and the events after it outlive the history', () => {
 });
 
 test('a pin expires when it is not read, and a compacted revision cannot be pinned', () => {
-  const { compact, history, pin, read, set, sweep } = begin();
+  const { compact, history, pin, read, set, sweep } = setUp();
   set('/a');
   const at = pin();
   compact();
@@ -58,7 +58,7 @@ test('a pin expires when it is not read, and a compacted revision cannot be pinn
 });
 
 test('a pin ends shortly after the last of its listings', () => {
-  const { compact, history, pin, read, set, sweep } = begin();
+  const { compact, history, pin, read, set, sweep } = setUp();
   set('/a');
   const at = pin();
   pin();
@@ -72,7 +72,7 @@ test('a pin ends shortly after the last of its listings', () => {
 });
 
 test('repeated writes to one file cost a pin nothing, and it releases their values', () => {
-  const { history, pin, read, set } = begin(100_000);
+  const { history, pin, read, set } = setUp(100_000);
   set('/a', 'old');
   const at = pin();
   for (let i = 0; i < 200; i++) set('/a', 'x'.repeat(10_000));
@@ -81,7 +81,7 @@ test('repeated writes to one file cost a pin nothing, and it releases their valu
 });
 
 test('pins share the byte limit with the history, and are dropped beyond half of it', () => {
-  const { history, pin, read, remove, set } = begin(200_000);
+  const { history, pin, read, remove, set } = setUp(200_000);
   for (let i = 0; i < 30; i++) set(`/d/${i}`, 'x'.repeat(10_000));
   const at = pin();
   for (let i = 0; i < 9; i++) remove(`/d/${i}`);
@@ -94,7 +94,7 @@ test('pins share the byte limit with the history, and are dropped beyond half of
 });
 
 test('many new listings evict each other, not one that depends on its pin', () => {
-  const { compact, pin, read, set } = begin();
+  const { compact, pin, read, set } = setUp();
   set('/a');
   const at = pin();
   compact();
@@ -109,7 +109,7 @@ test('many new listings evict each other, not one that depends on its pin', () =
 });
 
 test('one entry detaches a bounded number of writes, however many pins lag', () => {
-  const { history, set } = begin();
+  const { history, set } = setUp();
   for (let i = 0; i < 1000; i++) set('/busy');
   const revisions = Array.from({ length: 50 }, (_, i) => i + 1);
   for (const revision of revisions) history.pin(revision, 'begin');

@@ -1,7 +1,7 @@
 import { must } from '../../../src/base/index.ts';
 import { compileGlob, path } from '../../../src/core/paths/index.ts';
-import { type Applied, describeEvent, fileAt } from '../../../src/core/tree/index.ts';
-import { History, Hub } from '../../../src/core/watch/index.ts';
+import { type ApplyResult, describeEvent, fileAt } from '../../../src/core/tree/index.ts';
+import { History, WatchHub } from '../../../src/core/watch/index.ts';
 import { type Directive, describeScenarios } from '../../support/datadriven.ts';
 import { Driver } from '../tree/driver.ts';
 
@@ -14,20 +14,20 @@ describeScenarios(new URL('../../scenarios/watch/', import.meta.url), () => {
     eventBytesMax: 1e9,
   });
   history.start(driver.state);
-  let hub = new Hub(history, setImmediate);
+  let hub = new WatchHub(history, setImmediate);
   const cancels = new Map<string, () => void>();
   const heard: string[] = [];
 
-  const publish = ({ state, events }: Applied): string => {
+  const publish = ({ state, events }: ApplyResult): string => {
     history.push(state, events);
     hub.publish(events);
     return [...events.map(describeEvent), ...heard.splice(0)].join('\n');
   };
-  const word = ({ words }: Directive, i: number): string =>
+  const argument = ({ words }: Directive, i: number): string =>
     must(words[i], 'an argument is missing');
-  const ask = (d: Directive) => ({
-    name: word(d, 0),
-    glob: must(compileGlob(word(d, 1)), 'not a glob'),
+  const parseWatch = (d: Directive) => ({
+    name: argument(d, 0),
+    glob: must(compileGlob(argument(d, 1)), 'not a glob'),
     from: Number(d.args.get('from')),
   });
 
@@ -35,26 +35,26 @@ describeScenarios(new URL('../../scenarios/watch/', import.meta.url), () => {
     // hist N [sweeps=M]: resets the history to keep N revisions, and events for M more sweeps
     hist: (d) => {
       history = new History({
-        revisionsMax: Number(word(d, 0)),
+        revisionsMax: Number(argument(d, 0)),
         bytesMax: 1e9,
         eventSweeps: Number(d.args.get('sweeps') ?? 0),
         eventBytesMax: 1e9,
       });
       history.start(driver.state);
-      hub = new Hub(history, setImmediate);
+      hub = new WatchHub(history, setImmediate);
       return '';
     },
     // set PATH [BODY]
-    set: (d) => publish(driver.set(word(d, 0), d.words[1] ?? 'x')),
+    set: (d) => publish(driver.set(argument(d, 0), d.words[1] ?? 'x')),
     // del PATH
-    del: (d) => publish(driver.delete(word(d, 0))),
+    del: (d) => publish(driver.delete(argument(d, 0))),
     // nop
     nop: () => publish(driver.command({ kind: 'nop' })),
     // found [/PATH]...: bootstraps with these files, as one change with an event for each
     found: (d) => publish(driver.found(Object.fromEntries(d.words.map((at) => [at, 'x'])))),
     // watch NAME GLOB from=N
     watch: (d) => {
-      const { name, glob, from } = ask(d);
+      const { name, glob, from } = parseWatch(d);
       const before = hub.size;
       const cancel = hub.watch(glob, from, {
         event: (event) => heard.push(`${name} gets ${describeEvent(event)}`),
@@ -65,12 +65,12 @@ describeScenarios(new URL('../../scenarios/watch/', import.meta.url), () => {
     },
     // cancel NAME
     cancel: (d) => {
-      must(cancels.get(word(d, 0)), 'there is no watch with that name')();
+      must(cancels.get(argument(d, 0)), 'there is no watch with that name')();
       return `${hub.size} left`;
     },
     // read PATH at=N
     read: (d) => {
-      const [at, view] = [path(word(d, 0)), history.viewAt(Number(d.args.get('at')))];
+      const [at, view] = [path(argument(d, 0)), history.viewAt(Number(d.args.get('at')))];
       if (typeof view === 'string') return view;
       const file = fileAt(view, at);
       return file === null ? 'missing' : `changed=${file.changed}`;

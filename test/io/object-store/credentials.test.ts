@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { findBucket, urlOf } from '../../../src/io/object-store/bucket.ts';
+import { objectUrl, resolveBucket } from '../../../src/io/object-store/bucket.ts';
 import { CredentialSource, findCredentials } from '../../../src/io/object-store/credentials.ts';
 import { parseIni } from '../../../src/io/object-store/shared-files.ts';
 import { type CredentialsServer, credentialsServer } from './support/credentials-server.ts';
@@ -65,7 +65,7 @@ describe('credentials', () => {
     write('.aws/config', Buffer.from('\ufeff[profile backup]\nregion = eu-north-1\n', 'utf16le'));
     expect(await find()).toMatchObject({ accessKeyId: 'AK', secretAccessKey: 'SK/+=' });
     expect(await find({ AWS_PROFILE: 'backup' })).toMatchObject({ accessKeyId: 'AK2' });
-    const bucket = await findBucket('s3://b', env({ AWS_PROFILE: 'backup' }));
+    const bucket = await resolveBucket('s3://b', env({ AWS_PROFILE: 'backup' }));
     expect(bucket.region).toBe('eu-north-1');
     await expect(find({ AWS_PROFILE: 'none' })).rejects.toThrow(
       'the profile "none" in AWS_PROFILE does not exist',
@@ -163,8 +163,8 @@ describe('credentials', () => {
 
 describe('the S3 endpoint', () => {
   const url = async (name: string, more = {}) => {
-    const bucket = await findBucket(name, env(more));
-    return urlOf(bucket, bucket.region, `${bucket.prefix}a=b`).href;
+    const bucket = await resolveBucket(name, env(more));
+    return objectUrl(bucket, bucket.region, `${bucket.prefix}a=b`).href;
   };
 
   test('comes from the environment, and defaults to AWS', async () => {

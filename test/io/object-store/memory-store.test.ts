@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
-import { holdsClaims } from '../../../src/io/object-store/index.ts';
+import { supportsExclusiveClaims } from '../../../src/io/object-store/index.ts';
 import { describeStore } from '../../contracts/store.contract.ts';
 import { memoryStore } from './support/memory-store.ts';
 
@@ -24,6 +24,6 @@ describe('the in-memory test store', () => {
     });
     store.roomBytes = 100;
     store.overwrites = true;
-    expect(await holdsClaims(store)).toBe(false);
+    expect(await supportsExclusiveClaims(store)).toBe(false);
   });
 });

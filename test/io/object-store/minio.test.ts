@@ -6,7 +6,7 @@ import { utf8 } from '../../../src/base/index.ts';
 import { findCredentials } from '../../../src/io/object-store/credentials.ts';
 import { openStore, verifyStore } from '../../../src/io/object-store/index.ts';
 import { openBucket } from '../../../src/io/object-store/open.ts';
-import { describeStore, namesOf } from '../../contracts/store.contract.ts';
+import { describeStore, listNames } from '../../contracts/store.contract.ts';
 import { s3Env } from './support/env.ts';
 import { hasMinio, type Minio, minioKeys, startMinio } from './support/minio.ts';
 
@@ -28,8 +28,8 @@ describe.skipIf(!hasMinio)('a real S3 server (skipped without MinIO)', () => {
     const store = await openBucket('s3://backups/pages', env, 10_000, 3);
     const names = Array.from({ length: 10 }, (_, i) => `${i % 2}/${i}`).sort();
     for (const name of names) await store.create(name, utf8('x'));
-    expect(await namesOf(store)).toEqual(names);
-    expect(await namesOf(store, '1/', '1/1')).toEqual(names.slice(6));
+    expect(await listNames(store)).toEqual(names);
+    expect(await listNames(store, '1/', '1/1')).toEqual(names.slice(6));
   });
 
   test('accepts the signature of a request for a role, and the credentials that it returns', async () => {
@@ -50,13 +50,13 @@ describe.skipIf(!hasMinio)('a real S3 server (skipped without MinIO)', () => {
   });
 
   test('rejects a wrong secret and a missing bucket', async () => {
-    const stranger = await open('wrong');
-    await expect(stranger.create('a', utf8('x'))).rejects.toMatchObject({
+    const withWrongSecret = await open('wrong');
+    await expect(withWrongSecret.create('a', utf8('x'))).rejects.toMatchObject({
       code: 'ERR_STORE_REFUSED',
       message: expect.stringContaining('the secret key does not match'),
     });
-    const astray = await open(undefined, 's3://backup');
-    await expect(namesOf(astray)).rejects.toMatchObject({
+    const withWrongBucket = await open(undefined, 's3://backup');
+    await expect(listNames(withWrongBucket)).rejects.toMatchObject({
       code: 'ERR_STORE_REFUSED',
       message: expect.stringContaining('the bucket does not exist'),
     });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { parseIni } from '../../../src/io/object-store/shared-files.ts';
-import { parseXml, textIn } from '../../../src/io/object-store/xml.ts';
+import { findText, parseXml } from '../../../src/io/object-store/xml.ts';
 
 test('an XML entity named like a property of objects is left as it is', () => {
   expect(parseXml('<Key>&constructor;&amp;</Key>')?.text).toBe('&constructor;&');
@@ -9,7 +9,7 @@ test('an XML entity named like a property of objects is left as it is', () => {
 test('XML that is nested too deeply to search is rejected', () => {
   const nested = (depth: number) =>
     parseXml(`${'<a>'.repeat(depth)}<b>x</b>${'</a>'.repeat(depth)}`);
-  expect(textIn(nested(20), 'b')).toBe('x');
+  expect(findText(nested(20), 'b')).toBe('x');
   expect(nested(50_000)).toBeNull();
 });
 

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
-import { findBucket, urlOf } from '../../../src/io/object-store/bucket.ts';
+import { objectUrl, resolveBucket } from '../../../src/io/object-store/bucket.ts';
 import { openStore, verifyStore } from '../../../src/io/object-store/index.ts';
 import { proxyFor } from '../../../src/io/object-store/proxy.ts';
 import { redirectTarget } from '../../../src/io/object-store/s3-redirect.ts';
-import { namesOf } from '../../contracts/store.contract.ts';
+import { listNames } from '../../contracts/store.contract.ts';
 import { pemFile } from '../../support/certificates.ts';
 import { credentialsServer } from './support/credentials-server.ts';
 import { s3Env } from './support/env.ts';
@@ -43,7 +43,7 @@ async function exercise(store) {
   await store.create('a/1', body);
   await store.create('b/1', utf8('other'));
   expect(body.equals(await store.read('a/1'))).toBe(true);
-  expect(await namesOf(store, 'a/')).toEqual(['a/1']);
+  expect(await listNames(store, 'a/')).toEqual(['a/1']);
   await store.remove(['a/1']);
   expect(await store.read('a/1')).toBeNull();
 }
@@ -60,7 +60,7 @@ describe('addressing style', () => {
     ['path', '', 'b', 'https://s3.r.amazonaws.com/b/k'],
   ])('%s at "%s" for the bucket %s gives the URL %s', async (style, endpoint, name, expected) => {
     const env = s3Env(endpoint, config(`s3 =\n  addressing_style = ${style}\n`));
-    expect(urlOf(await findBucket(`s3://${name}`, env), 'r', 'k').href).toBe(expected);
+    expect(objectUrl(await resolveBucket(`s3://${name}`, env), 'r', 'k').href).toBe(expected);
   });
 
   test('rejects an unknown style', async () => {

@@ -29,9 +29,9 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-const quick = { renewMs: 10, validMs: 20, silentMs: 60, settleMs: 40 };
+const fastTimes = { renewMs: 10, validMs: 20, silentMs: 60, settleMs: 40 };
 /** With these timeouts, waiting for an unresponsive holder would outlast the test. */
-const patient = { renewMs: 10, validMs: 20, silentMs: 60_000, settleMs: 60_000 };
+const slowTimes = { renewMs: 10, validMs: 20, silentMs: 60_000, settleMs: 60_000 };
 
 const bootId = () => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
 const startOfSelf = () => {
@@ -39,7 +39,7 @@ const startOfSelf = () => {
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
 };
 /** A holder in another namespace or on another machine that has the same pid as this process. */
-const elsewhere = (lock = 'a') =>
+const remoteHolder = (lock = 'a') =>
   `pid ${process.pid}\nstarted 1\nboot b\nlock ${lock}\nhost db-2\nsince 2026-01-02T03:04:05.000Z\nplace b net:[1] x\n`;
 
 const held = { code: 'ERR_LOCKED' };
@@ -64,15 +64,15 @@ describe('a locked directory', () => {
   });
 
   test('is rejected without modification if a remote holder renews the lock', async () => {
-    writeFileSync(path, elsewhere());
+    writeFileSync(path, remoteHolder());
     const before = statSync(folder, { bigint: true }).mtimeNs;
     const touching = setInterval(() => utimesSync(path, new Date(), new Date()), 10);
-    await expect(lockFile(path, { ...quick, silentMs: 5000 })).rejects.toThrow(
+    await expect(lockFile(path, { ...fastTimes, silentMs: 5000 })).rejects.toThrow(
       `Cannot use directory "${folder}": process ${process.pid} holds it, on host "db-2" since 2026-01-02T03:04:05.000Z;`,
     );
     clearInterval(touching);
     expect(statSync(folder, { bigint: true }).mtimeNs).toBe(before);
-    expect(readFileSync(path, 'utf8')).toBe(elsewhere());
+    expect(readFileSync(path, 'utf8')).toBe(remoteHolder());
   });
 
   test('is taken over immediately from a dead local process', async () => {
@@ -80,13 +80,13 @@ describe('a locked directory', () => {
     const left = readFileSync(path, 'utf8').replace(/^lock .*/m, 'lock other');
     await lock.release();
     writeFileSync(path, left);
-    await (await lockFile(path, patient)).release();
+    await (await lockFile(path, slowTimes)).release();
   });
 
   test('is taken over if a remote holder is unresponsive or the lock file is torn', async () => {
-    for (const text of [elsewhere(), '']) {
+    for (const text of [remoteHolder(), '']) {
       writeFileSync(path, text);
-      const lock = await lockFile(path, quick);
+      const lock = await lockFile(path, fastTimes);
       expect(readFileSync(path, 'utf8')).toContain(`pid ${process.pid}\n`);
       expect(readdirSync(folder)).toEqual(['lock']);
       await lock.release();
@@ -98,10 +98,10 @@ describe('a locked directory', () => {
     async (os) => {
       // Without Linux's abstract sockets, contenders behave as if they were on different machines.
       vi.spyOn(process, 'platform', 'get').mockReturnValue(os);
-      for (const before of [null, elsewhere(), 'pid 0\n']) {
+      for (const before of [null, remoteHolder(), 'pid 0\n']) {
         if (before !== null) writeFileSync(path, before);
         const tries = await Promise.allSettled(
-          Array.from({ length: 8 }, () => lockFile(path, quick)),
+          Array.from({ length: 8 }, () => lockFile(path, fastTimes)),
         );
         const taken = tries.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
         expect(taken).toHaveLength(1);
@@ -127,7 +127,7 @@ describe('a paused lock holder', () => {
     const lock = await disk.lock('lock');
     const file = must(await disk.open('file', 'create'), 'the file was created');
     await file.write(0, [new Uint8Array([1])]);
-    writeFileSync(join(folder, 'next'), elsewhere());
+    writeFileSync(join(folder, 'next'), remoteHolder());
     renameSync(join(folder, 'next'), path);
     const wakeUpMs = Date.now() + 10_000;
     vi.spyOn(Date, 'now').mockReturnValue(wakeUpMs);
@@ -136,7 +136,7 @@ describe('a paused lock holder', () => {
       () => file.truncate(0),
       () => file.sync(),
       () => disk.open('other', 'create'),
-      () => disk.makeFolder('other'),
+      () => disk.makeDirectory('other'),
       () => disk.rename('file', 'other'),
       () => disk.remove('file'),
       () => disk.free?.(),
@@ -147,11 +147,11 @@ describe('a paused lock holder', () => {
     await lock.release();
     expect(readdirSync(folder)).toEqual(['file', 'lock']);
     expect(readFileSync(join(folder, 'file'))).toEqual(Buffer.from([1]));
-    expect(readFileSync(path, 'utf8')).toBe(elsewhere());
+    expect(readFileSync(path, 'utf8')).toBe(remoteHolder());
   });
 
   test('continues if the lock is still its own, and fails if the lock file is gone', async () => {
-    const lock = await lockFile(path, { ...patient, validMs: 0 });
+    const lock = await lockFile(path, { ...slowTimes, validMs: 0 });
     lock.assertHeld();
     rmSync(path);
     expect(() => lock.assertHeld()).toThrow('its lock file was removed');
@@ -166,7 +166,7 @@ describe.runIf(process.platform === 'linux')('the lock of an older release', () 
 
   test('is respected while its process is alive', async () => {
     writeFileSync(path, old(process.pid, startOfSelf()));
-    await expect(lockFile(path, quick)).rejects.toMatchObject(held);
+    await expect(lockFile(path, fastTimes)).rejects.toMatchObject(held);
   });
 
   test('is taken over if its process has exited or the pid was reused', async () => {
@@ -174,7 +174,7 @@ describe.runIf(process.platform === 'linux')('the lock of an older release', () 
     await once(child, 'exit');
     for (const pid of [child.pid, process.pid]) {
       writeFileSync(path, old(pid, '1'));
-      await (await lockFile(path, quick)).release();
+      await (await lockFile(path, fastTimes)).release();
     }
   });
 
@@ -193,7 +193,7 @@ describe.runIf(process.platform === 'linux')('the lock of an older release', () 
       .slice(stat().lastIndexOf(')') + 2)
       .split(' ')[19];
     writeFileSync(path, old(pid, started));
-    await (await lockFile(path, quick)).release();
+    await (await lockFile(path, fastTimes)).release();
     shell.kill('SIGKILL');
   });
 

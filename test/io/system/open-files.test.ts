@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { Alarms } from '../../../src/core/health/index.ts';
 import {
   openFilesMax,
+  retryWhileOutOfFiles,
   setOpenFilesAlarms,
-  whenOneIsFree,
 } from '../../../src/io/system/open-files.ts';
 
 test("reports this process's limit on open files", () => {
@@ -13,21 +13,21 @@ test("reports this process's limit on open files", () => {
 });
 
 test('waits for a free file descriptor and raises an alarm meanwhile', async () => {
-  const told: string[] = [];
-  setOpenFilesAlarms(new Alarms(({ name }, state) => told.push(`${name} ${state}`)));
+  const alarmEvents: string[] = [];
+  setOpenFilesAlarms(new Alarms(({ name }, state) => alarmEvents.push(`${name} ${state}`)));
   const codes = ['EMFILE', 'ENFILE', 'EMFILE'];
   const open = async () => {
     const code = codes.shift();
     if (code !== undefined) throw Object.assign(new Error(code), { code });
     return 'opened';
   };
-  expect(await whenOneIsFree(open)).toBe('opened');
-  expect(told).toEqual([
+  expect(await retryWhileOutOfFiles(open)).toBe('opened');
+  expect(alarmEvents).toEqual([
     'open-files raised',
     'open-files raised',
     'open-files raised',
     'open-files cleared',
   ]);
   codes.push('EIO');
-  await expect(whenOneIsFree(open)).rejects.toMatchObject({ code: 'EIO' });
+  await expect(retryWhileOutOfFiles(open)).rejects.toMatchObject({ code: 'EIO' });
 });

@@ -5,9 +5,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { Alarms } from '../../../src/core/health/index.ts';
 import { Certificates } from '../../../src/io/tls/index.ts';
-import { pemFile, place } from '../../support/certificates.ts';
+import { installPem, pemFile } from '../../support/certificates.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { noting } from '../../support/noting.ts';
+import { lineLogger } from '../../support/line-logger.ts';
 
 let folder: string;
 const at = (name: string) => join(folder, name);
@@ -15,9 +15,9 @@ const files = () => ({ certFile: at('cert'), keyFile: at('key'), caFile: at('ca'
 let today: number;
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'doozer-tls-'));
-  place('node', at('cert'));
-  place('node-key', at('key'));
-  place('ca', at('ca'));
+  installPem('node', at('cert'));
+  installPem('node-key', at('key'));
+  installPem('ca', at('ca'));
   today = Date.parse('2026-11-20');
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
@@ -26,7 +26,7 @@ function open() {
   const clock = new FakeClock();
   const log: string[] = [];
   const alarms = new Alarms(({ name, cause }, state) => log.push(`${state} ${name}: ${cause}`));
-  const parts = { files: files(), address: '127.0.0.1:1', clock, logger: noting(log), alarms };
+  const parts = { files: files(), address: '127.0.0.1:1', clock, logger: lineLogger(log), alarms };
   const certificates = new Certificates({ ...parts, today: () => today });
   const changes = { count: 0 };
   certificates.onChange(() => {
@@ -34,32 +34,32 @@ function open() {
   });
   certificates.start();
   const shown = () => String(certificates.serverOptions().cert);
-  const standing = () => alarms.standing.map(({ name }) => name);
+  const standing = () => alarms.active.map(({ name }) => name);
   return { certificates, clock, log, changes, shown, standing };
 }
 const pem = (name: string) => readFileSync(pemFile(name), 'latin1');
-const look = (clock: FakeClock) => clock.pass(limits.tlsLookMs);
+const poll = (clock: FakeClock) => clock.pass(limits.tlsLookMs);
 
 it('loads changed files at the next poll', () => {
   const { clock, log, changes, shown } = open();
-  look(clock);
+  poll(clock);
   expect([changes.count, log.length]).toEqual([0, 1]);
-  place('node-b', at('cert'));
-  place('node-b-key', at('key'));
-  look(clock);
+  installPem('node-b', at('cert'));
+  installPem('node-b-key', at('key'));
+  poll(clock);
   expect([changes.count, shown()]).toEqual([1, pem('node-b')]);
   expect(log.at(-1)).toContain('info certificate replaced');
-  look(clock);
+  poll(clock);
   expect([changes.count, log.length]).toEqual([1, 2]);
 });
 
 it('reports no error if the key is replaced shortly after the certificate', () => {
   const { clock, log, changes, shown } = open();
-  place('node-b', at('cert'));
-  look(clock);
+  installPem('node-b', at('cert'));
+  poll(clock);
   expect([changes.count, shown(), log.length]).toEqual([0, pem('node'), 1]);
-  place('node-b-key', at('key'));
-  look(clock);
+  installPem('node-b-key', at('key'));
+  poll(clock);
   expect([changes.count, shown()]).toEqual([1, pem('node-b')]);
   expect(log.filter((line) => line.startsWith('error'))).toEqual([]);
 });
@@ -67,39 +67,39 @@ it('reports no error if the key is replaced shortly after the certificate', () =
 it('keeps the old certificate and raises an alarm with the reason while a file stays invalid', () => {
   const { clock, log, changes, shown, standing } = open();
   writeFileSync(at('cert'), pem('node-b').slice(0, 300));
-  for (let i = 0; i < 5; i++) look(clock);
+  for (let i = 0; i < 5; i++) poll(clock);
   const errors = log.filter((line) => line.startsWith('raised'));
   expect(errors).toHaveLength(1);
   expect(errors[0]).toContain('a certificate in it is truncated');
   expect([changes.count, shown()]).toEqual([0, pem('node')]);
   rmSync(at('cert'));
-  for (let i = 0; i < 5; i++) look(clock);
+  for (let i = 0; i < 5; i++) poll(clock);
   expect(log.at(-1)).toContain('there is no such file');
   expect(standing()).toEqual(['certificate-not-taken']);
-  place('node', at('cert'));
-  look(clock);
+  installPem('node', at('cert'));
+  poll(clock);
   expect([changes.count, standing()]).toEqual([1, []]);
 });
 
 it('checks and reports immediately on reload', () => {
   const { certificates, log, changes } = open();
-  place('node-b', at('cert'));
+  installPem('node-b', at('cert'));
   certificates.reload();
   expect(log.at(-1)).toContain('it is not the key of the certificate');
-  place('node-b-key', at('key'));
+  installPem('node-b-key', at('key'));
   certificates.reload();
   expect(changes.count).toBe(1);
 });
 
 it('rejects a new certificate until its CA is added', () => {
   const { clock, log, shown } = open();
-  place('node2', at('cert'));
-  place('node2-key', at('key'));
-  look(clock);
-  look(clock);
+  installPem('node2', at('cert'));
+  installPem('node2-key', at('key'));
+  poll(clock);
+  poll(clock);
   expect(log.at(-1)).toMatch(/no CA in .* has signed its certificate/);
-  place('both-cas', at('ca'));
-  look(clock);
+  installPem('both-cas', at('ca'));
+  poll(clock);
   expect(shown()).toBe(pem('node2'));
 });
 
@@ -108,16 +108,16 @@ it('raises an alarm while the certificate is within thirty days of expiry', () =
   const { clock, log, standing } = open();
   expect(standing()).toEqual([]);
   today = Date.parse('2125-12-20');
-  for (let i = 0; i < 10; i++) look(clock);
+  for (let i = 0; i < 10; i++) poll(clock);
   const raised = () => log.filter((line) => line.startsWith('raised'));
   expect(raised()).toEqual([
     `raised certificate-ends: the certificate in ${at('cert')} expires at 2126-01-01T00:00:00.000Z`,
   ]);
   today = Date.parse('2126-01-02');
-  look(clock);
+  poll(clock);
   expect(raised().at(-1)).toContain('expired at 2126-01-01');
   today = Date.parse('2125-11-01');
-  look(clock);
+  poll(clock);
   expect(standing()).toEqual([]);
 });
 

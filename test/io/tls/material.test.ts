@@ -2,15 +2,15 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { ReadFiles } from '../../../src/io/tls/files.ts';
-import { readTexts } from '../../../src/io/tls/files.ts';
+import type { TlsFileContents } from '../../../src/io/tls/files.ts';
+import { readTlsFiles } from '../../../src/io/tls/files.ts';
 import { checkMaterial } from '../../../src/io/tls/material.ts';
 import { pemFile, pemFiles } from '../../support/certificates.ts';
 
 const today = Date.parse('2026-11-20');
 const node = { address: '127.0.0.1:8046', mutual: true };
-const texts = (name: string, ca?: string): ReadFiles => readTexts(pemFiles(name, ca));
-const said = (run: () => unknown): string => {
+const texts = (name: string, ca?: string): TlsFileContents => readTlsFiles(pemFiles(name, ca));
+const catchMessage = (run: () => unknown): string => {
   try {
     run();
   } catch (error) {
@@ -18,8 +18,8 @@ const said = (run: () => unknown): string => {
   }
   return 'fine';
 };
-const verdict = (given: ReadFiles, demands = node, at = today) =>
-  said(() => checkMaterial(given, demands, at));
+const validate = (given: TlsFileContents, demands = node, at = today) =>
+  catchMessage(() => checkMaterial(given, demands, at));
 const text = (path: string, content: string) => ({ path, text: content });
 
 describe('TLS files', () => {
@@ -30,21 +30,21 @@ describe('TLS files', () => {
     ['chained', 'ca'],
     ['alone', 'alone'],
   ])('"%s" is signed by "%s"', (name, ca) => {
-    expect(verdict(texts(name, ca))).toBe('fine');
+    expect(validate(texts(name, ca))).toBe('fine');
   });
 
   it('are rejected with a specific error if they do not match', () => {
     const { cert, ca } = texts('node', 'ca');
     const { key } = texts('node-b');
-    expect(verdict({ cert, key, ca })).toBe(
+    expect(validate({ cert, key, ca })).toBe(
       `Cannot use "${key?.path}" for TLS: it is not the key of the certificate in "${cert?.path}"; use a matching certificate and key`,
     );
-    expect(verdict({ cert, key: null, ca })).toContain('must be given together');
-    expect(verdict(texts('chained', 'ca2'))).toContain('no CA in');
-    expect(verdict({ ...texts('node'), ca }, { ...node, address: '10.0.0.1:1' })).toContain(
+    expect(validate({ cert, key: null, ca })).toContain('must be given together');
+    expect(validate(texts('chained', 'ca2'))).toContain('no CA in');
+    expect(validate({ ...texts('node'), ca }, { ...node, address: '10.0.0.1:1' })).toContain(
       'needs the alternative name IP:10.0.0.1',
     );
-    expect(verdict({ ...texts('node'), ca }, { ...node, address: 'db1:1' })).toContain(
+    expect(validate({ ...texts('node'), ca }, { ...node, address: 'db1:1' })).toContain(
       'needs the alternative name DNS:db1',
     );
   });
@@ -62,7 +62,7 @@ describe('TLS files', () => {
       // Two concatenated files: a comment in Latin-1, then a certificate with a byte order mark.
       caFile: saved('ca', (pem) => Buffer.from(`# f\xfcr uns\n\xef\xbb\xbf${pem}`, 'latin1')),
     };
-    expect(verdict(readTexts(files))).toBe('fine');
+    expect(validate(readTlsFiles(files))).toBe('fine');
     rmSync(folder, { recursive: true });
   });
 
@@ -70,7 +70,7 @@ describe('TLS files', () => {
     const good = texts('node', 'ca');
     const pem = readFileSync(pemFile('node'), 'latin1');
     const key = readFileSync(pemFile('node-key'), 'latin1');
-    const rows: [Partial<ReadFiles>, string][] = [
+    const rows: [Partial<TlsFileContents>, string][] = [
       [{ cert: text('/c', '') }, '"/c" for TLS: expected a PEM file'],
       [{ cert: text('/c', key) }, '"/c" for TLS: expected a PEM file'],
       [{ cert: text('/c', pem.slice(0, -40)) }, '"/c" for TLS: a certificate in it is truncated'],
@@ -90,18 +90,18 @@ describe('TLS files', () => {
       ],
     ];
     for (const [changed, expected] of rows) {
-      expect(verdict({ ...good, ...changed })).toContain(expected);
+      expect(validate({ ...good, ...changed })).toContain(expected);
     }
-    expect(verdict(texts('expired', 'ca'))).toContain('expired at 2021-01-01');
-    expect(verdict(good, node, Date.parse('2019-06-01'))).toContain('not valid before 2020-01-01');
+    expect(validate(texts('expired', 'ca'))).toContain('expired at 2021-01-01');
+    expect(validate(good, node, Date.parse('2019-06-01'))).toContain('not valid before 2020-01-01');
   });
 
   it('are rejected with the path if they are missing or are directories', () => {
     const path = pemFile('nowhere');
-    expect(said(() => readTexts({ caFile: path }))).toBe(
+    expect(catchMessage(() => readTlsFiles({ caFile: path }))).toBe(
       `Cannot use "${path}" for TLS: there is no such file`,
     );
-    expect(said(() => readTexts({ caFile: '/' }))).toBe(
+    expect(catchMessage(() => readTlsFiles({ caFile: '/' }))).toBe(
       'Cannot use "/" for TLS: it is a directory',
     );
   });

@@ -10,21 +10,21 @@ export type Example = {
 };
 
 /** The placeholder in the page's frame that an example replaces. */
-const place = '// The example.';
+const placeholder = '// The example.';
 
 /**
  * Returns the `ts` blocks of a page. A block without imports is inserted into the block marked `ts
  * frame`.
  */
-export function examplesOf(page: string): Example[] {
+export function readExamples(page: string): Example[] {
   const text = readFileSync(fileURLToPath(new URL(`../../../${page}`, import.meta.url)), 'utf8');
-  const frame = /^```ts frame\n([\s\S]*?)^```$/m.exec(text)?.[1] ?? place;
+  const frame = /^```ts frame\n([\s\S]*?)^```$/m.exec(text)?.[1] ?? placeholder;
   const examples: Example[] = [];
   for (const section of text.split(/^## /m)) {
     const [heading = ''] = section.split('\n', 1);
     const blocks = [...section.matchAll(/^```ts\n([\s\S]*?)^```$/gm)];
     for (const [i, [, block = '']] of blocks.entries()) {
-      const code = /^import /m.test(block) ? block : frame.replace(place, () => block);
+      const code = /^import /m.test(block) ? block : frame.replace(placeholder, () => block);
       examples.push({ name: `${heading} ${i + 1}`, code });
     }
   }

@@ -6,8 +6,8 @@ import { once } from 'node:events';
 import { connect } from 'doozer';
 
 const address = `127.0.0.1:${process.argv[2]}`;
-const words = ['-l', address, '-w', 'false', '-data', 'none', '-log-level', 'error'];
-const node = spawn('node_modules/.bin/doozerd', words, { stdio: 'inherit' });
+const args = ['-l', address, '-w', 'false', '-data', 'none', '-log-level', 'error'];
+const node = spawn('node_modules/.bin/doozerd', args, { stdio: 'inherit' });
 const ended = once(node, 'exit');
 try {
   const client = await connect({ addresses: [address], openTimeoutMs: 30_000 });

@@ -16,7 +16,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** The exit code and output of a command. */
-type Said = { readonly code: number; readonly out: string; readonly err: string };
+type CommandResult = { readonly code: number; readonly out: string; readonly err: string };
 
 const top = fileURLToPath(new URL('../../../', import.meta.url));
 const inTop = (...path: string[]): string => join(top, 'node_modules', ...path);
@@ -47,7 +47,7 @@ export class Project {
   }
 
   /** Runs a script in the project. */
-  run(file: string, ...args: string[]): Promise<Said> {
+  run(file: string, ...args: string[]): Promise<CommandResult> {
     return command(this.folder, process.execPath, [file, ...args]);
   }
 
@@ -58,15 +58,15 @@ export class Project {
   compile(
     files: readonly string[],
     module: 'nodenext' | 'bundler',
-    world: 'node' | 'browser',
-  ): Promise<Said> {
+    environment: 'node' | 'browser',
+  ): Promise<CommandResult> {
     const names =
       module === 'nodenext'
         ? ['--module', 'nodenext', '--moduleResolution', 'nodenext']
         : ['--module', 'esnext', '--moduleResolution', 'bundler'];
     const strict = ['--strict', '--exactOptionalPropertyTypes', '--noUncheckedIndexedAccess'];
     const globals =
-      world === 'node' ? ['--types', 'node', '--lib', 'es2023'] : ['--lib', 'es2023,dom'];
+      environment === 'node' ? ['--types', 'node', '--lib', 'es2023'] : ['--lib', 'es2023,dom'];
     const options = ['--target', 'es2023', '--noEmit', '--skipDefaultLibCheck', ...globals];
     const tsc = inTop('typescript', 'bin', 'tsc');
     return this.run(tsc, ...names, ...strict, ...options, ...files);
@@ -96,7 +96,7 @@ export class Project {
   }
 }
 
-function command(folder: string, program: string, args: readonly string[]): Promise<Said> {
+function command(folder: string, program: string, args: readonly string[]): Promise<CommandResult> {
   return new Promise((resolve) => {
     execFile(program, args, { cwd: folder }, (error, out, err) => {
       resolve({ code: error === null ? 0 : Number(error.code ?? 1), out, err });
@@ -104,8 +104,8 @@ function command(folder: string, program: string, args: readonly string[]): Prom
   });
 }
 
-async function must(saying: Promise<Said>): Promise<string> {
-  const { code, err, out } = await saying;
+async function must(running: Promise<CommandResult>): Promise<string> {
+  const { code, err, out } = await running;
   if (code !== 0) throw new Error(`Cannot install the package: ${out}${err}`);
   return out;
 }

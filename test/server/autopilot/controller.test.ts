@@ -138,7 +138,7 @@ test('does not promote a lagging spare', async () => {
  * Returns the transfer targets and delays over 200 s for a leader without a slot that stays leader.
  * B and C have slots.
  */
-async function handOvers(answer: () => Promise<void>) {
+async function recordTransfers(answer: () => Promise<void>) {
   const c = idOf('C');
   const all = { ...membership, voters: [a, b, c], learners: [] };
   const progress = [b, c].map((id) => ({ ...must(raft.progress[0], 'the progress of B'), id }));
@@ -174,7 +174,7 @@ test.each([
   ['leadership returns after a transfer', () => Promise.resolve()],
   ['no voter takes over', () => Promise.reject(new ClusterError('ERR_TIMEOUT', 'No voter did'))],
 ])('backs off and alternates targets when %s', async (_what, answer) => {
-  const { to, pauses } = await handOvers(answer);
+  const { to, pauses } = await recordTransfers(answer);
   expect(pauses).toEqual([5, 10, 20, 40, 60, 60]);
   expect(to.slice(0, 4)).toEqual([b, idOf('C'), b, idOf('C')]);
 });

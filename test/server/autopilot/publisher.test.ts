@@ -4,7 +4,7 @@ import { Cluster, idOf } from '../../support/cluster.ts';
 
 const file = (letter: string, name: string) => `/ctl/node/${idOf(letter)}/${name}`;
 
-function pulse(cluster: Cluster, letter: string, pulseMs = 1000): NodeFilePublisher {
+function startPublisher(cluster: Cluster, letter: string, pulseMs = 1000): NodeFilePublisher {
   const node = cluster.node(letter);
   const named = { address: `${letter}:8046`, hostname: `host-${letter}`, version: '0.1.0' };
   const it = new NodeFilePublisher({ node, clock: cluster.clock, pulseMs, ...named });
@@ -15,7 +15,7 @@ function pulse(cluster: Cluster, letter: string, pulseMs = 1000): NodeFilePublis
 test('a node publishes its files once it is a member, and `writable` once it is a voter', async () => {
   const cluster = await Cluster.of('AB');
   await cluster.attach('C');
-  pulse(cluster, 'C');
+  startPublisher(cluster, 'C');
   await cluster.run(300);
   expect(cluster.body('A', file('C', 'addr'))).toBe('C:8046');
   expect(cluster.body('A', file('C', 'hostname'))).toBe('host-C');
@@ -32,7 +32,7 @@ test('a node publishes its files once it is a member, and `writable` once it is 
 
 test('a voter publishes its revision at each pulse while clients write, using one revision per pulse', async () => {
   const cluster = await Cluster.of('A');
-  pulse(cluster, 'A');
+  startPublisher(cluster, 'A');
   await cluster.run(3000);
   const before = cluster.status('A').revision;
   for (let i = 0; i < 5; i++) {
@@ -47,8 +47,8 @@ test('a voter publishes its revision at each pulse while clients write, using on
 test('three idle voters stay at the same revision and log index', async () => {
   const cluster = await Cluster.of('ABC');
   // Run all background work of the nodes, with pulses that sometimes coincide.
-  for (const letter of 'ABC') pulse(cluster, letter, letter === 'C' ? 70 : 50);
-  const still = async () => {
+  for (const letter of 'ABC') startPublisher(cluster, letter, letter === 'C' ? 70 : 50);
+  const expectIdle = async () => {
     await cluster.run(2000);
     const { revision, raft } = cluster.status('A');
     await cluster.run(10_000);
@@ -56,27 +56,27 @@ test('three idle voters stay at the same revision and log index', async () => {
       const now = cluster.status(letter);
       expect([now.revision, now.raft.last.index]).toEqual([revision, raft.last.index]);
       // A client that waits for all nodes to reach the last write can see that they have.
-      const said = Number(cluster.body('A', file(letter, 'applied')));
-      expect(said).toBeGreaterThanOrEqual(now.workRevision);
+      const published = Number(cluster.body('A', file(letter, 'applied')));
+      expect(published).toBeGreaterThanOrEqual(now.workRevision);
     }
   };
-  await still();
+  await expectIdle();
   for (let i = 0; i < 20; i++) {
     await cluster.write('B', '/work', `${i}`);
     await cluster.run(10 * i);
   }
-  await still();
+  await expectIdle();
   await cluster.kill('C');
   cluster.start('C');
-  pulse(cluster, 'C');
-  await still();
+  startPublisher(cluster, 'C');
+  await expectIdle();
 });
 
 test('a demoted voter deletes its `writable` file', async () => {
   const cluster = await Cluster.of('ABC');
   const leader = await cluster.newLeader();
   const out = leader === 'C' ? 'B' : 'C';
-  pulse(cluster, out);
+  startPublisher(cluster, out);
   await cluster.run(300);
   expect(cluster.body('A', file(out, 'writable'))).toBe('true');
   await cluster.write('A', `/ctl/cal/${'ABC'.indexOf(out)}`, '');
@@ -88,7 +88,7 @@ test('a demoted voter deletes its `writable` file', async () => {
 
 test('restores a file that a client overwrote, and does not keep retrying a blocked path', async () => {
   const cluster = await Cluster.of('A');
-  pulse(cluster, 'A');
+  startPublisher(cluster, 'A');
   await cluster.run(300);
   await cluster.write('A', file('A', 'hostname'), 'elsewhere');
   await cluster.run(1200);
@@ -102,7 +102,7 @@ test('restores a file that a client overwrote, and does not keep retrying a bloc
 
 test('nothing is written after stop', async () => {
   const cluster = await Cluster.of('A');
-  const it = pulse(cluster, 'A');
+  const it = startPublisher(cluster, 'A');
   await cluster.run(1500);
   it.stop();
   await cluster.run(200);

@@ -1,7 +1,7 @@
 import { assert, type NodeId } from '../../../src/base/index.ts';
 import {
-  type Decision,
   decide,
+  type MembershipDecision,
   type OtherMember,
   type Slot,
 } from '../../../src/server/autopilot/index.ts';
@@ -14,7 +14,7 @@ const ids = (letters: string): NodeId[] => letters.split('').map(idOf);
  * The cluster state that a scenario has described so far. By default, members respond and are
  * caught up.
  */
-class Story {
+class ClusterScenario {
   leader = idOf('A');
   voters: NodeId[] = [];
   learners: NodeId[] = [];
@@ -40,7 +40,7 @@ class Story {
     return { id, silentMs: silentMs === undefined ? 20 : silentMs, acknowledges, keepsUpMs };
   }
 
-  decide(): Decision | null {
+  decide(): MembershipDecision | null {
     const { leader, voters, learners, parked, slots, markedDown } = this;
     const { leadingForMs, sinceChangeMs } = this;
     const others = this.others();
@@ -50,7 +50,7 @@ class Story {
   }
 }
 
-function tell(decision: Decision | null): string {
+function formatDecision(decision: MembershipDecision | null): string {
   if (decision === null) return 'nothing';
   const why = `\nwhy: ${decision.why.replace(/[A-Z]{16}/g, (id) => letterOf(id))}`;
   switch (decision.kind) {
@@ -80,9 +80,9 @@ function tell(decision: Decision | null): string {
 }
 
 /** One input line of a decision, such as `silent B seconds=6`. */
-type Fact = { readonly words: readonly string[]; readonly args: ReadonlyMap<string, string> };
+type Directive = { readonly words: readonly string[]; readonly args: ReadonlyMap<string, string> };
 
-function factOf(line: string): Fact {
+function parseDirective(line: string): Directive {
   const parts = line.split(' ');
   const args = parts.filter((part) => part.includes('=')).map((part) => part.split('='));
   return {
@@ -91,7 +91,7 @@ function factOf(line: string): Fact {
   };
 }
 
-const secondsOf = ({ args }: Fact): number => {
+const parseDurationMs = ({ args }: Directive): number => {
   const seconds = Number(args.get('seconds') ?? 'none');
   assert(Number.isFinite(seconds), 'seconds=N is expected');
   return seconds * 1000;
@@ -101,82 +101,85 @@ const secondsOf = ({ args }: Fact): number => {
  * The directives that describe the cluster, one per line. Each stays in effect until it is
  * overridden.
  */
-const facts: Record<string, (story: Story, what: string, fact: Fact) => void> = {
+const directives: Record<
+  string,
+  (scenario: ClusterScenario, what: string, directive: Directive) => void
+> = {
   // leader A
-  leader: (story, what) => {
-    story.leader = idOf(what);
+  leader: (scenario, what) => {
+    scenario.leader = idOf(what);
   },
   // voters ABC
-  voters: (story, what) => {
-    story.voters = ids(what);
+  voters: (scenario, what) => {
+    scenario.voters = ids(what);
   },
   // `learners DE parked=D`, in the order in which they attached; `-` for none
-  learners: (story, what, { args }) => {
-    story.learners = what === '-' ? [] : ids(what);
-    story.parked = ids(args.get('parked') ?? '');
+  learners: (scenario, what, { args }) => {
+    scenario.learners = what === '-' ? [] : ids(what);
+    scenario.parked = ids(args.get('parked') ?? '');
   },
   // `slots 0=A 1=B 2=`, where an empty slot requests a voter
-  slots: (story, _what, { args }) => {
-    story.slots = [...args].map(([name, letter]) => ({
+  slots: (scenario, _what, { args }) => {
+    scenario.slots = [...args].map(([name, letter]) => ({
       name,
       holder: letter === '' ? null : idOf(letter),
     }));
   },
   // `silent B seconds=6`, or `seconds=unknown`
-  silent: (story, what, fact) => {
-    const isKnown = fact.args.get('seconds') !== 'unknown';
-    story.silentMs.set(idOf(what), isKnown ? secondsOf(fact) : null);
+  silent: (scenario, what, directive) => {
+    const isKnown = directive.args.get('seconds') !== 'unknown';
+    scenario.silentMs.set(idOf(what), isKnown ? parseDurationMs(directive) : null);
   },
   // `heard B`: B responds and is caught up
-  heard: (story, what) => {
-    story.silentMs.delete(idOf(what));
-    story.quiet.delete(idOf(what));
-    story.lagging.delete(idOf(what));
+  heard: (scenario, what) => {
+    scenario.silentMs.delete(idOf(what));
+    scenario.quiet.delete(idOf(what));
+    scenario.lagging.delete(idOf(what));
   },
   // `quiet B`: B sends messages, but has acknowledged nothing within an election timeout
-  quiet: (story, what) => {
-    story.quiet.add(idOf(what));
+  quiet: (scenario, what) => {
+    scenario.quiet.add(idOf(what));
   },
   // lags D
-  lags: (story, what) => {
-    story.lagging.add(idOf(what));
+  lags: (scenario, what) => {
+    scenario.lagging.add(idOf(what));
   },
   // `marked-down B`, or `-` for none
-  'marked-down': (story, what) => {
-    story.markedDown = new Set(what === '-' ? [] : ids(what));
+  'marked-down': (scenario, what) => {
+    scenario.markedDown = new Set(what === '-' ? [] : ids(what));
   },
   // leading seconds=10
-  leading: (story, _what, fact) => {
-    story.leadingForMs = secondsOf(fact);
+  leading: (scenario, _what, directive) => {
+    scenario.leadingForMs = parseDurationMs(directive);
   },
   // since-change seconds=10
-  'since-change': (story, _what, fact) => {
-    story.sinceChangeMs = secondsOf(fact);
+  'since-change': (scenario, _what, directive) => {
+    scenario.sinceChangeMs = parseDurationMs(directive);
   },
   // options timeout=5 min-voters=2
-  options: (story, _what, { args }) => {
+  options: (scenario, _what, { args }) => {
     const silenceMs = Number(args.get('timeout')) * 1000;
     const minVoters = Number(args.get('min-voters'));
     assert(Number.isFinite(silenceMs + minVoters), 'timeout=N and min-voters=N are expected');
-    story.options = { ...story.options, silenceMs, minVoters };
+    scenario.options = { ...scenario.options, silenceMs, minVoters };
   },
 };
 
-function note(story: Story, line: string): void {
-  const fact = factOf(line);
-  const [name = '', what = ''] = fact.words;
-  const act = facts[name];
+function applyDirective(scenario: ClusterScenario, line: string): void {
+  const directive = parseDirective(line);
+  const [name = '', what = ''] = directive.words;
+  const act = directives[name];
   assert(act !== undefined, `unknown directive "${name}"`);
-  act(story, what, fact);
+  act(scenario, what, directive);
 }
 
 describeScenarios(new URL('../../scenarios/members/', import.meta.url), () => {
-  const story = new Story();
+  const scenario = new ClusterScenario();
   return {
     // `decide`, followed by one directive per line
     decide: ({ input }) => {
-      for (const line of input.split('\n')) if (line !== '') note(story, line);
-      return tell(story.decide());
+      for (const line of input.split('\n')) if (line !== '') applyDirective(scenario, line);
+      return formatDecision(scenario.decide());
     },
   };
 });

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { fullsIn, hourMs, stage } from './stage.ts';
+import { createBackupFixture, fullCopyNames, hourMs } from './fixture.ts';
 
 /** Writes once a second, and records a true time shortly after each write. */
 async function clockStage() {
-  const staged = await stage();
+  const staged = await createBackupFixture();
   const { clock, living, copier } = staged;
   const trueFromMs = living.wallFrom;
   const { one } = copier();
@@ -57,7 +57,7 @@ test('a full copy of a state with a wrong time does not hide the step', async ()
   await one.stop();
   upkeep();
   await clock.advance(26 * hourMs);
-  expect(fullsIn(store)).toHaveLength(1);
+  expect(fullCopyNames(store)).toHaveLength(1);
   expect(await at(before[2])).toEqual({
     revision: before[2].revision,
     clockWarning: expect.stringContaining('set back by 60 s'),

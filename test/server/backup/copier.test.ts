@@ -1,32 +1,39 @@
 import { expect, test } from 'vitest';
-import { prng as prngOf, utf8 } from '../../../src/base/index.ts';
-import { digestText } from '../../../src/core/tree/index.ts';
-import { initStore, keyOf, restore, storedClusters } from '../../../src/server/backup/index.ts';
-import { logsIn, stage } from './stage.ts';
+import { createPrng as prngOf, utf8 } from '../../../src/base/index.ts';
+import { formatStateDigest } from '../../../src/core/tree/index.ts';
+import {
+  initStore,
+  listClusters,
+  parseBackupKey,
+  restore,
+} from '../../../src/server/backup/index.ts';
+import { createBackupFixture, incrementNames } from './fixture.ts';
 
 test('stores committed entries within a second and restores any revision', async () => {
-  const { clock, living, copier, restored } = await stage();
+  const { clock, living: cluster, copier, restored } = await createBackupFixture();
   const prng = prngOf(7);
   copier();
   for (let i = 0; i < 400; i++) {
-    living.set(`/f/${prng.below(50)}`, String(i));
+    cluster.set(`/f/${prng.below(50)}`, String(i));
     await clock.advance(prng.below(20));
   }
   await clock.advance(1000);
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(cluster.index);
   for (let i = 0; i < 40; i++) {
-    const revision = 2 + prng.below(living.state.revision - 2);
+    const revision = 2 + prng.below(cluster.state.revision - 2);
     const { state } = await restored({ kind: 'revision', revision });
-    expect(digestText(state), `revision ${revision}`).toBe(digestText(living.at(revision)));
+    expect(formatStateDigest(state), `revision ${revision}`).toBe(
+      formatStateDigest(cluster.at(revision)),
+    );
   }
 });
 
 test('detects a corrupt, truncated, missing or swapped object, and restores only up to it', async () => {
-  const { living, store, copier, restored, busy } = await stage();
+  const { living: cluster, store, copier, restored, busy } = await createBackupFixture();
   copier();
   await busy(60);
-  const names = logsIn(store);
-  const sound = new Map(store.objects);
+  const names = incrementNames(store);
+  const intact = new Map(store.objects);
   const random = prngOf(3);
   const damages = [
     ({ bytes }) => {
@@ -36,12 +43,12 @@ test('detects a corrupt, truncated, missing or swapped object, and restores only
     },
     ({ bytes }) => ({ bytes: bytes.slice(0, random.below(bytes.length)), storedMs: 0 }),
     () => null,
-    (_, at) => sound.get(names[(at + 1 + random.below(names.length - 1)) % names.length]),
+    (_, at) => intact.get(names[(at + 1 + random.below(names.length - 1)) % names.length]),
   ];
   for (let i = 0; i < 100; i++) {
     const at = i < damages.length ? 0 : random.below(names.length - 1);
     const name = names[at];
-    const other = damages[i % damages.length](sound.get(name), at);
+    const other = damages[i % damages.length](intact.get(name), at);
     if (other === null) store.objects.delete(name);
     else store.objects.set(name, other);
     const { message } = await restored().then(
@@ -52,20 +59,20 @@ test('detects a corrupt, truncated, missing or swapped object, and restores only
     const first = Number(name.split('/log/')[1].slice(0, 16));
     if (first === 1) expect(message).toContain('nothing is stored before it');
     else {
-      expect(Number(revision), message).toBe(living.states[first - 1].revision);
+      expect(Number(revision), message).toBe(cluster.states[first - 1].revision);
       const { state } = await restored({ kind: 'revision', revision: Number(revision) });
-      expect(digestText(state)).toBe(digestText(living.states[first - 1]));
+      expect(formatStateDigest(state)).toBe(formatStateDigest(cluster.states[first - 1]));
     }
-    store.objects.set(name, sound.get(name));
+    store.objects.set(name, intact.get(name));
   }
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(cluster.index);
 });
 
 test("rejects a restored state that differs from the majority's digest", async () => {
-  const { clock, living, copier, restored, busy } = await stage();
-  const node = living.node();
-  const wrong = async (...asked) => {
-    const answer = await node.entries(...asked);
+  const { clock, living: cluster, copier, restored, busy } = await createBackupFixture();
+  const node = cluster.node();
+  const wrong = async (...args) => {
+    const answer = await node.entries(...args);
     const digests = answer.digests.map((point) =>
       point.index === 128 ? { ...point, digest: '0'.repeat(32) } : point,
     );
@@ -78,7 +85,7 @@ test("rejects a restored state that differs from the majority's digest", async (
 });
 
 test('reports an unreachable store and catches up afterwards', async () => {
-  const { clock, living, store, copier, restored, busy } = await stage();
+  const { clock, living: cluster, store, copier, restored, busy } = await createBackupFixture();
   const { told } = copier();
   await busy(5);
   store.fault = (call) => (call === 'create' ? 'lost' : 'unreachable');
@@ -91,72 +98,73 @@ test('reports an unreachable store and catches up afterwards', async () => {
   store.fault = () => null;
   await clock.advance(31_000);
   expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null, behindMs: 0 });
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(cluster.index);
 });
 
 test('stores a full copy if the log was compacted, and reports the gap as missing', async () => {
-  const { clock, living, store, copier, restored, busy } = await stage();
+  const { clock, living: cluster, store, copier, restored, busy } = await createBackupFixture();
   copier();
   await busy(5);
   store.fault = () => 'unreachable';
   await busy(5);
-  living.compacted = living.index;
-  const { revision } = living.state;
+  cluster.compacted = cluster.index;
+  const { revision } = cluster.state;
   store.fault = () => null;
   await busy(60);
   await clock.advance(31_000);
-  expect(digestText((await restored()).state)).toBe(digestText(living.state));
+  expect(formatStateDigest((await restored()).state)).toBe(formatStateDigest(cluster.state));
   await expect(restored({ kind: 'revision', revision: revision - 1 })).rejects.toThrow('missing');
 });
 
 test("a follower's copier takes over while no other is active, and then returns to standby", async () => {
-  const { clock, living, copier, restored, busy } = await stage();
-  const beside = copier({ ...living.node({ leads: false }) });
+  const { clock, living: cluster, copier, restored, busy } = await createBackupFixture();
+  const follower = copier({ ...cluster.node({ leads: false }) });
   const leading = copier();
   await busy(30);
-  expect(beside.told.at(-1).state).toBe('standby');
+  expect(follower.told.at(-1).state).toBe('standby');
   await leading.one.stop();
   await busy(30);
-  expect(beside.told.at(-1)).toMatchObject({ state: 'copying', behindMs: 0 });
+  expect(follower.told.at(-1)).toMatchObject({ state: 'copying', behindMs: 0 });
   copier();
   await busy(40);
-  expect(beside.told.at(-1).state).toBe('standby');
+  expect(follower.told.at(-1).state).toBe('standby');
   await clock.advance(1000);
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(cluster.index);
 });
 
 test('a flush stores all committed entries, even on a standby copier', async () => {
-  const { clock, living, copier, restored, busy } = await stage();
-  const { one } = copier(living.node({ leads: false }));
+  const { clock, living: cluster, copier, restored, busy } = await createBackupFixture();
+  const { one } = copier(cluster.node({ leads: false }));
   await busy(2);
   const flushed = one.flush();
   await clock.advance(0);
   await flushed;
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(cluster.index);
 });
 
 test('copies the entries of damaged trailing objects again', async () => {
-  const { living, store, copier, busy, restored } = await stage();
+  const { living: cluster, store, copier, busy, restored } = await createBackupFixture();
   const first = copier();
   await busy(5);
   await first.one.stop();
-  for (const name of logsIn(store).slice(-2)) store.objects.get(name).bytes = new Uint8Array(9);
+  for (const name of incrementNames(store).slice(-2))
+    store.objects.get(name).bytes = new Uint8Array(9);
   const { told } = copier();
   await busy(2);
   expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null });
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(cluster.index);
 });
 
 test('stops at a forked history and explains how to recover', async () => {
-  const { clock, living, copier, busy } = await stage();
+  const { clock, living: cluster, copier, busy } = await createBackupFixture();
   const first = copier();
   await busy(5);
   await first.one.stop();
   // Simulate a rollback of all data directories, after which different entries reuse the stored
   // indexes.
-  living.entries.length -= 3;
-  living.states.length -= 3;
-  for (let i = 0; i < 5; i++) living.set('/other', String(i));
+  cluster.entries.length -= 3;
+  cluster.states.length -= 3;
+  for (let i = 0; i < 5; i++) cluster.set('/other', String(i));
   const { told } = copier();
   await clock.advance(1000);
   expect(told.at(-1).trouble).toMatch(
@@ -165,36 +173,44 @@ test('stops at a forked history and explains how to recover', async () => {
 });
 
 test('detects a fork while the cluster is still behind the store', async () => {
-  const { clock, living, copier, busy } = await stage();
+  const { clock, living: cluster, copier, busy } = await createBackupFixture();
   const first = copier();
   await busy(10);
   await first.one.stop();
-  living.entries.length -= 20;
-  living.states.length -= 20;
+  cluster.entries.length -= 20;
+  cluster.states.length -= 20;
   const { told } = copier();
   await clock.advance(2000);
   // So far the node may only be lagging.
   expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null });
-  for (let i = 0; i < 5; i++) living.set('/other', String(i));
+  for (let i = 0; i < 5; i++) cluster.set('/other', String(i));
   await clock.advance(2000);
   expect(told.at(-1).trouble).toContain('have diverged');
 });
 
 test('fills a replaced store and registers the cluster in it', async () => {
-  const { clock, living, store, vault, copier, busy, restored } = await stage();
+  const {
+    clock,
+    living: cluster,
+    store,
+    backupStore,
+    copier,
+    busy,
+    restored,
+  } = await createBackupFixture();
   const { told } = copier();
   await busy(5);
   store.objects.clear();
-  await initStore(vault, true);
+  await initStore(backupStore, true);
   await busy(5);
   await clock.advance(2000);
   expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null });
-  expect(await storedClusters(vault)).toMatchObject([{ epochs: [{ state: 'begun' }] }]);
-  expect((await restored()).place.index).toBe(living.index);
+  expect(await listClusters(backupStore)).toMatchObject([{ epochs: [{ state: 'begun' }] }]);
+  expect((await restored()).place.index).toBe(cluster.index);
 });
 
 test('fills the gap in a store that was rolled back', async () => {
-  const { clock, living, store, copier, busy, restored } = await stage();
+  const { clock, living: cluster, store, copier, busy, restored } = await createBackupFixture();
   copier();
   await busy(5);
   const earlier = new Map(store.objects);
@@ -203,42 +219,51 @@ test('fills the gap in a store that was rolled back', async () => {
   for (const [name, object] of earlier) store.objects.set(name, object);
   await busy(1);
   await clock.advance(2000);
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(cluster.index);
 });
 
 test('encrypts objects and reports a missing or wrong key', async () => {
-  const key = keyOf(utf8('\ufeff  a key of more than thirty-two characters\r\n'), 'key');
-  expect(key).toEqual(keyOf(utf8('a key of more than thirty-two characters'), 'key'));
-  const { living, store, vault, copier, restored, busy, clock } = await stage({ key });
+  const key = parseBackupKey(utf8('\ufeff  a key of more than thirty-two characters\r\n'), 'key');
+  expect(key).toEqual(parseBackupKey(utf8('a key of more than thirty-two characters'), 'key'));
+  const {
+    living: cluster,
+    store,
+    backupStore,
+    copier,
+    restored,
+    busy,
+    clock,
+  } = await createBackupFixture({ key });
   copier();
   await busy(3);
-  expect(digestText((await restored()).state)).toBe(digestText(living.state));
+  expect(formatStateDigest((await restored()).state)).toBe(formatStateDigest(cluster.state));
   for (const [name, { bytes }] of store.objects) {
     if (name.includes('/')) expect(Buffer.from(bytes).includes('/f/1')).toBe(false);
   }
-  const other = keyOf(utf8('another key of more than thirty-two characters'), 'key');
-  const read = (one) => restore({ ...vault, clock, key: one }, living.lineage, { kind: 'newest' });
+  const other = parseBackupKey(utf8('another key of more than thirty-two characters'), 'key');
+  const read = (one) =>
+    restore({ ...backupStore, clock, key: one }, cluster.lineage, { kind: 'newest' });
   await expect(read(null)).rejects.toThrow('encrypted');
   await expect(read(other)).rejects.toThrow('another key');
-  expect(() => keyOf(utf8('short'), 'k')).toThrow('openssl');
+  expect(() => parseBackupKey(utf8('short'), 'k')).toThrow('openssl');
 });
 
 test('copies writes made right after startup within the usual interval', async () => {
-  const { clock, living, copier, restored } = await stage();
-  const [unaware, node] = [living.node({ lineage: null }), living.node()];
+  const { clock, living: cluster, copier, restored } = await createBackupFixture();
+  const [unaware, node] = [cluster.node({ lineage: null }), cluster.node()];
   copier({
     ...node,
-    entries: (...asked) => (clock.now() < 100 ? unaware : node).entries(...asked),
+    entries: (...args) => (clock.now() < 100 ? unaware : node).entries(...args),
   });
-  living.set('/a');
+  cluster.set('/a');
   await clock.advance(1100);
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(cluster.index);
 });
 
 test('stores only a full copy if the whole log was compacted', async () => {
-  const { clock, living, copier } = await stage();
-  living.compacted = living.index;
-  const { told } = copier(living.node({ leads: false }));
+  const { clock, living: cluster, copier } = await createBackupFixture();
+  cluster.compacted = cluster.index;
+  const { told } = copier(cluster.node({ leads: false }));
   await clock.advance(60_000);
-  expect(told.at(-1)).toMatchObject({ state: 'copying', index: living.index, behindMs: 0 });
+  expect(told.at(-1)).toMatchObject({ state: 'copying', index: cluster.index, behindMs: 0 });
 });

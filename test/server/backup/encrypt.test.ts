@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { openStore } from '../../../src/io/object-store/index.ts';
-import { encryptObject, keyOf, seal, unseal } from '../../../src/server/backup/index.ts';
+import { encryptObject, parseBackupKey, seal, unseal } from '../../../src/server/backup/index.ts';
 
-const key = keyOf(Buffer.from('k'.repeat(32)), 'key');
+const key = parseBackupKey(Buffer.from('k'.repeat(32)), 'key');
 const body = Buffer.from('body');
 
 it('rejects an unencrypted object when a key is given', () => {

@@ -1,15 +1,21 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { claimEpoch, settleEpoch } from '../../../src/server/backup/epochs.ts';
-import { findCluster, restoreCluster, storedClusters } from '../../../src/server/backup/index.ts';
-import { Living } from './living.ts';
-import { firstFrom, fullsIn, hourMs, logsIn, stage } from './stage.ts';
+import { findCluster, listClusters, restoreCluster } from '../../../src/server/backup/index.ts';
+import { FakeLogCluster } from './fake-log-cluster.ts';
+import {
+  createBackupFixture,
+  firstFrom,
+  fullCopyNames,
+  hourMs,
+  incrementNames,
+} from './fixture.ts';
 
 test('a running cluster rejects an unforced claim but yields to a forced one', async () => {
-  const { clock, vault, copier, beginEpoch, busy } = await stage();
+  const { clock, backupStore, copier, beginEpoch, busy } = await createBackupFixture();
   const { one, told } = copier();
   await busy(3);
-  const cluster = await findCluster(vault, 'prod');
+  const cluster = await findCluster(backupStore, 'prod');
   const replace = async (isForced, epochId) => {
     const done = beginEpoch(cluster, { epochId, isForced });
     await clock.advance(10_000);
@@ -18,7 +24,7 @@ test('a running cluster rejects an unforced claim but yields to a forced one', a
   await expect(replace(false, 'E2')).rejects.toThrow('it is still running');
   await busy(2);
   expect(told.at(-1)).toMatchObject({ state: 'copying', successor: null });
-  const [{ epochs }] = await storedClusters(vault);
+  const [{ epochs }] = await listClusters(backupStore);
   expect(epochs.map(({ state }) => state)).toEqual(['begun', 'given up']);
   cluster.epochs.push(...epochs.slice(1));
   await replace(true, 'E3');
@@ -31,21 +37,22 @@ test('a running cluster rejects an unforced claim but yields to a forced one', a
 });
 
 /** Claims and abandons `count` epochs after the first. */
-async function giveUpEpochs(vault, { clusterId }, count) {
+async function giveUpEpochs(backupStore, { clusterId }, count) {
   const place = { index: 0, revision: 0, address: 'b:1', isForced: false };
   for (let epoch = 2; epoch < 2 + count; epoch++) {
     const lineage = { clusterId, epoch, epochId: 'E' };
-    await claimEpoch(vault, { clusterName: 'prod', lineage, ...place });
-    await settleEpoch(vault, lineage, false);
+    await claimEpoch(backupStore, { clusterName: 'prod', lineage, ...place });
+    await settleEpoch(backupStore, lineage, false);
   }
 }
 
 test('rejects a claim in time regardless of how many were abandoned before', async () => {
-  const { clock, living, store, vault, copier, beginEpoch, busy } = await stage();
+  const { clock, living, store, backupStore, copier, beginEpoch, busy } =
+    await createBackupFixture();
   const { told } = copier();
   await busy(1);
-  await giveUpEpochs(vault, living.lineage, 300);
-  const cluster = await findCluster(vault, 'prod');
+  await giveUpEpochs(backupStore, living.lineage, 300);
+  const cluster = await findCluster(backupStore, 'prod');
   store.fault = async (call) => {
     if (call === 'read') await new Promise((resolve) => clock.after(20, resolve));
     return null;
@@ -55,20 +62,21 @@ test('rejects a claim in time regardless of how many were abandoned before', asy
   await clock.advance(20_000);
   await expect(done).rejects.toThrow('it is still running');
   expect(told.at(-1)).toMatchObject({ successor: null });
-  expect(fullsIn(store)).toEqual([]);
+  expect(fullCopyNames(store)).toEqual([]);
 });
 
 test('rejects a claim in time right after a start with many abandoned epochs, and with a long interval', async () => {
-  const { clock, living, store, vault, copier, copied, beginEpoch } = await stage();
+  const { clock, living, store, backupStore, copier, copied, beginEpoch } =
+    await createBackupFixture();
   await copied(1);
-  await giveUpEpochs(vault, living.lineage, 1000);
+  await giveUpEpochs(backupStore, living.lineage, 1000);
   const slow = async (call) => {
     if (call === 'read') await new Promise((resolve) => clock.after(20, resolve));
     return null;
   };
   copier(undefined, { everyMs: 600_000 });
   for (const epochId of ['F', 'G']) {
-    const cluster = await findCluster(vault, 'prod');
+    const cluster = await findCluster(backupStore, 'prod');
     store.fault = slow;
     const done = beginEpoch(cluster, { epochId });
     await clock.advance(10_000);
@@ -79,10 +87,10 @@ test('rejects a claim in time right after a start with many abandoned epochs, an
 });
 
 test('only a node at the same address can immediately take over the claim of a killed restore', async () => {
-  const { clock, vault, copied, beginEpoch } = await stage();
+  const { clock, backupStore, copied, beginEpoch } = await createBackupFixture();
   await copied(3);
   const begin = async (epochId, address) =>
-    beginEpoch(await findCluster(vault, 'prod'), { epochId, address });
+    beginEpoch(await findCluster(backupStore, 'prod'), { epochId, address });
   const killed = begin('E2', 'b:1');
   killed.catch(() => {});
   await clock.advance(100);
@@ -91,16 +99,16 @@ test('only a node at the same address can immediately take over the claim of a k
   await clock.advance(10_000);
   await again;
   await expect(killed).rejects.toThrow();
-  const [{ epochs }] = await storedClusters(vault);
+  const [{ epochs }] = await listClusters(backupStore);
   expect(epochs.map(({ state }) => state)).toEqual(['begun', 'given up', 'begun']);
 });
 
 test('a new epoch starts beyond all earlier ones, whichever state it restores', async () => {
-  const { clock, living, vault, copied, beginEpoch } = await stage();
+  const { clock, living, backupStore, copied, beginEpoch } = await createBackupFixture();
   await copied(3);
   const claims = [];
   const begin = async (epochId, state, revision) => {
-    const cluster = await findCluster(vault, 'prod');
+    const cluster = await findCluster(backupStore, 'prod');
     const done = beginEpoch(cluster, { epochId, isForced: true }, { state }, ({ claim }) => {
       claims.push(claim);
       return { ...living.state, revision };
@@ -115,11 +123,11 @@ test('a new epoch starts beyond all earlier ones, whichever state it restores', 
 });
 
 test('states after the rollback point can still be restored', async () => {
-  const { clock, living, vault, copied, beginEpoch, restored } = await stage();
+  const { clock, living, backupStore, copied, beginEpoch, restored } = await createBackupFixture();
   await copied(10);
   const early = await restored({ kind: 'revision', revision: 9 });
   await clock.advance(60_000);
-  const cluster = await findCluster(vault, 'prod');
+  const cluster = await findCluster(backupStore, 'prod');
   const begun = beginEpoch(
     cluster,
     { epochId: 'E2', isForced: true },
@@ -129,7 +137,7 @@ test('states after the rollback point can still be restored', async () => {
   await clock.quiet();
   const next = await begun;
   const revisionAt = async (wanted) => {
-    const done = restoreCluster({ ...vault, clock }, 'prod', wanted);
+    const done = restoreCluster({ ...backupStore, clock }, 'prod', wanted);
     done.catch(() => {});
     await clock.quiet();
     return (await done).restored.state.revision;
@@ -142,10 +150,10 @@ test('states after the rollback point can still be restored', async () => {
 });
 
 test('a clock that temporarily ran ahead does not affect times after its correction', async () => {
-  const { clock, living, store, copier, upkeep, restored, busy } = await stage();
+  const { clock, living, store, copier, upkeep, restored, busy } = await createBackupFixture();
   copier();
   const moments = [];
-  const goOn = async () => {
+  const writeMore = async () => {
     // The copier notices a clock change with a short delay.
     await busy(1);
     for (let i = 0; i < 5; i++) {
@@ -153,16 +161,16 @@ test('a clock that temporarily ran ahead does not affect times after its correct
       moments.push([living.wallFrom + clock.now() - 1, living.state.revision]);
     }
   };
-  await goOn();
+  await writeMore();
   living.wallFrom += hourMs;
   await busy(20);
   living.wallFrom -= hourMs;
-  await goOn();
+  await writeMore();
   // Cluster time stops while there is no leader.
   living.wallFrom += 60_000;
-  await goOn();
+  await writeMore();
   await clock.advance(1000);
-  const small = logsIn(store);
+  const small = incrementNames(store);
   for (const areMerged of [false, true]) {
     if (areMerged) {
       upkeep();
@@ -178,10 +186,10 @@ test('a clock that temporarily ran ahead does not affect times after its correct
 });
 
 test('finds the epoch of a revision even if epochs were started without the store', async () => {
-  const { clock, vault, copier } = await stage();
+  const { clock, backupStore, copier } = await createBackupFixture();
   const revisions = [];
   for (const epoch of [1, 2, 3]) {
-    const living = new Living(clock, 'C', epoch);
+    const living = new FakeLogCluster(clock, 'C', epoch);
     for (let i = 0; i < 5; i++) living.set(`/${i}`);
     // Like any new epoch, the log starts with a snapshot.
     if (epoch > 1) {
@@ -196,7 +204,7 @@ test('finds the epoch of a revision even if epochs were started without the stor
     revisions.push(living.state.revision);
   }
   for (const revision of revisions) {
-    const done = restoreCluster({ ...vault, clock }, 'prod', { kind: 'revision', revision });
+    const done = restoreCluster({ ...backupStore, clock }, 'prod', { kind: 'revision', revision });
     done.catch(() => {});
     await clock.quiet();
     expect((await done).restored.state.revision).toBe(revision);

@@ -3,7 +3,7 @@ import { nodeId, soleMembership } from '../../../src/base/index.ts';
 import { encodeEntry } from '../../../src/protocol/index.ts';
 import { noHash } from '../../../src/server/backup/entries.ts';
 import { storeIncrement } from '../../../src/server/backup/increment.ts';
-import { superfluous } from '../../../src/server/backup/retention.ts';
+import { findPrunable } from '../../../src/server/backup/retention.ts';
 
 const dayMs = 86_400_000;
 
@@ -12,7 +12,9 @@ test('B1: retention does not select the full copy that the retained log starts f
   const full = { full: 'a', names: ['a'], index: NaN, isWhole: true, wallMs: 0, storedMs: 0 };
   const keep = { everyMs: dayMs, dailyMs: 0 };
   const when = { nowMs: 9 * dayMs, endMs: null };
-  expect(() => superfluous({ logs: [], fulls: [full] } as never, keep, when, null)).toThrow('B1: ');
+  expect(() => findPrunable({ logs: [], fulls: [full] } as never, keep, when, null)).toThrow(
+    'B1: ',
+  );
 });
 
 test.each([5, 7])('B2: entry %i is not uploaded after entry 5', async (index) => {

@@ -1,12 +1,12 @@
 // The unique keys that an epoch issues after it starts from a restored state.
 import { expect, test } from 'vitest';
-import { textOf } from '../../../src/base/index.ts';
+import { decodeUtf8 } from '../../../src/base/index.ts';
 import { heldSpaces, newestVersion } from '../../../src/core/tree/index.ts';
-import { logsOf } from '../../../src/server/backup/catalogue.ts';
+import { listIncrements } from '../../../src/server/backup/catalogue.ts';
 import { findCluster } from '../../../src/server/backup/index.ts';
-import { merge } from '../../../src/server/backup/merge.ts';
+import { mergeIncrements } from '../../../src/server/backup/merge.ts';
 import { pathOf } from '../../support/cluster.ts';
-import { firstFrom, logsIn, stage } from './stage.ts';
+import { createBackupFixture, firstFrom, incrementNames } from './fixture.ts';
 
 const take = (space, form, asked = {}) => ({
   ...{ kind: 'takeKeys', space, form, count: 10, random: 5 },
@@ -15,7 +15,8 @@ const take = (space, form, asked = {}) => ({
 
 /** Sets up a lost cluster that issued keys. `early` is its state after the first few. */
 async function keyStage() {
-  const { clock, living, store, vault, copier, beginEpoch, busy } = await stage();
+  const { clock, living, store, backupStore, copier, beginEpoch, busy } =
+    await createBackupFixture();
   living.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
   const { one } = copier();
   const takeAll = () => {
@@ -33,16 +34,21 @@ async function keyStage() {
   /** Starts the next epoch from `state`. */
   const begin = async (state) => {
     const heir = { epochId: `E${++epoch}`, isForced: true };
-    const done = beginEpoch(await findCluster(vault, 'prod'), heir, { state }, firstFrom(state));
+    const done = beginEpoch(
+      await findCluster(backupStore, 'prod'),
+      heir,
+      { state },
+      firstFrom(state),
+    );
     await clock.quiet();
     return done;
   };
-  return { begin, early, living, store, vault };
+  return { begin, early, living, store, backupStore };
 }
 
 const spaces = ({ files }) =>
   ['tickets', 'invoices', 'late'].map((name) => {
-    const { epoch, next } = JSON.parse(textOf(files.get(pathOf(`/ctl/keys/${name}`)).body));
+    const { epoch, next } = JSON.parse(decodeUtf8(files.get(pathOf(`/ctl/keys/${name}`)).body));
     return epoch ?? next;
   });
 
@@ -57,22 +63,22 @@ test('each key space continues after all keys in the store, even when an older s
 });
 
 test('counts later keys even if one merged increment contains the whole log', async () => {
-  const { begin, early, living, store, vault } = await keyStage();
-  const small = await logsOf(store, living.lineage);
-  await merge(vault, living.lineage, small);
+  const { begin, early, living, store, backupStore } = await keyStage();
+  const small = await listIncrements(store, living.lineage);
+  await mergeIncrements(backupStore, living.lineage, small);
   await store.remove(small.map(({ name }) => name));
   expect(spaces(await begin(early))).toEqual([2, 121, 18]);
 });
 
 test('holds the key spaces if damage makes the issued keys unknown', async () => {
   const { begin, early, store } = await keyStage();
-  const { bytes } = store.objects.get(logsIn(store).at(-1));
+  const { bytes } = store.objects.get(incrementNames(store).at(-1));
   bytes[40] ^= 1;
   expect(heldSpaces(await begin(early))).toEqual(['invoices', 'tickets']);
 });
 
 test('uses a skip that was raised after the restored state', async () => {
-  const { clock, living, vault, copier, beginEpoch, busy } = await stage();
+  const { clock, living, backupStore, copier, beginEpoch, busy } = await createBackupFixture();
   living.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
   living.write(take('invoices', 'short', { skip: 100 }));
   const state = living.state;
@@ -80,8 +86,13 @@ test('uses a skip that was raised after the restored state', async () => {
   copier();
   await busy(2);
   const heir = { epochId: 'E', isForced: true };
-  const begun = beginEpoch(await findCluster(vault, 'prod'), heir, { state }, firstFrom(state));
+  const begun = beginEpoch(
+    await findCluster(backupStore, 'prod'),
+    heir,
+    { state },
+    firstFrom(state),
+  );
   await clock.quiet();
   const { body } = (await begun).files.get(pathOf('/ctl/keys/invoices'));
-  expect(JSON.parse(textOf(body)).next).toBe(5011);
+  expect(JSON.parse(decodeUtf8(body)).next).toBe(5011);
 });

@@ -1,35 +1,35 @@
 // A bucket's lifecycle rules delete or archive the oldest objects: the marker, the claims and earlier epochs.
 import { describe, expect, test } from 'vitest';
 import { ClusterError, limits, utf8 } from '../../../src/base/index.ts';
-import { digestText } from '../../../src/core/tree/index.ts';
+import { formatStateDigest } from '../../../src/core/tree/index.ts';
 import { claimEpoch, settleEpoch } from '../../../src/server/backup/epochs.ts';
-import { storeFull } from '../../../src/server/backup/full-copy.ts';
+import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import {
   checkNoData,
   checkStore,
   findCluster,
   initStore,
-  keyOf,
+  listClusters,
+  parseBackupKey,
   restoreCluster,
-  storedClusters,
 } from '../../../src/server/backup/index.ts';
-import { BackupSearch } from '../../../src/server/lifecycle/returning.ts';
+import { BackupSearch } from '../../../src/server/lifecycle/auto-restore.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
-import { firstFrom, logsIn, stage } from './stage.ts';
+import { createBackupFixture, firstFrom, incrementNames } from './fixture.ts';
 
 const origin = { wallMs: 1, entryHash: new Uint8Array(32), isRestored: true };
-const keyWith = (letter) => keyOf(utf8(`${letter.repeat(43)}=`), 'key');
+const keyWith = (letter) => parseBackupKey(utf8(`${letter.repeat(43)}=`), 'key');
 
 async function backedUp(options = {}) {
-  const staged = await stage(options);
-  const { clock, living, store, vault } = staged;
+  const staged = await createBackupFixture(options);
+  const { clock, living, store, backupStore } = staged;
   await staged.copied(3);
   const settled = async (promise) => {
     promise.catch(() => {});
     await clock.advance(5000);
     return promise;
   };
-  const newest = async (using = vault) =>
+  const newest = async (using = backupStore) =>
     (await settled(restoreCluster({ ...using, clock }, 'prod', { kind: 'newest' }))).restored;
   const expire = (pattern) => {
     for (const name of store.objects.keys()) if (pattern.test(name)) store.objects.delete(name);
@@ -48,17 +48,18 @@ async function backedUp(options = {}) {
       ({ keys } = succession);
       return firstFrom(from.state)(succession);
     };
-    const cluster = await findCluster(vault, 'prod');
+    const cluster = await findCluster(backupStore, 'prod');
     const state = await settled(staged.beginEpoch(cluster, { epochId }, from, first));
     return { state, keys };
   };
   /** Returns an empty node's decision. `null` means that it bootstraps an empty cluster. */
   const look = (clusterName = 'prod') => {
-    const world = { clock, backup: { vault: async () => vault } };
-    const life = { address: 'a:1', logger: silentLogger, options: { clusterName }, world };
-    return settled(new BackupSearch({ life, nodeId: 'N' }, new AbortController().signal).look());
+    const env = { clock, backup: { backupStore: async () => backupStore } };
+    const deps = { address: 'a:1', logger: silentLogger, options: { clusterName }, env };
+    return settled(new BackupSearch({ deps, nodeId: 'N' }, new AbortController().signal).poll());
   };
-  const addFull = (state = living.state) => storeFull(vault, state.lineage, state, origin);
+  const addFull = (state = living.state) =>
+    storeFullCopy(backupStore, state.lineage, state, origin);
   return { ...staged, newest, expire, archive, replace, look, addFull };
 }
 
@@ -69,15 +70,15 @@ describe('after objects expired', () => {
     ['the marker, the claim and the outcome', /^doozer-backup$|\/epochs\//],
     ['everything but a full copy', /^doozer-backup$|\/epochs\/|\/log\//],
   ])('a backup without %s is listed and restored', async (what, pattern) => {
-    const { living, vault, expire, newest, look, addFull, replace } = await backedUp();
+    const { living, backupStore, expire, newest, look, addFull, replace } = await backedUp();
     if (what.includes('full')) await addFull();
     expire(pattern);
-    expect(await storedClusters(vault)).toMatchObject([
+    expect(await listClusters(backupStore)).toMatchObject([
       { clusterName: 'prod', epochs: [{ state: 'begun', claim: { lineage: living.lineage } }] },
     ]);
-    expect(digestText((await newest()).state)).toBe(digestText(living.state));
-    await initStore(vault, true);
-    expect(digestText((await look()).restored.state)).toBe(digestText(living.state));
+    expect(formatStateDigest((await newest()).state)).toBe(formatStateDigest(living.state));
+    await initStore(backupStore, true);
+    expect(formatStateDigest((await look()).restored.state)).toBe(formatStateDigest(living.state));
     expect(await look('other')).toBe(null);
     expect((await replace('E2')).state.lineage.epoch).toBe(2);
   });
@@ -92,17 +93,17 @@ describe('after objects expired', () => {
   });
 
   test('data that cannot be restored still prevents an empty cluster', async () => {
-    const { store, vault, expire, look } = await backedUp();
-    store.objects.delete(logsIn(store)[0]);
+    const { store, backupStore, expire, look } = await backedUp();
+    store.objects.delete(incrementNames(store)[0]);
     expect(await look()).toMatchObject({ kind: 'wait' });
     expire(/\/epochs\//);
-    expect(await storedClusters(vault)).toMatchObject([{ clusterName: '' }]);
+    expect(await listClusters(backupStore)).toMatchObject([{ clusterName: '' }]);
     expect(await look()).toMatchObject({
       kind: 'wait',
       why: expect.stringContaining('may belong to "prod" but cannot be restored'),
     });
     expire(/\/log\//);
-    await checkNoData(vault, 'prod');
+    await checkNoData(backupStore, 'prod');
     expect(await look()).toBe(null);
   });
 
@@ -118,19 +119,19 @@ describe('after objects expired', () => {
   });
 
   test('the full copy of an interrupted restore does not hide later writes', async () => {
-    const { living, vault, copied, expire, newest } = await backedUp();
+    const { living, backupStore, copied, expire, newest } = await backedUp();
     const lineage = { ...living.lineage, epoch: 2, epochId: 'E' };
     const claim = { clusterName: 'prod', lineage, index: 0, revision: 0, address: 'b:1' };
-    await claimEpoch(vault, { ...claim, isForced: false });
-    await storeFull(vault, lineage, living.state, { ...origin, isRestored: false });
-    await settleEpoch(vault, lineage, false);
+    await claimEpoch(backupStore, { ...claim, isForced: false });
+    await storeFullCopy(backupStore, lineage, living.state, { ...origin, isRestored: false });
+    await settleEpoch(backupStore, lineage, false);
     await copied(2);
     expire(/\/epochs\//);
-    expect(digestText((await newest()).state)).toBe(digestText(living.state));
+    expect(formatStateDigest((await newest()).state)).toBe(formatStateDigest(living.state));
   });
 
   test("only the data's own key can read the store and write a new marker", async () => {
-    const { store, vault, expire, newest } = await backedUp({ key: keyWith('A') });
+    const { store, backupStore, expire, newest } = await backedUp({ key: keyWith('A') });
     expire(/^doozer-backup$|\/epochs\//);
     for (const [key, message] of [
       [null, 'no key was given'],
@@ -139,9 +140,9 @@ describe('after objects expired', () => {
       await expect(initStore({ store, key }, true)).rejects.toThrow(message);
       await expect(newest({ store, key })).rejects.toThrow(message);
     }
-    await expect(checkStore(vault)).rejects.toThrow('init -backup-key FILE');
+    await expect(checkStore(backupStore)).rejects.toThrow('init -backup-key FILE');
     await newest();
-    await initStore(vault, true);
+    await initStore(backupStore, true);
   });
 });
 

@@ -7,9 +7,9 @@ import {
   encodeFullCopy,
   encodeIncrement,
 } from '../../../src/protocol/index.ts';
-import { storeFull } from '../../../src/server/backup/full-copy.ts';
-import { logsOf, seal, textOfMs, unseal } from '../../../src/server/backup/index.ts';
-import { stage } from './stage.ts';
+import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
+import { formatWallTime, listIncrements, seal, unseal } from '../../../src/server/backup/index.ts';
+import { createBackupFixture } from './fixture.ts';
 
 function rewrite(store, name, change) {
   const object = store.objects.get(name);
@@ -29,9 +29,9 @@ test.each([
     'Cannot read an entry',
   ],
 ])('an increment with %s is reported as corrupt', async (_, change, reason) => {
-  const { copied, living, restored, store } = await stage();
+  const { copied, living, restored, store } = await createBackupFixture();
   await copied(6);
-  const logs = await logsOf(store, living.lineage);
+  const logs = await listIncrements(store, living.lineage);
   const { name } = logs.findLast(({ first, last }) => last > first);
   rewrite(store, name, (body) => {
     const increment = decodeIncrement(body);
@@ -44,10 +44,10 @@ test.each([
 });
 
 test('skips a full copy whose state does not match its recorded index', async () => {
-  const { copied, living, restored, store, vault } = await stage();
+  const { copied, living, restored, store, backupStore } = await createBackupFixture();
   await copied(6);
   const origin = { wallMs: living.wallFrom + 9000, entryHash: noBytes, isRestored: false };
-  const full = await storeFull(vault, living.lineage, living.state, origin);
+  const full = await storeFullCopy(backupStore, living.lineage, living.state, origin);
   rewrite(store, `${full}/end`, (body) => {
     const copy = decodeFullCopy(body);
     return encodeFullCopy({ ...copy, meta: { ...copy.meta, index: copy.meta.index - 1 } });
@@ -58,5 +58,5 @@ test('skips a full copy whose state does not match its recorded index', async ()
 });
 
 test('a stored time beyond the range of dates can be printed', () => {
-  expect(textOfMs(Number.MAX_SAFE_INTEGER)).toBe('+275760-09-13T00:00:00.000Z');
+  expect(formatWallTime(Number.MAX_SAFE_INTEGER)).toBe('+275760-09-13T00:00:00.000Z');
 });

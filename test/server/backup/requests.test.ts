@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { findCluster, initStore } from '../../../src/server/backup/index.ts';
 import { memoryStore } from '../../io/object-store/support/memory-store.ts';
-import { logsIn, stage } from './stage.ts';
+import { createBackupFixture, incrementNames } from './fixture.ts';
 
 /** S3 Standard in us-east-1. */
 const dollarsPerRequest = { read: 0.4e-6, create: 5e-6, claim: 5e-6, list: 5e-6 };
@@ -11,7 +11,7 @@ const monthMs = 30 * 86_400_000;
 
 /** Three copiers that receive each other's reports. The first one runs beside the leader. */
 async function threeCopiers({ everyMs = 1000, storeOf = (_i, shared) => shared } = {}) {
-  const staged = await stage();
+  const staged = await createBackupFixture();
   const { clock, living, store, copier } = staged;
   let dollars = 0;
   const members = [0, 1, 2].map((i) => {
@@ -91,21 +91,21 @@ test('with a long interval, followers stay on standby and an expedited upload ha
 test.each([0, 50, 500, 950])(
   "a follower objects to a takeover in time if the leader's store hangs (phase %i ms)",
   async (phaseMs) => {
-    const { clock, vault, members, beginEpoch } = await threeCopiers();
-    const cluster = await findCluster(vault, 'prod');
+    const { clock, backupStore, members, beginEpoch } = await threeCopiers();
+    const cluster = await findCluster(backupStore, 'prod');
     await clock.advance(phaseMs);
     members[0].hangs = ['read', 'create', 'claim'];
     const takeover = beginEpoch(cluster, { epochId: 'E' });
     await clock.advance(1500);
-    expect((await findCluster(vault, 'prod')).epochs.at(-1).state).toBe('given up');
+    expect((await findCluster(backupStore, 'prod')).epochs.at(-1).state).toBe('given up');
     await clock.advance(2000);
     await expect(takeover).rejects.toThrow('it is still running');
   },
 );
 
 test('every member learns of a forced successor', async () => {
-  const { clock, vault, beginEpoch, states } = await threeCopiers();
-  beginEpoch(await findCluster(vault, 'prod'), { epochId: 'E', isForced: true });
+  const { clock, backupStore, beginEpoch, states } = await threeCopiers();
+  beginEpoch(await findCluster(backupStore, 'prod'), { epochId: 'E', isForced: true });
   await clock.advance(2500);
   expect(states()).toEqual(['stopped', 'stopped', 'stopped']);
 });
@@ -115,7 +115,7 @@ test('a follower with a separate store does not rely on the leader', async () =>
   await initStore({ store: own, key: null }, true);
   const { busy } = await threeCopiers({ storeOf: (i, shared) => (i === 2 ? own : shared) });
   await busy(5);
-  expect(logsIn(own).length).toBeGreaterThan(0);
+  expect(incrementNames(own).length).toBeGreaterThan(0);
 });
 
 test.each([[['create']], [['read', 'create']]])(
@@ -134,7 +134,7 @@ test.each([[['create']], [['read', 'create']]])(
 );
 
 test('reports keep coming while an upload hangs', async () => {
-  const { clock, living, store, copier, busy } = await stage();
+  const { clock, living, store, copier, busy } = await createBackupFixture();
   const { told } = copier();
   await busy(2);
   store.fault = () => new Promise(() => {});
@@ -145,7 +145,7 @@ test('reports keep coming while an upload hangs', async () => {
 
 test('an idle cluster copies again what was deleted from the end of the store', async () => {
   const { clock, living, store, restored } = await threeCopiers();
-  for (const name of logsIn(store)) store.objects.delete(name);
+  for (const name of incrementNames(store)) store.objects.delete(name);
   await clock.advance(32_000);
   expect((await restored()).place.index).toBe(living.index);
 });

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { prng as prngOf } from '../../../src/base/index.ts';
-import { digestText } from '../../../src/core/tree/index.ts';
-import { superfluous } from '../../../src/server/backup/retention.ts';
-import { dayMs, fullsIn, hourMs, logsIn, stage } from './stage.ts';
+import { createPrng as prngOf } from '../../../src/base/index.ts';
+import { formatStateDigest } from '../../../src/core/tree/index.ts';
+import { findPrunable } from '../../../src/server/backup/retention.ts';
+import { createBackupFixture, dayMs, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
 
 test('after pruning, any time in the last week and one state for each of 30 days can be restored', async () => {
-  const { clock, living, store, copier, upkeep, restored } = await stage();
+  const { clock, living, store, copier, upkeep, restored } = await createBackupFixture();
   const prng = prngOf(11);
   const times = [0, 0];
   const write = () => {
@@ -23,14 +23,14 @@ test('after pruning, any time in the last week and one state for each of 30 days
   // Two copiers run concurrently, and the store fails occasionally.
   copier();
   copier();
-  let isRough = true;
+  let injectsFaults = true;
   const faults = ['unreachable', 'lost'];
-  store.fault = () => (isRough && prng.below(2000) === 0 ? faults[prng.below(2)] : null);
-  const keeper = upkeep();
+  store.fault = () => (injectsFaults && prng.below(2000) === 0 ? faults[prng.below(2)] : null);
+  const scheduler = upkeep();
   let checked = 0;
   for (let step = 0; step < 160; step++) {
     const before = removed;
-    isRough = true;
+    injectsFaults = true;
     // Include periodic weekends with few writes.
     if (step % 40 > 6) for (let i = prng.below(6); i > 0; i--) write();
     await clock.advance(700);
@@ -39,26 +39,26 @@ test('after pruning, any time in the last week and one state for each of 30 days
     clock.jump(hourMs * (1 + prng.below(14)));
     await clock.advance(700);
     if (removed === before) continue;
-    isRough = false;
+    injectsFaults = false;
     const nowMs = living.wallFrom + clock.now();
     const wallMs = Math.max(living.wallFrom + 1000, nowMs - dayMs - prng.below(6 * dayMs));
     const found = await restored({ kind: 'time', wallMs });
-    expect(digestText(found.state), `step ${step}`).toBe(digestText(stateAt(wallMs)));
+    expect(formatStateDigest(found.state), `step ${step}`).toBe(formatStateDigest(stateAt(wallMs)));
     const daysMs =
       Math.floor(Math.max(living.wallFrom + dayMs, nowMs - prng.below(29 * dayMs)) / dayMs) * dayMs;
     const daily = await restored({ kind: 'time', wallMs: daysMs }).catch(({ message }) => {
       const [, revision] = /only one state is kept; .* -at (\d+) /.exec(message) ?? [];
       return restored({ kind: 'revision', revision: Number(revision) });
     });
-    expect(digestText(daily.state)).toBe(digestText(stateAt(daily.wallMs)));
+    expect(formatStateDigest(daily.state)).toBe(formatStateDigest(stateAt(daily.wallMs)));
     expect(times.some((time) => time > daily.wallMs && time <= daysMs - 3 * dayMs)).toBe(false);
     checked++;
   }
   expect(checked).toBeGreaterThan(30);
-  expect(keeper.proof).toMatchObject({ trouble: null });
+  expect(scheduler.proof).toMatchObject({ trouble: null });
   expect(clock.now()).toBeGreaterThan(45 * dayMs);
-  expect(fullsIn(store).length).toBeLessThan(45);
-  expect(logsIn(store).length).toBeLessThan(300);
+  expect(fullCopyNames(store).length).toBeLessThan(45);
+  expect(incrementNames(store).length).toBeLessThan(300);
 });
 
 const log = (first, last, dayOf, isFinal = false) => ({
@@ -87,7 +87,7 @@ test('eventually prunes everything of a superseded epoch except its last verifie
     fulls: [full(10, 9.6), full(20, 10.6)],
   };
   const at = (day, proved = null) =>
-    superfluous(held, keep, { nowMs: day * dayMs, endMs: 11 * dayMs }, proved);
+    findPrunable(held, keep, { nowMs: day * dayMs, endMs: 11 * dayMs }, proved);
   expect(at(11.5)).toEqual([]);
   expect(at(13.5)).toEqual(['log 1-10']);
   expect(at(14.1)).toEqual(['log 1-10', 'log 11-20', 'log 21-30']);
@@ -98,6 +98,6 @@ test('eventually prunes everything of a superseded epoch except its last verifie
 
 test('prunes an incomplete full copy after a day', () => {
   const held = { logs: [log(1, 10, 1)], fulls: [full(10, 1.5, false)] };
-  const at = (day) => superfluous(held, keep, { nowMs: day * dayMs, endMs: null }, null);
+  const at = (day) => findPrunable(held, keep, { nowMs: day * dayMs, endMs: null }, null);
   expect([at(2), at(3), at(30)]).toEqual([[], ['full 10'], ['full 10']]);
 });

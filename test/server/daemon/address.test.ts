@@ -1,12 +1,12 @@
 import { connect, createServer, Server } from 'node:net';
 import { describe, expect, it, vi } from 'vitest';
-import { addressOf, listenOn } from '../../../src/io/system/index.ts';
+import { getBoundAddress, listenOn } from '../../../src/io/system/index.ts';
 import {
   advertisedAddress,
   claimAddresses,
+  explainUnreachable,
   onNextFreePort,
   publishedAddress,
-  whyUnreachable,
 } from '../../../src/server/daemon/address.ts';
 
 describe('publishedAddress()', () => {
@@ -69,8 +69,8 @@ describe('whyUnreachable()', () => {
     ['localhost:8046', 'localhost', ['[fd00::2]:8046'], own, /is on another machine/],
   ])(
     'warns about %s, configured as %s, with members at %j',
-    (address, told, members, hosts, why) => {
-      expect(whyUnreachable(address, told, members, hosts)).toMatch(why);
+    (address, configured, members, hosts, why) => {
+      expect(explainUnreachable(address, configured, members, hosts)).toMatch(why);
     },
   );
 
@@ -79,8 +79,8 @@ describe('whyUnreachable()', () => {
     ['127.0.0.1:8046', 'localhost:8046', ['127.0.0.1:8047', '[::1]:8048', '10.0.0.1:8049']],
     ['10.0.0.1:8046', 'db1:8046', ['10.0.0.2:8046']],
     ['db1:8046', 'db1', ['10.0.0.2:8046']],
-  ])('accepts %s, configured as %s, with members at %j', (address, told, members) => {
-    expect(whyUnreachable(address, told, members, own)).toBe(null);
+  ])('accepts %s, configured as %s, with members at %j', (address, configured, members) => {
+    expect(explainUnreachable(address, configured, members, own)).toBe(null);
   });
 });
 
@@ -90,12 +90,14 @@ describe('advertisedAddress()', () => {
     ['db1.example:1', '0.0.0.0:8047', 'db1.example:1'],
     ['10.0.0.7', '127.0.0.1:9000', '10.0.0.7:9000'],
     ['fd00::2', '[::]:9000', '[fd00::2]:9000'],
-  ])('resolves %s, listening on %s, to %s', (told, listen, address) => {
-    expect(advertisedAddress(told, listen)).toBe(address);
+  ])('resolves %s, listening on %s, to %s', (configured, listen, address) => {
+    expect(advertisedAddress(configured, listen)).toBe(address);
   });
 
-  it.each(['0.0.0.0', '[::]:8046', 'a b', ':8046', 'a:0', ''])('rejects %j', (told) => {
-    expect(() => advertisedAddress(told, '127.0.0.1:1')).toThrow(`Cannot advertise "${told}"`);
+  it.each(['0.0.0.0', '[::]:8046', 'a b', ':8046', 'a:0', ''])('rejects %j', (configured) => {
+    expect(() => advertisedAddress(configured, '127.0.0.1:1')).toThrow(
+      `Cannot advertise "${configured}"`,
+    );
   });
 });
 
@@ -109,7 +111,7 @@ describe('claimAddresses()', () => {
         then,
       ) {
         spy.mockRestore();
-        const [host, port] = addressOf(this).split(':');
+        const [host, port] = getBoundAddress(this).split(':');
         const client = connect(Number(port), host).on('error', () => {});
         client.once('close', resolve);
         this.once('connection', () => close.call(this, then));
@@ -141,7 +143,7 @@ describe('onNextFreePort()', () => {
     const tried: string[] = [];
     const found = await onNextFreePort('127.0.0.1', async (address) => {
       tried.push(address);
-      if (tried.length < 3) await listenOn(createServer(), addressOf(server));
+      if (tried.length < 3) await listenOn(createServer(), getBoundAddress(server));
       return address;
     });
     expect(tried).toEqual(['127.0.0.1:8000', '127.0.0.1:8001', '127.0.0.1:8002']);

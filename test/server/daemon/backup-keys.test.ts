@@ -10,22 +10,22 @@ import { restoreInto } from '../../../src/server/daemon/index.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { until } from '../../support/until.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
-import { Town } from './support/town.ts';
+import { TestNodes } from './support/test-nodes.ts';
 
-const town = new Town();
-afterEach(() => town.end());
+const nodes = new TestNodes();
+afterEach(() => nodes.end());
 
 test('K2: keys issued through a follower and a replica while the store is unreachable are not issued again', async () => {
-  const url = town.data('store');
+  const url = nodes.data('store');
   mkdirSync(url);
   await initStore({ store: await openStore(url, {}), key: null }, true);
   const keep = { everyMs: 86_400_000, dailyMs: 86_400_000 };
   const program = join(import.meta.dirname, '../../../bin/doozerd.js');
   const backup = { url, keyFile: null, everyMs: 100, keep, program };
-  const leader = await town.start('a', { backup, minVoters: 1 });
-  const follower = await town.start('b', { attach: [leader.address] });
-  const replica = await town.start('r', { attach: [leader.address], isReplica: true });
-  const client = await town.client(leader);
+  const leader = await nodes.start('a', { backup, minVoters: 1 });
+  const follower = await nodes.start('b', { attach: [leader.address] });
+  const replica = await nodes.start('r', { attach: [leader.address], isReplica: true });
+  const client = await nodes.client(leader);
   const post = ({ address }, count) =>
     fetch(`http://${address}/v1/keys/invoices?form=short&skip=10&n=${count}`, { method: 'POST' });
   const invoices = client.keys('invoices', { form: 'short', skip: 10 });
@@ -44,39 +44,39 @@ test('K2: keys issued through a follower and a replica while the store is unreac
   }
 
   // Under its new name the store stays out of the old nodes' reach.
-  await restoreInto(town.data('restored'), {
+  await restoreInto(nodes.data('restored'), {
     ...{ url: `${url}.away`, keyFile: null, cluster: 'test', wanted: { kind: 'newest' } },
     ...{ address: '127.0.0.1:1', replaces: true, isForced: true, secret: '', tls: null },
     progress: () => {},
   });
-  const restored = await town.client(await town.start('restored', { minVoters: 1 }));
+  const restored = await nodes.client(await nodes.start('restored', { minVoters: 1 }));
   expect(await restored.keys('invoices').next()).toBe(12);
   // Lets the leader stop without waiting for the store.
   renameSync(`${url}.away`, url);
 });
 
 test('a copier process that stops reporting counts as failing', async () => {
-  const program = join(town.folder, 'copier.mjs');
+  const program = join(nodes.folder, 'copier.mjs');
   writeFileSync(
     program,
     `const report = { state: 'copying', behindMs: 0, trouble: null, successor: null, proof: { trouble: null } };
     process.on('message', () => process.send({ kind: 'report', report }));
     process.on('disconnect', () => process.exit());`,
   );
-  const [alarms, clock, told] = [new Alarms(), new FakeClock(), []];
+  const [alarms, clock, reports] = [new Alarms(), new FakeClock(), []];
   const copier = new CopierProcess({
     orders: () => ({ backup: { program } }),
     alarms,
     clock,
     logger: silentLogger,
-    told: ({ report }) => told.push(report),
+    onReport: ({ report }) => reports.push(report),
   });
   copier.start();
-  await until(async () => told.length > 0, 'the copier has reported');
+  await until(async () => reports.length > 0, 'the copier has reported');
   clock.pass(limits.backupBehindMs);
   copier.stop();
-  expect(told[1]).toMatchObject({ state: 'failing', behindMs: limits.backupSilentMs });
-  expect(alarms.standing).toMatchObject([
+  expect(reports[1]).toMatchObject({ state: 'failing', behindMs: limits.backupSilentMs });
+  expect(alarms.active).toMatchObject([
     { name: 'backup-behind', cause: expect.stringContaining('does not respond') },
   ]);
 });

@@ -8,30 +8,30 @@ import { Alarms } from '../../../src/core/health/index.ts';
 import { openStore } from '../../../src/io/object-store/index.ts';
 import { systemClock } from '../../../src/io/system/index.ts';
 import {
-  beginNextEpoch,
   findCluster,
   initStore,
   restore,
+  startNextEpoch,
 } from '../../../src/server/backup/index.ts';
 import { CopierProcess } from '../../../src/server/daemon/copier-process.ts';
-import { turnElsewhere } from '../../../src/server/daemon/turn-process.ts';
+import { forkMaintenance } from '../../../src/server/daemon/maintenance-process.ts';
 import { startProgram } from '../../cli/program.ts';
 import { nodeTls } from '../../support/certificates.ts';
 import { until } from '../../support/until.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
-import { Town } from './support/town.ts';
+import { TestNodes } from './support/test-nodes.ts';
 
-const town = new Town();
-afterEach(() => town.end());
+const nodes = new TestNodes();
+afterEach(() => nodes.end());
 
 const dayMs = 86_400_000;
 
 /** Creates an initialised directory store and the matching backup options. */
-async function storeOf(name) {
-  const folder = town.data(name);
+async function createStore(name) {
+  const folder = nodes.data(name);
   mkdirSync(folder);
-  const vault = { store: await openStore(folder, {}), key: null };
-  await initStore(vault, true);
+  const backupStore = { store: await openStore(folder, {}), key: null };
+  await initStore(backupStore, true);
   const backup = {
     url: folder,
     keyFile: null,
@@ -39,20 +39,23 @@ async function storeOf(name) {
     keep: { everyMs: 7 * dayMs, dailyMs: 30 * dayMs },
     program: join(import.meta.dirname, '../../../bin/doozerd.js'),
   };
-  return { folder, vault, backup };
+  return { folder, backupStore, backup };
 }
 
 test('the copier connects to the listening address although the certificate names the advertised one', async () => {
-  const { vault, backup } = await storeOf('store');
+  const { backupStore, backup } = await createStore('store');
   const tls = nodeTls('elsewhere');
-  await town.start('a', { backup, minVoters: 1, tls, advertise: 'elsewhere.example' });
-  await until(async () => (await findCluster(vault, null)) !== null, 'the cluster is in the store');
+  await nodes.start('a', { backup, minVoters: 1, tls, advertise: 'elsewhere.example' });
+  await until(
+    async () => (await findCluster(backupStore, null)) !== null,
+    'the cluster is in the store',
+  );
 });
 
 test("a node reports its backup's state, its errors, and that its cluster was replaced", async () => {
-  const { folder, vault, backup } = await storeOf('store');
-  const node = await town.start('a', { backup, minVoters: 1 });
-  const client = await town.client(node);
+  const { folder, backupStore, backup } = await createStore('store');
+  const node = await nodes.start('a', { backup, minVoters: 1 });
+  const client = await nodes.client(node);
   const health = async () => (await client.health()).backup;
   await until(async () => (await health()).newestMs !== null, 'the backup has data');
   expect(await health()).toMatchObject({ store: folder, state: 'copying', trouble: null });
@@ -68,12 +71,12 @@ test("a node reports its backup's state, its errors, and that its cluster was re
   });
   renameSync(`${folder}.away`, folder);
 
-  const cluster = await findCluster(vault, null);
+  const cluster = await findCluster(backupStore, null);
   const [epoch] = cluster.epochs;
-  const parts = { ...vault, clock: systemClock() };
+  const parts = { ...backupStore, clock: systemClock() };
   const found = await restore(parts, epoch.claim.lineage, { kind: 'newest' });
   const heir = { epochId: 'E', address: 'b:1', isForced: true };
-  await beginNextEpoch(parts, cluster, found, heir, () => found.state);
+  await startNextEpoch(parts, cluster, found, heir, () => found.state);
   await until(
     async () => (await health()).state === 'stopped',
     'the copier has found the successor',
@@ -85,13 +88,13 @@ test("a node reports its backup's state, its errors, and that its cluster was re
 });
 
 test('a maintenance process verifies the backup and stores a full copy', async () => {
-  const { folder, backup } = await storeOf('store');
+  const { folder, backup } = await createStore('store');
   const found = (part) =>
     readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) =>
       name.includes(part),
     );
-  const node = await town.start('a', { backup, minVoters: 1 });
-  const client = await town.client(node);
+  const node = await nodes.start('a', { backup, minVoters: 1 });
+  const client = await nodes.client(node);
   for (let i = 0; i < 3; i++) {
     const before = found('/log/').length;
     await client.set('/a', String(i), -1);
@@ -112,7 +115,7 @@ test('a maintenance process verifies the backup and stores a full copy', async (
   const proof = { atMs: null, tookMs: null, failedMs: null, trouble: null };
   const turn = { mayWork: true, isCopying: true, proof };
   const { signal } = new AbortController();
-  const done = await turnElsewhere(orders, turn, { signal, logger: silentLogger });
+  const done = await forkMaintenance(orders, turn, { signal, logger: silentLogger });
   expect(done).toEqual({
     atMs: expect.any(Number),
     tookMs: expect.any(Number),
@@ -124,30 +127,30 @@ test('a maintenance process verifies the backup and stores a full copy', async (
 });
 
 test('doozerd restore -replace replaces a cluster and can be repeated after an interruption', async () => {
-  const { folder, backup } = await storeOf('store');
+  const { folder, backup } = await createStore('store');
   const found = () =>
     readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) =>
       name.includes('/log/'),
     );
-  const node = await town.start('a', { backup, minVoters: 1 });
+  const node = await nodes.start('a', { backup, minVoters: 1 });
   await until(() => found().length > 0, 'the backup has data');
   await node.stop();
   const then = Date.now() / 1000 - 3600;
   for (const name of found()) utimesSync(join(folder, name), then, then);
-  const words = ['-from', folder, '-c', 'test', '-replace', '-l', node.address];
+  const args = ['-from', folder, '-c', 'test', '-replace', '-l', node.address];
   for (const [name, epoch] of [
     ['interrupted', 2],
     ['again', 3],
   ]) {
-    const { exit, said } = startProgram(['doozerd', 'restore', town.data(name), ...words]);
+    const { exit, said } = startProgram(['doozerd', 'restore', nodes.data(name), ...args]);
     expect(await exit, said.errors).toMatchObject({ code: 0 });
     expect(said.output).toContain(`becomes   epoch ${epoch} of that cluster`);
   }
 });
 
 /** Starts a fake copier that sends the next of `reports` for each `tls` message. */
-function copierThatTells(reports) {
-  const program = join(town.folder, 'copier.mjs');
+function startFakeCopier(reports) {
+  const program = join(nodes.folder, 'copier.mjs');
   writeFileSync(
     program,
     `const reports = ${JSON.stringify(reports)};
@@ -156,49 +159,49 @@ function copierThatTells(reports) {
     process.on('disconnect', () => process.exit());`,
   );
   const alarms = new Alarms();
-  const told = [];
+  const messages = [];
   const copier = new CopierProcess({
     orders: () => ({ backup: { program } }),
     alarms,
     clock: systemClock(),
     logger: silentLogger,
-    told: (news) => told.push(news),
+    onReport: (news) => messages.push(news),
   });
   copier.start();
   const next = async () => {
-    const count = told.length;
+    const count = messages.length;
     copier.send({ kind: 'tls', tls: null });
-    await until(async () => told.length > count, 'the report has arrived');
-    return told.at(-1).report;
+    await until(async () => messages.length > count, 'the report has arrived');
+    return messages.at(-1).report;
   };
   return { copier, alarms, next };
 }
 
 test('a failed verification raises an alarm until one succeeds', async () => {
-  const { copier, alarms, next } = copierThatTells([
+  const { copier, alarms, next } = startFakeCopier([
     { proof: { trouble: 'an entry is missing' } },
     {},
   ]);
   await next();
-  expect(alarms.standing).toMatchObject([
+  expect(alarms.active).toMatchObject([
     { name: 'backup-unproved', cause: expect.stringContaining('an entry is missing') },
   ]);
   await next();
-  expect(alarms.standing).toEqual([]);
+  expect(alarms.active).toEqual([]);
   copier.stop();
 });
 
 test('a replaced cluster stays superseded while its copier cannot reach the store', async () => {
   const successor = { epoch: 2, address: 'b:1', why: 'it has a successor' };
-  const { copier, alarms, next } = copierThatTells([
+  const { copier, alarms, next } = startFakeCopier([
     { successor, trouble: successor.why },
     { state: 'failing', trouble: 'the store is out of reach' },
     {},
   ]);
   await next();
   expect((await next()).successor).toEqual(successor);
-  expect(alarms.standing).toMatchObject([{ name: 'superseded' }]);
+  expect(alarms.active).toMatchObject([{ name: 'superseded' }]);
   expect((await next()).successor).toBe(null);
-  expect(alarms.standing).toEqual([]);
+  expect(alarms.active).toEqual([]);
   copier.stop();
 });

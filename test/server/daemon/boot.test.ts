@@ -6,30 +6,30 @@ import type { Client } from '../../../src/client/connect/index.ts';
 import { claimAddresses } from '../../../src/server/daemon/address.ts';
 import type { Daemon, DaemonOptions } from '../../../src/server/daemon/index.ts';
 import { until } from '../../support/until.ts';
-import { read, slots, Town, textOf } from './support/town.ts';
+import { read, slots, TestNodes, textOf } from './support/test-nodes.ts';
 
-const town = new Town();
+const nodes = new TestNodes();
 let boot: Client;
 let bootUri: string;
 let addresses: string[];
 beforeEach(async () => {
-  const node = await town.start('boot', { clusterName: 'boot', dataFolder: null });
-  boot = await town.client(node);
+  const node = await nodes.start('boot', { clusterName: 'boot', dataDirectory: null });
+  boot = await nodes.client(node);
   bootUri = `doozer:?ca=${node.address}`;
   addresses = await claimAddresses(['127.0.0.1:0', '127.0.0.1:0', '127.0.0.1:0']);
 });
-afterEach(() => town.end());
+afterEach(() => nodes.end());
 
-const startAt = (place: number, options: Partial<DaemonOptions> = {}): Promise<Daemon> =>
-  town.start(String(place), {
-    listen: addresses[place] ?? '',
+const startAt = (position: number, options: Partial<DaemonOptions> = {}): Promise<Daemon> =>
+  nodes.start(String(position), {
+    listen: addresses[position] ?? '',
     bootUri,
     promoteAfterMs: 50,
     ...options,
   });
 
-const clusterOf = async (daemon: Daemon): Promise<string> => {
-  const { lineage } = await (await town.client(daemon)).members();
+const getClusterId = async (daemon: Daemon): Promise<string> => {
+  const { lineage } = await (await nodes.client(daemon)).members();
   return lineage?.clusterId ?? '';
 };
 
@@ -40,23 +40,23 @@ async function inBoot(glob: string): Promise<Record<string, string>> {
 }
 
 /** Makes all nodes voters, checks that they are in one cluster, and returns its id. */
-async function formed(daemons: readonly Daemon[]): Promise<string> {
+async function formCluster(daemons: readonly Daemon[]): Promise<string> {
   const [first] = daemons;
   if (first === undefined) return '';
-  const client = await town.client(first);
+  const client = await nodes.client(first);
   for (let slot = 1; slot < daemons.length; slot++) await client.set(`/ctl/cal/${slot}`, '', 0);
   await until(async () => (await slots(client)).every((id) => id !== ''), 'all slots are held');
   expect(await slots(client)).toHaveLength(daemons.length);
   const ids = new Set<string>();
-  for (const daemon of daemons) ids.add(await clusterOf(daemon));
+  for (const daemon of daemons) ids.add(await getClusterId(daemon));
   expect(ids.size).toBe(1);
   return [...ids].join();
 }
 
 describe('nodes started with one boot URI', () => {
   test('form one cluster when started together, announce themselves, and resume after a full restart', async () => {
-    const all = await Promise.all([0, 1, 2].map((place) => startAt(place)));
-    const cluster = await formed(all);
+    const all = await Promise.all([0, 1, 2].map((position) => startAt(position)));
+    const cluster = await formCluster(all);
     await until(async () => {
       const announced = Object.values(await inBoot('/ctl/ns/test/*'));
       return announced.sort().join() === [...addresses].sort().join();
@@ -65,54 +65,58 @@ describe('nodes started with one boot URI', () => {
       addresses.map((address) => `${address} ${cluster}`).sort(),
     );
     // The announcements are only in the boot cluster, not in the cluster's own tree.
-    const client = await town.client(...all);
+    const client = await nodes.client(...all);
     for await (const { path } of client.walk('/ctl/ns/**')) expect(path).toBe('');
-    const byName = await town.clientWith({ uri: 'doozer:?cn=test', bootUri });
+    const byName = await nodes.clientWith({ uri: 'doozer:?cn=test', bootUri });
     expect(await read(byName, '/ctl/name')).toBe('test');
 
     await Promise.all(all.map((daemon) => daemon.stop()));
     expect(await inBoot('/ctl/ns/test/*')).toEqual({});
-    const again = await Promise.all([2, 1, 0].map((place) => startAt(place)));
-    expect(await clusterOf(again[0] as Daemon)).toBe(cluster);
+    const again = await Promise.all([2, 1, 0].map((position) => startAt(position)));
+    expect(await getClusterId(again[0] as Daemon)).toBe(cluster);
   });
 
   test('form a new cluster after all of them lose their data directories', async () => {
-    const all = await Promise.all([0, 1, 2].map((place) => startAt(place)));
-    const cluster = await formed(all);
+    const all = await Promise.all([0, 1, 2].map((position) => startAt(position)));
+    const cluster = await formCluster(all);
     await Promise.all(all.map((daemon) => daemon.stop()));
-    for (const place of [0, 1, 2]) rmSync(town.data(String(place)), { recursive: true });
-    const again = await Promise.all([0, 1, 2].map((place) => startAt(place)));
-    expect(await formed(again)).not.toBe(cluster);
+    for (const position of [0, 1, 2]) rmSync(nodes.data(String(position)), { recursive: true });
+    const again = await Promise.all([0, 1, 2].map((position) => startAt(position)));
+    expect(await formCluster(again)).not.toBe(cluster);
     const kept = Object.values(await inBoot('/ctl/kept/test/*')).map((body) => body.split(' ')[0]);
     expect(kept.sort()).toEqual([...addresses].sort());
   });
 
   test('form a new cluster after a full restart if all are in-memory', async () => {
-    const dataFolder = null;
-    const all = await Promise.all([0, 1, 2].map((place) => startAt(place, { dataFolder })));
-    const cluster = await formed(all);
+    const dataDirectory = null;
+    const all = await Promise.all(
+      [0, 1, 2].map((position) => startAt(position, { dataDirectory })),
+    );
+    const cluster = await formCluster(all);
     await Promise.all(all.map((daemon) => daemon.stop()));
     for (const what of ['ns', 'kept']) expect(await inBoot(`/ctl/${what}/test/*`)).toEqual({});
     expect(await boot.get('/ctl/boot/test')).toBe(null);
-    const again = await Promise.all([0, 1, 2].map((place) => startAt(place, { dataFolder })));
-    expect(await formed(again)).not.toBe(cluster);
+    const again = await Promise.all(
+      [0, 1, 2].map((position) => startAt(position, { dataDirectory })),
+    );
+    expect(await formCluster(again)).not.toBe(cluster);
   });
 
   test('wait after losing a data directory while the nodes with data are down', async () => {
-    const all = await Promise.all([0, 1, 2].map((place) => startAt(place)));
-    const cluster = await formed(all);
+    const all = await Promise.all([0, 1, 2].map((position) => startAt(position)));
+    const cluster = await formCluster(all);
     await Promise.all(all.map((daemon) => daemon.stop()));
-    rmSync(town.data('0'), { recursive: true });
+    rmSync(nodes.data('0'), { recursive: true });
     const wiped = startAt(0);
-    const asker = await town.clientWith({ addresses: [addresses[0] ?? ''] });
-    expect(await asker.home()).toMatchObject({ belongs: false });
+    const client = await nodes.clientWith({ addresses: [addresses[0] ?? ''] });
+    expect(await client.home()).toMatchObject({ belongs: false });
     await Promise.all([startAt(1), startAt(2)]);
-    expect(await clusterOf(await wiped)).toBe(cluster);
+    expect(await getClusterId(await wiped)).toBe(cluster);
     expect(await boot.get('/ctl/boot/test')).toBe(null);
   });
 
   test('report a wrong secret for the boot cluster', async () => {
-    const guarded = await town.start('guarded', { secrets: { rw: 'hush', ro: 'ssh' } });
+    const guarded = await nodes.start('guarded', { secrets: { rw: 'hush', ro: 'ssh' } });
     const uri = `doozer:?ca=${guarded.address}`;
     await expect(
       startAt(0, { bootUri: `${uri}&sk=wrong`, clusterName: 'x' }),
@@ -121,6 +125,6 @@ describe('nodes started with one boot URI', () => {
       message: expect.stringContaining("the URI's sk parameter, or else from DOOZER_RWSECRET"),
     });
     const open = await startAt(0, { bootUri: `${uri}&sk=hush`, clusterName: 'x' });
-    expect(await (await town.client(open)).rev()).toBeGreaterThan(0);
+    expect(await (await nodes.client(open)).rev()).toBeGreaterThan(0);
   });
 });

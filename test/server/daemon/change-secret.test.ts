@@ -3,10 +3,10 @@ import { expect, test } from 'vitest';
 import type { Client } from '../../../src/client/connect/index.ts';
 import type { DaemonOptions } from '../../../src/server/daemon/index.ts';
 import { until } from '../../support/until.ts';
-import { Town } from './support/town.ts';
+import { TestNodes } from './support/test-nodes.ts';
 
 /** Writes continuously. The returned function stops the writes and resolves to their count. */
-function writing(client: Client): () => Promise<number> {
+function startWriting(client: Client): () => Promise<number> {
   let isOver = false;
   const done = (async () => {
     let count = 0;
@@ -26,13 +26,13 @@ function writing(client: Client): () => Promise<number> {
 }
 
 test('rotates the secret of a running cluster node by node without a failed write', async () => {
-  const town = new Town();
+  const town = new TestNodes();
   try {
     const nodes = await town.voters(3, { secrets: { rw: 'old', ro: '' } });
     const addresses = nodes.map(({ address }) => address);
     const client = 'writer';
     /** Restarts a node and returns a client that is connected to that node only. */
-    const startAgain = async (i: number, secrets: DaemonOptions['secrets']) => {
+    const restart = async (i: number, secrets: DaemonOptions['secrets']) => {
       await nodes[i]?.stop();
       const node = await town.start(String(i), { listen: addresses[i] ?? '', secrets });
       nodes[i] = node;
@@ -44,8 +44,8 @@ test('rotates the secret of a running cluster node by node without a failed writ
     };
 
     const first = await town.clientWith({ addresses, secret: 'old', client });
-    const stopFirst = writing(first);
-    for (const i of nodes.keys()) await startAgain(i, { rw: 'new', ro: '', oldRw: 'old' });
+    const stopFirst = startWriting(first);
+    for (const i of nodes.keys()) await restart(i, { rw: 'new', ro: '', oldRw: 'old' });
     // Clients still use the old secret, but no node does.
     await until(async () => {
       const told = (await first.health()).oldSecrets ?? [];
@@ -56,8 +56,8 @@ test('rotates the secret of a running cluster node by node without a failed writ
     expect(await stopFirst()).toBeGreaterThan(0);
 
     const second = await town.clientWith({ addresses, secret: 'new', client });
-    const stopSecond = writing(second);
-    const own = await startAgain(0, { rw: 'new', ro: '' });
+    const stopSecond = startWriting(second);
+    const own = await restart(0, { rw: 'new', ro: '' });
     expect((await own.health()).oldSecrets).toBeNull();
     expect(await stopSecond()).toBeGreaterThan(0);
     const late = town.clientWith({ addresses: addresses.slice(0, 1), secret: 'old' });

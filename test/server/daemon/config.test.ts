@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { doozerdFlagTable } from '../../../src/cli/doozerd/help.ts';
 import { daemonOptions } from '../../../src/cli/doozerd/options.ts';
 import { nodeOptions, optionEntries } from '../../../src/server/daemon/config/index.ts';
-import { ordersOf } from '../../../src/server/embed/options.ts';
+import { resolveNodeConfig } from '../../../src/server/embed/options.ts';
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
@@ -20,7 +20,7 @@ function fromCommandLine(line: string) {
   return withoutProgram(config);
 }
 
-const fromLibrary = (options: object) => withoutProgram(ordersOf(options));
+const fromLibrary = (options: object) => withoutProgram(resolveNodeConfig(options));
 const withoutProgram = (config) => ({
   ...config,
   backup: config.backup && { ...config.backup, program: '' },

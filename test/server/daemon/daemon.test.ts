@@ -12,24 +12,24 @@ import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { nodeId } from '../../../src/base/index.ts';
-import { addressOf, listenOn } from '../../../src/io/system/index.ts';
+import { getBoundAddress, listenOn } from '../../../src/io/system/index.ts';
 import { until } from '../../support/until.ts';
-import { read, slots, Town } from './support/town.ts';
+import { read, slots, TestNodes } from './support/test-nodes.ts';
 
-const town = new Town();
-afterEach(() => town.end());
+const nodes = new TestNodes();
+afterEach(() => nodes.end());
 
 /** Returns an address that is in use. */
 async function takenAddress(): Promise<{ address: string; free: () => void }> {
   const server = createServer();
   await listenOn(server, '127.0.0.1:0');
-  return { address: addressOf(server), free: () => server.close() };
+  return { address: getBoundAddress(server), free: () => server.close() };
 }
 
 describe('a node without data and without an address to attach to', () => {
   test('bootstraps a cluster with six files at revisions 1 to 6 and itself in slot 0', async () => {
-    const daemon = await town.start('a');
-    const client = await town.client(daemon);
+    const daemon = await nodes.start('a');
+    const client = await nodes.client(daemon);
     const self = await client.self();
     expect(await slots(client)).toEqual([self]);
     const files: [number, string][] = [];
@@ -49,13 +49,13 @@ describe('a node without data and without an address to attach to', () => {
   });
 
   test('keeps its id and data across a restart', async () => {
-    const first = await town.start('a');
-    const before = await town.client(first);
+    const first = await nodes.start('a');
+    const before = await nodes.client(first);
     const self = await before.self();
     const revision = await before.set('/kept', 'x', 0);
     await first.stop();
-    const second = await town.start('a');
-    const after = await town.client(second);
+    const second = await nodes.start('a');
+    const after = await nodes.client(second);
     expect(await after.self()).toBe(self);
     expect(await after.get('/kept')).toMatchObject({ revision });
     expect(await after.rev()).toBeGreaterThanOrEqual(revision);
@@ -71,9 +71,9 @@ describe('a node without data and without an address to attach to', () => {
 
 describe('a node that attaches', () => {
   test('joins as a spare and becomes a voter once a slot is free', async () => {
-    const [first] = await town.voters(1);
-    const second = await town.start('b', { attach: [first.address] });
-    const client = await town.client(second);
+    const [first] = await nodes.voters(1);
+    const second = await nodes.start('b', { attach: [first.address] });
+    const client = await nodes.client(second);
     const self = await client.self();
     await until(
       async () => (await client.members()).membership.learners.includes(nodeId(self)),
@@ -86,22 +86,22 @@ describe('a node that attaches', () => {
   });
 
   test('keeps its id after a restart, regardless of the attach address', async () => {
-    const [first] = await town.voters(1);
+    const [first] = await nodes.voters(1);
     const attach = [first.address];
-    const second = await town.start('b', { attach });
-    const client = await town.client(second);
+    const second = await nodes.start('b', { attach });
+    const client = await nodes.client(second);
     const self = await client.self();
     // The data directory is empty until the first entries arrive.
     await client.rev();
     await second.stop();
-    const again = await town.start('b', { attach: ['127.0.0.1:1'] });
-    expect(await (await town.client(again)).self()).toBe(self);
+    const again = await nodes.start('b', { attach: ['127.0.0.1:1'] });
+    expect(await (await nodes.client(again)).self()).toBe(self);
   });
 
   test('fails if it bootstrapped its own cluster in an earlier start without -a', async () => {
-    const { address } = await town.start('a');
-    await (await town.start('b')).stop();
-    const again = await town.start('b', { attach: [address] });
+    const { address } = await nodes.start('a');
+    await (await nodes.start('b')).stop();
+    const again = await nodes.start('b', { attach: [address] });
     await expect(again.done).rejects.toMatchObject({
       code: 'ERR_WRONG_CLUSTER',
       message: expect.stringMatching(
@@ -111,9 +111,9 @@ describe('a node that attaches', () => {
   });
 
   test('rejects a cluster with a different name and reports both names', async () => {
-    const [first] = await town.voters(1);
+    const [first] = await nodes.voters(1);
     const attach = [first.address];
-    await expect(town.start('b', { attach, clusterName: 'prod' })).rejects.toMatchObject({
+    await expect(nodes.start('b', { attach, clusterName: 'prod' })).rejects.toMatchObject({
       code: 'ERR_WRONG_CLUSTER',
       message: expect.stringMatching(/^Cannot attach to cluster "prod" .* cluster "test"/),
     });
@@ -124,10 +124,10 @@ describe('a node that attaches', () => {
     ['wrong', 'a wrong secret'],
     ['to read', 'the read-only secret'],
   ])('with the secret "%s" is told that the secrets must match', async (rw) => {
-    const first = await town.start('a', { secrets: { rw: 'to write', ro: 'to read' } });
+    const first = await nodes.start('a', { secrets: { rw: 'to write', ro: 'to read' } });
     const attach = [first.address];
     const secrets = { rw, ro: '' };
-    await expect(town.start('b', { attach, secrets })).rejects.toMatchObject({
+    await expect(nodes.start('b', { attach, secrets })).rejects.toMatchObject({
       code: 'ERR_ACCESS_DENIED',
       message: expect.stringContaining('DOOZER_RWSECRET must be the same on all nodes'),
     });
@@ -136,8 +136,8 @@ describe('a node that attaches', () => {
 
 describe('startup errors', () => {
   test('rejects the parent of other data directories instead of bootstrapping a second cluster', async () => {
-    await (await town.start('a')).stop();
-    await expect(town.start('.')).rejects.toThrow(
+    await (await nodes.start('a')).stop();
+    await expect(nodes.start('.')).rejects.toThrow(
       'it contains the data directories a: choose one of them, or an empty directory',
     );
   });
@@ -145,10 +145,10 @@ describe('startup errors', () => {
   test.each(['log/app.log', 'snapshots/one', 'state', 'state/one', 'replica/one', 'reserve'])(
     'rejects a directory that contains an unrelated %s, and leaves that file alone',
     async (name) => {
-      const path = join(town.data('a'), name);
+      const path = join(nodes.data('a'), name);
       mkdirSync(dirname(path), { recursive: true });
       writeFileSync(path, 'theirs');
-      await expect(town.start('a')).rejects.toThrow(/choose (an empty|another data) directory/);
+      await expect(nodes.start('a')).rejects.toThrow(/choose (an empty|another data) directory/);
       expect(readFileSync(path, 'utf8')).toBe('theirs');
     },
   );
@@ -157,11 +157,13 @@ describe('startup errors', () => {
     'creates no files if the %s port is in use',
     async (which) => {
       const { address, free } = await takenAddress();
-      await expect(town.start('a', { [which]: address, webExplicit: true })).rejects.toMatchObject({
-        code: 'ERR_ADDRESS_IN_USE',
-        message: `Cannot listen on "${address}": the address is in use`,
-      });
-      expect(existsSync(town.data('a'))).toBe(false);
+      await expect(nodes.start('a', { [which]: address, webExplicit: true })).rejects.toMatchObject(
+        {
+          code: 'ERR_ADDRESS_IN_USE',
+          message: `Cannot listen on "${address}": the address is in use`,
+        },
+      );
+      expect(existsSync(nodes.data('a'))).toBe(false);
       free();
     },
   );
@@ -170,35 +172,35 @@ describe('startup errors', () => {
     const { address, free } = await takenAddress();
     free();
     await expect(
-      town.start('a', { listen: address, web: address, webExplicit: true }),
+      nodes.start('a', { listen: address, web: address, webExplicit: true }),
     ).rejects.toMatchObject({ code: 'ERR_ADDRESS_IN_USE' });
   });
 
   test('rejects a data directory that is locked', async () => {
-    await town.start('a');
-    await expect(town.start('a')).rejects.toMatchObject({
+    await nodes.start('a');
+    await expect(nodes.start('a')).rejects.toMatchObject({
       code: 'ERR_LOCKED',
-      message: expect.stringContaining(`"${town.data('a')}": process ${process.pid} holds it`),
+      message: expect.stringContaining(`"${nodes.data('a')}": process ${process.pid} holds it`),
     });
   });
 
   test('rejects a data directory of another cluster', async () => {
-    await (await town.start('a')).stop();
-    await expect(town.start('a', { clusterName: 'prod' })).rejects.toMatchObject({
+    await (await nodes.start('a')).stop();
+    await expect(nodes.start('a', { clusterName: 'prod' })).rejects.toMatchObject({
       code: 'ERR_WRONG_CLUSTER',
-      message: `Data directory "${town.data('a')}": Cannot start as cluster "prod": this data directory belongs to cluster "test"; start with -c test, or with another directory`,
+      message: `Data directory "${nodes.data('a')}": Cannot start as cluster "prod": this data directory belongs to cluster "test"; start with -c test, or with another directory`,
     });
   });
 
   test('rejects a data directory with a damaged identity', async () => {
-    await (await town.start('a')).stop();
-    truncateSync(join(town.data('a'), 'node'), 10);
-    await expect(town.start('a')).rejects.toMatchObject({
+    await (await nodes.start('a')).stop();
+    truncateSync(join(nodes.data('a'), 'node'), 10);
+    await expect(nodes.start('a')).rejects.toMatchObject({
       code: 'ERR_DISK_CORRUPT',
-      message: expect.stringContaining(town.data('a')),
+      message: expect.stringContaining(nodes.data('a')),
     });
     // No lock is left behind to block inspection.
-    expect(readdirSync(town.data('a'))).not.toContain('lock');
+    expect(readdirSync(nodes.data('a'))).not.toContain('lock');
   });
 });
 
@@ -206,10 +208,10 @@ describe('stopping a node', () => {
   test.each([0, 1, 2])(
     'does not disturb the clients of a three-node cluster: node %i',
     async (which) => {
-      const daemons = await town.voters(3);
+      const daemons = await nodes.voters(3);
       const writers = await Promise.all(
         [0, 1, 2].map(async (i) => {
-          const client = await town.client(daemons[i]);
+          const client = await nodes.client(daemons[i]);
           await client.members();
           return client;
         }),
@@ -227,7 +229,7 @@ describe('stopping a node', () => {
       await stopped.done;
       isOver = true;
       const counts = await Promise.all(written);
-      const rest = await town.client(...daemons.filter((daemon) => daemon !== stopped));
+      const rest = await nodes.client(...daemons.filter((daemon) => daemon !== stopped));
       for (const [i, count] of counts.entries()) {
         expect(await read(rest, `/w/${i}`)).toBe(String(count - 1));
       }
@@ -235,13 +237,13 @@ describe('stopping a node', () => {
   );
 
   test('removes an in-memory voter or spare from the cluster first', async () => {
-    const [first] = await town.voters(1);
+    const [first] = await nodes.voters(1);
     const attach = [first.address];
-    const client = await town.client(first);
-    const voter = await town.start('b', { attach, dataFolder: null });
+    const client = await nodes.client(first);
+    const voter = await nodes.start('b', { attach, dataDirectory: null });
     await client.set('/ctl/cal/1', '', 0);
     await until(async () => (await slots(client))[1] !== '', 'the node is a voter');
-    const spare = await town.start('c', { attach, dataFolder: null });
+    const spare = await nodes.start('c', { attach, dataDirectory: null });
     const members = async () => [...(await client.members()).membership.addresses.values()];
     expect(await members()).toHaveLength(3);
     // The spare may not know the members yet.
@@ -253,38 +255,38 @@ describe('stopping a node', () => {
   });
 
   test('is idempotent', async () => {
-    const daemon = await town.start('a');
+    const daemon = await nodes.start('a');
     await Promise.all([daemon.stop(), daemon.stop()]);
     await daemon.done;
   });
 });
 
 test('a removed node sets its data aside and rejoins as a spare under a new id', async () => {
-  const [first] = await town.voters(1);
-  const second = await town.start('b', { attach: [first.address] });
-  const client = await town.client(first);
-  const old = await (await town.client(second)).self();
+  const [first] = await nodes.voters(1);
+  const second = await nodes.start('b', { attach: [first.address] });
+  const client = await nodes.client(first);
+  const old = await (await nodes.client(second)).self();
   await client.changeMembership({ kind: 'remove', id: nodeId(old) }, null);
   const learners = async () => (await client.members()).membership.learners;
   await until(async () => (await learners()).some((id) => id !== old), 'the node has rejoined');
   expect(await learners()).toHaveLength(1);
   expect(await learners()).not.toContain(old);
-  expect(readdirSync(town.data('b'))).toContain('aside');
+  expect(readdirSync(nodes.data('b'))).toContain('aside');
   await until(async () => {
-    const again = await town.client(second);
+    const again = await nodes.client(second);
     return (await again.self()) !== old;
   }, 'the node responds under its new id');
 });
 
 test('a removed node that cannot reach its cluster can still be stopped', async () => {
-  const [first] = await town.voters(1);
-  const second = await town.start('b', { attach: [first.address] });
-  const client = await town.client(first);
+  const [first] = await nodes.voters(1);
+  const second = await nodes.start('b', { attach: [first.address] });
+  const client = await nodes.client(first);
   await client.changeMembership(
-    { kind: 'remove', id: nodeId(await (await town.client(second)).self()) },
+    { kind: 'remove', id: nodeId(await (await nodes.client(second)).self()) },
     null,
   );
-  const note = join(town.data('b'), 'rejoin');
+  const note = join(nodes.data('b'), 'rejoin');
   await until(async () => existsSync(note), 'the rejoin note exists');
   await first.stop();
   await second.stop();

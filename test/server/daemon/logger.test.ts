@@ -15,17 +15,17 @@ test('an unwritable log raises an alarm, is retried, and records where lines are
     return taken.length;
   });
   const logger = pinoLogger('info', {}, 'json', output);
-  const host = new ProcessHost({ clock: systemClock(), logger, dataFolder: null });
+  const host = new ProcessHost({ clock: systemClock(), logger, dataDirectory: null });
   logger.info({}, 'one');
   room = 10;
   logger.info({}, 'two');
-  expect(host.alarms.standing).toMatchObject([{ name: 'log-lost' }]);
+  expect(host.alarms.active).toMatchObject([{ name: 'log-lost' }]);
   logger.info({}, 'three');
   // The second line, the alarm, the third line.
   expect(host.lostLogLines()).toBe(3);
   room = 1000;
   logger.info({}, 'four');
-  expect(host.alarms.standing).toEqual([]);
+  expect(host.alarms.active).toEqual([]);
   const lines = text.trim().split('\n');
   expect(lines.filter((line) => line.endsWith('}')).map((line) => JSON.parse(line))).toMatchObject([
     { msg: 'one' },

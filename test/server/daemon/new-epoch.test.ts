@@ -5,175 +5,175 @@ import { afterEach, expect, test } from 'vitest';
 import { openStore } from '../../../src/io/object-store/index.ts';
 import { noHash } from '../../../src/server/backup/entries.ts';
 import { settleEpoch } from '../../../src/server/backup/epochs.ts';
-import { storeFull } from '../../../src/server/backup/full-copy.ts';
+import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import { claimEpoch, initStore } from '../../../src/server/backup/index.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { until } from '../../support/until.ts';
-import { Living } from '../backup/living.ts';
-import { inFolder, read, slots, Town, textOf } from './support/town.ts';
+import { FakeLogCluster } from '../backup/fake-log-cluster.ts';
+import { read, runOfflineCommand, slots, TestNodes, textOf } from './support/test-nodes.ts';
 
-const town = new Town();
-afterEach(() => town.end());
+const nodes = new TestNodes();
+afterEach(() => nodes.end());
 
-const newEpoch = (...words: string[]) => inFolder('new-epoch', ...words);
+const newEpoch = (...args: string[]) => runOfflineCommand('new-epoch', ...args);
 
-const ended = (daemons: readonly Daemon[]) => Promise.all(daemons.map((daemon) => daemon.stop()));
+const stopAll = (daemons: readonly Daemon[]) => Promise.all(daemons.map((daemon) => daemon.stop()));
 
 test('one of three nodes continues with all its data, and new members can join', async () => {
-  const daemons = await town.voters(3);
-  const client = await town.client(...daemons);
+  const daemons = await nodes.voters(3);
+  const client = await nodes.client(...daemons);
   for (let i = 0; i < 20; i++) await client.set(`/kept/${i}`, `${i}`, 0);
   const before = await client.rev();
   const ids = await slots(client);
-  await ended(daemons);
+  await stopAll(daemons);
 
-  const told = await newEpoch(town.data('0'));
-  expect(told).toMatchObject({ status: 0, errors: '' });
-  expect(told.output).toMatch(/^voters {4}3 at the end of the log/m);
-  expect(told.output).toMatch(
+  const dryRun = await newEpoch(nodes.data('0'));
+  expect(dryRun).toMatchObject({ status: 0, errors: '' });
+  expect(dryRun.output).toMatch(/^voters {4}3 at the end of the log/m);
+  expect(dryRun.output).toMatch(
     /^holds {5}the log shown above; an unknown number of writes .* will be lost/m,
   );
-  expect(told.output.match(/does not answer$/gm)).toHaveLength(2);
-  expect(told.output).toMatch(
+  expect(dryRun.output.match(/does not answer$/gm)).toHaveLength(2);
+  expect(dryRun.output).toMatch(
     /no epoch was started; run "doozerd new-epoch --yes \S+" to start it/,
   );
 
-  const done = await newEpoch('--yes', town.data('0'));
+  const done = await newEpoch('--yes', nodes.data('0'));
   expect(done).toMatchObject({ status: 0, errors: '' });
   expect(done.output).toMatch(/^becomes {3}epoch 2 \(\w{16}\), revision 10000\d+, one voter$/m);
 
-  const survivor = await town.start('0');
-  const later = await town.client(survivor);
+  const survivor = await nodes.start('0');
+  const later = await nodes.client(survivor);
   for (let i = 0; i < 20; i++) expect(await read(later, `/kept/${i}`)).toBe(`${i}`);
   expect(await later.rev()).toBeGreaterThan(before + 999_999_999);
   expect(await slots(later)).toEqual([ids[0], '', '']);
   expect((await later.members()).membership.voters).toEqual([ids[0]]);
   expect((await later.members()).lineage).toMatchObject({ epoch: 2 });
   expect(await read(later, `/ctl/node/${ids[1]}/addr`)).toBeNull();
-  for (const name of ['3', '4']) await town.start(name, { attach: [survivor.address] });
+  for (const name of ['3', '4']) await nodes.start(name, { attach: [survivor.address] });
   await until(
     async () => (await slots(later)).every((id) => id !== ''),
     'new members fill the slots',
   );
-  expect(await read(await town.client(survivor), '/kept/7')).toBe('7');
+  expect(await read(await nodes.client(survivor), '/kept/7')).toBe('7');
 });
 
 test('reports that the survivor of two voters has every acknowledged write', async () => {
-  const daemons = await town.voters(2);
-  const client = await town.client(...daemons);
+  const daemons = await nodes.voters(2);
+  const client = await nodes.client(...daemons);
   await client.set('/x', 'y', 0);
-  await ended(daemons);
-  expect((await newEpoch(town.data('1'))).output).toMatch(
+  await stopAll(daemons);
+  expect((await newEpoch(nodes.data('1'))).output).toMatch(
     /^holds {5}all acknowledged writes, because every majority included this node$/m,
   );
 });
 
 test('never reuses a revision, and no watch resumes across the gap', async () => {
-  const daemons = await town.voters(3);
-  const client = await town.client(...daemons);
+  const daemons = await nodes.voters(3);
+  const client = await nodes.client(...daemons);
   const seen = await client.set('/lock', 'a', 0);
   await client.set('/lock', 'b', -1);
-  await ended(daemons);
-  await newEpoch('--yes', town.data('2'));
-  const survivor = await town.start('2');
-  const later = await town.client(survivor);
+  await stopAll(daemons);
+  await newEpoch('--yes', nodes.data('2'));
+  const survivor = await nodes.start('2');
+  const later = await nodes.client(survivor);
   const watch = later.watch('/lock', { from: seen })[Symbol.asyncIterator]();
   await expect(watch.next()).rejects.toMatchObject({ code: 'ERR_COMPACTED' });
   expect(await later.set('/lock', 'c', -1)).toBeGreaterThan(seen + 1_000_000_000);
   // Running the command again starts another epoch and loses nothing.
   await survivor.stop();
-  expect((await newEpoch('--yes', town.data('2'))).output).toMatch(/^becomes {3}epoch 3 /m);
-  expect(await read(await town.client(await town.start('2')), '/lock')).toBe('c');
+  expect((await newEpoch('--yes', nodes.data('2'))).output).toMatch(/^becomes {3}epoch 3 /m);
+  expect(await read(await nodes.client(await nodes.start('2')), '/lock')).toBe('c');
 });
 
 test('a replica follows its cluster into the new epoch, and not back', async () => {
-  const daemons = await town.voters(2);
+  const daemons = await nodes.voters(2);
   const [first, second] = daemons;
   const attach = daemons.map(({ address }) => address);
-  const replica = await town.start('r', { attach, isReplica: true });
-  const client = await town.client(replica);
+  const replica = await nodes.start('r', { attach, isReplica: true });
+  const client = await nodes.client(replica);
   await client.set('/x', 'old', 0);
-  await ended(daemons);
-  await newEpoch('--yes', town.data('0'));
+  await stopAll(daemons);
+  await newEpoch('--yes', nodes.data('0'));
   const listen = first?.address ?? '';
-  const survivor = await town.client(await town.start('0', { listen }));
+  const survivor = await nodes.client(await nodes.start('0', { listen }));
   const write = () => survivor.set('/x', 'new', -1).then(Boolean, () => false);
   await until(write, 'the survivor accepts a write');
   const own = { addresses: [replica.address], onlyThese: true };
   const isNew = async () => {
-    const reader = await town.clientWith(own).catch(() => null);
+    const reader = await nodes.clientWith(own).catch(() => null);
     const file = await reader?.get('/x', { local: true }).catch(() => null);
     return textOf(file?.body) === 'new';
   };
   await until(isNew, 'the replica is in the new epoch');
-  await town.start('1', { listen: second?.address ?? '' }).catch(() => {});
+  await nodes.start('1', { listen: second?.address ?? '' }).catch(() => {});
   expect(await isNew()).toBe(true);
-  const reader = await town.clientWith(own);
+  const reader = await nodes.clientWith(own);
   expect((await reader.members()).lineage).toMatchObject({ epoch: 2 });
 });
 
 test('two survivors that use the same backup store start different epochs', async () => {
-  await ended(await town.voters(2));
-  const folder = town.data('the store');
+  await stopAll(await nodes.voters(2));
+  const folder = nodes.data('the store');
   mkdirSync(folder);
   await initStore({ store: await openStore(folder, {}), key: null }, true);
-  const told = await newEpoch('-backup', folder, town.data('0'));
-  const command = `doozerd new-epoch --yes -backup '${folder}' ${town.data('0')}`;
-  expect(told.output).toContain(`no epoch was started; run "${command}" to start it`);
-  const begin = (name: string) => newEpoch('--yes', '-backup', folder, town.data(name));
+  const dryRun = await newEpoch('-backup', folder, nodes.data('0'));
+  const command = `doozerd new-epoch --yes -backup '${folder}' ${nodes.data('0')}`;
+  expect(dryRun.output).toContain(`no epoch was started; run "${command}" to start it`);
+  const begin = (name: string) => newEpoch('--yes', '-backup', folder, nodes.data(name));
   expect((await begin('0')).output).toMatch(/^becomes {3}epoch 2 /m);
   expect((await begin('1')).output).toMatch(/^becomes {3}epoch 3 /m);
 });
 
 test('if the backup is ahead of the directory, suggests restoring the end of the same epoch, not a successor', async () => {
-  const [node] = await town.voters(1);
-  const { lineage } = await (await town.client(node!)).members();
-  await ended([node!]);
-  const folder = town.data('the store');
+  const [node] = await nodes.voters(1);
+  const { lineage } = await (await nodes.client(node!)).members();
+  await stopAll([node!]);
+  const folder = nodes.data('the store');
   mkdirSync(folder);
-  const vault = { store: await openStore(folder, {}), key: null };
-  await initStore(vault, true);
-  const living = new Living(new FakeClock());
+  const backupStore = { store: await openStore(folder, {}), key: null };
+  await initStore(backupStore, true);
+  const living = new FakeLogCluster(new FakeClock());
   for (let i = 0; i < 200; i++) living.set('/a', `${i}`);
   const { appliedIndex: index, revision } = living.state;
-  await storeFull(vault, lineage!, living.state, {
+  await storeFullCopy(backupStore, lineage!, living.state, {
     wallMs: 1,
     entryHash: noHash,
     isRestored: false,
   });
   const about = { clusterName: 'test', address: 'b:1', isForced: true };
   for (const next of [lineage!, { ...lineage!, epoch: 2, epochId: 'E' }]) {
-    await claimEpoch(vault, { ...about, lineage: next, index, revision });
-    await settleEpoch(vault, next, true);
+    await claimEpoch(backupStore, { ...about, lineage: next, index, revision });
+    await settleEpoch(backupStore, next, true);
   }
-  const { errors } = await newEpoch('--yes', '-backup', folder, town.data('0'));
+  const { errors } = await newEpoch('--yes', '-backup', folder, nodes.data('0'));
   expect(errors).toContain(`-c test -replace -at ${revision}`);
 });
 
 test('changes nothing while another member responds or a node is using the directory', async () => {
-  const [first, second, third] = await town.voters(3);
-  const running = await newEpoch('--yes', town.data('0'));
+  const [first, second, third] = await nodes.voters(3);
+  const running = await newEpoch('--yes', nodes.data('0'));
   expect(running).toMatchObject({ status: 2, output: '' });
   expect(running.errors).toMatch(/a node is running on/);
-  await ended([first, third]);
-  const refused = await newEpoch('--yes', town.data('0'));
+  await stopAll([first, third]);
+  const refused = await newEpoch('--yes', nodes.data('0'));
   expect(refused).toMatchObject({ status: 2, output: '' });
   expect(refused.errors).toContain(`other members are running: ${second.address} (`);
-  expect((await newEpoch(town.data('0'))).output).toMatch(
+  expect((await newEpoch(nodes.data('0'))).output).toMatch(
     /ANSWERS: .*; stop the members that respond, then run "doozerd new-epoch --yes/s,
   );
-  const back = await town.start('0');
-  const client = await town.client(back, second);
+  const back = await nodes.start('0');
+  const client = await nodes.client(back, second);
   await client.set('/goes-on', 'x', 0);
   expect(await client.rev()).toBeLessThan(1000);
 });
 
 test('rejects an empty or missing directory with a reason', async () => {
-  const missing = await newEpoch('--yes', town.data('nobody'));
+  const missing = await newEpoch('--yes', nodes.data('nobody'));
   expect(missing).toMatchObject({ status: 2, output: '' });
   expect(missing.errors).toMatch(/"\S+nobody" as a data directory: it does not exist/);
-  const empty = await newEpoch('--yes', town.folder);
+  const empty = await newEpoch('--yes', nodes.folder);
   expect(empty).toMatchObject({ status: 2, output: '' });
   expect(empty.errors).toMatch(
     /Cannot start a new epoch from this data directory: no node has ever used it/,

@@ -1,10 +1,10 @@
 import { afterEach, expect, test } from 'vitest';
 import { daemonOptions } from '../../../src/cli/doozerd/options.ts';
 import { until } from '../../support/until.ts';
-import { read, Town } from './support/town.ts';
+import { read, TestNodes } from './support/test-nodes.ts';
 
 const mib = 1024 * 1024;
-const town = new Town();
+const town = new TestNodes();
 afterEach(() => town.end());
 
 const value = new Uint8Array(mib / 2);

@@ -3,12 +3,12 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { textOf } from '../../../src/base/index.ts';
+import { decodeUtf8 } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
-import { inFolder, Town } from './support/town.ts';
+import { runOfflineCommand, TestNodes } from './support/test-nodes.ts';
 
-const town = new Town();
+const town = new TestNodes();
 afterEach(() => town.end());
 
 test('a cluster is rolled back, and the rollback is undone after the marker and claims expired', async () => {
@@ -37,7 +37,7 @@ test('a cluster is rolled back, and the rollback is undone after the marker and 
   const restoreAt = async (name, revision) => {
     const from = ['-from', url, '-backup-key', keyFile, '-c', 'test', '-l', '127.0.0.1:1'];
     const how = ['-at', String(revision), '-replace', '-force'];
-    const { status, errors } = await inFolder('restore', town.data(name), ...from, ...how);
+    const { status, errors } = await runOfflineCommand('restore', town.data(name), ...from, ...how);
     expect(status, errors).toBe(0);
   };
 
@@ -49,7 +49,7 @@ test('a cluster is rolled back, and the rollback is undone after the marker and 
 
   await restoreAt('rolled-back', good);
   await withNode('rolled-back', async (client) => {
-    expect(textOf((await client.get('/colour')).body)).toBe('good');
+    expect(decodeUtf8((await client.get('/colour')).body)).toBe('good');
     expect(await client.set('/next', '', -1)).toBeGreaterThan(bad);
   });
   expect((await backupCommand('get', '-at', String(bad), url, '/colour')).output).toBe('bad');
@@ -64,7 +64,7 @@ test('a cluster is rolled back, and the rollback is undone after the marker and 
 
   await restoreAt('undone', bad);
   await withNode('undone', async (client) => {
-    expect(textOf((await client.get('/colour')).body)).toBe('bad');
+    expect(decodeUtf8((await client.get('/colour')).body)).toBe('bad');
   });
   expect((await backupCommand('init', url)).output).toContain(`a backup of cluster ${clusterId}`);
 }, 60_000);

@@ -5,23 +5,28 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { claimAddresses } from '../../../src/server/daemon/address.ts';
 import type { Daemon, DaemonOptions } from '../../../src/server/daemon/index.ts';
 import { until } from '../../support/until.ts';
-import { slots, Town } from './support/town.ts';
+import { slots, TestNodes } from './support/test-nodes.ts';
 
-const town = new Town();
+const nodes = new TestNodes();
 let seeds: string[];
 beforeEach(async () => {
   seeds = (await claimAddresses(['127.0.0.1:0', '127.0.0.1:0', '127.0.0.1:0'])).sort();
 });
-afterEach(() => town.end());
+afterEach(() => nodes.end());
 
-const startAt = (place: number, options: Partial<DaemonOptions> = {}): Promise<Daemon> =>
-  town.start(String(place), { listen: seeds[place] ?? '', seeds, promoteAfterMs: 50, ...options });
+const startAt = (position: number, options: Partial<DaemonOptions> = {}): Promise<Daemon> =>
+  nodes.start(String(position), {
+    listen: seeds[position] ?? '',
+    seeds,
+    promoteAfterMs: 50,
+    ...options,
+  });
 
 /** Checks that all three nodes are voters of one cluster, and returns its id. */
-async function allVote(daemons: readonly Daemon[], secret = ''): Promise<string> {
+async function expectAllVoters(daemons: readonly Daemon[], secret = ''): Promise<string> {
   const clusters = new Set<string>();
   for (const daemon of daemons) {
-    const client = await town.clientWith({ addresses: [daemon.address], secret });
+    const client = await nodes.clientWith({ addresses: [daemon.address], secret });
     await until(async () => {
       const held = await slots(client);
       return held.length === 3 && held.every((id) => id !== '');
@@ -37,11 +42,11 @@ async function allVote(daemons: readonly Daemon[], secret = ''): Promise<string>
 
 describe('nodes started with the same seed list', () => {
   test('form one cluster with a slot each when started together, and resume after a full restart', async () => {
-    const first = await Promise.all([0, 1, 2].map((place) => startAt(place)));
-    const cluster = await allVote(first);
+    const first = await Promise.all([0, 1, 2].map((position) => startAt(position)));
+    const cluster = await expectAllVoters(first);
     await Promise.all(first.map((daemon) => daemon.stop()));
-    const again = await Promise.all([2, 1, 0].map((place) => startAt(place)));
-    expect(await (await town.client(...again)).members()).toMatchObject({
+    const again = await Promise.all([2, 1, 0].map((position) => startAt(position)));
+    expect(await (await nodes.client(...again)).members()).toMatchObject({
       lineage: { clusterId: cluster },
     });
   });
@@ -49,27 +54,27 @@ describe('nodes started with the same seed list', () => {
   test('do not form a cluster while one of them is missing', async () => {
     const two = [startAt(0), startAt(1)];
     for (const address of seeds.slice(0, 2)) {
-      const client = await town.clientWith({ addresses: [address] });
+      const client = await nodes.clientWith({ addresses: [address] });
       expect(await client.home()).toMatchObject({ belongs: false, seeds });
     }
     const all = await Promise.all([...two, startAt(2)]);
-    await allVote(all);
+    await expectAllVoters(all);
   });
 
   test('add the lowest address as a new member after it loses its data directory', async () => {
-    const all = await Promise.all([0, 1, 2].map((place) => startAt(place)));
-    const cluster = await allVote(all);
+    const all = await Promise.all([0, 1, 2].map((position) => startAt(position)));
+    const cluster = await expectAllVoters(all);
     const [lowest] = all;
     await lowest?.stop();
-    rmSync(town.data('0'), { recursive: true });
+    rmSync(nodes.data('0'), { recursive: true });
     const back = await startAt(0);
-    const client = await town.client(back);
+    const client = await nodes.client(back);
     expect((await client.members()).lineage?.clusterId).toBe(cluster);
   });
 
   test('also form a cluster in memory and with a secret', async () => {
-    const options = { secrets: { rw: 'hush', ro: '' }, dataFolder: null };
-    const all = await Promise.all([0, 1, 2].map((place) => startAt(place, options)));
-    await allVote(all, 'hush');
+    const options = { secrets: { rw: 'hush', ro: '' }, dataDirectory: null };
+    const all = await Promise.all([0, 1, 2].map((position) => startAt(position, options)));
+    await expectAllVoters(all, 'hush');
   });
 });

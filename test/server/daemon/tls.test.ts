@@ -15,9 +15,9 @@ import type { Daemon } from '../../../src/server/daemon/index.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
 import { nodeTls, pemFile, pemFiles } from '../../support/certificates.ts';
 import { until } from '../../support/until.ts';
-import { read, slots, Town } from './support/town.ts';
+import { read, slots, TestNodes } from './support/test-nodes.ts';
 
-const town = new Town();
+const town = new TestNodes();
 let nodes: Daemon[] = [];
 const addresses = () => nodes.map(({ address }) => `ca=${address}`).join('&');
 const uri = () => `doozers:?${addresses()}&tlsca=${pemFile('ca')}`;
@@ -35,14 +35,14 @@ beforeAll(async () => {
 afterAll(() => town.end());
 
 /** Returns a client's connection error and checks that it arrives in time. */
-async function failure(options: Parameters<Town['clientWith']>[0]): Promise<string> {
+async function connectError(options: Parameters<TestNodes['clientWith']>[0]): Promise<string> {
   const begin = performance.now();
-  const said = await town.clientWith({ openTimeoutMs: 3000, ...options }).then(
+  const text = await town.clientWith({ openTimeoutMs: 3000, ...options }).then(
     () => 'it is connected',
     (error: Error) => error.message,
   );
   expect(performance.now() - begin).toBeLessThan(10_000);
-  return said;
+  return text;
 }
 
 describe('three nodes with mutual TLS', () => {
@@ -102,9 +102,9 @@ describe('three nodes with mutual TLS', () => {
     ]) {
       const socket = dialTls({ host, port: Number(port), ca: readFileSync(pemFile('ca')) });
       socket.write(`GET ${path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n`);
-      let said = '';
-      for await (const chunk of socket) said += chunk;
-      expect(said).toContain(answer);
+      let text = '';
+      for await (const chunk of socket) text += chunk;
+      expect(text).toContain(answer);
     }
   });
 
@@ -131,7 +131,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
   ])('a client with the CA %s', async (ca, why) => {
     const [node] = nodes as [Daemon];
     const file = ca === null ? '' : `&tlsca=${pemFile(ca)}`;
-    expect(await failure({ uri: `doozers:?ca=${node.address}${file}` })).toContain(why);
+    expect(await connectError({ uri: `doozers:?ca=${node.address}${file}` })).toContain(why);
   });
 
   it('a client that connects by a name that the certificate does not list', async () => {
@@ -142,8 +142,10 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     const elsewhere = tlsServer(files).listen(0, '127.0.0.1');
     await once(elsewhere, 'listening');
     const { port } = elsewhere.address() as AddressInfo;
-    const said = await failure({ uri: `doozers:?ca=127.0.0.1:${port}&tlsca=${pemFile('ca')}` });
-    expect(said).toContain(
+    const text = await connectError({
+      uri: `doozers:?ca=127.0.0.1:${port}&tlsca=${pemFile('ca')}`,
+    });
+    expect(text).toContain(
       'its certificate is for IP Address:192.0.2.1, DNS:elsewhere.example, not for that address',
     );
     elsewhere.close();
@@ -156,7 +158,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
 
   it('a client without TLS at a node that has it', async () => {
     const [node] = nodes as [Daemon];
-    expect(await failure({ uri: `doozer:?ca=${node.address}` })).toContain(
+    expect(await connectError({ uri: `doozer:?ca=${node.address}` })).toContain(
       'This node accepts only TLS: use https: or doozers:, or start the connecting node with -tlscert',
     );
     const socket = dialTcp(Number(node.address.split(':')[1]), '127.0.0.1');
@@ -166,7 +168,9 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
 
   it('a client with TLS at a node that has none', async () => {
     const plain = await town.start('plain');
-    expect(await failure({ uri: `doozers:?ca=${plain.address}&tlsca=${pemFile('ca')}` })).toMatch(
+    expect(
+      await connectError({ uri: `doozers:?ca=${plain.address}&tlsca=${pemFile('ca')}` }),
+    ).toMatch(
       /it closed the connection during the TLS handshake: does it speak TLS|it does not speak TLS/,
     );
   });
@@ -185,7 +189,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     const { address } = await demanding;
     const where = { addresses: [address], tls: { caFile: pemFile('ca'), ...files } };
     const openTimeoutMs = why === 'it is connected' ? 30_000 : 3000;
-    expect(await failure({ ...where, openTimeoutMs })).toContain(why);
+    expect(await connectError({ ...where, openTimeoutMs })).toContain(why);
   });
   let demanding: Promise<Daemon> | null = null;
 

@@ -6,10 +6,10 @@ import { connect } from 'node:net';
 import { afterAll, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { nodeTls, pemFile, pemFiles } from '../../support/certificates.ts';
-import { Town } from './support/town.ts';
+import { TestNodes } from './support/test-nodes.ts';
 
-const town = new Town();
-afterAll(() => town.end());
+const nodes = new TestNodes();
+afterAll(() => nodes.end());
 
 const ca = readFileSync(pemFile('ca'));
 const certificateOf = (name: string) => {
@@ -46,14 +46,14 @@ const streamAt = (web: string, options: object): Promise<string> =>
   });
 
 test('serves the page and the stream over TLS', async () => {
-  const node = await town.start('0', { tls: nodeTls(), web: '127.0.0.1:0' });
+  const node = await nodes.start('0', { tls: nodeTls(), web: '127.0.0.1:0' });
   const web = node.webAddress ?? '';
   expect(await statusOf(`https://${web}/`, {})).toBe(200);
   expect(await streamAt(web, {})).toMatch(/^\[\{"kind":"welcome","clusterName":/);
 });
 
 test('requires a client certificate for the page, ticket, stream and HTTP API if clients need one', async () => {
-  const node = await town.start('1', { tls: nodeTls('node', 'ca', true), web: '127.0.0.1:0' });
+  const node = await nodes.start('1', { tls: nodeTls('node', 'ca', true), web: '127.0.0.1:0' });
   const web = node.webAddress ?? '';
   const known = certificateOf('client');
   for (const path of ['/', '/$web/main.js', '/$ticket', '/?plain']) {
@@ -67,7 +67,7 @@ test('requires a client certificate for the page, ticket, stream and HTTP API if
 });
 
 test('idle connections do not delay a stop, and clients are notified', async () => {
-  const node = await town.start('2', { tls: nodeTls(), web: '127.0.0.1:0' });
+  const node = await nodes.start('2', { tls: nodeTls(), web: '127.0.0.1:0' });
   const client = new WebSocket(`wss://${node.address}/client`, { ca });
   await once(client, 'open');
   const silent = [node.address, node.webAddress ?? ''].map((address) => {
@@ -81,8 +81,8 @@ test('idle connections do not delay a stop, and clients are notified', async () 
     ),
   );
   await Promise.all(silent.map((socket) => once(socket, 'connect')));
-  const told = once(client, 'close');
+  const closed = once(client, 'close');
   await node.stop();
-  expect((await told)[0]).toBe(1001);
+  expect((await closed)[0]).toBe(1001);
   await Promise.all(cut);
 });

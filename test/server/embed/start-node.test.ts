@@ -6,12 +6,12 @@ import { ClusterError, connect } from 'doozer';
 import { type LogLine, startNode } from 'doozer/node';
 import { afterAll, describe, expect, test } from 'vitest';
 
-const folder = mkdtempSync(join(tmpdir(), 'doozer-embed-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), 'doozer-embed-'));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 describe('an embedded node', () => {
   test('serves requests, persists data, locks its data directory and reports why it exits', async () => {
-    const options = { data: join(folder, 'a'), secret: 'of the nodes' };
+    const options = { data: join(directory, 'a'), secret: 'of the nodes' };
     const lines: LogLine[] = [];
     const first = await startNode({ ...options, log: (line) => lines.push(line) });
     const client = await first.connect();
@@ -98,8 +98,8 @@ test('rejects invalid options before starting anything', async () => {
     [{ tls: { certFile: 'a' } }, 'TypeError: The option "tls.keyFile" must be the name of a file'],
     [{ backup: { store: 'a', keepMs: 1 } }, 'RangeError: The option "backup.keepMs"'],
   ];
-  for (const [options, words] of refused) {
-    const said = await startNode(options).catch(String);
-    expect(said).toContain(words);
+  for (const [options, expected] of refused) {
+    const error = await startNode(options).catch(String);
+    expect(error).toContain(expected);
   }
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ByHand } from '../../sim/by-hand.ts';
+import { ScriptedCluster } from '../../sim/by-hand.ts';
 
 test.each([
   ['follower', 'B', 'AC'],
@@ -7,7 +7,7 @@ test.each([
 ])(
   'a paused %s does not treat messages queued during the pause as fresh',
   async (_, own, others) => {
-    const hand = await ByHand.of(3);
+    const hand = await ScriptedCluster.of(3);
     await hand.write('w');
     expect(hand.leader).toBe('A');
     const machine = hand.cluster.machines.find(({ name }) => name === own);

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { ClusterError, nodeId, textOf, utf8 } from '../../../src/base/index.ts';
+import { ClusterError, decodeUtf8, nodeId, utf8 } from '../../../src/base/index.ts';
 import type { Client } from '../../../src/client/index.ts';
 import type { Logger } from '../../../src/io/interfaces/index.ts';
 import { type Announcement, Announcer } from '../../../src/server/lifecycle/index.ts';
@@ -12,21 +12,21 @@ const other = 'OTHERAAAAAAAAAAA';
 let clock: FakeClock;
 let boot: FakeBoot;
 let fake: FakeBootClient;
-let said: Announcement | null;
+let announcement: Announcement | null;
 let isDown: boolean;
-let told: string[];
-let heard: readonly string[];
+let logLines: string[];
+let peerAddresses: readonly string[];
 let announcer: Announcer;
 beforeEach(() => {
-  heard = [];
+  peerAddresses = [];
   clock = new FakeClock();
   boot = new FakeBoot();
   isDown = false;
-  told = [];
+  logLines = [];
   fake = new FakeBootClient(boot, clock, async () => {
     if (isDown) throw new ClusterError('ERR_UNREACHABLE', 'the boot cluster is down');
   });
-  said = {
+  announcement = {
     name: 'x',
     id,
     address: 's:1',
@@ -36,18 +36,21 @@ beforeEach(() => {
     isLed: true,
     members: new Set([id]),
   };
-  const tell = (_: unknown, message: string) => told.push(message);
-  const logger = { error: tell, info: tell, debug: tell, child: () => logger } as Logger;
+  const log = (_: unknown, message: string) => logLines.push(message);
+  const logger = { error: log, info: log, debug: log, child: () => logger } as Logger;
   const client = { ...fake.asClient, close: async () => {} } as unknown as Client;
   const connect = async () => client;
-  const hear = (addresses: readonly string[]) => {
-    heard = addresses;
+  const onAddresses = (addresses: readonly string[]) => {
+    peerAddresses = addresses;
   };
-  announcer = new Announcer({ connect, clock, logger, own: () => said, found: hear }, null);
+  announcer = new Announcer(
+    { connect, clock, logger, own: () => announcement, found: onAddresses },
+    null,
+  );
 });
 
 const files = () =>
-  Object.fromEntries([...boot.files()].map(([path, { body }]) => [path, textOf(body)]));
+  Object.fromEntries([...boot.files()].map(([path, { body }]) => [path, decodeUtf8(body)]));
 const ns = `/ctl/ns/x/${id}`;
 const kept = `/ctl/kept/x/${id}`;
 
@@ -61,10 +64,10 @@ describe('Announcer', () => {
     announcer.start();
     await clock.advance(1000);
     expect(files()).toEqual({ [ns]: 's:1', [kept]: 's:1 C1' });
-    said = said && { ...said, isVoter: false };
+    announcement = announcement && { ...announcement, isVoter: false };
     await clock.advance(1000);
     expect(files()).toEqual({ [kept]: 's:1 C1' });
-    said = said && { ...said, isVoter: true };
+    announcement = announcement && { ...announcement, isVoter: true };
     await clock.advance(1000);
     await announcer.stop();
     expect(files()).toEqual({ [kept]: 's:1 C1' });
@@ -79,16 +82,16 @@ describe('Announcer', () => {
   });
 
   test('reports the addresses of peers promptly while there is no leader', async () => {
-    said = said && { ...said, isLed: false, members: null };
+    announcement = announcement && { ...announcement, isLed: false, members: null };
     announcer.start();
     await clock.advance(1000);
     write(`/ctl/ns/x/${other}`, 'o:2');
     await clock.advance(2000);
-    expect(heard).toContain('o:2');
+    expect(peerAddresses).toContain('o:2');
   });
 
   test('leaves no files behind for a node without a data directory', async () => {
-    said = said && { ...said, keepsData: false };
+    announcement = announcement && { ...announcement, keepsData: false };
     announcer.start();
     await clock.advance(1000);
     expect(files()).toEqual({ [ns]: 's:1', [kept]: 's:1 C1' });
@@ -119,21 +122,21 @@ describe('Announcer', () => {
     isDown = true;
     announcer.start();
     await clock.advance(60_000);
-    expect(told).toEqual(['cannot announce this node in the boot cluster']);
+    expect(logLines).toEqual(['cannot announce this node in the boot cluster']);
     isDown = false;
     await clock.advance(1000);
-    expect(told.at(-1)).toBe('announced in the boot cluster again');
+    expect(logLines.at(-1)).toBe('announced in the boot cluster again');
     expect(files()[ns]).toBe('s:1');
   });
 
   test('deletes the files of former members only on the leader', async () => {
     write(`/ctl/ns/x/${other}`, 'o:1');
     write(`/ctl/kept/x/${other}`, 'o:1 C1');
-    said = said && { ...said, members: null };
+    announcement = announcement && { ...announcement, members: null };
     announcer.start();
     await clock.advance(20_000);
     expect(Object.keys(files())).toContain(`/ctl/kept/x/${other}`);
-    said = said && { ...said, members: new Set([id]) };
+    announcement = announcement && { ...announcement, members: new Set([id]) };
     await clock.advance(20_000);
     expect(Object.keys(files()).sort()).toEqual([kept, ns].sort());
   });
@@ -142,7 +145,7 @@ describe('Announcer', () => {
     write(`/ctl/kept/x/${other}`, 'o:1 C2');
     announcer.start();
     await clock.advance(1000);
-    expect(told).toEqual([
+    expect(logLines).toEqual([
       'another cluster with this name is announced in the boot cluster; stop or rename one of them',
     ]);
     expect(Object.keys(files())).toContain(`/ctl/kept/x/${other}`);

@@ -3,7 +3,7 @@ import { nodeId } from '../../../src/base/index.ts';
 import { connect } from '../../../src/client/connect/index.ts';
 import { systemClock } from '../../../src/io/system/index.ts';
 import { attach } from '../../../src/server/lifecycle/attach.ts';
-import { noting } from '../../support/noting.ts';
+import { lineLogger } from '../../support/line-logger.ts';
 
 const plan = {
   nodeId: nodeId('AAAAAAAAAAAAAAAA'),
@@ -12,30 +12,30 @@ const plan = {
   withinMs: 300,
   isOlderCopy: () => false,
 };
-const lifeWith = (said: string[]) =>
+const createDeps = (lines: string[]) =>
   ({
-    world: { clock: systemClock(), connect },
+    env: { clock: systemClock(), connect },
     options: { clusterName: 'test', secrets: { rw: '' } },
     address: '127.0.0.1:2',
-    logger: noting(said),
+    logger: lineLogger(lines),
   }) as never;
 
 describe('attach()', () => {
   it('retries until the timeout, logs at most once, and reports the last error', async () => {
-    const said: string[] = [];
+    const lines: string[] = [];
     const { signal } = new AbortController();
-    await expect(attach(lifeWith(said), plan, signal)).rejects.toMatchObject({
+    await expect(attach(createDeps(lines), plan, signal)).rejects.toMatchObject({
       code: 'ERR_UNREACHABLE',
       message:
         'Cannot attach to cluster "test" through 127.0.0.1:1 within 0.3 s: Cannot reach 127.0.0.1:1: connection refused',
     });
-    expect(said.length).toBeLessThanOrEqual(1);
+    expect(lines.length).toBeLessThanOrEqual(1);
   });
 
   it('stops immediately when aborted', async () => {
     const stop = new AbortController();
     const patient = { ...plan, withinMs: Number.POSITIVE_INFINITY };
-    const attached = attach(lifeWith([]), patient, stop.signal);
+    const attached = attach(createDeps([]), patient, stop.signal);
     stop.abort();
     const startedAt = Date.now();
     await expect(attached).rejects.toThrow();

@@ -1,9 +1,9 @@
 // Tests that only one node bootstraps, although any process may pause, crash or restart between any
 // two steps.
 import { expect, test } from 'vitest';
-import { ClusterError, type NodeId, type Prng, prng } from '../../../src/base/index.ts';
-import { discoverByNames } from '../../../src/server/lifecycle/boot.ts';
-import { freshNodeId } from '../../../src/server/lifecycle/removal.ts';
+import { ClusterError, createPrng, type NodeId, type Prng } from '../../../src/base/index.ts';
+import { discoverByBootCluster } from '../../../src/server/lifecycle/boot-cluster.ts';
+import { generateNodeId } from '../../../src/server/lifecycle/removal.ts';
 import { FakeBoot, FakeBootClient } from '../../support/fake-boot.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
@@ -28,7 +28,7 @@ class Machine {
 class World {
   readonly clock = new FakeClock();
   readonly boot = new FakeBoot();
-  readonly chance: Prng;
+  readonly random: Prng;
   readonly machines: Machine[];
   readonly keepsData: boolean;
   isQuiet = false;
@@ -37,12 +37,12 @@ class World {
    * Safety violations: a node bootstrapped while another had data or, in memory, a valid
    * permission.
    */
-  readonly wrongs: string[] = [];
+  readonly violations: string[] = [];
 
   constructor(seed: number, keepsData: boolean) {
-    this.chance = prng(seed);
+    this.random = createPrng(seed);
     this.keepsData = keepsData;
-    const count = 2 + this.chance.below(3);
+    const count = 2 + this.random.below(3);
     this.machines = Array.from(
       { length: count },
       (_, i) => new Machine(`m:${i + 1}`, this.freshId()),
@@ -50,9 +50,9 @@ class World {
   }
 
   freshId(): NodeId {
-    return freshNodeId({
-      bytes: (n: number) => Uint8Array.from({ length: n }, () => this.chance.below(256)),
-      seed: () => this.chance.below(1000),
+    return generateNodeId({
+      bytes: (n: number) => Uint8Array.from({ length: n }, () => this.random.below(256)),
+      seed: () => this.random.below(1000),
     });
   }
 
@@ -64,7 +64,7 @@ class World {
     return found;
   }
 
-  founds(machine: Machine): void {
+  bootstrap(machine: Machine): void {
     const cluster = `c${++this.founded}`;
     for (const other of this.machines) {
       if (other === machine) continue;
@@ -74,7 +74,7 @@ class World {
           ? 'memory'
           : null;
       if (holds !== null)
-        this.wrongs.push(`${machine.address} bootstraps ${cluster} although ${holds} exists`);
+        this.violations.push(`${machine.address} bootstraps ${cluster} although ${holds} exists`);
     }
     machine.data = cluster;
   }
@@ -102,10 +102,10 @@ class Candidate {
   }
 
   async hop(): Promise<void> {
-    const { chance, clock, isQuiet } = this.#world;
-    const stands = !isQuiet && chance.below(12) === 0;
-    const ms = stands ? 1000 + chance.below(29_000) : chance.below(120);
-    if (stands) this.#client.stillFor(ms);
+    const { random: prng, clock, isQuiet } = this.#world;
+    const pauses = !isQuiet && prng.below(12) === 0;
+    const ms = pauses ? 1000 + prng.below(29_000) : prng.below(120);
+    if (pauses) this.#client.stillFor(ms);
     await new Promise<void>((resolve) => clock.after(ms, resolve));
     if (this.isDead) await never;
   }
@@ -114,9 +114,13 @@ class Candidate {
     const { clock, keepsData } = this.#world;
     const machine = this.#machine;
     const newcomer = {
-      life: {
-        world: { clock, connect: ({ addresses: [address] }) => this.#connect(address) },
-        options: { clusterName: 'x', dataFolder: keepsData ? 'data' : null, secrets: { rw: '' } },
+      deps: {
+        env: { clock, connect: ({ addresses: [address] }) => this.#connect(address) },
+        options: {
+          clusterName: 'x',
+          dataDirectory: keepsData ? 'data' : null,
+          secrets: { rw: '' },
+        },
         address: machine.address,
         logger: silentLogger,
       },
@@ -126,18 +130,18 @@ class Candidate {
         machine.data = this.#world.machineAt(address).data;
       },
       belongs: () => machine.data !== null,
-      lookForBackup: async () => null,
-      mayFound: () => true,
+      findBackup: async () => null,
+      mayBootstrap: () => true,
     };
     const boot = { addresses: ['boot'], secret: '' };
     const { signal } = new AbortController();
     while (machine.data === null) {
-      const permission = await discoverByNames(newcomer as never, boot, false, signal);
+      const permission = await discoverByBootCluster(newcomer as never, boot, false, signal);
       // Stopping the empty node takes time, during which any fault may occur.
       await this.hop();
       if (permission === null || !permission.isGood()) continue;
       this.certain = () => permission.boot?.lease.isLost === false;
-      this.#world.founds(machine);
+      this.#world.bootstrap(machine);
     }
   }
 
@@ -155,25 +159,25 @@ class Candidate {
 }
 
 /** Injects faults for a while. Then starts all machines, which must converge on one cluster. */
-async function live(world: World): Promise<void> {
-  const { chance, clock, machines } = world;
+async function runScenario(world: World): Promise<void> {
+  const { random: prng, clock, machines } = world;
   const start = (machine: Machine): void => {
     const process = new Candidate(world, machine);
     machine.process = process;
     void process.run();
   };
   for (let step = 0; step < 25; step++) {
-    const machine = machines[chance.below(machines.length)];
+    const machine = machines[prng.below(machines.length)];
     if (machine === undefined) continue;
     if (machine.process === null) {
       // Occasionally lose a data directory, but only an empty one. After real data loss, a second
       // bootstrap would be correct.
-      if (!world.keepsData || (machine.data === null && chance.below(3) === 0)) {
+      if (!world.keepsData || (machine.data === null && prng.below(3) === 0)) {
         machine.id = world.freshId();
       }
       start(machine);
-    } else if (chance.below(3) === 0) machine.process.kill();
-    await clock.advance(chance.below(4000));
+    } else if (prng.below(3) === 0) machine.process.kill();
+    await clock.advance(prng.below(4000));
   }
   world.isQuiet = true;
   for (const machine of machines) if (machine.process === null) start(machine);
@@ -186,8 +190,8 @@ test.each([
 ])('%s: two nodes never both bootstrap, and one cluster results', async (_, keepsData) => {
   for (let seed = 1; seed <= 150; seed++) {
     const world = new World(seed, keepsData);
-    await live(world);
-    expect({ seed, wrongs: world.wrongs }).toEqual({ seed, wrongs: [] });
+    await runScenario(world);
+    expect({ seed, wrongs: world.violations }).toEqual({ seed, wrongs: [] });
     if (!keepsData) continue;
     const clusters = new Set(world.machines.map(({ data }) => data));
     expect({ seed, clusters: [...clusters] }).toEqual({ seed, clusters: [expect.any(String)] });

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
-import { type BootClient, readNames } from '../../../src/client/discovery/index.ts';
-import { claimFounding } from '../../../src/server/lifecycle/index.ts';
+import { type BootClient, readBootRecords } from '../../../src/client/discovery/index.ts';
+import { claimBootstrap } from '../../../src/server/lifecycle/index.ts';
 import { FakeBoot, FakeBootClient } from '../../support/fake-boot.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
@@ -29,7 +29,7 @@ function write(path: string, body: string, lease = 0): void {
 
 describe('claimBootstrap()', () => {
   test('writes a permanent entry and a boot file that expires with the process', async () => {
-    const claim = await claimFounding(client, self, []);
+    const claim = await claimBootstrap(client, self, []);
     expect(claim?.isGood()).toBe(true);
     expect([boot.isThere(bootPath), boot.isThere(markPath)]).toEqual([true, true]);
     fake.dies();
@@ -39,7 +39,7 @@ describe('claimBootstrap()', () => {
   });
 
   test('leaves nothing behind without a data directory, and expires with the lease', async () => {
-    const claim = await claimFounding(client, { ...self, keepsData: false }, []);
+    const claim = await claimBootstrap(client, { ...self, keepsData: false }, []);
     expect(claim?.isGood()).toBe(true);
     fake.stillFor(60_000);
     await clock.advance(60_000);
@@ -49,7 +49,7 @@ describe('claimBootstrap()', () => {
 
   test('fails while another node is bootstrapping', async () => {
     write(bootPath, 'OTHER');
-    expect(await claimFounding(client, self, [])).toBe(null);
+    expect(await claimBootstrap(client, self, [])).toBe(null);
     expect(boot.isThere(markPath)).toBe(false);
   });
 
@@ -57,7 +57,7 @@ describe('claimBootstrap()', () => {
     'fails and deletes its boot file if %s appeared after the last check',
     async (path) => {
       write(path, 'o:1');
-      expect(await claimFounding(client, self, [])).toBe(null);
+      expect(await claimBootstrap(client, self, [])).toBe(null);
       expect([boot.isThere(path), boot.isThere(markPath)]).toEqual([true, false]);
       expect(boot.isThere(bootPath)).toBe(false);
     },
@@ -66,11 +66,11 @@ describe('claimBootstrap()', () => {
   test('deletes the entries of vanished nodes, unless they were recreated', async () => {
     write('/ctl/kept/x/OTHER', 'o:1');
     write('/ctl/kept/y/OTHER', 'o:1');
-    const { kept } = await readNames(client, 'x');
+    const { kept } = await readBootRecords(client, 'x');
     expect(kept).toMatchObject([{ id: 'OTHER', address: 'o:1', clusterId: null, isLeased: false }]);
-    const anew = kept.map((entry) => ({ ...entry, created: entry.created + 1 }));
-    expect(await claimFounding(client, self, anew)).toBe(null);
-    expect(await claimFounding(client, self, kept)).not.toBe(null);
+    const recreated = kept.map((entry) => ({ ...entry, created: entry.created + 1 }));
+    expect(await claimBootstrap(client, self, recreated)).toBe(null);
+    expect(await claimBootstrap(client, self, kept)).not.toBe(null);
     expect(boot.isThere('/ctl/kept/x/OTHER')).toBe(false);
     expect(boot.isThere('/ctl/kept/y/OTHER')).toBe(true);
   });
@@ -80,7 +80,7 @@ describe('claimBootstrap()', () => {
     between = () => {
       steps++;
     };
-    await claimFounding(client, self, []);
+    await claimBootstrap(client, self, []);
     const all = steps;
     // The last two steps follow the final transaction, when the claim is already won.
     for (let step = 1; step < all - 1; step++) {
@@ -93,7 +93,7 @@ describe('claimBootstrap()', () => {
         write('/ctl/kept/x/OTHER', 'o:1');
       });
       steps = 0;
-      expect({ step, claim: await claimFounding(fake.asClient, self, []) }).toEqual({
+      expect({ step, claim: await claimBootstrap(fake.asClient, self, []) }).toEqual({
         step,
         claim: null,
       });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { clusterId, soleMembership } from '../../../src/base/index.ts';
-import { checkTree, fileAt, isOfEarlierEpoch, leaseKey } from '../../../src/core/tree/index.ts';
+import { checkTree, fileAt, isFromEarlierEpoch, leaseKey } from '../../../src/core/tree/index.ts';
 import { nextEpoch } from '../../../src/server/lifecycle/index.ts';
 import { Driver } from '../../core/tree/driver.ts';
 import { idOf, pathOf } from '../../support/cluster.ts';
@@ -30,7 +30,7 @@ test('a new epoch keeps files and leases, ends sessions, and does not renew old 
     lengthMs: 5000,
   });
   expect(fileAt(after, pathOf('/ctl/ns/local/AAAAAAAAAAAAAAAA'))).toBe(null);
-  expect(isOfEarlierEpoch(before, lease)).toBe(false);
-  expect(isOfEarlierEpoch(after, lease)).toBe(true);
-  expect(isOfEarlierEpoch(after, after.appliedIndex + 1)).toBe(false);
+  expect(isFromEarlierEpoch(before, lease)).toBe(false);
+  expect(isFromEarlierEpoch(after, lease)).toBe(true);
+  expect(isFromEarlierEpoch(after, after.appliedIndex + 1)).toBe(false);
 });

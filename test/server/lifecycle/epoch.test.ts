@@ -4,13 +4,13 @@ import { expect, test } from 'vitest';
 import {
   clusterId,
   clusterTime,
+  createPrng,
+  decodeUtf8,
   type Lineage,
   limits,
   logIndex,
   type Membership,
-  prng,
   term,
-  textOf,
   utf8,
 } from '../../../src/base/index.ts';
 import { path, slotPath } from '../../../src/core/paths/index.ts';
@@ -19,19 +19,27 @@ import {
   apply,
   type Command,
   checkTree,
+  defaultTreeLimits,
   fileAt,
   sessionsVersion,
   type TreeState,
-  usualLimits,
 } from '../../../src/core/tree/index.ts';
 import { systemRandom } from '../../../src/io/system/index.ts';
-import { changeOf, encodeEnvelope } from '../../../src/protocol/index.ts';
-import { beginEpoch } from '../../../src/server/lifecycle/epoch.ts';
+import { encodeEnvelope, toChange } from '../../../src/protocol/index.ts';
+import { startEpoch } from '../../../src/server/lifecycle/epoch.ts';
 import { loadState } from '../../../src/server/lifecycle/recovery.ts';
 import { openWal, walDefaults } from '../../../src/server/wal/index.ts';
 import { envelopeOf } from '../../support/envelope.ts';
-import { allLost, byChance, type MemoryDisk, memoryDisk } from '../../support/memory-disk.ts';
-import { hard, identity, listener, me, other, persist, small } from '../wal/support.ts';
+import { allLost, type MemoryDisk, memoryDisk, randomSurvival } from '../../support/memory-disk.ts';
+import {
+  identity,
+  makeHardState,
+  me,
+  other,
+  persist,
+  recordingLogger,
+  small,
+} from '../wal/support.ts';
 
 const lineage: Lineage = { clusterId: clusterId('CLUSTERAAAAAAAAA'), epoch: 1, epochId: '' };
 const files = 12;
@@ -61,7 +69,7 @@ const payloads = (of: Membership): EntryPayload[] => {
       lineage,
       name: 'test',
       behaviourVersion: sessionsVersion,
-      limits: usualLimits,
+      limits: defaultTreeLimits,
       files: [
         { path: slotPath('0'), body: utf8(me) },
         { path: slotPath('1'), body: utf8('') },
@@ -73,9 +81,9 @@ const payloads = (of: Membership): EntryPayload[] => {
 };
 
 /** Creates a data directory whose log ends with the given membership. */
-async function folderOf(of: Membership): Promise<MemoryDisk> {
+async function createDataDirectory(of: Membership): Promise<MemoryDisk> {
   const disk = memoryDisk();
-  const wal = await openWal({ disk, logger: listener(), options: small });
+  const wal = await openWal({ disk, logger: recordingLogger(), options: small });
   await wal.createIdentity({ ...identity, lineage });
   await wal.recover();
   const entries = payloads(of).map((payload, i) => ({
@@ -84,7 +92,7 @@ async function folderOf(of: Membership): Promise<MemoryDisk> {
     time: clusterTime(i + 1),
     ...payload,
   }));
-  await wal.log.save(persist({ hardState: hard(3), entries }));
+  await wal.log.save(persist({ hardState: makeHardState(3), entries }));
   await wal.stop();
   return disk;
 }
@@ -92,16 +100,16 @@ async function folderOf(of: Membership): Promise<MemoryDisk> {
 const parts = (disk: MemoryDisk) => ({
   disk,
   random: systemRandom(),
-  logger: listener(),
+  logger: recordingLogger(),
 });
 
 /** Recovers the state that a node would start with. */
-async function found(disk: MemoryDisk) {
-  const wal = await openWal({ disk, logger: listener(), options: walDefaults });
+async function recoverState(disk: MemoryDisk) {
+  const wal = await openWal({ disk, logger: recordingLogger(), options: walDefaults });
   try {
     const recovered = await wal.recover();
     let state: TreeState = await loadState({ recovered, snapshots: wal.snapshots });
-    for (const entry of recovered.entries) state = apply(state, changeOf(entry)).state;
+    for (const entry of recovered.entries) state = apply(state, toChange(entry)).state;
     checkTree(state);
     return { state, suspect: recovered.suspect, term: recovered.hardState.term };
   } finally {
@@ -109,43 +117,47 @@ async function found(disk: MemoryDisk) {
   }
 }
 
-const keptIn = (state: TreeState): string[] =>
+const readKeptFiles = (state: TreeState): string[] =>
   Array.from({ length: files }, (_, i) =>
-    textOf(fileAt(state, path(`/kept/${i}`))?.body ?? utf8('gone')),
+    decodeUtf8(fileAt(state, path(`/kept/${i}`))?.body ?? utf8('gone')),
   );
 const allKept = Array.from({ length: files }, (_, i) => `${i}`);
 
 test('a power cut at any operation leaves the old epoch or the new one, and the command can be repeated', async () => {
   const two = membership([me, other]);
-  const counted = await folderOf(two);
+  const counted = await createDataDirectory(two);
   let operations = 0;
   counted.watch = () => {
     operations++;
   };
-  await beginEpoch(parts(counted), async () => true);
+  await startEpoch(parts(counted), async () => true);
   expect(operations).toBeGreaterThan(20);
   const seen = new Set<number>();
   for (let cut = 1; cut <= operations; cut++) {
-    for (const survival of [allLost, byChance(prng(cut)), byChance(prng(1000 + cut))]) {
-      const disk = await folderOf(two);
+    for (const survival of [
+      allLost,
+      randomSurvival(createPrng(cut)),
+      randomSurvival(createPrng(1000 + cut)),
+    ]) {
+      const disk = await createDataDirectory(two);
       let left = cut;
       disk.watch = () => {
         if (--left === 0) throw new PowerCut('cut');
       };
-      await beginEpoch(parts(disk), async () => true).catch((error: unknown) => {
+      await startEpoch(parts(disk), async () => true).catch((error: unknown) => {
         if (!(error instanceof PowerCut)) throw error;
       });
       disk.watch = () => {};
       disk.crash(survival);
-      const { state, suspect } = await found(disk);
-      expect([keptIn(state), suspect]).toEqual([allKept, null]);
+      const { state, suspect } = await recoverState(disk);
+      expect([readKeptFiles(state), suspect]).toEqual([allKept, null]);
       const epoch = state.lineage?.epoch ?? 0;
       seen.add(epoch);
       expect(state.membership.voters).toEqual(epoch === 1 ? [me, other] : [me]);
       expect(state.revision > limits.epochJump).toBe(epoch === 2);
-      const again = await beginEpoch(parts(disk), async () => true);
+      const again = await startEpoch(parts(disk), async () => true);
       expect(again.to.epoch).toBe(epoch + 1);
-      expect(keptIn((await found(disk)).state)).toEqual(allKept);
+      expect(readKeptFiles((await recoverState(disk)).state)).toEqual(allKept);
     }
   }
   expect([...seen].sort()).toEqual([1, 2]);
@@ -154,25 +166,25 @@ test('a power cut at any operation leaves the old epoch or the new one, and the 
 test('reports complete data for the survivor of two voters but not of three, and accepts a spare', async () => {
   const third = 'NODECCCCCCCCCCCC' as typeof me;
   const holdsAll = async (of: Membership) =>
-    (await beginEpoch(parts(await folderOf(of)), async () => false)).holdsAll;
+    (await startEpoch(parts(await createDataDirectory(of)), async () => false)).holdsAll;
   expect(await holdsAll(membership([me, other]))).toBe(true);
   expect(await holdsAll(membership([me, other, third]))).toBe(false);
-  const disk = await folderOf(membership([other], [me]));
-  const plan = await beginEpoch(parts(disk), async () => true);
+  const disk = await createDataDirectory(membership([other], [me]));
+  const plan = await startEpoch(parts(disk), async () => true);
   expect([plan.holdsAll, plan.voters]).toEqual([false, [other]]);
-  const { state } = await found(disk);
+  const { state } = await recoverState(disk);
   expect(state.membership.voters).toEqual([me]);
   // The node must take a slot, or the cluster would have no voter.
-  expect(textOf(fileAt(state, slotPath('0'))?.body ?? utf8('none'))).toBe(me);
+  expect(decodeUtf8(fileAt(state, slotPath('0'))?.body ?? utf8('none'))).toBe(me);
 });
 
 test('a dry run changes nothing, and a removed node is rejected', async () => {
-  const disk = await folderOf(membership([me, other]));
-  await beginEpoch(parts(disk), async () => false);
-  const { state, term: termOf } = await found(disk);
+  const disk = await createDataDirectory(membership([me, other]));
+  await startEpoch(parts(disk), async () => false);
+  const { state, term: termOf } = await recoverState(disk);
   expect([state.lineage, state.membership.voters, termOf]).toEqual([lineage, [me, other], 3]);
-  const gone = await folderOf(membership([other]));
-  await expect(beginEpoch(parts(gone), async () => true)).rejects.toThrow(
+  const gone = await createDataDirectory(membership([other]));
+  await expect(startEpoch(parts(gone), async () => true)).rejects.toThrow(
     'its node was removed from the cluster',
   );
 });

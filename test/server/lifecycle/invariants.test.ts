@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { soleMembership } from '../../../src/base/index.ts';
 import { emptyTree } from '../../../src/core/tree/index.ts';
 import { systemRandom } from '../../../src/io/system/index.ts';
+import { saveFirstEntry } from '../../../src/server/lifecycle/bootstrap.ts';
 import { saveState } from '../../../src/server/lifecycle/epoch.ts';
-import { saveFirstEntry } from '../../../src/server/lifecycle/founding.ts';
-import { openStore } from '../../../src/server/lifecycle/store.ts';
+import { openStore } from '../../../src/server/lifecycle/node-store.ts';
 import { idOf } from '../../support/cluster.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 
@@ -12,9 +12,9 @@ const lineage = { clusterId: idOf('C'), epoch: 1, epochId: '' };
 
 async function withStore(use) {
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
-  const world = { disk: async () => memoryDisk(), random: systemRandom() };
-  const options = { clusterName: 'c', dataFolder: 'data' };
-  const store = await openStore({ world, options, logger } as never);
+  const env = { disk: async () => memoryDisk(), random: systemRandom() };
+  const options = { clusterName: 'c', dataDirectory: 'data' };
+  const store = await openStore({ env, options, logger } as never);
   try {
     await use(store);
   } finally {

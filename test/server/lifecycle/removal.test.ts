@@ -20,11 +20,11 @@ function ask(known) {
     }),
     close: async () => {},
   };
-  const life = {
-    world: { connect: async () => client },
+  const deps = {
+    env: { connect: async () => client },
     options: { clusterName: 'c', secrets: { rw: '' } },
   };
-  return confirmRemoved(life as never, self, known, ['b:1'], new AbortController().signal);
+  return confirmRemoved(deps as never, self, known, ['b:1'], new AbortController().signal);
 }
 
 test("confirms a removal by the node's own cluster and rejects a response from another cluster", async () => {

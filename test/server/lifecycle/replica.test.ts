@@ -1,37 +1,47 @@
 // Replicas: nodes that read the log without being members.
 import { describe, expect, test, vi } from 'vitest';
-import { type ClusterError, limits, must, prng, textOf } from '../../../src/base/index.ts';
+import {
+  type ClusterError,
+  createPrng,
+  decodeUtf8,
+  limits,
+  must,
+} from '../../../src/base/index.ts';
 import { Client, type ClientOptions } from '../../../src/client/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
 import { leaseKey } from '../../../src/core/tree/index.ts';
-import { Feed, type FeedPiece } from '../../../src/server/node/feed.ts';
+import { Feed, type FeedChunk } from '../../../src/server/node/feed.ts';
 import type { Machine } from '../../../src/sim/machine.ts';
 import { dialFrom } from '../../../src/sim/net/dial.ts';
-import { Process } from '../../../src/sim/process.ts';
-import { replicaOn } from '../../../src/sim/replicas.ts';
-import { ByHand } from '../../sim/by-hand.ts';
+import { SimProcess } from '../../../src/sim/process.ts';
+import { createReplica } from '../../../src/sim/replicas.ts';
+import { ScriptedCluster } from '../../sim/by-hand.ts';
 
-function clientAt(hand: ByHand, address: string, options: Partial<ClientOptions> = {}): Client {
-  const process = new Process(hand.world);
+function clientAt(
+  hand: ScriptedCluster,
+  address: string,
+  options: Partial<ClientOptions> = {},
+): Client {
+  const process = new SimProcess(hand.world);
   return new Client(
-    { dial: dialFrom(hand.cluster.net, process), clock: process, prng: prng(7) },
+    { dial: dialFrom(hand.cluster.net, process), clock: process, prng: createPrng(7) },
     { addresses: [address], onlyThese: true, clusterName: 'sim', ...options },
   );
 }
 
 async function withReplica(voters = 3, attach = ['b:1']) {
-  const hand = await ByHand.of(voters);
-  const replica = replicaOn(hand.cluster, 'X');
+  const hand = await ScriptedCluster.of(voters);
+  const replica = createReplica(hand.cluster, 'X');
   replica.start(attach);
   await hand.until(() => replica.isUp);
   return { hand, replica, client: clientAt(hand, 'x:1') };
 }
 
-const isLevel = (hand: ByHand, replica: Machine) => () =>
+const isCaughtUp = (hand: ScriptedCluster, replica: Machine) => () =>
   replica.isUp &&
   replica.node?.view().appliedIndex === hand.cluster.leader()?.node?.view().appliedIndex;
 
-const wronged = (piece: FeedPiece): FeedPiece => ({
+const corrupt = (piece: FeedChunk): FeedChunk => ({
   ...piece,
   entries: piece.entries.map((entry) => {
     const bytes = Buffer.from(entry);
@@ -47,12 +57,12 @@ describe('a replica', () => {
   test('serves reads and forwards writes without being a member', async () => {
     const { hand, replica, client } = await withReplica();
     await hand.write('w');
-    expect(textOf((await hand.done(client.get('/w/0')))?.body ?? new Uint8Array())).toBe('w');
+    expect(decodeUtf8((await hand.done(client.get('/w/0')))?.body ?? new Uint8Array())).toBe('w');
     const revision = await hand.done(client.set('/x', 'by way of x', 0));
     // A forwarded write is visible locally at once, without querying the cluster.
     expect(replica.node?.view().revision).toBeGreaterThanOrEqual(revision);
     const { file, ageMs } = await hand.done(client.read('/x', { local: true }));
-    expect(textOf(file?.body ?? new Uint8Array())).toBe('by way of x');
+    expect(decodeUtf8(file?.body ?? new Uint8Array())).toBe('by way of x');
     expect(ageMs).toBeLessThan(1000);
     const { membership } = await hand.done(hand.client.members());
     expect(membership.addresses.has(hand.cluster.machines[0]?.id as never)).toBe(true);
@@ -71,8 +81,8 @@ describe('a replica', () => {
   });
 
   test('quickly finds the one live address among many, even after all have failed', async () => {
-    const hand = await ByHand.of(1);
-    const replica = replicaOn(hand.cluster, 'X');
+    const hand = await ScriptedCluster.of(1);
+    const replica = createReplica(hand.cluster, 'X');
     const beganMs = hand.world.nowMs;
     hand.stop('A');
     replica.start(
@@ -89,7 +99,7 @@ describe('a replica', () => {
     await hand.until(() => sourceOf(replica) === 'b:1');
     hand.cut('B', 'AC');
     await hand.write('w');
-    await hand.until(isLevel(hand, replica));
+    await hand.until(isCaughtUp(hand, replica));
     expect(sourceOf(replica)).not.toBe('b:1');
   });
 
@@ -121,7 +131,7 @@ describe('a replica', () => {
     await hand.until(() => ![null, `${first.toLowerCase()}:1`].includes(sourceOf(replica)));
     expect(hand.world.nowMs - stoppedMs).toBeLessThan(1000);
     await hand.write('w');
-    await hand.until(isLevel(hand, replica));
+    await hand.until(isCaughtUp(hand, replica));
   });
 
   test('keeps reading while it probes its configured source, and returns to it', async () => {
@@ -156,7 +166,7 @@ describe('a replica', () => {
 
   test('feeds other replicas, whose reported age includes its own', async () => {
     const { hand, replica } = await withReplica();
-    const next = replicaOn(hand.cluster, 'Y');
+    const next = createReplica(hand.cluster, 'Y');
     next.start(['x:1']);
     await hand.until(() => next.isUp && sourceOf(next) === 'x:1');
     expect(next.node?.status().replica?.via).toEqual([replica.id]);
@@ -171,15 +181,15 @@ describe('a replica', () => {
   });
 
   test('forwards requests to the cluster without looping when all replicas have the same addresses', async () => {
-    const hand = await ByHand.of(3);
-    const replicas = ['X', 'Y', 'Z'].map((letter) => replicaOn(hand.cluster, letter));
+    const hand = await ScriptedCluster.of(3);
+    const replicas = ['X', 'Y', 'Z'].map((letter) => createReplica(hand.cluster, letter));
     for (const replica of replicas) replica.start(['x:1', 'y:1', 'z:1', 'a:1']);
     await hand.until(() => replicas.every(({ isUp }) => isUp));
     await hand.write('w');
     for (const replica of replicas) {
-      await hand.until(isLevel(hand, replica));
+      await hand.until(isCaughtUp(hand, replica));
       const file = hand.done(clientAt(hand, replica.address).get('/w/0', { timeoutMs: 1000 }));
-      expect(textOf((await file)?.body ?? new Uint8Array())).toBe('w');
+      expect(decodeUtf8((await file)?.body ?? new Uint8Array())).toBe('w');
     }
   });
 
@@ -208,7 +218,7 @@ describe('a replica', () => {
   test('resumes from its log after a crash, and from a snapshot after losing its data', async () => {
     const { hand, replica } = await withReplica();
     await hand.write('w', 20);
-    await hand.until(isLevel(hand, replica));
+    await hand.until(isCaughtUp(hand, replica));
     const index = replica.node?.view().appliedIndex ?? 0;
     // Applied entries may not be on disk yet.
     await hand.pass(100);
@@ -219,7 +229,7 @@ describe('a replica', () => {
     replica.kill();
     replica.loseFolder();
     replica.start(['b:1']);
-    await hand.until(isLevel(hand, replica));
+    await hand.until(isCaughtUp(hand, replica));
   });
 
   test.each(['kill', 'cutPower'] as const)(
@@ -227,7 +237,7 @@ describe('a replica', () => {
     async (end) => {
       const { hand, replica } = await withReplica();
       await hand.write('w', 20);
-      await hand.until(isLevel(hand, replica));
+      await hand.until(isCaughtUp(hand, replica));
       await hand.pass(100);
       const revision = replica.node?.view().revision;
       for (const member of hand.cluster.machines) member.kill();
@@ -243,31 +253,31 @@ describe('a replica', () => {
   test("reloads its data if its state differs from the majority's", async () => {
     const { hand, replica, client } = await withReplica();
     await hand.write('w', 10);
-    await hand.until(isLevel(hand, replica));
+    await hand.until(isCaughtUp(hand, replica));
     const { id } = replica;
     const feeds = hand.cluster.machines.flatMap(({ node }) => node?.feed ?? []);
     const { get } = Object.getOwnPropertyDescriptor(Feed.prototype, 'digests') ?? {};
-    const lies = feeds.map((feed) =>
+    const spies = feeds.map((feed) =>
       vi.spyOn(feed, 'digests', 'get').mockImplementation(() => {
         const points = get?.call(feed) as Feed['digests'];
         return points.map((point) => ({ ...point, digest: '0'.repeat(32) }));
       }),
     );
     await hand.until(() => replica.id !== id);
-    for (const lie of lies) lie.mockRestore();
-    await hand.until(isLevel(hand, replica));
-    expect(textOf((await hand.done(client.get('/w/9')))?.body ?? new Uint8Array())).toBe('w');
+    for (const spy of spies) spy.mockRestore();
+    await hand.until(isCaughtUp(hand, replica));
+    expect(decodeUtf8((await hand.done(client.get('/w/9')))?.body ?? new Uint8Array())).toBe('w');
   });
 
   test('recovers from corrupt data fed by a faulty source', async () => {
     const { hand, replica } = await withReplica();
-    const next = replicaOn(hand.cluster, 'Y');
+    const next = createReplica(hand.cluster, 'Y');
     next.start(['x:1']);
     await hand.until(() => next.isUp && sourceOf(next) === 'x:1' && sourceOf(replica) === 'b:1');
     const { feed } = must(hand.machine('B').node, 'B runs');
-    const lie = vi.spyOn(feed, 'after').mockImplementation((...asked) => {
+    const spy = vi.spyOn(feed, 'after').mockImplementation((...asked) => {
       const piece = Feed.prototype.after.apply(feed, asked);
-      return piece === null || piece instanceof Promise ? piece : wronged(piece);
+      return piece === null || piece instanceof Promise ? piece : corrupt(piece);
     });
     // Disable the checkers, which would correctly report the corruption.
     const { replicas } = hand.cluster.checkers;
@@ -276,21 +286,21 @@ describe('a replica', () => {
     );
     await hand.done(hand.client.set('/x', 'right', 0));
     const bodyAt = ({ node }: Machine) =>
-      textOf(must(node, 'it runs').view().files.get(path('/x'))?.body ?? new Uint8Array());
+      decodeUtf8(must(node, 'it runs').view().files.get(path('/x'))?.body ?? new Uint8Array());
     await hand.until(() => bodyAt(next) === 'wrong');
-    lie.mockRestore();
+    spy.mockRestore();
     const before = [replica.id, next.id];
     await hand.write('w', 10);
     await hand.until(() => replica.id !== before[0] && next.id !== before[1]);
     for (const one of silenced) one.mockRestore();
-    await hand.until(isLevel(hand, next));
+    await hand.until(isCaughtUp(hand, next));
     expect([replica, next].map(bodyAt)).toEqual(['right', 'right']);
   });
 
   test('does not start if every configured source rejects it', async () => {
-    const hand = await ByHand.of(1);
+    const hand = await ScriptedCluster.of(1);
     const ends: unknown[] = [];
-    const replica = replicaOn(hand.cluster, 'X', (error) => ends.push(error));
+    const replica = createReplica(hand.cluster, 'X', (error) => ends.push(error));
     replica.start(['x:1']);
     await hand.until(() => ends.length > 0);
     expect((ends[0] as ClusterError).message).toMatch('this replica itself');
@@ -299,14 +309,14 @@ describe('a replica', () => {
   test("does not start on a member's data directory, nor a member on a replica's", async () => {
     const { hand, replica } = await withReplica();
     const ends: string[] = [];
-    const other = replicaOn(hand.cluster, 'Y', (error) => ends.push(String(error)));
+    const other = createReplica(hand.cluster, 'Y', (error) => ends.push(String(error)));
     other.disk.names.putBack(hand.copy('C').disk);
     other.start(['b:1']);
     await hand.until(() => ends.length > 0);
     expect(ends[0]).toMatch('it belongs to a member: give the replica its own directory');
     replica.kill();
     hand.stop('C');
-    hand.machine('C').disk.names.putBack(replica.disk.names.copy(replica.disk.chance, 'all kept'));
+    hand.machine('C').disk.names.putBack(replica.disk.names.copy(replica.disk.prng, 'all kept'));
     const complaint = vi.spyOn(hand.cluster, 'startLater').mockImplementation(() => {});
     hand.start('C');
     await hand.until(() => complaint.mock.calls.length > 0);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/base/index.ts';
 import { checkSameCluster } from '../../../src/server/lifecycle/same-cluster.ts';
-import { noting } from '../../support/noting.ts';
+import { lineLogger } from '../../support/line-logger.ts';
 
 const lineage = (letter) => ({ clusterId: letter.repeat(16), epoch: 0 });
 
@@ -15,12 +15,12 @@ function check(members, lines) {
     id: nodeId('N'.repeat(16)),
     status: () => ({ raft: { membership: { addresses } } }),
   };
-  const options = { attach: ['b:1'], clusterName: 'c', dataFolder: 'd', secrets: { rw: '' } };
+  const options = { attach: ['b:1'], clusterName: 'c', dataDirectory: 'd', secrets: { rw: '' } };
   const parts = {
-    world: { connect: async () => client },
+    env: { connect: async () => client },
     options,
     address: 'a:0',
-    logger: noting(lines),
+    logger: lineLogger(lines),
   };
   return checkSameCluster(
     parts as never,

@@ -1,41 +1,42 @@
 import { describe, expect, test } from 'vitest';
 import { ClusterError, type NodeId, nodeId } from '../../../src/base/index.ts';
-import { type Answer, discover } from '../../../src/server/lifecycle/discovery.ts';
-import { discoverBySeeds, judgeSeeds } from '../../../src/server/lifecycle/seeds.ts';
+import { type DiscoveryResponse, discover } from '../../../src/server/lifecycle/discovery.ts';
+import { discoverBySeeds, evaluateSeeds } from '../../../src/server/lifecycle/seeds.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
 
 const list = ['a:1', 'b:1', 'c:1'];
 const idAt = (address: string): NodeId =>
   nodeId(`${address[0]?.toUpperCase()}AAAAAAAAAAAAAAA`.slice(0, 16));
-const empty = (address: string, seeds = list): Answer => ({
+const empty = (address: string, seeds = list): DiscoveryResponse => ({
   kind: 'home',
   nodeId: idAt(address),
   belongs: false,
   seeds,
 });
-const member = (address: string): Answer => ({ ...empty(address), belongs: true }) as Answer;
-const failed = (code: 'ERR_UNREACHABLE' | 'ERR_ACCESS_DENIED', why: string): Answer => ({
+const member = (address: string): DiscoveryResponse =>
+  ({ ...empty(address), belongs: true }) as DiscoveryResponse;
+const failed = (code: 'ERR_UNREACHABLE' | 'ERR_ACCESS_DENIED', why: string): DiscoveryResponse => ({
   kind: 'failed',
   error: new ClusterError(code, why),
 });
 
 /** Returns the decision of the node at `address`, given the other seeds' responses. */
-const judged = (address: string, answers: Record<string, Answer>, seeds = list) =>
-  judgeSeeds({ nodeId: idAt(address), address, seeds }, new Map(Object.entries(answers)));
+const evaluate = (address: string, responses: Record<string, DiscoveryResponse>, seeds = list) =>
+  evaluateSeeds({ nodeId: idAt(address), address, seeds }, new Map(Object.entries(responses)));
 
 describe('an empty node with a seed list', () => {
   test('bootstraps if it has the lowest address and all other seeds are empty and have the same list', () => {
     const others = { 'b:1': empty('b:1'), 'c:1': empty('c:1') };
-    expect(judged('a:1', others)).toEqual({ kind: 'found' });
-    expect(judged('a:1', {}, ['a:1'])).toEqual({ kind: 'found' });
+    expect(evaluate('a:1', others)).toEqual({ kind: 'found' });
+    expect(evaluate('a:1', {}, ['a:1'])).toEqual({ kind: 'found' });
   });
 
   test.each(['b:1', 'c:1'])('waits for the lowest address if its own is %s', (address) => {
-    const answers = Object.fromEntries(
+    const responses = Object.fromEntries(
       list.filter((each) => each !== address).map((each) => [each, empty(each)]),
     );
-    expect(judged(address, answers)).toEqual({
+    expect(evaluate(address, responses)).toEqual({
       kind: 'wait',
       why: 'for a:1 to bootstrap the cluster',
       isWrong: false,
@@ -43,39 +44,41 @@ describe('an empty node with a seed list', () => {
   });
 
   test('attaches through any seed that belongs to the cluster, regardless of the other responses', () => {
-    const answers = { 'b:1': member('b:1'), 'c:1': failed('ERR_ACCESS_DENIED', 'no') };
-    expect(judged('a:1', answers)).toEqual({ kind: 'attach', through: ['b:1'] });
+    const responses = { 'b:1': member('b:1'), 'c:1': failed('ERR_ACCESS_DENIED', 'no') };
+    expect(evaluate('a:1', responses)).toEqual({ kind: 'attach', through: ['b:1'] });
     const other = { 'b:1': empty('b:1', ['x:1']), 'c:1': member('c:1') };
-    expect(judged('a:1', other)).toEqual({ kind: 'attach', through: ['c:1'] });
+    expect(evaluate('a:1', other)).toEqual({ kind: 'attach', through: ['c:1'] });
   });
 
   test('waits for an unresponsive seed and reports its address and error', () => {
-    const answers = { 'b:1': empty('b:1'), 'c:1': failed('ERR_UNREACHABLE', 'refused') };
-    expect(judged('a:1', answers)).toEqual({
+    const responses = { 'b:1': empty('b:1'), 'c:1': failed('ERR_UNREACHABLE', 'refused') };
+    expect(evaluate('a:1', responses)).toEqual({
       kind: 'wait',
       why: 'for c:1 (refused)',
       isWrong: false,
       isSilent: true,
     });
-    expect(judged('a:1', { 'b:1': empty('b:1') })).toMatchObject({ why: 'for c:1 (not queried)' });
+    expect(evaluate('a:1', { 'b:1': empty('b:1') })).toMatchObject({
+      why: 'for c:1 (not queried)',
+    });
   });
 
   test('reports differing seed lists and shows both', () => {
-    const answers = { 'b:1': empty('b:1', ['a:1', 'b:1']), 'c:1': empty('c:1') };
-    expect(judged('a:1', answers)).toEqual({
+    const responses = { 'b:1': empty('b:1', ['a:1', 'b:1']), 'c:1': empty('c:1') };
+    expect(evaluate('a:1', responses)).toEqual({
       kind: 'wait',
       why: 'the seed lists differ: this node was given -seed a:1,b:1,c:1, b:1 was given -seed a:1,b:1',
       isWrong: true,
     });
     const none = { 'b:1': empty('b:1', []), 'c:1': empty('c:1') };
-    expect(judged('a:1', none)).toMatchObject({
+    expect(evaluate('a:1', none)).toMatchObject({
       why: expect.stringMatching(/b:1 was given no -seed$/),
     });
   });
 
   test('reports a mismatched secret', () => {
-    const answers = { 'b:1': failed('ERR_ACCESS_DENIED', 'denied'), 'c:1': empty('c:1') };
-    expect(judged('a:1', answers)).toMatchObject({
+    const responses = { 'b:1': failed('ERR_ACCESS_DENIED', 'denied'), 'c:1': empty('c:1') };
+    expect(evaluate('a:1', responses)).toMatchObject({
       isWrong: true,
       why: expect.stringContaining('DOOZER_RWSECRET must be the same'),
     });
@@ -83,22 +86,22 @@ describe('an empty node with a seed list', () => {
 
   test('recognises its entry in the list when it reaches itself there', () => {
     const met = { 'a:1': empty('x:9'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
-    expect(judged('x:9', met)).toEqual({ kind: 'found' });
+    expect(evaluate('x:9', met)).toEqual({ kind: 'found' });
     const taken = { 'a:1': member('x:9'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
-    expect(judged('x:9', taken)).toEqual({ kind: 'found' });
+    expect(evaluate('x:9', taken)).toEqual({ kind: 'found' });
   });
 
   test('never bootstraps if it is not in its own list', () => {
     const all = { 'a:1': empty('a:1'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
-    expect(judged('x:9', all)).toMatchObject({
+    expect(evaluate('x:9', all)).toMatchObject({
       isWrong: true,
       why: 'for a cluster to attach to: x:9 is not in its own seed list a:1,b:1,c:1',
     });
   });
 
   test('reports two addresses that reach the same node', () => {
-    const answers = { 'b:1': empty('b:1'), 'c:1': empty('b:1') };
-    expect(judged('a:1', answers)).toMatchObject({
+    const responses = { 'b:1': empty('b:1'), 'c:1': empty('b:1') };
+    expect(evaluate('a:1', responses)).toMatchObject({
       isWrong: true,
       why: 'b:1 and c:1 in the -seed list are the same node',
     });
@@ -108,8 +111,8 @@ describe('an empty node with a seed list', () => {
 test('attaches at the address from the backup if its seeds stay unresponsive', async () => {
   const clock = new FakeClock();
   const attached: string[] = [];
-  const life = {
-    world: {
+  const deps = {
+    env: {
       clock,
       connect: async () => {
         throw new ClusterError('ERR_UNREACHABLE', 'refused');
@@ -120,14 +123,14 @@ test('attaches at the address from the backup if its seeds stay unresponsive', a
     logger: silentLogger,
   };
   const newcomer = {
-    life,
+    deps,
     nodeId: idAt('a:1'),
     attach: async (through: readonly string[]) => {
       attached.push(...through);
     },
     belongs: () => false,
-    mayFound: () => true,
-    lookForBackup: async () => ({ kind: 'attach', through: ['z:1'] }),
+    mayBootstrap: () => true,
+    findBackup: async () => ({ kind: 'attach', through: ['z:1'] }),
   };
   const found = discoverBySeeds(newcomer as never, new AbortController().signal);
   await clock.advance(9000);
@@ -140,11 +143,11 @@ test('attaches at the address from the backup if its seeds stay unresponsive', a
 test('notices a late seed promptly if the backup has no record of the cluster', async () => {
   const clock = new FakeClock();
   let [isThere, asked] = [false, 0];
-  const lookForBackup = async () => {
+  const findBackup = async () => {
     asked++;
     return null;
   };
-  const newcomer = { life: { world: { clock }, logger: silentLogger }, lookForBackup };
+  const newcomer = { deps: { env: { clock }, logger: silentLogger }, findBackup };
   const look = async () =>
     isThere
       ? ({ kind: 'belongs' } as const)

@@ -16,7 +16,7 @@ import {
 } from '../../../src/base/index.ts';
 import { compileGlob, path } from '../../../src/core/paths/index.ts';
 import type { Entry } from '../../../src/core/raft/index.ts';
-import { byNobody, emptyTree, usualLimits } from '../../../src/core/tree/index.ts';
+import { defaultTreeLimits, emptyTree, noAuthorship } from '../../../src/core/tree/index.ts';
 import { encodeEnvelope } from '../../../src/protocol/index.ts';
 import { Applier } from '../../../src/server/node/applier.ts';
 import { idOf } from '../../support/cluster.ts';
@@ -28,7 +28,7 @@ const kept = 100;
 function entry(index: number): Entry {
   const command = { kind: 'set', path: path('/a'), body: utf8(`${index}`), guard: -1 } as const;
   const by = { node: idOf('A'), boot: bootNumber(1), n: index };
-  const session = { session: noSession, seq: 0, ackedBelow: 0, ...byNobody };
+  const session = { session: noSession, seq: 0, ackedBelow: 0, ...noAuthorship };
   const bytes = encodeEnvelope({ origin: by, ...session, command });
   return { index: logIndex(index), term: term(1), time: noTime, kind: 'command', bytes };
 }
@@ -36,7 +36,7 @@ function entry(index: number): Entry {
 const entries = (from: number, to: number): Entry[] =>
   Array.from({ length: to - from + 1 }, (_, i) => entry(from + i));
 
-function applierThat(commitIndex: LogIndex): Applier {
+function createApplier(commitIndex: LogIndex): Applier {
   const parts = componentsWith({
     options: { historyRevisions: kept, eventSeconds: 0 },
     core: { commitIndex },
@@ -46,11 +46,11 @@ function applierThat(commitIndex: LogIndex): Applier {
     keyGuard: { load: () => {} },
   });
   const meta = { ...origin, time: noTime, membership: emptyMembership, membershipAt: origin };
-  return new Applier(parts, { ...emptyTree(), limits: usualLimits }, meta);
+  return new Applier(parts, { ...emptyTree(), limits: defaultTreeLimits }, meta);
 }
 
 test('evicts history while applying a backlog longer than the history, then retains the configured amount', () => {
-  const applier = applierThat(logIndex(3000));
+  const applier = createApplier(logIndex(3000));
   applier.push(entries(1, 2000));
   applier.run(() => false);
   // More entries are committed, so only the last group of applied entries is retained.
@@ -64,7 +64,7 @@ test('evicts history while applying a backlog longer than the history, then reta
 });
 
 test('evicts nothing early for a backlog shorter than the history', () => {
-  const applier = applierThat(logIndex(2000 + kept));
+  const applier = createApplier(logIndex(2000 + kept));
   applier.push(entries(1, 2000 + kept));
   let slices = 0;
   const through: Revision = revision(2000);
@@ -76,15 +76,15 @@ test('evicts nothing early for a backlog shorter than the history', () => {
 });
 
 test('delivers the events of a backlog to a watch even though they are not retained', () => {
-  const applier = applierThat(logIndex(3000));
-  const heard: number[] = [];
+  const applier = createApplier(logIndex(3000));
+  const received: number[] = [];
   applier.hub.watch(must(compileGlob('/**'), 'a glob'), revision(500), {
-    event: (event) => heard.push(event.revision),
-    compacted: () => heard.push(-1),
+    event: (event) => received.push(event.revision),
+    compacted: () => received.push(-1),
   });
   applier.push(entries(1, 3000));
   applier.run(() => false);
-  expect(heard.length).toBe(2501);
-  expect(heard[0]).toBe(500);
-  expect(heard.at(-1)).toBe(3000);
+  expect(received.length).toBe(2501);
+  expect(received[0]).toBe(500);
+  expect(received.at(-1)).toBe(3000);
 });

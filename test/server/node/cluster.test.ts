@@ -3,10 +3,10 @@ import { type ClusterError, revision } from '../../../src/base/index.ts';
 import type { PeerFrame } from '../../../src/protocol/index.ts';
 import { Cluster, idOf } from '../../support/cluster.ts';
 
-const byHand = { controller: null } as const;
+const noController = { controller: null } as const;
 
 test('a read without a quorum eventually fails with no effect', async () => {
-  const cluster = await Cluster.of('AB', byHand);
+  const cluster = await Cluster.of('AB', noController);
   cluster.board.cut(idOf('A'), idOf('B'));
   const read = cluster.read('A');
   await cluster.run(6000);
@@ -14,7 +14,7 @@ test('a read without a quorum eventually fails with no effect', async () => {
 });
 
 test('a lost forward is resent and applied once', async () => {
-  const cluster = await Cluster.of('ABC', byHand);
+  const cluster = await Cluster.of('ABC', noController);
   const leader = await cluster.newLeader();
   const follower = leader === 'C' ? 'B' : 'C';
   const isForward = (frame: PeerFrame) => frame.nodeMessages.some(({ kind }) => kind === 'forward');
@@ -37,7 +37,7 @@ test('a lost forward is resent and applied once', async () => {
 });
 
 test('all writes of one loop iteration are forwarded in one message', async () => {
-  const cluster = await Cluster.of('ABC', byHand);
+  const cluster = await Cluster.of('ABC', noController);
   cluster.board.recording = true;
   const outcomes = Array.from({ length: 100 }, (_, i) => cluster.set('B', `/n/${i}`, 'x'));
   await cluster.until(() => outcomes.every(({ calls }) => calls === 1), 'all writes complete');
@@ -48,7 +48,7 @@ test('all writes of one loop iteration are forwarded in one message', async () =
 });
 
 test('a write fails with no effect if there is no leader, and with an unknown outcome if it was forwarded', async () => {
-  const cluster = await Cluster.of('AB', byHand);
+  const cluster = await Cluster.of('AB', noController);
   const [follower, leader] = cluster.leader() === 'A' ? ['B', 'A'] : ['A', 'B'];
   cluster.board.cut(idOf('A'), idOf('B'));
   const handedOn = cluster.set(follower ?? '', '/x', '1');
@@ -60,7 +60,7 @@ test('a write fails with no effect if there is no leader, and with an unknown ou
 });
 
 test('stop fails every pending request exactly once', async () => {
-  const cluster = await Cluster.of('AB', byHand);
+  const cluster = await Cluster.of('AB', noController);
   cluster.board.cut(idOf('A'), idOf('B'));
   const [a] = [cluster.node('A')];
   const write = cluster.set('A', '/x', '1');
@@ -90,7 +90,7 @@ test('stop fails every pending request exactly once', async () => {
 });
 
 test('a membership change that times out during a disk stall is never started', async () => {
-  const cluster = await Cluster.found(byHand);
+  const cluster = await Cluster.found(noController);
   cluster.store('A').isStuck = true;
   const write = cluster.set('A', '/x', '1');
   await cluster.run(100);
@@ -112,7 +112,7 @@ test('a membership change that times out during a disk stall is never started', 
 });
 
 test('a follower rejects a membership change with the address of the leader', async () => {
-  const cluster = await Cluster.of('AB', byHand);
+  const cluster = await Cluster.of('AB', noController);
   const follower = cluster.leader() === 'A' ? 'B' : 'A';
   const asked = cluster.node(follower).changeMembership({ kind: 'promote', id: idOf('A') }, null);
   const error = asked.catch((e: unknown) => e);
@@ -124,7 +124,7 @@ test('a follower rejects a membership change with the address of the leader', as
 });
 
 test('a leadership transfer resolves when another node leads, and times out if none takes over', async () => {
-  const cluster = await Cluster.of('ABC', byHand);
+  const cluster = await Cluster.of('ABC', noController);
   const leader = await cluster.newLeader();
   const handed = cluster.node(leader).transferLeadership(null);
   await cluster.run(100);

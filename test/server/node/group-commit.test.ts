@@ -4,64 +4,64 @@ import { GroupCommit } from '../../../src/server/node/group-commit.ts';
 
 const few = 100;
 
-function begun() {
+function createGroupCommit() {
   const wakes: number[] = [];
   const groupCommit = new GroupCommit((ms) => wakes.push(ms));
   return { groupCommit, wakes };
 }
 
 test('flushes a lone command immediately, even if another is in flight', () => {
-  const { groupCommit, wakes } = begun();
+  const { groupCommit, wakes } = createGroupCommit();
   for (let ms = 0; ms < 100; ms++) {
-    expect(groupCommit.goes(1, few, 0, ms)).toBe(true);
-    expect(groupCommit.goes(1, few, 1, ms)).toBe(true);
+    expect(groupCommit.shouldFlush(1, few, 0, ms)).toBe(true);
+    expect(groupCommit.shouldFlush(1, few, 1, ms)).toBe(true);
   }
   expect(wakes).toEqual([]);
 });
 
 test('waits up to a tick for the commit while more commands are in flight than queued', () => {
-  const { groupCommit, wakes } = begun();
-  expect(groupCommit.goes(4, few, 0, 0)).toBe(true);
-  expect(groupCommit.goes(3, few, 4, 1)).toBe(false);
-  expect(groupCommit.goes(4, few, 4, 2)).toBe(true);
-  expect(groupCommit.goes(1, few, 8, 3)).toBe(false);
-  expect(groupCommit.goes(1, few, 8, 2 + limits.tickMs)).toBe(true);
+  const { groupCommit, wakes } = createGroupCommit();
+  expect(groupCommit.shouldFlush(4, few, 0, 0)).toBe(true);
+  expect(groupCommit.shouldFlush(3, few, 4, 1)).toBe(false);
+  expect(groupCommit.shouldFlush(4, few, 4, 2)).toBe(true);
+  expect(groupCommit.shouldFlush(1, few, 8, 3)).toBe(false);
+  expect(groupCommit.shouldFlush(1, few, 8, 2 + limits.tickMs)).toBe(true);
   expect(wakes).toEqual([]);
 });
 
 test('merges concurrent clients that return in parts into one batch', () => {
-  const { groupCommit, wakes } = begun();
-  expect(groupCommit.goes(20, few, 0, 0)).toBe(true);
+  const { groupCommit, wakes } = createGroupCommit();
+  expect(groupCommit.shouldFlush(20, few, 0, 0)).toBe(true);
   // Flushing here would split the clients into two groups that wait for each other.
-  expect(groupCommit.goes(40, few, 20, 1)).toBe(false);
-  expect(groupCommit.goes(40, few, 0, 2)).toBe(false);
+  expect(groupCommit.shouldFlush(40, few, 20, 1)).toBe(false);
+  expect(groupCommit.shouldFlush(40, few, 0, 2)).toBe(false);
   expect(wakes).toEqual([2]);
-  expect(groupCommit.goes(55, few, 0, 3)).toBe(true);
+  expect(groupCommit.shouldFlush(55, few, 0, 3)).toBe(true);
 });
 
 test('waits only once, and briefly, for clients that do not return', () => {
-  const { groupCommit, wakes } = begun();
-  expect(groupCommit.goes(60, few, 0, 0)).toBe(true);
-  expect(groupCommit.goes(1, few, 0, 10)).toBe(false);
-  expect(groupCommit.goes(1, few, 0, 11)).toBe(false);
-  expect(groupCommit.goes(1, few, 0, 12)).toBe(true);
-  expect(groupCommit.goes(1, few, 0, 13)).toBe(true);
+  const { groupCommit, wakes } = createGroupCommit();
+  expect(groupCommit.shouldFlush(60, few, 0, 0)).toBe(true);
+  expect(groupCommit.shouldFlush(1, few, 0, 10)).toBe(false);
+  expect(groupCommit.shouldFlush(1, few, 0, 11)).toBe(false);
+  expect(groupCommit.shouldFlush(1, few, 0, 12)).toBe(true);
+  expect(groupCommit.shouldFlush(1, few, 0, 13)).toBe(true);
   expect(wakes).toEqual([2]);
 });
 
 test('flushes a batch with many bytes without waiting for more clients', () => {
-  const { groupCommit } = begun();
-  expect(groupCommit.goes(60, few, 0, 0)).toBe(true);
-  expect(groupCommit.goes(2, 150_000, 0, 1)).toBe(true);
-  expect(groupCommit.goes(2, 150_000, 2, 1)).toBe(true);
-  expect(groupCommit.goes(1, 150_000, 2, 1)).toBe(false);
+  const { groupCommit } = createGroupCommit();
+  expect(groupCommit.shouldFlush(60, few, 0, 0)).toBe(true);
+  expect(groupCommit.shouldFlush(2, 150_000, 0, 1)).toBe(true);
+  expect(groupCommit.shouldFlush(2, 150_000, 2, 1)).toBe(true);
+  expect(groupCommit.shouldFlush(1, 150_000, 2, 1)).toBe(false);
 });
 
 test('flushes a batch with many commands regardless of what is in flight', () => {
-  const { groupCommit, wakes } = begun();
-  expect(groupCommit.goes(500, few, 0, 0)).toBe(true);
-  expect(groupCommit.goes(199, few, 301, 1)).toBe(false);
-  expect(groupCommit.goes(200, few, 300, 1)).toBe(true);
-  expect(groupCommit.goes(200, few, 0, 1)).toBe(true);
+  const { groupCommit, wakes } = createGroupCommit();
+  expect(groupCommit.shouldFlush(500, few, 0, 0)).toBe(true);
+  expect(groupCommit.shouldFlush(199, few, 301, 1)).toBe(false);
+  expect(groupCommit.shouldFlush(200, few, 300, 1)).toBe(true);
+  expect(groupCommit.shouldFlush(200, few, 0, 1)).toBe(true);
   expect(wakes).toEqual([]);
 });

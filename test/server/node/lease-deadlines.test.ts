@@ -3,13 +3,13 @@
 import { describe, expect, test } from 'vitest';
 import { leaseId } from '../../../src/base/index.ts';
 import { leaseKey, newestVersion } from '../../../src/core/tree/index.ts';
-import { usualTiming } from '../../../src/server/node/index.ts';
+import { defaultTiming } from '../../../src/server/node/index.ts';
 import { Cluster, type ClusterOptions } from '../../support/cluster.ts';
 
 const lengthMs = 6000;
 /** A twelfth of the threshold. */
 const slackMs = 500;
-const timing = { ...usualTiming, longLeaseMsMin: lengthMs };
+const timing = { ...defaultTiming, longLeaseMsMin: lengthMs };
 
 async function outcomeOf(cluster: Cluster, asked) {
   await cluster.until(() => asked.calls > 0, 'the request is answered');

@@ -26,10 +26,10 @@ async function grant(cluster: Cluster, letter: string, at = '/mine'): Promise<nu
   return lease;
 }
 
-const isThere = (cluster: Cluster, letter: string, at = '/mine'): boolean =>
+const fileExists = (cluster: Cluster, letter: string, at = '/mine'): boolean =>
   fileAt(cluster.node(letter).view(), pathOf(at)) !== null;
 
-async function keep(cluster: Cluster, letter: string, lease: number): Promise<number> {
+async function keepAlive(cluster: Cluster, letter: string, lease: number): Promise<number> {
   const kept = cluster.keepAlive(letter, [lease]);
   await cluster.until(() => kept.calls > 0, 'the keep-alive is answered');
   return kept.value?.[0] ?? -1;
@@ -40,8 +40,8 @@ describe('a lease', () => {
     const cluster = await Cluster.of('ABC');
     await grant(cluster, 'B');
     await cluster.run(lengthMs - 200);
-    expect(isThere(cluster, 'A')).toBe(true);
-    await cluster.until(() => !isThere(cluster, 'C'), 'its file is gone', 1000);
+    expect(fileExists(cluster, 'A')).toBe(true);
+    await cluster.until(() => !fileExists(cluster, 'C'), 'its file is gone', 1000);
     await cluster.converge();
     expect(cluster.node('B').view().leases.size).toBe(0);
   });
@@ -51,14 +51,14 @@ describe('a lease', () => {
     const lease = await grant(cluster, 'A');
     for (const letter of ['A', 'B', 'C', 'B']) {
       await cluster.run(lengthMs - 500);
-      expect(await keep(cluster, letter, lease)).toBeGreaterThan(lengthMs - 200);
+      expect(await keepAlive(cluster, letter, lease)).toBeGreaterThan(lengthMs - 200);
     }
     await cluster.until(
-      () => !isThere(cluster, 'A'),
+      () => !fileExists(cluster, 'A'),
       'it expires when the keep-alives stop',
       lengthMs + 500,
     );
-    expect(await keep(cluster, 'B', lease)).toBe(0);
+    expect(await keepAlive(cluster, 'B', lease)).toBe(0);
   });
 
   test('is not renewed by a query', async () => {
@@ -69,7 +69,7 @@ describe('a lease', () => {
     await cluster.until(() => asked.calls > 0, 'the query is answered');
     expect(asked.value?.[0]).toBeLessThan(lengthMs / 2 + 100);
     expect(asked.value?.[1]).toBe(0);
-    await cluster.until(() => !isThere(cluster, 'A'), 'it expires anyway', lengthMs / 2 + 500);
+    await cluster.until(() => !fileExists(cluster, 'A'), 'it expires anyway', lengthMs / 2 + 500);
   });
 
   test('gets its full length again under a new leader', async () => {
@@ -79,10 +79,10 @@ describe('a lease', () => {
     await cluster.kill('A');
     const next = await cluster.newLeader('A');
     await cluster.run(lengthMs - 500);
-    expect(isThere(cluster, next)).toBe(true);
+    expect(fileExists(cluster, next)).toBe(true);
     const other = next === 'B' ? 'C' : 'B';
-    expect(await keep(cluster, other, lease)).toBeGreaterThan(lengthMs - 200);
-    await cluster.until(() => !isThere(cluster, next), 'it expires', lengthMs + 500);
+    expect(await keepAlive(cluster, other, lease)).toBeGreaterThan(lengthMs - 200);
+    await cluster.until(() => !fileExists(cluster, next), 'it expires', lengthMs + 500);
   });
 
   test('for a single file expires early if the file is never written', async () => {
@@ -108,7 +108,7 @@ describe('a lease', () => {
     const next = await cluster.newLeader('A');
     await cluster.until(() => asked.calls > 0, 'the old leader gives up');
     expect(asked.error?.code).toBe('ERR_NO_LEADER');
-    await cluster.until(() => !isThere(cluster, next), 'it expires on the majority side', 9000);
+    await cluster.until(() => !fileExists(cluster, next), 'it expires on the majority side', 9000);
   });
 
   test('is extended by the time its leader stalls', async () => {
@@ -117,8 +117,8 @@ describe('a lease', () => {
     await cluster.run(1000);
     // The leader's ticker is late by far more than the lease's length.
     await cluster.clock.stall(3 * lengthMs);
-    expect(isThere(cluster, 'A')).toBe(true);
-    await cluster.until(() => !isThere(cluster, 'A'), 'it expires on time', lengthMs);
+    expect(fileExists(cluster, 'A')).toBe(true);
+    await cluster.until(() => !fileExists(cluster, 'A'), 'it expires on time', lengthMs);
   });
 
   test('expires together with a thousand others, in several batched entries', async () => {
@@ -169,7 +169,7 @@ describe('with a slow read barrier on the leader', () => {
     const cluster = await Cluster.of('ABC');
     const lease = await grant(cluster, 'B');
     slowDown(cluster, 'A', 1500);
-    expect(await keep(cluster, 'B', lease)).toBeGreaterThan(lengthMs - 2);
+    expect(await keepAlive(cluster, 'B', lease)).toBeGreaterThan(lengthMs - 2);
   });
 
   test('a keep-alive that arrived in time saves its lease', async () => {
@@ -177,7 +177,7 @@ describe('with a slow read barrier on the leader', () => {
     const lease = await grant(cluster, 'A');
     slowDown(cluster, 'A', 900);
     await cluster.run(lengthMs - 500);
-    expect(await keep(cluster, 'A', lease)).toBeGreaterThan(lengthMs - 2);
+    expect(await keepAlive(cluster, 'A', lease)).toBeGreaterThan(lengthMs - 2);
   });
 });
 
@@ -188,10 +188,10 @@ test('thousands of leases that expire together are not checked repeatedly', () =
     deadline: null,
     files: new Map(),
   }));
-  let [nowMs, looks, ended] = [0, 0, 0];
+  let [nowMs, lookups, ended] = [0, 0, 0];
   const later = [];
   const get = (key) => {
-    looks++;
+    lookups++;
     return all[Number(key.slice(1)) - 1];
   };
   const parts = {
@@ -213,7 +213,7 @@ test('thousands of leases that expire together are not checked repeatedly', () =
   for (const then of later) then();
   for (nowMs = 2000; nowMs < 4000; nowMs += 50) leases.expire();
   expect(ended).toBeGreaterThan(0);
-  expect(looks).toBeLessThan(all.length);
+  expect(lookups).toBeLessThan(all.length);
 });
 
 describe('LeaseQueue', () => {

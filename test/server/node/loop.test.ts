@@ -22,13 +22,13 @@ const persist = (index: number, asked: Partial<Persist> = {}): Persist => ({
 });
 
 /** Creates a core output with one message to send immediately and one to send after the save. */
-const asking = (asked: Partial<Output>): Output => {
+const outputWith = (asked: Partial<Output>): Output => {
   const to = (kind: string) => [{ to: idOf('B'), message: { kind } as never }];
   return outputOf({ sendNow: to('send'), sendAfterPersist: to('promise'), ...asked });
 };
 
 /** A loop with a scripted core, tree and disk, and a journal of all calls. */
-class Stage {
+class LoopHarness {
   readonly clock = new FakeClock();
   readonly journal: string[] = [];
   /** The outputs that the next calls of `take` return. */
@@ -44,7 +44,7 @@ class Stage {
   constructor() {
     const note = (what: string) => this.journal.push(what);
     const unsent: string[] = [];
-    const stage = this;
+    const harness = this;
     const parts = {
       clock: this.clock,
       reads: this.reads,
@@ -66,7 +66,7 @@ class Stage {
       applier: {
         state: emptyTree(),
         get applied() {
-          return stage.applied;
+          return harness.applied;
         },
         pendingCount: 1,
         push: (entries: readonly Entry[]) => {
@@ -117,28 +117,28 @@ const nameOf = (input: Input): string => {
 };
 
 test('an iteration steps inputs, submits writes, ticks, sends, saves, applies, reports the save and acknowledges, in that order', async () => {
-  const stage = new Stage();
-  stage.wishes.push(asking({ persist: persist(5) }));
-  stage.loop.tick();
-  stage.read(1);
-  stage.read(2);
+  const harness = new LoopHarness();
+  harness.wishes.push(outputWith({ persist: persist(5) }));
+  harness.loop.tick();
+  harness.read(1);
+  harness.read(2);
   const before = ['begin', 'step read 1', 'step read 2', 'submit', 'step tick'];
-  expect(await stage.seen()).toEqual([...before, 'send', 'save 5', 'apply']);
-  stage.saves[0]?.resolve();
-  expect(await stage.seen()).toEqual(['step persisted 5', 'promise', 'apply']);
+  expect(await harness.seen()).toEqual([...before, 'send', 'save 5', 'apply']);
+  harness.saves[0]?.resolve();
+  expect(await harness.seen()).toEqual(['step persisted 5', 'promise', 'apply']);
 });
 
 test('N1: no input is stepped between a save and its persisted report', async () => {
-  const stage = new Stage();
-  stage.wishes.push(asking({ persist: persist(5) }));
-  stage.read(1);
-  await stage.seen();
-  stage.read(2);
-  stage.loop.tick();
-  stage.loop.wake();
-  expect(await stage.seen()).toEqual([]);
-  stage.saves[0]?.resolve();
-  expect(await stage.seen()).toEqual([
+  const harness = new LoopHarness();
+  harness.wishes.push(outputWith({ persist: persist(5) }));
+  harness.read(1);
+  await harness.seen();
+  harness.read(2);
+  harness.loop.tick();
+  harness.loop.wake();
+  expect(await harness.seen()).toEqual([]);
+  harness.saves[0]?.resolve();
+  expect(await harness.seen()).toEqual([
     'step persisted 5',
     'promise',
     'apply',
@@ -151,22 +151,22 @@ test('N1: no input is stepped between a save and its persisted report', async ()
 });
 
 test('output that follows a persisted report is handled in the same iteration', async () => {
-  const stage = new Stage();
-  stage.wishes.push(asking({ persist: persist(5) }), asking({ persist: persist(6) }));
-  stage.read(1);
-  await stage.seen();
-  stage.saves[0]?.resolve();
+  const harness = new LoopHarness();
+  harness.wishes.push(outputWith({ persist: persist(5) }), outputWith({ persist: persist(6) }));
+  harness.read(1);
+  await harness.seen();
+  harness.saves[0]?.resolve();
   const second = ['step persisted 5', 'promise', 'send', 'save 6', 'apply'];
-  expect(await stage.seen()).toEqual(second);
-  stage.saves[1]?.resolve();
-  expect(await stage.seen()).toEqual(['step persisted 6', 'promise', 'apply']);
+  expect(await harness.seen()).toEqual(second);
+  harness.saves[1]?.resolve();
+  expect(await harness.seen()).toEqual(['step persisted 6', 'promise', 'apply']);
 });
 
 test('sends acknowledgements immediately if there is nothing to save', async () => {
-  const stage = new Stage();
-  stage.wishes.push(asking({}));
-  stage.read(1);
-  expect(await stage.seen()).toEqual([
+  const harness = new LoopHarness();
+  harness.wishes.push(outputWith({}));
+  harness.read(1);
+  expect(await harness.seen()).toEqual([
     'begin',
     'step read 1',
     'submit',
@@ -178,104 +178,111 @@ test('sends acknowledgements immediately if there is nothing to save', async () 
 });
 
 test('after a stall, many ticks collapse into one that follows the queued messages', async () => {
-  const stage = new Stage();
-  for (let i = 0; i < 50; i++) stage.loop.tick();
-  stage.read(1);
-  const seen = await stage.seen();
+  const harness = new LoopHarness();
+  for (let i = 0; i < 50; i++) harness.loop.tick();
+  harness.read(1);
+  const seen = await harness.seen();
   expect(seen.filter((what) => what === 'step tick').length).toBe(1);
   expect(seen.indexOf('step tick')).toBeGreaterThan(seen.indexOf('step read 1'));
 });
 
 test('a wake-up during a save causes another iteration without a tick', async () => {
-  const stage = new Stage();
-  stage.wishes.push(asking({ persist: persist(5) }));
-  stage.read(1);
-  await stage.seen();
-  stage.loop.wake();
-  stage.saves[0]?.resolve();
-  expect(await stage.seen()).toContain('submit');
+  const harness = new LoopHarness();
+  harness.wishes.push(outputWith({ persist: persist(5) }));
+  harness.read(1);
+  await harness.seen();
+  harness.loop.wake();
+  harness.saves[0]?.resolve();
+  expect(await harness.seen()).toContain('submit');
 });
 
 test('applies a backlog over several iterations, yielding in between', async () => {
-  const stage = new Stage();
-  stage.slices = 4;
-  stage.read(1);
-  await stage.clock.round();
-  expect(stage.journal.splice(0)).toEqual(['begin', 'step read 1', 'submit', 'apply']);
-  stage.read(2);
-  await stage.clock.round();
-  expect(stage.journal.splice(0)).toEqual(['begin', 'step read 2', 'submit', 'apply']);
-  expect((await stage.seen()).filter((what) => what === 'apply').length).toBe(2);
+  const harness = new LoopHarness();
+  harness.slices = 4;
+  harness.read(1);
+  await harness.clock.round();
+  expect(harness.journal.splice(0)).toEqual(['begin', 'step read 1', 'submit', 'apply']);
+  harness.read(2);
+  await harness.clock.round();
+  expect(harness.journal.splice(0)).toEqual(['begin', 'step read 2', 'submit', 'apply']);
+  expect((await harness.seen()).filter((what) => what === 'apply').length).toBe(2);
 });
 
 test('a failed save is fatal: nothing is reported or acknowledged, and the loop stops', async () => {
-  const stage = new Stage();
-  stage.wishes.push(asking({ persist: persist(5) }));
-  stage.read(1);
-  await stage.seen();
+  const harness = new LoopHarness();
+  harness.wishes.push(outputWith({ persist: persist(5) }));
+  harness.read(1);
+  await harness.seen();
   const refused = new Error('the disk refused');
-  stage.saves[0]?.reject(refused);
-  stage.read(2);
-  expect(await stage.seen()).toEqual([]);
-  expect(stage.failures).toEqual([refused]);
-  stage.loop.tick();
-  expect(await stage.seen()).toEqual([]);
+  harness.saves[0]?.reject(refused);
+  harness.read(2);
+  expect(await harness.seen()).toEqual([]);
+  expect(harness.failures).toEqual([refused]);
+  harness.loop.tick();
+  expect(await harness.seen()).toEqual([]);
 });
 
 test('reports a violated invariant once, even if the running save then fails', async () => {
-  const stage = new Stage();
-  stage.wishes.push(asking({ persist: persist(5) }));
+  const harness = new LoopHarness();
+  harness.wishes.push(outputWith({ persist: persist(5) }));
   const broken = new Error('an invariant is broken');
-  stage.applies = () => {
+  harness.applies = () => {
     throw broken;
   };
-  stage.read(1);
-  expect(await stage.seen()).toEqual(['begin', 'step read 1', 'submit', 'send', 'save 5', 'apply']);
+  harness.read(1);
+  expect(await harness.seen()).toEqual([
+    'begin',
+    'step read 1',
+    'submit',
+    'send',
+    'save 5',
+    'apply',
+  ]);
   // An unhandled rejection here would terminate the process.
-  stage.saves[0]?.reject(new Error('later'));
+  harness.saves[0]?.reject(new Error('later'));
   await settled();
-  expect(stage.failures).toEqual([broken]);
+  expect(harness.failures).toEqual([broken]);
 });
 
 test('stop waits for the running iteration and starts no other', async () => {
-  const stage = new Stage();
-  stage.wishes.push(asking({ persist: persist(5) }), asking({}));
-  stage.read(1);
-  await stage.seen();
-  stage.read(2);
+  const harness = new LoopHarness();
+  harness.wishes.push(outputWith({ persist: persist(5) }), outputWith({}));
+  harness.read(1);
+  await harness.seen();
+  harness.read(2);
   let stopped = false;
-  const stopping = stage.loop.stop().then(() => {
+  const stopping = harness.loop.stop().then(() => {
     stopped = true;
   });
   await settled();
   expect(stopped).toBe(false);
-  stage.saves[0]?.resolve();
-  expect((await stage.seen())[0]).toBe('step persisted 5');
+  harness.saves[0]?.resolve();
+  expect((await harness.seen())[0]).toBe('step persisted 5');
   await stopping;
-  stage.read(3);
-  expect(await stage.seen()).toEqual([]);
-  await stage.loop.stop();
+  harness.read(3);
+  expect(await harness.seen()).toEqual([]);
+  await harness.loop.stop();
 });
 
 test('applies entries that follow a snapshot only after the snapshot is installed', async () => {
-  const stage = new Stage();
-  stage.reads.add({ ready: () => stage.journal.push('read'), failed: () => {} }, 1000);
-  const reads = [{ ref: stage.reads.ask(), index: logIndex(10) }];
+  const harness = new LoopHarness();
+  harness.reads.add({ ready: () => harness.journal.push('read'), failed: () => {} }, 1000);
+  const reads = [{ ref: harness.reads.startBarrier(), index: logIndex(10) }];
   const batch = persist(11, { snapshot: metaAt(10, 1) });
-  stage.wishes.push(asking({ persist: batch, committed: entriesOf(1), reads }));
-  stage.loop.wake();
-  expect(await stage.seen()).toEqual(['begin', 'submit', 'send', 'save 11', 'apply']);
-  stage.saves[0]?.resolve();
+  harness.wishes.push(outputWith({ persist: batch, committed: entriesOf(1), reads }));
+  harness.loop.wake();
+  expect(await harness.seen()).toEqual(['begin', 'submit', 'send', 'save 11', 'apply']);
+  harness.saves[0]?.resolve();
   const after = ['promise', 'jumped', 'install', 'push 1', 'read', 'apply'];
-  expect(await stage.seen()).toEqual(['step persisted 11', ...after]);
+  expect(await harness.seen()).toEqual(['step persisted 11', ...after]);
 });
 
 test('sends a small batch after writing it but before the sync, and a large batch first', async () => {
   const appending = async (count: number): Promise<string[]> => {
-    const stage = new Stage();
-    stage.wishes.push(asking({ persist: persist(count, { entries: entriesOf(count) }) }));
-    stage.loop.wake();
-    return (await stage.seen()).slice(2);
+    const harness = new LoopHarness();
+    harness.wishes.push(outputWith({ persist: persist(count, { entries: entriesOf(count) }) }));
+    harness.loop.wake();
+    return (await harness.seen()).slice(2);
   };
   expect(await appending(64)).toEqual(['save 64', 'send', 'apply']);
   expect(await appending(200)).toEqual(['send', 'save 200', 'apply']);
@@ -283,10 +290,10 @@ test('sends a small batch after writing it but before the sync, and a large batc
 
 test('applies a small commit before sending the commit index, and a large one afterwards', async () => {
   const committing = async (count: number): Promise<string[]> => {
-    const stage = new Stage();
-    stage.wishes.push(asking({ committed: entriesOf(count) }));
-    stage.loop.wake();
-    return (await stage.seen()).filter((what) => what === 'apply' || what === 'send').slice(0, 2);
+    const harness = new LoopHarness();
+    harness.wishes.push(outputWith({ committed: entriesOf(count) }));
+    harness.loop.wake();
+    return (await harness.seen()).filter((what) => what === 'apply' || what === 'send').slice(0, 2);
   };
   expect(await committing(1)).toEqual(['apply', 'send']);
   expect(await committing(64)).toEqual(['send', 'apply']);

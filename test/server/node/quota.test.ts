@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { limits, unlimitedBudget } from '../../../src/base/index.ts';
-import { treeUsage, usualLimits } from '../../../src/core/tree/index.ts';
+import { defaultTreeLimits, treeUsage } from '../../../src/core/tree/index.ts';
 import { Quota } from '../../../src/server/node/quota.ts';
 import { Driver } from '../../core/tree/driver.ts';
 import { Cluster, idOf, pathOf } from '../../support/cluster.ts';
@@ -143,7 +143,7 @@ test('a member rejects a snapshot that does not fit, and catches up once the dat
 test('sessions cannot grow without bound at the quota', () => {
   const driver = new Driver(undefined, false);
   driver.members({ voters: 'A' });
-  driver.found({}, usualLimits, 3);
+  driver.found({}, defaultTreeLimits, 3);
   const quota = new Quota({ id: idOf('A'), memory: budget({ quotaBytes: mib }), applier: driver });
   const alone = { session: 0, seq: 0, ackedBelow: 0 };
   const grant = { kind: 'grant', lengthMs: 5000, window: 1024 };
@@ -160,7 +160,7 @@ test('sessions cannot grow without bound at the quota', () => {
 test('a cluster that is full of leases still opens a session and accepts a large delete in it', () => {
   const driver = new Driver(undefined, false);
   driver.members({ voters: 'A' });
-  driver.found({}, usualLimits, 3);
+  driver.found({}, defaultTreeLimits, 3);
   const memory = budget({ quotaBytes: 8 * mib });
   const quota = new Quota({ id: idOf('A'), memory, applier: driver });
   const alone = { session: 0, seq: 0, ackedBelow: 0 };
@@ -175,7 +175,7 @@ test('a cluster that is full of leases still opens a session and accepts a large
 test('the results of retained responses count, and cannot grow without bound', () => {
   const driver = new Driver(undefined, false);
   driver.members({ voters: 'A' });
-  driver.found({}, usualLimits, 3);
+  driver.found({}, defaultTreeLimits, 3);
   const quota = new Quota({ id: idOf('A'), memory: budget({ quotaBytes: mib }), applier: driver });
   const grant = { kind: 'grant', lengthMs: 5000, window: 1024 };
   const [session, other] = [grant, grant].map((it) => driver.command(it).reply.lease);

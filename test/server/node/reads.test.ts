@@ -6,111 +6,114 @@ import { Reads } from '../../../src/server/node/reads.ts';
 const late = new ClusterError('ERR_NO_LEADER', 'no quorum');
 const view = emptyTree();
 
-class Desk {
+class ReadsHarness {
   readonly reads: Reads;
-  readonly told: string[] = [];
+  readonly outcomes: string[] = [];
 
   constructor(max = 100) {
     this.reads = new Reads(max);
   }
 
   add(name: string, deadlineMs = 5000): void {
-    const ready = () => this.told.push(name);
-    this.reads.add({ ready, failed: ({ code }) => this.told.push(`${name} ${code}`) }, deadlineMs);
+    const ready = () => this.outcomes.push(name);
+    this.reads.add(
+      { ready, failed: ({ code }) => this.outcomes.push(`${name} ${code}`) },
+      deadlineMs,
+    );
   }
 
   applied(index: number): string[] {
     this.reads.applied(logIndex(index), view);
-    return this.told.splice(0);
+    return this.outcomes.splice(0);
   }
 }
 
 test('queued reads share one barrier, and a later read never joins an earlier barrier', () => {
-  const desk = new Desk();
-  desk.add('a');
-  desk.add('b');
-  const first = desk.reads.ask();
-  desk.add('c');
-  desk.reads.result(first, logIndex(5));
-  expect(desk.applied(5)).toEqual(['a', 'b']);
-  expect(desk.reads.hasWaiting).toBe(true);
-  const second = desk.reads.ask();
+  const harness = new ReadsHarness();
+  harness.add('a');
+  harness.add('b');
+  const first = harness.reads.startBarrier();
+  harness.add('c');
+  harness.reads.result(first, logIndex(5));
+  expect(harness.applied(5)).toEqual(['a', 'b']);
+  expect(harness.reads.hasWaiting).toBe(true);
+  const second = harness.reads.startBarrier();
   expect(second).not.toBe(first);
-  desk.reads.result(first, logIndex(1));
-  expect(desk.applied(9)).toEqual([]);
-  desk.reads.result(second, logIndex(9));
-  expect(desk.applied(9)).toEqual(['c']);
+  harness.reads.result(first, logIndex(1));
+  expect(harness.applied(9)).toEqual([]);
+  harness.reads.result(second, logIndex(9));
+  expect(harness.applied(9)).toEqual(['c']);
 });
 
 test('a read completes once the index of its barrier is applied, and not before', () => {
-  const desk = new Desk();
-  desk.add('a');
-  desk.reads.result(desk.reads.ask(), logIndex(5));
-  expect(desk.applied(4)).toEqual([]);
-  expect(desk.applied(5)).toEqual(['a']);
-  expect(desk.applied(6)).toEqual([]);
+  const harness = new ReadsHarness();
+  harness.add('a');
+  harness.reads.result(harness.reads.startBarrier(), logIndex(5));
+  expect(harness.applied(4)).toEqual([]);
+  expect(harness.applied(5)).toEqual(['a']);
+  expect(harness.applied(6)).toEqual([]);
 });
 
 test('barriers that are confirmed out of order complete in index order', () => {
-  const desk = new Desk();
+  const harness = new ReadsHarness();
   const rounds = ['a', 'b', 'c'].map((name) => {
-    desk.add(name);
-    return desk.reads.ask();
+    harness.add(name);
+    return harness.reads.startBarrier();
   });
   const [a = 0, b = 0, c = 0] = rounds;
-  desk.reads.result(c, logIndex(7));
-  desk.reads.result(a, logIndex(3));
-  desk.reads.result(b, logIndex(5));
-  expect(desk.applied(4)).toEqual(['a']);
-  expect(desk.applied(7)).toEqual(['b', 'c']);
+  harness.reads.result(c, logIndex(7));
+  harness.reads.result(a, logIndex(3));
+  harness.reads.result(b, logIndex(5));
+  expect(harness.applied(4)).toEqual(['a']);
+  expect(harness.applied(7)).toEqual(['b', 'c']);
 });
 
 test('a failed barrier is retried under a new reference', () => {
-  const desk = new Desk();
-  desk.add('a');
-  const first = desk.reads.ask();
-  desk.reads.result(first, null);
-  expect(desk.reads.hasWaiting).toBe(true);
-  const second = desk.reads.ask();
-  desk.reads.result(first, noIndex);
-  expect(desk.applied(9)).toEqual([]);
-  desk.reads.result(second, logIndex(9));
-  expect(desk.applied(9)).toEqual(['a']);
+  const harness = new ReadsHarness();
+  harness.add('a');
+  const first = harness.reads.startBarrier();
+  harness.reads.result(first, null);
+  expect(harness.reads.hasWaiting).toBe(true);
+  const second = harness.reads.startBarrier();
+  harness.reads.result(first, noIndex);
+  expect(harness.applied(9)).toEqual([]);
+  harness.reads.result(second, logIndex(9));
+  expect(harness.applied(9)).toEqual(['a']);
 });
 
 test('reads time out once in every stage and free their capacity', () => {
-  const desk = new Desk(4);
-  desk.add('granted', 100);
-  desk.reads.result(desk.reads.ask(), logIndex(50));
-  desk.add('asked', 100);
-  const ref = desk.reads.ask();
-  desk.add('waiting', 100);
-  desk.add('in time', 200);
-  expect(desk.reads.full).toBe(true);
-  desk.reads.expire(100, () => late);
-  expect(desk.told.splice(0).sort()).toEqual([
+  const harness = new ReadsHarness(4);
+  harness.add('granted', 100);
+  harness.reads.result(harness.reads.startBarrier(), logIndex(50));
+  harness.add('asked', 100);
+  const ref = harness.reads.startBarrier();
+  harness.add('waiting', 100);
+  harness.add('in time', 200);
+  expect(harness.reads.full).toBe(true);
+  harness.reads.expire(100, () => late);
+  expect(harness.outcomes.splice(0).sort()).toEqual([
     'asked ERR_NO_LEADER',
     'granted ERR_NO_LEADER',
     'waiting ERR_NO_LEADER',
   ]);
-  desk.reads.result(ref, logIndex(1));
-  expect(desk.applied(99)).toEqual([]);
-  for (const name of ['x', 'y', 'z']) desk.add(name);
-  expect(desk.reads.full).toBe(true);
-  expect(() => desk.add('one too many')).toThrow('N3');
+  harness.reads.result(ref, logIndex(1));
+  expect(harness.applied(99)).toEqual([]);
+  for (const name of ['x', 'y', 'z']) harness.add(name);
+  expect(harness.reads.full).toBe(true);
+  expect(() => harness.add('one too many')).toThrow('N3');
 });
 
 test('requeued reads time out even if their deadlines are out of order', () => {
-  const desk = new Desk();
-  desk.add('first', 100);
-  const first = desk.reads.ask();
-  desk.add('second', 200);
-  const second = desk.reads.ask();
-  desk.reads.result(first, null);
+  const harness = new ReadsHarness();
+  harness.add('first', 100);
+  const first = harness.reads.startBarrier();
+  harness.add('second', 200);
+  const second = harness.reads.startBarrier();
+  harness.reads.result(first, null);
   // The later deadline is now ahead of the earlier one in the queue.
-  desk.reads.result(second, null);
-  desk.reads.expire(100, () => late);
-  expect(desk.told).toEqual(['first ERR_NO_LEADER']);
+  harness.reads.result(second, null);
+  harness.reads.expire(100, () => late);
+  expect(harness.outcomes).toEqual(['first ERR_NO_LEADER']);
 });
 
 test('a read that is added from a callback waits for a new barrier', () => {
@@ -124,7 +127,7 @@ test('a read that is added from a callback waits for a new barrier', () => {
     failed: () => {},
   };
   reads.add(waiter, 5000);
-  reads.result(reads.ask(), logIndex(1));
+  reads.result(reads.startBarrier(), logIndex(1));
   reads.applied(logIndex(1), view);
   expect(answers).toBe(1);
   expect(reads.hasWaiting).toBe(true);

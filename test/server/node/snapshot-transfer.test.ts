@@ -7,28 +7,28 @@ import { SnapshotReceiver } from '../../../src/server/node/snapshot-receiver.ts'
 import { SnapshotSender } from '../../../src/server/node/snapshot-sender.ts';
 import { idOf, letterOf } from '../../support/cluster.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { joined, KeptStore } from '../../support/kept-store.ts';
+import { FakeNodeStore, joined } from '../../support/fake-node-store.ts';
 import { componentsWith, metaOf, treeOf } from './support.ts';
 
 const leader = idOf('A');
 const big = (count: number): TreeState => treeOf(count, 100 * 1024);
 
-type Piece = Extract<NodeMessage, { kind: 'snapshotPiece' }>;
+type Chunk = Extract<NodeMessage, { kind: 'snapshotPiece' }>;
 type Ack = Extract<NodeMessage, { kind: 'snapshotAck' }>;
 
-class Stage {
+class TransferHarness {
   readonly clock = new FakeClock();
-  readonly source = new KeptStore(this.clock);
+  readonly source = new FakeNodeStore(this.clock);
   readonly receivers = new Map<string, SnapshotReceiver>();
-  readonly stores = new Map<string, KeptStore>();
-  readonly pieces: Piece[] = [];
+  readonly stores = new Map<string, FakeNodeStore>();
+  readonly pieces: Chunk[] = [];
   readonly ended: string[] = [];
   /** Receivers that may install a snapshot in their next loop iteration. */
   readonly arrived: string[] = [];
   commitIndex = 0;
   isWriting = false;
   /** How many copies of a chunk or an acknowledgement are delivered. */
-  copies: (message: Piece | Ack) => number = () => 1;
+  copies: (message: Chunk | Ack) => number = () => 1;
   /** The bandwidth of the links, which carry one frame at a time. */
   bytesPerMs = Number.POSITIVE_INFINITY;
   #freeAtMs = 0;
@@ -50,20 +50,20 @@ class Stage {
   );
 
   /** Creates a harness whose source has a snapshot of `state`. */
-  static async of(state: TreeState, spoil = false): Promise<Stage> {
-    const stage = new Stage();
-    const sink = await stage.source.snapshots.begin(metaOf(state));
+  static async of(state: TreeState, corrupt = false): Promise<TransferHarness> {
+    const harness = new TransferHarness();
+    const sink = await harness.source.snapshots.begin(metaOf(state));
     const bytes = joined([...encodeSnapshot(state)]);
-    if (spoil) bytes[bytes.length >> 1] ^= 1;
+    if (corrupt) bytes[bytes.length >> 1] ^= 1;
     const kept = sink.write(bytes).then(sink.finish);
-    await stage.clock.quiet();
+    await harness.clock.quiet();
     await kept;
-    return stage;
+    return harness;
   }
 
   join(letter: string): SnapshotReceiver {
-    const store = new KeptStore(this.clock);
-    const stage = this;
+    const store = new FakeNodeStore(this.clock);
+    const harness = this;
     const acked = (_: unknown, ack: Ack) =>
       this.clock.soon(() => {
         for (let i = this.copies(ack); i > 0; i--) this.sender.acked(idOf(letter), ack);
@@ -73,7 +73,7 @@ class Stage {
         clock: this.clock,
         core: {
           get commitIndex() {
-            return stage.commitIndex;
+            return harness.commitIndex;
           },
         },
         applier: { isFrozen: false, applied: { index: 0 }, state: treeOf(0) },
@@ -81,7 +81,7 @@ class Stage {
         snapshotWriter: {
           installed: () => {},
           get busy() {
-            return stage.isWriting;
+            return harness.isWriting;
           },
         },
         outbox: { add: acked, flush: () => {} },
@@ -101,7 +101,7 @@ class Stage {
     if (this.bytesPerMs === Number.POSITIVE_INFINITY) {
       return this.clock.soon(() => this.deliver(letter, frame));
     }
-    const pieces = frame.nodeMessages as readonly Piece[];
+    const pieces = frame.nodeMessages as readonly Chunk[];
     const bytes = pieces.reduce((sum, piece) => sum + piece.bytes.length, 0);
     const nowMs = this.clock.now();
     this.#freeAtMs = Math.max(nowMs, this.#freeAtMs) + bytes / this.bytesPerMs;
@@ -110,9 +110,9 @@ class Stage {
 
   deliver(letter: string, { messages, nodeMessages }: PeerFrame): void {
     const receiver = this.receivers.get(letter);
-    for (const piece of nodeMessages as Piece[]) {
+    for (const piece of nodeMessages as Chunk[]) {
       this.pieces.push(piece);
-      for (let i = this.copies(piece); i > 0; i--) receiver?.piece(leader, piece);
+      for (let i = this.copies(piece); i > 0; i--) receiver?.onChunk(leader, piece);
     }
     for (const message of messages) {
       void receiver?.arrived(leader, bootNumber(1), message as never);
@@ -134,7 +134,7 @@ function installed(receiver: SnapshotReceiver): TreeState | null {
 }
 
 /** Returns a whole snapshot as one chunk. */
-function whole(state: TreeState): Piece {
+function singleChunk(state: TreeState): Chunk {
   const bytes = joined([...encodeSnapshot(state)]);
   const meta = metaOf(state);
   const { index, term: inTerm } = meta;
@@ -144,15 +144,15 @@ function whole(state: TreeState): Piece {
 
 test('a snapshot arrives complete and durable despite lost and duplicated chunks and acknowledgements', async () => {
   const state = big(60);
-  const stage = await Stage.of(state);
-  const receiver = stage.join('B');
+  const harness = await TransferHarness.of(state);
+  const receiver = harness.join('B');
   let n = 0;
-  stage.copies = () => [1, 2, 0, 1, 1][n++ % 5] ?? 1;
-  stage.send('B', state);
-  await stage.clock.advance(20_000);
-  expect(stage.ended).toEqual(['B delivered']);
-  expect(stage.arrived).toEqual(['B']);
-  expect(stage.stores.get('B')?.snapshotsWritten).toBe(1);
+  harness.copies = () => [1, 2, 0, 1, 1][n++ % 5] ?? 1;
+  harness.send('B', state);
+  await harness.clock.advance(20_000);
+  expect(harness.ended).toEqual(['B delivered']);
+  expect(harness.arrived).toEqual(['B']);
+  expect(harness.stores.get('B')?.snapshotsWritten).toBe(1);
   // No other snapshot may replace it until the core has installed or declined it.
   expect(receiver.active).toBe(true);
   expect(installed(receiver)?.filesDigest).toEqual(state.filesDigest);
@@ -161,127 +161,127 @@ test('a snapshot arrives complete and durable despite lost and duplicated chunks
 
 test('sends at most one window of unacknowledged bytes', async () => {
   const state = big(60);
-  const stage = await Stage.of(state);
-  stage.join('B');
-  stage.copies = ({ kind }) => (kind === 'snapshotAck' ? 0 : 1);
-  stage.send('B', state);
-  await stage.clock.advance(500);
-  expect(stage.pieces.length).toBe(8);
-  const sent = stage.pieces.reduce((sum, { bytes }) => sum + bytes.length, 0);
+  const harness = await TransferHarness.of(state);
+  harness.join('B');
+  harness.copies = ({ kind }) => (kind === 'snapshotAck' ? 0 : 1);
+  harness.send('B', state);
+  await harness.clock.advance(500);
+  expect(harness.pieces.length).toBe(8);
+  const sent = harness.pieces.reduce((sum, { bytes }) => sum + bytes.length, 0);
   expect(sent).toBeLessThanOrEqual(8 * limits.snapshotPieceBytesMax);
 });
 
 test('sends each chunk only once over a slow link', async () => {
   const state = big(60);
-  const stage = await Stage.of(state);
-  stage.join('B');
-  stage.bytesPerMs = 100;
-  stage.send('B', state);
-  await stage.clock.advance(90_000);
-  expect(stage.ended).toEqual(['B delivered']);
-  const places = stage.pieces.map(({ position }) => position);
+  const harness = await TransferHarness.of(state);
+  harness.join('B');
+  harness.bytesPerMs = 100;
+  harness.send('B', state);
+  await harness.clock.advance(90_000);
+  expect(harness.ended).toEqual(['B delivered']);
+  const places = harness.pieces.map(({ position }) => position);
   expect(places).toEqual([...new Set(places)]);
 });
 
 test('a re-elected leader continues its running stream', async () => {
   const state = big(60);
-  const stage = await Stage.of(state);
-  const receiver = stage.join('B');
-  stage.bytesPerMs = 1000;
-  stage.send('B', state);
-  await stage.clock.advance(3000);
+  const harness = await TransferHarness.of(state);
+  const receiver = harness.join('B');
+  harness.bytesPerMs = 1000;
+  harness.send('B', state);
+  await harness.clock.advance(3000);
   const inTerm = 4;
-  stage.send('B', state, inTerm);
-  await stage.clock.advance(10_000);
-  expect(stage.ended).toEqual(['B delivered']);
-  expect(stage.pieces.filter(({ position }) => position === 0).length).toBe(1);
+  harness.send('B', state, inTerm);
+  await harness.clock.advance(10_000);
+  expect(harness.ended).toEqual(['B delivered']);
+  expect(harness.pieces.filter(({ position }) => position === 0).length).toBe(1);
   // The message must carry the new term, or B would reject it.
   expect(receiver.take()).toMatchObject({ message: { kind: 'snapshot', term: inTerm } });
 });
 
 test('aborts the stream to an unresponsive receiver, and can start a new one', async () => {
   const state = big(3);
-  const stage = await Stage.of(state);
-  stage.send('B', state);
-  await stage.clock.advance(4900);
-  expect(stage.ended).toEqual([]);
-  await stage.clock.advance(2000);
-  expect(stage.ended).toEqual(['B given up']);
-  stage.join('B');
-  stage.send('B', state);
-  await stage.clock.advance(100);
-  expect(stage.ended[1]).toBe('B delivered');
+  const harness = await TransferHarness.of(state);
+  harness.send('B', state);
+  await harness.clock.advance(4900);
+  expect(harness.ended).toEqual([]);
+  await harness.clock.advance(2000);
+  expect(harness.ended).toEqual(['B given up']);
+  harness.join('B');
+  harness.send('B', state);
+  await harness.clock.advance(100);
+  expect(harness.ended[1]).toBe('B delivered');
 });
 
 test('does not acknowledge a corrupt snapshot or one with the wrong index', async () => {
   const state = big(3);
-  const stage = await Stage.of(state, true);
-  const receiver = stage.join('B');
-  stage.send('B', state);
-  await stage.clock.advance(10_000);
-  expect(stage.ended).toEqual(['B given up']);
-  const piece = whole(treeOf(3));
+  const harness = await TransferHarness.of(state, true);
+  const receiver = harness.join('B');
+  harness.send('B', state);
+  await harness.clock.advance(10_000);
+  expect(harness.ended).toEqual(['B given up']);
+  const piece = singleChunk(treeOf(3));
   const meta = { ...metaOf(treeOf(3)), index: logIndex(4) };
-  receiver.piece(leader, { ...piece, index: logIndex(4), meta });
-  await stage.clock.quiet();
-  expect([stage.arrived, receiver.active]).toEqual([[], false]);
-  expect(stage.stores.get('B')?.snapshotsWritten).toBe(0);
+  receiver.onChunk(leader, { ...piece, index: logIndex(4), meta });
+  await harness.clock.quiet();
+  expect([harness.arrived, receiver.active]).toEqual([[], false]);
+  expect(harness.stores.get('B')?.snapshotsWritten).toBe(0);
 });
 
 test('acknowledges a snapshot that it does not need immediately, without writing it', async () => {
   const state = big(30);
-  const stage = await Stage.of(state);
-  stage.join('B');
-  stage.commitIndex = 30;
-  stage.send('B', state);
-  await stage.clock.advance(100);
-  expect(stage.ended).toEqual(['B delivered']);
-  expect(stage.stores.get('B')?.snapshotsWritten).toBe(0);
+  const harness = await TransferHarness.of(state);
+  harness.join('B');
+  harness.commitIndex = 30;
+  harness.send('B', state);
+  await harness.clock.advance(100);
+  expect(harness.ended).toEqual(['B delivered']);
+  expect(harness.stores.get('B')?.snapshotsWritten).toBe(0);
 });
 
 test('starts no transfer while the receiver writes its own snapshot, and the sender retries', async () => {
   const state = big(3);
-  const stage = await Stage.of(state);
-  stage.join('B');
-  stage.isWriting = true;
-  stage.send('B', state);
-  await stage.clock.advance(1500);
-  expect(stage.arrived).toEqual([]);
-  stage.isWriting = false;
-  await stage.clock.advance(2000);
-  expect(stage.arrived).toEqual(['B']);
+  const harness = await TransferHarness.of(state);
+  harness.join('B');
+  harness.isWriting = true;
+  harness.send('B', state);
+  await harness.clock.advance(1500);
+  expect(harness.arrived).toEqual([]);
+  harness.isWriting = false;
+  await harness.clock.advance(2000);
+  expect(harness.arrived).toEqual(['B']);
 });
 
 /** Starts a transfer to B that stalls because its acknowledgements are lost. */
-async function underWay(state: TreeState) {
-  const stage = await Stage.of(state);
-  const receiver = stage.join('B');
-  stage.copies = ({ kind }) => (kind === 'snapshotAck' ? 0 : 1);
-  stage.send('B', state);
-  await stage.clock.advance(100);
+async function stalledTransfer(state: TreeState) {
+  const harness = await TransferHarness.of(state);
+  const receiver = harness.join('B');
+  harness.copies = ({ kind }) => (kind === 'snapshotAck' ? 0 : 1);
+  harness.send('B', state);
+  await harness.clock.advance(100);
   expect(receiver.active).toBe(true);
-  return { stage, receiver };
+  return { stage: harness, receiver };
 }
 
 test('aborts a transfer whose sender is gone', async () => {
-  const { stage, receiver } = await underWay(big(60));
-  void stage.sender.stop();
-  await stage.clock.advance(9000);
-  receiver.expire(stage.clock.now());
+  const { stage: harness, receiver } = await stalledTransfer(big(60));
+  void harness.sender.stop();
+  await harness.clock.advance(9000);
+  receiver.expire(harness.clock.now());
   expect(receiver.active).toBe(true);
-  await stage.clock.advance(2000);
-  receiver.expire(stage.clock.now());
-  await stage.clock.quiet();
+  await harness.clock.advance(2000);
+  receiver.expire(harness.clock.now());
+  await harness.clock.quiet();
   expect(receiver.active).toBe(false);
 });
 
 test('a new snapshot replaces a partial one, but not one that is waiting to be installed', async () => {
-  const { stage, receiver } = await underWay(big(60));
+  const { stage: harness, receiver } = await stalledTransfer(big(60));
   const feed = async (state: TreeState): Promise<void> => {
-    receiver.piece(idOf('C'), whole(state));
+    receiver.onChunk(idOf('C'), singleChunk(state));
     const message = { kind: 'snapshot', term: term(2), meta: metaOf(state) } as const;
     void receiver.arrived(idOf('C'), bootNumber(1), message);
-    await stage.clock.quiet();
+    await harness.clock.quiet();
   };
   await feed(treeOf(3));
   await feed(treeOf(5));
@@ -292,31 +292,31 @@ test('a new snapshot replaces a partial one, but not one that is waiting to be i
 });
 
 test('stop ends transfers on both sides', async () => {
-  const { stage, receiver } = await underWay(big(60));
-  const stopped = Promise.all([stage.sender.stop(), receiver.stop()]);
-  await stage.clock.quiet();
+  const { stage: harness, receiver } = await stalledTransfer(big(60));
+  const stopped = Promise.all([harness.sender.stop(), receiver.stop()]);
+  await harness.clock.quiet();
   await stopped;
   expect(receiver.active).toBe(false);
-  const sent = stage.pieces.length;
-  await stage.clock.advance(10_000);
-  expect(stage.pieces.length).toBe(sent);
+  const sent = harness.pieces.length;
+  await harness.clock.advance(10_000);
+  expect(harness.pieces.length).toBe(sent);
 });
 
 test('a late duplicate of the first chunk does not restart the transfer', async () => {
   const state = big(60);
-  const stage = await Stage.of(state);
-  const receiver = stage.join('B');
+  const harness = await TransferHarness.of(state);
+  const receiver = harness.join('B');
   let acks = 0;
-  stage.copies = ({ kind }) => (kind === 'snapshotAck' && ++acks > 4 ? 0 : 1);
-  stage.send('B', state);
-  await stage.clock.quiet();
-  const [first] = stage.pieces;
-  receiver.piece(leader, first);
-  await stage.clock.quiet();
-  const sent = stage.pieces.length;
-  stage.copies = () => 1;
-  await stage.clock.advance(3000);
-  expect(stage.ended).toEqual(['B delivered']);
+  harness.copies = ({ kind }) => (kind === 'snapshotAck' && ++acks > 4 ? 0 : 1);
+  harness.send('B', state);
+  await harness.clock.quiet();
+  const [first] = harness.pieces;
+  receiver.onChunk(leader, first);
+  await harness.clock.quiet();
+  const sent = harness.pieces.length;
+  harness.copies = () => 1;
+  await harness.clock.advance(3000);
+  expect(harness.ended).toEqual(['B delivered']);
   // Acknowledged chunks are not resent.
-  expect(stage.pieces.slice(sent).every(({ position }) => position > 0)).toBe(true);
+  expect(harness.pieces.slice(sent).every(({ position }) => position > 0)).toBe(true);
 });

@@ -5,8 +5,8 @@ import { emptyTree } from '../../../src/core/tree/index.ts';
 import { encodedEntryLength } from '../../../src/protocol/index.ts';
 import { SnapshotWriter } from '../../../src/server/node/snapshot-writer.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { KeptStore } from '../../support/kept-store.ts';
-import { noting } from '../../support/noting.ts';
+import { FakeNodeStore } from '../../support/fake-node-store.ts';
+import { lineLogger } from '../../support/line-logger.ts';
 import { entry, metaAt } from '../wal/support.ts';
 import { componentsWith } from './support.ts';
 
@@ -16,7 +16,7 @@ const bytesEach = encodedEntryLength(entry(100, 1));
  * Creates the writer of a node that has applied 100 of 200 committed entries. The first `failures`
  * attempts hit a full disk.
  */
-function writerOf({
+function createWriter({
   pin = null as number | null,
   fedEntries = 0,
   entriesKept = 0,
@@ -24,7 +24,7 @@ function writerOf({
   reserve = 0,
 } = {}) {
   const clock = new FakeClock();
-  const store = new KeptStore(clock);
+  const store = new FakeNodeStore(clock);
   const lines: string[] = [];
   const compacted: number[] = [];
   const snapshotReceiver = { active: false };
@@ -42,7 +42,7 @@ function writerOf({
   const writer = new SnapshotWriter(
     componentsWith({
       clock,
-      logger: noting(lines),
+      logger: lineLogger(lines),
       core: { progress: [] },
       log: { compact: async () => {}, upkeep: { spendReserve: async () => reserve-- > 0 } },
       applier: {
@@ -68,44 +68,44 @@ function writerOf({
 }
 
 test('entries committed after a snapshot count towards the next one', async () => {
-  const { writer, written } = writerOf();
+  const { writer, written } = createWriter();
   expect(writer.due).toBe(true);
   await written();
   expect(Math.round(writer.tailBytes / bytesEach)).toBe(100);
 });
 
 test('unapplied entries do not make a snapshot due', async () => {
-  const { writer, written } = writerOf();
+  const { writer, written } = createWriter();
   await written();
   expect(writer.due).toBe(false);
 });
 
 test('no snapshot is due while one from the leader is arriving or waiting to be installed', () => {
-  const { writer, snapshotReceiver } = writerOf();
+  const { writer, snapshotReceiver } = createWriter();
   snapshotReceiver.active = true;
   expect(writer.due).toBe(false);
 });
 
 test('compacts the log that a snapshot covers, except for the part retained for lagging followers', async () => {
-  expect(await writerOf().written()).toBe(100);
-  expect(await writerOf({ entriesKept: 150 }).written()).toBe(50);
+  expect(await createWriter().written()).toBe(100);
+  expect(await createWriter({ entriesKept: 150 }).written()).toBe(50);
 });
 
 test('a follower that is receiving a snapshot pins the log, up to four snapshot intervals plus the size of its snapshot', async () => {
-  expect(await writerOf({ pin: 99 }).written()).toBe(99);
+  expect(await createWriter({ pin: 99 }).written()).toBe(99);
   // Entries more than four intervals of 26 entries behind are compacted anyway.
-  expect(await writerOf({ pin: 10 }).written()).toBe(96);
-  expect(await writerOf({ pin: 10, fedEntries: 20 }).written()).toBe(76);
+  expect(await createWriter({ pin: 10 }).written()).toBe(96);
+  expect(await createWriter({ pin: 10, fedEntries: 20 }).written()).toBe(76);
 });
 
 test('retries a snapshot on a full disk after releasing the reserve', async () => {
-  const { written, lines } = writerOf({ failures: 1, reserve: 1 });
+  const { written, lines } = createWriter({ failures: 1, reserve: 1 });
   expect(await written()).toBe(100);
   expect(lines).toEqual([expect.stringContaining('snapshot written')]);
 });
 
 test('postpones a snapshot if the disk stays full, without stopping the node', async () => {
-  const { clock, writer, written, lines } = writerOf({ failures: 2, reserve: 1 });
+  const { clock, writer, written, lines } = createWriter({ failures: 2, reserve: 1 });
   expect(await written()).toBe(undefined);
   expect(lines).toEqual([expect.stringContaining('disk is full: cannot write a snapshot')]);
   expect(writer.due).toBe(false);

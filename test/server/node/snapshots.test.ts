@@ -59,7 +59,7 @@ test('the log is retained for a joining node, so one snapshot is enough', async 
 });
 
 /** Delays each snapshot for `letter` by `ms`, like a slow link. */
-function slowly(cluster: Cluster, letter: string, ms: number): void {
+function delaySnapshots(cluster: Cluster, letter: string, ms: number): void {
   const beganMs = new Map<number, number>();
   const { clock, board } = cluster;
   board.rules.push((_, to, { nodeMessages }) => {
@@ -75,7 +75,7 @@ test('a joining node catches up while more than four snapshot intervals are writ
   const cluster = await Cluster.of('AB', smallLogs);
   await fill(cluster, 500);
   const leader = await cluster.newLeader();
-  slowly(cluster, 'C', 3000);
+  delaySnapshots(cluster, 'C', 3000);
   cluster.start('C');
   await cluster.change({ kind: 'add', id: idOf('C'), address: 'C:8046' });
   const hasCaughtUp = () =>
@@ -95,10 +95,10 @@ test('a snapshot that skips entries notifies the watches and requests that waite
   if (away === undefined) throw new Error('no follower among three nodes');
   const node = cluster.node(away);
   const at = cluster.status(away).revision;
-  const told: string[] = [];
+  const outcomes: string[] = [];
   const watcher = (name: string) => ({
-    event: () => told.push(`${name} event`),
-    compacted: () => told.push(`${name} compacted`),
+    event: () => outcomes.push(`${name} event`),
+    compacted: () => outcomes.push(`${name} compacted`),
   });
   node.watch(globOf('/k/1'), revision(at + 1), watcher('one path'));
   node.watch(globOf('/**'), revision(at + 1), watcher('watch'));
@@ -106,23 +106,27 @@ test('a snapshot that skips entries notifies the watches and requests that waite
   cancel();
   node.watch(globOf('/later'), revision(at + 1000), watcher('future'));
   node.whenRevision(revision(at + 5), {
-    ready: () => told.push('revision ready'),
-    failed: ({ code }) => told.push(`revision ${code}`),
+    ready: () => outcomes.push('revision ready'),
+    failed: ({ code }) => outcomes.push(`revision ${code}`),
   });
   // The write is forwarded, and its outcome never arrives.
   cluster.isolate(away);
-  const handedOn = cluster.set(away, '/mine', '1');
+  const forwarded = cluster.set(away, '/mine', '1');
   await cluster.run(100);
   for (let i = 0; i < 100; i++) {
     cluster.set(leader, `/k/${i}`, body);
     await cluster.run(10);
   }
-  expect(told).toEqual([]);
+  expect(outcomes).toEqual([]);
   cluster.board.heal();
   await cluster.converge();
   expect(cluster.body(away, '/k/99')).toBe(body);
-  expect(handedOn).toMatchObject({ calls: 1, error: { code: 'ERR_OUTCOME_UNKNOWN' } });
-  expect(told.sort()).toEqual(['one path compacted', 'revision ERR_COMPACTED', 'watch compacted']);
+  expect(forwarded).toMatchObject({ calls: 1, error: { code: 'ERR_OUTCOME_UNKNOWN' } });
+  expect(outcomes.sort()).toEqual([
+    'one path compacted',
+    'revision ERR_COMPACTED',
+    'watch compacted',
+  ]);
   expect(cluster.node(away).oldestRevision()).toBeGreaterThan(at + 50);
 });
 

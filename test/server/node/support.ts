@@ -1,7 +1,7 @@
 import { bootNumber, soleMembership, term, unlimitedBudget } from '../../../src/base/index.ts';
 import type { SnapshotMeta } from '../../../src/core/raft/index.ts';
 import { apply, emptyTree, type TreeState } from '../../../src/core/tree/index.ts';
-import { Counters } from '../../../src/server/node/counts.ts';
+import { Counters } from '../../../src/server/node/counters.ts';
 import { idOf, pathOf } from '../../support/cluster.ts';
 import { envelopeOf } from '../../support/envelope.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';

@@ -17,21 +17,21 @@ import { idOf, pathOf } from '../../support/cluster.ts';
 import { componentsWith } from './support.ts';
 
 const leader = idOf('L');
-const asker = idOf('X');
+const follower = idOf('X');
 const inTerm = term(5);
 
 type Forward = Extract<NodeMessage, { kind: 'forward' }>;
 type Propose = Extract<Input, { kind: 'propose' }>;
 
-class Desk {
+class WritesHarness {
   readonly boot: BootNumber;
   readonly sent: NodeMessage[] = [];
   readonly proposed: Propose[] = [];
-  readonly told: string[] = [];
+  readonly outcomes: string[] = [];
   readonly core = {
     term: inTerm,
     leader,
-    membership: { addresses: new Map([leader, asker].map((id) => [id, 'x:1'])) },
+    membership: { addresses: new Map([leader, follower].map((id) => [id, 'x:1'])) },
     commitIndex: 0,
     step: (input: Input) => {
       if (input.kind === 'propose') this.proposed.push(input);
@@ -47,9 +47,9 @@ class Desk {
       outbox: { add: (_: unknown, message: NodeMessage) => this.sent.push(message) },
       clusterTime: () => noTime,
       clock: { now: () => 0, after: () => {} },
-      chance: { below: () => 0 },
+      prng: { below: () => 0 },
       core: this.core,
-      diskRoom: { isFull: false, refusesGrowth: false },
+      diskSpace: { isFull: false, refusesGrowth: false },
       applier: { state: emptyTree() },
       wallMs: null,
       quota: { admit: () => 0, refresh: () => {}, rejectsForwarded: () => false },
@@ -59,8 +59,8 @@ class Desk {
   }
 
   /** `inFlight` is the number of appended but uncommitted entries. */
-  submit(role: RaftView['role'], underWay = 0, nowMs = 0): void {
-    Object.assign(this.core, { role, last: { index: underWay, term: inTerm } });
+  submit(role: RaftView['role'], inFlight = 0, nowMs = 0): void {
+    Object.assign(this.core, { role, last: { index: inFlight, term: inTerm } });
     this.writes.submit(nowMs);
   }
 
@@ -68,7 +68,10 @@ class Desk {
   forward(text: string): Forward {
     this.writes.propose(
       { kind: 'set', path: pathOf('/x'), body: utf8(text), guard: -1 },
-      { applied: () => this.told.push('applied'), failed: ({ code }) => this.told.push(code) },
+      {
+        applied: () => this.outcomes.push('applied'),
+        failed: ({ code }) => this.outcomes.push(code),
+      },
       0,
     );
     this.submit('follower');
@@ -79,15 +82,15 @@ class Desk {
 }
 
 test('the rejection of a batch from an earlier boot does not fail a batch of the current boot', () => {
-  const before = new Desk(asker, 1);
-  const after = new Desk(asker, 2);
-  const lead = new Desk(leader, 1);
+  const before = new WritesHarness(follower, 1);
+  const after = new WritesHarness(follower, 2);
+  const lead = new WritesHarness(leader, 1);
   // The leader stalled while its peer restarted, so both forwards are handled in the same
   // iteration.
   const lost = before.forward('too much');
   const forward = after.forward('a little');
-  lead.writes.arrived(asker, before.boot, lost);
-  lead.writes.arrived(asker, after.boot, forward);
+  lead.writes.arrived(follower, before.boot, lost);
+  lead.writes.arrived(follower, after.boot, forward);
   lead.submit('leader');
   const [first, second] = lead.proposed;
   if (first === undefined || second === undefined)
@@ -104,45 +107,45 @@ test('the rejection of a batch from an earlier boot does not fail a batch of the
     }
   };
   deliver(lead.sent.splice(0));
-  expect(after.told).toEqual([]);
+  expect(after.outcomes).toEqual([]);
   // Resending the batch does not fail it either.
-  lead.writes.arrived(asker, after.boot, forward);
+  lead.writes.arrived(follower, after.boot, forward);
   lead.submit('leader');
   deliver(lead.sent.splice(0));
-  expect(after.told).toEqual([]);
+  expect(after.outcomes).toEqual([]);
   expect(lead.proposed.length).toBe(2);
 });
 
 test('forwards to a stalled leader are resent with backoff, and its queue is bounded', () => {
-  const before = new Desk(asker, 1);
+  const before = new WritesHarness(follower, 1);
   before.forward('x'.repeat(1000));
   let nowMs = 0;
   for (; nowMs < 4900; nowMs += 50) before.writes.expire(nowMs, inTerm);
   expect(before.sent.length).toBe(4);
 
-  const lead = new Desk(leader, 1);
+  const lead = new WritesHarness(leader, 1);
   const commands = [new Uint8Array(limits.appendBytesMax)];
-  const most = limits.arrivedBytesMax / limits.appendBytesMax;
-  const forwards = Array.from({ length: most + 10 }, (_, i) => i + 1);
+  const max = limits.arrivedBytesMax / limits.appendBytesMax;
+  const forwards = Array.from({ length: max + 10 }, (_, i) => i + 1);
   const hand = (batch: number): void => {
-    lead.writes.arrived(asker, before.boot, { kind: 'forward', term: inTerm, batch, commands });
+    lead.writes.arrived(follower, before.boot, { kind: 'forward', term: inTerm, batch, commands });
   };
   for (const batch of forwards) hand(batch);
   lead.submit('leader');
-  expect(lead.proposed.length).toBe(most);
+  expect(lead.proposed.length).toBe(max);
   // A dropped batch was never recorded, so it counts as new when it is resent.
   for (const batch of forwards) hand(batch);
   lead.submit('leader');
   expect(lead.proposed.length).toBeLessThanOrEqual(forwards.length);
-  hand(most + 10);
+  hand(max + 10);
   lead.submit('leader');
-  expect(lead.proposed.length).toBe(most + 1);
+  expect(lead.proposed.length).toBe(max + 1);
 });
 
 test('a leader delays a batch for up to a tick while more commands are in flight than queued', () => {
-  const asking = new Desk(asker, 1);
-  const lead = new Desk(leader, 1);
-  const hand = (): void => lead.writes.arrived(asker, asking.boot, asking.forward('x'));
+  const asking = new WritesHarness(follower, 1);
+  const lead = new WritesHarness(leader, 1);
+  const hand = (): void => lead.writes.arrived(follower, asking.boot, asking.forward('x'));
   hand();
   lead.submit('leader', 0, 100);
   expect(lead.proposed.length).toBe(1);

@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest';
 import { noBytes } from '../../../src/base/index.ts';
 import { encodePeerHello, type PeerHello } from '../../../src/protocol/index.ts';
-import { refusalOf } from '../../../src/server/peer/greeting.ts';
-import { helloOf, PeerLink } from '../../../src/server/peer/index.ts';
+import { checkHellos } from '../../../src/server/peer/hello.ts';
+import { createHello, PeerLink } from '../../../src/server/peer/index.ts';
 import { idOf } from '../../core/tree/driver.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const helloAt = (behaviourVersion: number): PeerHello => {
   const [nodeId, boot] = [idOf('A'), 1 as never];
   const of = { nodeId, boot, address: 'a:1', clusterName: 'test', lineage: () => null };
-  return helloOf({ ...of, behaviourVersion: () => behaviourVersion }, noBytes);
+  return createHello({ ...of, behaviourVersion: () => behaviourVersion }, noBytes);
 };
 /** The hello that nodes of release 0.1.0 send. */
 const released: PeerHello = {
@@ -18,24 +18,24 @@ const released: PeerHello = {
 };
 
 test('both ends reject a link if one release does not support the behaviour version of the cluster', () => {
-  expect(refusalOf(helloAt(2), released)).toBeNull();
-  const why = 'version: peer speaks 2 to 3, this node 4 to 5; upgrade the older node';
-  expect(refusalOf(helloAt(3), released)).toContain(why);
-  expect(refusalOf(released, helloAt(3))).toContain('peer speaks 4 to 5, this node 2 to 3');
+  expect(checkHellos(helloAt(2), released)).toBeNull();
+  const reason = 'version: peer speaks 2 to 3, this node 4 to 5; upgrade the older node';
+  expect(checkHellos(helloAt(3), released)).toContain(reason);
+  expect(checkHellos(released, helloAt(3))).toContain('peer speaks 4 to 5, this node 2 to 3');
 });
 
 test('a node of 0.2.0 is a peer until behaviour version 4', () => {
   const previous = { ...released, version: 4, oldestVersion: 4 };
-  expect(refusalOf(helloAt(3), previous)).toBeNull();
-  expect(refusalOf(helloAt(4), previous)).toContain('peer speaks 4 to 4, this node 5 to 5');
+  expect(checkHellos(helloAt(3), previous)).toBeNull();
+  expect(checkHellos(helloAt(4), previous)).toContain('peer speaks 4 to 4, this node 5 to 5');
 });
 
 test('closes an existing link to an older release when the behaviour version is raised', () => {
   const closed: string[] = [];
-  let rules = 2;
+  let behaviourVersion = 2;
   const link = new PeerLink({
     clock: new FakeClock(),
-    hello: () => helloAt(rules),
+    hello: () => helloAt(behaviourVersion),
     proofs: [],
     wrongProof: () => 0,
     dialled: false,
@@ -59,9 +59,9 @@ test('closes an existing link to an older release when the behaviour version is 
   link.received(encodePeerHello(released));
   link.received(noBytes);
   expect(link.isUp).toBe(true);
-  link.beat();
+  link.checkLiveness();
   expect(closed).toEqual([]);
-  rules = 3;
-  link.beat();
+  behaviourVersion = 3;
+  link.checkLiveness();
   expect(closed).toEqual([expect.stringContaining('upgrade the older node')]);
 });

@@ -5,15 +5,15 @@ import { clusterId, must, utf8 } from '../../../src/base/index.ts';
 import { isLost, openWal } from '../../../src/server/wal/index.ts';
 import type { MemoryDisk } from '../../support/memory-disk.ts';
 import {
-  begun,
+  createMemoryWal,
   entry,
-  hard,
-  listener,
+  makeHardState,
   makeUnreadable,
   metaAt,
   open,
   other,
   persist,
+  recordingLogger,
   small,
   writeSnapshot,
 } from './support.ts';
@@ -30,13 +30,13 @@ type Case = {
 };
 
 /** Rewrites envelopes with a later format version and a matching checksum. */
-async function laterVersion(
+async function writeLaterVersion(
   disk: MemoryDisk,
   path: string,
-  places: readonly number[],
+  offsets: readonly number[],
 ): Promise<void> {
   const file = must(await disk.open(path, 'write'), 'the file exists');
-  for (const at of places) {
+  for (const at of offsets) {
     const head = await file.read(at, 16);
     const view = new DataView(head.buffer, head.byteOffset, 16);
     view.setUint32(8, 2, true);
@@ -83,7 +83,7 @@ const cases: readonly Case[] = [
   },
   {
     name: 'state of a later release',
-    damage: (disk) => laterVersion(disk, 'state', [0, 4096]),
+    damage: (disk) => writeLaterVersion(disk, 'state', [0, 4096]),
     says: /"state" at byte 0: .* found format version 2, which this release does not know/,
     lost: false,
   },
@@ -106,7 +106,7 @@ const cases: readonly Case[] = [
   },
   {
     name: 'a header of a later release',
-    damage: (disk) => laterVersion(disk, 'log/00000003.seg', [0, 2048]),
+    damage: (disk) => writeLaterVersion(disk, 'log/00000003.seg', [0, 2048]),
     says: /"log\/00000003.seg" at byte 0: expected the header of segment 3, found format version 2/,
     lost: false,
   },
@@ -147,7 +147,7 @@ const cases: readonly Case[] = [
   },
   {
     name: 'a snapshot of a later release',
-    damage: (disk) => laterVersion(disk, snapshot, [0]),
+    damage: (disk) => writeLaterVersion(disk, snapshot, [0]),
     says: /"snapshots\S+snap" at byte 0: expected the header of a snapshot, found format version 2/,
     lost: false,
   },
@@ -162,24 +162,24 @@ const cases: readonly Case[] = [
 test.each(cases)(
   '$name: reports the location, the cause and advice',
   async ({ damage, says, lost }) => {
-    const { disk, wal } = await begun();
+    const { disk, wal } = await createMemoryWal();
     const entries = [1, 2, 3, 4].map((i) => entry(i, 1, 'x'.repeat(3000)));
-    await wal.log.save(persist({ hardState: hard(1), entries }));
+    await wal.log.save(persist({ hardState: makeHardState(1), entries }));
     await writeSnapshot(wal.snapshots, metaAt(3, 1), utf8('s'.repeat(600_000)));
     await wal.log.compact(metaAt(2, 1).index);
     await wal.writeRejoinNote({ lineage, clusterName: 'test', addresses: ['a:1'], nodeId: other });
     await wal.stop();
     await damage(disk);
     const start = async (): Promise<void> => {
-      const again = await openWal({ disk, logger: listener(), options: small });
+      const reopened = await openWal({ disk, logger: recordingLogger(), options: small });
       try {
-        await again.readRejoinNote();
-        if (again.identity === null) {
-          await again.createIdentity({ nodeId: other, lineage: null, clusterName: 'test' });
+        await reopened.readRejoinNote();
+        if (reopened.identity === null) {
+          await reopened.createIdentity({ nodeId: other, lineage: null, clusterName: 'test' });
         }
-        await again.recover();
+        await reopened.recover();
       } finally {
-        await again.stop();
+        await reopened.stop();
       }
     };
     const error = await start().then(
@@ -199,7 +199,7 @@ test.each(cases)(
 );
 
 test('names the process that holds the lock on a directory in use', async () => {
-  const { disk, wal } = await begun();
+  const { disk, wal } = await createMemoryWal();
   await expect(open(disk)).rejects.toMatchObject({
     code: 'ERR_LOCKED',
     message: expect.stringMatching(/process \d+ holds it/),

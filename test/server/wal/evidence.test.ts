@@ -4,10 +4,10 @@ import { limits, must, utf8 } from '../../../src/base/index.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 import {
   at,
-  begun,
+  createMemoryWal,
+  createWal,
   entry,
-  fresh,
-  hard,
+  makeHardState,
   makeUnreadable,
   metaAt,
   open,
@@ -16,7 +16,7 @@ import {
   writeSnapshot,
 } from './support.ts';
 
-async function keep(
+async function saveDivergedState(
   store: Awaited<ReturnType<typeof open>>['snapshots'],
   index: number,
   text: string,
@@ -29,32 +29,32 @@ async function keep(
 }
 
 test('never uses a diverged state as a snapshot, even after a restart', async () => {
-  const { disk, wal } = await begun();
+  const { disk, wal } = await createMemoryWal();
   await wal.log.save(
-    persist({ hardState: hard(1), entries: [entry(1, 1, 'a'), entry(2, 1, 'b')] }),
+    persist({ hardState: makeHardState(1), entries: [entry(1, 1, 'a'), entry(2, 1, 'b')] }),
   );
   await writeSnapshot(wal.snapshots, metaAt(1, 1), utf8('right'));
-  expect(await keep(wal.snapshots, 2, 'wrong')).toBe(true);
+  expect(await saveDivergedState(wal.snapshots, 2, 'wrong')).toBe(true);
   const before = must(await wal.snapshots.newest(), 'a snapshot exists');
   expect(before.meta.index).toBe(1);
   await before.close();
   await wal.stop();
   expect(await disk.list('damaged')).toEqual(['state-0000000000000002-0000000000000001.snap']);
-  const again = await open(disk);
-  const found = await again.recover();
-  expect(found.snapshot.index).toBe(1);
-  expect(found.entries.at(-1)?.index).toBe(at(2, 1).index);
-  await again.stop();
+  const reopened = await open(disk);
+  const recovered = await reopened.recover();
+  expect(recovered.snapshot.index).toBe(1);
+  expect(recovered.entries.at(-1)?.index).toBe(at(2, 1).index);
+  await reopened.stop();
 });
 
 test('retains one diverged state per index, up to a limit', async () => {
-  const { disk, wal } = await begun();
-  expect(await keep(wal.snapshots, 5, 'one')).toBe(true);
-  expect(await keep(wal.snapshots, 5, 'two')).toBe(false);
+  const { disk, wal } = await createMemoryWal();
+  expect(await saveDivergedState(wal.snapshots, 5, 'one')).toBe(true);
+  expect(await saveDivergedState(wal.snapshots, 5, 'two')).toBe(false);
   for (let n = 1; n < limits.evidenceMax; n++) {
-    expect(await keep(wal.snapshots, 5 + n, 'more')).toBe(true);
+    expect(await saveDivergedState(wal.snapshots, 5 + n, 'more')).toBe(true);
   }
-  expect(await keep(wal.snapshots, 50, 'too many')).toBe(false);
+  expect(await saveDivergedState(wal.snapshots, 50, 'too many')).toBe(false);
   expect((await disk.list('damaged')).length).toBe(limits.evidenceMax);
   await wal.stop();
 });
@@ -62,10 +62,10 @@ test('retains one diverged state per index, up to a limit', async () => {
 test('copies the readable parts of a damaged segment and starts', async () => {
   const disk = memoryDisk();
   const roomy = { ...small, segmentBytes: 64 * 1024, firstSegmentBytes: 64 * 1024 };
-  const wal = await fresh(disk, roomy);
+  const wal = await createWal(disk, roomy);
   for (let index = 1; index <= 4; index++) {
     const entries = [entry(index, 1, 'x'.repeat(5000))];
-    await wal.log.save(persist({ hardState: index === 1 ? hard(1) : null, entries }));
+    await wal.log.save(persist({ hardState: index === 1 ? makeHardState(1) : null, entries }));
     if (index === 2) await writeSnapshot(wal.snapshots, metaAt(2, 1), utf8('two'));
   }
   await wal.stop();
@@ -74,15 +74,15 @@ test('copies the readable parts of a damaged segment and starts', async () => {
   // sync would.
   makeUnreadable(disk, segment, 12_288, 16_384);
   disk.rot(segment, disk.peek(segment).lastIndexOf('x'.charCodeAt(0)));
-  const again = await open(disk, roomy);
-  const { entries, snapshot, suspect } = await again.recover();
+  const reopened = await open(disk, roomy);
+  const { entries, snapshot, suspect } = await reopened.recover();
   expect([snapshot.index, entries.length, suspect]).toEqual([2, 1, at(4, 1)]);
   expect(disk.paths()).toContain('damaged/00000001.seg-after-sync-3');
-  await again.stop();
+  await reopened.stop();
 });
 
 test('leaves no file behind after an abort', async () => {
-  const { disk, wal } = await begun();
+  const { disk, wal } = await createMemoryWal();
   const sink = must(
     (await wal.snapshots.setAside?.(metaAt(3, 1))) ?? null,
     'the limit is not reached',

@@ -3,7 +3,7 @@ import { logIndex, term } from '../../../src/base/index.ts';
 import { LogExtent } from '../../../src/server/wal/extent.ts';
 import { at } from './support.ts';
 
-const holdsOf = (extent: LogExtent, upTo: number): (number | null)[] =>
+const listTerms = (extent: LogExtent, upTo: number): (number | null)[] =>
   Array.from({ length: upTo + 2 }, (_, i) => extent.termAt(logIndex(i)));
 
 describe('LogExtent', () => {
@@ -15,9 +15,9 @@ describe('LogExtent', () => {
       [3, 4],
     ] as const)
       extent.append(logIndex(index), term(of));
-    expect(holdsOf(extent, 3)).toEqual([0, 1, 1, 4, null]);
-    expect(extent.holds(at(2, 1))).toBe(true);
-    expect(extent.holds(at(2, 4))).toBe(false);
+    expect(listTerms(extent, 3)).toEqual([0, 1, 1, 4, null]);
+    expect(extent.contains(at(2, 1))).toBe(true);
+    expect(extent.contains(at(2, 4))).toBe(false);
     expect(extent.last).toEqual(at(3, 4));
   });
 

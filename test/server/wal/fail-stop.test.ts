@@ -5,18 +5,18 @@ import { ClusterError, logIndex, utf8 } from '../../../src/base/index.ts';
 import type { Wal } from '../../../src/server/wal/index.ts';
 import { allKept, type MemoryDisk, memoryDisk } from '../../support/memory-disk.ts';
 import {
+  createWal,
   entry,
-  fresh,
-  hard,
+  makeHardState,
   metaAt,
+  nextLoopIteration,
   open,
   other,
   persist,
-  turnOfTheLoop,
   writeSnapshot,
 } from './support.ts';
 
-const refused = () => new ClusterError('ERR_DISK_FAILED', 'Cannot sync: EIO');
+const diskError = () => new ClusterError('ERR_DISK_FAILED', 'Cannot sync: EIO');
 
 type Change = { readonly name: string; readonly run: (wal: Wal) => Promise<unknown> };
 
@@ -25,7 +25,8 @@ const changes: readonly Change[] = [
   { name: 'saving into the next segment', run: (wal) => save(wal, 3, 'x'.repeat(9000)) },
   {
     name: 'saving a vote',
-    run: (wal) => wal.log.save(persist({ hardState: hard(2, other), before: entry(2, 1, '') })),
+    run: (wal) =>
+      wal.log.save(persist({ hardState: makeHardState(2, other), before: entry(2, 1, '') })),
   },
   {
     name: 'a truncation',
@@ -38,18 +39,21 @@ const changes: readonly Change[] = [
 const save = (wal: Wal, index: number, text: string) =>
   wal.log.save(persist({ entries: [entry(index, 1, text)] }));
 
-async function lived(disk: MemoryDisk): Promise<Wal> {
-  const wal = await fresh(disk);
+async function createUsedWal(disk: MemoryDisk): Promise<Wal> {
+  const wal = await createWal(disk);
   await wal.log.save(
-    persist({ hardState: hard(1), entries: [entry(1, 1, 'a'.repeat(9000)), entry(2, 1, 'b')] }),
+    persist({
+      hardState: makeHardState(1),
+      entries: [entry(1, 1, 'a'.repeat(9000)), entry(2, 1, 'b')],
+    }),
   );
   await writeSnapshot(wal.snapshots, metaAt(1, 1), utf8('state'));
-  for (let i = 0; i < 6; i++) await turnOfTheLoop();
+  for (let i = 0; i < 6; i++) await nextLoopIteration();
   return wal;
 }
 
 /** Calls `run` and fails the foreground disk operation numbered `at`. */
-async function fails(disk: MemoryDisk, at: number, run: () => Promise<unknown>) {
+async function runWithFailure(disk: MemoryDisk, at: number, run: () => Promise<unknown>) {
   let count = 0;
   let after: string[] = [];
   let failed = false;
@@ -60,19 +64,19 @@ async function fails(disk: MemoryDisk, at: number, run: () => Promise<unknown>) 
       naming = operation.startsWith('rename');
       return;
     }
-    const isBackground = naming && operation === 'syncFolder log';
+    const isBackground = naming && operation === 'syncDirectory log';
     if (isBackground) naming = false;
     else if (failed) after.push(operation);
     else if (count++ === at) {
       failed = true;
-      throw refused();
+      throw diskError();
     }
   };
   const error = await run().then(
     () => null,
     (thrown: unknown) => thrown,
   );
-  for (let i = 0; i < 6; i++) await turnOfTheLoop();
+  for (let i = 0; i < 6; i++) await nextLoopIteration();
   return {
     error,
     failed,
@@ -90,8 +94,8 @@ describe.each(changes)('$name', ({ run }) => {
     let operations = 0;
     for (let at = 0; ; at++) {
       const disk = memoryDisk();
-      const wal = await lived(disk);
-      const { error, failed, take } = await fails(disk, at, () => run(wal));
+      const wal = await createUsedWal(disk);
+      const { error, failed, take } = await runWithFailure(disk, at, () => run(wal));
       if (!failed) break;
       operations++;
       expect(error, `operation ${at}`).toMatchObject({ code: 'ERR_DISK_FAILED' });
@@ -105,11 +109,11 @@ describe.each(changes)('$name', ({ run }) => {
       expect(take().filter((operation) => !operation.startsWith('remove lock'))).toEqual([]);
       disk.crash(allKept);
       disk.watch = () => {};
-      const found = await (await open(disk)).recover();
-      const { term } = found.hardState;
+      const recovered = await (await open(disk)).recover();
+      const { term } = recovered.hardState;
       expect([1, 2]).toContain(term);
-      expect(found.snapshot.index).toBe(1);
-      expect(found.entries[0]?.index).toBe(2);
+      expect(recovered.snapshot.index).toBe(1);
+      expect(recovered.entries[0]?.index).toBe(2);
     }
     expect(operations).toBeGreaterThan(0);
   });
@@ -119,8 +123,8 @@ test('does not retry a snapshot after a failed write or sync, and retains the pr
   let operations = 0;
   for (let at = 0; ; at++) {
     const disk = memoryDisk();
-    const wal = await lived(disk);
-    const { error, failed, take } = await fails(disk, at, () =>
+    const wal = await createUsedWal(disk);
+    const { error, failed, take } = await runWithFailure(disk, at, () =>
       writeSnapshot(wal.snapshots, metaAt(2, 1), utf8('s'.repeat(600_000))),
     );
     if (!failed) break;
@@ -130,9 +134,9 @@ test('does not retry a snapshot after a failed write or sync, and retains the pr
     await wal.stop();
     disk.crash(allKept);
     disk.watch = () => {};
-    const found = await (await open(disk)).recover();
-    expect([1, 2]).toContain(found.snapshot.index);
-    expect(found.suspect).toBeNull();
+    const recovered = await (await open(disk)).recover();
+    expect([1, 2]).toContain(recovered.snapshot.index);
+    expect(recovered.suspect).toBeNull();
   }
   expect(operations).toBeGreaterThan(5);
 });
@@ -141,17 +145,19 @@ test('fails to start after a disk error during recovery, and stays suspect on th
   let operations = 0;
   for (let at = 0; ; at++) {
     const disk = memoryDisk();
-    await (await lived(disk)).stop();
+    await (await createUsedWal(disk)).stop();
     disk.rot('log/00000002.seg', 12_288 + 50);
-    const { error, failed, take } = await fails(disk, at, async () => (await open(disk)).recover());
+    const { error, failed, take } = await runWithFailure(disk, at, async () =>
+      (await open(disk)).recover(),
+    );
     if (!failed) break;
     operations++;
     expect(error, `operation ${at}`).toMatchObject({ code: 'ERR_DISK_FAILED' });
     expect(take()).toEqual([]);
     disk.crash(allKept);
     disk.watch = () => {};
-    const found = await (await open(disk)).recover();
-    expect(found.suspect?.index, `operation ${at}`).toBe(2);
+    const recovered = await (await open(disk)).recover();
+    expect(recovered.suspect?.index, `operation ${at}`).toBe(2);
   }
   expect(operations).toBeGreaterThan(4);
 });

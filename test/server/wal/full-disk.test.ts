@@ -7,24 +7,24 @@ import { type MemoryDisk, memoryDisk } from '../../support/memory-disk.ts';
 import {
   at,
   entry,
-  hard,
   identity,
-  listener,
+  makeHardState,
   metaAt,
+  nextLoopIteration,
   persist,
+  recordingLogger,
   small,
   textIn,
-  turnOfTheLoop,
   writeSnapshot,
 } from './support.ts';
 
-const noRoom = (path: string) =>
+const noSpaceError = (path: string) =>
   new ClusterError('ERR_DISK_FAILED', `Cannot write "${path}": ENOSPC`, {
     cause: Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' }),
   });
 
 /** A disk that can be filled. Existing files stay writable, but new ones cannot be allocated. */
-class Cupboard {
+class FillableDisk {
   readonly memory: MemoryDisk = memoryDisk();
   freeBytes = 1024 * 1024 * 1024;
   readonly disk: Disk = { ...this.memory, free: async () => this.freeBytes };
@@ -32,7 +32,7 @@ class Cupboard {
   fill(): void {
     this.freeBytes = 0;
     this.memory.watch = (operation) => {
-      if (/^write \S+\.part /.test(operation)) throw noRoom(operation.split(' ')[1] ?? '');
+      if (/^write \S+\.part /.test(operation)) throw noSpaceError(operation.split(' ')[1] ?? '');
     };
   }
 
@@ -42,13 +42,13 @@ class Cupboard {
   }
 }
 
-async function openOn(disk: Disk, logger = listener()): Promise<Wal> {
+async function openOn(disk: Disk, logger = recordingLogger()): Promise<Wal> {
   const options = { ...small, reserveBytes: 32 * 1024 };
   const wal = await openWal({ disk, logger, options });
   if (wal.identity === null) await wal.createIdentity(identity);
   await wal.recover();
   // Wait until the second segment is prepared.
-  for (let i = 0; i < 8; i++) await turnOfTheLoop();
+  for (let i = 0; i < 8; i++) await nextLoopIteration();
   return wal;
 }
 
@@ -57,59 +57,59 @@ async function append(wal: Wal, from: number, to: number): Promise<void> {
   for (let index = from; index <= to; index++) {
     await wal.log.save(
       persist({
-        hardState: index === 1 ? hard(1) : null,
+        hardState: index === 1 ? makeHardState(1) : null,
         entries: [entry(index, 1, String(index).padEnd(700, '.'))],
       }),
     );
   }
 }
 
-async function look(wal: Wal, times = 1): Promise<boolean> {
+async function checkIsFull(wal: Wal, times = 1): Promise<boolean> {
   let isFull = false;
-  for (let i = 0; i < times; i++) isFull = (await wal.log.upkeep?.look())?.isFull ?? false;
+  for (let i = 0; i < times; i++) isFull = (await wal.log.upkeep?.checkSpace())?.isFull ?? false;
   return isFull;
 }
 
 describe('a full disk', () => {
   test('frees the reserve if there is no space for the lock at startup', async () => {
-    const cupboard = new Cupboard();
-    const before = await openOn(cupboard.disk);
-    await look(before, 6);
+    const fillable = new FillableDisk();
+    const before = await openOn(fillable.disk);
+    await checkIsFull(before, 6);
     await before.stop();
-    const { memory } = cupboard;
+    const { memory } = fillable;
     expect(memory.paths()).toContain('reserve');
     const disk: Disk = {
-      ...cupboard.disk,
+      ...fillable.disk,
       lock: async (path) => {
-        if (memory.paths().includes('reserve')) throw noRoom(path);
+        if (memory.paths().includes('reserve')) throw noSpaceError(path);
         return memory.lock(path);
       },
     };
-    const wal = await openWal({ disk, logger: listener() });
+    const wal = await openWal({ disk, logger: recordingLogger() });
     expect(wal.identity).toEqual(identity);
     expect(memory.paths()).not.toContain('reserve');
     await wal.stop();
   });
 
   test('removes nothing if another process holds the lock', async () => {
-    const cupboard = new Cupboard();
-    const wal = await openOn(cupboard.disk);
-    await look(wal, 6);
-    const before = cupboard.memory.paths();
+    const fillable = new FillableDisk();
+    const wal = await openOn(fillable.disk);
+    await checkIsFull(wal, 6);
+    const before = fillable.memory.paths();
     expect(before).toContain('reserve');
-    await expect(openOn(cupboard.disk)).rejects.toMatchObject({ code: 'ERR_LOCKED' });
-    expect(cupboard.memory.paths()).toEqual(before);
+    await expect(openOn(fillable.disk)).rejects.toMatchObject({ code: 'ERR_LOCKED' });
+    expect(fillable.memory.paths()).toEqual(before);
     await wal.stop();
   });
 
   test('continues in the reserve, then fails without losing data', async () => {
-    const cupboard = new Cupboard();
-    const logger = listener();
-    let wal = await openOn(cupboard.disk, logger);
-    expect(await look(wal, 6)).toBe(false);
-    expect(cupboard.memory.peek('reserve')).toHaveLength(32 * 1024);
-    cupboard.fill();
-    expect(await look(wal)).toBe(true);
+    const fillable = new FillableDisk();
+    const logger = recordingLogger();
+    let wal = await openOn(fillable.disk, logger);
+    expect(await checkIsFull(wal, 6)).toBe(false);
+    expect(fillable.memory.peek('reserve')).toHaveLength(32 * 1024);
+    fillable.fill();
+    expect(await checkIsFull(wal)).toBe(true);
     let index = 0;
     let failure: unknown = null;
     while (failure === null && index < 200) {
@@ -126,35 +126,35 @@ describe('a full disk', () => {
       'disk is full: the log is using its reserve; free up disk space',
     );
     // The failure is permanent and nothing is retried.
-    const before = cupboard.memory.paths();
+    const before = fillable.memory.paths();
     await expect(append(wal, index, index)).rejects.toBe(failure);
-    await expect(wal.log.upkeep?.look()).rejects.toBe(failure);
-    expect(cupboard.memory.paths()).toEqual(before);
+    await expect(wal.log.upkeep?.checkSpace()).rejects.toBe(failure);
+    expect(fillable.memory.paths()).toEqual(before);
     await wal.stop();
-    cupboard.clear();
-    wal = await openOn(cupboard.disk);
+    fillable.clear();
+    wal = await openOn(fillable.disk);
     await append(wal, index, index);
     await wal.stop();
-    const again = await openWal({ disk: cupboard.disk, logger, options: small });
-    const found = await again.recover();
-    expect(found.suspect).toBeNull();
-    expect(found.entries.map((one) => Number.parseInt(textIn(one), 10))).toEqual(
+    const reopened = await openWal({ disk: fillable.disk, logger, options: small });
+    const recovered = await reopened.recover();
+    expect(recovered.suspect).toBeNull();
+    expect(recovered.entries.map((one) => Number.parseInt(textIn(one), 10))).toEqual(
       Array.from({ length: index }, (_, i) => i + 1),
     );
-    await again.stop();
+    await reopened.stop();
   });
 
   test('removes old segments before using the reserve or a smaller segment', async () => {
-    const cupboard = new Cupboard();
-    const { memory } = cupboard;
+    const fillable = new FillableDisk();
+    const { memory } = fillable;
     const options = { ...small, reserveBytes: 32 * 1024, readableBytes: 1024 * 1024 };
-    const wal = await openWal({ disk: cupboard.disk, logger: listener(), options });
+    const wal = await openWal({ disk: fillable.disk, logger: recordingLogger(), options });
     await wal.createIdentity(identity);
     await wal.recover();
     await append(wal, 1, 30);
     await writeSnapshot(wal.snapshots, metaAt(30, 1), utf8('s'));
     await wal.log.compact(logIndex(30));
-    await look(wal, 6);
+    await checkIsFull(wal, 6);
     const segments = () => memory.paths().filter((path) => path.endsWith('.seg')).length;
     expect(segments()).toBeGreaterThan(5);
     const removed: string[] = [];
@@ -162,100 +162,102 @@ describe('a full disk', () => {
     memory.watch = (operation) => {
       if (operation.startsWith('remove log/0')) removed.push(operation);
       const isDraft = /^write \S+[.]part /.test(operation);
-      if (isDraft && removed.length === 0) throw noRoom(operation);
+      if (isDraft && removed.length === 0) throw noSpaceError(operation);
     };
     await append(wal, 31, 45);
     expect(removed.length).toBeGreaterThan(4);
     expect(memory.peek('reserve')).toHaveLength(32 * 1024);
-    expect(await look(wal)).toBe(false);
+    expect(await checkIsFull(wal)).toBe(false);
     await wal.stop();
   });
 
   test('recovers with hysteresis and refills the reserve', async () => {
-    const cupboard = new Cupboard();
-    const wal = await openOn(cupboard.disk);
-    await look(wal, 6);
+    const fillable = new FillableDisk();
+    const wal = await openOn(fillable.disk);
+    await checkIsFull(wal, 6);
     expect(await wal.log.upkeep?.spendReserve()).toBe(true);
     expect(await wal.log.upkeep?.spendReserve()).toBe(false);
-    cupboard.freeBytes = limits.diskLowBytes - 1;
-    expect(await look(wal)).toBe(true);
-    cupboard.freeBytes = limits.diskClearBytes - 1;
-    expect(await look(wal)).toBe(true);
-    expect(cupboard.memory.paths()).not.toContain('reserve');
-    cupboard.freeBytes = limits.diskClearBytes;
-    expect(await look(wal)).toBe(false);
-    expect(cupboard.memory.paths()).toContain('reserve');
-    cupboard.freeBytes = limits.diskLowBytes;
-    expect(await look(wal)).toBe(false);
+    fillable.freeBytes = limits.diskLowBytes - 1;
+    expect(await checkIsFull(wal)).toBe(true);
+    fillable.freeBytes = limits.diskClearBytes - 1;
+    expect(await checkIsFull(wal)).toBe(true);
+    expect(fillable.memory.paths()).not.toContain('reserve');
+    fillable.freeBytes = limits.diskClearBytes;
+    expect(await checkIsFull(wal)).toBe(false);
+    expect(fillable.memory.paths()).toContain('reserve');
+    fillable.freeBytes = limits.diskLowBytes;
+    expect(await checkIsFull(wal)).toBe(false);
     await wal.stop();
   });
 
   test('retries preparing a segment once there is space', async () => {
-    const cupboard = new Cupboard();
-    const wal = await openOn(cupboard.disk);
-    cupboard.fill();
+    const fillable = new FillableDisk();
+    const wal = await openOn(fillable.disk);
+    fillable.fill();
     // Move into the prepared segment. There is no space for the one after it.
     await append(wal, 1, 6);
-    for (let i = 0; i < 4; i++) await turnOfTheLoop();
-    cupboard.freeBytes = limits.diskClearBytes;
-    expect(await look(wal), 'a failed allocation overrides the reported free space').toBe(true);
-    cupboard.clear();
-    await look(wal);
-    for (let i = 0; i < 8; i++) await turnOfTheLoop();
-    expect(await look(wal)).toBe(false);
+    for (let i = 0; i < 4; i++) await nextLoopIteration();
+    fillable.freeBytes = limits.diskClearBytes;
+    expect(await checkIsFull(wal), 'a failed allocation overrides the reported free space').toBe(
+      true,
+    );
+    fillable.clear();
+    await checkIsFull(wal);
+    for (let i = 0; i < 8; i++) await nextLoopIteration();
+    expect(await checkIsFull(wal)).toBe(false);
     await append(wal, 7, 30);
     await wal.stop();
   });
 
   test('reports other errors from segment preparation without retrying', async () => {
-    const cupboard = new Cupboard();
-    const wal = await openOn(cupboard.disk);
+    const fillable = new FillableDisk();
+    const wal = await openOn(fillable.disk);
     let tried = 0;
-    cupboard.memory.watch = (operation) => {
+    fillable.memory.watch = (operation) => {
       if (!operation.includes('prepared.part')) return;
       tried++;
       throw new ClusterError('ERR_DISK_FAILED', 'Cannot write "log/prepared.part": EIO');
     };
     await append(wal, 1, 6);
-    for (let i = 0; i < 4; i++) await turnOfTheLoop();
-    await expect(wal.log.upkeep?.look()).rejects.toThrow('EIO');
+    for (let i = 0; i < 4; i++) await nextLoopIteration();
+    await expect(wal.log.upkeep?.checkSpace()).rejects.toThrow('EIO');
     const seen = tried;
-    await expect(wal.log.upkeep?.look()).rejects.toThrow('EIO');
+    await expect(wal.log.upkeep?.checkSpace()).rejects.toThrow('EIO');
     expect(tried).toBe(seen);
     await wal.stop();
   });
 
   test('writes a snapshot once there is space, after failing to create its file', async () => {
-    const cupboard = new Cupboard();
-    const wal = await openOn(cupboard.disk);
+    const fillable = new FillableDisk();
+    const wal = await openOn(fillable.disk);
     await append(wal, 1, 3);
     const write = () => writeSnapshot(wal.snapshots, metaAt(3, 1), utf8('s'));
-    cupboard.memory.watch = (operation) => {
-      if (operation === 'create snapshots/next.part') throw noRoom(operation);
+    fillable.memory.watch = (operation) => {
+      if (operation === 'create snapshots/next.part') throw noSpaceError(operation);
     };
     await expect(write()).rejects.toThrow('ENOSPC');
-    cupboard.clear();
+    fillable.clear();
     await write();
     expect((await wal.snapshots.newest())?.meta).toEqual(metaAt(3, 1));
     await wal.stop();
   });
 
   test('starts without copying damaged files if there is no space for them', async () => {
-    const cupboard = new Cupboard();
-    const wal = await openOn(cupboard.disk);
+    const fillable = new FillableDisk();
+    const wal = await openOn(fillable.disk);
     await append(wal, 1, 3);
     await wal.stop();
-    cupboard.memory.rot('log/00000001.seg', 12_288 + 60);
-    cupboard.memory.watch = (operation) => {
-      if (operation.startsWith('write damaged/')) throw noRoom('damaged');
+    fillable.memory.rot('log/00000001.seg', 12_288 + 60);
+    fillable.memory.watch = (operation) => {
+      if (operation.startsWith('write damaged/')) throw noSpaceError('damaged');
     };
-    const again = await openWal({
-      disk: cupboard.disk,
-      logger: listener(),
+    const reopened = await openWal({
+      disk: fillable.disk,
+      logger: recordingLogger(),
       options: small,
     });
-    expect((await again.recover()).suspect).toEqual(at(3, 1));
-    expect(await cupboard.disk.list('damaged')).toEqual([]);
-    await again.stop();
+    expect((await reopened.recover()).suspect).toEqual(at(3, 1));
+    expect(await fillable.disk.list('damaged')).toEqual([]);
+    await reopened.stop();
   });
 });

@@ -3,13 +3,13 @@
 import { describe, expect, test } from 'vitest';
 import { clusterId, logIndex, noBytes, utf8 } from '../../../src/base/index.ts';
 import { type Wal, walDefaults } from '../../../src/server/wal/index.ts';
-import { decodeNext, encodeNext } from '../../../src/server/wal/segment.ts';
+import { decodeNextMarker, encodeNextMarker } from '../../../src/server/wal/segment-header.ts';
 import { type MemoryDisk, memoryDisk } from '../../support/memory-disk.ts';
 import {
   at,
   entry,
-  hard,
   identity,
+  makeHardState,
   me,
   metaAt,
   open,
@@ -23,32 +23,38 @@ const lineage = { clusterId: clusterId('CLUSTERAAAAAAAAA'), epoch: 1, epochId: '
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 /** Formats the bytes up to the last non-zero one as hex, 32 bytes per line. */
-function lines(bytes: Uint8Array): string {
+function toHexLines(bytes: Uint8Array): string {
   const end = bytes.findLastIndex((byte) => byte !== 0) + 1;
   return hex(bytes.subarray(0, Math.ceil(end / 8) * 8)).replace(/(.{64})(?=.)/g, '$1\n');
 }
 
-async function written(): Promise<{ disk: MemoryDisk; wal: Wal }> {
+async function writeSampleLog(): Promise<{ disk: MemoryDisk; wal: Wal }> {
   const disk = memoryDisk();
   const wal = await open(disk, small);
   await wal.createIdentity(identity);
   await wal.updateIdentity({ lineage });
   await wal.recover();
   await wal.log.save(
-    persist({ hardState: hard(1, me), entries: [entry(1, 1, 'a'), entry(2, 1, 'b')] }),
+    persist({ hardState: makeHardState(1, me), entries: [entry(1, 1, 'a'), entry(2, 1, 'b')] }),
   );
   await wal.log.save(
-    persist({ hardState: hard(3, other), truncateFrom: logIndex(2), entries: [entry(2, 3, 'c')] }),
+    persist({
+      hardState: makeHardState(3, other),
+      truncateFrom: logIndex(2),
+      entries: [entry(2, 3, 'c')],
+    }),
   );
   await writeSnapshot(wal.snapshots, metaAt(7, 4), utf8('the state'));
-  await wal.log.save(persist({ snapshot: metaAt(7, 4), hardState: hard(4), before: at(7, 4) }));
+  await wal.log.save(
+    persist({ snapshot: metaAt(7, 4), hardState: makeHardState(4), before: at(7, 4) }),
+  );
   return { disk, wal };
 }
 
 describe('version 1 on disk', () => {
   test('the identity', async () => {
-    const { disk } = await written();
-    expect(lines(disk.peek('node'))).toMatchInlineSnapshot(`
+    const { disk } = await writeSampleLog();
+    expect(toHexLines(disk.peek('node'))).toMatchInlineSnapshot(`
       "647a722d6e6f6465010000003500000009976ece0000000010004e4f44454141
       41414141414141414141040074657374011000434c5553544552414141414141
       4141410100000000"
@@ -56,9 +62,9 @@ describe('version 1 on disk', () => {
   });
 
   test('the identity from behaviour version 3 on, which the previous release rejects', async () => {
-    const { disk, wal } = await written();
+    const { disk, wal } = await writeSampleLog();
     await wal.updateIdentity({ behaviourVersion: 3 });
-    expect(lines(disk.peek('node'))).toMatchInlineSnapshot(`
+    expect(toHexLines(disk.peek('node'))).toMatchInlineSnapshot(`
       "647a722d6e6f646502000000390000003f9e841f0000000010004e4f44454141
       41414141414141414141040074657374011000434c5553544552414141414141
       41414101000000000000000000030000"
@@ -68,9 +74,9 @@ describe('version 1 on disk', () => {
   });
 
   test('the identity from behaviour version 4 on, which 0.2.0 rejects', async () => {
-    const { disk, wal } = await written();
+    const { disk, wal } = await writeSampleLog();
     await wal.updateIdentity({ behaviourVersion: 4 });
-    expect(lines(disk.peek('node'))).toMatchInlineSnapshot(`
+    expect(toHexLines(disk.peek('node'))).toMatchInlineSnapshot(`
       "647a722d6e6f646504000000390000005044cc360000000010004e4f44454141
       41414141414141414141040074657374011000434c5553544552414141414141
       41414101000000000000000000040000"
@@ -80,12 +86,12 @@ describe('version 1 on disk', () => {
   });
 
   test('the identity during a restore', async () => {
-    const { disk, wal } = await written();
+    const { disk, wal } = await writeSampleLog();
     // Once the `buffer` of an empty array has been accessed, Node's crc32 handles the array
     // differently.
     expect(noBytes.buffer.byteLength).toBe(0);
     await wal.updateIdentity({ isUnfinished: true });
-    expect(lines(disk.peek('node'))).toMatchInlineSnapshot(
+    expect(toHexLines(disk.peek('node'))).toMatchInlineSnapshot(
       `"647a722d6e6f6465030000000000000066cbf3dd00000000"`,
     );
     await wal.stop();
@@ -93,10 +99,10 @@ describe('version 1 on disk', () => {
   });
 
   test('two copies of the term, vote and boot number', async () => {
-    const { disk } = await written();
+    const { disk } = await writeSampleLog();
     const bytes = disk.peek('state');
     expect(bytes).toHaveLength(8192);
-    expect(lines(bytes.subarray(0, 4096))).toMatchInlineSnapshot(`
+    expect(toHexLines(bytes.subarray(0, 4096))).toMatchInlineSnapshot(`
       "647a722d766f7773010000002d0000008dc22a8f000000000500000000000000
       10004e4f44454141414141414141414141410400000000000000000001000000"
     `);
@@ -104,16 +110,16 @@ describe('version 1 on disk', () => {
   });
 
   test('a segment with two headers, the ring and records', async () => {
-    const { disk } = await written();
+    const { disk } = await writeSampleLog();
     const bytes = disk.peek('log/00000001.seg');
     expect(bytes).toHaveLength(small.firstSegmentBytes);
-    expect(lines(bytes.subarray(0, 2048))).toMatchInlineSnapshot(`
+    expect(toHexLines(bytes.subarray(0, 2048))).toMatchInlineSnapshot(`
       "647a722d776c6f670100000047000000f334045e0000000010004e4f44454141
       41414141414141414141000100000000"
     `);
     expect(hex(bytes.subarray(2048, 4096))).toBe(hex(bytes.subarray(0, 2048)));
     const slots = [0, 1, 2, 3, 4].map((slot) =>
-      lines(bytes.subarray(4096 + slot * 512, 4096 + (slot + 1) * 512)),
+      toHexLines(bytes.subarray(4096 + slot * 512, 4096 + (slot + 1) * 512)),
     );
     expect(slots.join('\n\n')).toMatchInlineSnapshot(`
       "
@@ -129,7 +135,7 @@ describe('version 1 on disk', () => {
 
       "
     `);
-    expect(lines(bytes.subarray(12_288))).toMatchInlineSnapshot(`
+    expect(toHexLines(bytes.subarray(12_288))).toMatchInlineSnapshot(`
       "2f64299700000000210000000100000001000000000000000100000000000000
       0100000000000000010100000100000001000000000000000100000000000000
       010000000000000061000000000000007936b1a12f6429972100000001000000
@@ -149,23 +155,23 @@ describe('version 1 on disk', () => {
 
   test('the next-segment marker, with the lowest end of the log', () => {
     const index = logIndex(258);
-    expect(lines(encodeNext({ number: 7, lowest: index }))).toMatchInlineSnapshot(`
+    expect(toHexLines(encodeNextMarker({ number: 7, lowest: index }))).toMatchInlineSnapshot(`
       "647a722d6e65787401000000100000008eaded30000000000700000000000000
       0201000000000000"
     `);
-    const early = encodeNext({ number: 7, lowest: null });
-    expect(lines(early)).toMatchInlineSnapshot(
+    const early = encodeNextMarker({ number: 7, lowest: null });
+    expect(toHexLines(early)).toMatchInlineSnapshot(
       `"647a722d6e6578740100000008000000a75b0e0b000000000700000000000000"`,
     );
     const block = new Uint8Array(4096);
     block.set(early, 3584);
-    expect(decodeNext(block)).toEqual({ number: 7, lowest: null });
+    expect(decodeNextMarker(block)).toEqual({ number: 7, lowest: null });
   });
 
   test('a snapshot', async () => {
-    const { disk } = await written();
+    const { disk } = await writeSampleLog();
     expect(
-      lines(disk.peek('snapshots/0000000000000007-0000000000000004.snap')),
+      toHexLines(disk.peek('snapshots/0000000000000007-0000000000000004.snap')),
     ).toMatchInlineSnapshot(`
       "647a722d736e6170010000006d0000008589568b0000000010004e4f44454141
       4141414141414141414100000400530000000107000000000000000400000000
@@ -177,10 +183,10 @@ describe('version 1 on disk', () => {
   });
 
   test('the rejoin note', async () => {
-    const { disk, wal } = await written();
+    const { disk, wal } = await writeSampleLog();
     const addresses = ['127.0.0.1:8046', '127.0.0.1:8047'];
     await wal.writeRejoinNote({ lineage, clusterName: 'test', addresses, nodeId: other });
-    expect(lines(disk.peek('rejoin'))).toMatchInlineSnapshot(`
+    expect(toHexLines(disk.peek('rejoin'))).toMatchInlineSnapshot(`
       "647a722d72656a6e010000005600000053e0b2e000000000011000434c555354
       45524141414141414141410100000000000000000004007465737410004e4f44
       45424242424242424242424242020e003132372e302e302e313a383034360e00
@@ -189,7 +195,7 @@ describe('version 1 on disk', () => {
   });
 
   test('file names', async () => {
-    const { disk } = await written();
+    const { disk } = await writeSampleLog();
     expect(disk.paths().filter((path) => !path.includes('prepared'))).toEqual([
       'log/00000001.seg',
       'node',

@@ -1,13 +1,22 @@
 // Behaviour shared by the disk and in-memory snapshot stores.
 import { beforeEach, describe, expect, test } from 'vitest';
 import { logIndex, must, sameBytes, utf8 } from '../../../src/base/index.ts';
-import { memoryLog } from '../../../src/server/wal/index.ts';
+import { createMemoryLog } from '../../../src/server/wal/index.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
-import { at, entry, fresh, hard, metaAt, persist, readAll, writeSnapshot } from './support.ts';
+import {
+  at,
+  createWal,
+  entry,
+  makeHardState,
+  metaAt,
+  persist,
+  readAll,
+  writeSnapshot,
+} from './support.ts';
 
 describe.each([
-  ['the log on disk', () => fresh(memoryDisk())],
-  ['memoryLog()', async () => memoryLog()],
+  ['the log on disk', () => createWal(memoryDisk())],
+  ['memoryLog()', async () => createMemoryLog()],
 ])('%s', (_, make) => {
   let log;
   let snapshots;
@@ -15,7 +24,7 @@ describe.each([
   beforeEach(async () => {
     ({ log, snapshots } = await make());
     const entries = Array.from({ length: 20 }, (__, i) => entry(i + 1, 1, `entry ${i + 1}`));
-    await log.save(persist({ hardState: hard(1), entries }));
+    await log.save(persist({ hardState: makeHardState(1), entries }));
   });
 
   const newest = async () => must(await snapshots.newest(), 'a snapshot exists');
@@ -68,9 +77,9 @@ describe.each([
   test('continues after a snapshot from the leader, and can be stopped twice', async () => {
     await writeSnapshot(snapshots, metaAt(100, 3), utf8('leader'));
     const entries = [entry(101, 3, 'a'), entry(102, 3, 'b')];
-    await log.save(persist({ snapshot: metaAt(100, 3), hardState: hard(3), entries }));
+    await log.save(persist({ snapshot: metaAt(100, 3), hardState: makeHardState(3), entries }));
     const truncateFrom = logIndex(102);
-    await log.save(persist({ truncateFrom, hardState: hard(4), before: at(101, 3) }));
+    await log.save(persist({ truncateFrom, hardState: makeHardState(4), before: at(101, 3) }));
     await log.save(persist({ entries: [entry(102, 4, 'c')] }));
     await log.compact(logIndex(100));
     await log.stop();

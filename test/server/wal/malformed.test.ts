@@ -1,12 +1,21 @@
 // Files with correct checksums and malformed contents.
 import { describe, expect, test } from 'vitest';
-import { checkFolder } from '../../../src/server/wal/index.ts';
+import { checkDataDir } from '../../../src/server/wal/index.ts';
 import { truncateKind } from '../../../src/server/wal/record.ts';
 import { Replay } from '../../../src/server/wal/replay.ts';
 import { regionsOf, reseal } from '../../../tools/fuzz/data-directory.mjs';
 import { lineage } from '../../../tools/fuzz/history.mjs';
 import { memoryDisk } from '../../../tools/fuzz/memory-disk.mjs';
-import { entry, fresh, hard, me, metaAt, open, persist, writeSnapshot } from './support.ts';
+import {
+  createWal,
+  entry,
+  makeHardState,
+  me,
+  metaAt,
+  open,
+  persist,
+  writeSnapshot,
+} from './support.ts';
 
 const segment = 'log/00000001.seg';
 const snapshot = 'snapshots/0000000000000001-0000000000000001.snap';
@@ -14,10 +23,10 @@ const snapshot = 'snapshots/0000000000000001-0000000000000001.snap';
 /** Returns a disk on which one byte of a region is 0xff. */
 async function damaged(path: string, kind: string, index: number, offset: number) {
   const disk = memoryDisk();
-  const wal = await fresh(disk);
+  const wal = await createWal(disk);
   await wal.begin(1, 'A'.repeat(16));
   await wal.log.save(
-    persist({ hardState: hard(1), entries: [entry(1, 1, 'a'), entry(2, 1, 'b')] }),
+    persist({ hardState: makeHardState(1), entries: [entry(1, 1, 'a'), entry(2, 1, 'b')] }),
   );
   await writeSnapshot(wal.snapshots, metaAt(1, 1), Uint8Array.of(1));
   await wal.writeRejoinNote({ lineage, clusterName: 'test', addresses: [], nodeId: me });
@@ -56,7 +65,7 @@ describe('startup names the file and moves nothing aside', () => {
     const disk = await damaged(path, kind, index, offset);
     const file = kind === 'record' ? 'log' : path;
     if (path !== 'starts') {
-      expect(await checkFolder(disk)).toMatchObject({ verdict: 'unusable', problems: [{ file }] });
+      expect(await checkDataDir(disk)).toMatchObject({ verdict: 'unusable', problems: [{ file }] });
     }
     await expect(start(disk)).rejects.toMatchObject({
       code: 'ERR_DISK_CORRUPT',
@@ -70,7 +79,7 @@ describe('startup names the file and moves nothing aside', () => {
 test('a truncation from index 0 is reported as corruption', () => {
   const start = { index: 0, term: 0 };
   const record = { kind: truncateKind, index: 0, term: 0, at: 64 };
-  expect(() => new Replay(start, start, 0).take(record, segment)).toThrow(
+  expect(() => new Replay(start, start, 0).apply(record, segment)).toThrow(
     expect.objectContaining({ code: 'ERR_DISK_CORRUPT' }),
   );
 });
@@ -83,7 +92,7 @@ test('a ring slot with an impossible index is ignored', async () => {
 test('a check reports a malformed segment in a directory without an identity', async () => {
   const disk = await damaged(segment, 'envelope', 0, 26);
   for (const name of ['node', 'rejoin', 'state', 'snapshots']) await disk.remove(name);
-  expect(await checkFolder(disk)).toMatchObject({
+  expect(await checkDataDir(disk)).toMatchObject({
     verdict: 'unusable',
     problems: [{ file: segment }],
   });

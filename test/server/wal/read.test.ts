@@ -1,20 +1,27 @@
 // Compares reads from the segment files with a plain list of the committed entries.
 import { beforeEach, describe, expect, test } from 'vitest';
-import { type LogIndex, logIndex, must, type Prng, prng, utf8 } from '../../../src/base/index.ts';
+import {
+  createPrng,
+  type LogIndex,
+  logIndex,
+  must,
+  type Prng,
+  utf8,
+} from '../../../src/base/index.ts';
 import type { Entry, Position } from '../../../src/core/raft/index.ts';
-import type { Disk, LogPiece } from '../../../src/io/interfaces/index.ts';
+import type { Disk, LogReadResult } from '../../../src/io/interfaces/index.ts';
 import { decodeEntry } from '../../../src/protocol/index.ts';
-import { checkFolder, openWal, type Wal } from '../../../src/server/wal/index.ts';
-import { decodeNext, encodeNext } from '../../../src/server/wal/segment.ts';
-import { allLost, byChance, type MemoryDisk, memoryDisk } from '../../support/memory-disk.ts';
+import { checkDataDir, openWal, type Wal } from '../../../src/server/wal/index.ts';
+import { decodeNextMarker, encodeNextMarker } from '../../../src/server/wal/segment-header.ts';
+import { allLost, type MemoryDisk, memoryDisk, randomSurvival } from '../../support/memory-disk.ts';
 import {
   at,
   entry,
-  hard,
   identity,
-  listener,
+  makeHardState,
   metaAt,
   persist,
+  recordingLogger,
   small,
   textIn,
   writeSnapshot,
@@ -23,7 +30,7 @@ import {
 const origin = at(0, 0);
 
 /** A log together with a model of its contents and commit index. */
-class Shelf {
+class LogFixture {
   readonly memory: MemoryDisk = memoryDisk();
   readonly disk: Disk;
   readonly readableBytes: number;
@@ -41,7 +48,7 @@ class Shelf {
 
   async open(): Promise<void> {
     const options = { ...small, readableBytes: this.readableBytes };
-    this.wal = await openWal({ disk: this.disk, logger: listener(), options });
+    this.wal = await openWal({ disk: this.disk, logger: recordingLogger(), options });
     if (this.wal.identity === null) await this.wal.createIdentity(identity);
     const { entries, snapshot } = await this.wal.recover();
     this.entries.length = snapshot.index;
@@ -67,7 +74,7 @@ class Shelf {
     this.term = Math.max(this.term, 1);
     const entries = texts.map((text, i) => entry(from + 1 + i, this.term, text));
     const before = this.positionAt(from);
-    const hardState = hard(this.term);
+    const hardState = makeHardState(this.term);
     await this.wal.log.save(persist({ hardState, truncateFrom, entries, before }));
     this.entries.length = from;
     this.entries.push(...entries);
@@ -78,7 +85,7 @@ class Shelf {
     await this.wal.log.compact(logIndex(index));
   }
 
-  async read(after: Position, bytesMax = 1000, through = this.committed): Promise<LogPiece> {
+  async read(after: Position, bytesMax = 1000, through = this.committed): Promise<LogReadResult> {
     const { log } = this.wal;
     return must(log.read?.(after, logIndex(through), bytesMax), 'the log supports reads');
   }
@@ -87,11 +94,11 @@ class Shelf {
   async readAll(from: Position, bytesMax = 5000): Promise<string[] | string> {
     const found: string[] = [];
     for (let after = from; ; ) {
-      const piece = await this.read(after, bytesMax);
-      if (piece.kind !== 'entries') return piece.kind;
-      const last = piece.entries.at(-1);
+      const result = await this.read(after, bytesMax);
+      if (result.kind !== 'entries') return result.kind;
+      const last = result.entries.at(-1);
       if (last === undefined) return found;
-      found.push(...piece.entries.map((bytes) => textIn(decodeEntry(bytes))));
+      found.push(...result.entries.map((bytes) => textIn(decodeEntry(bytes))));
       after = decodeEntry(last);
     }
   }
@@ -105,70 +112,72 @@ const texts = (from: number, to: number, bytes = 700): string[] =>
   Array.from({ length: to - from + 1 }, (_, i) => `${from + i}`.padEnd(bytes, '.'));
 
 describe('reading the log', () => {
-  let shelf: Shelf;
+  let fixture: LogFixture;
 
   beforeEach(async () => {
-    shelf = new Shelf();
-    await shelf.open();
-    for (let i = 1; i <= 60; i++) await shelf.write(texts(i, i));
-    shelf.committed = 60;
+    fixture = new LogFixture();
+    await fixture.open();
+    for (let i = 1; i <= 60; i++) await fixture.write(texts(i, i));
+    fixture.committed = 60;
   });
 
   test('returns committed entries in batches from any position, before and after a restart', async () => {
-    await shelf.compact(50);
-    expect(shelf.segments().length).toBeGreaterThan(8);
-    for (const look of ['before', 'after a restart', 'once more']) {
-      expect(await shelf.readAll(origin), look).toEqual(texts(1, 60));
-      expect(await shelf.readAll(at(33, 1)), look).toEqual(texts(34, 60));
-      expect(await shelf.readAll(at(60, 1)), look).toEqual([]);
-      if (look === 'before') await shelf.restart();
+    await fixture.compact(50);
+    expect(fixture.segments().length).toBeGreaterThan(8);
+    for (const phase of ['before', 'after a restart', 'once more']) {
+      expect(await fixture.readAll(origin), phase).toEqual(texts(1, 60));
+      expect(await fixture.readAll(at(33, 1)), phase).toEqual(texts(34, 60));
+      expect(await fixture.readAll(at(60, 1)), phase).toEqual([]);
+      if (phase === 'before') await fixture.restart();
     }
   });
 
   test('returns about the requested number of bytes, and at least one entry', async () => {
     const count = async (bytesMax: number) => {
-      const piece = await shelf.read(at(1, 1), bytesMax);
-      return piece.kind === 'entries' ? piece.entries.length : piece.kind;
+      const result = await fixture.read(at(1, 1), bytesMax);
+      return result.kind === 'entries' ? result.entries.length : result.kind;
     };
     expect(await count(1)).toBe(1);
     expect(await count(1500)).toBe(2);
-    expect(await shelf.read(at(1, 1), 1, 1)).toEqual({ kind: 'entries', entries: [] });
-    expect(await shelf.read(at(9, 7), 1, 5)).toEqual({ kind: 'entries', entries: [] });
+    expect(await fixture.read(at(1, 1), 1, 1)).toEqual({ kind: 'entries', entries: [] });
+    expect(await fixture.read(at(9, 7), 1, 5)).toEqual({ kind: 'entries', entries: [] });
   });
 
   test('detects a diverged position, even in compacted segments', async () => {
-    expect(await shelf.read(at(20, 2))).toEqual({ kind: 'diverged' });
-    await shelf.compact(55);
-    expect(await shelf.read(at(20, 2))).toEqual({ kind: 'diverged' });
-    await shelf.restart();
-    expect(await shelf.read(at(20, 2))).toEqual({ kind: 'diverged' });
-    expect(await shelf.read(at(60, 2))).toEqual({ kind: 'diverged' });
+    expect(await fixture.read(at(20, 2))).toEqual({ kind: 'diverged' });
+    await fixture.compact(55);
+    expect(await fixture.read(at(20, 2))).toEqual({ kind: 'diverged' });
+    await fixture.restart();
+    expect(await fixture.read(at(20, 2))).toEqual({ kind: 'diverged' });
+    expect(await fixture.read(at(60, 2))).toEqual({ kind: 'diverged' });
   });
 
   test('omits entries that were later truncated', async () => {
-    shelf.term = 2;
-    await shelf.write(texts(101, 130), 30);
-    shelf.committed = shelf.last;
+    fixture.term = 2;
+    await fixture.write(texts(101, 130), 30);
+    fixture.committed = fixture.last;
     const expected = [...texts(1, 30), ...texts(101, 130)];
-    expect(await shelf.readAll(origin)).toEqual(expected);
-    await shelf.compact(55);
-    await shelf.restart();
-    expect(await shelf.readAll(origin)).toEqual(expected);
-    expect(await shelf.read(at(31, 1))).toEqual({ kind: 'diverged' });
+    expect(await fixture.readAll(origin)).toEqual(expected);
+    await fixture.compact(55);
+    await fixture.restart();
+    expect(await fixture.readAll(origin)).toEqual(expected);
+    expect(await fixture.read(at(31, 1))).toEqual({ kind: 'diverged' });
   });
 
   test('starts at the snapshot received from a leader', async () => {
-    await writeSnapshot(shelf.wal.snapshots, metaAt(500, 3), utf8('leader'));
+    await writeSnapshot(fixture.wal.snapshots, metaAt(500, 3), utf8('leader'));
     const entries = [entry(501, 3, 'after it')];
-    await shelf.wal.log.save(persist({ snapshot: metaAt(500, 3), hardState: hard(3), entries }));
-    shelf.committed = 501;
-    expect(await shelf.readAll(at(60, 1))).toBe('compacted');
-    expect(await shelf.readAll(at(500, 3))).toEqual(['after it']);
-    expect(shelf.segments()).toHaveLength(1);
+    await fixture.wal.log.save(
+      persist({ snapshot: metaAt(500, 3), hardState: makeHardState(3), entries }),
+    );
+    fixture.committed = 501;
+    expect(await fixture.readAll(at(60, 1))).toBe('compacted');
+    expect(await fixture.readAll(at(500, 3))).toEqual(['after it']);
+    expect(fixture.segments()).toHaveLength(1);
   });
 
   test('removes the oldest segments beyond the limit and reports them as compacted', async () => {
-    const tight = new Shelf(4 * small.segmentBytes);
+    const tight = new LogFixture(4 * small.segmentBytes);
     await tight.open();
     await tight.write(texts(1, 60));
     tight.committed = 60;
@@ -180,86 +189,86 @@ describe('reading the log', () => {
   });
 
   test('frees old segments when disk space is short', async () => {
-    await shelf.compact(60);
-    const before = shelf.segments().length;
-    shelf.freeBytes = 10 * small.segmentBytes;
-    await shelf.wal.log.upkeep?.look();
-    expect(shelf.segments().length).toBeLessThan(before);
-    shelf.freeBytes = null;
-    await shelf.wal.log.upkeep?.look();
-    expect(shelf.segments().length).toBeGreaterThan(1);
-    expect(await shelf.wal.log.upkeep?.spendReserve()).toBe(true);
-    expect(shelf.segments()).toHaveLength(1);
+    await fixture.compact(60);
+    const before = fixture.segments().length;
+    fixture.freeBytes = 10 * small.segmentBytes;
+    await fixture.wal.log.upkeep?.checkSpace();
+    expect(fixture.segments().length).toBeLessThan(before);
+    fixture.freeBytes = null;
+    await fixture.wal.log.upkeep?.checkSpace();
+    expect(fixture.segments().length).toBeGreaterThan(1);
+    expect(await fixture.wal.log.upkeep?.spendReserve()).toBe(true);
+    expect(fixture.segments()).toHaveLength(1);
   });
 
   test('reports a corrupt segment as compacted without failing the log', async () => {
-    await shelf.compact(60);
-    await shelf.restart();
-    const rotten = must(shelf.segments()[3], 'the segment exists');
-    shelf.memory.rot(rotten, 12_288 + 100);
-    expect(await shelf.readAll(origin)).toBe('compacted');
-    expect(await shelf.readAll(at(50, 1))).toEqual(texts(51, 60));
-    await shelf.write(texts(61, 61));
-    await shelf.compact(61);
-    expect(shelf.segments()).not.toContain(rotten);
+    await fixture.compact(60);
+    await fixture.restart();
+    const corruptPath = must(fixture.segments()[3], 'the segment exists');
+    fixture.memory.rot(corruptPath, 12_288 + 100);
+    expect(await fixture.readAll(origin)).toBe('compacted');
+    expect(await fixture.readAll(at(50, 1))).toEqual(texts(51, 60));
+    await fixture.write(texts(61, 61));
+    await fixture.compact(61);
+    expect(fixture.segments()).not.toContain(corruptPath);
   });
 
   test('starts after segments whose marker lacks the lowest index', async () => {
-    await shelf.compact(60);
-    const [first = '', ...others] = shelf.segments();
+    await fixture.compact(60);
+    const [first = '', ...others] = fixture.segments();
     const last = must(others.at(-1), 'the segment exists');
-    await shelf.wal.stop();
+    await fixture.wal.stop();
     const file = must(
-      await shelf.disk.open(must(others[3], 'the segment exists'), 'write'),
+      await fixture.disk.open(must(others[3], 'the segment exists'), 'write'),
       'the file exists',
     );
     // The marker as 0.1.0 wrote it, with only the segment number.
     const block = await file.read(0, 4096);
-    const { number } = must(decodeNext(block), 'the segment has a marker');
-    await file.write(3584, [encodeNext({ number, lowest: null })]);
+    const { number } = must(decodeNextMarker(block), 'the segment has a marker');
+    await file.write(3584, [encodeNextMarker({ number, lowest: null })]);
     await file.close();
-    await shelf.open();
-    expect(await shelf.readAll(origin)).toBe('compacted');
-    expect(await shelf.readAll(at(50, 1))).toEqual(texts(51, 60));
-    await shelf.write(texts(61, 61));
-    await shelf.compact(61);
-    expect(shelf.segments()).not.toContain(first);
-    expect(shelf.segments()).toContain(last);
+    await fixture.open();
+    expect(await fixture.readAll(origin)).toBe('compacted');
+    expect(await fixture.readAll(at(50, 1))).toEqual(texts(51, 60));
+    await fixture.write(texts(61, 61));
+    await fixture.compact(61);
+    expect(fixture.segments()).not.toContain(first);
+    expect(fixture.segments()).toContain(last);
   });
 
   test('checks a directory with old segments as sound and lists them', async () => {
-    await shelf.compact(60);
-    await shelf.wal.stop();
-    const { verdict, segments } = await checkFolder(shelf.disk);
+    await fixture.compact(60);
+    await fixture.wal.stop();
+    const { verdict, segments } = await checkDataDir(fixture.disk);
     expect(verdict).toBe('sound');
-    expect(segments.map(({ path }) => path)).toEqual(shelf.segments());
+    expect(segments.map(({ path }) => path)).toEqual(fixture.segments());
     expect(segments[0]).toMatchObject({ from: origin, to: segments[1]?.from });
   });
 
   test('reports a segment that is removed during a read as compacted', async () => {
-    await shelf.compact(60);
-    const reads = Array.from({ length: 30 }, (_, i) => shelf.read(at(i + 1, 1)));
-    await shelf.wal.log.upkeep?.spendReserve();
+    await fixture.compact(60);
+    const reads = Array.from({ length: 30 }, (_, i) => fixture.read(at(i + 1, 1)));
+    await fixture.wal.log.upkeep?.spendReserve();
     for (const { kind } of await Promise.all(reads)) {
       expect(['entries', 'compacted']).toContain(kind);
     }
-    expect(await shelf.read(at(1, 1))).toEqual({ kind: 'compacted' });
+    expect(await fixture.read(at(1, 1))).toEqual({ kind: 'compacted' });
   });
 
   test('waits for pending reads on stop and serves no new ones', async () => {
-    const { log } = shelf.wal;
+    const { log } = fixture.wal;
     const read = () => log.read?.(at(1, 1), logIndex(60), 1000);
     let ended = false;
     void read()?.then(() => {
       ended = true;
     });
-    await shelf.wal.stop();
+    await fixture.wal.stop();
     expect(ended).toBe(true);
     expect(await read()).toEqual({ kind: 'compacted' });
   });
 
   test('reads few extra bytes for a sequential reader', async () => {
-    const long = new Shelf();
+    const long = new LogFixture();
     const options = { segmentBytes: 2 ** 21, firstSegmentBytes: 2 ** 21, readableBytes: 2 ** 30 };
     let read = 0;
     const counted: Disk = {
@@ -276,7 +285,7 @@ describe('reading the log', () => {
       },
     };
     const openLong = async () => {
-      long.wal = await openWal({ disk: counted, logger: listener(), options });
+      long.wal = await openWal({ disk: counted, logger: recordingLogger(), options });
       if (long.wal.identity === null) await long.wal.createIdentity(identity);
       await long.wal.recover();
     };
@@ -297,68 +306,68 @@ describe('reading the log', () => {
  * Runs random appends, truncations, snapshots from a leader, compactions, restarts and power
  * failures, reading after each.
  */
-async function live(chance: Prng): Promise<void> {
-  const shelf = new Shelf(chance.below(3) === 0 ? 5 * small.segmentBytes : undefined);
-  await shelf.open();
+async function runRandomOperations(random: Prng): Promise<void> {
+  const fixture = new LogFixture(random.below(3) === 0 ? 5 * small.segmentBytes : undefined);
+  await fixture.open();
   let served = 0;
   for (let step = 0; step < 60; step++) {
-    const kind = chance.below(20);
-    const many = texts(step * 100, step * 100 + chance.below(12), 1 + chance.below(1500));
-    if (kind < 10) await shelf.write(many);
+    const kind = random.below(20);
+    const many = texts(step * 100, step * 100 + random.below(12), 1 + random.below(1500));
+    if (kind < 10) await fixture.write(many);
     else if (kind < 13) {
-      shelf.term++;
-      const tail = shelf.last - shelf.committed;
-      await shelf.write(many, shelf.last - chance.below(tail + 1));
-    } else if (kind < 16 && shelf.committed > 0) {
-      const index = shelf.committed - chance.below(Math.min(shelf.committed, 3));
-      if (shelf.entries[index - 1] !== undefined) await shelf.compact(index);
-    } else if (kind === 16) await shelf.restart();
+      fixture.term++;
+      const tail = fixture.last - fixture.committed;
+      await fixture.write(many, fixture.last - random.below(tail + 1));
+    } else if (kind < 16 && fixture.committed > 0) {
+      const index = fixture.committed - random.below(Math.min(fixture.committed, 3));
+      if (fixture.entries[index - 1] !== undefined) await fixture.compact(index);
+    } else if (kind === 16) await fixture.restart();
     else if (kind === 17) {
-      shelf.memory.crash(chance.below(2) === 0 ? allLost : byChance(chance));
-      await shelf.open();
-    } else if (kind === 18 && chance.below(4) === 0) await install(shelf);
-    if (chance.below(2) === 0) {
-      shelf.committed += chance.below(shelf.last - shelf.committed + 1);
+      fixture.memory.crash(random.below(2) === 0 ? allLost : randomSurvival(random));
+      await fixture.open();
+    } else if (kind === 18 && random.below(4) === 0) await install(fixture);
+    if (random.below(2) === 0) {
+      fixture.committed += random.below(fixture.last - fixture.committed + 1);
     }
-    for (let reader = 0; reader < 4; reader++) served += await readOnce(shelf, chance);
+    for (let reader = 0; reader < 4; reader++) served += await readOnce(fixture, random);
   }
-  await shelf.wal.stop();
+  await fixture.wal.stop();
   expect(served, 'some entries were read').toBeGreaterThan(0);
 }
 
 /** Installs a leader's snapshot beyond the end of the log. */
-async function install(shelf: Shelf): Promise<void> {
-  const index = shelf.last + 5;
-  shelf.term++;
-  const meta = metaAt(index, shelf.term);
-  await writeSnapshot(shelf.wal.snapshots, meta, utf8('leader'));
-  await shelf.wal.log.save(persist({ snapshot: meta, hardState: hard(shelf.term) }));
-  shelf.entries = [];
-  shelf.entries.length = index - 1;
-  shelf.entries.push(entry(index, shelf.term, 'in the snapshot'));
-  shelf.committed = index;
+async function install(fixture: LogFixture): Promise<void> {
+  const index = fixture.last + 5;
+  fixture.term++;
+  const meta = metaAt(index, fixture.term);
+  await writeSnapshot(fixture.wal.snapshots, meta, utf8('leader'));
+  await fixture.wal.log.save(persist({ snapshot: meta, hardState: makeHardState(fixture.term) }));
+  fixture.entries = [];
+  fixture.entries.length = index - 1;
+  fixture.entries.push(entry(index, fixture.term, 'in the snapshot'));
+  fixture.committed = index;
 }
 
-async function readOnce(shelf: Shelf, chance: Prng): Promise<number> {
-  const index = chance.below(shelf.committed + 1);
-  const held = index === 0 ? origin : shelf.entries[index - 1];
+async function readOnce(fixture: LogFixture, random: Prng): Promise<number> {
+  const index = random.below(fixture.committed + 1);
+  const held = index === 0 ? origin : fixture.entries[index - 1];
   const term = held?.term ?? 1;
-  const isElsewhere = chance.below(5) === 0;
-  const through: LogIndex = logIndex(shelf.committed);
-  const after = at(index, isElsewhere ? term + 1 : term);
-  const piece = await shelf.read(after, 1 + chance.below(20_000), through);
-  if (piece.kind === 'compacted') return 0;
-  expect(piece.kind).toBe(isElsewhere ? 'diverged' : 'entries');
-  if (piece.kind !== 'entries') return 0;
-  const found = piece.entries.map((bytes) => decodeEntry(bytes));
-  const inWords = (one: Entry) => `${one.index}/${one.term} ${textIn(one)}`;
-  const expected = shelf.entries.slice(index, index + found.length);
-  expect(found.map(inWords).join()).toBe(expected.map(inWords).join());
-  expect(found.length > 0).toBe(index < shelf.committed);
+  const isDiverged = random.below(5) === 0;
+  const through: LogIndex = logIndex(fixture.committed);
+  const after = at(index, isDiverged ? term + 1 : term);
+  const result = await fixture.read(after, 1 + random.below(20_000), through);
+  if (result.kind === 'compacted') return 0;
+  expect(result.kind).toBe(isDiverged ? 'diverged' : 'entries');
+  if (result.kind !== 'entries') return 0;
+  const found = result.entries.map((bytes) => decodeEntry(bytes));
+  const formatEntry = (one: Entry) => `${one.index}/${one.term} ${textIn(one)}`;
+  const expected = fixture.entries.slice(index, index + found.length);
+  expect(found.map(formatEntry).join()).toBe(expected.map(formatEntry).join());
+  expect(found.length > 0).toBe(index < fixture.committed);
   return found.length;
 }
 
 test.each(Array.from({ length: 30 }, (_, i) => i + 1))(
   'returns committed entries under random operations: seed %i',
-  (seed) => live(prng(seed)),
+  (seed) => runRandomOperations(createPrng(seed)),
 );

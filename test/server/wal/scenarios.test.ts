@@ -1,40 +1,40 @@
 // Runs scenario files against an in-memory disk. They show the disk operations of each step and
 // what a restart recovers.
-import { logIndex, must, prng, utf8 } from '../../../src/base/index.ts';
+import { createPrng, logIndex, must, utf8 } from '../../../src/base/index.ts';
 import type { Entry, Persist, Position } from '../../../src/core/raft/index.ts';
 import type { Recovered } from '../../../src/io/interfaces/index.ts';
-import { checkFolder, type Wal } from '../../../src/server/wal/index.ts';
+import { checkDataDir, type Wal } from '../../../src/server/wal/index.ts';
 import { type Directive, describeScenarios, type Handlers } from '../../support/datadriven.ts';
 import {
   allKept,
   allLost,
-  byChance,
   memoryDisk,
+  randomSurvival,
   type Survival,
 } from '../../support/memory-disk.ts';
 import {
   at,
   entry,
-  hard,
   identity,
-  listener,
+  makeHardState,
   me,
   metaAt,
+  nextLoopIteration,
   open,
   other,
   persist,
   readAll,
+  recordingLogger,
   textIn,
-  turnOfTheLoop,
   writeSnapshot,
 } from './support.ts';
 
 const nodes = { me, other } as const;
 const sizes = { segmentBytes: 16 * 1024, firstSegmentBytes: 16 * 1024, readableBytes: 0 };
 
-class Story {
+class WalScenario {
   readonly #disk = memoryDisk();
-  #logger = listener();
+  #logger = recordingLogger();
   #wal: Wal | null = null;
   #operations: string[] = [];
   #cutAfter = Number.POSITIVE_INFINITY;
@@ -49,14 +49,15 @@ class Story {
      * `save entries=1:a,2:b term=1 [vote=me] [truncate=2] [snapshot=5:2]`: `term` and `vote` set
      * the hard state.
      */
-    save: (d) => this.#recorded(d, () => this.#wal1.log.save(this.#batch(d))),
+    save: (d) => this.#recorded(d, () => this.#openWal.log.save(this.#batch(d))),
     /** `snapshot 5:2 [bytes=10]`: index and term. */
     snapshot: (d) =>
       this.#recorded(d, () =>
-        writeSnapshot(this.#wal1.snapshots, metaAt(...pair(d.words[0])), this.#body(d)),
+        writeSnapshot(this.#openWal.snapshots, metaAt(...parsePosition(d.words[0])), this.#body(d)),
       ),
     /** `compact 5` */
-    compact: (d) => this.#recorded(d, () => this.#wal1.log.compact(logIndex(Number(d.words[0])))),
+    compact: (d) =>
+      this.#recorded(d, () => this.#openWal.log.compact(logIndex(Number(d.words[0])))),
     /** `newest`: reads the whole latest snapshot. */
     newest: () => this.#newest(),
     /**
@@ -83,7 +84,7 @@ class Story {
     remove: async (d) => {
       this.#disk.watch = () => {};
       await this.#disk.remove(d.words[0] ?? '');
-      for (const folder of ['', 'log', 'snapshots']) await this.#disk.syncFolder(folder);
+      for (const folder of ['', 'log', 'snapshots']) await this.#disk.syncDirectory(folder);
       return '';
     },
     /** `shorten snapshots/X at=0`: truncates the file. */
@@ -91,34 +92,34 @@ class Story {
     /** `check`: prints the report and any disk writes, of which there should be none. */
     check: (d) => this.#check(d),
     files: () => this.#disk.paths().join('\n'),
-    'set-aside': (d) => this.#recorded(d, () => this.#wal1.setAside()),
+    'set-aside': (d) => this.#recorded(d, () => this.#openWal.setAside()),
   };
 
-  get #wal1(): Wal {
+  get #openWal(): Wal {
     return must(this.#wal, 'the log is open');
   }
 
   async #start(d: Directive): Promise<string> {
-    this.#logger = listener();
+    this.#logger = recordingLogger();
     const quiet = d.args.get('quiet') === 'yes';
-    const found: string[] = [];
-    const said = await this.#recorded(d, async () => {
+    const result: string[] = [];
+    const output = await this.#recorded(d, async () => {
       const wal = await open(this.#disk, sizes, this.#logger);
       if (wal.identity === null) {
         await wal.createIdentity(identity);
-        found.push('made a new node');
+        result.push('made a new node');
       }
       const recovered = await wal.recover();
       this.#wal = wal;
       this.#last = recovered.entries.at(-1) ?? recovered.snapshot;
-      found.push(...describe(recovered));
+      result.push(...formatRecovered(recovered));
     });
-    const told = this.#logger.told.filter(({ level }) => level !== 'debug');
-    const lines = told
+    const logged = this.#logger.told.filter(({ level }) => level !== 'debug');
+    const lines = logged
       .filter(({ message }) => message !== 'log recovered')
       .map((t) => `${t.level}: ${t.message}`);
-    const shown = quiet ? said.split('\n').filter((line) => line.startsWith('failed')) : [said];
-    return [...shown, ...lines, ...found].filter(Boolean).join('\n');
+    const shown = quiet ? output.split('\n').filter((line) => line.startsWith('failed')) : [output];
+    return [...shown, ...lines, ...result].filter(Boolean).join('\n');
   }
 
   #batch(d: Directive): Persist {
@@ -130,16 +131,16 @@ class Story {
     const entries = (d.args.get('entries') ?? '')
       .split(',')
       .filter(Boolean)
-      .map((text) => oneEntry(text, of));
+      .map((text) => parseEntry(text, of));
     const batch = persist({
       before: truncate === undefined ? this.#last : at(Number(truncate) - 1, 0),
       hardState:
         term === undefined
           ? null
-          : hard(Number(term), vote === 'me' || vote === 'other' ? nodes[vote] : null),
+          : makeHardState(Number(term), vote === 'me' || vote === 'other' ? nodes[vote] : null),
       truncateFrom: truncate === undefined ? null : logIndex(Number(truncate)),
       entries,
-      ...(restart === undefined ? {} : { snapshot: metaAt(...pair(restart)) }),
+      ...(restart === undefined ? {} : { snapshot: metaAt(...parsePosition(restart)) }),
     });
     this.#last = batch.through;
     return batch;
@@ -163,15 +164,15 @@ class Story {
       () => null,
       (error: unknown) => error,
     );
-    for (let i = 0; i < 4; i++) await turnOfTheLoop();
+    for (let i = 0; i < 4; i++) await nextLoopIteration();
     const lines = quiet ? [] : this.#operations;
-    const said =
+    const output =
       failure === null ? [] : [`failed: ${failure instanceof Error ? failure.message : failure}`];
-    return [...lines, ...said].join('\n');
+    return [...lines, ...output].join('\n');
   }
 
   async #newest(): Promise<string> {
-    const source = await this.#wal1.snapshots.newest();
+    const source = await this.#openWal.snapshots.newest();
     if (source === null) return 'no snapshot';
     try {
       const bytes = await readAll(source);
@@ -187,7 +188,7 @@ class Story {
     const survivals: Record<string, Survival> = {
       none: allLost,
       all: allKept,
-      chance: byChance(prng(Number(d.args.get('seed') ?? 1))),
+      prng: randomSurvival(createPrng(Number(d.args.get('seed') ?? 1))),
       ring: (what) => (what === 'sector' && this.#dirtySeen++ === 0 ? 'lost' : 'kept'),
     };
     this.#dirtySeen = 0;
@@ -210,17 +211,17 @@ class Story {
 
   async #check(d: Directive): Promise<string> {
     const lines: string[] = [];
-    const said = await this.#recorded(d, async () => {
-      const { verdict, last, vows, problems } = await checkFolder(this.#disk);
+    const output = await this.#recorded(d, async () => {
+      const { verdict, last, vows, problems } = await checkDataDir(this.#disk);
       const end = last === null ? '' : `, log through ${last.index}:${last.term}`;
       const doubt = vows?.suspect ?? null;
       const suspect = doubt === null ? '' : `, suspect ${doubt.index}:${doubt.term}`;
       lines.push(`${verdict}${end}${suspect}`);
-      for (const { file, offset, expected, found, means } of problems) {
-        lines.push(`${file} at ${offset}: expected ${expected}, found ${found}`, `  ${means}`);
+      for (const { file, offset, expected, found: result, means } of problems) {
+        lines.push(`${file} at ${offset}: expected ${expected}, found ${result}`, `  ${means}`);
       }
     });
-    return [said, ...lines].filter(Boolean).join('\n');
+    return [output, ...lines].filter(Boolean).join('\n');
   }
 
   #flip(d: Directive): string {
@@ -235,19 +236,19 @@ class Story {
 }
 
 /** Parses an entry: `3:x*100` has index 3 and a body of 100 x's. */
-function oneEntry(text: string, of: number): Entry {
+function parseEntry(text: string, of: number): Entry {
   const [index = '', body = ''] = text.split(':');
   const [piece = '', times = '1'] = body.split('*');
   return entry(Number(index), of, piece.repeat(Number(times)));
 }
 
-function pair(text = ''): [number, number] {
+function parsePosition(text = ''): [number, number] {
   const [index, term] = text.split(':').map(Number);
   return [index ?? 0, term ?? 0];
 }
 
-function describe(found: Recovered): string[] {
-  const { hardState, boot, snapshot, entries, suspect } = found;
+function formatRecovered(result: Recovered): string[] {
+  const { hardState, boot, snapshot, entries, suspect } = result;
   const vote = hardState.votedFor === null ? 'none' : hardState.votedFor === me ? 'me' : 'other';
   const short = (one: Entry) => {
     const text = textIn(one);
@@ -261,4 +262,7 @@ function describe(found: Recovered): string[] {
   ];
 }
 
-describeScenarios(new URL('../../scenarios/wal/', import.meta.url), () => new Story().handlers);
+describeScenarios(
+  new URL('../../scenarios/wal/', import.meta.url),
+  () => new WalScenario().handlers,
+);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { bootNumber, term } from '../../../src/base/index.ts';
 import { allKept } from '../../support/memory-disk.ts';
-import { begun, open } from './support.ts';
+import { createMemoryWal, open } from './support.ts';
 
 const later = { boot: bootNumber(7), nonce: 'L'.repeat(16), beats: 3 };
 
@@ -9,7 +9,7 @@ const later = { boot: bootNumber(7), nonce: 'L'.repeat(16), beats: 3 };
  * Resumes on an older copy of a directory, crashes before the given disk operation, and restarts.
  */
 async function killedBefore(change) {
-  const { disk, wal } = await begun();
+  const { disk, wal } = await createMemoryWal();
   let left = change;
   disk.watch = () => {
     if (left-- === 0) throw new Error('killed');
@@ -18,10 +18,10 @@ async function killedBefore(change) {
   const isOver = left >= 0;
   disk.watch = () => {};
   disk.crash(allKept);
-  const again = await open(disk);
-  const { boot, suspect } = await again.recover();
-  const { found } = await again.begin(boot, 'N'.repeat(16));
-  await again.stop();
+  const reopened = await open(disk);
+  const { boot, suspect } = await reopened.recover();
+  const { found } = await reopened.begin(boot, 'N'.repeat(16));
+  await reopened.stop();
   return {
     isOver,
     isInDoubt: suspect !== null,

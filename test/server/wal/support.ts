@@ -1,12 +1,12 @@
 import {
   clusterTime,
+  decodeUtf8,
   logIndex,
   type Membership,
   type NodeId,
   nodeId,
   soleMembership,
   term,
-  textOf,
   utf8,
 } from '../../../src/base/index.ts';
 import type {
@@ -23,7 +23,7 @@ import type {
   SnapshotStore,
 } from '../../../src/io/interfaces/index.ts';
 import { type Identity, openWal, type Wal } from '../../../src/server/wal/index.ts';
-import { refused } from '../../../src/sim/disk/failure.ts';
+import { createDiskError } from '../../../src/sim/disk/failure.ts';
 import { type MemoryDisk, memoryDisk } from '../../support/memory-disk.ts';
 
 export const me: NodeId = nodeId('NODEAAAAAAAAAAAA');
@@ -58,7 +58,7 @@ export const entry = (index: number, of: number, text: string): Entry => ({
 });
 
 export const textIn = (entry: Entry): string =>
-  entry.kind === 'command' ? textOf(entry.bytes) : entry.kind;
+  entry.kind === 'command' ? decodeUtf8(entry.bytes) : entry.kind;
 
 export const metaAt = (index: number, of: number): SnapshotMeta => ({
   ...at(index, of),
@@ -67,7 +67,7 @@ export const metaAt = (index: number, of: number): SnapshotMeta => ({
   membershipAt: at(1, 1),
 });
 
-export const hard = (of: number, votedFor: NodeId | null = null): HardState => ({
+export const makeHardState = (of: number, votedFor: NodeId | null = null): HardState => ({
   term: term(of),
   votedFor,
 });
@@ -90,28 +90,28 @@ export function persist(given: Partial<Persist> & { readonly before?: Position }
   };
 }
 
-export type Told = { readonly level: string; readonly message: string };
+export type LoggedLine = { readonly level: string; readonly message: string };
 
 /** Returns a logger that records levels and messages, but not fields. */
-export function listener(): Logger & { readonly told: Told[] } {
-  const told: Told[] = [];
+export function recordingLogger(): Logger & { readonly told: LoggedLine[] } {
+  const told: LoggedLine[] = [];
   const at = (level: string) => (_: unknown, message: string) => {
     told.push({ level, message });
   };
   const logger = { told, error: at('error'), info: at('info'), debug: at('debug') };
-  return { ...logger, child: () => ({ ...logger, child: () => listener() }) };
+  return { ...logger, child: () => ({ ...logger, child: () => recordingLogger() }) };
 }
 
 export async function open(
   disk: Disk,
   options: Partial<typeof small> = small,
-  logger: Logger = listener(),
+  logger: Logger = recordingLogger(),
 ): Promise<Wal> {
   return openWal({ disk, logger, options });
 }
 
 /** Creates a node's data directory and recovers it. */
-export async function fresh(disk: Disk, options: Partial<typeof small> = small): Promise<Wal> {
+export async function createWal(disk: Disk, options: Partial<typeof small> = small): Promise<Wal> {
   const wal = await open(disk, options);
   await wal.createIdentity(identity);
   await wal.recover();
@@ -119,20 +119,20 @@ export async function fresh(disk: Disk, options: Partial<typeof small> = small):
 }
 
 /** Like `createWal`, on a new in-memory disk. */
-export async function begun(): Promise<{ disk: MemoryDisk; wal: Wal }> {
+export async function createMemoryWal(): Promise<{ disk: MemoryDisk; wal: Wal }> {
   const disk = memoryDisk();
-  return { disk, wal: await fresh(disk) };
+  return { disk, wal: await createWal(disk) };
 }
 
 export async function writeSnapshot(
   snapshots: SnapshotStore,
   meta: SnapshotMeta,
   body: Uint8Array,
-  pieceBytes = 100_000,
+  chunkBytes = 100_000,
 ): Promise<void> {
   const sink = await snapshots.begin(meta);
-  for (let i = 0; i < body.length; i += pieceBytes)
-    await sink.write(body.subarray(i, i + pieceBytes));
+  for (let i = 0; i < body.length; i += chunkBytes)
+    await sink.write(body.subarray(i, i + chunkBytes));
   await sink.finish();
 }
 
@@ -154,11 +154,13 @@ export function makeUnreadable(
     const file = await open(path, how);
     if (file === null || path !== unreadable) return file;
     const read = async (position: number, length: number) => {
-      if (position < to && position + length > from) throw refused('read', unreadable, 'EIO');
+      if (position < to && position + length > from)
+        throw createDiskError('read', unreadable, 'EIO');
       return file.read(position, length);
     };
     return { ...file, read };
   };
 }
 
-export const turnOfTheLoop = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+export const nextLoopIteration = (): Promise<void> =>
+  new Promise((resolve) => setImmediate(resolve));

@@ -4,9 +4,9 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { startHelper } from '../helpers.mjs';
-import { coresSince, memoryOf, sum } from '../kernel.mjs';
+import { readMemory, startCpuMeter, sum } from '../kernel.mjs';
 import { freePort, pause } from '../nodes.mjs';
-import { familyOf } from '../processes.mjs';
+import { listProcessTree } from '../processes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
 const settleMs = 2000;
@@ -17,13 +17,17 @@ const metrics = [
 ];
 
 export const backupCases = [
-  backup('put-backup', 'puts with backup, relative to without', null),
-  backup('put-backup-stall', 'the same with a store that stalls', 'stall'),
-  backup('put-backup-refuse', 'the same with a store that rejects requests', 'refuse'),
-  backup('put-backup-trickle', 'the same with a store that takes a second per response', 'trickle'),
+  backupCase('put-backup', 'puts with backup, relative to without', null),
+  backupCase('put-backup-stall', 'the same with a store that stalls', 'stall'),
+  backupCase('put-backup-refuse', 'the same with a store that rejects requests', 'refuse'),
+  backupCase(
+    'put-backup-trickle',
+    'the same with a store that takes a second per response',
+    'trickle',
+  ),
 ];
 
-function backup(name, about, mode) {
+function backupCase(name, about, mode) {
   const open = async (stage) => {
     const port = await freePort();
     const store = await startHelper('object-store', [mode ?? 'none', port]);
@@ -36,21 +40,21 @@ function backup(name, about, mode) {
     };
     const url = 's3://bench/store';
     const doozer = join(stage.contender.stand.doozerd, '..', 'doozer.js');
-    const marked = spawnSync(process.execPath, [doozer, 'backup', 'init', url], {
+    const init = spawnSync(process.execPath, [doozer, 'backup', 'init', url], {
       env: { ...process.env, ...env },
       encoding: 'utf8',
     });
-    if (marked.status !== 0) throw new Error(`backup init failed: ${marked.stderr}`);
+    if (init.status !== 0) throw new Error(`backup init failed: ${init.stderr}`);
     const cluster = await startCluster(stage, { args: ['-backup', url], env });
     // Let the first copy complete while the store is still healthy.
     await pause(settleMs);
     if (mode !== null) store.signal('SIGUSR2');
-    const place = await cluster.leader();
+    const leaderIndex = await cluster.leader();
     const load = await startHelper('paced-puts', [
       putsEachSecond,
       1000,
       256,
-      cluster.addresses[place],
+      cluster.addresses[leaderIndex],
     ]);
     const close = async () => {
       await load.kill();
@@ -58,7 +62,7 @@ function backup(name, about, mode) {
       await cluster.end();
       await store.kill();
     };
-    return { round: () => compare(stage, cluster, cluster.pids()[place]), close };
+    return { round: () => compare(stage, cluster, cluster.pids()[leaderIndex]), close };
   };
   return { name, about, systems: ['doozer'], metrics, open };
 }
@@ -67,9 +71,9 @@ async function compare({ options }, cluster, leader) {
   const taken = async (signal) => {
     signalCopiers(cluster, signal);
     await pause(settleMs);
-    const cores = coresSince([leader], true);
+    const cores = startCpuMeter([leader], true);
     await pause(options.secs * 1000);
-    const { rssMb } = memoryOf(leader, true);
+    const { rssMb } = readMemory(leader, true);
     return { cores: sum(cores()), rssMb };
   };
   // The symmetric order cancels out drift.
@@ -83,6 +87,6 @@ async function compare({ options }, cluster, leader) {
 /** Signals the backup processes, which are the nodes' only children. */
 function signalCopiers(cluster, name) {
   for (const node of cluster.pids()) {
-    for (const pid of familyOf(node)) if (pid !== node) process.kill(pid, name);
+    for (const pid of listProcessTree(node)) if (pid !== node) process.kill(pid, name);
   }
 }

@@ -12,16 +12,16 @@ const before = { warm: 1, measuredMs: 500 };
  * to notice a suspended leader.
  */
 const measuredSeconds = { doozer: 4, etcd: 6, zookeeper: 10 };
-const metrics = (mostMs) => [{ key: 'noWritesMs', unit: 'ms', target: { most: mostMs } }];
+const metrics = (targetMs) => [{ key: 'noWritesMs', unit: 'ms', target: { most: targetMs } }];
 
 export const failoverCases = [
-  failover('leader-kill', 'write outage after kill -9 of the leader', 'SIGKILL', 200),
-  failover('leader-stop', 'write outage after SIGSTOP of the leader', 'SIGSTOP', 1000),
+  failoverCase('leader-kill', 'write outage after kill -9 of the leader', 'SIGKILL', 200),
+  failoverCase('leader-stop', 'write outage after SIGSTOP of the leader', 'SIGSTOP', 1000),
 ];
 
-function failover(name, about, signal, mostMs) {
+function failoverCase(name, about, signal, targetMs) {
   return {
-    ...{ name, about, systems: ['doozer', 'etcd', 'zookeeper'], metrics: metrics(mostMs) },
+    ...{ name, about, systems: ['doozer', 'etcd', 'zookeeper'], metrics: metrics(targetMs) },
     rounds: ({ failovers }, { system }) =>
       system === 'doozer' ? failovers : Math.max(1, Math.round(failovers / 3)),
     open: async (stage) => {
@@ -35,12 +35,12 @@ async function loseLeader({ contender, tools }, cluster, signal) {
   const tool = tools[contender.system];
   const words = { ...load, addrs: cluster.addresses };
   if (contender.system === 'zookeeper') await startLoad(tool, { ...words, op: 'fill' }).result;
-  const place = await cluster.leader();
+  const leaderIndex = await cluster.leader();
   const secs = measuredSeconds[contender.system];
   const puts = startLoad(tool, { ...words, secs, warm: before.warm });
   await puts.measuring;
   await pause(before.measuredMs);
-  cluster.signal(place, signal);
+  cluster.signal(leaderIndex, signal);
   try {
     const { longestGapMs, opsPerS, ops } = await puts.result;
     if (ops === 0) throw new Error('no put succeeded before or after the signal');
@@ -49,8 +49,8 @@ async function loseLeader({ contender, tools }, cluster, signal) {
     }
     return { noWritesMs: longestGapMs, opsPerS };
   } finally {
-    if (signal === 'SIGSTOP') cluster.signal(place, 'SIGCONT');
-    else await cluster.restart(place);
+    if (signal === 'SIGSTOP') cluster.signal(leaderIndex, 'SIGCONT');
+    else await cluster.restart(leaderIndex);
     await cluster.healthy();
   }
 }

@@ -16,8 +16,13 @@ const proxies = ['direct', 'doozer', 'nginx', 'httpProxy3'];
 const nameServers = ['doozer', 'doozerSrv', 'dnsmasq'];
 
 export const gatewayCases = [
-  inTurns('gateway', 'requests from 50 clients, through a proxy and direct', startProxies, proxies),
-  inTurns(
+  alternatingCase(
+    'gateway',
+    'requests from 50 clients, through a proxy and direct',
+    startProxies,
+    proxies,
+  ),
+  alternatingCase(
     'dns',
     'DNS queries for 500 services with 20 instances each',
     startNameServers,
@@ -29,7 +34,7 @@ export const gatewayCases = [
  * `startAll(stage, servers)` appends { name, process, tool, words } to `servers` for each of
  * `names` that is available.
  */
-function inTurns(name, about, startAll, names) {
+function alternatingCase(name, about, startAll, names) {
   const metrics = names.flatMap((one) => [
     { key: `${one}PerS`, unit: '/s' },
     { key: `${one}Us`, unit: 'us' },
@@ -41,12 +46,12 @@ function inTurns(name, about, startAll, names) {
       await close();
       throw error;
     });
-    return { round: (n) => roundOf(servers, n, stage.options.secs), close };
+    return { round: (n) => runRound(servers, n, stage.options.secs), close };
   };
   return { name, about, systems: ['doozer'], metrics, open };
 }
 
-async function roundOf(servers, n, secs) {
+async function runRound(servers, n, secs) {
   const figures = {};
   for (const { name, process, tool, words } of n % 2 === 0 ? servers : servers.toReversed()) {
     const spec = { op: 'get', ...words, clients, secs, warm: n === 0 ? 5 : 1 };

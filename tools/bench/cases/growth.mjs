@@ -1,12 +1,12 @@
 // How the cost of a put grows with the amount of data and the number of clients. See docs/operations/performance.md.
 // Each case varies one dimension and starts a new cluster for every size: one node, except in `growth-members`.
 import { join } from 'node:path';
-import { makeFolder } from '../folder.mjs';
+import { buildDataDirectory } from '../folder.mjs';
 import { startHelper } from '../helpers.mjs';
-import { memoryOf } from '../kernel.mjs';
+import { readMemory } from '../kernel.mjs';
 import { fill, runLoad } from '../load.mjs';
 import { freeAddress } from '../nodes.mjs';
-import { scratchFolder } from '../processes.mjs';
+import { createScratchDirectory } from '../processes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
 const sizes = {
@@ -39,7 +39,7 @@ export const growthCases = Object.entries(sizes).map(([dimension, all]) => ({
       // A --files-part below 1 skips the largest sizes.
       const largest = Math.max(all[0], all.at(-1) * stage.options.filesPart);
       for (const size of all.filter((each) => each <= largest)) {
-        const cost = await costOf(stage, { ...defaults, [dimension]: size });
+        const cost = await measureCost(stage, { ...defaults, [dimension]: size });
         for (const { key } of figures) results[`${size} ${key}`] = cost[key];
       }
       return results;
@@ -48,7 +48,7 @@ export const growthCases = Object.entries(sizes).map(([dimension, all]) => ({
   }),
 }));
 
-async function costOf(stage, { files: wanted, watches, bytes, clients, members }) {
+async function measureCost(stage, { files: wanted, watches, bytes, clients, members }) {
   const tool = stage.tools.doozer;
   const isPrebuilt = wanted > defaults.files;
   const files = isPrebuilt ? wanted : Math.min(wanted, Math.ceil(storedBytesMax / (bytes + 1)));
@@ -70,7 +70,11 @@ async function costOf(stage, { files: wanted, watches, bytes, clients, members }
       cluster.pids(),
     );
     if (errors > 0) throw new Error(`${errors} puts failed: ${firstError}`);
-    return { putUs: (nodesCores / opsPerS) * 1e6, p99Ms, rssMb: memoryOf(cluster.pids()[0]).rssMb };
+    return {
+      putUs: (nodesCores / opsPerS) * 1e6,
+      p99Ms,
+      rssMb: readMemory(cluster.pids()[0]).rssMb,
+    };
   } finally {
     await watchers?.kill();
     await cluster.end();
@@ -79,8 +83,8 @@ async function costOf(stage, { files: wanted, watches, bytes, clients, members }
 
 /** Writes a data directory directly, which is faster than filling a running node. */
 async function prebuild({ contender }, files, valueBytes) {
-  const [address, data] = [await freeAddress(), join(scratchFolder(), 'made')];
+  const [address, data] = [await freeAddress(), join(createScratchDirectory(), 'made')];
   const plan = { folder: data, address, files, valueBytes, tail: 0, snapshot: true };
-  await makeFolder(plan, contender.stand.dist);
+  await buildDataDirectory(plan, contender.stand.dist);
   return { address, data };
 }

@@ -1,11 +1,11 @@
 // The memory and CPU time that HTTP watches cost a node: while idle, and while a file that all of them watch changes
 // once a second. See docs/operations/performance.md.
 import { join } from 'node:path';
-import { lastWordsOf, startHelper } from '../helpers.mjs';
-import { coresSince, memoryOf } from '../kernel.mjs';
-import { answers, connectTo, freeAddress, pause, startNode } from '../nodes.mjs';
-import { scratchFolder } from '../processes.mjs';
-import { launchOf } from '../systems/start.mjs';
+import { readFinalOutput, startHelper } from '../helpers.mjs';
+import { readMemory, startCpuMeter } from '../kernel.mjs';
+import { connectTo, freeAddress, pause, startNode, waitUntilServing } from '../nodes.mjs';
+import { createScratchDirectory } from '../processes.mjs';
+import { getLaunchOptions } from '../systems/start.mjs';
 
 const watchCount = 10_000;
 const settleMs = 5000;
@@ -35,13 +35,13 @@ export const httpWatchesCase = {
 };
 
 async function measure({ contender, options }, nodes) {
-  const folder = scratchFolder();
+  const folder = createScratchDirectory();
   const start = async (args) => {
     const address = await freeAddress();
     const data = join(folder, address);
-    const node = startNode({ ...launchOf(contender), folder, address, data, args });
+    const node = startNode({ ...getLaunchOptions(contender), folder, address, data, args });
     nodes.push(node);
-    await answers(node, address);
+    await waitUntilServing(node, address);
     return node;
   };
   const node = await start([]);
@@ -49,10 +49,10 @@ async function measure({ contender, options }, nodes) {
   const client = await connectTo((await start(['-a', node.address])).address);
   const figures = { errors: 0 };
   const sample = async (phase) => {
-    const cores = coresSince([node.pid]);
+    const cores = startCpuMeter([node.pid]);
     await pause(4 * options.secs * 1000);
     figures[`${phase}Core`] = cores()[0] * 100;
-    figures[`${phase}RssMb`] = memoryOf(node.pid).rssMb;
+    figures[`${phase}RssMb`] = readMemory(node.pid).rssMb;
   };
   let timer;
   try {
@@ -72,7 +72,7 @@ async function measure({ contender, options }, nodes) {
     await sample('changing');
     clearInterval(timer);
     await pause(settleMs);
-    return { ...figures, ...JSON.parse((await lastWordsOf(watchers)).split('\n').at(-1)) };
+    return { ...figures, ...JSON.parse((await readFinalOutput(watchers)).split('\n').at(-1)) };
   } finally {
     clearInterval(timer);
     await client.close();

@@ -1,5 +1,5 @@
 // Measures the resource usage of an idle node.
-import { coresSince, sum } from '../kernel.mjs';
+import { startCpuMeter, sum } from '../kernel.mjs';
 import { pause } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
@@ -18,7 +18,7 @@ export const idleCase = {
     await pause(settleMs);
     return {
       round: async () => {
-        const cores = coresSince(cluster.pids());
+        const cores = startCpuMeter(cluster.pids());
         await pause(Math.max(2, stage.options.secs) * 1000);
         const each = cores();
         return { corePercent: (sum(each) / each.length) * 100, rssMb: cluster.rssMb() };

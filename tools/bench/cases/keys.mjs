@@ -4,9 +4,9 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { cpuSecondsOf, sum } from '../kernel.mjs';
+import { readCpuSeconds, sum } from '../kernel.mjs';
 import { connectTo } from '../nodes.mjs';
-import { output } from '../processes.mjs';
+import { runForOutput } from '../processes.mjs';
 import { startEtcd } from '../systems/etcd.mjs';
 import { startCluster } from '../systems/start.mjs';
 
@@ -14,7 +14,7 @@ const program = fileURLToPath(new URL('../programs/key-takers.mjs', import.meta.
 const clients = 1000;
 /** Long enough for the key sets to reach their final size. */
 const warmMs = 2000;
-let etcds = 0;
+let etcdStarts = 0;
 
 export const keysCase = {
   name: 'keys',
@@ -34,7 +34,7 @@ export const keysCase = {
     const cluster = await startCluster(stage);
     return {
       round: async () => {
-        const ofOne = await keysOfOne(cluster, stage.options.secs * 1000);
+        const ofOne = await measureSingleProcess(cluster, stage.options.secs * 1000);
         const ours = await takeAll('doozer', cluster);
         const etcd = hasEtcd ? await takeFromEtcd(stage) : null;
         const theirs = { etcdTakersPerS: etcd?.perS, etcdTakerUs: etcd?.us };
@@ -45,7 +45,7 @@ export const keysCase = {
   },
 };
 
-async function keysOfOne({ addresses }, ms) {
+async function measureSingleProcess({ addresses }, ms) {
   const client = await connectTo(...addresses);
   const rows = client.keys('rows');
   const countFor = async (limitMs) => {
@@ -68,10 +68,10 @@ async function keysOfOne({ addresses }, ms) {
 
 /** In the result, `us` is the nodes' CPU time per client, including its connection. */
 async function takeAll(system, { addresses, pids }) {
-  const seconds = () => sum(pids().map(cpuSecondsOf));
+  const seconds = () => sum(pids().map(readCpuSeconds));
   const before = seconds();
   const taken = JSON.parse(
-    await output(process.execPath, [program, system, clients, ...addresses]),
+    await runForOutput(process.execPath, [program, system, clients, ...addresses]),
   );
   return { ...taken, us: ((seconds() - before) / taken.takers) * 1e6 };
 }
@@ -81,7 +81,7 @@ async function takeAll(system, { addresses, pids }) {
  * measured.
  */
 async function takeFromEtcd({ scratch }) {
-  const etcd = await startEtcd({ folder: join(scratch, `keys-etcd-${++etcds}`) });
+  const etcd = await startEtcd({ folder: join(scratch, `keys-etcd-${++etcdStarts}`) });
   try {
     return await takeAll('etcd', etcd);
   } finally {

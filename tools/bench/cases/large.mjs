@@ -1,30 +1,34 @@
 // Measures nodes with many files: startup, attaching a new node, and the cost of a put.
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import { bodyOf, makeFolder, pathOf } from '../folder.mjs';
-import { memoryOf } from '../kernel.mjs';
+import { benchFileBody, benchFilePath, buildDataDirectory } from '../folder.mjs';
+import { readMemory } from '../kernel.mjs';
 import { runLoad } from '../load.mjs';
-import { answers, connectTo, freeAddress, pause, startNode, until } from '../nodes.mjs';
-import { remove, scratchFolder } from '../processes.mjs';
-import { launchOf, startCluster } from '../systems/start.mjs';
+import { connectTo, freeAddress, pause, startNode, until, waitUntilServing } from '../nodes.mjs';
+import { createScratchDirectory, remove } from '../processes.mjs';
+import { getLaunchOptions, startCluster } from '../systems/start.mjs';
 
 const valueBytes = 100;
 const settleMs = 5000;
 const systems = ['doozer'];
 const start = { key: 'startMs', unit: 'ms' };
 const memory = { key: 'rssMb', unit: 'MB' };
-const most = { key: 'hwmMb', unit: 'MB' };
+const peakMemory = { key: 'hwmMb', unit: 'MB' };
 
 export const largeCases = [
-  opening('million', 'startup of a single node with 1,000,000 files in a snapshot', {
+  startupCase('million', 'startup of a single node with 1,000,000 files in a snapshot', {
     ...{ files: 1_000_000, tail: 5000, snapshot: true },
-    metrics: [{ ...start, target: { most: 6000 } }, { ...memory, target: { most: 500 } }, most],
+    metrics: [
+      { ...start, target: { most: 6000 } },
+      { ...memory, target: { most: 500 } },
+      peakMemory,
+    ],
   }),
-  opening('open-log', 'the same with 300,000 files in the log and no snapshot', {
-    ...{ files: 300_000, tail: 0, snapshot: false, metrics: [start, memory, most] },
+  startupCase('open-log', 'the same with 300,000 files in the log and no snapshot', {
+    ...{ files: 300_000, tail: 0, snapshot: false, metrics: [start, memory, peakMemory] },
   }),
-  opening('open-tail', 'the same with 1,000,000 files and 270,000 writes after the snapshot', {
-    ...{ files: 1_000_000, tail: 270_000, snapshot: true, metrics: [start, memory, most] },
+  startupCase('open-tail', 'the same with 1,000,000 files and 270,000 writes after the snapshot', {
+    ...{ files: 1_000_000, tail: 270_000, snapshot: true, metrics: [start, memory, peakMemory] },
   }),
   {
     name: 'attach-500k',
@@ -52,15 +56,15 @@ export const largeCases = [
 const scaled = (files, { filesPart }) => Math.max(1, Math.round(files * filesPart));
 
 /** Builds a template data directory from `plan`. Each use works on a copy. */
-export async function madeFolder({ contender, options }, plan) {
-  const scratch = scratchFolder();
+export async function buildDataTemplate({ contender, options }, plan) {
+  const scratch = createScratchDirectory();
   const address = await freeAddress();
   const files = scaled(plan.files, options);
   const tail = scaled(plan.tail, options);
-  const made = join(scratch, 'made');
+  const template = join(scratch, 'made');
   const { dist } = contender.stand;
-  await makeFolder(
-    { snapshot: true, ...plan, files, tail, folder: made, address, valueBytes },
+  await buildDataDirectory(
+    { snapshot: true, ...plan, files, tail, folder: template, address, valueBytes },
     dist,
   );
   return {
@@ -68,93 +72,97 @@ export async function madeFolder({ contender, options }, plan) {
     copy: (name) => {
       const folder = join(scratch, name);
       remove(folder);
-      cpSync(made, folder, { recursive: true });
+      cpSync(template, folder, { recursive: true });
       return folder;
     },
     remove: () => remove(scratch),
   };
 }
 
-function opening(name, about, { metrics, ...plan }) {
+function startupCase(name, about, { metrics, ...plan }) {
   const open = async (stage) => {
-    const made = await madeFolder(stage, plan);
+    const template = await buildDataTemplate(stage, plan);
     return {
-      round: () => openOnce(stage, made),
-      close: async () => made.remove(),
+      round: () => measureStartup(stage, template),
+      close: async () => template.remove(),
     };
   };
   return { name, about, systems, metrics, open };
 }
 
 /** Measures from process start to the first successful get. */
-async function openOnce({ contender }, { address, copy, files, scratch }) {
+async function measureStartup({ contender }, { address, copy, files, scratch }) {
   const data = copy('open');
   const beganMs = performance.now();
-  const node = startNode({ ...launchOf(contender), folder: scratch, address, data });
+  const node = startNode({ ...getLaunchOptions(contender), folder: scratch, address, data });
   try {
-    await answers(node, address);
+    await waitUntilServing(node, address);
     const client = await connectTo(address);
-    const found = await client.get(pathOf(files - 1));
+    const found = await client.get(benchFilePath(files - 1));
     const startMs = performance.now() - beganMs;
     await client.close();
-    if (found?.body.length !== bodyOf(0, valueBytes).length) {
+    if (found?.body.length !== benchFileBody(0, valueBytes).length) {
       throw new Error('the last file is missing');
     }
     await pause(settleMs);
-    return { startMs, ...memoryOf(node.pid) };
+    return { startMs, ...readMemory(node.pid) };
   } finally {
     await node.end();
   }
 }
 
 async function openAttach(stage) {
-  const made = await madeFolder(stage, { files: 500_000, tail: 1000 });
+  const template = await buildDataTemplate(stage, { files: 500_000, tail: 1000 });
   return {
     round: async (n) => {
-      const common = { folder: made.scratch, ...launchOf(stage.contender) };
-      const first = startNode({ ...common, address: made.address, data: made.copy('first') });
+      const common = { folder: template.scratch, ...getLaunchOptions(stage.contender) };
+      const first = startNode({
+        ...common,
+        address: template.address,
+        data: template.copy('first'),
+      });
       let second = null;
       try {
-        await answers(first, made.address);
-        const client = await connectTo(made.address);
+        await waitUntilServing(first, template.address);
+        const client = await connectTo(template.address);
         await client.set('/ctl/cal/1', '', -1);
         const address = await freeAddress();
         const beganMs = performance.now();
-        const data = join(made.scratch, `attached-${n}`);
-        second = startNode({ ...common, address, data, args: ['-a', made.address] });
+        const data = join(template.scratch, `attached-${n}`);
+        second = startNode({ ...common, address, data, args: ['-a', template.address] });
         await until('the node did not become a voter', async () => {
           return ((await client.get('/ctl/cal/1'))?.body.length ?? 0) > 0;
         });
         const votesMs = performance.now() - beganMs;
-        await answers(second, address);
+        await waitUntilServing(second, address);
         const own = await connectTo(address);
-        const found = await own.get(pathOf(made.files - 1));
+        const found = await own.get(benchFilePath(template.files - 1));
         const servesMs = performance.now() - beganMs;
         await Promise.all([client.close(), own.close()]);
         if (found === null) throw new Error('the last file is missing');
-        return { votesMs, servesMs, rssMb: memoryOf(second.pid).rssMb };
+        return { votesMs, servesMs, rssMb: readMemory(second.pid).rssMb };
       } finally {
         await Promise.all([first.end(), second?.end()]);
-        remove(join(made.scratch, `attached-${n}`));
+        remove(join(template.scratch, `attached-${n}`));
       }
     },
-    close: async () => made.remove(),
+    close: async () => template.remove(),
   };
 }
 
 /** Starts three voters preloaded with the files of `plan`. */
 export async function startLarge(stage, plan, more = {}) {
-  const made = await madeFolder(stage, plan);
+  const template = await buildDataTemplate(stage, plan);
   try {
-    const first = { address: made.address, data: made.copy('first') };
+    const first = { address: template.address, data: template.copy('first') };
     const cluster = await startCluster(stage, { ...more, first });
     const end = async () => {
       await cluster.end();
-      made.remove();
+      template.remove();
     };
-    return { ...cluster, files: made.files, end };
+    return { ...cluster, files: template.files, end };
   } catch (error) {
-    made.remove();
+    template.remove();
     throw error;
   }
 }
@@ -184,7 +192,7 @@ async function openGrowth(stage) {
         taken.set(cluster, await costOn(cluster, n === 0 ? 8 : 2));
       }
       const [few, many] = [taken.get(small), taken.get(large)];
-      const rssMb = Math.max(...large.pids().map((pid) => memoryOf(pid).rssMb));
+      const rssMb = Math.max(...large.pids().map((pid) => readMemory(pid).rssMb));
       const costRatio = many.nodeUs / few.nodeUs;
       return { costRatio, timeRatio: few.opsPerS / many.opsPerS, rssMb, few, many };
     },

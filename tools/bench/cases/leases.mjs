@@ -1,8 +1,8 @@
 // Measures ephemeral files: the CPU cost of lease keep-alives and, after all holders are killed at
 // once, the time until the last file is deleted and the put latency of other clients meanwhile.
 import { startHelper } from '../helpers.mjs';
-import { coresSince, sum } from '../kernel.mjs';
-import { startLoad, summaryOf } from '../load.mjs';
+import { startCpuMeter, sum } from '../kernel.mjs';
+import { startLoad, summariseBins } from '../load.mjs';
 import { connectTo, pause, until } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
@@ -10,7 +10,7 @@ const clients = 1000;
 const filesEach = 10;
 const leaseMs = 10_000;
 const processes = 4;
-const goneMs = 60_000;
+const expiryTimeoutMs = 60_000;
 
 export const leasesCase = {
   name: 'leases',
@@ -31,7 +31,7 @@ async function grantAndKill(stage) {
   const holders = [];
   try {
     const seconds = stage.options.secs;
-    const idle = await coresFor(cluster, seconds);
+    const idle = await measureCores(cluster, seconds);
     const env = { BENCH_DIST: stage.contender.stand.dist };
     const { addresses } = cluster;
     for (let i = 0; i < processes; i++) {
@@ -39,7 +39,7 @@ async function grantAndKill(stage) {
       const words = [clients / processes, filesEach, leaseMs, i, ...own];
       holders.push(await startHelper('lease-holders', words, env));
     }
-    const keepAliveCores = (await coresFor(cluster, seconds)) - idle;
+    const keepAliveCores = (await measureCores(cluster, seconds)) - idle;
     return { keepAliveCores, ...(await killAll(stage, cluster, holders)) };
   } finally {
     await Promise.all(holders.map((holder) => holder.kill()));
@@ -47,8 +47,8 @@ async function grantAndKill(stage) {
   }
 }
 
-async function coresFor(cluster, seconds) {
-  const cores = coresSince(cluster.pids());
+async function measureCores(cluster, seconds) {
+  const cores = startCpuMeter(cluster.pids());
   await pause(seconds * 1000);
   return sum(cores());
 }
@@ -72,17 +72,20 @@ async function killAll({ options, tools }, { addresses }, holders) {
     }
   })();
   const isGone = async () => (await client.stat('/leased')) === null;
-  await until('the leased files were not deleted', isGone, { limitMs: goneMs, everyMs: 20 });
+  await until('the leased files were not deleted', isGone, {
+    limitMs: expiryTimeoutMs,
+    everyMs: 20,
+  });
   const lastGoneMs = Date.now() - killedMs;
-  await Promise.race([watched, pause(goneMs)]);
+  await Promise.race([watched, pause(expiryTimeoutMs)]);
   load.stop();
   const { bins } = await load.result;
   await client.close();
   if (deletedMs.length < count)
     throw new Error(`received ${deletedMs.length} of ${count} delete events`);
   const firstGoneMs = deletedMs[0] - killedMs;
-  const before = summaryOf(bins, (endMs) => endMs <= killedMs);
-  const expiring = summaryOf(
+  const before = summariseBins(bins, (endMs) => endMs <= killedMs);
+  const expiring = summariseBins(
     bins,
     (endMs) => endMs >= killedMs + firstGoneMs && endMs <= killedMs + lastGoneMs + 100,
   );

@@ -1,14 +1,14 @@
 // Microbenchmarks for the stages of a put, run in a fresh process with the build under test.
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { output, remove, scratchFolder } from '../processes.mjs';
+import { createScratchDirectory, remove, runForOutput } from '../processes.mjs';
 
 const program = fileURLToPath(new URL('../programs/micro.mjs', import.meta.url));
 /**
  * Each benchmark runs for this fraction of --secs, but at least `msMin` so that the JIT has
  * compiled it.
  */
-const part = 0.1;
+const secsFraction = 0.1;
 const msMin = 300;
 
 const names = [
@@ -25,12 +25,12 @@ export const microCase = {
   metrics: names.map((key) => ({ key, unit: 'ns/op' })),
   open: async ({ contender, options }) => ({
     round: async () => {
-      const scratch = scratchFolder();
+      const scratch = createScratchDirectory();
       try {
-        const ms = Math.max(msMin, options.secs * 1000 * part);
+        const ms = Math.max(msMin, options.secs * 1000 * secsFraction);
         const env = { ...contender.env, BENCH_DIST: contender.stand.dist };
         const words = [...contender.nodeArgs, program, join(scratch, 'wal'), ms];
-        return JSON.parse(await output(process.execPath, words, { env }));
+        return JSON.parse(await runForOutput(process.execPath, words, { env }));
       } finally {
         remove(scratch);
       }

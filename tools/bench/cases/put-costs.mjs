@@ -1,7 +1,7 @@
 // Measures the cost of a put on the leader and on a follower: heap allocation, GC pauses, memory,
 // and CPU time of the main thread and of the other threads.
 import { fileURLToPath } from 'node:url';
-import { memoryOf, sum, threadSecondsOf } from '../kernel.mjs';
+import { readMemory, readThreadSeconds, sum } from '../kernel.mjs';
 import { fill, startLoad } from '../load.mjs';
 import { median } from '../statistics.mjs';
 import { startCluster } from '../systems/start.mjs';
@@ -16,12 +16,12 @@ export const putCostCases = [
 ];
 
 function putCosts(name, load, spec) {
-  const metricsOf = (who) => [
-    { key: `${who}Heap`, unit: 'bytes', target: { most: 1500 } },
-    { key: `${who}CollectionMs`, unit: 'ms', target: { most: 3 } },
-    { key: `${who}RssMb`, unit: 'MB' },
-    { key: `${who}MainUs`, unit: 'us' },
-    { key: `${who}OthersUs`, unit: 'us' },
+  const metricsOf = (role) => [
+    { key: `${role}Heap`, unit: 'bytes', target: { most: 1500 } },
+    { key: `${role}CollectionMs`, unit: 'ms', target: { most: 3 } },
+    { key: `${role}RssMb`, unit: 'MB' },
+    { key: `${role}MainUs`, unit: 'us' },
+    { key: `${role}OthersUs`, unit: 'us' },
   ];
   return {
     name,
@@ -45,24 +45,24 @@ function putCosts(name, load, spec) {
 }
 
 async function measure(cluster, load) {
-  const look = () =>
+  const sample = () =>
     Promise.all(
       cluster.members.map(async (node) => ({
-        ...threadSecondsOf(node.pid),
+        ...readThreadSeconds(node.pid),
         ...(await node.ask()),
       })),
     );
   await load.measuring;
-  const before = await look();
+  const before = await sample();
   await load.measured;
-  const after = await look();
+  const after = await sample();
   const { ops, opsPerS, errors, firstError } = await load.result;
-  const costs = after.map(({ heapBytes, collectionsMs, main, others }, place) => ({
+  const costs = after.map(({ heapBytes, collectionsMs, main, others }, index) => ({
     Heap: heapBytes / ops,
     CollectionMs: median(collectionsMs),
-    RssMb: memoryOf(cluster.members[place].pid).rssMb,
-    MainUs: ((main - before[place].main) / ops) * 1e6,
-    OthersUs: ((others - before[place].others) / ops) * 1e6,
+    RssMb: readMemory(cluster.members[index].pid).rssMb,
+    MainUs: ((main - before[index].main) / ops) * 1e6,
+    OthersUs: ((others - before[index].others) / ops) * 1e6,
   }));
   const [leader] = costs.splice(await cluster.leader(), 1);
   const figures = { opsPerS, errors, firstError };

@@ -2,13 +2,13 @@
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { startHelper } from '../helpers.mjs';
-import { coresSince, cpuSecondsOf, giveCore, memoryOf, sum } from '../kernel.mjs';
+import { dedicateCore, readCpuSeconds, readMemory, startCpuMeter, sum } from '../kernel.mjs';
 import { runLoad } from '../load.mjs';
-import { answers, connectTo, freeAddress, pause, startNode, until } from '../nodes.mjs';
-import { remove, scratchFolder } from '../processes.mjs';
+import { connectTo, freeAddress, pause, startNode, until, waitUntilServing } from '../nodes.mjs';
+import { createScratchDirectory, remove } from '../processes.mjs';
 import { quantile } from '../statistics.mjs';
-import { launchOf, startCluster } from '../systems/start.mjs';
-import { toolOf } from './traffic.mjs';
+import { getLaunchOptions, startCluster } from '../systems/start.mjs';
+import { getLoadTool } from './traffic.mjs';
 
 const putsEachSecond = 1000;
 const files = 1000;
@@ -35,7 +35,7 @@ export const replicaCases = [
       ]),
       ...perCount('visibleP99Ms', 'ms').slice(1),
     ],
-    open: (stage) => openWith(stage, countsOnce),
+    open: (stage) => openWith(stage, measureReplicaCounts),
   },
   {
     name: 'replicas-bad',
@@ -45,14 +45,14 @@ export const replicaCases = [
       { key: 'leaderCostRatio', unit: '', target: { most: 1.03 } },
       { key: 'leaderMoreMb', unit: 'MB', target: { most: 8 } },
     ],
-    open: (stage) => openWith(stage, badOnce),
+    open: (stage) => openWith(stage, measureFaultyReplicas),
   },
   {
     name: 'replicas-watched',
     about: `leader cost with ${watchesEach} watchers on each of 4 replicas, relative to no watchers`,
     systems,
     metrics: [{ key: 'leaderCostRatio', unit: '', target: { most: 1.03 } }],
-    open: (stage) => openWith(stage, watchedOnce),
+    open: (stage) => openWith(stage, measureWatchedReplicas),
   },
   {
     name: 'replica-behind',
@@ -66,20 +66,20 @@ export const replicaCases = [
   },
 ];
 
-async function openWith(stage, once) {
+async function openWith(stage, runRound) {
   const cluster = await startCluster(stage);
   // Warm up the processes before the first measurement.
   for (let i = 0; i < 3; i++) await leaderCost(stage, cluster);
-  return { round: (n) => once(stage, cluster, n), close: cluster.end };
+  return { round: (n) => runRound(stage, cluster, n), close: cluster.end };
 }
 
 /** Starts replicas spread over the followers, as they would spread on their own. */
 async function startReplicas({ contender, scratch }, cluster, count) {
   const leader = await cluster.leader();
-  const sources = cluster.addresses.filter((_, place) => place !== leader);
+  const sources = cluster.addresses.filter((_, index) => index !== leader);
   const begin = async (i, address, data) => {
     const args = ['-replica', '-a', sources[i % sources.length]];
-    return startNode({ ...launchOf(contender), folder: scratch, address, data, args });
+    return startNode({ ...getLaunchOptions(contender), folder: scratch, address, data, args });
   };
   const replicas = await Promise.all(
     Array.from({ length: count }, async (_, i) => {
@@ -88,7 +88,7 @@ async function startReplicas({ contender, scratch }, cluster, count) {
       return { data, address, node: await begin(i, address, data) };
     }),
   );
-  await Promise.all(replicas.map(({ address, node }) => answers(node, address)));
+  await Promise.all(replicas.map(({ address, node }) => waitUntilServing(node, address)));
   return {
     addresses: replicas.map(({ address }) => address),
     pids: () => replicas.map(({ node }) => node.pid),
@@ -109,36 +109,36 @@ async function startReplicas({ contender, scratch }, cluster, count) {
 
 /** Pins the leader to a dedicated core and returns its CPU time per put in µs and its memory. */
 async function leaderCost({ options }, cluster) {
-  const place = await cluster.leader();
-  const pid = cluster.pids()[place];
-  const takeBack = giveCore(pid);
+  const index = await cluster.leader();
+  const pid = cluster.pids()[index];
+  const unpin = dedicateCore(pid);
   const load = await startHelper('paced-puts', [
     ...[putsEachSecond, files, valueBytes],
-    cluster.addresses[place],
+    cluster.addresses[index],
   ]);
-  const client = await connectTo(cluster.addresses[place]);
+  const client = await connectTo(cluster.addresses[index]);
   try {
     await pause(settleMs);
     const from = await client.rev();
-    const [cores, beganMs] = [coresSince([pid], true), performance.now()];
+    const [cores, beganMs] = [startCpuMeter([pid], true), performance.now()];
     await pause(options.secs * 1000);
     const usedMs = sum(cores()) * (performance.now() - beganMs);
     const puts = (await client.rev()) - from;
-    return { us: (usedMs / puts) * 1000, puts, rssMb: memoryOf(pid, true).rssMb };
+    return { us: (usedMs / puts) * 1000, puts, rssMb: readMemory(pid, true).rssMb };
   } finally {
-    takeBack();
+    unpin();
     await client.close();
     await load.kill();
   }
 }
 
-async function countsOnce(stage, cluster, n) {
+async function measureReplicaCounts(stage, cluster, n) {
   const figures = {};
   // Alternate the order between rounds to cancel out drift.
   for (const count of n % 2 === 0 ? counts : counts.toReversed()) {
     const replicas = await startReplicas(stage, cluster, count);
     try {
-      const of = await figuresWith(stage, cluster, replicas);
+      const of = await measureWithReplicas(stage, cluster, replicas);
       for (const [what, value] of Object.entries(of)) figures[`${what}${count}`] = value;
     } finally {
       await replicas.end();
@@ -148,16 +148,16 @@ async function countsOnce(stage, cluster, n) {
 }
 
 /** Returns each rate with the combined CPU time of members and replicas per operation. */
-async function figuresWith(stage, cluster, { addresses, pids }) {
+async function measureWithReplicas(stage, cluster, { addresses, pids }) {
   const { secs } = stage.options;
   const figures = {
     leaderUs: (await leaderCost(stage, cluster)).us,
-    visibleP99Ms: addresses.length === 0 ? 0 : await visibleMs(cluster, addresses[0]),
+    visibleP99Ms: addresses.length === 0 ? 0 : await measureVisibilityMs(cluster, addresses[0]),
   };
   const load = async (what, tool, words) => {
     const spec = { size: valueBytes, ...words, secs, warm: 2 };
     const all = [...cluster.pids(), ...pids()];
-    const { opsPerS, nodesCores } = await runLoad(toolOf(stage, tool), spec, all);
+    const { opsPerS, nodesCores } = await runLoad(getLoadTool(stage, tool), spec, all);
     figures[`${what}PerS`] = opsPerS;
     figures[`${what}Us`] = (nodesCores / opsPerS) * 1e6;
   };
@@ -172,7 +172,7 @@ async function figuresWith(stage, cluster, { addresses, pids }) {
 /**
  * Returns the p99 delay from a member's response to a put until a watch on a replica reports it.
  */
-async function visibleMs(cluster, replica) {
+async function measureVisibilityMs(cluster, replica) {
   const [writer, reader] = await Promise.all([connectTo(cluster.addresses[0]), connectTo(replica)]);
   const seenAtMs = new Map();
   const watching = (async () => {
@@ -199,16 +199,16 @@ async function visibleMs(cluster, replica) {
 }
 
 /** Measures the cost with and without, alternating the order between rounds. */
-async function compared(n, without, withThem) {
+async function measureBoth(n, without, withThem) {
   if (n % 2 === 0) return { without: await without(), withThem: await withThem() };
   const first = await withThem();
   return { without: await without(), withThem: first };
 }
 
-async function badOnce(stage, cluster, n) {
+async function measureFaultyReplicas(stage, cluster, n) {
   const [stopped, dying] = [8, 8];
   const cost = () => leaderCost(stage, cluster);
-  const both = await compared(n, cost, async () => {
+  const both = await measureBoth(n, cost, async () => {
     const replicas = await startReplicas(stage, cluster, stopped + dying);
     replicas.signal(0, stopped, 'SIGSTOP');
     let isOver = false;
@@ -234,11 +234,11 @@ async function badOnce(stage, cluster, n) {
   };
 }
 
-async function watchedOnce(stage, cluster, n) {
+async function measureWatchedReplicas(stage, cluster, n) {
   const replicas = await startReplicas(stage, cluster, 4);
   const cost = () => leaderCost(stage, cluster);
   try {
-    const both = await compared(n, cost, async () => {
+    const both = await measureBoth(n, cost, async () => {
       const env = { BENCH_DIST: stage.contender.stand.dist };
       const watchers = await Promise.all(
         replicas.addresses.map((address) =>
@@ -260,16 +260,16 @@ async function watchedOnce(stage, cluster, n) {
 /** Prepares a replica data directory that is `behind` writes out of date. */
 async function openBehind(stage) {
   const { contender, options } = stage;
-  const scratch = scratchFolder();
-  const common = { ...launchOf(contender), folder: scratch };
+  const scratch = createScratchDirectory();
+  const common = { ...getLaunchOptions(contender), folder: scratch };
   const sourceAt = await freeAddress();
   const source = startNode({ ...common, address: sourceAt, data: join(scratch, 'source') });
-  await answers(source, sourceAt);
+  await waitUntilServing(source, sourceAt);
   const begin = async (data) => {
     const address = await freeAddress();
     const args = ['-replica', '-a', sourceAt];
     const replica = startNode({ ...common, address, data, args });
-    await answers(replica, address);
+    await waitUntilServing(replica, address);
     return { address, replica };
   };
   const before = join(scratch, 'before');
@@ -292,10 +292,10 @@ async function openBehind(stage) {
       const { address, replica } = await begin(data);
       try {
         const reader = await connectTo(address);
-        const isLevel = async () => (await reader.status()).appliedIndex >= appliedIndex;
-        await until('the replica did not catch up', isLevel, { everyMs: 10, limitMs: 300_000 });
+        const isCaughtUp = async () => (await reader.status()).appliedIndex >= appliedIndex;
+        await until('the replica did not catch up', isCaughtUp, { everyMs: 10, limitMs: 300_000 });
         const tookMs = performance.now() - beganMs;
-        const replicaUs = (cpuSecondsOf(replica.pid) / entries) * 1e6;
+        const replicaUs = (readCpuSeconds(replica.pid) / entries) * 1e6;
         await reader.close();
         return { entriesPerS: (entries / tookMs) * 1000, tookMs, replicaUs };
       } finally {

@@ -1,7 +1,7 @@
 // Measures what service heartbeats cost the leader, through the client library and over HTTP.
 // 10,000 instances of 500 services hold 10 s leases and renew them three times per lease.
 import { startHelper } from '../helpers.mjs';
-import { coresSince, sum } from '../kernel.mjs';
+import { startCpuMeter, sum } from '../kernel.mjs';
 import { connectTo, pause } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
@@ -12,7 +12,7 @@ const processes = 2;
  * Client count per helper program. Each client has ten instances, which the library renews
  * together.
  */
-const ways = { registrants: 1000, 'http-beats': 1000 };
+const clientsByProgram = { registrants: 1000, 'http-beats': 1000 };
 
 export const servicesCase = {
   name: 'services',
@@ -25,8 +25,8 @@ export const servicesCase = {
   ],
   open: async (stage) => ({
     round: async () => {
-      const library = await beatsOf(stage, 'registrants');
-      const http = await beatsOf(stage, 'http-beats');
+      const library = await measureHeartbeats(stage, 'registrants');
+      const http = await measureHeartbeats(stage, 'http-beats');
       // A busy machine sends fewer heartbeats than planned, so scale the result.
       const part = http.beats / ((stage.options.secs * instances * 3) / 10);
       const leaderCores = library.leaderCores / stage.options.filesPart;
@@ -36,37 +36,39 @@ export const servicesCase = {
   }),
 };
 
-async function beatsOf(stage, way) {
+async function measureHeartbeats(stage, program) {
   const cluster = await startCluster(stage);
   const helpers = [];
   try {
     const { addresses } = cluster;
     const { filesPart, secs } = stage.options;
     const count = Math.ceil(instances * filesPart);
-    const [clients, share] = [ways[way] * filesPart, count].map((n) => Math.ceil(n / processes));
+    const [clients, share] = [clientsByProgram[program] * filesPart, count].map((n) =>
+      Math.ceil(n / processes),
+    );
     const leader = await cluster.leader();
-    const idle = await coresFor(cluster, secs);
+    const idle = await measureCores(cluster, secs);
     const env = { BENCH_DIST: stage.contender.stand.dist };
     const starting = Array.from({ length: processes }, async (_, i) => {
       const words = [clients, share, i * share, services, ...addresses];
-      helpers.push(await startHelper(way, words, env));
+      helpers.push(await startHelper(program, words, env));
     });
     await Promise.all(starting);
     const client = await connectTo(...addresses);
     const at = async () => (await client.status()).commitIndex;
     const before = await at();
-    const beats = countsOf(helpers);
+    const beats = trackHeartbeatCounts(helpers);
     // Each helper prints its count once a second.
     await pause(1500);
     const beatsBefore = beats();
-    const busy = await coresFor(cluster, secs);
+    const busy = await measureCores(cluster, secs);
     const sent = beats() - beatsBefore;
     const entries = (await at()) - before;
-    let there = 0;
-    for await (const _ of client.walk('/service/*/*')) there++;
+    let registered = 0;
+    for await (const _ of client.walk('/service/*/*')) registered++;
     await client.close();
-    if (there < count)
-      throw new Error(`${way}: only ${there} of ${count} instances are registered`);
+    if (registered < count)
+      throw new Error(`${program}: only ${registered} of ${count} instances are registered`);
     return { leaderCores: busy[leader] - idle[leader], entries, beats: sent, busy, idle };
   } finally {
     await Promise.all(helpers.map((helper) => helper.kill()));
@@ -74,14 +76,14 @@ async function beatsOf(stage, way) {
   }
 }
 
-async function coresFor(cluster, seconds) {
-  const cores = coresSince(cluster.pids());
+async function measureCores(cluster, seconds) {
+  const cores = startCpuMeter(cluster.pids());
   await pause(seconds * 1000);
   return cores();
 }
 
 /** Returns a function that sums the heartbeat counts last printed by the helpers. */
-function countsOf(helpers) {
+function trackHeartbeatCounts(helpers) {
   const counts = helpers.map(() => 0);
   for (const [i, { child }] of helpers.entries()) {
     child.stdout.on('data', (text) => {

@@ -3,14 +3,14 @@
 // thread between two timer ticks during a snapshot, including GC. `longestBetweenMs` is the same
 // between snapshots.
 import { fileURLToPath } from 'node:url';
-import { memoryOf } from '../kernel.mjs';
-import { startLoad, summaryOf } from '../load.mjs';
+import { readMemory } from '../kernel.mjs';
+import { startLoad, summariseBins } from '../load.mjs';
 import { pause } from '../nodes.mjs';
 import { startLarge } from './large.mjs';
 
 const inside = fileURLToPath(new URL('../programs/inside.mjs', import.meta.url));
 const warmSeconds = 5;
-const lookMs = 500;
+const pollIntervalMs = 500;
 const binMs = 100;
 /** A round needs this many seconds (or --secs, if larger) both with and without a snapshot. */
 const secondsMin = 3;
@@ -43,26 +43,27 @@ async function putsAndSnapshots({ options, tools }, cluster) {
   await load.measuring;
   const beganMs = Date.now();
   await Promise.all(cluster.members.map((node) => node.ask()));
-  const wanted = Math.max(secondsMin, options.secs);
+  const secondsNeeded = Math.max(secondsMin, options.secs);
   const endMs = beganMs + roundSecondsMax * 1000;
-  let seen = lookedAt(cluster, beganMs);
-  while (Math.min(seen.withSeconds, seen.withoutSeconds) < wanted && Date.now() < endMs) {
-    await pause(lookMs);
-    seen = lookedAt(cluster, beganMs);
+  let seen = findSnapshotWindows(cluster, beganMs);
+  while (Math.min(seen.withSeconds, seen.withoutSeconds) < secondsNeeded && Date.now() < endMs) {
+    await pause(pollIntervalMs);
+    seen = findSnapshotWindows(cluster, beganMs);
   }
   load.stop();
   const { bins, ...taken } = await load.result;
-  if (Math.min(seen.withSeconds, seen.withoutSeconds) < wanted) {
+  if (Math.min(seen.withSeconds, seen.withoutSeconds) < secondsNeeded) {
     const { withSeconds, withoutSeconds } = seen;
-    const told = `${withSeconds} s with a snapshot and ${withoutSeconds} s without one`;
-    throw new Error(`the ${roundSecondsMax} s round had ${told}: choose a different --every`);
+    const coverage = `${withSeconds} s with a snapshot and ${withoutSeconds} s without one`;
+    throw new Error(`the ${roundSecondsMax} s round had ${coverage}: choose a different --every`);
   }
   const known = bins.filter(([binEndMs]) => binEndMs <= seen.untilMs);
-  const during = summaryOf(known, seen.isDuring);
-  const without = summaryOf(known, (binEndMs) => !seen.isDuring(binEndMs));
+  const during = summariseBins(known, seen.isDuring);
+  const without = summariseBins(known, (binEndMs) => !seen.isDuring(binEndMs));
   const delays = await Promise.all(cluster.members.map((node) => node.ask()));
-  const looks = delays.flat();
-  const longestMs = (isIn) => Math.max(0, ...looks.map(([endMs, , ms]) => (isIn(endMs) ? ms : 0)));
+  const samples = delays.flat();
+  const longestMs = (isIn) =>
+    Math.max(0, ...samples.map(([endMs, , ms]) => (isIn(endMs) ? ms : 0)));
   return {
     p99Ratio: during.p99Ms / without.p99Ms,
     rateRatio: during.opsPerS / without.opsPerS,
@@ -70,7 +71,7 @@ async function putsAndSnapshots({ options, tools }, cluster) {
     longestBetweenMs: longestMs((endMs) => endMs <= seen.untilMs && !seen.isDuring(endMs)),
     snapshots: seen.windows.length,
     ...{ during, without, windows: seen.windows, loadCores: taken.loadCores },
-    memory: cluster.pids().map(memoryOf),
+    memory: cluster.pids().map(readMemory),
   };
 }
 
@@ -79,8 +80,8 @@ async function putsAndSnapshots({ options, tools }, cluster) {
  * activity is known only up to its last one. `untilMs` is the time up to which it is known for all
  * nodes.
  */
-function lookedAt(cluster, beganMs) {
-  const each = cluster.members.map((node) => snapshotsIn(node.log(), beganMs));
+function findSnapshotWindows(cluster, beganMs) {
+  const each = cluster.members.map((node) => parseSnapshots(node.log(), beganMs));
   const windows = each.flat();
   const untilMs = Math.min(...each.map((own) => own.at(-1)?.toMs ?? beganMs));
   const isDuring = (binEndMs) =>
@@ -96,7 +97,7 @@ function lookedAt(cluster, beganMs) {
 }
 
 /** Parses the completed snapshots from a node's log. */
-function snapshotsIn(log, sinceMs) {
+function parseSnapshots(log, sinceMs) {
   return log
     .split('\n')
     .filter((line) => line.includes('"snapshot written"'))

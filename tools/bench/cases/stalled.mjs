@@ -1,7 +1,7 @@
 // Measures how stalled watchers, and watchers of files that never change, affect other clients.
 // Each round measures with and without them.
 import { startHelper } from '../helpers.mjs';
-import { memoryOf } from '../kernel.mjs';
+import { readMemory } from '../kernel.mjs';
 import { runLoad } from '../load.mjs';
 import { pause } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
@@ -17,29 +17,32 @@ const metrics = (target) => [
 
 export const stalledCases = [
   // The client never reads the next event, so the node runs out of credits.
-  stalled('put-stalled', 'puts with 1,000 stalled watchers, relative to none', {
+  stalledCase('put-stalled', 'puts with 1,000 stalled watchers, relative to none', {
     ...{ watches: 1000, mode: 'all', keys: 1000, target: { least: 0.95 } },
   }),
   // The process is suspended, so nothing reads from its connections.
-  stalled('put-stopped', 'the same with the watchers in a suspended process', {
+  stalledCase('put-stopped', 'the same with the watchers in a suspended process', {
     ...{ watches: 1000, mode: 'all', keys: 1000, isStopped: true, target: { least: 0.95 } },
   }),
-  stalled('put-others', 'puts to one file while 10,000 watchers each watch another file', {
+  stalledCase('put-others', 'puts to one file while 10,000 watchers each watch another file', {
     ...{ watches: 10_000, mode: 'own', keys: 1 },
   }),
 ];
 
-function stalled(name, about, plan) {
+function stalledCase(name, about, plan) {
   const open = async (stage) => {
     const cluster = await startCluster(stage, { args: ['-hist', '10000'] });
     // Watchers connect to the leader, where they cost most.
-    const place = await cluster.leader();
-    return { round: (n) => compare(stage, cluster, place, { ...plan, n }), close: cluster.end };
+    const leaderIndex = await cluster.leader();
+    return {
+      round: (n) => compare(stage, cluster, leaderIndex, { ...plan, n }),
+      close: cluster.end,
+    };
   };
   return { name, about, systems: ['doozer'], metrics: metrics(plan.target), open };
 }
 
-async function compare(stage, cluster, place, { watches, mode, keys, isStopped = false, n }) {
+async function compare(stage, cluster, leaderIndex, { watches, mode, keys, isStopped = false, n }) {
   const { contender, options, tools } = stage;
   const pids = cluster.pids();
   const words = { op: 'put', clients: 64, size: 256, keys, addrs: cluster.addresses };
@@ -52,10 +55,10 @@ async function compare(stage, cluster, place, { watches, mode, keys, isStopped =
       pids,
     );
     warm = 2;
-    return { ...taken, rssMb: memoryOf(pids[place]).rssMb };
+    return { ...taken, rssMb: readMemory(pids[leaderIndex]).rssMb };
   };
-  const beside = async () => {
-    const address = cluster.addresses[place];
+  const putsWithWatchers = async () => {
+    const address = cluster.addresses[leaderIndex];
     const env = { BENCH_DIST: contender.stand.dist };
     const helper = await startHelper('watchers', [watches, connections, mode, address], env);
     try {
@@ -67,17 +70,17 @@ async function compare(stage, cluster, place, { watches, mode, keys, isStopped =
     }
   };
   // Alternate the order, because a process's memory grows during its first minute anyway.
-  const first = n % 2 === 1 ? await beside() : null;
+  const first = n % 2 === 1 ? await putsWithWatchers() : null;
   const without = await puts();
-  const withThem = first ?? (await beside());
+  const withThem = first ?? (await putsWithWatchers());
   return {
     putsRatio: withThem.opsPerS / without.opsPerS,
     // The nodes' CPU time per put is more stable than the rate on a shared machine.
-    costRatio: costOf(withThem) / costOf(without),
+    costRatio: cpuPerOp(withThem) / cpuPerOp(without),
     p99Ratio: withThem.p99Ms / without.p99Ms,
     leaderRssRatio: withThem.rssMb / without.rssMb,
     ...{ without, withThem },
   };
 }
 
-const costOf = ({ nodesCores, opsPerS }) => nodesCores / opsPerS;
+const cpuPerOp = ({ nodesCores, opsPerS }) => nodesCores / opsPerS;

@@ -2,14 +2,14 @@
 // watch has received an event.
 import { runLoad } from '../load.mjs';
 import { startCluster } from '../systems/start.mjs';
-import { toolOf } from './traffic.mjs';
+import { getLoadTool } from './traffic.mjs';
 
 const watches = 1000;
 const valueBytes = 100;
 
-export const watchCases = [watching(10, 300_000), watching(1000, 100_000)];
+export const watchCases = [watchCase(10, 300_000), watchCase(1000, 100_000)];
 
-function watching(clients, least) {
+function watchCase(clients, least) {
   return {
     name: `watch-${clients}`,
     about: `one writer, 1,000 watches on ${clients.toLocaleString('en')} connections`,
@@ -24,7 +24,7 @@ function watching(clients, least) {
     open: async (stage) => {
       const cluster = await startCluster(stage);
       const isEtcd = stage.contender.system === 'etcd';
-      const tool = toolOf(stage, isEtcd ? 'etcd' : 'watch');
+      const tool = getLoadTool(stage, isEtcd ? 'etcd' : 'watch');
       const own = isEtcd ? { op: 'watch', depth: watches / clients } : { watches };
       const words = { addrs: cluster.addresses, clients, size: valueBytes, ...own };
       return {

@@ -1,10 +1,10 @@
 // The cost and the latency of the web view. See docs/operations/performance.md.
 import { join } from 'node:path';
-import { makeFolder, pathOf } from '../folder.mjs';
-import { lastWordsOf, startHelper } from '../helpers.mjs';
-import { coresSince, memoryOf } from '../kernel.mjs';
+import { benchFilePath, buildDataDirectory } from '../folder.mjs';
+import { readFinalOutput, startHelper } from '../helpers.mjs';
+import { readMemory, startCpuMeter } from '../kernel.mjs';
 import { connectTo, freeAddress, pause } from '../nodes.mjs';
-import { scratchFolder } from '../processes.mjs';
+import { createScratchDirectory } from '../processes.mjs';
 import { quantile } from '../statistics.mjs';
 import { startCluster } from '../systems/start.mjs';
 
@@ -56,10 +56,10 @@ export const webViewCases = [
 
 async function startWebNode(stage) {
   const [address, web] = [await freeAddress(), await freeAddress()];
-  const data = join(scratchFolder(), 'node');
+  const data = join(createScratchDirectory(), 'node');
   const files = Math.max(changing, Math.ceil(fileCount * stage.options.filesPart));
   const plan = { folder: data, address, files, valueBytes: 100, tail: 0, snapshot: true };
-  await makeFolder(plan, stage.contender.stand.dist);
+  await buildDataDirectory(plan, stage.contender.stand.dist);
   const cluster = await startCluster(stage, {
     voters: 1,
     first: { address, data },
@@ -74,7 +74,7 @@ const startPuts = (address) => startHelper('paced-puts', [putsPerS, changing, 10
 async function costOfPages({ address, web, pid }, seconds) {
   const sample = async () => {
     await pause(settleMs);
-    const cores = coresSince([pid]);
+    const cores = startCpuMeter([pid]);
     await pause(seconds * 1000);
     return cores()[0];
   };
@@ -86,7 +86,7 @@ async function costOfPages({ address, web, pid }, seconds) {
     const withPages = await sample();
     const perPagePerS = await figuresOf(viewers);
     const { perSecond } = await figuresOf(load);
-    const { rssMb } = memoryOf(pid);
+    const { rssMb } = readMemory(pid);
     return {
       without,
       with: withPages,
@@ -112,7 +112,7 @@ async function commitToRow({ address, web }, phase, changes) {
   try {
     if (phase === 'loaded') load = await startPuts(address);
     const page = await browser.newPage();
-    const path = pathOf(3);
+    const path = benchFilePath(3);
     await page.goto(`http://${web}${path.slice(0, path.lastIndexOf('/'))}/`);
     await page.waitForSelector(`[data-path="${path}"]`);
     // Records each revision that the row shows, with the wall-clock time.
@@ -159,5 +159,5 @@ async function commitToRow({ address, web }, phase, changes) {
 }
 
 async function figuresOf(helper) {
-  return JSON.parse((await lastWordsOf(helper)).split('\n').at(-1));
+  return JSON.parse((await readFinalOutput(helper)).split('\n').at(-1));
 }

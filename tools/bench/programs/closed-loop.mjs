@@ -1,13 +1,13 @@
 // Shared code of the Node.js load generators. Arguments, keys and output match peerload
 // (peers/peerload/load.go).
 import { performance } from 'node:perf_hooks';
-import { pathOf } from '../folder.mjs';
+import { benchFilePath } from '../folder.mjs';
 
 const errorPauseMs = 1;
 const binMs = 100;
 /** Each sample takes 16 bytes. */
-const notedMax = 20_000_000;
-const usual = {
+const samplesMax = 20_000_000;
+const defaults = {
   op: 'put',
   clients: '64',
   depth: '1',
@@ -23,11 +23,11 @@ const usual = {
 export const now = () => performance.now();
 
 /** @returns { addrs, op, clients, depth, secs, warm, size, keys, patienceMs, bins, ... } */
-export function parseWords(words) {
+export function parseLoadArgs(args) {
   const given = Object.fromEntries(
-    words.map((word) => [word.slice(0, word.indexOf('=')), word.slice(word.indexOf('=') + 1)]),
+    args.map((word) => [word.slice(0, word.indexOf('=')), word.slice(word.indexOf('=') + 1)]),
   );
-  const { addrs, op, target, ...numbers } = { ...usual, ...given };
+  const { addrs, op, target, ...numbers } = { ...defaults, ...given };
   const spec = { addrs: addrs.split(','), op, target };
   for (const [name, text] of Object.entries(numbers)) {
     spec[name] = Number(text);
@@ -47,14 +47,14 @@ export const keyOf = (n) => `/bench/k${String(n).padStart(7, '0')}`;
  * `null` when done, and reports the outcome with `loop.ok(sentMs)` or `await loop.failed(error)`.
  */
 export async function closedLoop(spec, dial) {
-  const state = new State(spec);
+  const state = new LoadState(spec);
   const inputEnded = new Promise((resolve) => process.stdin.once('end', resolve));
   process.stdin.resume();
   const dialling = Array.from({ length: spec.clients }, (_, i) =>
     dial(spec.addrs[i % spec.addrs.length]),
   );
   const connections = await Promise.all(dialling);
-  const running = Promise.all(connections.map((one, place) => one.run(state.loop(place))));
+  const running = Promise.all(connections.map((one, index) => one.run(state.loop(index))));
   if (spec.op === 'fill') {
     await Promise.race([running, inputEnded]);
     print({ filled: spec.keys, errors: state.errors });
@@ -82,7 +82,7 @@ function after(seconds, inputEnded) {
   return Promise.race([inputEnded, new Promise((resolve) => setTimeout(resolve, seconds * 1000))]);
 }
 
-class State {
+class LoadState {
   errors = 0;
   #spec;
   #keyOf;
@@ -100,11 +100,11 @@ class State {
 
   constructor(spec) {
     this.#spec = spec;
-    this.#keyOf = spec.grouped === 1 ? pathOf : keyOf;
+    this.#keyOf = spec.grouped === 1 ? benchFilePath : keyOf;
   }
 
-  loop(place) {
-    const random = generator(place + 1);
+  loop(index) {
+    const random = createPrng(index + 1);
     return {
       next: () => this.#next(random),
       ok: (sentMs) => this.#ok(sentMs),
@@ -127,10 +127,10 @@ class State {
     const atMs = now();
     this.#longestMs = Math.max(this.#longestMs, atMs - this.#lastOkMs);
     this.#lastOkMs = atMs;
-    if (this.#count === notedMax) return;
+    if (this.#count === samplesMax) return;
     if (this.#count === this.#at.length) {
-      this.#at = grown(this.#at);
-      this.#took = grown(this.#took);
+      this.#at = doubleCapacity(this.#at);
+      this.#took = doubleCapacity(this.#took);
     }
     this.#at[this.#count] = atMs;
     this.#took[this.#count++] = atMs - sentMs;
@@ -176,18 +176,18 @@ class State {
   #reportBins() {
     const bins = [];
     for (let i = 0; i < this.#count; i++) {
-      const place = Math.floor((this.#at[i] - this.#beganMs) / binMs);
-      while (bins.length <= place) bins.push([]);
-      bins[place].push(Math.round(this.#took[i] * 100) / 100);
+      const index = Math.floor((this.#at[i] - this.#beganMs) / binMs);
+      while (bins.length <= index) bins.push([]);
+      bins[index].push(Math.round(this.#took[i] * 100) / 100);
     }
-    for (const [place, tookMs] of bins.entries()) {
-      const endMs = performance.timeOrigin + this.#beganMs + (place + 1) * binMs;
+    for (const [index, tookMs] of bins.entries()) {
+      const endMs = performance.timeOrigin + this.#beganMs + (index + 1) * binMs;
       print({ bin: Math.round(endMs), tookMs });
     }
   }
 }
 
-function grown(array) {
+function doubleCapacity(array) {
   const twice = new Float64Array(array.length * 2);
   twice.set(array);
   return twice;
@@ -197,7 +197,7 @@ function grown(array) {
  * Returns a seeded PRNG (mulberry32) in [0, 1), which is reproducible and cheaper than
  * Math.random().
  */
-function generator(seed) {
+function createPrng(seed) {
   let state = seed;
   return () => {
     state = (state + 0x6d2b79f5) | 0;

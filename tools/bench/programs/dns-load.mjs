@@ -2,9 +2,9 @@
 // socket and queries one of `keys` services at a time. `op=srv` sends SRV queries instead of A
 // queries.
 import { createSocket } from 'node:dgram';
-import { closedLoop, now, parseWords } from './closed-loop.mjs';
+import { closedLoop, now, parseLoadArgs } from './closed-loop.mjs';
 
-const spec = parseWords(process.argv.slice(2));
+const spec = parseLoadArgs(process.argv.slice(2));
 const type = spec.op === 'srv' ? 33 : 1;
 const questions = Array.from({ length: spec.keys }, (_, i) => question(`web-${i}.service.doozer`));
 

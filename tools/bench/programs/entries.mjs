@@ -1,7 +1,7 @@
 // Creates log entries as a node would, using the build under test.
-import { room } from '../dist.mjs';
+import { loadModule } from '../dist.mjs';
 
-const { encodeEnvelope, putEntryHeader } = await room('protocol');
+const { encodeEnvelope, putEntryHeader } = await loadModule('protocol');
 const isFlat = putEntryHeader !== undefined;
 
 export const node = 'B'.repeat(16);

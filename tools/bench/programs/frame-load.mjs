@@ -3,9 +3,9 @@
 // (docs/reference/protocol.md) directly, and sends the requests that follow a batch of responses in
 // one write.
 import { connect } from 'node:net';
-import { closedLoop, now, parseWords } from './closed-loop.mjs';
+import { closedLoop, now, parseLoadArgs } from './closed-loop.mjs';
 
-const spec = parseWords(process.argv.slice(2));
+const spec = parseLoadArgs(process.argv.slice(2));
 const value = Buffer.alloc(spec.size, 'v');
 const frameMax = 8 << 20;
 const get = 1;
@@ -42,14 +42,14 @@ function runOn(socket, loop) {
     tags[slot] += depth;
     sentMs[slot] = now();
     outstanding++;
-    out.push(requestOf(tags[slot], next));
+    out.push(encodeRequest(tags[slot], next));
   };
   const flush = () => {
     if (out.length === 1) socket.write(out[0]);
     else if (out.length > 1) socket.write(Buffer.concat(out));
     out = [];
   };
-  const again = async (slot, error) => {
+  const retry = async (slot, error) => {
     isBusy[slot] = 0;
     await loop.failed(error);
     outstanding--;
@@ -57,22 +57,22 @@ function runOn(socket, loop) {
     flush();
     if (outstanding === 0) socket.end();
   };
-  const answered = (tag, code) => {
+  const onResponse = (tag, code) => {
     const slot = tag % depth;
     if (isBusy[slot] === 0 || tags[slot] !== tag) return;
-    if (code !== 0) return void again(slot, new Error(`error ${code}`));
+    if (code !== 0) return void retry(slot, new Error(`error ${code}`));
     outstanding--;
     loop.ok(sentMs[slot]);
     send(slot);
   };
   socket.on('data', (chunk) => {
-    rest = readFrames(rest.length === 0 ? chunk : Buffer.concat([rest, chunk]), answered);
+    rest = readFrames(rest.length === 0 ? chunk : Buffer.concat([rest, chunk]), onResponse);
     flush();
     if (outstanding === 0) socket.end();
   });
   socket.setTimeout(patienceMs, () => {
     for (let slot = 0; slot < depth; slot++) {
-      if (isBusy[slot] === 1) void again(slot, new Error('timeout'));
+      if (isBusy[slot] === 1) void retry(slot, new Error('timeout'));
     }
   });
   for (let slot = 0; slot < depth; slot++) send(slot);
@@ -84,7 +84,7 @@ function runOn(socket, loop) {
   });
 }
 
-function requestOf(tag, { put, key }) {
+function encodeRequest(tag, { put, key }) {
   const frame = Buffer.allocUnsafe(48 + key.length + (put ? value.length : 0));
   frame[4] = 1 << 3;
   let end = varint(frame, 5, tag);
@@ -116,20 +116,20 @@ function varint(frame, from, n) {
 }
 
 /** Reports each complete response and returns the remaining bytes. */
-function readFrames(bytes, answered) {
+function readFrames(bytes, onResponse) {
   let at = 0;
   while (bytes.length - at >= 4) {
     const length = bytes.readUInt32BE(at);
     if (length > frameMax) throw new Error(`frame too large: ${length} bytes`);
     if (bytes.length - at - 4 < length) break;
-    readResponse(bytes, at + 4, at + 4 + length, answered);
+    readResponse(bytes, at + 4, at + 4 + length, onResponse);
     at += 4 + length;
   }
   return bytes.subarray(at);
 }
 
 /** Reads field 1 (tag) and field 100 (error code), and skips the rest. */
-function readResponse(bytes, from, end, answered) {
+function readResponse(bytes, from, end, onResponse) {
   let at = from;
   let tag = 0;
   let code = 0;
@@ -148,5 +148,5 @@ function readResponse(bytes, from, end, answered) {
     else if (key === 1 << 3) tag = n;
     else if (key === 100 << 3) code = n;
   }
-  answered(tag, code);
+  onResponse(tag, code);
 }

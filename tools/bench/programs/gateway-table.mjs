@@ -1,8 +1,8 @@
 // Builds a gateway's routing table without a cluster.
-import { room } from '../dist.mjs';
+import { loadModule } from '../dist.mjs';
 
-const { Table } = await room('agent/gateway', 'table.js');
-const { systemClock } = await room('io/system');
+const { GatewayTable } = await loadModule('agent/gateway', 'table.js');
+const { systemClock } = await loadModule('io/system');
 
 export const clock = systemClock();
 export const logger = { info: () => {}, error: console.error, debug: () => {} };
@@ -16,9 +16,13 @@ export function tableOf(instances) {
   const files = instances.map(({ service, address }, i) =>
     file(`/service/${service}/i-${i}`, { address }),
   );
-  const table = new Table({ clock, logger, domain: 'doozer' });
-  table.begin({ name: 'bench', id: 'bench', epoch: '1' });
-  table.takeServices({ kind: 'all', files });
-  table.takeRoutes({ kind: 'all', files: [file('/route/-', { '/': instances[0].service })] });
+  const table = new GatewayTable({ clock, logger, domain: 'doozer' });
+  // Release 0.2.0 has other names for these methods.
+  table.setCluster ??= table.begin;
+  table.applyServices ??= table.takeServices;
+  table.applyRoutes ??= table.takeRoutes;
+  table.setCluster({ name: 'bench', id: 'bench', epoch: '1' });
+  table.applyServices({ kind: 'all', files });
+  table.applyRoutes({ kind: 'all', files: [file('/route/-', { '/': instances[0].service })] });
   return table;
 }

@@ -10,8 +10,8 @@ const everyMs = 10_000 / 3;
 const agent = new Agent({ keepAlive: true });
 let answered = 0;
 
-function beat(place, i) {
-  const [host, port] = addresses[place % addresses.length].split(':');
+function sendHeartbeat(connectionIndex, i) {
+  const [host, port] = addresses[connectionIndex % addresses.length].split(':');
   const body = `{"address":"10.${i >> 16}.${(i >> 8) & 255}.${i & 255}:8080"}`;
   const path = `/v1/tree/service/service-${i % services}/i-${i}?length=10s`;
   return new Promise((done, failed) => {
@@ -26,14 +26,14 @@ function beat(place, i) {
 }
 
 /** Sends the heartbeats of one connection's share of the instances, forever. */
-async function beats(place, registered) {
+async function runHeartbeats(connectionIndex, registered) {
   for (let round = 0; ; round++) {
     const beganMs = performance.now();
     let sent = 0;
     const own = Math.ceil(instances / connections);
-    for (let i = first + place; i < first + instances; i += connections) {
+    for (let i = first + connectionIndex; i < first + instances; i += connections) {
       // The next heartbeat makes up for a failed one.
-      await beat(place, i).catch((error) => {
+      await sendHeartbeat(connectionIndex, i).catch((error) => {
         if (round === 0) throw error;
         console.error(error.message);
       });
@@ -49,7 +49,8 @@ async function beats(place, registered) {
 await Promise.all(
   Array.from(
     { length: connections },
-    (_, place) => new Promise((registered, failed) => beats(place, registered).catch(failed)),
+    (_, connectionIndex) =>
+      new Promise((registered, failed) => runHeartbeats(connectionIndex, registered).catch(failed)),
   ),
 );
 console.log('ready');

@@ -2,9 +2,9 @@
 // Each client has its own connection with one outstanding request. It uses raw sockets to keep its
 // own CPU usage low.
 import { connect } from 'node:net';
-import { closedLoop, now, parseWords } from './closed-loop.mjs';
+import { closedLoop, now, parseLoadArgs } from './closed-loop.mjs';
 
-const spec = parseWords(process.argv.slice(2));
+const spec = parseLoadArgs(process.argv.slice(2));
 const value = 'v'.repeat(spec.size);
 
 await closedLoop(spec, (address) => {

@@ -8,13 +8,13 @@ import { quantile } from '../statistics.mjs';
 
 const [count, glob, address] = process.argv.slice(2);
 const [host, port] = address.split(':');
-const together = 200;
+const connectBatchSize = 200;
 const request = `GET /v1/watch?glob=${glob} HTTP/1.1\r\nHost: ${address}\r\nAccept: text/event-stream\r\n\r\n`;
 const tookMs = [];
 
-for (let open = 0; open < Number(count); open += together) {
-  const those = Math.min(together, Number(count) - open);
-  await Promise.all(Array.from({ length: those }, watchOne));
+for (let open = 0; open < Number(count); open += connectBatchSize) {
+  const batchSize = Math.min(connectBatchSize, Number(count) - open);
+  await Promise.all(Array.from({ length: batchSize }, watchOne));
 }
 console.log('ready');
 process.stdin.on('end', () => {

@@ -6,9 +6,9 @@
 // takes too long.
 import { openSync, readSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
-import { room } from '../dist.mjs';
+import { loadModule } from '../dist.mjs';
 
-const { limits } = await room('base');
+const { limits } = await loadModule('base');
 const everyMs = 100;
 const every = Number(process.env.SNAPSHOT_EVERY_BYTES ?? 0);
 if (every > 0) Object.assign(limits, { snapshotEveryBytes: every, logKeptBytes: every / 8 });
@@ -23,7 +23,7 @@ let bins = [];
 let longest = { delayMs: 0, computedMs: 0 };
 let last = { atMs: performance.now(), computedMs: computedMs() };
 let binEndMs = last.atMs + everyMs;
-function look() {
+function sample() {
   const now = { atMs: performance.now(), computedMs: computedMs() };
   longest.delayMs = Math.max(longest.delayMs, now.atMs - last.atMs);
   longest.computedMs = Math.max(longest.computedMs, now.computedMs - last.computedMs);
@@ -33,9 +33,9 @@ function look() {
     longest = { delayMs: 0, computedMs: 0 };
     binEndMs = now.atMs + everyMs;
   }
-  setTimeout(look, 1).unref();
+  setTimeout(sample, 1).unref();
 }
-look();
+sample();
 process.on('message', () => {
   process.send?.(bins);
   bins = [];

@@ -10,7 +10,7 @@ const limitMs = 60_000;
 const pauseMsMax = 2000;
 let requests = 0;
 
-function ask(agent, address, method, path, body) {
+function sendRequest(agent, address, method, path, body) {
   requests += 1;
   const at = address.lastIndexOf(':');
   const to = { host: address.slice(0, at), port: address.slice(at + 1), agent, method, path };
@@ -32,16 +32,18 @@ function ask(agent, address, method, path, body) {
 
 const systems = {
   doozer: {
-    warm: (agent, address) => ask(agent, address, 'GET', '/v1/tree/?local'),
+    warm: (agent, address) => sendRequest(agent, address, 'GET', '/v1/tree/?local'),
     take: async (agent, address) =>
-      Number(await ask(agent, address, 'POST', '/v1/keys/bench?form=number')),
+      Number(await sendRequest(agent, address, 'POST', '/v1/keys/bench?form=number')),
   },
   etcd: {
     warm: (agent, address) =>
-      ask(agent, address, 'POST', '/v3/kv/range', JSON.stringify({ key: counter })),
+      sendRequest(agent, address, 'POST', '/v3/kv/range', JSON.stringify({ key: counter })),
     take: async (agent, address) => {
       const post = async (what, body) =>
-        JSON.parse(await ask(agent, address, 'POST', `/v3/kv/${what}`, JSON.stringify(body)));
+        JSON.parse(
+          await sendRequest(agent, address, 'POST', `/v3/kv/${what}`, JSON.stringify(body)),
+        );
       for (let pauseMs = 10; ; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
         const [found] = (await post('range', { key: counter })).kvs ?? [];
         const next = 1 + (found === undefined ? 0 : Number(Buffer.from(found.value, 'base64')));
@@ -69,8 +71,8 @@ requests = 0;
 const beganMs = performance.now();
 const keys = [];
 const all = clients.map(async ({ address, agent }) => keys.push(await take(agent, address)));
-const patience = new Promise((resolve) => setTimeout(resolve, limitMs));
-await Promise.race([Promise.all(all), patience]);
+const timeout = new Promise((resolve) => setTimeout(resolve, limitMs));
+await Promise.race([Promise.all(all), timeout]);
 const tookMs = performance.now() - beganMs;
 const takers = keys.length;
 if (new Set(keys).size !== takers) throw new Error('two clients have the same number');

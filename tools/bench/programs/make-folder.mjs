@@ -1,14 +1,15 @@
 // Builds a single-node data directory with many files, either as a snapshot plus a log tail or in
 // the log alone: `node make-folder.mjs PLAN`, where PLAN is JSON as described in folder.mjs. It
 // calls the storage code of the build under test (BENCH_DIST) directly, without running a node.
-import { room } from '../dist.mjs';
-import { bodyOf, pathOf } from '../folder.mjs';
+import { loadModule } from '../dist.mjs';
+import { benchFileBody, benchFilePath } from '../folder.mjs';
 import { entryOf, node } from './entries.mjs';
 
 // Older builds require a checksum function.
-const { checksum, openDisk } = await room('io/system');
-const { apply, emptyTree, encodeSnapshot, sessionsVersion, usualLimits } = await room('core/tree');
-const { openWal } = await room('server/wal');
+const { checksum, openDisk } = await loadModule('io/system');
+const { apply, emptyTree, encodeSnapshot, sessionsVersion, defaultTreeLimits } =
+  await loadModule('core/tree');
+const { openWal } = await loadModule('server/wal');
 
 const quiet = { error: console.error, info: () => {}, debug: () => {}, child: () => quiet };
 const lineage = { clusterId: 'C'.repeat(16), epoch: 1, epochId: '' };
@@ -28,7 +29,7 @@ const foundCommand = (address) => ({
   lineage,
   name: 'local',
   behaviourVersion: sessionsVersion,
-  limits: usualLimits,
+  limits: defaultTreeLimits,
   files: [
     ['/ctl/name', 'local'],
     [`/ctl/node/${node}/addr`, address],
@@ -43,8 +44,8 @@ function* entriesOf({ address, files, valueBytes, tail }) {
   for (let n = 0; n < files + tail; n++) {
     // The tail overwrites files scattered across the tree.
     const file = n < files ? n : ((n - files) * 7919) % Math.max(1, files);
-    const body = bodyOf(n, valueBytes);
-    yield entryOf(index++, { kind: 'set', path: pathOf(file), body, guard: -1 });
+    const body = benchFileBody(n, valueBytes);
+    yield entryOf(index++, { kind: 'set', path: benchFilePath(file), body, guard: -1 });
   }
 }
 

@@ -11,7 +11,7 @@ const ms = Number(msText);
 const took = {};
 
 /** Holds the result of `run`, so that the JIT cannot eliminate the work. */
-let kept = null;
+let sink = null;
 
 const cpuMs = () => {
   const { user, system } = process.cpuUsage();
@@ -29,7 +29,7 @@ function measure(name, operations, run) {
     let calls = 0;
     let passedMs = 0;
     while (passedMs < limitMs) {
-      for (let i = 0; i < 8; i++) kept = run();
+      for (let i = 0; i < 8; i++) sink = run();
       calls += 8;
       passedMs = cpuMs() - beganMs;
     }
@@ -68,5 +68,5 @@ for (const group of [
     faults.push(String(error.stack).split('\n').slice(0, 2).join(' '));
   }
 }
-if (kept === undefined) throw new Error('a microbenchmark returned nothing');
+if (sink === undefined) throw new Error('a microbenchmark returned nothing');
 console.log(JSON.stringify({ ...took, errors: faults.length, firstError: faults.join('; ') }));

@@ -1,11 +1,11 @@
 // A closed-loop load generator that uses the client library of the build under test (BENCH_DIST),
 // with peerload's arguments and output: `node native-load.mjs addrs=HOST:PORT,... op=put clients=64
 // ...`. One process runs `clients` clients, each with `depth` outstanding calls.
-import { room } from '../dist.mjs';
-import { closedLoop, now, parseWords } from './closed-loop.mjs';
+import { loadModule } from '../dist.mjs';
+import { closedLoop, now, parseLoadArgs } from './closed-loop.mjs';
 
-const { connect } = await room('client/connect');
-const spec = parseWords(process.argv.slice(2));
+const { connect } = await loadModule('client/connect');
+const spec = parseLoadArgs(process.argv.slice(2));
 const { depth, size, addrs } = spec;
 const body = new Uint8Array(size).map((_, i) => (i * 31) & 255);
 const timeoutMs = spec.patienceMs;

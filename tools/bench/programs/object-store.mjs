@@ -16,7 +16,7 @@ const server = createServer((request, response) => {
   request.on('end', () => {
     if (isBad && mode === 'stall') return;
     if (isBad && mode === 'refuse')
-      return answer(response, 403, '<Error><Code>AccessDenied</Code></Error>');
+      return respond(response, 403, '<Error><Code>AccessDenied</Code></Error>');
     const act = () => serve(request, response, Buffer.concat(chunks));
     if (isBad) setTimeout(act, 1000);
     else act();
@@ -29,19 +29,19 @@ function serve({ method, url, headers }, response, body) {
   const key = decodeURIComponent(pathname).split('/').slice(2).join('/');
   if (method === 'PUT') {
     if (headers['if-none-match'] === '*' && objects.has(key)) {
-      return answer(response, 412, '<Error><Code>PreconditionFailed</Code></Error>');
+      return respond(response, 412, '<Error><Code>PreconditionFailed</Code></Error>');
     }
     objects.set(key, { body, at: new Date().toISOString() });
-    return answer(response, 200, '');
+    return respond(response, 200, '');
   }
   if (method === 'DELETE') {
     objects.delete(key);
-    return answer(response, 204, '');
+    return respond(response, 204, '');
   }
-  if (key === '') return answer(response, 200, listing(query));
+  if (key === '') return respond(response, 200, listing(query));
   const found = objects.get(key);
-  if (found === undefined) return answer(response, 404, '<Error><Code>NoSuchKey</Code></Error>');
-  return answer(response, 200, found.body);
+  if (found === undefined) return respond(response, 404, '<Error><Code>NoSuchKey</Code></Error>');
+  return respond(response, 200, found.body);
 }
 
 function listing(query) {
@@ -56,7 +56,7 @@ function listing(query) {
   return `<?xml version="1.0"?><ListBucketResult><IsTruncated>false</IsTruncated>${contents.join('')}</ListBucketResult>`;
 }
 
-function answer(response, status, body) {
+function respond(response, status, body) {
   response.writeHead(status, {
     'content-length': Buffer.byteLength(body),
     date: new Date().toUTCString(),

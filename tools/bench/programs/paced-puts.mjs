@@ -2,10 +2,10 @@
 // RATE FILES BYTES ADDRESS`. Prints `ready` once started. When stdin closes, prints the achieved
 // rate as a line of JSON.
 import { performance } from 'node:perf_hooks';
-import { room } from '../dist.mjs';
-import { bodyOf, pathOf } from '../folder.mjs';
+import { loadModule } from '../dist.mjs';
+import { benchFileBody, benchFilePath } from '../folder.mjs';
 
-const { connect } = await room('client/connect');
+const { connect } = await loadModule('client/connect');
 
 const [rate, files, valueBytes] = process.argv.slice(2, 5).map(Number);
 const address = process.argv[5];
@@ -26,7 +26,7 @@ const timer = setInterval(() => {
     const client = clients[n % connections];
     inFlight++;
     client
-      .set(pathOf((n * 7919) % files), bodyOf(n, valueBytes), -1)
+      .set(benchFilePath((n * 7919) % files), benchFileBody(n, valueBytes), -1)
       .then(() => done++)
       .finally(() => inFlight--);
     n++;

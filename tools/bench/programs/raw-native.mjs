@@ -2,12 +2,12 @@
 // directly and encodes messages with the build under test. For load generators that would become
 // the bottleneck if they allocated an object per event.
 import { connect } from 'node:net';
-import { room } from '../dist.mjs';
+import { loadModule } from '../dist.mjs';
 
 // The first release exports these from a single protocol module.
-const { encodeClientHello, encodeRequests, decodeReplies, decodeServerHello } = await room(
+const { encodeClientHello, encodeRequests, decodeReplies, decodeServerHello } = await loadModule(
   'protocol/native',
-).catch(() => room('protocol'));
+).catch(() => loadModule('protocol'));
 
 /** The oldest version that nodes support. `countEvents` parses its format. */
 const oldestVersion = 4;
@@ -28,7 +28,7 @@ export function openRaw(address, onMessage, onEnd, version = oldestVersion) {
   let isUpgraded = false;
   let isWelcome = false;
   let rest = Buffer.alloc(0);
-  const send = (requests) => socket.write(frameOf(encodeRequests(requests, version)));
+  const send = (requests) => socket.write(encodeFrame(encodeRequests(requests, version)));
   return new Promise((resolve, reject) => {
     const failed = (reason) => {
       reject(new Error(reason));
@@ -62,7 +62,7 @@ export function openRaw(address, onMessage, onEnd, version = oldestVersion) {
         isUpgraded = true;
         rest = rest.subarray(end + 4);
         const hello = { version, clusterName: null, secret: '', client: 'bench' };
-        socket.write(frameOf(encodeClientHello(hello)));
+        socket.write(encodeFrame(encodeClientHello(hello)));
       }
       rest = readFrames(rest, message);
     });
@@ -70,7 +70,7 @@ export function openRaw(address, onMessage, onEnd, version = oldestVersion) {
 }
 
 /** Wraps a message in one frame. The mask is all zeros, which is valid and needs no XOR. */
-function frameOf(bytes) {
+function encodeFrame(bytes) {
   const { length } = bytes;
   const lengthBytes = length > 65_535 ? 8 : length > 125 ? 2 : 0;
   const frame = Buffer.alloc(6 + lengthBytes + length);
@@ -144,9 +144,9 @@ function skip(reader) {
   const type = reader.bytes[reader.at++];
   if (type < 0x80 || type >= 0xe0 || (type >= 0xc0 && type <= 0xc3)) return;
   if (type >= 0xa0 && type < 0xc0) reader.at += type & 31;
-  else if (type === 0xc4 || type === 0xd9) pass(reader, number(reader, 1));
-  else if (type === 0xc5 || type === 0xda) pass(reader, number(reader, 2));
-  else if (type === 0xc6 || type === 0xdb) pass(reader, number(reader, 4));
+  else if (type === 0xc4 || type === 0xd9) skipBytes(reader, number(reader, 1));
+  else if (type === 0xc5 || type === 0xda) skipBytes(reader, number(reader, 2));
+  else if (type === 0xc6 || type === 0xdb) skipBytes(reader, number(reader, 4));
   else if (type === 0xca || (type >= 0xcc && type <= 0xd3)) reader.at += numberBytes(type);
   else {
     reader.at--;
@@ -154,7 +154,7 @@ function skip(reader) {
   }
 }
 
-function pass(reader, length) {
+function skipBytes(reader, length) {
   reader.at += length;
 }
 

@@ -4,11 +4,11 @@
 // `clients` connections, spread over the nodes. The writer stays `ahead` puts ahead of the watches,
 // so the nodes' delivery rate is the limit.
 import { quantile } from '../statistics.mjs';
-import { now, parseWords } from './closed-loop.mjs';
+import { now, parseLoadArgs } from './closed-loop.mjs';
 import { countEvents, decodeReplies, openRaw } from './raw-native.mjs';
 
-const usual = ['watches=1000', 'ahead=16'];
-const spec = parseWords([...usual, ...process.argv.slice(2)]);
+const defaults = ['watches=1000', 'ahead=16'];
+const spec = parseLoadArgs([...defaults, ...process.argv.slice(2)]);
 const { addrs, clients, watches, ahead, patienceMs } = spec;
 const path = '/bench/watched';
 const body = new Uint8Array(spec.size).fill(120);
@@ -36,14 +36,14 @@ const waitFor = (seconds) =>
 const print = (line) => console.log(JSON.stringify(line));
 
 let first = null;
-const writer = await openRaw(addrs[0], onAnswer, fail);
+const writer = await openRaw(addrs[0], onReply, fail);
 const from = (await firstPut()) + 1;
 for (let i = 0; i < clients; i += atOnce) {
   const some = Math.min(atOnce, clients - i);
   await Promise.all(Array.from({ length: some }, (_, k) => openWatches(i + k)));
 }
 write();
-const silence = setTimeout(fail, patienceMs, `no watch events for ${patienceMs} ms`);
+const idleTimer = setTimeout(fail, patienceMs, `no watch events for ${patienceMs} ms`);
 await waitFor(spec.warm);
 await measure();
 process.exit();
@@ -61,7 +61,7 @@ function firstPut() {
   });
 }
 
-function onAnswer(bytes) {
+function onReply(bytes) {
   for (const reply of decodeReplies(bytes)) {
     if (reply.kind !== 'revision') fail(`unexpected reply to a put: ${JSON.stringify(reply)}`);
     first?.(reply.revision);
@@ -69,9 +69,9 @@ function onAnswer(bytes) {
   }
 }
 
-async function openWatches(place) {
-  const own = Math.floor(watches / clients) + (place < watches % clients ? 1 : 0);
-  const { send } = await openRaw(addrs[place % addrs.length], onEvents, fail);
+async function openWatches(index) {
+  const own = Math.floor(watches / clients) + (index < watches % clients ? 1 : 0);
+  const { send } = await openRaw(addrs[index % addrs.length], onEvents, fail);
   const kind = 'watch';
   const all = Array.from({ length: own }, (_, i) => ({
     kind,
@@ -90,21 +90,21 @@ function onEvents(bytes) {
   } catch (error) {
     fail(error);
   }
-  look();
+  recordProgress();
 }
 
 /**
  * Records the puts that every watch has received. Events arrive roughly in order, so their count is
  * enough.
  */
-function look() {
+function recordProgress() {
   const before = seen;
   while (seen < sentMs.length && delivered >= (seen + 1) * watches) {
     if (isMeasuring) tookMs.push(now() - sentMs[seen]);
     seen++;
   }
   if (seen === before) return;
-  silence.refresh();
+  idleTimer.refresh();
   write();
 }
 

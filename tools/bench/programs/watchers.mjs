@@ -3,11 +3,11 @@
 // - `all`: each watches every file that the load writes, and is never read.
 // - `own`: each watches a different file, and is never read. Only the first file changes.
 // - `put`: each watches one file that paced-puts.mjs writes, and is read.
-import { room } from '../dist.mjs';
-import { pathOf } from '../folder.mjs';
+import { loadModule } from '../dist.mjs';
+import { benchFilePath } from '../folder.mjs';
 import { keyOf } from './closed-loop.mjs';
 
-const { connect } = await room('client/connect');
+const { connect } = await loadModule('client/connect');
 
 const [watches, clients] = process.argv.slice(2, 4).map(Number);
 const [mode, address] = process.argv.slice(4);
@@ -20,7 +20,7 @@ for (let i = 0; i < clients; i++) {
   const from = (await client.rev()) + 1;
   for (let n = i; n < watches; n += clients) {
     const own = n === 0 ? keyOf(0) : `/watched/${n}`;
-    const glob = { all: '/bench/**', own, put: pathOf(n) }[mode];
+    const glob = { all: '/bench/**', own, put: benchFilePath(n) }[mode];
     const watch = client.watch(glob, { from });
     open.push(mode === 'put' ? read(watch) : watch);
   }

@@ -1,11 +1,11 @@
 // Runs one node, connects to it, and measures its event loop.
 import { dirname, join } from 'node:path';
-import { madeFolder } from '../cases/large.mjs';
-import { room } from '../dist.mjs';
-import { threadSecondsOf } from '../kernel.mjs';
+import { buildDataTemplate } from '../cases/large.mjs';
+import { loadModule } from '../dist.mjs';
+import { readThreadSeconds } from '../kernel.mjs';
 import { freeAddress, isListening, pause, startNode, until } from '../nodes.mjs';
-import { output, remove, scratchFolder } from '../processes.mjs';
-import { launchOf } from '../systems/start.mjs';
+import { createScratchDirectory, remove, runForOutput } from '../processes.mjs';
+import { getLaunchOptions } from '../systems/start.mjs';
 
 const inside = new URL('../programs/inside.mjs', import.meta.url).href;
 /** inside.mjs reports in bins of 100 ms. */
@@ -47,11 +47,11 @@ export class Probe {
   async start() {
     const { files } = this.#scenario;
     if (files === undefined) {
-      this.#folder = scratchFolder();
+      this.#folder = createScratchDirectory();
       this.address = await freeAddress();
       this.#data = join(this.#folder, 'data');
     } else {
-      const made = await madeFolder(this.#stage, { files, tail: 0 });
+      const made = await buildDataTemplate(this.#stage, { files, tail: 0 });
       this.#folder = made.scratch;
       this.address = made.address;
       this.#data = made.copy('data');
@@ -60,7 +60,7 @@ export class Probe {
   }
 
   async #launch() {
-    const { doozerd, nodeArgs, env } = launchOf(this.#stage.contender);
+    const { doozerd, nodeArgs, env } = getLaunchOptions(this.#stage.contender);
     const { address } = this;
     this.#node = startNode({
       ...{ folder: this.#folder, address, data: this.#data, doozerd },
@@ -73,7 +73,7 @@ export class Probe {
   }
 
   async connect(secret) {
-    const { connect } = await room('client/connect');
+    const { connect } = await loadModule('client/connect');
     const timeouts = { openTimeoutMs: patienceMs, requestTimeoutMs: patienceMs };
     const client = await connect({ addresses: [this.address], secret, ...timeouts });
     this.#connections.push(client);
@@ -89,7 +89,7 @@ export class Probe {
     const env = {
       DOOZER_URI: `doozer:?ca=${this.address}&sk=${this.#scenario.env.DOOZER_RWSECRET}`,
     };
-    return this.connect((await output(process.execPath, words, { env })).trim());
+    return this.connect((await runForOutput(process.execPath, words, { env })).trim());
   }
 
   /**
@@ -145,9 +145,9 @@ export class Probe {
 
   /** Returns the CPU time of the node's main thread for one call of `action`, in microseconds. */
   async costUs(count, action) {
-    const before = threadSecondsOf(this.#node.pid).main;
+    const before = readThreadSeconds(this.#node.pid).main;
     for (let i = 0; i < count; i++) await action(i);
-    return ((threadSecondsOf(this.#node.pid).main - before) / count) * 1e6;
+    return ((readThreadSeconds(this.#node.pid).main - before) / count) * 1e6;
   }
 
   record(key, value) {

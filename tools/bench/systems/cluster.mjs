@@ -1,23 +1,23 @@
 // The cluster interface shared by doozer, etcd and ZooKeeper.
-import { memoryOf, sum } from '../kernel.mjs';
+import { readMemory, sum } from '../kernel.mjs';
 
-export const count = 3;
+export const memberCount = 3;
 
 /**
  * @param deps { system, addresses, members, leader, healthy, startMember }. `members` are
  * processes. `leader()` resolves with the leader's index, and `healthy()` once all members serve.
  * `startMember(index)` starts a member on its existing data.
  */
-export function clusterOf(parts) {
+export function createCluster(parts) {
   const { members, startMember } = parts;
   return {
     ...parts,
     pids: () => members.map(({ pid }) => pid),
-    rssMb: () => Math.round(sum(members.map(({ pid }) => memoryOf(pid).rssMb)) / members.length),
-    signal: (place, name) => members[place].signal(name),
-    restart: async (place) => {
-      await members[place].kill();
-      members[place] = startMember(place);
+    rssMb: () => Math.round(sum(members.map(({ pid }) => readMemory(pid).rssMb)) / members.length),
+    signal: (index, name) => members[index].signal(name),
+    restart: async (index) => {
+      await members[index].kill();
+      members[index] = startMember(index);
     },
     end: async () => {
       await Promise.all(members.map((member) => member.end()));
@@ -26,7 +26,7 @@ export function clusterOf(parts) {
 }
 
 /** Kills the members started so far if `starting` fails. */
-export async function orEnd(members, starting) {
+export async function killOnFailure(members, starting) {
   try {
     return await starting();
   } catch (error) {

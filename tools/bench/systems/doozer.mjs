@@ -1,8 +1,8 @@
 // Starts a doozer cluster on loopback, with three voters by default.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { answers, connectTo, freeAddress, startNode, until } from '../nodes.mjs';
-import { clusterOf, count, orEnd } from './cluster.mjs';
+import { connectTo, freeAddress, startNode, until, waitUntilServing } from '../nodes.mjs';
+import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
 
 /**
  * @param plan { folder, doozerd?, nodeArgs?, env?, args?, voters?, first? }. `doozerd` is the
@@ -10,34 +10,35 @@ import { clusterOf, count, orEnd } from './cluster.mjs';
  * node starts on existing data.
  */
 export async function startDoozer(plan) {
-  const { folder, doozerd, nodeArgs = [], env = {}, args = [], voters = count } = plan;
+  const { folder, doozerd, nodeArgs = [], env = {}, args = [], voters = memberCount } = plan;
   mkdirSync(folder, { recursive: true });
   const addresses = [plan.first?.address ?? (await freeAddress())];
   while (addresses.length < voters) addresses.push(await freeAddress());
   const members = [];
-  const startMember = (place) => {
-    const data = (place === 0 ? plan.first?.data : undefined) ?? join(folder, `n${place}`);
-    const more = place === 0 ? [] : ['-a', addresses[0]];
-    const address = addresses[place];
+  const startMember = (index) => {
+    const data = (index === 0 ? plan.first?.data : undefined) ?? join(folder, `n${index}`);
+    const more = index === 0 ? [] : ['-a', addresses[0]];
+    const address = addresses[index];
     const words = [...args, ...more];
     return startNode({ folder, address, data, args: words, doozerd, nodeArgs, env });
   };
   const healthy = async () => {
-    for (const [place, member] of members.entries()) await answers(member, addresses[place]);
+    for (const [index, member] of members.entries())
+      await waitUntilServing(member, addresses[index]);
   };
-  return await orEnd(members, async () => {
+  return await killOnFailure(members, async () => {
     members.push(startMember(0));
-    await answers(members[0], addresses[0]);
-    for (let place = 1; place < voters; place++) members.push(startMember(place));
+    await waitUntilServing(members[0], addresses[0]);
+    for (let index = 1; index < voters; index++) members.push(startMember(index));
     await healthy();
-    await giveVotes(addresses[0], voters);
-    const leader = () => leaderAmong(addresses);
-    return clusterOf({ system: 'doozer', addresses, members, leader, healthy, startMember });
+    await addVoters(addresses[0], voters);
+    const leader = () => findLeader(addresses);
+    return createCluster({ system: 'doozer', addresses, members, leader, healthy, startMember });
   });
 }
 
 /** Creates a slot for each additional voter and waits until a node holds it. */
-async function giveVotes(address, voters) {
+async function addVoters(address, voters) {
   const client = await connectTo(address);
   try {
     for (let slot = 1; slot < voters; slot++) {
@@ -53,17 +54,17 @@ async function giveVotes(address, voters) {
 }
 
 /** Returns the index of the leader's address. */
-export async function leaderAmong(addresses) {
+export async function findLeader(addresses) {
   const client = await connectTo(...addresses);
   try {
-    let place = -1;
+    let index = -1;
     await until('no leader was elected', async () => {
       const { leader } = await client.status();
       const { membership } = await client.members();
-      place = addresses.indexOf(membership.addresses.get(leader));
-      return place >= 0;
+      index = addresses.indexOf(membership.addresses.get(leader));
+      return index >= 0;
     });
-    return place;
+    return index;
   } finally {
     await client.close();
   }

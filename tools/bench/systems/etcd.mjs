@@ -3,8 +3,8 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { freeAddress, until } from '../nodes.mjs';
-import { output, start } from '../processes.mjs';
-import { clusterOf, count, orEnd } from './cluster.mjs';
+import { runForOutput, start } from '../processes.mjs';
+import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
 
 const env = { ETCDCTL_API: '3' };
 
@@ -12,42 +12,43 @@ export async function startEtcd({ folder }) {
   mkdirSync(folder, { recursive: true });
   const addresses = [];
   const peers = [];
-  while (addresses.length < count) {
+  while (addresses.length < memberCount) {
     addresses.push(await freeAddress());
     peers.push(await freeAddress());
   }
-  const everyone = peers.map((peer, place) => `m${place}=http://${peer}`).join(',');
-  const startMember = (place) => {
-    const words = [
-      ...['--name', `m${place}`, '--data-dir', join(folder, `m${place}`)],
-      ...['--listen-client-urls', `http://${addresses[place]}`],
-      ...['--advertise-client-urls', `http://${addresses[place]}`],
-      ...['--listen-peer-urls', `http://${peers[place]}`],
-      ...['--initial-advertise-peer-urls', `http://${peers[place]}`],
-      ...['--initial-cluster', everyone, '--initial-cluster-state', 'new'],
+  const initialCluster = peers.map((peer, index) => `m${index}=http://${peer}`).join(',');
+  const startMember = (index) => {
+    const args = [
+      ...['--name', `m${index}`, '--data-dir', join(folder, `m${index}`)],
+      ...['--listen-client-urls', `http://${addresses[index]}`],
+      ...['--advertise-client-urls', `http://${addresses[index]}`],
+      ...['--listen-peer-urls', `http://${peers[index]}`],
+      ...['--initial-advertise-peer-urls', `http://${peers[index]}`],
+      ...['--initial-cluster', initialCluster, '--initial-cluster-state', 'new'],
       ...['--logger', 'zap', '--log-level', 'error'],
     ];
-    return start('etcd', words, { log: join(folder, `m${place}.log`) });
+    return start('etcd', args, { log: join(folder, `m${index}.log`) });
   };
-  const ask = (...words) => output('etcdctl', [`--endpoints=${addresses}`, ...words], { env });
+  const etcdctl = (...args) =>
+    runForOutput('etcdctl', [`--endpoints=${addresses}`, ...args], { env });
   const healthy = () =>
     until('etcd did not become healthy', async () => {
       try {
-        await ask('endpoint', 'health');
+        await etcdctl('endpoint', 'health');
         return true;
       } catch {
         return false;
       }
     });
   const leader = async () => {
-    const told = JSON.parse(await ask('endpoint', 'status', '-w', 'json'));
-    const led = told.find(({ Status }) => Status.leader === Status.header.member_id);
-    return addresses.indexOf(led?.Endpoint);
+    const statuses = JSON.parse(await etcdctl('endpoint', 'status', '-w', 'json'));
+    const leaderStatus = statuses.find(({ Status }) => Status.leader === Status.header.member_id);
+    return addresses.indexOf(leaderStatus?.Endpoint);
   };
   const members = [];
-  return await orEnd(members, async () => {
-    for (let place = 0; place < count; place++) members.push(startMember(place));
+  return await killOnFailure(members, async () => {
+    for (let index = 0; index < memberCount; index++) members.push(startMember(index));
     await healthy();
-    return clusterOf({ system: 'etcd', addresses, members, leader, healthy, startMember });
+    return createCluster({ system: 'etcd', addresses, members, leader, healthy, startMember });
   });
 }

@@ -14,7 +14,7 @@ export function startCluster({ contender, scratch }, more = {}) {
   const folder = join(scratch, `${contender.name}-${++started}`);
   if (contender.system === 'etcd') return startEtcd({ folder });
   if (contender.system === 'zookeeper') return startZooKeeper({ folder });
-  const { doozerd, nodeArgs, env } = launchOf(contender);
+  const { doozerd, nodeArgs, env } = getLaunchOptions(contender);
   return startDoozer({
     ...{ ...more, folder, doozerd },
     nodeArgs: [...nodeArgs, ...(more.nodeArgs ?? [])],
@@ -23,4 +23,8 @@ export function startCluster({ contender, scratch }, more = {}) {
 }
 
 /** Returns the `startNode` options that select a contender's build. */
-export const launchOf = ({ stand, nodeArgs, env }) => ({ doozerd: stand.doozerd, nodeArgs, env });
+export const getLaunchOptions = ({ stand, nodeArgs, env }) => ({
+  doozerd: stand.doozerd,
+  nodeArgs,
+  env,
+});

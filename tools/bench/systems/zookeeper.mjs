@@ -6,24 +6,24 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { freePort, until } from '../nodes.mjs';
 import { start } from '../processes.mjs';
-import { clusterOf, count, orEnd } from './cluster.mjs';
+import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
 
 const heap = '-Xmx1g';
-const askMs = 1000;
+const queryTimeoutMs = 1000;
 
 export async function startZooKeeper({ folder }) {
   const ports = [];
-  while (ports.length < count) {
+  while (ports.length < memberCount) {
     ports.push({ client: await freePort(), peer: await freePort(), election: await freePort() });
   }
-  for (const place of ports.keys()) writeSettings(join(folder, `s${place + 1}`), place, ports);
-  const startMember = (place) => {
-    const own = join(folder, `s${place + 1}`);
+  for (const index of ports.keys()) writeSettings(join(folder, `s${index + 1}`), index, ports);
+  const startMember = (index) => {
+    const own = join(folder, `s${index + 1}`);
     const main = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
-    const words = [heap, '-cp', `${own}:/usr/share/java/*`, main, join(own, 'zoo.cfg')];
-    return start('java', words, { log: join(folder, `s${place + 1}.log`) });
+    const args = [heap, '-cp', `${own}:/usr/share/java/*`, main, join(own, 'zoo.cfg')];
+    return start('java', args, { log: join(folder, `s${index + 1}.log`) });
   };
-  const modes = () => Promise.all(ports.map(({ client }) => modeOf(client)));
+  const modes = () => Promise.all(ports.map(({ client }) => queryMode(client)));
   const healthy = () =>
     until('ZooKeeper did not become healthy', async () => {
       const all = await modes();
@@ -32,22 +32,22 @@ export async function startZooKeeper({ folder }) {
   const leader = async () => (await modes()).indexOf('leader');
   const addresses = ports.map(({ client }) => `127.0.0.1:${client}`);
   const members = [];
-  return await orEnd(members, async () => {
-    for (let place = 0; place < count; place++) members.push(startMember(place));
+  return await killOnFailure(members, async () => {
+    for (let index = 0; index < memberCount; index++) members.push(startMember(index));
     await healthy();
-    return clusterOf({ system: 'zookeeper', addresses, members, leader, healthy, startMember });
+    return createCluster({ system: 'zookeeper', addresses, members, leader, healthy, startMember });
   });
 }
 
-function writeSettings(own, place, ports) {
+function writeSettings(own, index, ports) {
   mkdirSync(own, { recursive: true });
-  writeFileSync(join(own, 'myid'), String(place + 1));
+  writeFileSync(join(own, 'myid'), String(index + 1));
   const servers = ports.map(
     ({ peer, election }, i) => `server.${i + 1}=127.0.0.1:${peer}:${election}`,
   );
   const settings = [
     ...['tickTime=500', 'initLimit=20', 'syncLimit=10', `dataDir=${own}`],
-    ...[`clientPort=${ports[place].client}`, 'clientPortAddress=127.0.0.1', 'maxClientCnxns=0'],
+    ...[`clientPort=${ports[index].client}`, 'clientPortAddress=127.0.0.1', 'maxClientCnxns=0'],
     ...['admin.enableServer=false', '4lw.commands.whitelist=srvr', ...servers],
   ];
   writeFileSync(join(own, 'zoo.cfg'), `${settings.join('\n')}\n`);
@@ -61,16 +61,16 @@ function writeSettings(own, place, ports) {
 }
 
 /** Returns a server's mode (leader or follower), or `null` if it reports none. */
-function modeOf(port) {
+function queryMode(port) {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');
-    let said = '';
-    socket.setTimeout(askMs, () => socket.destroy());
+    let response = '';
+    socket.setTimeout(queryTimeoutMs, () => socket.destroy());
     socket.on('error', () => {});
     socket.on('data', (chunk) => {
-      said += chunk;
+      response += chunk;
     });
-    socket.on('close', () => resolve(/Mode: (\w+)/.exec(said)?.[1] ?? null));
+    socket.on('close', () => resolve(/Mode: (\w+)/.exec(response)?.[1] ?? null));
     socket.end('srvr\n');
   });
 }

@@ -8,13 +8,13 @@ import { concat, encodeText, mutateBytes, textGenerator } from '../mutate.mjs';
 import { generateSnapshot } from '../snapshots.mjs';
 
 const backup = await load('server/backup/index');
-const { hashOf } = await load('server/backup/entries');
+const { hashEntry } = await load('server/backup/entries');
 const names = await load('server/backup/names');
 const protocol = await load('protocol/index');
 const { memoryStore } = await load('sim/memory-store');
-const { digestText } = await load('core/tree/index');
+const { formatStateDigest } = await load('core/tree/index');
 
-const key = backup.keyOf(encodeText('k'.repeat(32)), 'key');
+const key = backup.parseBackupKey(encodeText('k'.repeat(32)), 'key');
 const wallMs = 1_700_000_000_000;
 const entries = entriesOf();
 const encoded = entries.map(protocol.encodeEntry);
@@ -33,23 +33,23 @@ function objectOf(name, Name, value) {
 
 function increment(first, last) {
   const { behaviourVersion: version } = stateAt(last);
-  const name = names.logName(
+  const name = names.formatIncrementName(
     lineage,
     { first, last, wallMs: wallMs + last * 10, isFinal: false },
     key.bytes,
   );
   return objectOf(name, 'Increment', {
     before: { index: first - 1, term: first > 1 ? 1 : 0 },
-    beforeHash: first > 1 ? hashOf(encoded[first - 2]) : new Uint8Array(0),
+    beforeHash: first > 1 ? hashEntry(encoded[first - 2]) : new Uint8Array(0),
     clocks: [{ clusterMs: 0, wallMs }],
-    digests: [{ index: last, version, digest: digestText(stateAt(last)) }],
+    digests: [{ index: last, version, digest: formatStateDigest(stateAt(last)) }],
     entries: encoded.slice(first - 1, last),
   });
 }
 
 const state = stateAt(6);
-const digest = digestText(state);
-const full = names.fullName(lineage, { index: 6, wallMs: wallMs + 60 }, digest);
+const digest = formatStateDigest(state);
+const full = names.formatFullCopyName(lineage, { index: 6, wallMs: wallMs + 60 }, digest);
 const claim = {
   clusterName: 'test',
   lineage,
@@ -64,9 +64,9 @@ const objects = [
   increment(1, 4),
   increment(5, 9),
   increment(10, entries.length),
-  { name: names.pieceName(full, 0), body: snapshotOf(state), generate: generateSnapshot },
+  { name: names.chunkName(full, 0), body: snapshotOf(state), generate: generateSnapshot },
   objectOf(names.endName(full), 'FullCopy', {
-    ...{ meta: metaOf(state), entryHash: hashOf(encoded[5]), revision: state.revision },
+    ...{ meta: metaOf(state), entryHash: hashEntry(encoded[5]), revision: state.revision },
     ...{ wallMs: wallMs + 60, digest, pieces: 1, isRestored: false },
   }),
 ];
@@ -105,11 +105,11 @@ async function restore({ stored, vaultKey }, random) {
     { kind: 'time', wallMs: wallMs + random.below(200) },
   ]);
   const errors = ['ERR_BACKUP_CORRUPT', 'ERR_BAD_ARGUMENT'];
-  await unlessRejected(errors, () => backup.storedClusters(parts));
-  await unlessRejected(errors, () => backup.storedEnd(parts, lineage));
+  await unlessRejected(errors, () => backup.listClusters(parts));
+  await unlessRejected(errors, () => backup.readStoredEnd(parts, lineage));
   const restored = await unlessRejected(errors, () => backup.restore(parts, lineage, wanted));
   // The commands print this time.
-  if (restored !== null) backup.textOfMs(restored.wallMs);
+  if (restored !== null) backup.formatWallTime(restored.wallMs);
   return restored !== null;
 }
 

@@ -7,7 +7,7 @@ import { concat, encodeText, mutateBytes } from '../mutate.mjs';
 import { chunksOf } from '../random.mjs';
 
 const doozer = await load('protocol/legacy/index');
-const { DoozerConnection } = await load('server/api/rpc/index');
+const { LegacyConnection } = await load('server/api/rpc/index');
 
 const withoutLength = (frame) => frame.subarray(4);
 
@@ -83,7 +83,7 @@ export const parsers = [
     name: 'session',
     generate: generateStream,
     async run(stream, random) {
-      const { isClosed, sent } = await serve(DoozerConnection, chunksOf(stream, random));
+      const { isClosed, sent } = await serve(LegacyConnection, chunksOf(stream, random));
       for (const frame of split(concat(sent), Infinity).frames) {
         ensure(doozer.decodeDoozerResponse(frame) !== null, 'every response can be decoded');
       }

@@ -4,7 +4,7 @@ import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
 import { encodeText, mutateText, textGenerator, valueMutator } from '../mutate.mjs';
 
-const { readTable, tableText } = await load('agent/gateway/table-text');
+const { parseTable, formatTable } = await load('agent/gateway/table-format');
 const { decodeList, encodeList } = await load('agent/supervisor/keep/save-list');
 const { parseIni } = await load('io/object-store/shared-files');
 
@@ -23,7 +23,7 @@ function jsonGenerator(text) {
 }
 
 const file = (path, text, lease) => ({ path, body: encodeText(text), lease, atMs: lease && 1000 });
-const [tableHead, tableBody] = tableText({
+const [tableHead, tableBody] = formatTable({
   cluster: { name: 'test', id: 'CLUSTERAAAAAAAAA', epoch: '1' },
   confirmedAtMs: 1_700_000_000_000,
   services: [file('/service/web/a', '{"address":"10.0.0.5:80"}', 7)],
@@ -78,7 +78,7 @@ export const parsers = [
       return `${JSON.stringify({ ...JSON.parse(tableHead), crc32: crc32(body) })}\n${body}\n`;
     },
     run(text) {
-      const table = readTable(text);
+      const table = parseTable(text);
       if (typeof table === 'string') return false;
       const files = [...table.services, ...table.lapsing, ...table.routes];
       const strings = [table.cluster.name, table.cluster.id, ...files.map(({ path }) => path)];
@@ -87,7 +87,7 @@ export const parsers = [
         'names and paths are strings',
       );
       ensure(typeof table.confirmedAtMs === 'number', 'the time is a number');
-      ensure(typeof readTable(tableText(table)) !== 'string', 'a table can be saved again');
+      ensure(typeof parseTable(formatTable(table)) !== 'string', 'a table can be saved again');
       return true;
     },
   },

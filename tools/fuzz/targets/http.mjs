@@ -3,10 +3,10 @@ import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
 import { textGenerator } from '../mutate.mjs';
 
-const { isRefusal, readHead } = await load('agent/gateway/proxy/head');
-const { Conditions } = await load('server/api/http/conditions');
-const { Parameters, targetOf, treePath } = await load('server/api/http/target');
-const { routeHost, routePath } = await load('core/services/index');
+const { isProxyRejection, parseRequestHead } = await load('agent/gateway/proxy/head');
+const { Preconditions } = await load('server/api/http/preconditions');
+const { QueryParameters, parseTarget, decodeTreePath } = await load('server/api/http/target');
+const { normaliseRouteHost, normaliseRoutePath } = await load('core/services/index');
 
 const problems = ['ERR_BAD_ARGUMENT', 'ERR_BAD_PATH', 'ERR_TOO_LARGE'];
 const names = ['rev', 'length', 'list', 'limit', 'form', 'glob'];
@@ -31,8 +31,8 @@ const generateHost = textGenerator(
 const latin1 = (text) => Buffer.from(text).toString('latin1');
 
 function readTarget(url) {
-  const { path, query } = targetOf({ url, headers: {} });
-  const name = treePath(path.replace(/^\/v1\/tree/, ''));
+  const { path, query } = parseTarget({ url, headers: {} });
+  const name = decodeTreePath(path.replace(/^\/v1\/tree/, ''));
   ensure(
     !name
       .split('/')
@@ -40,7 +40,7 @@ function readTarget(url) {
       .some((part) => /^\.\.?$/.test(part)),
     'no dot segments',
   );
-  const parameters = new Parameters(query, names);
+  const parameters = new QueryParameters(query, names);
   // URLSearchParams follows forms, where a plus is a space, and it drops a leading question mark.
   const reference = new URLSearchParams(`?${query.replaceAll('+', '%2B')}`);
   for (const key of /^[ -~]*$/.test(query) ? names : []) {
@@ -72,9 +72,9 @@ export const parsers = [
     generate: textGenerator(['"41"', 'W/"7", "8" ,"x"', '*'], ['"', 'W/', ',', '*', '"12"']),
     run(text, random) {
       const headers = { [random.pick(['if-match', 'if-none-match'])]: text };
-      const conditions = unlessRejected(problems, () => new Conditions(headers));
+      const conditions = unlessRejected(problems, () => new Preconditions(headers));
       if (conditions === null) return false;
-      const { likely } = conditions;
+      const { expectedRevision: likely } = conditions;
       if (likely !== null)
         ensureEqual(conditions.judge(likely), 'holds', 'the likely revision passes');
       return true;
@@ -91,11 +91,17 @@ export const parsers = [
     run({ url, host }, random) {
       const method = random.pick(['GET', 'OPTIONS']);
       const rawHeaders = ['Host', host];
-      const head = readHead({ url, method, httpVersion: '1.1', headers: { host }, rawHeaders });
-      if (isRefusal(head)) return false;
-      ensureEqual(routePath(head.path), head.path, 'a normalized path stays the same');
+      const head = parseRequestHead({
+        url,
+        method,
+        httpVersion: '1.1',
+        headers: { host },
+        rawHeaders,
+      });
+      if (isProxyRejection(head)) return false;
+      ensureEqual(normaliseRoutePath(head.path), head.path, 'a normalized path stays the same');
       if (head.host !== '')
-        ensureEqual(routeHost(head.host), head.host, 'a normalized host stays the same');
+        ensureEqual(normaliseRouteHost(head.host), head.host, 'a normalized host stays the same');
       return true;
     },
   },

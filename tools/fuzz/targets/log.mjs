@@ -14,7 +14,7 @@ import { load } from '../load.mjs';
 import { memoryDisk } from '../memory-disk.mjs';
 import { mutateBytes } from '../mutate.mjs';
 
-const { checkFolder, openWal } = await load('server/wal/index');
+const { checkDataDir, openWal } = await load('server/wal/index');
 
 const segmentBytes = 16 * 1024;
 const options = {
@@ -137,7 +137,7 @@ export const parsers = [
     async run({ files }) {
       const disk = memoryDisk(files);
       // This error reports an interrupted restore.
-      await unlessRejected(['ERR_BAD_ARGUMENT'], () => checkFolder(disk));
+      await unlessRejected(['ERR_BAD_ARGUMENT'], () => checkDataDir(disk));
       const errors = ['ERR_DISK_CORRUPT', 'ERR_DISK_FAILED', 'ERR_BAD_ARGUMENT'];
       const log = await unlessRejected(errors, () => start(disk));
       if (log === null) return false;

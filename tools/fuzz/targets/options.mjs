@@ -8,8 +8,8 @@ const { parseDuration } = await load('base/index');
 const { parseSpan } = await load('cli/durations');
 const flags = await load('cli/go-flags');
 const { parseAddress, parseListenAddress } = await load('client/discovery/address');
-const { parseUri, uriAt } = await load('client/discovery/uri');
-const { ipBytes, ipText } = await load('core/services/index');
+const { parseUri, uriWithAddress } = await load('client/discovery/uri');
+const { parseIp, formatIp } = await load('core/services/index');
 
 const addresses = [
   '10.0.0.1:8046',
@@ -36,7 +36,7 @@ export const parsers = [
     run(text) {
       const uri = parseUri(text);
       if (uri.kind === 'invalid') return false;
-      const { addresses: moved, tls } = parseUri(uriAt(text, 'other:1'));
+      const { addresses: moved, tls } = parseUri(uriWithAddress(text, 'other:1'));
       ensureEqual([moved, tls], [['other:1'], uri.tls], 'uriAt changes only the address');
       return true;
     },
@@ -63,11 +63,11 @@ export const parsers = [
       [':', '::', '.', '0', ':0', '255', '256', 'ffff'],
     ),
     run(text) {
-      const bytes = ipBytes(text);
+      const bytes = parseIp(text);
       // Node also accepts a zone.
       ensureEqual(bytes !== null, isIP(text) > 0 && !text.includes('%'), 'net.isIP agrees');
       if (bytes === null) return false;
-      ensureEqual(ipBytes(ipText(bytes)), bytes, 'round trip');
+      ensureEqual(parseIp(formatIp(bytes)), bytes, 'round trip');
       return true;
     },
   },
@@ -97,8 +97,8 @@ export const parsers = [
     run(line) {
       // Shells limit the size of a command line, and users the number of its words.
       const words = line.split(' ', 2000);
-      flags.parseSpreadFlags(words, kinds);
-      flags.parseFlagsOfProgram(words, kinds);
+      flags.parseInterspersedFlags(words, kinds);
+      flags.parseFlagsBeforeProgram(words, kinds);
       const parsed = flags.parseGoFlags(words, kinds);
       if (parsed.kind === 'bad') return false;
       const canonical = [

@@ -3,9 +3,9 @@ import { unlessRejected } from '../check.mjs';
 import { codec, golden } from '../codec.mjs';
 import { load } from '../load.mjs';
 
-const { firstMembership, prng } = await load('base/index');
-const { usualTiming } = await load('server/node/index');
-const { raftOptionsOf } = await load('server/node/raft-options');
+const { firstMembership, createPrng } = await load('base/index');
+const { defaultTiming } = await load('server/node/index');
+const { createRaftOptions } = await load('server/node/raft-options');
 const protocol = await load('protocol/index');
 const { Raft } = await load('core/raft/index');
 
@@ -26,7 +26,7 @@ const recovered = {
 
 /** Members trust each other (SECURITY.md): an impossible message may violate an invariant, but nothing else. */
 function step({ messages }, random) {
-  const raft = new Raft(raftOptionsOf({ id: self }, prng(1), recovered, usualTiming));
+  const raft = new Raft(createRaftOptions({ id: self }, createPrng(1), recovered, defaultTiming));
   unlessRejected(['AssertionError'], () => {
     for (const message of messages) {
       raft.step({ kind: 'message', from: random.pick(peers), boot: 1, message });

@@ -9,7 +9,7 @@ const tree = await load('core/tree/index');
 
 const later = entriesOf().slice(2);
 const decode = (chunks) => unlessRejected(['ERR_DISK_CORRUPT'], () => decodeSnapshot(chunks));
-const digestOf = (state) => state && tree.digestText(state);
+const digestOf = (state) => state && tree.formatStateDigest(state);
 
 export const parsers = [
   {

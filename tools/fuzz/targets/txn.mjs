@@ -25,7 +25,7 @@ const operations = [
   'count /n -5',
 ];
 
-const errors = ['Complaint', 'ERR_BAD_ARGUMENT', 'ERR_TOO_LARGE'];
+const errors = ['CliError', 'ERR_BAD_ARGUMENT', 'ERR_TOO_LARGE'];
 const parse = (text) => unlessRejected(errors, () => parseTransaction(text, client));
 
 export const parsers = [

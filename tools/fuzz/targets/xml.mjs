@@ -3,7 +3,7 @@ import { ensureEqual } from '../check.mjs';
 import { load } from '../load.mjs';
 import { textGenerator } from '../mutate.mjs';
 
-const { parseXml, textIn } = await load('io/object-store/xml');
+const { parseXml, findText } = await load('io/object-store/xml');
 
 const documents = [
   '<?xml version="1.0"?>\n<ListBucketResult xmlns="urn:s3"><Prefix/><IsTruncated>true</IsTruncated>' +
@@ -43,7 +43,7 @@ export const parsers = [
     run(text) {
       const root = parseXml(text);
       if (root === null) return false;
-      textIn(root, 'Key');
+      findText(root, 'Key');
       ensureEqual(parseXml(format(root)), root, 'round trip');
       return true;
     },

@@ -7,7 +7,7 @@ export const client = [
     edits: [
       [
         'from: this.#next, credits',
-        'from: this.#next + (this.#pauses > 0 || this.#next > 1 ? 1 : 0), credits',
+        'from: this.#next + (this.#retries > 0 || this.#next > 1 ? 1 : 0), credits',
       ],
     ],
   },
@@ -27,8 +27,8 @@ export const client = [
     file: 'src/client/watch.js',
     edits: [
       [
-        'for (const event of reply.events)\n                this.#take(event);\n            this.#advance(reply.progress + 1);',
-        'this.#advance(reply.progress + 1);\n            for (const event of reply.events)\n                this.#take(event);',
+        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advance(reply.progress + 1);',
+        'this.#advance(reply.progress + 1);\n            for (const event of reply.events)\n                this.#onEvent(event);',
       ],
     ],
   },
@@ -39,7 +39,7 @@ export const client = [
     file: 'src/client/call.js',
     edits: [
       [
-        'if (this.#number === null) {\n                this.#fail(this.#unknown(`\x24{why.message}; it may have taken effect`, why));\n                return;\n            }',
+        'if (this.#number === null) {\n                this.#fail(this.#outcomeUnknown(`\x24{failure.message}; it may have taken effect`, failure));\n                return;\n            }',
         '',
       ],
     ],
@@ -62,8 +62,8 @@ export const client = [
     file: 'src/client/call.js',
     edits: [
       [
-        'this.#fail(this.#unknown(`\x24{why.message}; it may have taken effect`, why));',
-        "this.#mayHaveRun = false;\n                this.#fail(this.#error('ERR_UNREACHABLE', why.message));",
+        'this.#fail(this.#outcomeUnknown(`\x24{failure.message}; it may have taken effect`, failure));',
+        "this.#mayHaveRun = false;\n                this.#fail(this.#error('ERR_UNREACHABLE', failure.message));",
       ],
     ],
   },

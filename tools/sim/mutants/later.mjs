@@ -3,11 +3,11 @@ export const laterMutants = [
   {
     id: 'digest-trust-leader',
     bug: "a node is marked as diverged based on the leader's digest alone",
-    file: 'src/server/node/digests.js',
+    file: 'src/server/node/digest-exchange.js',
     edits: [
       [
-        'this.#judgement = judge(this.#parts.id, membership, claims);',
-        'const { leader } = this.#parts.core;\n        const sole = leader === null ? membership : { ...membership, voters: [leader], outgoing: null };\n        this.#judgement = judge(this.#parts.id, sole, claims);',
+        'this.#comparison = compareDigests(this.#deps.id, membership, claims);',
+        'const { leader } = this.#deps.core;\n        const sole = leader === null ? membership : { ...membership, voters: [leader], outgoing: null };\n        this.#comparison = compareDigests(this.#deps.id, sole, claims);',
       ],
     ],
     needs: "a fault that corrupts one node's tree",
@@ -15,7 +15,7 @@ export const laterMutants = [
   {
     id: 'digest-majority-of-heard',
     bug: 'a majority of the responding voters, not of all voters, marks a node as diverged',
-    file: 'src/server/node/digest-judge.js',
+    file: 'src/server/node/digest-comparison.js',
     edits: [
       [
         'hasQuorum(membership, (id) => holders.includes(id))',
@@ -27,22 +27,22 @@ export const laterMutants = [
   {
     id: 'digest-any-index',
     bug: 'digests taken at different indexes are compared',
-    file: 'src/server/node/digest-judge.js',
-    edits: [['const place = `\x24{index} ', 'const place = `']],
+    file: 'src/server/node/digest-comparison.js',
+    edits: [['const key = `\x24{index} \x24{version}`', 'const key = `']],
     needs: 'a liveness check or a new checker that notices healthy nodes being marked as diverged',
   },
   {
     id: 'condemned-campaigns',
     bug: 'a diverged node campaigns',
     file: 'src/core/raft/state.js',
-    edits: [['if (raft.isDiverged || isAloneInDoubt(raft))', 'if (isAloneInDoubt(raft))']],
+    edits: [['if (raft.isDiverged || isSoleSuspectVoter(raft))', 'if (isSoleSuspectVoter(raft))']],
     needs: "a fault that corrupts one node's tree",
   },
   {
     id: 'condemned-serves',
     bug: 'a diverged node serves clients',
     file: 'src/server/node/node.js',
-    edits: [['this.#parts.quarantine.divergence === null && ', '']],
+    edits: [['this.#components.quarantine.divergence === null && ', '']],
     needs: "a fault that corrupts one node's tree",
   },
   {
@@ -53,8 +53,8 @@ export const laterMutants = [
     edits: [
       ['if (leader === null || leader === from || !raft.isSticky)', 'if (leader === null)'],
       [
-        'const isOpen = m.term > raft.term && !isHeldByLeader(raft, from);',
-        'const isOpen = m.term > raft.term && !isHeldByLeader(raft, from);\n    raft.ticksQuiet = 0;',
+        'const isOpen = m.term > raft.term && !hasLiveLeader(raft, from);',
+        'const isOpen = m.term > raft.term && !hasLiveLeader(raft, from);\n    raft.ticksQuiet = 0;',
       ],
     ],
     needs:
@@ -65,14 +65,14 @@ export const laterMutants = [
     bug: 'a node that lost log entries campaigns when it appears to be the only voter',
     source: 'Jepsen NATS 2.12.1',
     file: 'src/core/raft/state.js',
-    edits: [['if (raft.isDiverged || isAloneInDoubt(raft))', 'if (raft.isDiverged)']],
+    edits: [['if (raft.isDiverged || isSoleSuspectVoter(raft))', 'if (raft.isDiverged)']],
     also: [
       {
         file: 'src/core/raft/quorum.js',
         edits: [['voters.length > 1 && voters.every(agrees)', '[...voters].every(agrees)']],
       },
       {
-        file: 'src/server/lifecycle/store.js',
+        file: 'src/server/lifecycle/node-store.js',
         edits: [
           ['if (suspect === null || suspect.index === anyIndex)', 'if (suspect !== undefined)'],
         ],
@@ -105,7 +105,7 @@ export const laterMutants = [
   {
     id: 'set-aside-unconfirmed',
     bug: 'a node sets its data aside after a single unconfirmed removal notice',
-    file: 'src/server/lifecycle/life.js',
+    file: 'src/server/lifecycle/node-instance.js',
     edits: [['if (removed !== null) {', 'if (removed !== undefined) {']],
     needs: 'a node that sends a false removal notice; removed-on-unknown combines both bugs',
   },
@@ -114,7 +114,12 @@ export const laterMutants = [
     bug: 'a watch that is out of credits gets a progress mark for events it has not received',
     source: 'etcd robustness tests (bookmarkable); etcd#15220',
     file: 'src/server/api/rpc/native/watch-stream.js',
-    edits: [['if (this.#live === null || newest - this.#told', 'if (newest - this.#told']],
+    edits: [
+      [
+        'if (this.#live === null || latest - this.#reportedRevision',
+        'if (latest - this.#reportedRevision',
+      ],
+    ],
     needs: 'a watch that stalls for 500 revisions',
   },
 ];

@@ -16,8 +16,10 @@ export const life = [
     id: 'rejoin-founds',
     bug: 'a node that should rejoin bootstraps a new cluster',
     source: 'etcd#12578',
-    file: 'src/server/lifecycle/founding.js',
-    edits: [['if (mustAttach || note !== null || isTold || through.length > 0)', 'if (false)']],
+    file: 'src/server/lifecycle/bootstrap.js',
+    edits: [
+      ['if (mustAttach || note !== null || knowsOtherNodes || through.length > 0)', 'if (false)'],
+    ],
   },
   {
     id: 'stall-counts-against-others',
@@ -29,18 +31,18 @@ export const life = [
     id: 'rejoin-keeps-id',
     bug: 'a removed node rejoins with its old id',
     source: 'nats-server#7774',
-    file: 'src/server/lifecycle/life.js',
+    file: 'src/server/lifecycle/node-instance.js',
     edits: [
       [
-        'retire(rejoinNote(this.#parts, this.#lineage, through))',
-        'retire({ ...rejoinNote(this.#parts, this.#lineage, through), nodeId: this.#node.id })',
+        'retire(createRejoinNote(this.#deps, this.#lineage, through))',
+        'retire({ ...createRejoinNote(this.#deps, this.#lineage, through), nodeId: this.#node.id })',
       ],
     ],
   },
   {
     id: 'retire-without-note',
     bug: 'the data is set aside before the rejoin note is durable',
-    file: 'src/server/lifecycle/store.js',
+    file: 'src/server/lifecycle/node-store.js',
     edits: [
       [
         'await wal.writeRejoinNote(rejoin);\n            await wal.setAside();',
@@ -54,7 +56,10 @@ export const life = [
     source: 'consul#5922, #8118',
     file: 'src/server/autopilot/policy.js',
     edits: [
-      ['return allAcknowledge && stay.length >= majority(view.voters.length);', 'return true;'],
+      [
+        'return allAcknowledge && remaining.length >= majority(view.voters.length);',
+        'return true;',
+      ],
     ],
     also: [
       {
@@ -70,7 +75,7 @@ export const life = [
     edits: [['isLogCommitted: true', 'isLogCommitted: false']],
     also: [
       {
-        file: 'src/server/lifecycle/replica.js',
+        file: 'src/server/lifecycle/replica-instance.js',
         edits: [['const replayed = this.#replayed();', 'const replayed = null;']],
       },
     ],

@@ -14,8 +14,8 @@ export const node = [
     file: 'src/server/node/writes.js',
     edits: [
       [
-        "if (seen === 'new')\n                this.#append(",
-        "if (seen === 'new' || seen === 'repeat')\n                this.#append(",
+        "if (result === 'new')\n                this.#append(",
+        "if (result === 'new' || result === 'repeat')\n                this.#append(",
       ],
     ],
   },
@@ -25,7 +25,7 @@ export const node = [
     file: 'src/server/node/writes.js',
     edits: [
       [
-        'return meantFor < core.term || meantFor <= this.#bootTerm || !isMember(core.membership, from);',
+        'return (targetTerm < core.term || targetTerm <= this.#bootTerm || !isMember(core.membership, from));',
         'return !isMember(core.membership, from);',
       ],
       ['onlyInTerm: term });', 'onlyInTerm: null });'],
@@ -61,8 +61,8 @@ export const node = [
     file: 'src/server/node/reads.js',
     edits: [
       [
-        'while ((this.#granted[done]?.index ?? Infinity) <= index)',
-        'while (this.#granted[done] !== undefined)',
+        'while ((this.#confirmed[done]?.index ?? Infinity) <= index)',
+        'while (this.#confirmed[done] !== undefined)',
       ],
     ],
   },
@@ -70,7 +70,7 @@ export const node = [
     id: 'read-local',
     bug: 'a read without a revision is served from local state',
     source: 'Jepsen etcd 2014',
-    file: 'src/server/api/rpc/common/pending.js',
+    file: 'src/server/api/rpc/common/pending-requests.js',
     edits: [['client.node.read(pending);', 'pending.ready(client.node.view());']],
   },
   {
@@ -147,7 +147,7 @@ export const node = [
     edits: [
       [
         'this.#waiting.push({ waiter, deadlineMs });',
-        'const asked = [...this.#asked.values()].at(-1);\n        (asked ?? this.#waiting).push({ waiter, deadlineMs });',
+        'const asked = [...this.#inFlight.values()].at(-1);\n        (asked ?? this.#waiting).push({ waiter, deadlineMs });',
       ],
     ],
   },

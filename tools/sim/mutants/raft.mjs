@@ -21,11 +21,11 @@ export const raft = [
     file: 'src/core/raft/membership.js',
     edits: [
       [
-        "if (!isEstablished(raft))\n        return refused('notReady'",
+        "if (!isEstablishedLeader(raft))\n        return refused('notReady'",
         "if (false)\n        return refused('notReady'",
       ],
       [
-        "assert(isEstablished(raft), 'R11: a membership change requires a commit in the current term');",
+        "assert(isEstablishedLeader(raft), 'R11: a membership change requires a commit in the current term');",
         '',
       ],
     ],
@@ -37,8 +37,8 @@ export const raft = [
     file: 'src/core/raft/state.js',
     edits: [
       [
-        "export const effective = (raft) => must(raft.memberships.at(-1), 'there must be an effective membership');",
-        "export const effective = (raft) => {\n    const committed = lastThrough(raft, raft.commitIndex);\n    return committed.membership.voters.length > 0 ? committed : must(raft.memberships.at(-1), 'there must be an effective membership');\n};",
+        "export const effectiveMembership = (raft) => must(raft.memberships.at(-1), 'there must be an effective membership');",
+        "export const effectiveMembership = (raft) => {\n    const committed = membershipAtIndex(raft, raft.commitIndex);\n    return committed.membership.voters.length > 0 ? committed : must(raft.memberships.at(-1), 'there must be an effective membership');\n};",
       ],
     ],
   },
@@ -65,7 +65,7 @@ export const raft = [
         'if (at.index > raft.commitIndex && !isJoint(membership))\n        return;',
       ],
       [
-        "assert(effective(raft).at.index <= raft.commitIndex, 'R10: at most one membership may be uncommitted');",
+        "assert(effectiveMembership(raft).at.index <= raft.commitIndex, 'R10: at most one membership may be uncommitted');",
         '',
       ],
     ],
@@ -85,7 +85,10 @@ export const raft = [
     source: 'openraft#1809; Raft 6',
     file: 'src/core/raft/replication.js',
     edits: [
-      ['while (effective(raft).at.index >= index && raft.memberships.length > 1)', 'while (false)'],
+      [
+        'while (effectiveMembership(raft).at.index >= index && raft.memberships.length > 1)',
+        'while (false)',
+      ],
     ],
   },
   {
@@ -95,7 +98,7 @@ export const raft = [
     file: 'src/core/raft/membership.js',
     edits: [
       [
-        'else if (isEstablished(raft) && !isVoter(committedMembership(raft).membership, raft.id)) {',
+        'else if (isEstablishedLeader(raft) && !isVoter(committedMembership(raft).membership, raft.id)) {',
         'else if (false) {',
       ],
     ],
@@ -111,7 +114,7 @@ export const raft = [
         'return hasMajority(m.voters, agrees);',
       ],
       [
-        'return m.outgoing === null ? index : lesser(index, majorityIndex(m.outgoing, matchedOf));',
+        'return m.outgoing === null ? index : minIndex(index, majorityIndex(m.outgoing, getMatched));',
         'return index;',
       ],
     ],
@@ -127,8 +130,8 @@ export const raft = [
         'return hasMajority(m.outgoing ?? m.voters, agrees);',
       ],
       [
-        'return m.outgoing === null ? index : lesser(index, majorityIndex(m.outgoing, matchedOf));',
-        'return m.outgoing === null ? index : majorityIndex(m.outgoing, matchedOf);',
+        'return m.outgoing === null ? index : minIndex(index, majorityIndex(m.outgoing, getMatched));',
+        'return m.outgoing === null ? index : majorityIndex(m.outgoing, getMatched);',
       ],
     ],
   },
@@ -151,8 +154,8 @@ export const raft = [
     file: 'src/core/raft/election.js',
     edits: [
       [
-        "reply(raft, from, { kind: 'preVoteReply', term, ...answer });",
-        "if (answer.granted && raft.role.kind !== 'leader') {\n        becomeFollower(raft, m.term, null);\n        raft.votedFor = from;\n    }\n    reply(raft, from, { kind: 'preVoteReply', term, ...answer });",
+        "queueReply(raft, from, { kind: 'preVoteReply', term, ...answer });",
+        "if (answer.granted && raft.role.kind !== 'leader') {\n        becomeFollower(raft, m.term, null);\n        raft.votedFor = from;\n    }\n    queueReply(raft, from, { kind: 'preVoteReply', term, ...answer });",
       ],
     ],
   },
@@ -173,14 +176,16 @@ export const raft = [
     bug: 'a rejected vote counts as granted',
     source: 'databend#16175 (openraft#1220)',
     file: 'src/core/raft/election.js',
-    edits: [['noteVote(raft, from, m);', 'noteVote(raft, from, { granted: true, doubt: null });']],
+    edits: [
+      ['recordVote(raft, from, m);', 'recordVote(raft, from, { granted: true, doubt: null });'],
+    ],
   },
   {
     id: 'vote-for-any-log',
     bug: "a node votes without checking the candidate's log",
     source: 'Raft 5.4.1',
     file: 'src/core/raft/election.js',
-    edits: [['if (comparePositions(last, log.last) < 0)\n        return refusal;', '']],
+    edits: [['if (comparePositions(last, log.last) < 0)\n        return rejectedVote;', '']],
   },
   {
     id: 'vote-by-index-only',
@@ -196,8 +201,8 @@ export const raft = [
     file: 'src/core/raft/election.js',
     edits: [
       [
-        'const isFree = raft.votedFor === null && leaderOf(raft) === null;',
-        'const isFree = leaderOf(raft) === null;',
+        'const isFree = raft.votedFor === null && getLeader(raft) === null;',
+        'const isFree = getLeader(raft) === null;',
       ],
     ],
   },
@@ -232,8 +237,8 @@ export const raft = [
     file: 'src/core/raft/election.js',
     edits: [
       [
-        "promise(raft, from, { kind: 'voteReply', term, ...answer });",
-        "request(raft, from, { kind: 'voteReply', term, ...answer });",
+        "queueAfterPersist(raft, from, { kind: 'voteReply', term, ...answer });",
+        "queueRequest(raft, from, { kind: 'voteReply', term, ...answer });",
       ],
     ],
   },
@@ -244,7 +249,7 @@ export const raft = [
     file: 'src/core/raft/output.js',
     edits: [
       [
-        "promise(raft, to, { kind: 'appendReply', term, matched });",
+        "queueAfterPersist(raft, to, { kind: 'appendReply', term, matched });",
         "raft.outbox.requests.push({ to, message: { kind: 'appendReply', term, matched } });",
       ],
     ],
@@ -263,7 +268,7 @@ export const raft = [
     file: 'src/core/raft/output.js',
     edits: [
       [
-        'const durable = lesser(through.index, previousIndex(outbox.unsavedFrom));',
+        'const durable = minIndex(through.index, previousIndex(outbox.unsavedFrom));',
         'const durable = raft.log.lastIndex;',
       ],
     ],
@@ -283,7 +288,7 @@ export const raft = [
     id: 'stale-matched',
     bug: "acknowledgements from a follower's previous boot still count",
     file: 'src/core/raft/progress.js',
-    edits: [['if (p.boot !== noBoot)\n            forget(p);', '']],
+    edits: [['if (p.boot !== noBoot)\n            resetProgress(p);', '']],
   },
   {
     id: 'append-without-check',
@@ -313,7 +318,7 @@ export const raft = [
     source: 'Raft 5.3',
     file: 'src/core/raft/replication.js',
     edits: [
-      ['const matched = greater(through, raft.commitIndex);', 'const matched = log.lastIndex;'],
+      ['const matched = maxIndex(through, raft.commitIndex);', 'const matched = log.lastIndex;'],
     ],
     // Limit the append size, or one append carries all remaining entries.
     also: [
@@ -329,7 +334,7 @@ export const raft = [
     source: 'Raft 5.3; etcd MsgHeartbeat',
     file: 'src/core/raft/replication.js',
     edits: [
-      ['const commit = lesser(matched, raft.commitIndex);', 'const commit = raft.commitIndex;'],
+      ['const commit = minIndex(matched, raft.commitIndex);', 'const commit = raft.commitIndex;'],
     ],
   },
   {
@@ -339,8 +344,8 @@ export const raft = [
     file: 'src/core/raft/replication.js',
     edits: [
       [
-        'commitThrough(raft, lesser(m.commit, through));',
-        'commitThrough(raft, lesser(m.commit, log.lastIndex));',
+        'commitThrough(raft, minIndex(m.commit, through));',
+        'commitThrough(raft, minIndex(m.commit, log.lastIndex));',
       ],
     ],
     // Limit the append size, or one append carries all remaining entries.
@@ -368,7 +373,7 @@ export const raft = [
     bug: 'a leader serves reads before committing an entry in its own term',
     source: 'etcd#7331',
     file: 'src/core/raft/reads.js',
-    edits: [['if (!isEstablished(raft))\n        return false;', '']],
+    edits: [['if (!isEstablishedLeader(raft))\n        return false;', '']],
   },
   {
     id: 'read-joins-sent-round',
@@ -389,7 +394,7 @@ export const raft = [
     file: 'src/core/raft/reads.js',
     edits: [
       ['if (!isSoleVoter(raft))\n        return true;', ''],
-      ['if (!hasQuorum(membership, isHeard))\n            break;', ''],
+      ['if (!hasQuorum(membership, hasAcknowledgedRound))\n            break;', ''],
     ],
   },
   {
@@ -409,11 +414,14 @@ export const raft = [
     bug: 'a node reports an unknown peer as removed, and the peer accepts this unconfirmed',
     file: 'src/core/raft/election.js',
     edits: [
-      ['if (at.index < m.memberIndex && at.term <= lastTermOf(m))\n        return false;', ''],
+      [
+        'if (at.index < m.memberIndex && at.term <= getSenderTermBound(m))\n        return false;',
+        '',
+      ],
     ],
     also: [
       {
-        file: 'src/server/lifecycle/life.js',
+        file: 'src/server/lifecycle/node-instance.js',
         edits: [['if (removed !== null) {', 'if (removed !== undefined) {']],
       },
     ],
@@ -463,8 +471,8 @@ export const raft = [
     edits: [
       ['if (meta.index > raft.commitIndex) {', 'if (meta.index >= raft.snapshot.index) {'],
       [
-        'if (raft.log.holds(meta))\n            commitThrough(raft, meta.index);\n        else\n            install(raft, meta);',
-        'install(raft, meta);',
+        'if (raft.log.holds(meta))\n            commitThrough(raft, meta.index);\n        else\n            installSnapshot(raft, meta);',
+        'installSnapshot(raft, meta);',
       ],
     ],
   },
@@ -508,7 +516,7 @@ export const raft = [
     edits: [
       [
         "if (raft.role.kind !== 'preCandidate')\n        return;\n    if (m.granted && m.term",
-        "if (raft.role.kind === 'candidate' && m.granted && m.term === raft.term)\n        return noteVote(raft, from, m);\n    if (raft.role.kind !== 'preCandidate')\n        return;\n    if (m.granted && m.term",
+        "if (raft.role.kind === 'candidate' && m.granted && m.term === raft.term)\n        return recordVote(raft, from, m);\n    if (raft.role.kind !== 'preCandidate')\n        return;\n    if (m.granted && m.term",
       ],
     ],
   },
@@ -519,8 +527,8 @@ export const raft = [
     file: 'src/core/raft/election.js',
     edits: [
       [
-        "reply(raft, from, { kind: 'preVoteReply', term, ...answer });",
-        "if (answer.granted)\n        raft.votedFor = null;\n    reply(raft, from, { kind: 'preVoteReply', term, ...answer });",
+        "queueReply(raft, from, { kind: 'preVoteReply', term, ...answer });",
+        "if (answer.granted)\n        raft.votedFor = null;\n    queueReply(raft, from, { kind: 'preVoteReply', term, ...answer });",
       ],
     ],
     also: [
@@ -549,8 +557,8 @@ export const raft = [
     file: 'src/core/raft/election.js',
     edits: [
       [
-        'skipTerms(raft);\n        askForPreVotes(raft);',
-        'skipTerms(raft);\n        askForVotes(raft, false);',
+        'skipTerms(raft);\n        requestPreVotes(raft);',
+        'skipTerms(raft);\n        requestVotes(raft, false);',
       ],
       ['return raft.ticksQuiet < raft.options.electionTimeoutTicks;', 'return false;'],
     ],
@@ -560,7 +568,9 @@ export const raft = [
     bug: 'a leader keeps sending heartbeats without responses from a quorum',
     source: 'Raft dissertation 6.2; Cloudflare 2020-11-02',
     file: 'src/core/raft/step.js',
-    edits: [['if (!hasQuorum(effective(raft).membership, isHeard)) {', 'if (false) {']],
+    edits: [
+      ['if (!hasQuorum(effectiveMembership(raft).membership, isResponsive)) {', 'if (false) {'],
+    ],
   },
   {
     id: 'sole-voter-reads-early',
@@ -569,8 +579,8 @@ export const raft = [
     file: 'src/core/raft/reads.js',
     edits: [
       [
-        'if (!isEstablished(raft))\n        return false;',
-        'if (!isEstablished(raft) && !isSoleVoter(raft))\n        return false;',
+        'if (!isEstablishedLeader(raft))\n        return false;',
+        'if (!isEstablishedLeader(raft) && !isSoleVoter(raft))\n        return false;',
       ],
     ],
   },
@@ -604,8 +614,8 @@ export const raft = [
     file: 'src/core/raft/election.js',
     edits: [
       [
-        'const answer = isFree || raft.votedFor === from ? answerTo(raft, m.last) : refusal;',
-        'const isVoting = [...effective(raft).membership.voters, ...(effective(raft).membership.outgoing ?? [])].includes(raft.id);\n    const answer = isVoting && (isFree || raft.votedFor === from) ? answerTo(raft, m.last) : refusal;',
+        'const answer = isFree || raft.votedFor === from ? evaluateCandidateLog(raft, m.last) : rejectedVote;',
+        'const isVoting = [...effectiveMembership(raft).membership.voters, ...(effectiveMembership(raft).membership.outgoing ?? [])].includes(raft.id);\n    const answer = isVoting && (isFree || raft.votedFor === from) ? evaluateCandidateLog(raft, m.last) : rejectedVote;',
       ],
     ],
   },
@@ -614,7 +624,7 @@ export const raft = [
     bug: 'a candidate requests votes before its term is durable',
     source: 'Raft figure 2',
     file: 'src/core/raft/election.js',
-    edits: [['promise(raft, id, message);', 'request(raft, id, message);']],
+    edits: [['queueAfterPersist(raft, id, message);', 'queueRequest(raft, id, message);']],
   },
   {
     id: 'transfer-without-log',
@@ -627,8 +637,8 @@ export const raft = [
         edits: [
           ['if (m.last.index !== last.index || m.last.term !== last.term)\n        return;', ''],
           [
-            'if (comparePositions(last, log.last) < 0)\n        return refusal;',
-            'if (log.last.term > last.term)\n        return refusal;',
+            'if (comparePositions(last, log.last) < 0)\n        return rejectedVote;',
+            'if (log.last.term > last.term)\n        return rejectedVote;',
           ],
         ],
       },

@@ -7,8 +7,8 @@ export const recipes = [
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
-        'this.#parts.to.events(events, last.revision);',
-        'this.#parts.to.events(events, this.#parts.node.view().revision);',
+        'this.#deps.to.events(events, last.revision);',
+        'this.#deps.to.events(events, this.#deps.node.view().revision);',
       ],
     ],
   },
@@ -19,12 +19,12 @@ export const recipes = [
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
-        'this.#give([event]);\n        this.#next = after(event);',
-        'this.#give([event]);\n        this.#next = event.revision;',
+        'this.#send([event]);\n        this.#next = revisionAfter(event);',
+        'this.#send([event]);\n        this.#next = event.revision;',
       ],
       [
-        "assert(event.revision >= this.#next, 'W2: a watch never receives a duplicate or older event');\n        this.#next = event.revision;\n        if (this.#credits === 0 || !this.#parts.to.room()) {",
-        'if (this.#credits === 0 || !this.#parts.to.room()) {',
+        "assert(event.revision >= this.#next, 'W2: a watch never receives a duplicate or older event');\n        this.#next = event.revision;\n        if (this.#credits === 0 || !this.#deps.to.hasCapacity()) {",
+        'if (this.#credits === 0 || !this.#deps.to.hasCapacity()) {',
       ],
     ],
   },
@@ -32,7 +32,7 @@ export const recipes = [
     id: 'renew-only-asks',
     bug: 'a manual renewal only queries the remaining time of the lease',
     file: 'src/client/leases.js',
-    edits: [['leases: [idOf(lease)], renew }', 'leases: [idOf(lease)], renew: false }']],
+    edits: [['leases: [toLeaseId(lease)], renew }', 'leases: [toLeaseId(lease)], renew: false }']],
   },
   {
     id: 'renew-counted-from-answer',
@@ -42,7 +42,7 @@ export const recipes = [
     edits: [
       [
         'const goodUntilMs = call.sentAt.lastMs + leftMs;',
-        'const goodUntilMs = this.#requests.parts.clock.now() + leftMs;',
+        'const goodUntilMs = this.#requests.deps.clock.now() + leftMs;',
       ],
     ],
   },
@@ -69,26 +69,29 @@ export const recipes = [
     id: 'age-of-a-leader-is-none',
     bug: 'a partitioned leader reports its state as fresh until it steps down',
     file: 'src/server/node/node.js',
-    edits: [['age.ofLeader(this.id, core, applied, nowMs)', '0']],
+    edits: [['age.leaderAgeMs(this.id, core, applied, nowMs)', '0']],
   },
   {
     id: 'age-before-caught-up',
     bug: 'a newly started node reports the time since the last heartbeat as the age of its state',
     file: 'src/server/node/node.js',
     edits: [
-      ['age.ofFollower(term, applied, nowMs)', 'this.#parts.liveness.silentMs(leader, nowMs)'],
+      [
+        'age.followerAgeMs(term, applied, nowMs)',
+        'this.#components.liveness.silentMs(leader, nowMs)',
+      ],
     ],
   },
   {
     id: 'rounds-wait-for-answers',
     bug: 'read rounds are checked only on a later acknowledgement, even after the voters change',
     file: 'src/core/raft/reads.js',
-    edits: [['if (reads.rounds.length > 0)\n        finishRounds(raft, leader);', '']],
+    edits: [['if (reads.rounds.length > 0)\n        finishReadRounds(raft, leader);', '']],
   },
   {
     id: 'age-of-silence-alone',
     bug: 'a lagging node reports the time since it last heard from the leader as the age of its state',
-    file: 'src/server/node/age.js',
+    file: 'src/server/node/state-age.js',
     edits: [['this.#reports.findIndex(({ index }) => index > applied.index)', '-1']],
   },
   {
@@ -110,8 +113,8 @@ export const recipes = [
     file: 'src/client/queue.js',
     edits: [
       [
-        'await changed(this.#client, before.path, ',
-        'return void await changed(this.#client, before.path, ',
+        'await waitForEvent(this.#client, predecessor.path, ',
+        'return void await waitForEvent(this.#client, predecessor.path, ',
       ],
     ],
   },

@@ -7,7 +7,7 @@ export const sessions = [
     file: 'src/server/node/leases.js',
     edits: [
       [
-        'this.#parts.owner.read({\n            ready: () => {',
+        'this.#deps.owner.read({\n            ready: () => {',
         'void ({ read: (waiter) => waiter.ready() }).read({\n            ready: () => {',
       ],
     ],
@@ -73,8 +73,8 @@ export const sessions = [
     file: 'src/core/tree/leases-reader.js',
     edits: [
       [
-        'for (const { lease, files } of this.#read.values()) {',
-        'for (const { lease: whole, files } of this.#read.values()) {\n            const { session } = whole;\n            const lease = session === null ? whole : { ...whole, session: { ...session, replies: [], replyBytes: 0 } };',
+        'for (const { lease, files } of this.#decoded.values()) {',
+        'for (const { lease: whole, files } of this.#decoded.values()) {\n            const { session } = whole;\n            const lease = session === null ? whole : { ...whole, session: { ...session, replies: [], replyBytes: 0 } };',
       ],
     ],
   },
@@ -85,7 +85,7 @@ export const sessions = [
     file: 'src/core/tree/apply.js',
     edits: [
       [
-        "const reply = { kind: 'refused', code, detail, revision: draft.revision };\n    remember(draft, state, envelope, reply);",
+        "const reply = { kind: 'refused', code, detail, revision: draft.revision };\n    saveReply(draft, state, envelope, reply);",
         "const reply = { kind: 'refused', code, detail, revision: draft.revision };",
       ],
     ],
@@ -133,8 +133,8 @@ export const sessions = [
     file: 'src/client/call.js',
     edits: [
       [
-        '                return;\n            }\n        }\n        this.#submit();\n    }\n    refused(why) {',
-        '                return;\n            }\n            this.#giveUpNumber();\n            return this.#begin();\n        }\n        this.#submit();\n    }\n    refused(why) {',
+        '                return;\n            }\n        }\n        this.#submit();\n    }\n    refused(failure) {',
+        '                return;\n            }\n            this.#releaseNumber();\n            return this.#acquireNumber();\n        }\n        this.#submit();\n    }\n    refused(failure) {',
       ],
     ],
   },
@@ -163,8 +163,8 @@ export const sessions = [
     file: 'src/core/tree/transaction.js',
     edits: [
       [
-        'const succeeded = command.compares.every((compare) => holds(draft, compare));',
-        "const [early] = command.ifTrue;\n    if (early?.kind === 'count')\n        write(draft, state, early);\n    const succeeded = command.compares.every((compare) => holds(draft, compare));",
+        'const succeeded = command.compares.every((compare) => evaluateCompare(draft, compare));',
+        "const [early] = command.ifTrue;\n    if (early?.kind === 'count')\n        applyWrite(draft, state, early);\n    const succeeded = command.compares.every((compare) => evaluateCompare(draft, compare));",
       ],
     ],
   },
@@ -186,8 +186,8 @@ export const sessions = [
     file: 'src/core/tree/transaction.js',
     edits: [
       [
-        'return relates((file?.created ?? 0) - compare.revision, compare.relation);',
-        'return relates((file?.changed ?? 0) - compare.revision, compare.relation);',
+        'return matchesRelation((file?.created ?? 0) - compare.revision, compare.relation);',
+        'return matchesRelation((file?.changed ?? 0) - compare.revision, compare.relation);',
       ],
     ],
   },
@@ -209,8 +209,8 @@ export const sessions = [
     file: 'src/client/call.js',
     edits: [
       [
-        '        this.#submit();\n    }\n    refused(why) {',
-        "        if (this.#plan.action.startsWith('Cannot count'))\n            this.#number = null;\n        this.#submit();\n    }\n    refused(why) {",
+        '        this.#submit();\n    }\n    refused(failure) {',
+        "        if (this.#plan.action.startsWith('Cannot count'))\n            this.#number = null;\n        this.#submit();\n    }\n    refused(failure) {",
       ],
     ],
   },
@@ -221,8 +221,8 @@ export const sessions = [
     file: 'src/client/keep-alives.js',
     edits: [
       [
-        'kept.goodUntilMs = Math.max(kept.goodUntilMs, sentAtMs + Math.min(leftMs, lengthMs));',
-        'kept.goodUntilMs = Math.max(kept.goodUntilMs, this.#parts.clock.now() + Math.min(leftMs, lengthMs));',
+        'state.goodUntilMs = Math.max(state.goodUntilMs, sentAtMs + Math.min(leftMs, lengthMs));',
+        'state.goodUntilMs = Math.max(state.goodUntilMs, this.#deps.clock.now() + Math.min(leftMs, lengthMs));',
       ],
     ],
   },
@@ -239,8 +239,8 @@ export const sessions = [
     file: 'src/client/watch.js',
     edits: [
       [
-        'for (const event of reply.events)\n                this.#take(event);\n            this.#advance(reply.progress + 1);',
-        'for (const event of reply.events)\n                this.#take(event);\n            this.#advance(reply.progress + (reply.events.length > 1 ? 2 : 1));',
+        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advance(reply.progress + 1);',
+        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advance(reply.progress + (reply.events.length > 1 ? 2 : 1));',
       ],
     ],
   },

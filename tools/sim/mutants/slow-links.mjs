@@ -5,7 +5,9 @@ export const slowLinks = [
     id: 'link-ignores-progress',
     bug: 'only complete messages keep a link open',
     file: 'src/server/peer/peer-link.js',
-    edits: [['progressed(direction) {\n        this.#heard = true;', 'progressed(direction) {']],
+    edits: [
+      ['progressed(direction) {\n        this.#hasReceived = true;', 'progressed(direction) {'],
+    ],
   },
   {
     id: 'raft-ignores-progress',

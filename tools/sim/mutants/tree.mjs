@@ -4,7 +4,12 @@ export const tree = [
     id: 'guard-off-by-one',
     bug: 'a guard passes for a file that is one revision newer',
     file: 'src/core/tree/guards.js',
-    edits: [['guard !== always && guard < current', 'guard !== always && guard + 1 < current']],
+    edits: [
+      [
+        'guard !== unconditional && guard < current',
+        'guard !== unconditional && guard + 1 < current',
+      ],
+    ],
   },
   {
     id: 'slot-unchecked',
@@ -17,7 +22,7 @@ export const tree = [
     bug: 'slots are not updated when the membership changes',
     source: 'etcd#20967',
     file: 'src/core/tree/members.js',
-    edits: [['settleSlots(draft, state.membership, membership);', '']],
+    edits: [['reconcileSlots(draft, state.membership, membership);', '']],
   },
   {
     id: 'refusal-takes-none',

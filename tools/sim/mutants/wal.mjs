@@ -13,7 +13,7 @@ export const wal = [
     source: 'etcd#11488; Alagappan et al., FAST 2018',
     file: 'src/server/wal/log.js',
     edits: [
-      ['if (!this.#alone)\n            await this.#file.write(slot, [this.#ringEntry]);', ''],
+      ['if (!this.#isSoleVoter)\n            await this.#file.write(slot, [this.#ringEntry]);', ''],
     ],
   },
   {
@@ -23,7 +23,7 @@ export const wal = [
     file: 'src/server/wal/examine.js',
     edits: [
       [
-        'const evidence = furthest([state.suspect, image.suspect, contradiction(snapshot, image)]);',
+        'const evidence = furthest([state.suspect, image.suspect, findSnapshotConflict(snapshot, image)]);',
         'const evidence = state.suspect;',
       ],
     ],
@@ -64,7 +64,7 @@ export const wal = [
     file: 'src/server/wal/segments.js',
     edits: [
       [
-        'await disk.rename(preparedPath, path);\n    await disk.syncFolder(names.log);',
+        'await disk.rename(preparedPath, path);\n    await disk.syncDirectory(names.log);',
         'await disk.rename(preparedPath, path);',
       ],
     ],
@@ -94,8 +94,8 @@ export const wal = [
         file: 'src/server/node/snapshot-writer.js',
         edits: [
           [
-            'const figures = await this.#writeOrSpend(state, meta);',
-            'await log.compact(meta.index);\n        const figures = await this.#writeOrSpend(state, meta);',
+            'const stats = await this.#writeWithRetry(state, meta);',
+            'await log.compact(meta.index);\n        const stats = await this.#writeWithRetry(state, meta);',
           ],
         ],
       },
@@ -128,7 +128,7 @@ export const wal = [
     id: 'checksum-ignored',
     bug: 'record checksums are not verified',
     source: 'etcd#14098; Jepsen NATS',
-    file: 'src/server/wal/scanner.js',
+    file: 'src/server/wal/segment-scanner.js',
     edits: [
       [
         'if (crc32(this.#bytes.subarray(i + 4, bodyEnd), this.#seed) !== checksum)\n            return null;',
@@ -155,12 +155,12 @@ export const wal = [
     bug: 'a snapshot is read without verifying its checksums and digest',
     source: 'etcd 3.5 postmortem',
     file: 'src/server/wal/snapshot-format.js',
-    edits: [['if (found === crc32(bytes, pieceSeed(layout.seed, number)))', 'if (found !== null)']],
+    edits: [['if (found === crc32(bytes, chunkSeed(layout.seed, number)))', 'if (found !== null)']],
     also: [
       {
         file: 'src/core/tree/snapshot-decoder.js',
         edits: [
-          ['if (!sameBytes(bytesOfDigest(snapshotDigest(state)), this.#digest)) {', 'if (false) {'],
+          ['if (!sameBytes(encodeDigest(snapshotDigest(state)), this.#digest)) {', 'if (false) {'],
         ],
       },
     ],
@@ -170,7 +170,9 @@ export const wal = [
     bug: 'a missing or damaged snapshot is treated as if none had been written',
     source: 'ZOOKEEPER-2325',
     file: 'src/server/wal/recovery.js',
-    edits: [["throw lost(damaged ?? damage, 'some data of this node is lost');", 'return [];']],
+    edits: [
+      ["throw dataLostError(damaged ?? damage, 'some data of this node is lost');", 'return [];'],
+    ],
   },
   {
     id: 'full-cuts-snapshot',
@@ -196,12 +198,12 @@ export const wal = [
     bug: 'a restarted node treats data from the page cache as durable',
     source: 'Rebello et al., ATC 2020',
     file: 'src/server/wal/wal.js',
-    edits: [['await writeAgain(disk, image);', '']],
+    edits: [['await rewriteTail(disk, image);', '']],
   },
   {
     id: 'written-again-in-place',
     bug: 'recovery rewrites records in place, so a power failure can tear them',
-    file: 'src/server/wal/again.js',
-    edits: [['await writeWrapped(disk, againPath, format, encode(again));', '']],
+    file: 'src/server/wal/rewrite-tail.js',
+    edits: [['await writeWrapped(disk, tailCopyPath, format, encode(tailCopy));', '']],
   },
 ];

@@ -4,7 +4,7 @@ export const watch = [
     id: 'install-keeps-watches',
     bug: 'watches continue after a snapshot is installed, silently skipping events',
     source: 'etcd#15271, #19487',
-    file: 'src/core/watch/hub.js',
+    file: 'src/core/watch/watch-hub.js',
     edits: [
       [
         'const lost = [...this.#all()].filter(({ from }) => Math.max(from, next) < oldest);',
@@ -16,7 +16,7 @@ export const watch = [
     id: 'watch-gap',
     bug: 'a watch loses an event when it switches from history to live events',
     source: 'etcd#18089',
-    file: 'src/core/watch/hub.js',
+    file: 'src/core/watch/watch-hub.js',
     edits: [
       [
         'const next = Math.max(from, this.#history.current.revision + 1);',
@@ -35,7 +35,7 @@ export const watch = [
     id: 'compacted-is-silent',
     bug: 'a watch skips compacted history without an error',
     source: 'etcd#18089, #19179',
-    file: 'src/core/watch/hub.js',
+    file: 'src/core/watch/watch-hub.js',
     edits: [
       [
         "const events = this.#history.eventsFrom(from);\n        if (events === 'compacted' || glob.exact === null)",
@@ -46,7 +46,7 @@ export const watch = [
   {
     id: 'siblings-lost',
     bug: 'only the last of several events of one change is delivered',
-    file: 'src/core/watch/hub.js',
+    file: 'src/core/watch/watch-hub.js',
     edits: [
       [
         'for (const event of events) {\n            budget.matching',
@@ -58,7 +58,7 @@ export const watch = [
     id: 'exists-watch-missed',
     bug: 'a watch misses a file that was created and deleted while the client was disconnected',
     source: 'ZooKeeper documentation, watches',
-    file: 'src/core/watch/hub.js',
+    file: 'src/core/watch/watch-hub.js',
     edits: [['file?.changed ?? this.#history.goneAt(glob.exact);', 'file?.changed ?? 0;']],
   },
   {
@@ -69,7 +69,7 @@ export const watch = [
     edits: [
       [
         'this.#next = event.revision;\n        if (this.#credits',
-        'this.#next = after(event);\n        if (this.#credits',
+        'this.#next = revisionAfter(event);\n        if (this.#credits',
       ],
     ],
   },
@@ -79,8 +79,8 @@ export const watch = [
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
-        'this.#live.start(this.#parts.node, this.#parts.glob, this.#next);',
-        'this.#live.start(this.#parts.node, this.#parts.glob, Math.max(1, this.#next - 1));',
+        'this.#live.start(this.#deps.node, this.#deps.glob, this.#next);',
+        'this.#live.start(this.#deps.node, this.#deps.glob, Math.max(1, this.#next - 1));',
       ],
       [
         "assert(event.revision >= this.#next, 'W2: a watch never receives a duplicate or older event');",

@@ -1,4 +1,4 @@
-import { joined } from '../../../base/index.ts';
+import { concatBytes } from '../../../base/index.ts';
 import { dnsTypes } from './numbers.ts';
 import type { DnsQuery } from './query.ts';
 
@@ -9,12 +9,12 @@ export type DnsRecords = {
   readonly ends: readonly number[];
 };
 
-export function recordsOf(records: readonly Uint8Array[]): DnsRecords {
+export function joinRecords(records: readonly Uint8Array[]): DnsRecords {
   let end = 0;
-  return { bytes: joined(records), ends: records.map(({ length }) => (end += length)) };
+  return { bytes: concatBytes(records), ends: records.map(({ length }) => (end += length)) };
 }
 
-const noRecords = recordsOf([]);
+const noRecords = joinRecords([]);
 
 /** The contents of a DNS response, independent of the client. */
 export type DnsAnswer = {
@@ -29,7 +29,7 @@ export type DnsAnswer = {
   readonly additional: DnsRecords;
 };
 
-const headBytes = 12;
+const headerBytes = 12;
 const optionBytes = 11;
 /**
  * The size that every client accepts, and the maximum UDP size that avoids fragmentation (RFC
@@ -57,58 +57,58 @@ export function writeAnswer(
 ): Uint8Array {
   const { authority, code, isOurs, records } = answer;
   const { edns, end } = query;
-  const room = isDatagram
+  const capacity = isDatagram
     ? Math.max(plainBytes, Math.min(edns?.sizeMax ?? 0, datagramBytesMax))
     : 0xffff;
   const fixed = end + (edns === null ? 0 : optionBytes) + authority.bytes.length;
-  const { before, count, from, to } = fitting(records, first, room - fixed);
-  const isCut = count < records.ends.length;
+  const { before, count, from, to } = fitRecords(records, first, capacity - fixed);
+  const isTruncated = count < records.ends.length;
   const size = fixed + to - from + before;
-  const hasRoom = !isCut && size + answer.additional.bytes.length <= room;
-  const additional = hasRoom ? answer.additional : noRecords;
+  const hasCapacity = !isTruncated && size + answer.additional.bytes.length <= capacity;
+  const additional = hasCapacity ? answer.additional : noRecords;
   const bytes = allocate(size + additional.bytes.length);
   let at = copy(message, 0, end, bytes, 0);
   // Set QR and echo RD. RA stays clear because this server does not recurse.
-  const cut = isCut && isDatagram ? 0x02 : 0;
+  const cut = isTruncated && isDatagram ? 0x02 : 0;
   bytes[2] = 0x80 | ((message[2] ?? 0) & 0x79) | (isOurs ? 0x04 : 0) | cut;
   bytes[3] = code & 0x0f;
-  put(bytes, 4, end > headBytes ? 1 : 0);
-  put(bytes, 6, count);
-  put(bytes, 8, authority.ends.length);
-  put(bytes, 10, additional.ends.length + (edns === null ? 0 : 1));
+  putUint16(bytes, 4, end > headerBytes ? 1 : 0);
+  putUint16(bytes, 6, count);
+  putUint16(bytes, 8, authority.ends.length);
+  putUint16(bytes, 10, additional.ends.length + (edns === null ? 0 : 1));
   at = copy(records.bytes, from, to, bytes, at);
   at = copy(records.bytes, 0, before, bytes, at);
   at = copy(authority.bytes, 0, authority.bytes.length, bytes, at);
   at = copy(additional.bytes, 0, additional.bytes.length, bytes, at);
   if (edns !== null) {
-    put(bytes, at, 0);
+    putUint16(bytes, at, 0);
     bytes[at + 2] = dnsTypes.OPT;
-    put(bytes, at + 3, datagramBytesMax);
-    put(bytes, at + 5, (code >> 4) << 8);
+    putUint16(bytes, at + 3, datagramBytesMax);
+    putUint16(bytes, at + 5, (code >> 4) << 8);
     // Echo only the DO flag (RFC 3225, 3).
-    put(bytes, at + 7, edns.flags & 0x8000);
-    put(bytes, at + 9, 0);
+    putUint16(bytes, at + 7, edns.flags & 0x8000);
+    putUint16(bytes, at + 9, 0);
   }
   return bytes;
 }
 
 /** The records that fit: the bytes from `from` to `to`, followed by those from 0 to `before`. */
-type Fitting = {
+type FittingRecords = {
   readonly from: number;
   readonly to: number;
   readonly before: number;
   readonly count: number;
 };
 
-function fitting({ bytes, ends }: DnsRecords, first: number, room: number): Fitting {
+function fitRecords({ bytes, ends }: DnsRecords, first: number, capacity: number): FittingRecords {
   const endOf = (count: number): number => (count === 0 ? 0 : (ends[count - 1] ?? 0));
   const from = endOf(first);
-  if (bytes.length <= room) return { from, to: bytes.length, before: from, count: ends.length };
+  if (bytes.length <= capacity) return { from, to: bytes.length, before: from, count: ends.length };
   let last = first;
-  while (last < ends.length && endOf(last + 1) - from <= room) last++;
+  while (last < ends.length && endOf(last + 1) - from <= capacity) last++;
   const to = endOf(last);
   let before = 0;
-  if (last === ends.length) while (endOf(before + 1) <= room - (to - from)) before++;
+  if (last === ends.length) while (endOf(before + 1) <= capacity - (to - from)) before++;
   return { from, to, before: endOf(before), count: last - first + before };
 }
 
@@ -122,7 +122,7 @@ function copy(from: Uint8Array, start: number, end: number, bytes: Uint8Array, a
   return at + end - start;
 }
 
-function put(bytes: Uint8Array, at: number, number: number): void {
+function putUint16(bytes: Uint8Array, at: number, number: number): void {
   bytes[at] = number >> 8;
   bytes[at + 1] = number & 0xff;
 }

@@ -4,7 +4,7 @@
 // `readQuery` parses an untrusted query without throwing, the `*Record` functions encode resource
 // records, and `writeAnswer` assembles the response within the client's size limit.
 export type { DnsAnswer } from './answer.ts';
-export { bareAnswer, recordsOf, writeAnswer } from './answer.ts';
+export { bareAnswer, joinRecords, writeAnswer } from './answer.ts';
 export { dnsClasses, dnsCodes, dnsTypes } from './numbers.ts';
 export type { DnsQuery } from './query.ts';
 export { readQuery } from './query.ts';
@@ -13,5 +13,5 @@ export {
   hostInfoRecord,
   nameServerRecord,
   serviceRecord,
-  startRecord,
+  soaRecord,
 } from './records.ts';

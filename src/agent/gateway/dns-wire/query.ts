@@ -17,17 +17,18 @@ export type DnsQuery = {
   readonly edns: { readonly sizeMax: number; readonly flags: number } | null;
 };
 
-const headBytes = 12;
+const headerBytes = 12;
 const nameBytesMax = 255;
 
 /** Parses a query. Returns `null` if the message is not a query and must be ignored. */
 export function readQuery(message: Uint8Array): DnsQuery | null {
   // Ignore responses, because replying to them could cause an endless loop.
-  if (message.length < headBytes || (byte(message, 2) & 0x80) !== 0) return null;
-  if ((byte(message, 2) & 0x78) !== 0) return unreadable(dnsCodes.NOTIMP);
-  if (short(message, 4) !== 1) return unreadable(dnsCodes.FORMERR);
-  const question = readName(message, headBytes);
-  if (question === null || question.end + 4 > message.length) return unreadable(dnsCodes.FORMERR);
+  if (message.length < headerBytes || (byte(message, 2) & 0x80) !== 0) return null;
+  if ((byte(message, 2) & 0x78) !== 0) return malformedQuery(dnsCodes.NOTIMP);
+  if (uint16(message, 4) !== 1) return malformedQuery(dnsCodes.FORMERR);
+  const question = readName(message, headerBytes);
+  if (question === null || question.end + 4 > message.length)
+    return malformedQuery(dnsCodes.FORMERR);
   const { end, name } = question;
   const options = readOptions(message, end + 4);
   const fault =
@@ -39,44 +40,44 @@ export function readQuery(message: Uint8Array): DnsQuery | null {
   return {
     fault,
     name,
-    type: short(message, end),
-    class: short(message, end + 2),
+    type: uint16(message, end),
+    class: uint16(message, end + 2),
     end: end + 4,
     edns: options?.edns ?? null,
   };
 }
 
-const unreadable = (fault: number): DnsQuery => ({
+const malformedQuery = (fault: number): DnsQuery => ({
   fault,
   name: '',
   type: 0,
   class: 0,
-  end: headBytes,
+  end: headerBytes,
   edns: null,
 });
 
-type Options = { readonly edns: DnsQuery['edns']; readonly version: number };
+type EdnsOptions = { readonly edns: DnsQuery['edns']; readonly version: number };
 
 /**
  * Finds the OPT record, of which at most one may follow the question. Returns `null` if the records
  * are malformed.
  */
-function readOptions(message: Uint8Array, start: number): Options | null {
-  const count = short(message, 6) + short(message, 8) + short(message, 10);
-  let found: Options = { edns: null, version: 0 };
+function readOptions(message: Uint8Array, start: number): EdnsOptions | null {
+  const count = uint16(message, 6) + uint16(message, 8) + uint16(message, 10);
+  let options: EdnsOptions = { edns: null, version: 0 };
   let at = start;
   for (let i = 0; i < count; i++) {
     const record = skipName(message, at);
     if (record === null || record + 10 > message.length) return null;
-    if (short(message, record) === dnsTypes.OPT) {
-      if (found.edns !== null || record !== at + 1) return null;
-      const edns = { sizeMax: short(message, record + 2), flags: short(message, record + 6) };
-      found = { edns, version: byte(message, record + 5) };
+    if (uint16(message, record) === dnsTypes.OPT) {
+      if (options.edns !== null || record !== at + 1) return null;
+      const edns = { sizeMax: uint16(message, record + 2), flags: uint16(message, record + 6) };
+      options = { edns, version: byte(message, record + 5) };
     }
-    at = record + 10 + short(message, record + 8);
+    at = record + 10 + uint16(message, record + 8);
     if (at > message.length) return null;
   }
-  return found;
+  return options;
 }
 
 /**
@@ -133,5 +134,5 @@ const escaped = (code: number): number[] =>
   [...`\\${String(code).padStart(3, '0')}`].map((digit) => digit.charCodeAt(0));
 
 const byte = (message: Uint8Array, at: number): number => message[at] ?? 0;
-const short = (message: Uint8Array, at: number): number =>
+const uint16 = (message: Uint8Array, at: number): number =>
   (byte(message, at) << 8) | byte(message, at + 1);

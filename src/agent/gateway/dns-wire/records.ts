@@ -23,23 +23,23 @@ export function serviceRecord(
     weight,
   }: { readonly port: number; readonly target: string; readonly weight: number },
 ): Uint8Array {
-  const data = [0, 0, ...two(weight), ...two(port), ...nameBytes(null, target)];
+  const data = [0, 0, ...uint16Bytes(weight), ...uint16Bytes(port), ...encodeName(null, target)];
   return record(query, owner, dnsTypes.SRV, data);
 }
 
 export const nameServerRecord = (query: DnsQuery, owner: string, server: string): Uint8Array =>
-  record(query, owner, dnsTypes.NS, nameBytes(query, server));
+  record(query, owner, dnsTypes.NS, encodeName(query, server));
 
 /**
  * Encodes an SOA record. The zone has no secondaries, so the serial and transfer timers are
  * placeholders.
  */
-export function startRecord(query: DnsQuery, zone: string, server: string): Uint8Array {
+export function soaRecord(query: DnsQuery, zone: string, server: string): Uint8Array {
   const numbers = [1, 3600, 600, 86_400, ttl].flatMap((number) => [
-    ...two(number >> 16),
-    ...two(number & 0xffff),
+    ...uint16Bytes(number >> 16),
+    ...uint16Bytes(number & 0xffff),
   ]);
-  const names = [...nameBytes(query, server), ...nameBytes(query, `hostmaster.${zone}`)];
+  const names = [...encodeName(query, server), ...encodeName(query, `hostmaster.${zone}`)];
   return record(query, zone, dnsTypes.SOA, [...names, ...numbers]);
 }
 
@@ -50,14 +50,21 @@ export function hostInfoRecord(query: DnsQuery, owner: string): Uint8Array {
 }
 
 function record(query: DnsQuery, owner: string, type: number, data: readonly number[]): Uint8Array {
-  const head = [...two(type), ...two(dnsClasses.IN), 0, 0, ...two(ttl), ...two(data.length)];
-  return Uint8Array.from([...nameBytes(query, owner), ...head, ...data]);
+  const head = [
+    ...uint16Bytes(type),
+    ...uint16Bytes(dnsClasses.IN),
+    0,
+    0,
+    ...uint16Bytes(ttl),
+    ...uint16Bytes(data.length),
+  ];
+  return Uint8Array.from([...encodeName(query, owner), ...head, ...data]);
 }
 
-const two = (number: number): [number, number] => [number >> 8, number & 0xff];
+const uint16Bytes = (number: number): [number, number] => [number >> 8, number & 0xff];
 
 /** Encodes `name`, replacing any suffix that it shares with the question's name by a pointer. */
-function nameBytes(query: DnsQuery | null, name: string): number[] {
+function encodeName(query: DnsQuery | null, name: string): number[] {
   const bytes: number[] = [];
   for (let rest = name; rest !== ''; ) {
     if (query !== null && `.${query.name}`.endsWith(`.${rest}`)) {

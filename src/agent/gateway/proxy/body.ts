@@ -1,6 +1,6 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { limits } from '../../../base/index.ts';
-import { trailersOf } from './headers.ts';
+import { filterTrailers } from './headers.ts';
 
 /**
  * Forwards a request body to an instance. Buffers a short body, so that the request can be retried
@@ -8,77 +8,77 @@ import { trailersOf } from './headers.ts';
  */
 export class RequestBody {
   readonly #request: IncomingMessage;
-  readonly #threw: (error: unknown) => void;
+  readonly #onException: (error: unknown) => void;
   /** `null` once the body is too long or can no longer be needed. */
-  #kept: Buffer[] | null = [];
-  #keptBytes = 0;
-  #isWhole = false;
-  #to: ClientRequest | null = null;
-  #hasBegun = false;
+  #buffered: Buffer[] | null = [];
+  #bufferedBytes = 0;
+  #isComplete = false;
+  #upstream: ClientRequest | null = null;
+  #isReading = false;
 
-  /** @param threw  receives an exception from forwarding the end of the body and its trailers. */
-  constructor(request: IncomingMessage, threw: (error: unknown) => void) {
-    this.#threw = threw;
+  /** @param onException  receives an exception from forwarding the end of the body and its trailers. */
+  constructor(request: IncomingMessage, onException: (error: unknown) => void) {
+    this.#onException = onException;
     this.#request = request;
   }
 
-  get canRepeat(): boolean {
-    return this.#kept !== null;
+  get canReplay(): boolean {
+    return this.#buffered !== null;
   }
 
   /** Sends the whole body to `to`, with backpressure. */
   sendTo(to: ClientRequest): void {
-    this.#to = to;
-    const goOn = (): void => {
-      if (this.#to === to) this.#request.resume();
+    this.#upstream = to;
+    const resume = (): void => {
+      if (this.#upstream === to) this.#request.resume();
     };
     // Listen on the socket, because a ClientRequest stops emitting `drain` once it has a response.
     const { socket } = to;
-    socket?.on('drain', goOn);
+    socket?.on('drain', resume);
     to.once('close', () => {
-      socket?.off('drain', goOn);
+      socket?.off('drain', resume);
       // The instance responded and closed, so discard the rest of the body.
-      goOn();
+      resume();
     });
-    for (const chunk of this.#kept ?? []) to.write(chunk);
-    if (this.#isWhole) return this.#end(to);
-    if (!this.#hasBegun) this.#begin();
+    for (const chunk of this.#buffered ?? []) to.write(chunk);
+    if (this.#isComplete) return this.#end(to);
+    if (!this.#isReading) this.#startReading();
     // Adding a listener does not undo a pause, which a failed connection attempt may have left.
     this.#request.resume();
   }
 
   /** Pauses the body after an instance failed, until the next `sendTo`. */
   stop(): void {
-    this.#to = null;
-    if (!this.#isWhole) this.#request.pause();
+    this.#upstream = null;
+    if (!this.#isComplete) this.#request.pause();
   }
 
   /** Drops the buffer. Called when a response has started and a retry is no longer possible. */
-  forget(): void {
-    this.#kept = null;
+  dropBuffer(): void {
+    this.#buffered = null;
   }
 
-  #begin(): void {
-    this.#hasBegun = true;
+  #startReading(): void {
+    this.#isReading = true;
     this.#request.on('data', (chunk: Buffer) => {
-      this.#keptBytes += chunk.length;
-      if (this.#keptBytes > limits.proxyBodyKeptBytesMax) this.#kept = null;
-      this.#kept?.push(chunk);
-      const to = this.#to;
+      this.#bufferedBytes += chunk.length;
+      if (this.#bufferedBytes > limits.proxyBodyKeptBytesMax) this.#buffered = null;
+      this.#buffered?.push(chunk);
+      const to = this.#upstream;
       if (to !== null && !to.destroyed && !to.write(chunk)) this.#request.pause();
     });
     this.#request.on('end', () => {
-      this.#isWhole = true;
+      this.#isComplete = true;
       try {
-        if (this.#to !== null) this.#end(this.#to);
+        if (this.#upstream !== null) this.#end(this.#upstream);
       } catch (error) {
-        this.#threw(error);
+        this.#onException(error);
       }
     });
   }
 
   #end(to: ClientRequest): void {
-    const trailers = trailersOf(this.#request);
+    const trailers = filterTrailers(this.#request);
     if (trailers.length > 0) to.addTrailers(trailers);
     to.end();
   }

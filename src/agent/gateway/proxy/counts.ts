@@ -1,7 +1,7 @@
 import { limits } from '../../../base/index.ts';
 
 /** The label for requests that matched no service, and for services beyond the label limit. */
-export const noName = '-';
+export const unnamedService = '-';
 
 /**
  * Counts finished requests by service and outcome: `2xx` to `5xx`, or `gone` if the client
@@ -16,11 +16,11 @@ export class RequestCounts {
   add(service: string, isKnown: boolean, status: number | null): void {
     const isNamed =
       this.#services.has(service) || (isKnown && this.#services.size < limits.proxyNamesMax);
-    const name = isNamed ? service : noName;
+    const name = isNamed ? service : unnamedService;
     const counts = this.#services.get(name) ?? new Map<string, number>();
     this.#services.set(name, counts);
-    const ending = status === null ? 'gone' : `${Math.floor(status / 100)}xx`;
-    counts.set(ending, (counts.get(ending) ?? 0) + 1);
+    const outcome = status === null ? 'gone' : `${Math.floor(status / 100)}xx`;
+    counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
   }
 
   *all(): Generator<readonly [service: string, status: string, count: number], void> {

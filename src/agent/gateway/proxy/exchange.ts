@@ -8,18 +8,23 @@ import type { Duplex } from 'node:stream';
 import { errorCodeOf, type InternalErrors, limits } from '../../../base/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
 import { RequestBody } from './body.ts';
-import type { Head } from './head.ts';
-import { headersBack, headersForward, type Origin, trailersOf } from './headers.ts';
+import type { RequestHead } from './head.ts';
+import {
+  clientResponseHeaders,
+  filterTrailers,
+  type RequestOrigin,
+  upstreamRequestHeaders,
+} from './headers.ts';
 import type { ProxiedInstance } from './instance.ts';
-import { limitRest, refuse } from './refuse.ts';
+import { discardRest, rejectRequest } from './reject.ts';
 import type { ProxiedService } from './services.ts';
 import type { ProxyTimes } from './times.ts';
 
-export type ExchangeParts = {
+export type ExchangeDeps = {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-  readonly head: Head;
-  readonly origin: Origin;
+  readonly head: RequestHead;
+  readonly origin: RequestOrigin;
   readonly service: ProxiedService;
   readonly clock: Clock;
   readonly errors: InternalErrors;
@@ -29,55 +34,55 @@ export type ExchangeParts = {
 };
 
 /** The requested protocol, and the callback that connects client and instance after the upgrade. */
-export type Upgrade = { readonly protocol: string; readonly join: Join };
+export type Upgrade = { readonly protocol: string; readonly join: UpgradeHandler };
 
 /**
  * Called when an instance accepts an upgrade. `head` contains the first bytes after its response.
  */
-export type Join = (answer: IncomingMessage, socket: Duplex, head: Buffer) => void;
+export type UpgradeHandler = (answer: IncomingMessage, socket: Duplex, head: Buffer) => void;
 
 /** Idempotent methods (RFC 9110, 9.2.2). */
-const repeatable = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE']);
+const idempotentMethods = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE']);
 
-const noHttp = `sent a response that is not valid HTTP/1.1 or has more than ${limits.proxyHeadBytesMax} bytes of headers`;
+const invalidResponseText = `sent a response that is not valid HTTP/1.1 or has more than ${limits.proxyHeadBytesMax} bytes of headers`;
 
 /** Proxies one request and its response, trying instances in turn until one accepts the request. */
 export class Exchange {
-  readonly #parts: ExchangeParts;
+  readonly #deps: ExchangeDeps;
   readonly #body: RequestBody | null;
   /** Whether the request may be sent again after an instance has received it. */
-  readonly #mayRepeat: boolean;
-  readonly #asked = new Set<ProxiedInstance>();
+  readonly #isRetryable: boolean;
+  readonly #tried = new Set<ProxiedInstance>();
   #instance: ProxiedInstance | null = null;
   #upstream: ClientRequest | null = null;
-  #answer: IncomingMessage | null = null;
+  #upstreamResponse: IncomingMessage | null = null;
   #waitsSinceMs: number | null = null;
-  #endWait: (() => void) | null = null;
+  #cancelWait: (() => void) | null = null;
   #timer: NodeJS.Timeout | undefined;
   /** An instance has already received the request, so the current attempt is the last retry. */
-  #isRepeat = false;
+  #isRetry = false;
   /**
    * The previous attempt failed, perhaps because a pooled connection was closing, so do not use the
    * pool.
    */
-  #wantsNew = false;
-  #isAnswered = false;
+  #needsNewConnection = false;
+  #hasResponse = false;
 
-  constructor(parts: ExchangeParts) {
-    this.#parts = parts;
-    const { body } = parts.head;
+  constructor(deps: ExchangeDeps) {
+    this.#deps = deps;
+    const { body } = deps.head;
     this.#body =
-      body === 'none' ? null : new RequestBody(parts.request, (error) => this.#threw(error));
+      body === 'none' ? null : new RequestBody(deps.request, (error) => this.#onException(error));
     const isShort = typeof body === 'number' ? body <= limits.proxyBodyKeptBytesMax : true;
-    this.#mayRepeat = repeatable.has(parts.request.method ?? '') && isShort;
+    this.#isRetryable = idempotentMethods.has(deps.request.method ?? '') && isShort;
   }
 
   start(): void {
-    this.#parts.response.once(
+    this.#deps.response.once(
       'close',
       this.#guarded(() => this.#close()),
     );
-    this.#guarded(() => this.#next())();
+    this.#guarded(() => this.#tryNext())();
   }
 
   /** Wraps a callback of a timer or a socket, so that its exception fails only this request. */
@@ -86,34 +91,34 @@ export class Exchange {
       try {
         callback(...args);
       } catch (error) {
-        this.#threw(error);
+        this.#onException(error);
       }
     };
   }
 
-  #threw(error: unknown): void {
-    const { errors, response } = this.#parts;
+  #onException(error: unknown): void {
+    const { errors, response } = this.#deps;
     errors.report('proxy', error, 'exchange');
-    this.#endWait?.();
+    this.#cancelWait?.();
     this.#abort();
-    if (response.headersSent || response.statusCode === 101) return this.#cut();
+    if (response.headersSent || response.statusCode === 101) return this.#destroyClientSocket();
     response.shouldKeepAlive = false;
-    this.#refuse(500, 'Internal error in the gateway. The service may have processed the request.');
+    this.#reject(500, 'Internal error in the gateway. The service may have processed the request.');
   }
 
-  #next(): void {
-    const instance = this.#parts.service.pick(this.#asked);
+  #tryNext(): void {
+    const instance = this.#deps.service.pick(this.#tried);
     if (instance === null) this.#wait();
-    else this.#ask(instance);
+    else this.#send(instance);
   }
 
   /** No instance is available. Tries all of them again after a delay or a table change. */
   #wait(): void {
-    const { clock, service, times } = this.#parts;
+    const { clock, service, times } = this.#deps;
     const nowMs = clock.now();
     this.#waitsSinceMs ??= nowMs;
     const passedMs = nowMs - this.#waitsSinceMs;
-    this.#asked.clear();
+    this.#tried.clear();
     // Back off, so that waiting requests do not keep the gateway busy.
     const ms = Math.min(Math.max(20, passedMs / 2), times.waitMs - passedMs);
     const end =
@@ -121,20 +126,20 @@ export class Exchange {
         ? null
         : service.waits.wait(
             ms,
-            this.#guarded(() => this.#next()),
+            this.#guarded(() => this.#tryNext()),
           );
-    this.#endWait = end;
-    if (end === null) this.#refuse(503, 'No instance of the service is available.');
+    this.#cancelWait = end;
+    if (end === null) this.#reject(503, 'No instance of the service is available.');
   }
 
-  #ask(instance: ProxiedInstance): void {
-    const { times, upgrade } = this.#parts;
-    const upstream = this.#requestTo(instance);
-    if (upstream === null) return this.#refuse(400, 'The request cannot be forwarded.');
+  #send(instance: ProxiedInstance): void {
+    const { times, upgrade } = this.#deps;
+    const upstream = this.#createRequest(instance);
+    if (upstream === null) return this.#reject(400, 'The request cannot be forwarded.');
     this.#upstream = upstream;
     this.#instance = instance;
-    this.#asked.add(instance);
-    instance.begin();
+    this.#tried.add(instance);
+    instance.startRequest();
     let isSent = false;
     const send = this.#guarded((): void => {
       clearTimeout(this.#timer);
@@ -143,9 +148,9 @@ export class Exchange {
       isSent = true;
       // Start the response timeout only after the upload, which may take longer.
       upstream.once('finish', () => {
-        if (this.#upstream !== upstream || this.#isAnswered) return;
+        if (this.#upstream !== upstream || this.#hasResponse) return;
         this.#timer = setTimeout(
-          this.#guarded(() => this.#timedOut()),
+          this.#guarded(() => this.#onTimeout()),
           times.answerMs,
         );
       });
@@ -163,20 +168,20 @@ export class Exchange {
       'error',
       this.#guarded((error) => {
         if (this.#upstream !== upstream) return;
-        if (!this.#isAnswered) this.#failed(isSent, error);
+        if (!this.#hasResponse) this.#onFailure(isSent, error);
         // Node treats a close-delimited response as complete even if the connection ended with an
         // error.
-        else if (this.#answer?.complete === false) this.#breakOff();
+        else if (this.#upstreamResponse?.complete === false) this.#onTruncated();
       }),
     );
     upstream.once(
       'response',
-      this.#guarded((answer) => this.#answered(instance, answer)),
+      this.#guarded((answer) => this.#onResponse(instance, answer)),
     );
     upstream.on(
       'information',
       this.#guarded(({ headers: { link }, statusCode }) => {
-        this.#hint(statusCode, link?.toString());
+        this.#forwardInformational(statusCode, link?.toString());
       }),
     );
     if (upgrade === null) return;
@@ -184,17 +189,18 @@ export class Exchange {
       'upgrade',
       this.#guarded((answer, socket, first) => {
         clearTimeout(this.#timer);
-        this.#isAnswered = true;
+        this.#hasResponse = true;
         instance.worked();
-        socket.once('close', () => this.#letGo());
+        socket.once('close', () => this.#releaseInstance());
         upgrade.join(answer, socket, first);
       }),
     );
   }
 
-  #requestTo(instance: ProxiedInstance): ClientRequest | null {
-    const { head, origin, request, upgrade } = this.#parts;
-    const isNew = !this.#mayRepeat || this.#isRepeat || this.#wantsNew || head.body === 'chunked';
+  #createRequest(instance: ProxiedInstance): ClientRequest | null {
+    const { head, origin, request, upgrade } = this.#deps;
+    const isNew =
+      !this.#isRetryable || this.#isRetry || this.#needsNewConnection || head.body === 'chunked';
     // HTTP/1.0 clients may omit Host, but instances require it.
     const authority = head.authority || instance.endpoint.address;
     const make = (): ClientRequest =>
@@ -203,12 +209,17 @@ export class Exchange {
         port: instance.port,
         method: request.method,
         path: head.target,
-        headers: headersForward(request, { ...head, authority }, origin, upgrade?.protocol ?? null),
+        headers: upstreamRequestHeaders(
+          request,
+          { ...head, authority },
+          origin,
+          upgrade?.protocol ?? null,
+        ),
         maxHeaderSize: limits.proxyHeadBytesMax,
         agent: instance.connections,
       });
     try {
-      const upstream = isNew ? instance.connections.anew(make) : make();
+      const upstream = isNew ? instance.connections.withNewConnection(make) : make();
       upstream.maxHeadersCount = 0;
       return upstream;
     } catch {
@@ -217,46 +228,46 @@ export class Exchange {
   }
 
   /** Handles a failure that occurred before the response started. */
-  #failed(wasSent: boolean, error: Error): void {
-    const { service } = this.#parts;
+  #onFailure(wasSent: boolean, error: Error): void {
+    const { service } = this.#deps;
     const [instance, upstream] = [this.#instance, this.#upstream];
     this.#abort();
     if (instance === null) return;
     // The instance may just have closed an idle pooled connection, which is not a fault.
-    const wasKept = upstream?.reusedSocket === true;
-    if (!instance.isGone && !wasKept) service.failed(instance, !wasSent, error.message);
-    if (!wasSent) return this.#next();
-    if (!this.#canRepeat() || !service.mayRepeat()) {
+    const wasReused = upstream?.reusedSocket === true;
+    if (!instance.isGone && !wasReused) service.recordFailure(instance, !wasSent, error.message);
+    if (!wasSent) return this.#tryNext();
+    if (!this.#canRetry() || !service.tryChargeRetry()) {
       // The prefix of the error codes of Node's HTTP parser.
-      const isNoHttp = errorCodeOf(error).startsWith('HPE_');
-      const what = isNoHttp ? noHttp : 'did not respond';
-      return this.#refuse(502, `The service ${what}. It may have processed the request.`);
+      const isParseError = errorCodeOf(error).startsWith('HPE_');
+      const problem = isParseError ? invalidResponseText : 'did not respond';
+      return this.#reject(502, `The service ${problem}. It may have processed the request.`);
     }
     // A killed process closes its connections before its listening port, so the retry may reach it
     // again.
-    this.#isRepeat = !wasKept;
-    this.#wantsNew = true;
-    if (wasKept) this.#asked.delete(instance);
-    this.#next();
+    this.#isRetry = !wasReused;
+    this.#needsNewConnection = true;
+    if (wasReused) this.#tried.delete(instance);
+    this.#tryNext();
   }
 
-  #canRepeat(): boolean {
-    return this.#mayRepeat && !this.#isRepeat && (this.#body?.canRepeat ?? true);
+  #canRetry(): boolean {
+    return this.#isRetryable && !this.#isRetry && (this.#body?.canReplay ?? true);
   }
 
-  #timedOut(): void {
-    const { service, times } = this.#parts;
+  #onTimeout(): void {
+    const { service, times } = this.#deps;
     const instance = this.#instance;
     this.#abort();
     if (instance !== null) {
-      service.failed(instance, false, `no response within ${times.answerMs} ms`);
+      service.recordFailure(instance, false, `no response within ${times.answerMs} ms`);
     }
-    this.#refuse(504, 'The service did not respond in time. It may have processed the request.');
+    this.#reject(504, 'The service did not respond in time. It may have processed the request.');
   }
 
   /** Forwards an informational (1xx) response. */
-  #hint(status: number, link: string | undefined): void {
-    const { request, response } = this.#parts;
+  #forwardInformational(status: number, link: string | undefined): void {
+    const { request, response } = this.#deps;
     if (response.headersSent || request.httpVersion === '1.0') return;
     if (status === 100 && request.headers.expect !== undefined) response.writeContinue();
     if (status === 102) response.writeProcessing();
@@ -268,36 +279,36 @@ export class Exchange {
     }
   }
 
-  #answered(instance: ProxiedInstance, answer: IncomingMessage): void {
-    const { service } = this.#parts;
+  #onResponse(instance: ProxiedInstance, answer: IncomingMessage): void {
+    const { service } = this.#deps;
     const { statusCode: status = 502 } = answer;
     clearTimeout(this.#timer);
-    service.responded(instance, status);
-    if (status === 503 && answer.headers['retry-after'] === undefined && this.#canRepeat()) {
-      const other = service.pick(this.#asked);
-      if (other !== null && service.mayRepeat()) {
+    service.recordResponse(instance, status);
+    if (status === 503 && answer.headers['retry-after'] === undefined && this.#canRetry()) {
+      const other = service.pick(this.#tried);
+      if (other !== null && service.tryChargeRetry()) {
         answer.on('error', () => {});
         this.#abort();
-        this.#isRepeat = true;
-        return this.#ask(other);
+        this.#isRetry = true;
+        return this.#send(other);
       }
     }
-    this.#isAnswered = true;
-    this.#answer = answer;
-    this.#body?.forget();
-    this.#pass(answer, status);
+    this.#hasResponse = true;
+    this.#upstreamResponse = answer;
+    this.#body?.dropBuffer();
+    this.#forwardResponse(answer, status);
   }
 
-  #pass(answer: IncomingMessage, status: number): void {
-    const { request, response } = this.#parts;
+  #forwardResponse(answer: IncomingMessage, status: number): void {
+    const { request, response } = this.#deps;
     const hasBody = request.method !== 'HEAD' && status !== 204 && status !== 304;
     answer.on('error', () => {});
     try {
-      const headers = headersBack(answer, hasBody && request.httpVersion === '1.1');
+      const headers = clientResponseHeaders(answer, hasBody && request.httpVersion === '1.1');
       response.writeHead(status, answer.statusMessage ?? '', headers);
     } catch {
       this.#abort();
-      return this.#refuse(502, 'The response of the service cannot be forwarded.');
+      return this.#reject(502, 'The response of the service cannot be forwarded.');
     }
     // Delay flushing the headers: the first body bytes usually arrive with them and can share one
     // write.
@@ -310,13 +321,13 @@ export class Exchange {
     answer.once(
       'close',
       this.#guarded(() => {
-        if (!answer.complete) this.#breakOff();
+        if (!answer.complete) this.#onTruncated();
       }),
     );
     answer.once(
       'end',
       this.#guarded(() => {
-        const trailers = trailersOf(answer);
+        const trailers = filterTrailers(answer);
         if (trailers.length > 0 && response.chunkedEncoding) response.addTrailers(trailers);
         this.#finish();
       }),
@@ -326,15 +337,15 @@ export class Exchange {
 
   /** The response is complete, but the instance may still be reading the request body. */
   #finish(): void {
-    const { request, service, times } = this.#parts;
+    const { request, service, times } = this.#deps;
     const upstream = this.#upstream;
-    service.counts();
-    this.#letGo();
+    service.recordCompletion();
+    this.#releaseInstance();
     if (request.complete && upstream?.writableFinished !== false) return;
     const timer = setTimeout(() => {
       upstream?.destroy();
       // The client's next request may be queued behind this body.
-      limitRest(request, times.restMs);
+      discardRest(request, times.restMs);
     }, times.restMs);
     timer.unref();
   }
@@ -343,43 +354,43 @@ export class Exchange {
    * Aborts a truncated response so that the client cannot mistake it for a complete one, even if it
    * is close-delimited.
    */
-  #breakOff(): void {
-    const { service } = this.#parts;
+  #onTruncated(): void {
+    const { service } = this.#deps;
     if (this.#instance !== null) {
-      service.failed(this.#instance, false, 'the response was truncated');
+      service.recordFailure(this.#instance, false, 'the response was truncated');
     }
     this.#abort();
-    this.#cut();
+    this.#destroyClientSocket();
   }
 
-  #cut(): void {
-    const { response } = this.#parts;
+  #destroyClientSocket(): void {
+    const { response } = this.#deps;
     const { socket } = response;
-    const isFramed = response.chunkedEncoding || this.#answer?.headers['content-length'];
+    const isFramed = response.chunkedEncoding || this.#upstreamResponse?.headers['content-length'];
     if (isFramed || socket === null || 'encrypted' in socket) socket?.destroy();
     else socket.resetAndDestroy();
   }
 
-  #refuse(status: number, text: string): void {
-    const { request, response, times } = this.#parts;
-    refuse(request, response, { status, text }, times.restMs);
+  #reject(status: number, text: string): void {
+    const { request, response, times } = this.#deps;
+    rejectRequest(request, response, { status, text }, times.restMs);
   }
 
   /** Called when the response has been sent or the client has disconnected. */
   #close(): void {
-    this.#endWait?.();
-    if (!this.#parts.response.writableFinished) this.#abort();
+    this.#cancelWait?.();
+    if (!this.#deps.response.writableFinished) this.#abort();
   }
 
-  #letGo(): void {
+  #releaseInstance(): void {
     clearTimeout(this.#timer);
-    this.#instance?.end();
+    this.#instance?.endRequest();
     this.#instance = null;
   }
 
   #abort(): void {
     const upstream = this.#upstream;
-    this.#letGo();
+    this.#releaseInstance();
     this.#body?.stop();
     this.#upstream = null;
     upstream?.destroy();

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import { limits } from '../../../base/index.ts';
-import { routeHost, routePath } from '../../../core/services/index.ts';
+import { normaliseRouteHost, normaliseRoutePath } from '../../../core/services/index.ts';
 
 /** A validated, unambiguous request line and headers. */
-export type Head = {
+export type RequestHead = {
   /**
    * The host and path used for routing. The host has no port, and is `''` if the request names
    * none.
@@ -17,23 +17,24 @@ export type Head = {
 };
 
 /** An error response. `text` is human-readable and never echoes client input. */
-export type Refusal = { readonly status: number; readonly text: string };
+export type ProxyRejection = { readonly status: number; readonly text: string };
 
-export const isRefusal = (it: Head | Refusal): it is Refusal => 'status' in it;
+export const isProxyRejection = (result: RequestHead | ProxyRejection): result is ProxyRejection =>
+  'status' in result;
 
-const bad = (text: string): Refusal => ({ status: 400, text });
+const badRequest = (text: string): ProxyRejection => ({ status: 400, text });
 
 /** An RFC 3986 authority without userinfo. */
 const authorityForm = /^(?:\[[0-9a-f:.]+\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]{0,5})?$/i;
 
 /** The groups cannot overlap, so a failed match takes linear time. */
-const wholeForm = /^https?:\/\/([^/?#]+)([/?#].*|)$/i;
+const absoluteForm = /^https?:\/\/([^/?#]+)([/?#].*|)$/i;
 
 /**
  * Validates a request. Node's parser already rejects ambiguous framing; this covers the remaining
  * ambiguities.
  */
-export function readHead(request: IncomingMessage): Head | Refusal {
+export function parseRequestHead(request: IncomingMessage): RequestHead | ProxyRejection {
   const { headers, httpVersion, method, rawHeaders, url = '' } = request;
   if (httpVersion !== '1.1' && httpVersion !== '1.0') {
     return { status: 505, text: 'This gateway supports only HTTP/1.1 and HTTP/1.0.' };
@@ -44,11 +45,11 @@ export function readHead(request: IncomingMessage): Head | Refusal {
     const name = rawHeaders[i] ?? '';
     if (name.length === 4 && name.toLowerCase() === 'host') hosts++;
   }
-  if (hosts > 1) return bad('The request has more than one Host header.');
-  if (hosts === 0 && httpVersion === '1.1') return bad('The request has no Host header.');
+  if (hosts > 1) return badRequest('The request has more than one Host header.');
+  if (hosts === 0 && httpVersion === '1.1') return badRequest('The request has no Host header.');
   const coding = headers['transfer-encoding'];
   if (coding !== undefined && (coding.toLowerCase() !== 'chunked' || httpVersion === '1.0')) {
-    return bad('The only supported transfer coding is "chunked", which requires HTTP/1.1.');
+    return badRequest('The only supported transfer coding is "chunked", which requires HTTP/1.1.');
   }
   const hops = headers['cdn-loop']?.toString();
   if (hops !== undefined && hops.split(hopName).length > limits.proxyHopsMax) {
@@ -59,30 +60,32 @@ export function readHead(request: IncomingMessage): Head | Refusal {
   }
   const length = Number(headers['content-length'] ?? 0);
   const body = coding === undefined ? length || 'none' : 'chunked';
-  return readTarget(url, headers.host ?? '', method === 'OPTIONS', body);
+  return parseRequestTarget(url, headers.host ?? '', method === 'OPTIONS', body);
 }
 
 /** Each gateway adds it to the header CDN-Loop (RFC 8586). */
 export const hopName = 'doozer-gateway';
 
-function readTarget(
+function parseRequestTarget(
   url: string,
   hostHeader: string,
   isOptions: boolean,
-  body: Head['body'],
-): Head | Refusal {
+  body: RequestHead['body'],
+): RequestHead | ProxyRejection {
   // The host of an absolute-form target overrides the Host header (RFC 9112, 3.2.2).
-  const [, named, rest] = (!url.startsWith('/') && wholeForm.exec(url)) || [];
+  const [, named, rest] = (!url.startsWith('/') && absoluteForm.exec(url)) || [];
   const authority = named ?? hostHeader;
-  if (!authorityForm.test(authority)) return bad('The host is not a valid name or address.');
+  if (!authorityForm.test(authority)) return badRequest('The host is not a valid name or address.');
   const target = rest === undefined ? url : rest.startsWith('/') ? rest : `/${rest}`;
-  const isWhole = target === '*' && isOptions;
-  if ((!target.startsWith('/') && !isWhole) || target.includes('#')) {
-    return bad('The request target is not a path.');
+  const isAsteriskForm = target === '*' && isOptions;
+  if ((!target.startsWith('/') && !isAsteriskForm) || target.includes('#')) {
+    return badRequest('The request target is not a path.');
   }
-  const path = routePath(isWhole ? '/' : target);
+  const path = normaliseRoutePath(isAsteriskForm ? '/' : target);
   if (path === null) {
-    return bad('The path contains "." or ".." segments. Resolve them before sending the request.');
+    return badRequest(
+      'The path contains "." or ".." segments. Resolve them before sending the request.',
+    );
   }
-  return { host: routeHost(authority) ?? '', path, target, authority, body };
+  return { host: normaliseRouteHost(authority) ?? '', path, target, authority, body };
 }

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs, limits } from '../../../base/index.ts';
 import type { Endpoint } from '../../../core/services/index.ts';
-import { knock } from '../knock.ts';
-import { Connections } from './connections.ts';
+import { probePort } from '../probe-port.ts';
+import { InstancePool } from './instance-pool.ts';
 import type { ProxyTimes } from './times.ts';
 
 /** The number of consecutive unanswered probes after which a host is considered dead. */
-const silencesMax = 3;
+const missedProbesMax = 3;
 /** The share of the latest response in `errorRate`. */
 const errorRateGain = 1 / 8;
 
@@ -20,7 +20,7 @@ export class ProxiedInstance {
   readonly isSpare: boolean;
   readonly host: string;
   readonly port: number;
-  readonly connections: Connections;
+  readonly connections: InstancePool;
   /** The number of requests in flight. */
   open = 0;
   /** The instance has left its service and only finishes its open requests. */
@@ -30,21 +30,21 @@ export class ProxiedInstance {
   /** Moving average, from 0 to 1, of the share of its responses with status 429 or 5xx. */
   errorRate = 0;
   readonly #times: ProxyTimes;
-  #failuresInARow = 0;
+  #consecutiveFailures = 0;
   /**
    * How often the instance was ejected since its last good response, and when the current ejection
    * ends.
    */
-  #timesOut = 0;
-  #outUntilMs = 0;
+  #ejections = 0;
+  #ejectedUntilMs = 0;
   /** A trial request is in flight after an ejection. */
-  #isTried = false;
+  #hasTrialRequest = false;
 
   constructor(endpoint: Endpoint, isSpare: boolean, times: ProxyTimes) {
     this.endpoint = endpoint;
     this.isSpare = isSpare;
     this.#times = times;
-    this.connections = new Connections(times.idleMs);
+    this.connections = new InstancePool(times.idleMs);
     const { address } = endpoint;
     const colon = address.lastIndexOf(':');
     this.host = address.slice(0, colon).replace(/^\[(.*)\]$/, '$1');
@@ -56,22 +56,22 @@ export class ProxiedInstance {
    * in flight.
    */
   isReady(nowMs: number): boolean {
-    return this.#timesOut === 0 || (nowMs >= this.#outUntilMs && !this.#isTried);
+    return this.#ejections === 0 || (nowMs >= this.#ejectedUntilMs && !this.#hasTrialRequest);
   }
 
   /** True if the instance failed again after an ejection. */
   get isLost(): boolean {
-    return this.#timesOut > 1;
+    return this.#ejections > 1;
   }
 
-  begin(): void {
+  startRequest(): void {
     this.open++;
-    if (this.#timesOut > 0) this.#isTried = true;
+    if (this.#ejections > 0) this.#hasTrialRequest = true;
   }
 
-  end(): void {
+  endRequest(): void {
     this.open--;
-    this.#isTried = false;
+    this.#hasTrialRequest = false;
   }
 
   recordStatus(status: number): void {
@@ -80,31 +80,31 @@ export class ProxiedInstance {
   }
 
   worked(): void {
-    this.#failuresInARow = 0;
-    this.#timesOut = 0;
-    this.#outUntilMs = 0;
+    this.#consecutiveFailures = 0;
+    this.#ejections = 0;
+    this.#ejectedUntilMs = 0;
   }
 
   /**
    * Records a failure. `isUnreachable` means that connecting failed. Returns the length in ms of a
    * new ejection, or 0.
    */
-  failed(isUnreachable: boolean, nowMs: number): number {
-    this.#failuresInARow++;
-    const isEnough = isUnreachable || this.#failuresInARow >= limits.proxyFailuresMax;
+  recordFailure(isUnreachable: boolean, nowMs: number): number {
+    this.#consecutiveFailures++;
+    const shouldEject = isUnreachable || this.#consecutiveFailures >= limits.proxyFailuresMax;
     // Failures of requests that were already in flight do not extend an ejection.
-    if (!isEnough || nowMs < this.#outUntilMs) return 0;
+    if (!shouldEject || nowMs < this.#ejectedUntilMs) return 0;
     const { leftOutMsMax, leftOutMsMin } = this.#times;
-    const ms = backoffMs(this.#timesOut, leftOutMsMin, leftOutMsMax);
-    this.#timesOut++;
-    this.#outUntilMs = nowMs + ms;
+    const ms = backoffMs(this.#ejections, leftOutMsMin, leftOutMsMax);
+    this.#ejections++;
+    this.#ejectedUntilMs = nowMs + ms;
     return ms;
   }
 
   leave(): void {
     this.isGone = true;
     this.connections.close();
-    void this.#cutIfDead();
+    void this.#disconnectIfDead();
   }
 
   /**
@@ -112,13 +112,13 @@ export class ProxiedInstance {
    * requests would hang for minutes. Several probes must fail, because a busy host or a lossy
    * network may miss one.
    */
-  async #cutIfDead(): Promise<void> {
+  async #disconnectIfDead(): Promise<void> {
     const { connectMs } = this.#times;
-    let silences = 0;
+    let missedProbes = 0;
     while (this.connections.count > 0) {
-      const isSilent = (await knock(this.endpoint.address, connectMs)) === 'silent';
-      silences = isSilent ? silences + 1 : 0;
-      if (silences >= silencesMax) return this.connections.cut();
+      const isSilent = (await probePort(this.endpoint.address, connectMs)) === 'silent';
+      missedProbes = isSilent ? missedProbes + 1 : 0;
+      if (missedProbes >= missedProbesMax) return this.connections.destroyAll();
       await sleep(connectMs, null, { ref: false });
     }
   }

@@ -10,24 +10,24 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { InternalErrors, limits, plainAddress } from '../../../base/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
-import { addressOf, listenOn } from '../../../io/system/index.ts';
+import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
 import type { CertificateSet } from '../certificates.ts';
-import type { Directory } from '../directory.ts';
-import { noName, RequestCounts } from './counts.ts';
-import { Exchange, type Join, type Upgrade } from './exchange.ts';
-import { isRefusal, type Refusal, readHead } from './head.ts';
-import type { Origin } from './headers.ts';
+import type { ServiceDirectory } from '../service-directory.ts';
+import { RequestCounts, unnamedService } from './counts.ts';
+import { Exchange, type Upgrade, type UpgradeHandler } from './exchange.ts';
+import { isProxyRejection, type ProxyRejection, parseRequestHead } from './head.ts';
+import type { RequestOrigin } from './headers.ts';
 import { type ImplicitPolicy, implicitPolicy } from './implicit.ts';
-import { object, type ParserError } from './objections.ts';
-import { endWith, hangUp, refuse } from './refuse.ts';
+import { PipelineQueue } from './pipeline-queue.ts';
+import { endWith, rejectRequest, rejectSocket } from './reject.ts';
+import { type ParserError, rejectMalformed } from './reject-malformed.ts';
 import { type ProxiedService, ProxiedServices } from './services.ts';
 import { type ProxyTimes, proxyTimes } from './times.ts';
-import { Turns } from './turns.ts';
-import { joinEnds, offerOf, withoutOffer } from './upgrade.ts';
-import { Waits } from './waits.ts';
+import { completeUpgrade, declineUpgrade, requestedUpgrade } from './upgrade.ts';
+import { WaitSet } from './wait-set.ts';
 
-export type ProxyParts = {
-  readonly directory: Directory;
+export type ProxyDeps = {
+  readonly directory: ServiceDirectory;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Shared so that exceptions are counted in the metric. If absent, they are only logged. */
@@ -41,7 +41,7 @@ export type ProxyParts = {
   readonly random?: () => number;
 };
 
-export type ProxyFigures = {
+export type ProxyStats = {
   readonly requests: readonly (readonly [service: string, status: string, count: number])[];
   readonly failures: readonly (readonly [service: string, instance: string, count: number])[];
   /** Requests waiting for an instance or for the first table. */
@@ -51,33 +51,33 @@ export type ProxyFigures = {
 
 /** Forwards HTTP requests to the services in a service directory. */
 export class HttpProxy {
-  readonly #parts: ProxyParts;
+  readonly #deps: ProxyDeps;
   readonly #times: ProxyTimes;
   readonly #errors: InternalErrors;
   readonly #allowsImplicit: ImplicitPolicy;
   readonly #services: ProxiedServices;
   readonly #servers = new Set<Server>();
   /** Client sockets that were upgraded to another protocol. */
-  readonly #joined = new Set<Duplex>();
+  readonly #upgraded = new Set<Duplex>();
   /** Requests waiting for the first table. */
-  readonly #early = new Waits();
-  readonly #turns = new Turns();
+  readonly #awaitingTable = new WaitSet();
+  readonly #pipeline = new PipelineQueue();
   readonly #counts = new RequestCounts();
-  readonly #unlisten: () => void;
-  readonly #underWay = new Set<ServerResponse>();
+  readonly #unsubscribe: () => void;
+  readonly #inFlight = new Set<ServerResponse>();
   #isStopping = false;
-  #whenIdle: (() => void) | null = null;
+  #onIdle: (() => void) | null = null;
 
-  constructor(parts: ProxyParts) {
-    this.#parts = parts;
-    this.#errors = parts.errors ?? new InternalErrors(parts);
-    this.#allowsImplicit = parts.allowsImplicit ?? implicitPolicy();
-    this.#times = proxyTimes(parts.times);
-    const { clock, directory, logger, random = Math.random } = parts;
+  constructor(deps: ProxyDeps) {
+    this.#deps = deps;
+    this.#errors = deps.errors ?? new InternalErrors(deps);
+    this.#allowsImplicit = deps.allowsImplicit ?? implicitPolicy();
+    this.#times = proxyTimes(deps.times);
+    const { clock, directory, logger, random = Math.random } = deps;
     this.#services = new ProxiedServices({ clock, directory, logger, random, times: this.#times });
-    this.#unlisten = directory.onChange(() => {
+    this.#unsubscribe = directory.onChange(() => {
       this.#services.refresh();
-      if (directory.isKnown) this.#early.wake();
+      if (directory.isKnown) this.#awaitingTable.wake();
     });
   }
 
@@ -86,19 +86,19 @@ export class HttpProxy {
    * @throws the errors of `listenOn`.
    */
   async listen(address: string, certificates: CertificateSet | null = null): Promise<string> {
-    const server = this.#server(certificates);
+    const server = this.#createServer(certificates);
     await listenOn(server, address);
     server.on('error', ({ message }) => {
-      this.#parts.logger.error({ address, reason: message }, 'failed to accept a connection');
+      this.#deps.logger.error({ address, reason: message }, 'failed to accept a connection');
     });
     this.#servers.add(server);
-    return addressOf(server);
+    return getBoundAddress(server);
   }
 
   /** Returns the values for the metrics. */
-  figures(): ProxyFigures {
+  figures(): ProxyStats {
     const services = [...this.#services.all];
-    const waiting = services.reduce((sum, { waits }) => sum + waits.size, this.#early.size);
+    const waiting = services.reduce((sum, { waits }) => sum + waits.size, this.#awaitingTable.size);
     // Routes with tags may lead to the same instance.
     const failures = new Map<string, readonly [string, string, number]>();
     for (const { instances, name } of services) {
@@ -112,7 +112,7 @@ export class HttpProxy {
       requests: [...this.#counts.all()],
       failures: [...failures.values()].slice(0, limits.proxyNamesMax),
       waiting,
-      open: this.#underWay.size + this.#joined.size,
+      open: this.#inFlight.size + this.#upgraded.size,
     };
   }
 
@@ -122,23 +122,23 @@ export class HttpProxy {
     const closed = [...this.#servers].map(
       (server) => new Promise<void>((resolve) => server.close(() => resolve())),
     );
-    if (this.#underWay.size > 0) {
+    if (this.#inFlight.size > 0) {
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, this.#times.stopMs);
-        this.#whenIdle = () => {
+        this.#onIdle = () => {
           clearTimeout(timer);
           resolve();
         };
       });
     }
-    for (const socket of this.#joined) socket.destroy();
+    for (const socket of this.#upgraded) socket.destroy();
     for (const server of this.#servers) server.closeAllConnections();
-    this.#unlisten();
+    this.#unsubscribe();
     await Promise.all(closed);
     this.#services.stop();
   }
 
-  #server(certificates: CertificateSet | null): Server {
+  #createServer(certificates: CertificateSet | null): Server {
     const options: ServerOptions & { shouldUpgradeCallback: unknown } = {
       maxHeaderSize: limits.proxyHeadBytesMax,
       headersTimeout: this.#times.headMs,
@@ -152,7 +152,7 @@ export class HttpProxy {
       requireHostHeader: false,
       // Newer Node versions call this to decide on an upgrade. Older ones emit `upgrade` for every
       // such request.
-      shouldUpgradeCallback: (request: IncomingMessage) => offerOf(request) !== null,
+      shouldUpgradeCallback: (request: IncomingMessage) => requestedUpgrade(request) !== null,
     };
     const server =
       certificates === null
@@ -167,19 +167,19 @@ export class HttpProxy {
     server.maxHeadersCount = 0;
     server.maxConnections = limits.proxyConnectionsMax;
     server.setTimeout(this.#times.stalledMs, (socket) => {
-      const response = this.#turns.at(socket);
+      const response = this.#pipeline.current(socket);
       // Do not disconnect a client that is only waiting for a slow service.
-      const isPatient = response?.req.complete === true && socket.writableLength === 0;
-      if (isPatient) socket.setTimeout(this.#times.stalledMs);
+      const isWaitingForService = response?.req.complete === true && socket.writableLength === 0;
+      if (isWaitingForService) socket.setTimeout(this.#times.stalledMs);
       else socket.destroy();
     });
-    const take = (request: IncomingMessage, response: ServerResponse): void => {
-      this.#turns.take(request.socket, response, () => this.#answer(request, response, null));
+    const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
+      this.#pipeline.enqueue(request.socket, response, () => this.#handle(request, response, null));
     };
-    server.on('request', take);
-    server.on('checkContinue', take);
+    server.on('request', onRequest);
+    server.on('checkContinue', onRequest);
     server.on('connect', (_request, socket) => {
-      hangUp(socket, { status: 405, text: 'CONNECT is not supported.' });
+      rejectSocket(socket, { status: 405, text: 'CONNECT is not supported.' });
     });
     server.on('upgrade', (request, socket, head) => {
       const upgrade = () => this.#upgrade(server, request, socket, head);
@@ -192,7 +192,7 @@ export class HttpProxy {
     return server;
   }
 
-  #answer(request: IncomingMessage, response: ServerResponse, upgrade: Upgrade | null): void {
+  #handle(request: IncomingMessage, response: ServerResponse, upgrade: Upgrade | null): void {
     this.#guard(response, () => this.#route(request, response, upgrade));
   }
 
@@ -201,41 +201,41 @@ export class HttpProxy {
     this.#errors.guard('proxy', 'routing', task, () => {
       response.shouldKeepAlive = false;
       if (response.headersSent) response.destroy();
-      else refuse(response.req, response, internal, this.#times.restMs);
+      else rejectRequest(response.req, response, internalError, this.#times.restMs);
     });
   }
 
   #route(request: IncomingMessage, response: ServerResponse, upgrade: Upgrade | null): void {
-    this.#underWay.add(response);
+    this.#inFlight.add(response);
     let service: ProxiedService | null = null;
     response.once('close', () => {
-      this.#ends(response);
+      this.#onResponseEnd(response);
       const { headersSent, statusCode } = response;
       const status = headersSent || statusCode === 101 ? statusCode : null;
-      this.#counts.add(service?.name ?? noName, service?.isKnown ?? true, status);
+      this.#counts.add(service?.name ?? unnamedService, service?.isKnown ?? true, status);
       if (service !== null) this.#services.release(service);
     });
     // After a declined upgrade, Node 26 loses the bytes that follow the request.
-    const isOffer = upgrade === null && request.headers.upgrade !== undefined;
-    if (this.#isStopping || isOffer) response.shouldKeepAlive = false;
-    const no = (refusal: Refusal): void => {
-      refuse(request, response, refusal, this.#times.restMs);
+    const isDeclinedUpgrade = upgrade === null && request.headers.upgrade !== undefined;
+    if (this.#isStopping || isDeclinedUpgrade) response.shouldKeepAlive = false;
+    const sendRejection = (refusal: ProxyRejection): void => {
+      rejectRequest(request, response, refusal, this.#times.restMs);
     };
-    const head = readHead(request);
-    if (isRefusal(head)) {
+    const head = parseRequestHead(request);
+    if (isProxyRejection(head)) {
       // The start of the next request cannot be determined.
       response.shouldKeepAlive = false;
-      return no(head);
+      return sendRejection(head);
     }
-    const { clock, directory } = this.#parts;
-    const go = (): void => {
-      if (!directory.isKnown) return no(notKnown);
-      const origin = this.#originOf(request.socket);
+    const { clock, directory } = this.#deps;
+    const dispatch = (): void => {
+      if (!directory.isKnown) return sendRejection(noTable);
+      const origin = this.#getOrigin(request.socket);
       const route = directory.route(head.host, head.path, () =>
         this.#allowsImplicit(origin.address, request.headers),
       );
-      if (route === null) return no(noRoute);
-      service = this.#services.take(route);
+      if (route === null) return sendRejection(noRoute);
+      service = this.#services.acquire(route);
       const times = this.#times;
       new Exchange({
         clock,
@@ -249,21 +249,21 @@ export class HttpProxy {
         upgrade,
       }).start();
     };
-    if (directory.isKnown) return go();
-    const end = this.#early.wait(this.#times.waitMs, () => this.#guard(response, go));
-    if (end === null) no(notKnown);
+    if (directory.isKnown) return dispatch();
+    const end = this.#awaitingTable.wait(this.#times.waitMs, () => this.#guard(response, dispatch));
+    if (end === null) sendRejection(noTable);
     else response.once('close', end);
   }
 
-  #ends(response: ServerResponse): void {
-    this.#underWay.delete(response);
-    if (this.#underWay.size === 0) this.#whenIdle?.();
+  #onResponseEnd(response: ServerResponse): void {
+    this.#inFlight.delete(response);
+    if (this.#inFlight.size === 0) this.#onIdle?.();
   }
 
-  #originOf(socket: Duplex): Origin {
+  #getOrigin(socket: Duplex): RequestOrigin {
     const { remoteAddress = '' } = socket as Socket;
     const address = plainAddress(remoteAddress);
-    const isTrusted = this.#parts.isTrusted?.(address) ?? false;
+    const isTrusted = this.#deps.isTrusted?.(address) ?? false;
     return { address, isSecure: 'encrypted' in socket, isTrusted };
   }
 
@@ -272,38 +272,38 @@ export class HttpProxy {
    * until an instance accepts.
    */
   #upgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    const protocol = offerOf(request);
-    if (protocol === null) return withoutOffer(server, request, socket, head);
+    const protocol = requestedUpgrade(request);
+    if (protocol === null) return declineUpgrade(server, request, socket, head);
     socket.on('error', () => socket.destroy());
     // The response would overtake that of an earlier request.
-    if (this.#turns.at(socket) !== undefined) return void socket.destroy();
+    if (this.#pipeline.current(socket) !== undefined) return void socket.destroy();
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;
     response.assignSocket(socket as Socket);
     socket.on('drain', () => response.emit('drain'));
     response.once('finish', () => endWith(socket, ''));
-    const join: Join = (answer, instance, first) => {
-      this.#joined.add(socket);
-      socket.once('close', () => this.#joined.delete(socket));
+    const join: UpgradeHandler = (answer, instance, first) => {
+      this.#upgraded.add(socket);
+      socket.once('close', () => this.#upgraded.delete(socket));
       response.statusCode = 101;
-      joinEnds(socket, head, answer, instance, first);
-      this.#ends(response);
+      completeUpgrade(socket, head, answer, instance, first);
+      this.#onResponseEnd(response);
     };
-    this.#answer(request, response, { protocol, join });
+    this.#handle(request, response, { protocol, join });
   }
 
   #clientError(error: ParserError, socket: Duplex): void {
-    const response = this.#turns.at(socket);
+    const response = this.#pipeline.current(socket);
     // The client would mistake an error for the response to an earlier request.
     const isLater = response !== undefined && (response.headersSent || response.req.complete);
     if (isLater) socket.destroy();
-    else object(error, socket);
+    else rejectMalformed(error, socket);
   }
 }
 
-const internal = {
+const internalError = {
   status: 500,
   text: 'Internal error in the gateway. The request was not forwarded.',
 };
-const notKnown = { status: 503, text: 'This gateway has not loaded its service table yet.' };
+const noTable = { status: 503, text: 'This gateway has not loaded its service table yet.' };
 const noRoute = { status: 404, text: 'No route matches this host and path.' };

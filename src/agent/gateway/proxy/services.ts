@@ -1,14 +1,14 @@
 import { limits } from '../../../base/index.ts';
 import type { Endpoint, Route } from '../../../core/services/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
-import type { Directory } from '../directory.ts';
+import type { ServiceDirectory } from '../service-directory.ts';
 import { chooseInstance, errorRateTolerance } from './balance.ts';
 import { ProxiedInstance } from './instance.ts';
 import type { ProxyTimes } from './times.ts';
-import { Waits } from './waits.ts';
+import { WaitSet } from './wait-set.ts';
 
-export type ServicesParts = {
-  readonly directory: Directory;
+export type ServicesDeps = {
+  readonly directory: ServiceDirectory;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Returns a number in [0, 1). Tests replace `Math.random`. */
@@ -16,9 +16,9 @@ export type ServicesParts = {
   readonly times: ProxyTimes;
 };
 
-const creditMax = limits.proxyRepeatsMax * limits.proxyRequestsPerRepeat;
+const retryBudgetMax = limits.proxyRepeatsMax * limits.proxyRequestsPerRepeat;
 
-const nobody: readonly Endpoint[] = [];
+const noEndpoints: readonly Endpoint[] = [];
 
 /** The proxy's state for a service, or for the subset of its instances that has a tag. */
 export class ProxiedService {
@@ -29,21 +29,21 @@ export class ProxiedService {
   /** The number of requests in flight. */
   requests = 0;
   /** Requests waiting for an available instance. */
-  readonly waits = new Waits();
-  readonly #parts: ServicesParts;
+  readonly waits = new WaitSet();
+  readonly #deps: ServicesDeps;
   #instances = new Map<string, ProxiedInstance>();
-  #endpoints = nobody;
+  #endpoints = noEndpoints;
   /**
    * The retry budget. Each completed request adds 1, and each retry costs `proxyRequestsPerRepeat`.
    */
-  #credit: number = creditMax;
+  #retryBudget: number = retryBudgetMax;
 
-  constructor(route: Route, parts: ServicesParts) {
+  constructor(route: Route, deps: ServicesDeps) {
     const { service, tag } = route;
     this.name = service;
-    this.key = keyOf(route);
+    this.key = serviceKey(route);
     this.#tag = tag;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   get instances(): Iterable<ProxiedInstance> {
@@ -52,7 +52,7 @@ export class ProxiedService {
 
   /** Whether the service is registered. */
   get isKnown(): boolean {
-    return this.#parts.directory.usable(this.name, null) !== null;
+    return this.#deps.directory.usable(this.name, null) !== null;
   }
 
   /** Whether this state can be evicted. */
@@ -62,7 +62,7 @@ export class ProxiedService {
 
   /** Reloads the endpoints from the service directory. Returns true if they changed. */
   refresh(): boolean {
-    const endpoints = this.#parts.directory.usable(this.name, this.#tag) ?? nobody;
+    const endpoints = this.#deps.directory.usable(this.name, this.#tag) ?? noEndpoints;
     if (endpoints === this.#endpoints) return false;
     this.#endpoints = endpoints;
     const before = this.#instances;
@@ -75,7 +75,7 @@ export class ProxiedService {
       // An instance that starts failing may be dead with requests in flight, so treat it as if it
       // had left.
       const isSame = known?.isSpare === isSpare;
-      const instance = isSame ? known : new ProxiedInstance(endpoint, isSpare, this.#parts.times);
+      const instance = isSame ? known : new ProxiedInstance(endpoint, isSpare, this.#deps.times);
       instance.endpoint = endpoint;
       if (isSame) before.delete(address);
       this.#instances.set(address, instance);
@@ -88,36 +88,36 @@ export class ProxiedService {
    * Chooses an instance that is not in `tried`. Ejected instances are used only if no other
    * remains, and instances that fail their checks only when all others are lost.
    */
-  pick(asked: ReadonlySet<ProxiedInstance>): ProxiedInstance | null {
+  pick(tried: ReadonlySet<ProxiedInstance>): ProxiedInstance | null {
     this.refresh();
-    const nowMs = this.#parts.clock.now();
-    const left: ProxiedInstance[] = [];
+    const nowMs = this.#deps.clock.now();
+    const ejected: ProxiedInstance[] = [];
     const ready: ProxiedInstance[] = [];
     const all = [...this.#instances.values()];
     const isServed = all.some(({ isLost, isSpare }) => !isSpare && !isLost);
     for (const instance of all) {
-      if (asked.has(instance) || (isServed && instance.isSpare)) continue;
-      (instance.isReady(nowMs) ? ready : left).push(instance);
+      if (tried.has(instance) || (isServed && instance.isSpare)) continue;
+      (instance.isReady(nowMs) ? ready : ejected).push(instance);
     }
-    return chooseInstance(ready.length > 0 ? ready : left, this.#parts.random);
+    return chooseInstance(ready.length > 0 ? ready : ejected, this.#deps.random);
   }
 
   /** Adds a completed request to the retry budget. */
-  counts(): void {
-    if (this.#credit < creditMax) this.#credit++;
+  recordCompletion(): void {
+    if (this.#retryBudget < retryBudgetMax) this.#retryBudget++;
   }
 
   /** Charges one retry to the budget. Returns false if the budget is exhausted. */
-  mayRepeat(): boolean {
-    if (this.#credit < limits.proxyRequestsPerRepeat) return false;
-    this.#credit -= limits.proxyRequestsPerRepeat;
+  tryChargeRetry(): boolean {
+    if (this.#retryBudget < limits.proxyRequestsPerRepeat) return false;
+    this.#retryBudget -= limits.proxyRequestsPerRepeat;
     return true;
   }
 
   /** Records the status of a response. */
-  responded(instance: ProxiedInstance, status: number): void {
+  recordResponse(instance: ProxiedInstance, status: number): void {
     instance.recordStatus(status);
-    if (status >= 502 && status <= 504) this.failed(instance, false, `status ${status}`);
+    if (status >= 502 && status <= 504) this.recordFailure(instance, false, `status ${status}`);
     // If every instance returns 500, the cause is the request or a shared dependency, and ejecting
     // one does not help.
     else if (status === 500 && this.#hasHealthyPeer(instance))
@@ -125,13 +125,13 @@ export class ProxiedService {
     else instance.worked();
   }
 
-  failed(instance: ProxiedInstance, isUnreachable: boolean, why: string): void {
+  recordFailure(instance: ProxiedInstance, isUnreachable: boolean, reason: string): void {
     instance.failures++;
-    this.#penalize(instance, isUnreachable, why);
+    this.#penalize(instance, isUnreachable, reason);
   }
 
   #hasHealthyPeer(instance: ProxiedInstance): boolean {
-    const nowMs = this.#parts.clock.now();
+    const nowMs = this.#deps.clock.now();
     return [...this.instances].some(
       (peer) =>
         peer !== instance &&
@@ -141,26 +141,27 @@ export class ProxiedService {
     );
   }
 
-  #penalize(instance: ProxiedInstance, isUnreachable: boolean, why: string): void {
-    const ms = instance.failed(isUnreachable, this.#parts.clock.now());
+  #penalize(instance: ProxiedInstance, isUnreachable: boolean, reason: string): void {
+    const ms = instance.recordFailure(isUnreachable, this.#deps.clock.now());
     if (ms === 0) return;
     const { address } = instance.endpoint;
-    this.#parts.logger.info(
-      { service: this.name, instance: address, ms, why },
+    this.#deps.logger.info(
+      { service: this.name, instance: address, ms, why: reason },
       'instance temporarily ejected',
     );
   }
 }
 
-const keyOf = ({ service, tag }: Route): string => (tag === null ? service : `${service} ${tag}`);
+const serviceKey = ({ service, tag }: Route): string =>
+  tag === null ? service : `${service} ${tag}`;
 
 /** The services that requests have recently used. */
 export class ProxiedServices {
-  readonly #parts: ServicesParts;
+  readonly #deps: ServicesDeps;
   readonly #services = new Map<string, ProxiedService>();
 
-  constructor(parts: ServicesParts) {
-    this.#parts = parts;
+  constructor(deps: ServicesDeps) {
+    this.#deps = deps;
   }
 
   get all(): Iterable<ProxiedService> {
@@ -168,8 +169,8 @@ export class ProxiedServices {
   }
 
   /** Returns the service for a route and retains it until `release`. */
-  take(route: Route): ProxiedService {
-    const service = this.#services.get(keyOf(route)) ?? new ProxiedService(route, this.#parts);
+  acquire(route: Route): ProxiedService {
+    const service = this.#services.get(serviceKey(route)) ?? new ProxiedService(route, this.#deps);
     this.#services.set(service.key, service);
     service.requests++;
     return service;

@@ -1,9 +1,9 @@
 import { limits } from '../../../base/index.ts';
 
 /** The proxy's timeouts in ms. Each defaults to the limit of the same name; tests override them. */
-export type ProxyTimes = { readonly [Name in keyof typeof usual]: number };
+export type ProxyTimes = { readonly [Name in keyof typeof defaults]: number };
 
-const usual = {
+const defaults = {
   headMs: limits.proxyHeadMs,
   stalledMs: limits.proxyStalledMs,
   connectMs: limits.proxyConnectMs,
@@ -16,4 +16,7 @@ const usual = {
   stopMs: limits.proxyStopMs,
 };
 
-export const proxyTimes = (given: Partial<ProxyTimes> = {}): ProxyTimes => ({ ...usual, ...given });
+export const proxyTimes = (overrides: Partial<ProxyTimes> = {}): ProxyTimes => ({
+  ...defaults,
+  ...overrides,
+});

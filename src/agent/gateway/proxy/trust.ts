@@ -1,11 +1,11 @@
 import { BlockList, isIP } from 'node:net';
-import { ClusterError, shown } from '../../../base/index.ts';
+import { ClusterError, truncateForMessage } from '../../../base/index.ts';
 
 /** Returns false for anything that is not an IP address. */
 export type AddressTest = (address: string) => boolean;
 
 /** Tests whether an address is one of `proxies`. @throws ERR_BAD_ARGUMENT. */
-export const trustIn = (proxies: readonly string[]): AddressTest =>
+export const trustedProxyTest = (proxies: readonly string[]): AddressTest =>
   inNetworks(
     proxies,
     (text) => `Cannot trust "${text}": expected an IP address or a network such as 10.0.0.0/8`,
@@ -28,7 +28,7 @@ export function inNetworks(
     const family = isIP(address);
     const width = family === 4 ? 32 : 128;
     if (family === 0 || Number(bits ?? 0) > width) {
-      throw new ClusterError('ERR_BAD_ARGUMENT', invalid(shown(text)));
+      throw new ClusterError('ERR_BAD_ARGUMENT', invalid(truncateForMessage(text)));
     }
     list.addSubnet(address, Number(bits ?? width), family === 4 ? 'ipv4' : 'ipv6');
   }

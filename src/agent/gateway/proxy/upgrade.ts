@@ -1,13 +1,13 @@
 import type { IncomingMessage, Server } from 'node:http';
 import { type Duplex, pipeline } from 'node:stream';
-import { headersBack } from './headers.ts';
+import { clientResponseHeaders } from './headers.ts';
 
 /**
  * Returns the protocol that a request wants to upgrade to, or `null` if the upgrade cannot be
  * forwarded. Such a request is served as plain HTTP/1.1, which RFC 9110, 7.8 allows. Java's client
  * and `curl --http2` offer HTTP/2 with every request.
  */
-export function offerOf({ headers, httpVersion, method }: IncomingMessage): string | null {
+export function requestedUpgrade({ headers, httpVersion, method }: IncomingMessage): string | null {
   const { upgrade } = headers;
   const hasBody =
     headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > 0;
@@ -19,7 +19,7 @@ export function offerOf({ headers, httpVersion, method }: IncomingMessage): stri
  * Feeds the request to the server again without its Upgrade header. Node's parser has already
  * detached from the socket, perhaps in the middle of a body.
  */
-export function withoutOffer(
+export function declineUpgrade(
   server: Server,
   { headers, httpVersion, method, rawHeaders, url }: IncomingMessage,
   socket: Duplex,
@@ -40,14 +40,14 @@ export function withoutOffer(
 }
 
 /** Forwards the instance's 101 response, then pipes bytes in both directions. */
-export function joinEnds(
+export function completeUpgrade(
   client: Duplex,
   early: Buffer,
   answer: IncomingMessage,
   instance: Duplex,
   first: Buffer,
 ): void {
-  const headers = [...headersBack(answer, false), 'Connection', 'Upgrade'];
+  const headers = [...clientResponseHeaders(answer, false), 'Connection', 'Upgrade'];
   headers.push('Upgrade', answer.headers.upgrade ?? '');
   let text = 'HTTP/1.1 101 Switching Protocols\r\n';
   for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`;

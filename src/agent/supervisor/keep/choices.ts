@@ -1,7 +1,7 @@
 // Some situations have no safe default, because each way forward discards data. The supervisor then
 // publishes a question, and the operator answers it with `doozer run -choose CHOICE NAME`.
 import { limits, parseRecord } from '../../../base/index.ts';
-import type { RunFolder } from '../folder.ts';
+import type { RunDirectory } from '../run-directory.ts';
 
 export const choiceNames = ['consistent', 'newest', 'local', 'store'] as const;
 export type Choice = (typeof choiceNames)[number];
@@ -35,15 +35,15 @@ export class ChoiceNeeded extends Error {
 const file = 'choices';
 
 /** Answers expire, because a standby machine might otherwise act on one weeks later. */
-export function readAnswers(run: RunFolder): Answers {
+export function readAnswers(run: RunDirectory): Answers {
   if (Date.now() - run.writtenAtMs(file) > limits.keptChoiceMs) return {};
   return parseRecord(run.read(file) ?? '') ?? {};
 }
 
 /** Returns false if the answer could not be written. */
-export const writeAnswer = (run: RunFolder, question: Question, choice: Choice): boolean =>
+export const writeAnswer = (run: RunDirectory, question: Question, choice: Choice): boolean =>
   run.write(file, JSON.stringify({ ...readAnswers(run), [question.id]: choice }));
 
-export function clearAnswers(run: RunFolder): void {
+export function clearAnswers(run: RunDirectory): void {
   if (run.read(file)) run.write(file, '');
 }

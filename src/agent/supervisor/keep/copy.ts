@@ -10,43 +10,43 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { limits } from '../../../base/index.ts';
-import type { Process } from '../processes.ts';
-import { at, type Found, filesIn, ownFolder } from './scan.ts';
-import { whileStill } from './still.ts';
+import type { ProcessInfo } from '../processes.ts';
+import { whilePaused } from './pause.ts';
+import { joinRawPath, metadataDirectory, type ScannedFile, walkFiles } from './scan.ts';
 
 /** A point-in-time snapshot of a directory. */
-export type Copied = {
-  readonly found: readonly Found[];
+export type DirectorySnapshot = {
+  readonly found: readonly ScannedFile[];
   /** Maps the path of each selected file to its copy. */
   readonly copies: ReadonlyMap<string, string>;
 };
 
-export const copiesFolder = (root: string): string => join(root, ownFolder, 'copy');
+export const copiesDirectory = (root: string): string => join(root, metadataDirectory, 'copy');
 
 /**
  * Copies the files that `isWanted` selects while the program is paused. Returns `null` if the pause
  * would be too long.
  */
-export function copyStill(
+export function copyWhilePaused(
   root: string,
   excluded: readonly string[],
-  processes: () => readonly Process[],
-  isWanted: (one: Found) => boolean,
-): Copied | null {
-  const folder = copiesFolder(root);
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  return whileStill(processes, (endMs) => {
-    const found: Found[] = [];
-    for (const one of filesIn(root, excluded)) {
-      if (found.push(one) % 256 === 0 && performance.now() >= endMs) return null;
+  processes: () => readonly ProcessInfo[],
+  isWanted: (file: ScannedFile) => boolean,
+): DirectorySnapshot | null {
+  const directory = copiesDirectory(root);
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  return whilePaused(processes, (endMs) => {
+    const found: ScannedFile[] = [];
+    for (const file of walkFiles(root, excluded)) {
+      if (found.push(file) % 256 === 0 && performance.now() >= endMs) return null;
     }
     const copies = new Map<string, string>();
-    for (const one of found) {
-      if (one.kind !== 'file' || !isWanted(one)) continue;
-      const copy = join(folder, String(copies.size));
-      if (!copyFile(at(root, one.path), copy, endMs)) return null;
-      copies.set(one.path, copy);
+    for (const file of found) {
+      if (file.kind !== 'file' || !isWanted(file)) continue;
+      const copy = join(directory, String(copies.size));
+      if (!copyFile(joinRawPath(root, file.path), copy, endMs)) return null;
+      copies.set(file.path, copy);
     }
     return { found, copies };
   });
@@ -67,12 +67,12 @@ function copyFile(from: string | Buffer, to: string, endMs: number): boolean {
   try {
     const target = openSync(to, 'w', 0o600);
     try {
-      for (let place = 0; ; ) {
+      for (let position = 0; ; ) {
         if (performance.now() >= endMs) return false;
-        const got = readSync(source, buffer, 0, buffer.length, place);
-        if (got === 0) return true;
-        writeSync(target, buffer, 0, got, place);
-        place += got;
+        const bytesRead = readSync(source, buffer, 0, buffer.length, position);
+        if (bytesRead === 0) return true;
+        writeSync(target, buffer, 0, bytesRead, position);
+        position += bytesRead;
       }
     } finally {
       closeSync(target);

@@ -1,20 +1,24 @@
 // The identity object of a store: which run owns it, which key it uses, and a random id.
 import { randomUUID } from 'node:crypto';
-import { ClusterError, parseRecord, textOf, utf8 } from '../../../base/index.ts';
+import { ClusterError, decodeUtf8, parseRecord, utf8 } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
-import type { Source } from './load.ts';
-import { aboutName, packsFolder, savesFolder } from './names.ts';
+import type { SaveSource } from './load.ts';
+import { identityName, packsPrefix, savesPrefix } from './names.ts';
 
-export type Identity = {
+export type KeptStoreIdentity = {
   /** Distinguishes this store from another one that was created at the same address. */
   readonly id: string;
   /** The id of a lost store that the operator replaced with this one. */
   readonly replaces?: string;
 };
 
-type About = Identity & { readonly run: string; readonly keyFingerprint: string | null };
+type IdentityObject = KeptStoreIdentity & {
+  readonly run: string;
+  readonly keyFingerprint: string | null;
+};
 
-const wrong = (message: string): ClusterError => new ClusterError('ERR_BAD_ARGUMENT', message);
+const badArgument = (message: string): ClusterError =>
+  new ClusterError('ERR_BAD_ARGUMENT', message);
 
 /**
  * Returns `null` if the store has no identity. Pass `null` as `run` to accept any run's store.
@@ -22,14 +26,16 @@ const wrong = (message: string): ClusterError => new ClusterError('ERR_BAD_ARGUM
  * @throws ERR_BAD_ARGUMENT if the store belongs to another run or uses another key.
  */
 export async function readIdentity(
-  { sealing, store }: Source,
+  { sealing, store }: SaveSource,
   run: string | null,
-): Promise<Identity | null> {
-  const bytes = await store.read(aboutName);
+): Promise<KeptStoreIdentity | null> {
+  const bytes = await store.read(identityName);
   if (bytes === null) return null;
-  const about = parseAbout(store, bytes);
+  const about = parseIdentity(store, bytes);
   if (run !== null && about.run !== run) {
-    throw wrong(`${store.name} belongs to the run "${about.run}"; "${run}" needs a separate store`);
+    throw badArgument(
+      `${store.name} belongs to the run "${about.run}"; "${run}" needs a separate store`,
+    );
   }
   checkKey(store, about, sealing.keyFingerprint);
   return about;
@@ -37,23 +43,23 @@ export async function readIdentity(
 
 /** Creates the identity and returns the stored one, which differs if another machine was faster. */
 export async function createIdentity(
-  source: Source,
+  source: SaveSource,
   run: string,
-  identity: Partial<Identity>,
-): Promise<Identity> {
+  identity: Partial<KeptStoreIdentity>,
+): Promise<KeptStoreIdentity> {
   const { sealing, store } = source;
   const { keyFingerprint } = sealing;
   const about = { format: 1, id: randomUUID(), ...identity, run, keyFingerprint };
-  await store.claim(aboutName, utf8(`${JSON.stringify(about)}\n`));
+  await store.claim(identityName, utf8(`${JSON.stringify(about)}\n`));
   const created = await readIdentity(source, run);
   if (created !== null) return created;
-  throw new Error(`"${aboutName}" disappeared from ${store.name} right after it was written`);
+  throw new Error(`"${identityName}" disappeared from ${store.name} right after it was written`);
 }
 
-function checkKey(store: ObjectStore, about: About, keyFingerprint: string | null): void {
+function checkKey(store: ObjectStore, about: IdentityObject, keyFingerprint: string | null): void {
   if (about.keyFingerprint === keyFingerprint) return;
   const key = about.keyFingerprint === null ? 'without a key' : `with key ${about.keyFingerprint}`;
-  throw wrong(`${store.name} was created ${key}; -backup-key must match`);
+  throw badArgument(`${store.name} was created ${key}; -backup-key must match`);
 }
 
 /**
@@ -66,20 +72,20 @@ export async function keptDataPrefixes(
   store: ObjectStore,
   keyFingerprint: string | null,
 ): Promise<readonly string[] | null> {
-  const bytes = await store.read(aboutName);
+  const bytes = await store.read(identityName);
   if (bytes === null) return null;
-  checkKey(store, parseAbout(store, bytes), keyFingerprint);
-  return [packsFolder, savesFolder];
+  checkKey(store, parseIdentity(store, bytes), keyFingerprint);
+  return [packsPrefix, savesPrefix];
 }
 
-function parseAbout(store: ObjectStore, bytes: Uint8Array): About {
-  const { format, id, keyFingerprint, replaces, run } = parseRecord(textOf(bytes)) ?? {};
-  if (typeof format !== 'number') throw malformed(store, aboutName);
-  if (format !== 1) throw wrong(`${store.name} was written by a later release`);
+function parseIdentity(store: ObjectStore, bytes: Uint8Array): IdentityObject {
+  const { format, id, keyFingerprint, replaces, run } = parseRecord(decodeUtf8(bytes)) ?? {};
+  if (typeof format !== 'number') throw malformed(store, identityName);
+  if (format !== 1) throw badArgument(`${store.name} was written by a later release`);
   if (typeof id === 'string' && typeof run === 'string' && isTextOrNull(keyFingerprint)) {
     return { id, run, keyFingerprint, ...(typeof replaces === 'string' && { replaces }) };
   }
-  throw malformed(store, aboutName);
+  throw malformed(store, identityName);
 }
 
 export const isTextOrNull = (value: unknown): value is string | null =>

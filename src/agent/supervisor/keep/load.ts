@@ -10,63 +10,69 @@ import {
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { ClusterError, limits } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
-import { packsFolder } from './names.ts';
-import { type Part, type Sealing, sumOf } from './packs.ts';
+import { packsPrefix } from './names.ts';
+import { type FilePart, hashPart, type Sealing } from './packs.ts';
 import { setPermissions } from './permissions.ts';
-import { decodeList, type Entry, type Known, type SaveList } from './save-list.ts';
-import { at, scan, stampStepMs } from './scan.ts';
-import { filesPerTurn } from './slices.ts';
+import { decodeList, type LocalSaveEntry, type SaveEntry, type SaveList } from './save-list.ts';
+import { joinRawPath, scan, stampStepMs } from './scan.ts';
+import { filesPerSlice } from './slices.ts';
 
-export type Source = { readonly store: ObjectStore; readonly sealing: Sealing };
+export type SaveSource = { readonly store: ObjectStore; readonly sealing: Sealing };
 
 /** @throws ERR_BACKUP_CORRUPT if the object is corrupt or missing. */
-export async function readObject({ sealing, store }: Source, name: string): Promise<Uint8Array> {
+export async function readObject(
+  { sealing, store }: SaveSource,
+  name: string,
+): Promise<Uint8Array> {
   const bytes = await store.read(name);
   if (bytes !== null) return sealing.unseal(name, bytes);
   throw new ClusterError('ERR_BACKUP_CORRUPT', `"${name}" is missing from ${store.name}`);
 }
 
-export async function readList(source: Source, name: string): Promise<SaveList> {
+export async function readSaveList(source: SaveSource, name: string): Promise<SaveList> {
   const bytes = await readObject(source, name);
   await turn();
   return decodeList(name, bytes);
 }
 
 /** Loads a save into the empty directory `root`, and resolves with the local state of its files. */
-export async function load(
-  source: Source,
+export async function loadSave(
+  source: SaveSource,
   { entries }: SaveList,
   root: string,
   signal: AbortSignal,
-): Promise<readonly Known[]> {
-  const wanted = new Map<string, { file: number; part: Part; place: number; index: number }[]>();
+): Promise<readonly LocalSaveEntry[]> {
+  const partsByPack = new Map<
+    string,
+    { file: number; part: FilePart; place: number; index: number }[]
+  >();
   const sums = entries.map(({ parts }) => parts.map(() => ''));
   for (const [file, { kind, parts, path }] of entries.entries()) {
-    if (kind === 'folder') mkdirSync(at(root, path), { mode: 0o700 });
-    if (kind === 'file') closeSync(openSync(at(root, path), 'wx', 0o600));
-    if (file % filesPerTurn === 0) await turn();
+    if (kind === 'folder') mkdirSync(joinRawPath(root, path), { mode: 0o700 });
+    if (kind === 'file') closeSync(openSync(joinRawPath(root, path), 'wx', 0o600));
+    if (file % filesPerSlice === 0) await turn();
     let place = 0;
     for (const [index, part] of parts.entries()) {
       const [pack, , bytes] = part;
-      const parts = wanted.get(pack) ?? [];
-      wanted.set(pack, parts);
+      const parts = partsByPack.get(pack) ?? [];
+      partsByPack.set(pack, parts);
       parts.push({ file, part, place, index });
       place += bytes;
     }
   }
-  const packs = [...wanted];
+  const packs = [...partsByPack];
   const worker = async () => {
     for (let next = packs.pop(); next !== undefined; next = packs.pop()) {
       signal.throwIfAborted();
       const [pack, parts] = next;
-      const contents = await readObject(source, packsFolder + pack);
+      const contents = await readObject(source, packsPrefix + pack);
       for (const [i, { file, index, part, place }] of parts.entries()) {
-        if (i % filesPerTurn === 0) await turn();
+        if (i % filesPerSlice === 0) await turn();
         const [, from, length] = part;
         const bytes = contents.subarray(from, from + length);
         const path = entries[file]?.path ?? '';
-        writeAt(at(root, path), bytes, place);
-        (sums[file] ?? [])[index] = sumOf(bytes);
+        writeAt(joinRawPath(root, path), bytes, place);
+        (sums[file] ?? [])[index] = hashPart(bytes);
       }
     }
   };
@@ -80,10 +86,10 @@ export async function load(
   // Create links last, so that nothing is written through one. Then set attributes, children before
   // their directories.
   for (const entry of entries)
-    if (entry.kind === 'link') symlinkSync(latin1(entry.target), at(root, entry.path));
+    if (entry.kind === 'link') symlinkSync(latin1(entry.target), joinRawPath(root, entry.path));
   for (const [i, entry] of entries.toReversed().entries()) {
-    dress(root, entry);
-    if (i % filesPerTurn === 0) await turn();
+    restoreAttributes(root, entry);
+    if (i % filesPerSlice === 0) await turn();
   }
   await sleep(stampStepMs + 10);
   const stamps = new Map((await scan(root)).map(({ path, stamp }) => [path, stamp]));
@@ -107,9 +113,9 @@ function writeAt(path: string | Buffer, bytes: Uint8Array, place: number): void 
   }
 }
 
-function dress(root: string, entry: Entry): void {
+function restoreAttributes(root: string, entry: SaveEntry): void {
   const { changedMs, gid, kind, path, uid } = entry;
-  const file = at(root, path);
+  const file = joinRawPath(root, path);
   if (kind !== 'link') setPermissions(file, entry);
   else if (process.getuid?.() === 0) lchownSync(file, uid, gid);
   lutimesSync(file, changedMs / 1000, changedMs / 1000);

@@ -11,17 +11,18 @@
 const digits = 8;
 const padded = (n: number): string => String(n).padStart(digits, '0');
 
-export const aboutName = 'doozer-run';
-export const holdersFolder = 'holders/';
-export const startedFolder = 'started/';
-export const savesFolder = 'saves/';
-export const packsFolder = 'packs/';
+export const identityName = 'doozer-run';
+export const holdersPrefix = 'holders/';
+export const startedPrefix = 'started/';
+export const savesPrefix = 'saves/';
+export const packsPrefix = 'packs/';
 
-export const holderName = (holder: number): string => holdersFolder + padded(holder);
-export const startedName = (holder: number): string => startedFolder + padded(holder);
-export const savesOf = (holder: number): string => `${savesFolder}${padded(holder)}-`;
-export const saveName = (holder: number, count: number): string => savesOf(holder) + padded(count);
+export const holderName = (holder: number): string => holdersPrefix + padded(holder);
+export const startedName = (holder: number): string => startedPrefix + padded(holder);
+export const holderSavesPrefix = (holder: number): string => `${savesPrefix}${padded(holder)}-`;
+export const saveName = (holder: number, count: number): string =>
+  holderSavesPrefix(holder) + padded(count);
 
 /** Returns the holder number in the name of any object except a pack. */
-export const holderIn = (name: string): number => Number(name.split(/[/-]/)[1]);
-export const countIn = (save: string): number => Number(save.split('-')[1]);
+export const parseHolder = (name: string): number => Number(name.split(/[/-]/)[1]);
+export const parseSaveCount = (save: string): number => Number(save.split('-')[1]);

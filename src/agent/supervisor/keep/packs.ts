@@ -1,8 +1,8 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';
-import { joined, limits } from '../../../base/index.ts';
+import { concatBytes, limits } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
-import { packsFolder } from './names.ts';
+import { packsPrefix } from './names.ts';
 
 /** Compresses, checksums and optionally encrypts objects. */
 export type Sealing = {
@@ -14,16 +14,16 @@ export type Sealing = {
 };
 
 /** The location of one part of a file: its pack, offset and length. */
-export type Part = readonly [pack: string, from: number, bytes: number];
+export type FilePart = readonly [pack: string, from: number, bytes: number];
 
-export const sumOf = (bytes: Uint8Array): string =>
+export const hashPart = (bytes: Uint8Array): string =>
   createHash('sha256').update(bytes).digest('base64').slice(0, 24);
 
 /** Combines file parts into objects of about `keptPackBytes`. */
 export class PackWriter {
   readonly #store: ObjectStore;
   readonly #sealing: Sealing;
-  #name = newName();
+  #name = randomPackId();
   #parts: Uint8Array[] = [];
   #bytes = 0;
   readonly #sending = new Set<Promise<void>>();
@@ -34,25 +34,25 @@ export class PackWriter {
     this.#sealing = sealing;
   }
 
-  async add(part: Uint8Array): Promise<Part> {
-    const place: Part = [this.#name, this.#bytes, part.length];
+  async add(part: Uint8Array): Promise<FilePart> {
+    const location: FilePart = [this.#name, this.#bytes, part.length];
     this.#parts.push(part);
     this.#bytes += part.length;
     if (this.#bytes >= limits.keptPackBytes) await this.#send();
-    return place;
+    return location;
   }
 
   /** Resolves when all packs are in the store. */
   async end(): Promise<void> {
     if (this.#bytes > 0) await this.#send();
     await Promise.all(this.#sending);
-    this.#check();
+    this.#throwIfFailed();
   }
 
   async #send(): Promise<void> {
-    const name = packsFolder + this.#name;
-    const sealed = this.#sealing.seal(name, joined(this.#parts));
-    [this.#name, this.#parts, this.#bytes] = [newName(), [], 0];
+    const name = packsPrefix + this.#name;
+    const sealed = this.#sealing.seal(name, concatBytes(this.#parts));
+    [this.#name, this.#parts, this.#bytes] = [randomPackId(), [], 0];
     const sending = this.#store
       .create(name, sealed)
       .catch((error: unknown) => {
@@ -63,12 +63,12 @@ export class PackWriter {
     // Yield, because the watchdog kills this process if its event loop is blocked for too long.
     await turn();
     if (this.#sending.size >= limits.keptCallsMax) await Promise.race(this.#sending);
-    this.#check();
+    this.#throwIfFailed();
   }
 
-  #check(): void {
+  #throwIfFailed(): void {
     if (this.#failure !== null) throw this.#failure.error;
   }
 }
 
-const newName = (): string => randomBytes(8).toString('hex');
+const randomPackId = (): string => randomBytes(8).toString('hex');

@@ -4,14 +4,14 @@
 import { chmodSync, lchownSync, lstatSync } from 'node:fs';
 import { errorCodeOf } from '../../../base/index.ts';
 import type { SaveList } from './save-list.ts';
-import { at, type Permissions, permissionsOf } from './scan.ts';
+import { type FilePermissions, joinRawPath, readPermissions } from './scan.ts';
 
 /** Paths are relative to the kept directory; the empty path is the directory itself. */
-export type PathPermissions = Permissions & { readonly path: string };
+export type PathPermissions = FilePermissions & { readonly path: string };
 
 const ownerAccess = 0o700;
 
-export function setPermissions(path: string | Buffer, { gid, mode, uid }: Permissions): void {
+export function setPermissions(path: string | Buffer, { gid, mode, uid }: FilePermissions): void {
   if (process.getuid?.() === 0) lchownSync(path, uid, gid);
   chmodSync(path, mode);
 }
@@ -32,7 +32,7 @@ export function finalPermissions(root: string, list: SaveList): readonly PathPer
     ({ kind, mode, path }) =>
       kind === 'folder' && !path.includes('/') && (mode & ownerAccess) !== ownerAccess,
   );
-  const all = [...readOnly, { path: '', ...(list.root ?? permissionsOf(root)) }];
+  const all = [...readOnly, { path: '', ...(list.root ?? readPermissions(root)) }];
   return all.map(({ gid, mode, path, uid }) => ({ path, mode, uid, gid }));
 }
 
@@ -40,7 +40,7 @@ export function finalPermissions(root: string, list: SaveList): readonly PathPer
 export function applyPermissions(root: string, all: readonly PathPermissions[]): void {
   for (const one of all) {
     try {
-      setPermissions(at(root, one.path), one);
+      setPermissions(joinRawPath(root, one.path), one);
     } catch (error) {
       if (!['EPERM', 'EINVAL', 'ENOTSUP', 'ENOENT'].includes(errorCodeOf(error))) throw error;
     }
@@ -51,7 +51,7 @@ export function applyPermissions(root: string, all: readonly PathPermissions[]):
  * Returns text to append to the log line about a load, if the directory did not get its saved mode.
  */
 export function permissionsWarning(root: string, list: SaveList): string {
-  const { mode } = permissionsOf(root);
+  const { mode } = readPermissions(root);
   if (list.root === undefined || list.root.mode === mode) return '';
   return `; its mode is ${mode.toString(8)}, and this user may not change it to the saved ${list.root.mode.toString(8)}`;
 }

@@ -1,17 +1,22 @@
 import { constants } from 'node:buffer';
 import { ClusterError, decodeText, limits } from '../../../base/index.ts';
-import type { Part } from './packs.ts';
-import type { Found, Permissions } from './scan.ts';
+import type { FilePart } from './packs.ts';
+import type { FilePermissions, ScannedFile } from './scan.ts';
 import { encodeInSlices } from './slices.ts';
 
 /** A file, directory or link in a save. */
-export type Entry = Omit<Found, 'bytes' | 'stamp'> & { readonly parts: readonly Part[] };
+export type SaveEntry = Omit<ScannedFile, 'bytes' | 'stamp'> & {
+  readonly parts: readonly FilePart[];
+};
 
 /**
  * A saved entry that also exists locally, with a stamp for detecting changes and the checksums of
  * its parts.
  */
-export type Known = Entry & { readonly stamp: string; readonly sums: readonly string[] };
+export type LocalSaveEntry = SaveEntry & {
+  readonly stamp: string;
+  readonly sums: readonly string[];
+};
 
 export type ConsistentSave = {
   readonly name: string;
@@ -28,11 +33,11 @@ export type SaveList = {
   /** In an inconsistent save: the latest consistent one. */
   readonly lastConsistent?: ConsistentSave | undefined;
   /** The mode and owner of the directory itself. */
-  readonly root?: Permissions | undefined;
-  readonly entries: readonly Entry[];
+  readonly root?: FilePermissions | undefined;
+  readonly entries: readonly SaveEntry[];
 };
 
-export const entryOf = ({ stamp: _, sums: __, ...entry }: Known): Entry => entry;
+export const toSaveEntry = ({ stamp: _, sums: __, ...entry }: LocalSaveEntry): SaveEntry => entry;
 
 export const encodeList = ({ entries, ...head }: SaveList): Promise<Uint8Array> =>
   encodeInSlices(head, 'entries', entries);
@@ -48,7 +53,7 @@ const partBytesMax = 40;
  * Rejects a directory before anything is uploaded if its list would be too large. @throws
  * ERR_TOO_LARGE
  */
-export function checkListSize(root: string, found: readonly Found[]): void {
+export function checkListSize(root: string, found: readonly ScannedFile[]): void {
   let total = 0;
   for (const { bytes, path, target = '' } of found) {
     total += entryBytesMax + Buffer.byteLength(JSON.stringify(path + target));
@@ -86,15 +91,17 @@ export function decodeList(name: string, bytes: Uint8Array): SaveList {
   if (lastConsistent !== undefined && !isConsistentSave(lastConsistent)) {
     throw corrupt('has an invalid reference to the last consistent save');
   }
-  const folders = new Set(entries.filter(({ kind }) => kind === 'folder').map(({ path }) => path));
-  if (entries.some((entry) => escapes(entry, folders))) {
+  const directories = new Set(
+    entries.filter(({ kind }) => kind === 'folder').map(({ path }) => path),
+  );
+  if (entries.some((entry) => escapes(entry, directories))) {
     throw corrupt('names files outside its directory');
   }
   return { format: 1, savedAt, isConsistent: isConsistent === true, lastConsistent, root, entries };
 }
 
-function isPermissions(value: unknown): value is Permissions {
-  const { gid, mode, uid } = (value ?? {}) as Partial<Record<keyof Permissions, unknown>>;
+function isPermissions(value: unknown): value is FilePermissions {
+  const { gid, mode, uid } = (value ?? {}) as Partial<Record<keyof FilePermissions, unknown>>;
   return [mode, uid, gid].every(isCount);
 }
 
@@ -103,9 +110,9 @@ function isConsistentSave(value: unknown): value is ConsistentSave {
   return typeof asOf === 'string' && typeof name === 'string' && /^saves\/\d+-\d+$/.test(name);
 }
 
-function isEntry(value: unknown): value is Entry {
+function isEntry(value: unknown): value is SaveEntry {
   const { changedMs, kind, parts, path, target } = (value ?? {}) as Partial<
-    Record<keyof Entry, unknown>
+    Record<keyof SaveEntry, unknown>
   >;
   return (
     typeof path === 'string' &&
@@ -123,11 +130,11 @@ const isPart = (part: unknown): boolean =>
   Array.isArray(part) && typeof part[0] === 'string' && isCount(part[1]) && isCount(part[2]);
 
 /** Returns true if loading the entry could write outside the directory. */
-function escapes({ kind, path }: Entry, folders: ReadonlySet<string>): boolean {
+function escapes({ kind, path }: SaveEntry, directories: ReadonlySet<string>): boolean {
   // Paths are written as Latin-1, which would turn U+012E into "." and U+012F into "/".
   if (/[\u0100-\uffff]/.test(path)) return true;
   if (path.split('/').some((name) => ['', '.', '..'].includes(name))) return true;
   // Links are created last, so only a link can be created through another link.
   const slash = path.lastIndexOf('/');
-  return kind === 'link' && slash >= 0 && !folders.has(path.slice(0, slash));
+  return kind === 'link' && slash >= 0 && !directories.has(path.slice(0, slash));
 }

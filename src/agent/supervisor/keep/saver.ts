@@ -3,16 +3,23 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { ClusterError, errorCodeOf, limits } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
-import type { Process } from '../processes.ts';
-import { copiesFolder, copyStill } from './copy.ts';
-import { packsFolder } from './names.ts';
-import { PackWriter, type Part, type Sealing, sumOf } from './packs.ts';
-import { checkListSize, encodeList, entryOf, type Known } from './save-list.ts';
-import { type Fallback, packsOf, type Saved } from './saved.ts';
-import { at, type Found, permissionsOf, scan, shownPath, stampOf } from './scan.ts';
+import type { ProcessInfo } from '../processes.ts';
+import { copiesDirectory, copyWhilePaused } from './copy.ts';
+import { packsPrefix } from './names.ts';
+import { type FilePart, hashPart, PackWriter, type Sealing } from './packs.ts';
+import { checkListSize, encodeList, type LocalSaveEntry, toSaveEntry } from './save-list.ts';
+import { type FallbackSave, referencedPacks, type SaveRecord } from './save-record.ts';
+import {
+  changeStamp,
+  displayPath,
+  joinRawPath,
+  readPermissions,
+  type ScannedFile,
+  scan,
+} from './scan.ts';
 import { exists, listPacks } from './verify.ts';
 
-export type Place = {
+export type KeptLocation = {
   /** The kept directory. */
   readonly root: string;
   /** Paths below `root` that are not saved, in the encoding of `ScannedFile.path`. */
@@ -24,11 +31,11 @@ export type Place = {
 };
 
 export type SaveRequest = {
-  readonly last: Saved | null;
+  readonly last: SaveRecord | null;
   /**
    * Finds the program's processes; `null` if none runs, or a command has prepared the directory.
    */
-  readonly processes: (() => readonly Process[]) | null;
+  readonly processes: (() => readonly ProcessInfo[]) | null;
   /** Write a new list even if nothing has changed. */
   readonly isForced?: boolean;
   /** Objects that exist but must not be referenced. */
@@ -39,32 +46,32 @@ export type SaveRequest = {
   readonly log?: ((line: string) => void) | undefined;
 };
 
-type KnownFiles = ReadonlyMap<string, Known>;
+type KnownFiles = ReadonlyMap<string, LocalSaveEntry>;
 
 /**
  * The number of attempts to copy while the program is paused. Before each, large changes are
  * uploaded while it runs.
  */
-const triesMax = 3;
+const pauseAttemptsMax = 3;
 /**
  * The cost of a file in addition to its size, and the total cost above which changes are uploaded
  * before pausing the program.
  */
 const fileCost = 65_536;
-const muchCost = 16 * 1_048_576;
+const preUploadCostMin = 16 * 1_048_576;
 
 /**
  * Uploads the changes since `last`, and anything that the store has lost. The result has the same
  * `known` array as `last` if there was nothing to do.
  */
-export async function save(place: Place, request: SaveRequest): Promise<Saved> {
+export async function save(place: KeptLocation, request: SaveRequest): Promise<SaveRecord> {
   const { excluded, root, store } = place;
   const { isForced = false, last, processes } = request;
   const asOf = new Date().toISOString();
   const { fallback, lost, lostObjects } = await findLosses(store, request);
-  const known: KnownFiles = new Map(last?.known.map((one) => [one.path, one]));
+  const known: KnownFiles = new Map(last?.known.map((scanned) => [scanned.path, scanned]));
   const found = await scan(root, excluded);
-  const permissions = permissionsOf(root);
+  const permissions = readPermissions(root);
   const isReusable =
     last !== null && !isForced && lostObjects === 0 && isDeepStrictEqual(last.root, permissions);
   if (isReusable && last.isConsistent && matches(found, known)) return { ...last, asOf };
@@ -90,13 +97,15 @@ export async function save(place: Place, request: SaveRequest): Promise<Saved> {
 async function findLosses(store: ObjectStore, { damaged, last }: SaveRequest) {
   if (last === null) return { lost: new Set<string>(), lostObjects: 0, fallback: undefined };
   const stored = await listPacks(store);
-  const isPackLost = (pack: string) => !stored.has(pack) || damaged.has(packsFolder + pack);
+  const isPackLost = (pack: string) => !stored.has(pack) || damaged.has(packsPrefix + pack);
   const isListLost = async (name: string) => damaged.has(name) || !(await exists(store, name));
-  const packs = [...packsOf(last.known)];
+  const packs = [...referencedPacks(last.known)];
   const lost = new Set(packs.filter(isPackLost));
   const lostObjects = lost.size + ((await isListLost(last.name)) ? 1 : 0);
   const { asOf, name } = last;
-  const latest: Fallback | undefined = last.isConsistent ? { name, asOf, packs } : last.fallback;
+  const latest: FallbackSave | undefined = last.isConsistent
+    ? { name, asOf, packs }
+    : last.fallback;
   if (latest === undefined) return { lost, lostObjects, fallback: undefined };
   const isLost = last.isConsistent
     ? lostObjects > 0
@@ -106,15 +115,15 @@ async function findLosses(store: ObjectStore, { damaged, last }: SaveRequest) {
 
 /** Writes the list, which makes the save visible, and verifies that the right store has all of it. */
 async function publish(
-  { root, sealing, store }: Place,
+  { root, sealing, store }: KeptLocation,
   { checkStore, nextName }: SaveRequest,
-  state: Omit<Saved, 'name'>,
-): Promise<Saved> {
+  state: Omit<SaveRecord, 'name'>,
+): Promise<SaveRecord> {
   const { fallback, isConsistent, known } = state;
   const vanished = () => new Error(`objects disappeared from ${store.name} during the save`);
   await checkStore();
   const stored = await listPacks(store);
-  if (![...packsOf(known)].every((pack) => stored.has(pack))) throw vanished();
+  if (![...referencedPacks(known)].every((pack) => stored.has(pack))) throw vanished();
   const name = await nextName();
   const body = await encodeList({
     format: 1,
@@ -122,7 +131,7 @@ async function publish(
     isConsistent,
     lastConsistent: fallback && { name: fallback.name, asOf: fallback.asOf },
     root: state.root,
-    entries: known.map(entryOf),
+    entries: known.map(toSaveEntry),
   });
   await turn();
   if (!(await store.claim(name, sealing.seal(name, body)))) {
@@ -134,8 +143,8 @@ async function publish(
   return { name, ...state };
 }
 
-type Changes = {
-  readonly found: readonly Found[];
+type UploadInput = {
+  readonly found: readonly ScannedFile[];
   readonly known: KnownFiles;
   /** Packs that the store no longer has. */
   readonly lost: ReadonlySet<string>;
@@ -143,30 +152,31 @@ type Changes = {
 
 /** Uploads the contents of the files that changed, and returns the entries of the new save. */
 async function upload(
-  { excluded = [], root, sealing, store }: Place,
+  { excluded = [], root, sealing, store }: KeptLocation,
   processes: SaveRequest['processes'],
-  changes: Changes,
-): Promise<{ readonly files: readonly Known[]; readonly isConsistent: boolean }> {
+  changes: UploadInput,
+): Promise<{ readonly files: readonly LocalSaveEntry[]; readonly isConsistent: boolean }> {
   let { found, known } = changes;
-  const retired = new Set([...wornPacks(known), ...changes.lost]);
+  const retired = new Set([...findSparsePacks(known), ...changes.lost]);
   const packs = new PackWriter(store, sealing);
-  const isWanted = (one: Found) => isChanged(one, known) || isIn(retired, known.get(one.path));
-  const take = async (from: readonly Found[], copies: ReadonlyMap<string, string>) => {
-    const next = new Map<string, Known>();
+  const isWanted = (scanned: ScannedFile) =>
+    isChanged(scanned, known) || usesAnyPack(retired, known.get(scanned.path));
+  const uploadFiles = async (from: readonly ScannedFile[], copies: ReadonlyMap<string, string>) => {
+    const next = new Map<string, LocalSaveEntry>();
     let reads = 0;
-    for (const one of from) {
-      const before = known.get(one.path);
-      const { bytes: _, ...entry } = one;
-      if (one.kind !== 'file') next.set(one.path, { ...entry, parts: [], sums: [] });
-      else if (before !== undefined && !isWanted(one)) {
-        next.set(one.path, { ...entry, parts: before.parts, sums: before.sums });
+    for (const scanned of from) {
+      const before = known.get(scanned.path);
+      const { bytes: _, ...entry } = scanned;
+      if (scanned.kind !== 'file') next.set(scanned.path, { ...entry, parts: [], sums: [] });
+      else if (before !== undefined && !isWanted(scanned)) {
+        next.set(scanned.path, { ...entry, parts: before.parts, sums: before.sums });
       } else {
         const stored = (index: number, sum: string) => {
           const part = before?.sums[index] === sum ? before.parts[index] : undefined;
           return part === undefined || retired.has(part[0]) ? undefined : part;
         };
-        const taken = await takeFile(root, one, copies.get(one.path), stored, packs);
-        if (taken !== null) next.set(one.path, taken);
+        const uploaded = await uploadFile(root, scanned, copies.get(scanned.path), stored, packs);
+        if (uploaded !== null) next.set(scanned.path, uploaded);
         if (++reads % 64 === 0) await turn();
       }
     }
@@ -175,44 +185,47 @@ async function upload(
   let isConsistent = processes === null;
   let copies: ReadonlyMap<string, string> = new Map();
   try {
-    for (let tries = 0; processes !== null && tries < triesMax && !isConsistent; tries++) {
-      if (costOf(found.filter(isWanted)) > muchCost) known = await take(found, copies);
-      const copied = copyStill(root, excluded, processes, isWanted);
+    for (let tries = 0; processes !== null && tries < pauseAttemptsMax && !isConsistent; tries++) {
+      if (estimateCost(found.filter(isWanted)) > preUploadCostMin)
+        known = await uploadFiles(found, copies);
+      const copied = copyWhilePaused(root, excluded, processes, isWanted);
       isConsistent = copied !== null;
       if (copied !== null) ({ copies, found } = copied);
       else found = await scan(root, excluded);
     }
-    known = await take(found, copies);
+    known = await uploadFiles(found, copies);
     await packs.end();
   } finally {
-    rmSync(copiesFolder(root), { recursive: true, force: true });
+    rmSync(copiesDirectory(root), { recursive: true, force: true });
   }
   // If no file has changed since it was read, the save is consistent without pausing the program.
   isConsistent ||= matches(await scan(root, excluded), known);
   return { files: [...known.values()], isConsistent };
 }
 
-const matches = (found: readonly Found[], known: KnownFiles): boolean =>
-  found.length === known.size && !found.some((one) => isChanged(one, known));
+const matches = (found: readonly ScannedFile[], known: KnownFiles): boolean =>
+  found.length === known.size && !found.some((scanned) => isChanged(scanned, known));
 
-const isChanged = ({ path, stamp }: Found, known: KnownFiles): boolean =>
+const isChanged = ({ path, stamp }: ScannedFile, known: KnownFiles): boolean =>
   stamp === '' || known.get(path)?.stamp !== stamp;
 
-const isIn = (packs: ReadonlySet<string>, file: Known | undefined): boolean =>
+const usesAnyPack = (packs: ReadonlySet<string>, file: LocalSaveEntry | undefined): boolean =>
   packs.size > 0 && file?.parts.some(([pack]) => packs.has(pack)) === true;
 
-const costOf = (found: readonly Found[]): number =>
+const estimateCost = (found: readonly ScannedFile[]): number =>
   found.reduce((sum, { bytes }) => sum + bytes + fileCost, 0);
 
-const sameFiles = (some: readonly Known[], others: readonly Known[]): boolean =>
+const sameFiles = (some: readonly LocalSaveEntry[], others: readonly LocalSaveEntry[]): boolean =>
   some.length === others.length &&
-  some.every((one, i) => isDeepStrictEqual(entryOf(one), others[i] && entryOf(others[i])));
+  some.every((scanned, i) =>
+    isDeepStrictEqual(toSaveEntry(scanned), others[i] && toSaveEntry(others[i])),
+  );
 
 /**
  * Returns the packs whose contents should be repacked: if there are too many packs, those with
  * little live data.
  */
-function wornPacks(known: KnownFiles): Set<string> {
+function findSparsePacks(known: KnownFiles): Set<string> {
   const used = new Map<string, number>();
   let all = 0;
   for (const { parts } of known.values()) {
@@ -227,26 +240,26 @@ function wornPacks(known: KnownFiles): Set<string> {
 }
 
 /** Uploads the changed parts of a file. Returns `null` if the file no longer exists. */
-async function takeFile(
+async function uploadFile(
   root: string,
-  one: Found,
+  scanned: ScannedFile,
   copy: string | undefined,
-  stored: (index: number, sum: string) => Part | undefined,
+  stored: (index: number, sum: string) => FilePart | undefined,
   packs: PackWriter,
-): Promise<Known | null> {
-  const path = at(root, one.path);
-  const file = openFile(copy ?? path, one.path);
+): Promise<LocalSaveEntry | null> {
+  const path = joinRawPath(root, scanned.path);
+  const file = openFile(copy ?? path, scanned.path);
   if (file === null) return null;
-  const parts: Part[] = [];
+  const parts: FilePart[] = [];
   const sums: string[] = [];
   try {
-    for (let from = 0; from < one.bytes; ) {
-      const part = new Uint8Array(Math.min(limits.keptPartBytes, one.bytes - from));
-      const got = readSync(file, part, 0, part.length, from);
-      if (got === 0) break;
-      from += got;
-      const bytes = part.subarray(0, got);
-      const sum = sumOf(bytes);
+    for (let from = 0; from < scanned.bytes; ) {
+      const part = new Uint8Array(Math.min(limits.keptPartBytes, scanned.bytes - from));
+      const bytesRead = readSync(file, part, 0, part.length, from);
+      if (bytesRead === 0) break;
+      from += bytesRead;
+      const bytes = part.subarray(0, bytesRead);
+      const sum = hashPart(bytes);
       parts.push(stored(parts.length, sum) ?? (await packs.add(bytes)));
       // Hashing a large, mostly unchanged file would otherwise block the event loop.
       if (sums.push(sum) % 32 === 0) await turn();
@@ -254,8 +267,8 @@ async function takeFile(
   } finally {
     closeSync(file);
   }
-  const { bytes: _, ...entry } = one;
-  const stamp = copy === undefined && stampAt(path) !== one.stamp ? '' : one.stamp;
+  const { bytes: _, ...entry } = scanned;
+  const stamp = copy === undefined && stampAt(path) !== scanned.stamp ? '' : scanned.stamp;
   return { ...entry, parts, sums, stamp };
 }
 
@@ -266,14 +279,14 @@ function openFile(path: string | Buffer, name: string): number | null {
     if (errorCodeOf(error) === 'ENOENT') return null;
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `cannot read "${shownPath(name)}": ${errorCodeOf(error)}`,
+      `cannot read "${displayPath(name)}": ${errorCodeOf(error)}`,
     );
   }
 }
 
 function stampAt(path: string | Buffer): string {
   try {
-    return stampOf(lstatSync(path));
+    return changeStamp(lstatSync(path));
   } catch {
     return '';
   }

@@ -9,15 +9,15 @@ import {
 } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
 import { ClusterError, errorCodeOf, limits } from '../../../base/index.ts';
-import { filesPerTurn } from './slices.ts';
+import { filesPerSlice } from './slices.ts';
 
-export type Permissions = { readonly mode: number; readonly uid: number; readonly gid: number };
+export type FilePermissions = { readonly mode: number; readonly uid: number; readonly gid: number };
 
 /**
  * An entry found by a scan. Names are decoded as Latin-1, one character per byte, because not all
  * are valid UTF-8.
  */
-export type Found = Permissions & {
+export type ScannedFile = FilePermissions & {
   /** Relative to the scanned directory. */
   readonly path: string;
   readonly kind: 'file' | 'folder' | 'link';
@@ -36,21 +36,21 @@ export type Found = Permissions & {
  * doozer's metadata directory. It is inside the kept directory so that it is on the same file
  * system, even under a mount point.
  */
-export const ownFolder = '.doozer';
+export const metadataDirectory = '.doozer';
 
 /** File system clocks advance in steps of up to 10 ms. */
 export const stampStepMs = 50;
 
-export const at = (root: string, path: string): string | Buffer =>
+export const joinRawPath = (root: string, path: string): string | Buffer =>
   /^[\x00-\x7f]*$/.test(path)
     ? `${root}/${path}`
     : Buffer.concat([Buffer.from(`${root}/`), Buffer.from(path, 'latin1')]);
 
 /** Decodes a path for display. */
-export const shownPath = (path: string): string => Buffer.from(path, 'latin1').toString();
+export const displayPath = (path: string): string => Buffer.from(path, 'latin1').toString();
 
-export function permissionsOf(folder: string): Permissions {
-  const { gid, mode, uid } = statSync(folder);
+export function readPermissions(directory: string): FilePermissions {
+  const { gid, mode, uid } = statSync(directory);
   return { mode: mode & 0o7777, uid, gid };
 }
 
@@ -58,9 +58,9 @@ export const lostAndFound = 'lost+found';
 
 /** Returns true if `name`, an entry of `root`, belongs to doozer or to the file system. */
 export function isReserved(root: string, name: string): boolean {
-  if (name !== lostAndFound) return name === ownFolder;
+  if (name !== lostAndFound) return name === metadataDirectory;
   try {
-    accessSync(at(root, name), constants.R_OK);
+    accessSync(joinRawPath(root, name), constants.R_OK);
     return statSync(root).dev !== statSync(`${root}/..`).dev;
   } catch (error) {
     return errorCodeOf(error) === 'EACCES';
@@ -68,32 +68,35 @@ export function isReserved(root: string, name: string): boolean {
 }
 
 /** Yields all entries recursively, parents before children. Skips sockets and devices. */
-export function* filesIn(
+export function* walkFiles(
   root: string,
   excluded: readonly string[] = [],
-  folder = '',
-): Generator<Found> {
-  const names = unlessGone(() => readdirSync(at(root, folder), 'latin1'), folder === '');
+  directory = '',
+): Generator<ScannedFile> {
+  const names = unlessGone(
+    () => readdirSync(joinRawPath(root, directory), 'latin1'),
+    directory === '',
+  );
   for (const name of names ?? []) {
-    const path = folder + name;
+    const path = directory + name;
     if (isReserved(root, path) || excluded.includes(path)) continue;
-    const stats = unlessGone(() => lstatSync(at(root, path)));
+    const stats = unlessGone(() => lstatSync(joinRawPath(root, path)));
     if (stats === null) continue;
     if (stats.isDirectory()) {
-      yield foundAs(path, 'folder', stats);
-      yield* filesIn(root, excluded, `${path}/`);
-    } else if (stats.isFile()) yield foundAs(path, 'file', stats);
+      yield toScannedFile(path, 'folder', stats);
+      yield* walkFiles(root, excluded, `${path}/`);
+    } else if (stats.isFile()) yield toScannedFile(path, 'file', stats);
     else if (stats.isSymbolicLink()) {
-      const target = unlessGone(() => readlinkSync(at(root, path), 'latin1'));
-      if (target !== null) yield { ...foundAs(path, 'link', stats), target };
+      const target = unlessGone(() => readlinkSync(joinRawPath(root, path), 'latin1'));
+      if (target !== null) yield { ...toScannedFile(path, 'link', stats), target };
     }
   }
 }
 
-export const stampOf = ({ ctimeMs, ino, mtimeMs, size }: Stats): string =>
+export const changeStamp = ({ ctimeMs, ino, mtimeMs, size }: Stats): string =>
   ctimeMs > Date.now() - stampStepMs ? '' : `${ino} ${size} ${ctimeMs} ${mtimeMs}`;
 
-const foundAs = (path: string, kind: Found['kind'], stats: Stats): Found => ({
+const toScannedFile = (path: string, kind: ScannedFile['kind'], stats: Stats): ScannedFile => ({
   path,
   kind,
   mode: stats.mode & 0o7777,
@@ -101,13 +104,13 @@ const foundAs = (path: string, kind: Found['kind'], stats: Stats): Found => ({
   gid: stats.gid,
   changedMs: Math.round(stats.mtimeMs),
   bytes: kind === 'file' ? stats.size : 0,
-  stamp: stampOf(stats),
+  stamp: changeStamp(stats),
 });
 
 /** Returns `null` if the file has disappeared, since the program may delete it at any time. */
-function unlessGone<T>(look: () => T, isNeeded = false): T | null {
+function unlessGone<T>(read: () => T, isNeeded = false): T | null {
   try {
-    return look();
+    return read();
   } catch (error) {
     if (!isNeeded && ['ENOENT', 'ENOTDIR'].includes(errorCodeOf(error))) return null;
     throw error;
@@ -118,17 +121,17 @@ function unlessGone<T>(look: () => T, isNeeded = false): T | null {
 export async function scan(
   root: string,
   excluded: readonly string[] = [],
-): Promise<readonly Found[]> {
-  const all: Found[] = [];
-  for (const found of filesIn(root, excluded)) {
-    all.push(found);
+): Promise<readonly ScannedFile[]> {
+  const all: ScannedFile[] = [];
+  for (const file of walkFiles(root, excluded)) {
+    all.push(file);
     if (all.length > limits.keptFilesMax) {
       throw new ClusterError(
         'ERR_TOO_LARGE',
         `"${root}" contains more than ${limits.keptFilesMax} files`,
       );
     }
-    if (all.length % filesPerTurn === 0) await turn();
+    if (all.length % filesPerSlice === 0) await turn();
   }
   return all;
 }

@@ -1,29 +1,29 @@
 // Decides which save to load when the newest one may be inconsistent.
 import { limits } from '../../../base/index.ts';
 import { type Answers, ChoiceNeeded } from './choices.ts';
-import { beginningOf } from './holders.ts';
-import { readList, type Source } from './load.ts';
-import { holderIn, holderName, savesOf } from './names.ts';
+import { readBaseSave } from './holders.ts';
+import { readSaveList, type SaveSource } from './load.ts';
+import { holderName, holderSavesPrefix, parseHolder } from './names.ts';
 import type { SaveList } from './save-list.ts';
-import { type Fallback, packsOf } from './saved.ts';
+import { type FallbackSave, referencedPacks } from './save-record.ts';
 import { listPacks, unlessCorrupt } from './verify.ts';
 
-export type Selected = {
+export type SelectedSave = {
   readonly name: string;
   readonly list: SaveList;
   /** Set if the selected save is inconsistent and a consistent one exists. */
-  readonly fallback?: Fallback | undefined;
+  readonly fallback?: FallbackSave | undefined;
   /** Text to append to the log line about the load; empty if the newest save is consistent. */
   readonly warning: string;
 };
 
 /** @throws ChoiceNeeded if `newest` is inconsistent and no recent save is consistent. */
 export async function selectSave(
-  source: Source,
+  source: SaveSource,
   newest: string,
   answers: Answers,
-): Promise<Selected> {
-  const list = await readList(source, newest);
+): Promise<SelectedSave> {
+  const list = await readSaveList(source, newest);
   if (list.isConsistent) return { name: newest, list, warning: '' };
   const { store } = source;
   const problem = `the newest save in ${store.name} (${list.savedAt}) is NOT CONSISTENT`;
@@ -33,13 +33,13 @@ export async function selectSave(
     effect: 'load the newest save, in which a database may be corrupt',
   } as const;
   const useNewest = { name: newest, list, warning: `; ${problem} and was loaded as chosen` };
-  const found = await findConsistent(source, newest, list);
-  if (found === null) {
+  const consistent = await findConsistent(source, newest, list);
+  if (consistent === null) {
     const message = `${problem}, and there is no consistent one`;
     new ChoiceNeeded(message, { id, options: [takeNewest] }).resolve(answers);
     return useNewest;
   }
-  const { asOf, name } = found.fallback;
+  const { asOf, name } = consistent.fallback;
   const lostMs = Math.abs(Date.parse(list.savedAt) - Date.parse(asOf));
   const lost = `at least ${spanText(lostMs)} of changes`;
   if (!(lostMs <= limits.keptRollbackMsMax)) {
@@ -47,21 +47,21 @@ export async function selectSave(
     const options = [{ choice: 'consistent', effect } as const, takeNewest];
     const message = `${problem}, and the last consistent one is ${spanText(lostMs)} older`;
     if (new ChoiceNeeded(message, { id, options }).resolve(answers) === 'newest') {
-      return { ...useNewest, fallback: found.fallback };
+      return { ...useNewest, fallback: consistent.fallback };
     }
   }
   const warning = `; ${problem}, so the consistent save of ${asOf} was loaded: ${lost} are LOST`;
-  return { name, list: found.list, warning };
+  return { name, list: consistent.list, warning };
 }
 
 /** Returns the latest consistent save before `newest` whose packs all exist. */
-async function findConsistent(source: Source, newest: string, { lastConsistent }: SaveList) {
+async function findConsistent(source: SaveSource, newest: string, { lastConsistent }: SaveList) {
   const names = lastConsistent ? [lastConsistent.name] : await earlierSaves(source, newest);
   const stored = await listPacks(source.store);
   for (const name of names) {
-    const list = await unlessCorrupt(readList(source, name));
+    const list = await unlessCorrupt(readSaveList(source, name));
     if (list?.isConsistent !== true) continue;
-    const packs = [...packsOf(list.entries)];
+    const packs = [...referencedPacks(list.entries)];
     if (!packs.every((pack) => stored.has(pack))) continue;
     return { list, fallback: { name, asOf: lastConsistent?.asOf ?? list.savedAt, packs } };
   }
@@ -69,11 +69,12 @@ async function findConsistent(source: Source, newest: string, { lastConsistent }
 }
 
 /** Returns the predecessors of a save, latest first. 0.2.0 did not record `lastConsistent`. */
-async function earlierSaves({ store }: Source, newest: string): Promise<readonly string[]> {
-  const holder = holderIn(newest);
-  const first = await beginningOf(store, holderName(holder));
+async function earlierSaves({ store }: SaveSource, newest: string): Promise<readonly string[]> {
+  const holder = parseHolder(newest);
+  const first = await readBaseSave(store, holderName(holder));
   const names = first === null ? [] : [first];
-  for await (const { name } of store.list(savesOf(holder))) if (name < newest) names.push(name);
+  for await (const { name } of store.list(holderSavesPrefix(holder)))
+    if (name < newest) names.push(name);
   return names.reverse();
 }
 

@@ -3,12 +3,12 @@
 // saved.
 import { ClusterError } from '../../../base/index.ts';
 import { type Answers, ChoiceNeeded } from './choices.ts';
-import { isClaimed, isReplaced, newestState, restoreHolder } from './holders.ts';
-import { createIdentity, type Identity, readIdentity } from './identity.ts';
-import { readList } from './load.ts';
-import { contentsOf, type Mark, writeMark } from './own-files.ts';
-import { packsOf, readSaved, type Saved } from './saved.ts';
-import type { Place } from './saver.ts';
+import { hasLaterClaim, isReplaced, readLatestState, restoreHolder } from './holders.ts';
+import { createIdentity, type KeptStoreIdentity, readIdentity } from './identity.ts';
+import { readSaveList } from './load.ts';
+import { type DirectoryMark, listContents, writeMark } from './metadata.ts';
+import { readSaveRecord, referencedPacks, type SaveRecord } from './save-record.ts';
+import type { KeptLocation } from './saver.ts';
 import { listPacks } from './verify.ts';
 
 /** The store is empty although the directory was saved to it. It may only be unmounted. */
@@ -24,8 +24,8 @@ export type StoreState = {
   readonly isOwn: boolean;
 };
 
-type Start = {
-  readonly mark: Mark | null;
+type InspectOptions = {
+  readonly mark: DirectoryMark | null;
   /** The cluster says that another machine ran the program last. */
   readonly isElsewhere: boolean;
   readonly answers: Answers;
@@ -36,17 +36,21 @@ type Start = {
  *
  * @throws ChoiceNeeded if the store has lost data.
  */
-export async function inspectStore(place: Place, run: string, start: Start): Promise<StoreState> {
+export async function inspectStore(
+  place: KeptLocation,
+  run: string,
+  start: InspectOptions,
+): Promise<StoreState> {
   const { root, store } = place;
   const { answers, isElsewhere } = start;
   const mark = start.mark?.state === 'copy' || start.mark?.state === 'copying' ? null : start.mark;
   // A different address means that the operator switched stores on purpose.
   const expected = mark !== null && (mark.address ?? store.name) === store.name ? mark : null;
   let identity = await readIdentity(place, run);
-  const { save: from, started } = await newestState(store);
-  if (from === null && isElsewhere && !(await isClaimed(store, started))) {
-    const way = `to start with the local data, run: doozer del /run/${run}/data -1`;
-    throw new Error(`${store.name} is empty, though another machine ran ${run} last; ${way}`);
+  const { save: from, started } = await readLatestState(store);
+  if (from === null && isElsewhere && !(await hasLaterClaim(store, started))) {
+    const advice = `to start with the local data, run: doozer del /run/${run}/data -1`;
+    throw new Error(`${store.name} is empty, though another machine ran ${run} last; ${advice}`);
   }
   if (identity === null && from === null && expected !== null) {
     emptyStore(place, expected).resolve(answers);
@@ -55,8 +59,8 @@ export async function inspectStore(place: Place, run: string, start: Start): Pro
   }
   if (identity === null) {
     // An expiry rule deletes the identity first. Reading a save verifies the key in its place.
-    if (from !== null) await readList(place, from);
-    const isSame = mark !== null && (await hasPackOf(place, readSaved(root)));
+    if (from !== null) await readSaveList(place, from);
+    const isSame = mark !== null && (await hasPackOf(place, readSaveRecord(root)));
     identity = await createIdentity(place, run, isSame ? { id: mark.store } : {});
   }
   const { id, replaces } = identity;
@@ -66,7 +70,7 @@ export async function inspectStore(place: Place, run: string, start: Start): Pro
     problem = `${store.name} has lost the latest saves of "${root}"`;
   } else if (from === null && started > 0 && !(isOwn && mark.holder === started)) {
     problem = `${store.name} was in use, but all its saves are gone`;
-  } else if (expected && !isOwn && replaces !== expected.store && contentsOf(root).length > 0) {
+  } else if (expected && !isOwn && replaces !== expected.store && listContents(root).length > 0) {
     problem = replacedText(place);
   }
   if (problem === null) return { id, started, from, isOwn };
@@ -78,9 +82,9 @@ export async function inspectStore(place: Place, run: string, start: Start): Pro
   return { id, started, from: choice === 'local' ? null : from, isOwn: false };
 }
 
-type Holding = {
-  readonly mark: Mark;
-  readonly saved: Saved | null;
+type ConfirmOptions = {
+  readonly mark: DirectoryMark;
+  readonly saved: SaveRecord | null;
   /** This process has already seen that the store names this machine as the current holder. */
   readonly wasConfirmed: boolean;
   readonly answers: Answers;
@@ -94,10 +98,10 @@ type Holding = {
  * @throws ChoiceNeeded if it is a different store, ERR_SUPERSEDED if another machine took over.
  */
 export async function confirmStore(
-  place: Place,
+  place: KeptLocation,
   run: string,
-  { answers, mark, saved, wasConfirmed }: Holding,
-): Promise<Identity | null> {
+  { answers, mark, saved, wasConfirmed }: ConfirmOptions,
+): Promise<KeptStoreIdentity | null> {
   const { root, store } = place;
   const identity = await readIdentity(place, run);
   if (identity === null) {
@@ -113,8 +117,8 @@ export async function confirmStore(
   }
   if (await isReplaced(store, mark.holder)) {
     writeMark(root, { ...mark, state: 'left' });
-    const why = `another machine has taken over the data of "${root}", so local changes are no longer saved`;
-    throw new ClusterError('ERR_SUPERSEDED', why);
+    const message = `another machine has taken over the data of "${root}", so local changes are no longer saved`;
+    throw new ClusterError('ERR_SUPERSEDED', message);
   }
   // The holder comes first: a store with an identity and no holder looks new to other machines.
   await restoreHolder(store, mark.holder, saved?.name ?? null);
@@ -123,24 +127,24 @@ export async function confirmStore(
 }
 
 /** @throws if the store no longer has the identity `id`. */
-export async function assertIdentity(place: Place, run: string, id: string): Promise<void> {
+export async function assertIdentity(place: KeptLocation, run: string, id: string): Promise<void> {
   if ((await readIdentity(place, run))?.id === id) return;
   throw new Error(`${place.store.name} was emptied or unmounted during the save`);
 }
 
 /** Pack names are random, so one known pack proves that this is the same store. */
-async function hasPackOf({ store }: Place, saved: Saved | null): Promise<boolean> {
+async function hasPackOf({ store }: KeptLocation, saved: SaveRecord | null): Promise<boolean> {
   const stored = await listPacks(store);
-  return [...packsOf(saved?.known ?? [])].some((pack) => stored.has(pack));
+  return [...referencedPacks(saved?.known ?? [])].some((pack) => stored.has(pack));
 }
 
-const useLocal = ({ root }: Place) =>
+const useLocal = ({ root }: KeptLocation) =>
   ({ choice: 'local', effect: `make the contents of "${root}" the store's newest save` }) as const;
 
-const replacedText = ({ root, store }: Place): string =>
+const replacedText = ({ root, store }: KeptLocation): string =>
   `${store.name} is not the store that "${root}" was saved to: it was emptied or replaced, and then used again`;
 
-function emptyStore(place: Place, mark: Mark): StoreEmpty {
+function emptyStore(place: KeptLocation, mark: DirectoryMark): StoreEmpty {
   const { root, store } = place;
   const hint = place.isBucket ? '' : '; if it is a mount point, mount it';
   const message = `${store.name} no longer contains the saves of "${root}"${hint}`;

@@ -1,10 +1,10 @@
 // Checks that a store still has the objects that a save needs.
 import { ClusterError, limits } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
-import { readObject, type Source } from './load.ts';
-import { packsFolder } from './names.ts';
-import { readOwn, writeOwn } from './own-files.ts';
-import { objectsOf, type Saved } from './saved.ts';
+import { readObject, type SaveSource } from './load.ts';
+import { readMetadata, writeMetadata } from './metadata.ts';
+import { packsPrefix } from './names.ts';
+import { referencedObjects, type SaveRecord } from './save-record.ts';
 
 export const exists = async (store: ObjectStore, name: string): Promise<boolean> =>
   (await store.read(name, { from: 0, bytes: 1 })) !== null;
@@ -12,7 +12,7 @@ export const exists = async (store: ObjectStore, name: string): Promise<boolean>
 /** Returns the ids of all packs in the store. */
 export async function listPacks(store: ObjectStore): Promise<Set<string>> {
   const packs = new Set<string>();
-  for await (const { name } of store.list(packsFolder)) packs.add(name.slice(packsFolder.length));
+  for await (const { name } of store.list(packsPrefix)) packs.add(name.slice(packsPrefix.length));
   return packs;
 }
 
@@ -27,21 +27,21 @@ export const unlessCorrupt = <T>(reading: Promise<T>): Promise<T | null> =>
 export class Verifier {
   /** Objects that failed verification. A save treats them as missing. */
   readonly damaged = new Set<string>();
-  readonly #source: Source;
+  readonly #source: SaveSource;
   readonly #root: string;
   #pending: string[] = [];
 
-  constructor(source: Source, root: string) {
+  constructor(source: SaveSource, root: string) {
     this.#source = source;
     this.#root = root;
   }
 
   /** Continues the current pass, or starts one if it is due. Returns the damaged objects found. */
-  async step(saved: Saved, signal: AbortSignal): Promise<readonly string[]> {
-    const needed = objectsOf(saved);
+  async step(saved: SaveRecord, signal: AbortSignal): Promise<readonly string[]> {
+    const needed = referencedObjects(saved);
     if (this.#pending.length === 0) {
       // The absolute value keeps a clock that was set back from postponing verification.
-      const sinceMs = Math.abs(Date.now() - (readOwn<number>(this.#root, 'verified') ?? 0));
+      const sinceMs = Math.abs(Date.now() - (readMetadata<number>(this.#root, 'verified') ?? 0));
       if (sinceMs < limits.keptVerifyMs) return [];
       this.#pending = [...needed];
     }
@@ -61,6 +61,6 @@ export class Verifier {
   }
 
   markVerified(): void {
-    writeOwn(this.#root, 'verified', Date.now());
+    writeMetadata(this.#root, 'verified', Date.now());
   }
 }

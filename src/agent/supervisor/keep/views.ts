@@ -1,7 +1,7 @@
 // The state of a run's kept directories, as the supervisor publishes it for `doozer run NAME`.
 import { basename, dirname } from 'node:path';
 import { lineForShell } from '../../../base/index.ts';
-import { type RunFolder, stateFolder } from '../folder.ts';
+import { type RunDirectory, stateDirectory } from '../run-directory.ts';
 import type { Question } from './choices.ts';
 
 export type KeptView = {
@@ -28,7 +28,7 @@ export type KeptView = {
 
 const file = 'kept';
 
-export function keptViews(run: RunFolder): readonly KeptView[] {
+export function readKeptViews(run: RunDirectory): readonly KeptView[] {
   try {
     return JSON.parse(run.read(file) || '[]') as readonly KeptView[];
   } catch {
@@ -37,17 +37,17 @@ export function keptViews(run: RunFolder): readonly KeptView[] {
   }
 }
 
-export function writeViews(run: RunFolder, views: readonly KeptView[]): void {
+export function writeKeptViews(run: RunDirectory, views: readonly KeptView[]): void {
   run.write(file, JSON.stringify(views));
 }
 
 /** Returns the commands that answer the view's question. `runPath` is the run's state directory. */
-export function choicesOf(
+export function choiceCommands(
   runPath: string,
   { question }: KeptView,
 ): readonly { readonly command: string; readonly effect: string }[] {
   const state = dirname(dirname(runPath));
-  const flags = state === stateFolder(process.env) ? [] : ['-state', state];
+  const flags = state === stateDirectory(process.env) ? [] : ['-state', state];
   return (question?.options ?? []).map(({ choice, effect }) => ({
     effect,
     command: lineForShell(['doozer', 'run', ...flags, '-choose', choice, basename(runPath)]),
@@ -55,7 +55,7 @@ export function choicesOf(
 }
 
 /** Returns a log line if a save has made the state better or worse. */
-export function changeText(before: KeptView, now: KeptView): string | null {
+export function describeChange(before: KeptView, now: KeptView): string | null {
   const { consistentAt, folder, isConsistent, problem } = now;
   if (problem !== null) return problem === before.problem ? null : `NOT SAVED: ${problem}`;
   if (isConsistent) {

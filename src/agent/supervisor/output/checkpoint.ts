@@ -1,4 +1,4 @@
-import type { RunFolder } from '../folder.ts';
+import type { RunDirectory } from '../run-directory.ts';
 import type { Offsets } from './line-reader.ts';
 
 /** How far a supervisor has printed and logged. It is the last word of the file `keeper`. */
@@ -11,7 +11,7 @@ export const formatCheckpoint = ({ logged, printed }: Checkpoint): string =>
  * Reads the checkpoint of the previous supervisor. Release 0.2.0 stored a single number, the printed
  * part of the file `output`. Returns null if there is none, or if that supervisor ended normally.
  */
-export function readCheckpoint(folder: RunFolder): Checkpoint | number | null {
+export function readCheckpoint(folder: RunDirectory): Checkpoint | number | null {
   const [, , beat, word = ''] = folder.read('keeper')?.split(' ') ?? [];
   if (beat === 'end') return null;
   if (/^\d+$/.test(word)) return Number(word);

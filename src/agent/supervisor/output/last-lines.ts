@@ -1,5 +1,5 @@
 import { limits } from '../../../base/index.ts';
-import type { RunFolder } from '../folder.ts';
+import type { RunDirectory } from '../run-directory.ts';
 import { readCheckpoint } from './checkpoint.ts';
 import { notePrefix } from './line-reader.ts';
 import { Log } from './log.ts';
@@ -18,11 +18,11 @@ const framesKept = 2;
 const fatalLine = /^(?:fatal error|fatal python error|panic):|OutOfMemoryError|out of memory/i;
 
 /** The last lines of output, including the supervisor's notes. */
-export const lastLines = (folder: RunFolder): readonly string[] =>
+export const lastLines = (folder: RunDirectory): readonly string[] =>
   readLines(folder).slice(-limits.runLinesKept).map(sanitize);
 
 /** The last lines of the program's latest start, shortened so that the cause of a crash stays visible. */
-export function linesSinceStart(folder: RunFolder): readonly string[] {
+export function linesSinceStart(folder: RunDirectory): readonly string[] {
   const all = readLines(folder);
   const start = all.lastIndexOf(notePrefix + startNote(folder.name));
   const own = all.slice(start + 1).filter((line) => !line.startsWith(notePrefix));
@@ -43,13 +43,13 @@ function shortenStacks(lines: readonly string[]): readonly string[] {
   return kept;
 }
 
-function readLines(folder: RunFolder): readonly string[] {
+function readLines(folder: RunDirectory): readonly string[] {
   const texts = [new Log(folder.path).read(), ...readUnlogged(folder)];
   return texts.flatMap((text) => text.split('\n')).filter((line) => line.trim() !== '');
 }
 
 /** Output that is not in the log yet, because a line is unfinished or no supervisor runs. */
-function readUnlogged(folder: RunFolder): readonly string[] {
+function readUnlogged(folder: RunDirectory): readonly string[] {
   const checkpoint = readCheckpoint(folder);
   if (checkpoint === null || typeof checkpoint === 'number') return [];
   return streams.map((stream) => {

@@ -12,9 +12,9 @@ import {
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../../../base/index.ts';
-import type { RunFolder } from '../folder.ts';
-import { isAlive, processWith } from '../processes.ts';
-import { spawned } from '../spawned.ts';
+import { findProcessByArgument, isAlive } from '../processes.ts';
+import type { RunDirectory } from '../run-directory.ts';
+import { trySpawn } from '../try-spawn.ts';
 import { type Checkpoint, formatCheckpoint, readCheckpoint } from './checkpoint.ts';
 import { LineReader, type Spools } from './line-reader.ts';
 import { Log } from './log.ts';
@@ -35,7 +35,7 @@ const settleMs = 300;
 const diskNoteMs = 60_000;
 
 export class Output {
-  readonly #folder: RunFolder;
+  readonly #folder: RunDirectory;
   readonly #titlePrefix: string;
   readonly #spools: Spools;
   readonly #log: Log;
@@ -49,7 +49,7 @@ export class Output {
   #diskNotedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Resumes where the previous supervisor stopped. `saveCheckpoint` must store `checkpoint`. */
-  constructor(folder: RunFolder, print: Print, saveCheckpoint: () => void) {
+  constructor(folder: RunDirectory, print: Print, saveCheckpoint: () => void) {
     this.#folder = folder;
     this.#titlePrefix = `relay-${folder.mark().slice(-32)}`;
     this.#saveCheckpoint = saveCheckpoint;
@@ -138,7 +138,9 @@ export class Output {
   }
 
   async #inheritedRelaysExited(signal: AbortSignal): Promise<void> {
-    const relays = streams.flatMap((one) => processWith(`${this.#titlePrefix}-${one}`) ?? []);
+    const relays = streams.flatMap(
+      (one) => findProcessByArgument(`${this.#titlePrefix}-${one}`) ?? [],
+    );
     while (!signal.aborted && relays.some(isAlive)) await sleep(pollMs);
   }
 
@@ -186,7 +188,7 @@ export class Output {
     if (now - (this.#reservedAtMs.get(path) ?? -reserveMs) < reserveMs) return;
     this.#reservedAtMs.set(path, now);
     const bytes = limits.runOutputBytesMax + limits.runOutputKeptBytes;
-    spawned(['fallocate', '--keep-size', '--length', String(bytes), path], { stdio: 'ignore' });
+    trySpawn(['fallocate', '--keep-size', '--length', String(bytes), path], { stdio: 'ignore' });
   }
 
   /** A program started by 0.2.0 holds the log itself open, so that file becomes the stdout spool. */

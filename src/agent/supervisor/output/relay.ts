@@ -1,6 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { closeSync, constants, fchmodSync, openSync, rmSync } from 'node:fs';
-import { spawned } from '../spawned.ts';
+import { trySpawn } from '../try-spawn.ts';
 
 const blockBytes = 64 * 1024;
 const blocksPerOpen = 512;
@@ -62,7 +62,7 @@ export function startRelay(file: string, title: string): Relay | null {
 
 /** Resolves when the relay exits, with true if it was killed. Returns null if it cannot start. */
 function spawnRelay(input: number, file: string, title: string): Promise<boolean> | null {
-  const child = spawned(['/bin/sh', '-c', 'eval "$LOOP"', title], {
+  const child = trySpawn(['/bin/sh', '-c', 'eval "$LOOP"', title], {
     cwd: '/',
     env: { ...relayEnv(), LOOP: script, SPOOL: file },
     detached: true,

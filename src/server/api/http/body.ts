@@ -10,7 +10,7 @@ import { Problem } from './problem.ts';
  * @throws Problem as soon as the body is known to exceed `bytesMax`, or if it is compressed or
  * partial.
  */
-export function bodyOf(
+export function readBody(
   request: IncomingMessage,
   response: ServerResponse,
   connection: HttpConnection,
@@ -24,9 +24,9 @@ export function bodyOf(
     );
   const coding = headers['content-encoding'];
   if (coding !== undefined && coding.toLowerCase() !== 'identity') {
-    const why = `Content-Encoding "${coding.slice(0, 80)}" is not supported: send the body uncompressed`;
-    const told = { status: 415, headers: { 'accept-encoding': 'identity' } };
-    throw new Problem('ERR_BAD_ARGUMENT', why, told);
+    const detail = `Content-Encoding "${coding.slice(0, 80)}" is not supported: send the body uncompressed`;
+    const options = { status: 415, headers: { 'accept-encoding': 'identity' } };
+    throw new Problem('ERR_BAD_ARGUMENT', detail, options);
   }
   if (headers['content-range'] !== undefined) {
     throw new Problem('ERR_BAD_ARGUMENT', 'Content-Range is not supported: write the whole file');
@@ -46,14 +46,14 @@ export function bodyOf(
       bytes += chunk.length;
       if (bytes > bytesMax) {
         chunks.length = 0;
-        connection.holds(0);
+        connection.setBufferedBytes(0);
         return reject(tooLarge('more'));
       }
       chunks.push(chunk);
-      connection.holds(bytes);
+      connection.setBufferedBytes(bytes);
     });
     request.once('end', () => {
-      connection.holds(0);
+      connection.setBufferedBytes(0);
       if (bytes <= bytesMax)
         resolve(chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks));
     });
@@ -64,7 +64,7 @@ export function bodyOf(
  * Discards the rest of a request body, so that the client can finish sending and read the response.
  * Closes the connection if the rest is too large.
  */
-export function discard(request: IncomingMessage): void {
+export function discardBody(request: IncomingMessage): void {
   if (request.complete) return;
   let left: number = limits.frameBytesMax;
   request.on('data', (chunk: Buffer) => {

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isOwnHost } from '../../../base/index.ts';
+import { isLocalHostName } from '../../../base/index.ts';
 import { Problem } from './problem.ts';
 import { challenge } from './session.ts';
 
@@ -33,11 +33,11 @@ export function checkOrigin(
   const own = host.toLowerCase();
   if (from?.host === own) return;
   const isWebView =
-    from?.hostname === nameIn(own) && from.port !== '' && Number(from.port) === webPort();
+    from?.hostname === stripPort(own) && from.port !== '' && Number(from.port) === webPort();
   if (!isWebView && !origins.includes(origin)) {
-    const why = `origin ${origin.slice(0, 200)} may not access ${own || 'this node'}`;
-    const next = 'to allow it, start the nodes with -origin';
-    throw new Problem('ERR_ACCESS_DENIED', `Refused: ${why}; ${next}`);
+    const reason = `origin ${origin.slice(0, 200)} may not access ${own || 'this node'}`;
+    const hint = 'to allow it, start the nodes with -origin';
+    throw new Problem('ERR_ACCESS_DENIED', `Refused: ${reason}; ${hint}`);
   }
   response.setHeader('access-control-allow-origin', origin);
   response.setHeader('access-control-allow-credentials', 'true');
@@ -45,25 +45,25 @@ export function checkOrigin(
   response.setHeader('vary', 'origin');
 }
 
-const nameIn = (host: string): string => host.replace(/:[0-9]*$/, '');
+const stripPort = (host: string): string => host.replace(/:[0-9]*$/, '');
 
 /** Returns why a request without a secret may not use `host`, or `null` if it may. This prevents DNS rebinding. */
 export function hostRefusal(host: string, allowed: readonly string[]): string | null {
-  const name = nameIn(host.toLowerCase()).replace(/\.$/, '');
-  if (isOwnHost(host) || allowed.includes(name)) return null;
-  const why = `host name "${name.slice(0, 200)}" is not allowed without a secret`;
-  return `Refused: ${why}; to allow it, start the nodes with -host`;
+  const name = stripPort(host.toLowerCase()).replace(/\.$/, '');
+  if (isLocalHostName(host) || allowed.includes(name)) return null;
+  const reason = `host name "${name.slice(0, 200)}" is not allowed without a secret`;
+  return `Refused: ${reason}; to allow it, start the nodes with -host`;
 }
 
 /**
  * Checks the host name of a request without a secret. Only configured names and names that an
- * attacker cannot register pass (see `isOwnHost`).
+ * attacker cannot register pass (see `isLocalHostName`).
  *
  * @throws Problem for any other name, with an authentication challenge if the cluster has a secret.
  */
 export function checkHost(host: string, { hosts }: BrowserRules, guarded: boolean): void {
   const refusal = hostRefusal(host, hosts);
   if (refusal === null) return;
-  const told = guarded ? { status: 401, headers: challenge } : {};
-  throw new Problem('ERR_ACCESS_DENIED', refusal, told);
+  const options = guarded ? { status: 401, headers: challenge } : {};
+  throw new Problem('ERR_ACCESS_DENIED', refusal, options);
 }

@@ -1,13 +1,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HttpConnection } from './connection.ts';
-import type { Session } from './session.ts';
-import type { Parameters } from './target.ts';
+import type { HttpSession } from './session.ts';
+import type { QueryParameters } from './target.ts';
 
 /** An authorised request with its response and context. */
 export type Exchange = {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly connection: HttpConnection;
-  readonly session: Session;
-  readonly parameters: Parameters;
+  readonly session: HttpSession;
+  readonly parameters: QueryParameters;
 };

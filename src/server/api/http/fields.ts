@@ -24,7 +24,7 @@ const byField = (by: WrittenBy | null | undefined): string =>
 export const fileJson = ({ body, by, created, lease, path, revision }: NativeFile): string =>
   `{"path":"${path}","revision":${revision},"created":${created},"lease":${lease},${bodyField(body)}${byField(by)}}`;
 
-const words = { set: 'set', delete: 'del', nop: 'nop' } as const;
+const eventNames = { set: 'set', delete: 'del', nop: 'nop' } as const;
 
 /** Formats an event like `doozer -json watch`, but without the closing brace. */
 export function openEventJson({
@@ -34,6 +34,6 @@ export function openEventJson({
   path,
   revision,
 }: Omit<NativeEvent, 'previous'>): string {
-  const head = `{"path":"${path}","revision":${revision},"event":"${words[kind]}"`;
+  const head = `{"path":"${path}","revision":${revision},"event":"${eventNames[kind]}"`;
   return `${head}${kind === 'set' ? `,${bodyField(body)}` : ''}${byField(by)}`;
 }

@@ -3,5 +3,5 @@
 // permission checks and limits. A request is authorised before its parameters and body are parsed,
 // and only status 504 means that a write may have been applied.
 export { type BrowserRules, hostRefusal } from './browsers.ts';
-export { HttpInterface, type NotWelcome } from './interface.ts';
-export { targetOf } from './target.ts';
+export { type ConnectionRejection, HttpApi } from './http-api.ts';
+export { parseTarget } from './target.ts';

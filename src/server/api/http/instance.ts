@@ -1,10 +1,10 @@
 import { parsePath } from '../../../core/paths/index.ts';
 import {
+  checkServiceName,
   parseInstance,
+  parseServicePath,
   parseWeight,
-  placeOf,
-  servicesFolder,
-  whyNoName,
+  servicesDirectory,
 } from '../../../core/services/index.ts';
 import { Problem } from './problem.ts';
 
@@ -16,18 +16,21 @@ import { Problem } from './problem.ts';
  */
 export function checkInstance(path: string, body: Uint8Array): void {
   const file = parsePath(path);
-  if (file === null || !path.startsWith(`${servicesFolder}/`)) return;
-  const why = whyNoInstance(placeOf(file), body);
-  if (why === null) return;
-  const detail = `"${path}" is not a valid service instance: ${why}`;
+  if (file === null || !path.startsWith(`${servicesDirectory}/`)) return;
+  const reason = validateInstance(parseServicePath(file), body);
+  if (reason === null) return;
+  const detail = `"${path}" is not a valid service instance: ${reason}`;
   throw new Problem('ERR_BAD_ARGUMENT', detail);
 }
 
-function whyNoInstance(place: ReturnType<typeof placeOf>, body: Uint8Array): string | null {
-  if (place === null) return `the path must be ${servicesFolder}/NAME/INSTANCE`;
+function validateInstance(
+  place: ReturnType<typeof parseServicePath>,
+  body: Uint8Array,
+): string | null {
+  if (place === null) return `the path must be ${servicesDirectory}/NAME/INSTANCE`;
   for (const name of [place.service, place.id]) {
-    const why = whyNoName(name);
-    if (why !== null) return `"${name}" is not a valid name: ${why}`;
+    const reason = checkServiceName(name);
+    if (reason !== null) return `"${name}" is not a valid name: ${reason}`;
   }
   if (place.isWeight)
     return parseWeight(body) === null ? 'the weight must be from 0 to 1000' : null;

@@ -2,7 +2,7 @@ import { type OutgoingHttpHeaders, STATUS_CODES } from 'node:http';
 import { type Effect, type ErrorCode, errorCodes } from '../../../base/index.ts';
 
 /** Optional details of a problem. */
-export type Told = {
+export type ProblemOptions = {
   /** Overrides the default HTTP status of the error code. */
   readonly status?: number;
   readonly headers?: OutgoingHttpHeaders;
@@ -18,27 +18,27 @@ export class Problem extends Error {
   override readonly name = 'Problem';
   readonly code: ErrorCode;
   readonly status: number;
-  readonly #told: Told;
+  readonly #options: ProblemOptions;
 
-  constructor(code: ErrorCode, detail: string, told: Told = {}) {
+  constructor(code: ErrorCode, detail: string, options: ProblemOptions = {}) {
     super(detail);
     this.code = code;
-    this.#told = told;
-    this.status = told.status ?? statusOf(code, this.effect);
+    this.#options = options;
+    this.status = options.status ?? toHttpStatus(code, this.effect);
   }
 
   get effect(): Effect {
-    return this.#told.effect ?? errorCodes[this.code].effect;
+    return this.#options.effect ?? errorCodes[this.code].effect;
   }
 
   get headers(): OutgoingHttpHeaders {
-    const mayPass = this.status === 503 || this.status === 429;
-    return { ...(mayPass && { 'retry-after': '1' }), ...this.#told.headers };
+    const isRetryable = this.status === 503 || this.status === 429;
+    return { ...(isRetryable && { 'retry-after': '1' }), ...this.#options.headers };
   }
 
   get json(): string {
     const { code, effect, message: detail, status } = this;
-    const { oldest, revision } = this.#told;
+    const { oldest, revision } = this.#options;
     const title = STATUS_CODES[status];
     return `${JSON.stringify({ status, title, code, detail, effect, revision, oldest })}\n`;
   }
@@ -62,7 +62,7 @@ const statuses: { readonly [Code in ErrorCode]?: number } = {
 };
 
 /** Only status 504 means that a write may have been applied. */
-function statusOf(code: ErrorCode, effect: Effect): number {
+function toHttpStatus(code: ErrorCode, effect: Effect): number {
   if (effect === 'unknown') return 504;
   return statuses[code] ?? (errorCodes[code].retry === 'never' ? 400 : 503);
 }

@@ -1,10 +1,10 @@
 import { limits } from '../../../base/index.ts';
-import { type NativeFile, writtenByText } from '../../../protocol/native/index.ts';
-import { common, mediaTypes, Parts, send } from './answer.ts';
-import { Conditions } from './conditions.ts';
+import { formatWrittenBy, type NativeFile } from '../../../protocol/native/index.ts';
 import type { Exchange } from './exchange.ts';
 import { fileJson } from './fields.ts';
+import { Preconditions } from './preconditions.ts';
 import { Problem } from './problem.ts';
+import { commonHeaders, mediaTypes, StreamedResponse, send } from './response.ts';
 import type { Reply } from './session.ts';
 
 type Freshness = { readonly rev: number | null; readonly least: number | null };
@@ -16,49 +16,49 @@ type Freshness = { readonly rev: number | null; readonly least: number | null };
 export async function read(exchange: Exchange, path: string): Promise<void> {
   const { parameters } = exchange;
   const rev = parameters.revision('revision');
-  const of: Freshness = { rev, least: parameters.isOn('local') ? 0 : null };
+  const freshness: Freshness = { rev, least: parameters.flag('local') ? 0 : null };
   const directory = path.length > 1 && path.endsWith('/') ? path.slice(0, -1) : path;
-  if (parameters.isOn('recursive')) return walk(exchange, directory, of);
-  const found = directory === path ? await fileAt(exchange, path, of) : null;
-  if (found === null) await list(exchange, directory, of);
-  else showFile(exchange, path, found);
+  if (parameters.flag('recursive')) return walk(exchange, directory, freshness);
+  const found = directory === path ? await getFile(exchange, path, freshness) : null;
+  if (found === null) await list(exchange, directory, freshness);
+  else sendFile(exchange, path, found);
 }
 
 /** Returns `null` if the path is a directory. */
-async function fileAt(
+async function getFile(
   { session }: Exchange,
   path: string,
   { rev, least }: Freshness,
 ): Promise<Reply<'get'> | null> {
   try {
-    return await session.read({ kind: 'get', tag: session.tag(), path, rev, least });
+    return await session.read({ kind: 'get', tag: session.nextTag(), path, rev, least });
   } catch (error) {
     if (error instanceof Problem && error.code === 'ERR_IS_DIRECTORY') return null;
     throw error;
   }
 }
 
-function showFile(
+function sendFile(
   { request, response, session }: Exchange,
   path: string,
   { ageMs, at, body, by, revision }: Reply<'get'>,
 ): void {
   const headers = {
-    'doozer-id': session.placeOf(at),
+    'doozer-id': session.resumeId(at),
     ...(ageMs !== null && { 'doozer-age-ms': ageMs }),
   };
-  if (revision === 0) throw missing(path, headers);
+  if (revision === 0) throw notFound(path, headers);
   const tagged = {
     etag: `"${revision}"`,
-    ...(by && { 'doozer-by': writtenByText(by) }),
+    ...(by && { 'doozer-by': formatWrittenBy(by) }),
     ...headers,
   };
   const { 'if-match': match, 'if-none-match': noneMatch } = request.headers;
   if (match !== undefined || noneMatch !== undefined) {
-    const verdict = new Conditions(request.headers).judge(revision);
-    if (verdict === 'failed') throw mismatch(path, revision);
-    if (verdict === 'known') {
-      response.writeHead(304, { ...common, ...tagged });
+    const result = new Preconditions(request.headers).evaluate(revision);
+    if (result === 'failed') throw preconditionFailed(path, revision);
+    if (result === 'known') {
+      response.writeHead(304, { ...commonHeaders, ...tagged });
       response.end();
       return;
     }
@@ -70,27 +70,29 @@ function showFile(
  * Creates the error for a failed precondition. `revision` is the file's current revision, or 0 if
  * it does not exist.
  */
-export function mismatch(path: string, revision: number): Problem {
+export function preconditionFailed(path: string, revision: number): Problem {
   const is = revision === 0 ? 'does not exist' : `is at revision ${revision}`;
-  const words = `Precondition failed: "${path}" ${is}`;
-  return new Problem('ERR_REV_MISMATCH', words, { revision });
+  const detail = `Precondition failed: "${path}" ${is}`;
+  return new Problem('ERR_REV_MISMATCH', detail, { revision });
 }
 
-const missing = (path: string, headers: Record<string, string | number>): Problem =>
+const notFound = (path: string, headers: Record<string, string | number>): Problem =>
   new Problem('ERR_NO_ENTRY', `"${path}" does not exist`, { headers });
 
 /** Sends all names in a directory as one JSON value, reading them page by page. */
-async function list(exchange: Exchange, path: string, of: Freshness): Promise<void> {
+async function list(exchange: Exchange, path: string, freshness: Freshness): Promise<void> {
   const { request, response, session } = exchange;
   const ask = (after: string | null, { rev, least }: Freshness): Promise<Reply<'list'>> => {
     const part = { path, offset: 0, limit: limits.pageEntriesMax, after };
-    return session.read({ kind: 'list', tag: session.tag(), ...part, rev, least });
+    return session.read({ kind: 'list', tag: session.nextTag(), ...part, rev, least });
   };
-  let { at, more, names } = await ask(null, of);
+  let { at, more, names } = await ask(null, freshness);
   const next = (after: string | null) => ask(after, { rev: at, least: null });
   // Until the first name is found, the directory may turn out not to exist for this client.
   while (more && names.length === 0) ({ more, names } = await next(null));
-  const parts = new Parts(response, mediaTypes.json, { 'doozer-id': session.placeOf(at) });
+  const parts = new StreamedResponse(response, mediaTypes.json, {
+    'doozer-id': session.resumeId(at),
+  });
   let text = `{"path":"${path}","revision":${at},"names":[${quoted(names)}`;
   for (let last: string | null = null; more; ) {
     await parts.write(text);
@@ -108,11 +110,11 @@ const quoted = (names: readonly string[]): string => names.map((name) => `"${nam
 /** Sends every file at or under `path`, one per line, all read at the same revision. */
 async function walk(exchange: Exchange, path: string, { rev, least }: Freshness): Promise<void> {
   const { request, response, session } = exchange;
-  const found = await session.read({ kind: 'stat', tag: session.tag(), path, rev, least });
+  const found = await session.read({ kind: 'stat', tag: session.nextTag(), path, rev, least });
   const { at, what } = found;
-  const headers = { 'doozer-id': session.placeOf(at) };
-  if (what === 'missing') throw missing(path, headers);
-  const parts = new Parts(response, mediaTypes.lines, headers);
+  const headers = { 'doozer-id': session.resumeId(at) };
+  if (what === 'missing') throw notFound(path, headers);
+  const parts = new StreamedResponse(response, mediaTypes.lines, headers);
   if (request.method === 'HEAD') {
     // Omit Content-Length, which only a GET could determine.
     await parts.write('');
@@ -120,7 +122,7 @@ async function walk(exchange: Exchange, path: string, { rev, least }: Freshness)
   }
   const glob = what === 'file' ? path : `${path === '/' ? '' : path}/**`;
   const line = (file: NativeFile) => `${fileJson(file)}\n`;
-  await eachPage(exchange, glob, at, line, (lines) => parts.write(lines));
+  await writePages(exchange, glob, at, line, (lines) => parts.write(lines));
   parts.end('');
 }
 
@@ -128,19 +130,23 @@ async function walk(exchange: Exchange, path: string, { rev, least }: Freshness)
  * Writes the files that match `glob` at revision `at`, one page at a time, each formatted by
  * `format`.
  */
-export async function eachPage(
+export async function writePages(
   { session }: Exchange,
   glob: string,
   at: number,
-  textOf: (file: NativeFile) => string,
+  format: (file: NativeFile) => string,
   write: (lines: string) => Promise<void> | null,
 ): Promise<void> {
   let after: string | null = null;
   for (let more = true; more; ) {
     const part = { glob, offset: 0, after, limit: limits.pageEntriesMax, rev: at, least: null };
-    const page: Reply<'walk'> = await session.ask({ kind: 'walk', tag: session.tag(), ...part });
+    const page: Reply<'walk'> = await session.request({
+      kind: 'walk',
+      tag: session.nextTag(),
+      ...part,
+    });
     after = page.files.at(-1)?.path ?? after;
     more = page.more;
-    if (page.files.length > 0) await write(page.files.map(textOf).join(''));
+    if (page.files.length > 0) await write(page.files.map(format).join(''));
   }
 }

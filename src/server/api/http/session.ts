@@ -9,7 +9,7 @@ import type { NativeSession, Server } from '../rpc/index.ts';
 import { Problem } from './problem.ts';
 
 /** Maps each request kind that the HTTP API uses to its reply kind. */
-type Answers = {
+type ReplyKinds = {
   readonly get: 'value';
   readonly stat: 'stat';
   readonly list: 'names';
@@ -26,19 +26,19 @@ type Answers = {
 };
 
 type OfKind<Kind> = Extract<NativeRequest, { readonly kind: Kind }>;
-type Question = OfKind<keyof Answers>;
-export type Reply<Kind extends keyof Answers> = Extract<
+type SessionRequest = OfKind<keyof ReplyKinds>;
+export type Reply<Kind extends keyof ReplyKinds> = Extract<
   NativeReply,
-  { readonly kind: Answers[Kind] }
+  { readonly kind: ReplyKinds[Kind] }
 >;
 type ErrorReply = Extract<NativeReply, { readonly kind: 'error' }>;
 
-export type SessionParts = {
+export type HttpSessionDeps = {
   readonly server: Pick<Server, 'openNative' | 'node'>;
   readonly clock: Clock;
 };
 
-type Heard = Map<number, (reply: NativeReply) => void>;
+type ReplyHandlers = Map<number, (reply: NativeReply) => void>;
 
 /** The same authentication challenge as the web view sends. */
 export const challenge = { 'www-authenticate': 'Basic realm="doozer", charset="UTF-8"' } as const;
@@ -50,21 +50,23 @@ export const challenge = { 'www-authenticate': 'Basic realm="doozer", charset="U
  * @throws Problem if authentication fails, after the delay that the server imposes.
  */
 export async function openSession(
-  { server, clock }: SessionParts,
+  { server, clock }: HttpSessionDeps,
   secret: string,
   { address, program }: { readonly address: string; readonly program: string },
-  room: () => boolean,
-): Promise<Session> {
-  const heard: Heard = new Map();
+  hasCapacity: () => boolean,
+): Promise<HttpSession> {
+  const handlers: ReplyHandlers = new Map();
   const sink = {
-    answer: (reply: NativeReply) => heard.get(reply.tag)?.(reply),
-    room,
+    answer: (reply: NativeReply) => handlers.get(reply.tag)?.(reply),
+    hasCapacity,
   };
   const { newest: version } = nativeProtocol;
   const hello = { version, clusterName: null, secret, client: program || 'http' };
   const opened = server.openNative(hello, sink, () => {}, address);
   const session =
-    opened.session === null ? null : new Session(clock, secret, opened.session, heard, server.node);
+    opened.session === null
+      ? null
+      : new HttpSession(clock, secret, opened.session, handlers, server.node);
   if (session !== null) return session;
   const { afterMs = 0, hello: refused } = opened as Extract<typeof opened, { session: null }>;
   if (afterMs > 0) await new Promise<void>((resolve) => void clock.after(afterMs, resolve));
@@ -76,11 +78,11 @@ export async function openSession(
 }
 
 /** An authenticated native-protocol session with a promise-based interface. */
-export class Session {
+export class HttpSession {
   readonly secret: string;
   readonly #clock: Clock;
   readonly #native: NativeSession;
-  readonly #heard: Heard;
+  readonly #handlers: ReplyHandlers;
   readonly #node: Server['node'];
   #cluster = '';
   #tag = 0;
@@ -91,13 +93,13 @@ export class Session {
     clock: Clock,
     secret: string,
     native: NativeSession,
-    heard: Heard,
+    handlers: ReplyHandlers,
     node: Server['node'],
   ) {
     this.secret = secret;
     this.#clock = clock;
     this.#native = native;
-    this.#heard = heard;
+    this.#handlers = handlers;
     this.#node = node;
   }
 
@@ -120,23 +122,23 @@ export class Session {
   }
 
   /** Returns the id of a revision in this cluster's history. A watch can resume from this id. */
-  placeOf(revision: number): string {
+  resumeId(revision: number): string {
     return `${this.cluster}-${revision}`;
   }
 
   /** Returns the tag for the next request. */
-  tag(): number {
+  nextTag(): number {
     this.#tag += 1;
     return this.#tag;
   }
 
   /** @throws Problem if the request is rejected or its outcome is unknown. */
-  ask<Q extends Question>(request: Q): Promise<Reply<Q['kind']>> {
+  request<Q extends SessionRequest>(request: Q): Promise<Reply<Q['kind']>> {
     if ('session' in request) this.writes += 1;
     return new Promise((resolve, reject) => {
-      this.#heard.set(request.tag, (reply) => {
-        this.#heard.delete(request.tag);
-        if (reply.kind === 'error') reject(problemOf(reply));
+      this.#handlers.set(request.tag, (reply) => {
+        this.#handlers.delete(request.tag);
+        if (reply.kind === 'error') reject(toProblem(reply));
         else resolve(reply as Reply<Q['kind']>);
       });
       this.#native.handle(request);
@@ -150,23 +152,23 @@ export class Session {
     request: Q,
   ): Promise<Reply<Q['kind']>> {
     const { rev, tag } = request;
-    if (rev === null) return this.ask(request);
+    if (rev === null) return this.request(request);
     const { requestTimeoutMs } = limits;
     const end = this.#clock.after(requestTimeoutMs, () => this.cancel(tag));
     try {
-      return await this.ask(request);
+      return await this.request(request);
     } catch (error) {
       if (!(error instanceof Problem) || error.code !== 'ERR_CANCELLED') throw error;
-      const late = `Revision ${rev} was not reached within ${requestTimeoutMs} ms`;
-      throw new Problem('ERR_TIMEOUT', late);
+      const detail = `Revision ${rev} was not reached within ${requestTimeoutMs} ms`;
+      throw new Problem('ERR_TIMEOUT', detail);
     } finally {
       end.cancel();
     }
   }
 
   /** Starts a watch and passes every reply to `onReply`. */
-  watch(request: OfKind<'watch'>, hear: (reply: NativeReply) => void): void {
-    this.#heard.set(request.tag, hear);
+  watch(request: OfKind<'watch'>, onReply: (reply: NativeReply) => void): void {
+    this.#handlers.set(request.tag, onReply);
     this.#native.handle(request);
   }
 
@@ -174,7 +176,7 @@ export class Session {
    * Cancels a watch and drops its remaining replies. Do not call it from the watch's own callback.
    */
   unwatch(tag: number): void {
-    this.#heard.delete(tag);
+    this.#handlers.delete(tag);
     this.cancel(tag);
   }
 
@@ -184,15 +186,15 @@ export class Session {
   }
 
   /** Resumes watches after the socket has drained. */
-  roomAgain(): void {
-    this.#native.roomAgain();
+  onDrain(): void {
+    this.#native.onDrained();
   }
 
   close(): void {
-    this.#heard.clear();
+    this.#handlers.clear();
     this.#native.close();
   }
 }
 
-export const problemOf = ({ code, detail, effect, oldest }: ErrorReply): Problem =>
+export const toProblem = ({ code, detail, effect, oldest }: ErrorReply): Problem =>
   new Problem(code, detail, { effect, ...(oldest !== null && { oldest }) });

@@ -3,7 +3,7 @@ import { limits, parseDuration } from '../../../base/index.ts';
 import { Problem } from './problem.ts';
 
 /** The parsed target of a request. */
-export type Target = {
+export type RequestTarget = {
   /** Still percent-encoded. */
   readonly path: string;
   readonly query: string;
@@ -15,7 +15,10 @@ export type Target = {
  * Parses the request target. A proxy may send an absolute URL, whose host overrides `Host` (RFC
  * 9112, 3.2.2).
  */
-export function targetOf({ headers, url = '/' }: Pick<IncomingMessage, 'headers' | 'url'>): Target {
+export function parseTarget({
+  headers,
+  url = '/',
+}: Pick<IncomingMessage, 'headers' | 'url'>): RequestTarget {
   const whole = url.startsWith('/') ? null : /^https?:\/\/([^/?#]*)/i.exec(url);
   const rest = whole === null ? url : url.slice(whole[0].length);
   const at = rest.indexOf('?');
@@ -32,30 +35,31 @@ export function targetOf({ headers, url = '/' }: Pick<IncomingMessage, 'headers'
  *
  * @throws Problem if the path is too long, wrongly encoded, or has a dot segment.
  */
-export function treePath(escaped: string): string {
-  const path = unescaped(escaped) || '/';
+export function decodeTreePath(escaped: string): string {
+  const path = percentDecode(escaped) || '/';
   if (path.length > limits.pathBytesMax + (path.endsWith('/') ? 1 : 0)) {
-    const most = `the limit is ${limits.pathBytesMax} bytes, got ${path.length}`;
-    throw new Problem('ERR_TOO_LARGE', `Path "${path.slice(0, 80)}..." is too long: ${most}`, {
+    const reason = `the limit is ${limits.pathBytesMax} bytes, got ${path.length}`;
+    throw new Problem('ERR_TOO_LARGE', `Path "${path.slice(0, 80)}..." is too long: ${reason}`, {
       status: 414,
     });
   }
   if (/\/\.\.?(?:\/|$)/.test(path)) {
-    const why =
+    const reason =
       'clients and proxies remove "." and ".." from URLs, so use another protocol for this path';
-    throw new Problem('ERR_BAD_PATH', `Invalid path "${path}": ${why}`);
+    throw new Problem('ERR_BAD_PATH', `Invalid path "${path}": ${reason}`);
   }
   return path;
 }
 
 /** @throws Problem if the percent-encoding is invalid. */
-function unescaped(text: string): string {
+function percentDecode(text: string): string {
   if (!text.includes('%')) return text;
   try {
     return decodeURIComponent(text);
   } catch {
-    const why = 'each % must be followed by two hexadecimal digits, and the result must be UTF-8';
-    throw new Problem('ERR_BAD_ARGUMENT', `Cannot decode "${text.slice(0, 80)}": ${why}`);
+    const reason =
+      'each % must be followed by two hexadecimal digits, and the result must be UTF-8';
+    throw new Problem('ERR_BAD_ARGUMENT', `Cannot decode "${text.slice(0, 80)}": ${reason}`);
   }
 }
 
@@ -63,7 +67,7 @@ function unescaped(text: string): string {
  * The query parameters of a request. Getters return `null` for an absent parameter and throw a
  * Problem for an invalid one.
  */
-export class Parameters {
+export class QueryParameters {
   readonly #values = new Map<string, string>();
 
   /**
@@ -77,18 +81,21 @@ export class Parameters {
     for (const pair of query.split('&')) {
       if (pair === '') continue;
       const [escaped = '', ...value] = pair.split('=');
-      const name = unescaped(escaped);
+      const name = percentDecode(escaped);
       if (!known.includes(name)) {
-        const there =
+        const expected =
           known.length === 0
             ? 'this route takes no parameters'
             : `expected one of ${known.join(', ')}`;
-        throw new Problem('ERR_BAD_ARGUMENT', `Unknown parameter "${name.slice(0, 80)}": ${there}`);
+        throw new Problem(
+          'ERR_BAD_ARGUMENT',
+          `Unknown parameter "${name.slice(0, 80)}": ${expected}`,
+        );
       }
       if (this.#values.has(name)) {
         throw new Problem('ERR_BAD_ARGUMENT', `Parameter "${name}" is given more than once`);
       }
-      this.#values.set(name, unescaped(value.join('=')));
+      this.#values.set(name, percentDecode(value.join('=')));
     }
   }
 
@@ -96,7 +103,7 @@ export class Parameters {
     return this.#values.get(name) ?? null;
   }
 
-  isOn(name: string): boolean {
+  flag(name: string): boolean {
     const value = this.text(name);
     if (value === null || value === 'false') return false;
     if (value === '' || value === 'true') return true;
@@ -109,11 +116,14 @@ export class Parameters {
     if (value === null) return null;
     const ms = parseDuration(value);
     if (ms !== null && ms >= msMin && ms <= msMax) return Math.ceil(ms);
-    const what = `a duration from ${msMin / 1000}s to ${msMax / 1000}s, such as 30s`;
-    throw new Problem('ERR_BAD_ARGUMENT', `"${name}" must be ${what}, not "${value.slice(0, 80)}"`);
+    const expected = `a duration from ${msMin / 1000}s to ${msMax / 1000}s, such as 30s`;
+    throw new Problem(
+      'ERR_BAD_ARGUMENT',
+      `"${name}" must be ${expected}, not "${value.slice(0, 80)}"`,
+    );
   }
 
-  whole(name: string): number | null {
+  integer(name: string): number | null {
     const value = this.text(name);
     if (value === null) return null;
     const n = /^[0-9]+$/.test(value) ? Number(value) : Number.NaN;
@@ -124,14 +134,14 @@ export class Parameters {
     );
   }
 
-  word<Word extends string>(name: string, words: readonly Word[]): Word | null {
+  choice<Choice extends string>(name: string, choices: readonly Choice[]): Choice | null {
     const value = this.text(name);
-    const found = words.find((word) => word === value);
+    const found = choices.find((choice) => choice === value);
     if (value === null || found !== undefined) return found ?? null;
-    const there = `one of ${words.join(', ')}`;
+    const expected = `one of ${choices.join(', ')}`;
     throw new Problem(
       'ERR_BAD_ARGUMENT',
-      `"${name}" must be ${there}, not "${value.slice(0, 80)}"`,
+      `"${name}" must be ${expected}, not "${value.slice(0, 80)}"`,
     );
   }
 

@@ -14,12 +14,12 @@ import {
   type NativeResult,
   relations,
 } from '../../../protocol/native/index.ts';
-import { mediaTypes, send } from './answer.ts';
-import { bodyOf } from './body.ts';
+import { readBody } from './body.ts';
 import type { Exchange } from './exchange.ts';
 import { bodyField } from './fields.ts';
 import { Problem } from './problem.ts';
-import { alone } from './write.ts';
+import { mediaTypes, send } from './response.ts';
+import { withoutSession } from './write.ts';
 
 /**
  * Handles POST /v1/transaction, which changes several files atomically. It uses the same terms as
@@ -27,20 +27,20 @@ import { alone } from './write.ts';
  */
 export async function transact(exchange: Exchange): Promise<void> {
   const { connection, request, response, session } = exchange;
-  const bytes = await bodyOf(request, response, connection, limits.httpJsonBytesMax);
-  const fields = new Fields(parsed(bytes), 'the transaction');
-  const compares = fields.list('compares', compareOf);
+  const bytes = await readBody(request, response, connection, limits.httpJsonBytesMax);
+  const fields = new JsonFieldReader(parseJsonBody(bytes), 'the transaction');
+  const compares = fields.list('compares', parseCompare);
   const [ifTrue, ifFalse] = [
-    fields.list('ifTrue', operationOf),
-    fields.list('ifFalse', operationOf),
+    fields.list('ifTrue', parseOperation),
+    fields.list('ifFalse', parseOperation),
   ];
   fields.end();
   const branches = { compares, ifTrue, ifFalse };
-  const decided = await session.ask({
+  const decided = await session.request({
     kind: 'transact',
-    tag: session.tag(),
+    tag: session.nextTag(),
     ...branches,
-    ...alone,
+    ...withoutSession,
   });
   const { revision, succeeded } = decided;
   const results = (succeeded ? ifTrue : ifFalse).map((operation, i) =>
@@ -63,7 +63,7 @@ function countSeparators(text: string): number {
   return count;
 }
 
-function parsed(bytes: Uint8Array): unknown {
+function parseJsonBody(bytes: Uint8Array): unknown {
   const text = decodeText(bytes);
   if (text !== null && countSeparators(text) >= limits.httpJsonValuesMax) {
     throw new Problem(
@@ -76,30 +76,37 @@ function parsed(bytes: Uint8Array): unknown {
     if (isTooDeep(text)) throw new Error(tooDeep);
     return JSON.parse(text);
   } catch (error) {
-    const why = error instanceof Error ? error.message : 'unknown error';
+    const reason = error instanceof Error ? error.message : 'unknown error';
     throw new Problem(
       'ERR_BAD_ARGUMENT',
-      `The transaction is not valid JSON: ${why.slice(0, 200)}`,
+      `The transaction is not valid JSON: ${reason.slice(0, 200)}`,
     );
   }
 }
 
 const signs = ['=', '!=', '<', '>'] as const;
 
-function compareOf(fields: Fields): NativeCompare {
-  const kind = fields.word('compare', ['exists', 'absent', 'created', 'changed', 'value', 'lease']);
+function parseCompare(fields: JsonFieldReader): NativeCompare {
+  const kind = fields.choice('compare', [
+    'exists',
+    'absent',
+    'created',
+    'changed',
+    'value',
+    'lease',
+  ]);
   const path = fields.text('path');
   if (kind === 'exists' || kind === 'absent')
     return { kind: 'exists', path, exists: kind === 'exists' };
-  const sign = fields.word('relation', kind === 'lease' ? ['=', '!='] : signs, '=');
+  const sign = fields.choice('relation', kind === 'lease' ? ['=', '!='] : signs, '=');
   const relation = relations[sign];
   if (kind === 'value') return { kind, path, relation, body: fields.body() };
   if (kind === 'lease') return { kind, path, lease: fields.lease(), equal: sign === '=' };
-  return { kind, path, relation, revision: fields.whole('revision') };
+  return { kind, path, relation, revision: fields.integer('revision') };
 }
 
-function operationOf(fields: Fields): NativeOperation {
-  const kind = fields.word('operation', ['set', 'del', 'get', 'create', 'count']);
+function parseOperation(fields: JsonFieldReader): NativeOperation {
+  const kind = fields.choice('operation', ['set', 'del', 'get', 'create', 'count']);
   const path = fields.text('path');
   switch (kind) {
     case 'get':
@@ -109,15 +116,20 @@ function operationOf(fields: Fields): NativeOperation {
         kind,
         path,
         body: fields.body(),
-        rev: fields.whole('guard', -1),
+        rev: fields.integer('guard', -1),
         lease: fields.lease(),
       };
     case 'del':
-      return { kind: 'delete', path, rev: fields.whole('guard', -1) };
+      return { kind: 'delete', path, rev: fields.integer('guard', -1) };
     case 'create':
       return { kind, prefix: path, body: fields.body(), lease: fields.lease() };
     default:
-      return { kind: 'count', path, delta: fields.whole('delta'), rev: fields.whole('guard', -1) };
+      return {
+        kind: 'count',
+        path,
+        delta: fields.integer('delta'),
+        rev: fields.integer('guard', -1),
+      };
   }
 }
 
@@ -134,7 +146,7 @@ function resultJson(operation: NativeOperation, result: NativeResult | undefined
 }
 
 /** Uses a loop, because a regular expression that ends in `+$` would take quadratic time. */
-function unpadded(base64: string): string {
+function stripPadding(base64: string): string {
   let end = base64.length;
   while (base64[end - 1] === '=') end--;
   return base64.slice(0, end);
@@ -144,20 +156,20 @@ function unpadded(base64: string): string {
  * Validates a JSON object from a client, field by field. Errors name the location of the invalid
  * value.
  */
-class Fields {
+class JsonFieldReader {
   readonly #values: Map<string, unknown>;
-  readonly #where: string;
+  readonly #location: string;
 
-  constructor(value: unknown, where: string) {
-    this.#where = where;
+  constructor(value: unknown, location: string) {
+    this.#location = location;
     if (!isRecord(value)) {
-      throw this.#wrong('expected an object');
+      throw this.#error('expected an object');
     }
     this.#values = new Map(Object.entries(value));
   }
 
-  #wrong(why: string): Problem {
-    return new Problem('ERR_BAD_ARGUMENT', `Cannot parse ${this.#where}: ${why}`);
+  #error(reason: string): Problem {
+    return new Problem('ERR_BAD_ARGUMENT', `Cannot parse ${this.#location}: ${reason}`);
   }
 
   #take(name: string): unknown {
@@ -169,27 +181,31 @@ class Fields {
   text(name: string): string {
     const value = this.#take(name);
     if (typeof value === 'string') return value;
-    throw this.#wrong(`"${name}" must be a string`);
+    throw this.#error(`"${name}" must be a string`);
   }
 
-  word<const Word extends string>(name: string, words: readonly Word[], usual?: Word): Word {
-    const value = this.#take(name) ?? usual;
-    const word = words.find((one) => one === value);
+  choice<const Choice extends string>(
+    name: string,
+    choices: readonly Choice[],
+    fallback?: Choice,
+  ): Choice {
+    const value = this.#take(name) ?? fallback;
+    const word = choices.find((one) => one === value);
     if (word !== undefined) return word;
-    throw this.#wrong(`"${name}" must be one of ${words.join(', ')}`);
+    throw this.#error(`"${name}" must be one of ${choices.join(', ')}`);
   }
 
-  whole(name: string, usual?: number): number {
-    const value = this.#take(name) ?? usual;
+  integer(name: string, fallback?: number): number {
+    const value = this.#take(name) ?? fallback;
     if (typeof value === 'number' && Number.isSafeInteger(value)) return value;
-    throw this.#wrong(`"${name}" must be an integer`);
+    throw this.#error(`"${name}" must be an integer`);
   }
 
   /** Returns the lease id, or 0 for no lease. */
   lease() {
-    const id = this.whole('lease', noLease);
+    const id = this.integer('lease', noLease);
     if (id >= 0) return leaseId(id);
-    throw this.#wrong('"lease" must be a lease id, or 0 for no lease');
+    throw this.#error('"lease" must be a lease id, or 0 for no lease');
   }
 
   /** Reads the body from `body` (text) or `bodyBase64`. */
@@ -198,19 +214,19 @@ class Fields {
       const text = this.text('body');
       // A lone surrogate has no UTF-8 encoding, and would be stored as a replacement character.
       if (!/\p{Surrogate}/u.test(text)) return Buffer.from(text);
-      throw this.#wrong('"body" contains a lone surrogate: send binary data as "bodyBase64"');
+      throw this.#error('"body" contains a lone surrogate: send binary data as "bodyBase64"');
     }
     const text = this.text('bodyBase64');
     const bytes = Buffer.from(text, 'base64');
-    if (unpadded(bytes.toString('base64')) === unpadded(text)) return bytes;
-    throw this.#wrong('"bodyBase64" must be valid base64 (RFC 4648)');
+    if (stripPadding(bytes.toString('base64')) === stripPadding(text)) return bytes;
+    throw this.#error('"bodyBase64" must be valid base64 (RFC 4648)');
   }
 
-  list<T>(name: string, read: (fields: Fields) => T): readonly T[] {
+  list<T>(name: string, read: (fields: JsonFieldReader) => T): readonly T[] {
     const value = this.#take(name) ?? [];
-    if (!Array.isArray(value)) throw this.#wrong(`"${name}" must be an array`);
+    if (!Array.isArray(value)) throw this.#error(`"${name}" must be an array`);
     return value.map((item: unknown, i) => {
-      const fields = new Fields(item, `${name}[${i}]`);
+      const fields = new JsonFieldReader(item, `${name}[${i}]`);
       const one = read(fields);
       fields.end();
       return one;
@@ -220,6 +236,6 @@ class Fields {
   /** Rejects any field that was not read. */
   end(): void {
     const [name] = this.#values.keys();
-    if (name !== undefined) throw this.#wrong(`unknown field "${name.slice(0, 80)}"`);
+    if (name !== undefined) throw this.#error(`unknown field "${name.slice(0, 80)}"`);
   }
 }

@@ -1,39 +1,48 @@
 import { limits } from '../../../base/index.ts';
 import type { Timer } from '../../../io/interfaces/index.ts';
 import type { NativeReply } from '../../../protocol/native/index.ts';
-import { Parts } from './answer.ts';
 import type { Exchange } from './exchange.ts';
 import { Problem } from './problem.ts';
-import { eachPage } from './read.ts';
-import { problemOf } from './session.ts';
-import { endOf, type Form, formFor, type Mark } from './watch-forms.ts';
+import { writePages } from './read.ts';
+import { StreamedResponse } from './response.ts';
+import { toProblem } from './session.ts';
+import {
+  type ControlEvent,
+  selectWatchFormat,
+  toEndEvent,
+  type WatchFormat,
+} from './watch-formats.ts';
 
-const nothing = () => {};
+const noop = () => {};
 /** Effectively unlimited, because socket backpressure limits the watch instead. */
 const credits = Number.MAX_SAFE_INTEGER;
 /** A client that reads nothing for this many heartbeats is disconnected. */
-const beatsMissedMax = 3;
+const missedHeartbeatsMax = 3;
 
 /** Handles GET /v1/watch, which streams changes to the client. */
 export async function watch(exchange: Exchange): Promise<void> {
   const { parameters, request } = exchange;
-  const form = formFor(request);
+  const format = selectWatchFormat(request);
   const waitMs = parameters.duration('wait', 0, limits.httpWaitMsMax);
-  const from = await beginning(exchange);
-  await new Watch(exchange, form, parameters.text('glob') ?? '/**', waitMs).run(from);
+  const from = await resolveStartRevision(exchange);
+  await new HttpWatch(exchange, format, parameters.text('glob') ?? '/**', waitMs).run(from);
 }
 
 /** Returns the last revision that the client has seen, or `null` if it needs a full listing. */
-async function beginning({ parameters, request, session }: Exchange): Promise<number | null> {
+async function resolveStartRevision({
+  parameters,
+  request,
+  session,
+}: Exchange): Promise<number | null> {
   const now = async () =>
-    (await session.ask({ kind: 'rev', tag: session.tag() })).revision as number;
+    (await session.request({ kind: 'rev', tag: session.nextTag() })).revision as number;
   const last = request.headers['last-event-id'];
   const id = typeof last === 'string' && last !== '' ? last : parameters.text('from');
   if (id === null) return now();
   const [, cluster, digits] = /^(?:(.+)-)?([0-9]{1,16})$/.exec(id) ?? [];
   if (digits === undefined && id !== last) {
-    const what = 'an id from this cluster, a revision, or 0 for all files';
-    throw new Problem('ERR_BAD_ARGUMENT', `"from" must be ${what}, not "${id.slice(0, 80)}"`);
+    const expected = 'an id from this cluster, a revision, or 0 for all files';
+    throw new Problem('ERR_BAD_ARGUMENT', `"from" must be ${expected}, not "${id.slice(0, 80)}"`);
   }
   const revision = Number(digits ?? 0);
   if (revision === 0 || (cluster !== undefined && cluster !== session.cluster)) return null;
@@ -41,89 +50,95 @@ async function beginning({ parameters, request, session }: Exchange): Promise<nu
   return cluster !== undefined || revision <= (await now()) ? revision : null;
 }
 
-class Watch {
+class HttpWatch {
   readonly #exchange: Exchange;
-  readonly #form: Form;
+  readonly #format: WatchFormat;
   readonly #glob: string;
   /** The long-poll timeout, or `null` to stream indefinitely. */
   readonly #waitMs: number | null;
-  readonly #parts: Parts;
+  readonly #output: StreamedResponse;
   /** The client has been sent every change up to this revision. */
-  #told = 0;
-  #beat: Timer | null = null;
-  #missed = 0;
+  #sentRevision = 0;
+  #heartbeatTimer: Timer | null = null;
+  #missedHeartbeats = 0;
   /** Ends the watch with an error, or with `null` when a long poll is complete. */
-  #over: (why: Problem | null) => void = nothing;
+  #finish: (problem: Problem | null) => void = noop;
 
-  constructor(exchange: Exchange, form: Form, glob: string, waitMs: number | null) {
+  constructor(exchange: Exchange, format: WatchFormat, glob: string, waitMs: number | null) {
     this.#exchange = exchange;
-    this.#form = form;
+    this.#format = format;
     this.#glob = glob;
     this.#waitMs = waitMs;
     // Without this header, nginx would buffer the whole response.
-    this.#parts = new Parts(exchange.response, form.type, { 'x-accel-buffering': 'no' });
+    this.#output = new StreamedResponse(exchange.response, format.type, {
+      'x-accel-buffering': 'no',
+    });
   }
 
   async run(from: number | null): Promise<void> {
     const { connection, response } = this.#exchange;
     const { clock } = connection;
-    const end = this.#waitMs === null ? null : clock.after(this.#waitMs, () => this.#over(null));
-    this.#beat = clock.after(limits.httpBeatMs, this.#sayBeat);
-    const clean = () => {
+    const end = this.#waitMs === null ? null : clock.after(this.#waitMs, () => this.#finish(null));
+    this.#heartbeatTimer = clock.after(limits.httpBeatMs, this.#sendHeartbeat);
+    const cleanup = () => {
       end?.cancel();
-      this.#beat?.cancel();
-      connection.watches(null);
+      this.#heartbeatTimer?.cancel();
+      connection.setWatchCanceller(null);
     };
-    response.once('close', clean);
+    response.once('close', cleanup);
     // A client that reads steadily is alive, even if it cannot keep up.
     response.on('drain', () => {
-      this.#missed = 0;
+      this.#missedHeartbeats = 0;
     });
-    connection.watches(() => this.#over(new Problem('ERR_STOPPED', 'This node is shutting down')));
+    connection.setWatchCanceller(() =>
+      this.#finish(new Problem('ERR_STOPPED', 'This node is shutting down')),
+    );
     try {
-      const why = await this.#go(from);
-      if (why !== null && !response.headersSent) throw why;
-      const mark: Mark = why === null ? { event: 'current', revision: this.#told } : endOf(why);
-      this.#parts.end(this.#form.mark(mark, this.#id));
+      const problem = await this.#stream(from);
+      if (problem !== null && !response.headersSent) throw problem;
+      const mark: ControlEvent =
+        problem === null ? { event: 'current', revision: this.#sentRevision } : toEndEvent(problem);
+      this.#output.end(this.#format.mark(mark, this.#id));
     } finally {
-      clean();
+      cleanup();
     }
   }
 
   /** Resolves with the error that ended the watch, or `null` when a long poll is complete. */
-  async #go(from: number | null): Promise<Problem | null> {
+  async #stream(from: number | null): Promise<Problem | null> {
     for (let next = from; ; next = null) {
       if (next === null) {
-        await this.#tellAll();
+        await this.#sendAllFiles();
         if (this.#waitMs !== null) return null;
-      } else this.#told = next;
-      const why = await this.#follow();
-      if (why?.code !== 'ERR_COMPACTED') return why;
+      } else this.#sentRevision = next;
+      const problem = await this.#follow();
+      if (problem?.code !== 'ERR_COMPACTED') return problem;
     }
   }
 
   /** Sends all matching files, for a client that cannot catch up from the history. */
-  async #tellAll(): Promise<void> {
+  async #sendAllFiles(): Promise<void> {
     const { session } = this.#exchange;
     for (;;) {
-      const { revision } = await session.ask({ kind: 'rev', tag: session.tag() });
+      const { revision } = await session.request({ kind: 'rev', tag: session.nextTag() });
       // A client that is disconnected during the listing must start again.
-      this.#told = 0;
+      this.#sentRevision = 0;
       // Sent with the first files, so that an invalid glob can still get an error status.
-      let next = this.#form.mark({ event: 'forgotten', revision }, this.#id);
-      const tell = (files: string) => {
+      let next = this.#format.mark({ event: 'forgotten', revision }, this.#id);
+      const writeFiles = (files: string) => {
         const text = next + files;
         next = '';
         return this.#write(text);
       };
       try {
-        await eachPage(this.#exchange, this.#glob, revision, this.#form.file, tell);
+        await writePages(this.#exchange, this.#glob, revision, this.#format.file, writeFiles);
       } catch (error) {
         if (error instanceof Problem && error.code === 'ERR_COMPACTED') continue;
         throw error;
       }
-      this.#told = revision;
-      if (this.#waitMs === null) next += this.#form.mark({ event: 'current', revision }, this.#id);
+      this.#sentRevision = revision;
+      if (this.#waitMs === null)
+        next += this.#format.mark({ event: 'current', revision }, this.#id);
       await this.#write(next);
       return;
     }
@@ -132,57 +147,58 @@ class Watch {
   /** Streams the changes after the last revision sent. */
   async #follow(): Promise<Problem | null> {
     const { response, session } = this.#exchange;
-    const tag = session.tag();
-    const why = await new Promise<Problem | null>((resolve) => {
-      this.#over = (reason) => {
-        this.#over = nothing;
+    const tag = session.nextTag();
+    const problem = await new Promise<Problem | null>((resolve) => {
+      this.#finish = (reason) => {
+        this.#finish = noop;
         resolve(reason);
       };
-      const [glob, from] = [this.#glob, this.#told + 1];
-      session.watch({ kind: 'watch', tag, glob, from, credits, previous: false }, this.#hear);
-      const isOver = this.#over === nothing;
+      const [glob, from] = [this.#glob, this.#sentRevision + 1];
+      session.watch({ kind: 'watch', tag, glob, from, credits, previous: false }, this.#onReply);
+      const isOver = this.#finish === noop;
       // Confirm that the watch has started, and send its position.
       if (!isOver && this.#waitMs === null && !response.headersSent) {
-        void this.#write(this.#form.beat(this.#id));
+        void this.#write(this.#format.beat(this.#id));
       }
     });
     session.unwatch(tag);
-    return why;
+    return problem;
   }
 
-  readonly #hear = (reply: NativeReply): void => {
+  readonly #onReply = (reply: NativeReply): void => {
     // The watch has ended. The client gets any remaining events with its next request.
-    if (this.#over === nothing) return;
-    if (reply.kind === 'error') return this.#over(problemOf(reply));
+    if (this.#finish === noop) return;
+    if (reply.kind === 'error') return this.#finish(toProblem(reply));
     if (reply.kind !== 'events') return;
-    const { events: happened, progress } = reply;
-    this.#told = progress;
-    if (happened.length === 0) return;
+    const { events: changes, progress } = reply;
+    this.#sentRevision = progress;
+    if (changes.length === 0) return;
     const { connection, session } = this.#exchange;
-    const texts = happened.map((event) => connection.texts.of(this.#form, event, session));
+    const texts = changes.map((event) => connection.texts.format(this.#format, event, session));
     void this.#write(texts.join(''));
-    if (this.#waitMs !== null) this.#over(null);
+    if (this.#waitMs !== null) this.#finish(null);
   };
 
-  readonly #sayBeat = (): void => {
+  readonly #sendHeartbeat = (): void => {
     const { connection, request } = this.#exchange;
-    this.#missed = connection.room ? 0 : this.#missed + 1;
-    if (this.#missed >= beatsMissedMax) return void request.socket.destroy();
+    this.#missedHeartbeats = connection.hasCapacity ? 0 : this.#missedHeartbeats + 1;
+    if (this.#missedHeartbeats >= missedHeartbeatsMax) return void request.socket.destroy();
     try {
-      if (this.#waitMs === null && connection.room) void this.#write(this.#form.beat(this.#id));
+      if (this.#waitMs === null && connection.hasCapacity)
+        void this.#write(this.#format.beat(this.#id));
     } catch (error) {
-      return connection.threw(error);
+      return connection.abortWithError(error);
     }
-    this.#beat = connection.clock.after(limits.httpBeatMs, this.#sayBeat);
+    this.#heartbeatTimer = connection.clock.after(limits.httpBeatMs, this.#sendHeartbeat);
   };
 
   #write(text: string): Promise<void> | null {
-    const written = this.#parts.write(text);
-    this.#exchange.connection.wrote();
+    const written = this.#output.write(text);
+    this.#exchange.connection.updateUnsent();
     return written;
   }
 
   get #id(): string {
-    return this.#exchange.session.placeOf(this.#told);
+    return this.#exchange.session.resumeId(this.#sentRevision);
   }
 }

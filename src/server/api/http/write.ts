@@ -7,34 +7,34 @@ import {
   sameBytes,
 } from '../../../base/index.ts';
 import type { NativeOperation } from '../../../protocol/native/index.ts';
-import { mediaTypes, send } from './answer.ts';
-import { bodyOf } from './body.ts';
-import { Conditions } from './conditions.ts';
+import { readBody } from './body.ts';
 import type { Exchange } from './exchange.ts';
 import { checkInstance } from './instance.ts';
+import { Preconditions } from './preconditions.ts';
 import { Problem } from './problem.ts';
-import { mismatch } from './read.ts';
-import type { Session } from './session.ts';
+import { preconditionFailed } from './read.ts';
+import { mediaTypes, send } from './response.ts';
+import type { HttpSession } from './session.ts';
 
 /** Writes without a tree session, so a repeated request is not deduplicated. */
-export const alone = { session: noSession, seq: 0, ackedBelow: 0 } as const;
+export const withoutSession = { session: noSession, seq: 0, ackedBelow: 0 } as const;
 const anyRevision = -1;
 /** The maximum number of attempts when the file changes between the read and the write. */
-const triesMax = 16;
+const attemptsMax = 16;
 
-type Written = { readonly revision: number; readonly isNew: boolean };
+type PutResult = { readonly revision: number; readonly isNew: boolean };
 
 export async function put(exchange: Exchange, path: string): Promise<void> {
   const { connection, parameters, request, response, session } = exchange;
   const { leaseLengthMsMax, leaseLengthMsMin, valueBytesMax } = limits;
   const lengthMs = parameters.duration('length', leaseLengthMsMin, leaseLengthMsMax);
-  const conditions = new Conditions(request.headers);
-  const body = await bodyOf(request, response, connection, valueBytesMax);
+  const conditions = new Preconditions(request.headers);
+  const body = await readBody(request, response, connection, valueBytesMax);
   if (lengthMs !== null) checkInstance(path, body);
   const { revision, isNew } =
     lengthMs === null
       ? await store(session, path, body, conditions, noLease)
-      : await storeFor(session, path, body, conditions, lengthMs);
+      : await storeWithLease(session, path, body, conditions, lengthMs);
   const text = `{"path":"${path}","revision":${revision}}\n`;
   send(response, isNew ? 201 : 200, mediaTypes.json, text, { etag: `"${revision}"` });
 }
@@ -42,27 +42,35 @@ export async function put(exchange: Exchange, path: string): Promise<void> {
 /** Handles DELETE. It is idempotent: deleting a missing file succeeds. */
 export async function remove(exchange: Exchange, path: string): Promise<void> {
   const { request, response, session } = exchange;
-  const conditions = new Conditions(request.headers);
+  const conditions = new Preconditions(request.headers);
   const operation = { kind: 'delete', path, rev: anyRevision } as const;
   const { revision } = conditions.isEmpty
-    ? await session.ask({ ...operation, tag: session.tag(), ...alone })
+    ? await session.request({ ...operation, tag: session.nextTag(), ...withoutSession })
     : await writeIf(session, path, conditions, operation);
   send(response, 200, mediaTypes.json, `{"path":"${path}","revision":${revision}}\n`);
 }
 
 async function store(
-  session: Session,
+  session: HttpSession,
   path: string,
   body: Uint8Array,
-  conditions: Conditions,
+  conditions: Preconditions,
   lease: LeaseId,
-): Promise<Written> {
+): Promise<PutResult> {
   const rev = anyRevision;
   if (!conditions.isEmpty) {
     return writeIf(session, path, conditions, { kind: 'set', path, body, rev, lease });
   }
-  const tag = session.tag();
-  const { revision } = await session.ask({ kind: 'set', tag, path, body, rev, lease, ...alone });
+  const tag = session.nextTag();
+  const { revision } = await session.request({
+    kind: 'set',
+    tag,
+    path,
+    body,
+    rev,
+    lease,
+    ...withoutSession,
+  });
   return { revision, isNew: await isNew(session, path, revision) };
 }
 
@@ -70,26 +78,28 @@ async function store(
  * Writes a file with its own lease, which expires `lengthMs` after the latest request. If the file
  * already has this body and such a lease, only the lease is renewed.
  */
-async function storeFor(
-  session: Session,
+async function storeWithLease(
+  session: HttpSession,
   path: string,
   body: Uint8Array,
-  conditions: Conditions,
+  conditions: Preconditions,
   lengthMs: number,
-): Promise<Written> {
-  const request = { kind: 'get', tag: session.tag(), path, rev: null, least: null } as const;
-  const found = await session.ask(request);
-  if (conditions.judge(found.revision) !== 'holds') throw mismatch(path, found.revision);
-  const isOwn = found.lease !== noLease && (await isKept(session, path, found.lease, lengthMs));
+): Promise<PutResult> {
+  const request = { kind: 'get', tag: session.nextTag(), path, rev: null, least: null } as const;
+  const found = await session.request(request);
+  if (conditions.evaluate(found.revision) !== 'holds')
+    throw preconditionFailed(path, found.revision);
+  const isOwn =
+    found.lease !== noLease && (await tryRenewLease(session, path, found.lease, lengthMs));
   if (isOwn && sameBytes(found.body, body)) return { revision: found.revision, isNew: false };
-  const lease = isOwn ? found.lease : await granted(session, lengthMs);
+  const lease = isOwn ? found.lease : await grantLease(session, lengthMs);
   try {
     return await store(session, path, body, conditions, lease);
   } catch (error) {
     if (!(error instanceof Problem) || error.effect === 'unknown') throw error;
     // The lease has just expired, which deleted the file.
     if (isOwn && error.code === 'ERR_NO_LEASE') {
-      return storeFor(session, path, body, conditions, lengthMs);
+      return storeWithLease(session, path, body, conditions, lengthMs);
     }
     if (!isOwn) await revoke(session, lease);
     throw error;
@@ -97,9 +107,9 @@ async function storeFor(
 }
 
 /** Revokes an unused lease. If that fails, the lease simply expires. */
-async function revoke(session: Session, lease: LeaseId): Promise<void> {
-  const request = { kind: 'revoke', tag: session.tag(), lease, ...alone } as const;
-  await session.ask(request).catch((error: unknown) => {
+async function revoke(session: HttpSession, lease: LeaseId): Promise<void> {
+  const request = { kind: 'revoke', tag: session.nextTag(), lease, ...withoutSession } as const;
+  await session.request(request).catch((error: unknown) => {
     if (!(error instanceof Problem)) throw error;
   });
 }
@@ -108,18 +118,23 @@ async function revoke(session: Session, lease: LeaseId): Promise<void> {
  * Renews the lease if it holds only this file and has this length, and returns whether it now lasts
  * the full length. A lease from an earlier epoch expires despite keep-alives.
  */
-async function isKept(
-  session: Session,
+async function tryRenewLease(
+  session: HttpSession,
   path: string,
   lease: LeaseId,
   lengthMs: number,
 ): Promise<boolean> {
   try {
-    const question = { kind: 'lease', tag: session.tag(), lease, offset: 0, limit: 2 } as const;
-    const { lengthMs: its, paths } = await session.ask(question);
-    if (its !== lengthMs || paths.length !== 1 || paths[0] !== path) return false;
-    const sign = { kind: 'keepAlive', tag: session.tag(), leases: [lease], renew: true } as const;
-    const { leftMs } = await session.ask(sign);
+    const request = { kind: 'lease', tag: session.nextTag(), lease, offset: 0, limit: 2 } as const;
+    const { lengthMs: actualLengthMs, paths } = await session.request(request);
+    if (actualLengthMs !== lengthMs || paths.length !== 1 || paths[0] !== path) return false;
+    const keepAlive = {
+      kind: 'keepAlive',
+      tag: session.nextTag(),
+      leases: [lease],
+      renew: true,
+    } as const;
+    const { leftMs } = await session.request(keepAlive);
     // Allow for a difference of one millisecond between clocks.
     return (leftMs[0] ?? 0) >= lengthMs - 1;
   } catch (error) {
@@ -128,18 +143,24 @@ async function isKept(
   }
 }
 
-async function granted(session: Session, lengthMs: number): Promise<LeaseId> {
-  const [tag, window] = [session.tag(), fileLeaseWindow];
-  return (await session.ask({ kind: 'grant', tag, lengthMs, window, ...alone })).lease;
+async function grantLease(session: HttpSession, lengthMs: number): Promise<LeaseId> {
+  const [tag, window] = [session.nextTag(), fileLeaseWindow];
+  return (await session.request({ kind: 'grant', tag, lengthMs, window, ...withoutSession })).lease;
 }
 
 /**
  * Returns whether the write at `revision` created the file. This node has already applied it, so
  * the read is local.
  */
-async function isNew(session: Session, path: string, revision: number): Promise<boolean> {
-  const request = { kind: 'stat', tag: session.tag(), path, rev: revision, least: null } as const;
-  const found = await session.ask(request).catch((error: unknown) => {
+async function isNew(session: HttpSession, path: string, revision: number): Promise<boolean> {
+  const request = {
+    kind: 'stat',
+    tag: session.nextTag(),
+    path,
+    rev: revision,
+    least: null,
+  } as const;
+  const found = await session.request(request).catch((error: unknown) => {
     // With a very short history, the revision may already be compacted.
     if (error instanceof Problem) return null;
     throw error;
@@ -154,33 +175,33 @@ async function isNew(session: Session, path: string, revision: number): Promise<
  * @throws Problem ERR_REV_MISMATCH with the file's current revision.
  */
 async function writeIf(
-  session: Session,
+  session: HttpSession,
   path: string,
-  conditions: Conditions,
+  conditions: Preconditions,
   operation: NativeOperation,
-): Promise<Written> {
-  let before = conditions.likely;
-  for (let tries = 0; tries < triesMax; tries++) {
-    before ??= await revisionOf(session, path);
-    if (conditions.judge(before) !== 'holds') throw mismatch(path, before);
-    const { revision, succeeded } = await session.ask({
+): Promise<PutResult> {
+  let before = conditions.expectedRevision;
+  for (let tries = 0; tries < attemptsMax; tries++) {
+    before ??= await getRevision(session, path);
+    if (conditions.evaluate(before) !== 'holds') throw preconditionFailed(path, before);
+    const { revision, succeeded } = await session.request({
       kind: 'transact',
-      tag: session.tag(),
+      tag: session.nextTag(),
       compares: [{ kind: 'changed', path, relation: 'equal', revision: before }],
       ifTrue: [operation],
       ifFalse: [],
-      ...alone,
+      ...withoutSession,
     });
     if (succeeded) return { revision, isNew: before === 0 };
     before = null;
   }
   throw new Problem(
     'ERR_OVERLOADED',
-    `"${path}" is being modified concurrently: gave up after ${triesMax} attempts`,
+    `"${path}" is being modified concurrently: gave up after ${attemptsMax} attempts`,
   );
 }
 
-async function revisionOf(session: Session, path: string): Promise<number> {
-  const request = { kind: 'stat', tag: session.tag(), path, rev: null, least: null } as const;
-  return (await session.ask(request)).revision;
+async function getRevision(session: HttpSession, path: string): Promise<number> {
+  const request = { kind: 'stat', tag: session.nextTag(), path, rev: null, least: null } as const;
+  return (await session.request(request)).revision;
 }

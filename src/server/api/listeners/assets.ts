@@ -6,7 +6,7 @@ import { dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { errorMessage } from '../../../base/index.ts';
-import { plain } from '../../../io/system/index.ts';
+import { sendText } from '../../../io/system/index.ts';
 import { uiDirectory } from '../web/index.ts';
 
 /** A static file of the web view, ready to send. */
@@ -28,7 +28,7 @@ const types: Readonly<Record<string, string>> = {
  */
 export const assetsPath = '/$web/';
 
-const folder = fileURLToPath(uiDirectory);
+const directory = fileURLToPath(uiDirectory);
 const require = createRequire(import.meta.url);
 
 /** The web view's npm dependencies, keyed by the names under which its modules import them. */
@@ -42,11 +42,11 @@ const packages: Readonly<Record<string, () => string>> = {
  * tens of kilobytes.
  */
 export class Assets {
-  readonly #kept = new Map<string, Asset>();
+  readonly #cache = new Map<string, Asset>();
   readonly names: readonly string[];
 
   constructor() {
-    const own = readdirSync(folder).filter((name) => extname(name) in types);
+    const own = readdirSync(directory).filter((name) => extname(name) in types);
     this.names = [...own, ...Object.keys(packages)].sort();
   }
 
@@ -57,30 +57,30 @@ export class Assets {
 
   get(name: string): Asset | null {
     if (!this.names.includes(name)) return null;
-    const kept = this.#kept.get(name);
-    if (kept !== undefined) return kept;
-    const text = readFileSync(packages[name]?.() ?? join(folder, name));
+    const cached = this.#cache.get(name);
+    if (cached !== undefined) return cached;
+    const text = readFileSync(packages[name]?.() ?? join(directory, name));
     const asset = {
       type: types[extname(name)] ?? 'application/octet-stream',
       text,
       gzip: gzipSync(text, { level: 9 }),
       etag: `"${createHash('sha256').update(text).digest('base64url').slice(0, 22)}"`,
     };
-    this.#kept.set(name, asset);
+    this.#cache.set(name, asset);
     return asset;
   }
 
   /** Serves an asset, or responds with 404 if the name is unknown. */
-  answer(request: IncomingMessage, response: ServerResponse, name: string): void {
+  serve(request: IncomingMessage, response: ServerResponse, name: string): void {
     let asset: Asset | null;
     try {
       asset = this.get(name);
     } catch (error) {
       // The error may be temporary, such as running out of file descriptors, so the client can
       // retry.
-      return plain(response, 503, `${errorMessage(error)}\n`);
+      return sendText(response, 503, `${errorMessage(error)}\n`);
     }
-    if (asset === null) return plain(response, 404, '');
+    if (asset === null) return sendText(response, 404, '');
     const { type, etag } = asset;
     const headers = {
       etag,
@@ -93,13 +93,13 @@ export class Assets {
       response.end();
       return;
     }
-    const packed = /\bgzip\b/.test(String(request.headers['accept-encoding'] ?? ''));
-    const body = packed ? asset.gzip : asset.text;
+    const acceptsGzip = /\bgzip\b/.test(String(request.headers['accept-encoding'] ?? ''));
+    const body = acceptsGzip ? asset.gzip : asset.text;
     response.writeHead(200, {
       ...headers,
       'content-type': type,
       'content-length': body.length,
-      ...(packed && { 'content-encoding': 'gzip' }),
+      ...(acceptsGzip && { 'content-encoding': 'gzip' }),
     });
     response.end(request.method === 'HEAD' ? undefined : body);
   }

@@ -2,17 +2,17 @@ import type { Server as HttpServer } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { isCertified } from '../../../io/tls/index.ts';
-import { type BrowserRules, HttpInterface, type NotWelcome } from '../http/index.ts';
-import { endAll, type Server } from '../rpc/index.ts';
-import { admit, secretIn } from './admission.ts';
-import { Clients } from './clients.ts';
-import { createHttp, refuse, type Upgrade } from './http.ts';
-import { Metrics, type MetricsParts } from './metrics.ts';
-import { Places } from './places.ts';
-import { Port } from './port.ts';
-import { certificateWanted, type ListenerTls } from './tls.ts';
+import { type BrowserRules, type ConnectionRejection, HttpApi } from '../http/index.ts';
+import { drainAndClose, type Server } from '../rpc/index.ts';
+import { authenticateRequest, extractSecret } from './authentication.ts';
+import { ClientConnections } from './client-connections.ts';
+import { ConnectionLimiter } from './connection-limiter.ts';
+import { createHttpServer, rejectSocket, type UpgradeHandler } from './http-server.ts';
+import { ListenerPort } from './listener-port.ts';
+import { Metrics, type MetricsDeps } from './metrics.ts';
+import { certificateRequiredMessage, type ListenerTls } from './tls.ts';
 
-export type ClientListenerParts = {
+export type ClientListenerDeps = {
   /** host:port. Port 0 selects a free port. */
   readonly address: string;
   readonly server: Server;
@@ -22,15 +22,15 @@ export type ClientListenerParts = {
    * Handles a peer's upgrade request on `/peer`. Returns `null` if the transport has taken over the
    * socket, or the HTTP status with which to reject the request.
    */
-  readonly peers: (...upgrade: Parameters<Upgrade>) => string | null;
+  readonly peers: (...upgrade: Parameters<UpgradeHandler>) => string | null;
   /** Defaults to plain TCP. */
   readonly tls?: ListenerTls | null;
   /** The additional sources for /metrics. If omitted, /metrics is disabled. */
-  readonly meters?: Pick<MetricsParts, 'links' | 'saveSeconds' | 'ofProcess'>;
+  readonly meters?: Pick<MetricsDeps, 'links' | 'saveSeconds' | 'ofProcess'>;
   /** The allowed origins and host names. If omitted, only the safe defaults are allowed. */
   readonly browsers?: BrowserRules;
   /** The connection limiter that is shared with the web view's listener, if there is one. */
-  readonly places?: Places;
+  readonly limiter?: ConnectionLimiter;
   /** Overrides for tests. */
   readonly unsentBytesMax?: number;
   readonly unsentTogetherBytesMax?: number;
@@ -40,57 +40,59 @@ export type ClientListenerParts = {
 
 /** Serves every protocol on the node's main address. */
 export class ClientListener {
-  readonly #parts: ClientListenerParts;
-  readonly #places: Places;
-  readonly #clients: Clients;
-  readonly #tree: HttpInterface;
+  readonly #deps: ClientListenerDeps;
+  readonly #limiter: ConnectionLimiter;
+  readonly #clients: ClientConnections;
+  readonly #httpApi: HttpApi;
   readonly #http: HttpServer;
   readonly metrics: Metrics | null;
-  readonly #port: Port;
+  readonly #port: ListenerPort;
   #stopped: Promise<void> | null = null;
 
-  constructor(parts: ClientListenerParts) {
-    this.#parts = parts;
-    const { server, clock, logger } = parts;
-    this.#places = parts.places ?? new Places();
-    this.#clients = new Clients(parts);
+  constructor(deps: ClientListenerDeps) {
+    this.#deps = deps;
+    const { server, clock, logger } = deps;
+    this.#limiter = deps.limiter ?? new ConnectionLimiter();
+    this.#clients = new ClientConnections(deps);
     const { unfinished, unsent } = this.#clients;
-    this.#tree = new HttpInterface({
-      ...{ server, clock, unfinished, unsent, secretIn },
-      browsers: parts.browsers ?? { origins: [], hosts: [], webPort: () => null },
-      welcome: (socket) => this.#welcome(socket),
+    this.#httpApi = new HttpApi({
+      ...{ server, clock, unfinished, unsent, secretIn: extractSecret },
+      browsers: deps.browsers ?? { origins: [], hosts: [], webPort: () => null },
+      welcome: (socket) => this.#admitClient(socket),
     });
-    const connections = () => this.#port.figures();
-    this.metrics = parts.meters ? new Metrics({ server, connections, ...parts.meters }) : null;
-    this.#http = createHttp({
+    const connections = () => this.#port.stats();
+    this.metrics = deps.meters ? new Metrics({ server, connections, ...deps.meters }) : null;
+    this.#http = createHttpServer({
       errors: server.errors,
-      upgrades: new Map<string, Upgrade>([
-        ['/peer', (request, socket, head) => this.#peer(request, socket, head)],
-        ['/client', (request, socket, head) => this.#client(request, socket, head)],
+      upgrades: new Map<string, UpgradeHandler>([
+        ['/peer', (request, socket, head) => this.#upgradePeer(request, socket, head)],
+        ['/client', (request, socket, head) => this.#upgradeClient(request, socket, head)],
       ]),
-      unready: () => server.unready(),
+      unready: () => server.notReadyReason(),
       metrics: this.metrics,
-      admit: (request, response, then) => admit({ server, clock }, request, response, then),
-      tree: this.#tree.take,
+      admit: (request, response, then) =>
+        authenticateRequest({ server, clock }, request, response, then),
+      tree: this.#httpApi.onRequest,
       page: null,
     });
-    this.#port = new Port({
+    this.#port = new ListenerPort({
       errors: server.errors,
       clock,
       logger,
       doozer: (socket, first) => this.#clients.accept(socket, first),
       http: this.#http,
-      places: this.#places,
-      tls: parts.tls ?? null,
+      limiter: this.#limiter,
+      tls: deps.tls ?? null,
       use: (socket) =>
-        (this.#clients.connections.get(socket) ?? this.#tree.connections.get(socket))?.use ?? null,
+        (this.#clients.connections.get(socket) ?? this.#httpApi.connections.get(socket))?.use ??
+        null,
     });
     server.ports.add(this.#port);
   }
 
   /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
   start(): Promise<void> {
-    return this.#port.listen(this.#parts.address);
+    return this.#port.listen(this.#deps.address);
   }
 
   /** The resolved numeric address, which the node publishes. */
@@ -115,20 +117,23 @@ export class ClientListener {
 
   async #stop(): Promise<void> {
     this.#port.close();
-    const all = () => [...this.#clients.connections.values(), ...this.#tree.connections.values()];
-    await endAll(all, this.#parts.clock, () => this.#port.connections === 0);
+    const all = () => [
+      ...this.#clients.connections.values(),
+      ...this.#httpApi.connections.values(),
+    ];
+    await drainAndClose(all, this.#deps.clock, () => this.#port.connections === 0);
     this.#port.destroyAll();
   }
 
-  readonly #peer: Upgrade = (request, socket, head) => {
+  readonly #upgradePeer: UpgradeHandler = (request, socket, head) => {
     if (socket instanceof Socket) this.#port.release(socket);
-    const refusal = this.#parts.peers(request, socket, head);
-    if (refusal !== null) refuse(socket, refusal);
+    const refusal = this.#deps.peers(request, socket, head);
+    if (refusal !== null) rejectSocket(socket, refusal);
   };
 
-  readonly #client: Upgrade = (request, socket, head) => {
-    const refusal = this.#welcome(request.socket);
-    if (refusal !== null) refuse(socket, `${refusal.status} ${refusal.why}`);
+  readonly #upgradeClient: UpgradeHandler = (request, socket, head) => {
+    const refusal = this.#admitClient(request.socket);
+    if (refusal !== null) rejectSocket(socket, `${refusal.status} ${refusal.why}`);
     else this.#clients.upgrade(request, socket, head);
   };
 
@@ -136,13 +141,13 @@ export class ClientListener {
    * Admits the socket as a client connection and returns `null`, or returns the reason to reject
    * it.
    */
-  #welcome(socket: Socket): NotWelcome | null {
-    if (this.#parts.tls?.clientsCertified === true && !isCertified(socket)) {
-      return { status: 403, why: certificateWanted };
+  #admitClient(socket: Socket): ConnectionRejection | null {
+    if (this.#deps.tls?.clientsCertified === true && !isCertified(socket)) {
+      return { status: 403, why: certificateRequiredMessage };
     }
-    const why = this.#places.refusal(socket);
-    if (why !== null) return { status: 503, why };
-    this.#port.settle(socket);
+    const reason = this.#limiter.admitClient(socket);
+    if (reason !== null) return { status: 503, why: reason };
+    this.#port.markOwned(socket);
     return null;
   }
 }

@@ -2,11 +2,11 @@
 // port, together with health checks and metrics. `WebListener` serves the web view. A shared
 // `ConnectionLimiter` bounds the connections of both. Unsent output and incomplete input are
 // bounded too, and an exception fails only the request or connection that caused it.
-export type { ClientListenerParts } from './client-listener.ts';
+export type { ClientListenerDeps } from './client-listener.ts';
 export { ClientListener } from './client-listener.ts';
-export type { Upgrade } from './http.ts';
+export { ConnectionLimiter } from './connection-limiter.ts';
+export type { UpgradeHandler } from './http-server.ts';
 export type { Metrics } from './metrics.ts';
-export { Places } from './places.ts';
 export type { ListenerTls } from './tls.ts';
-export type { WebListenerParts } from './web.ts';
-export { WebListener } from './web.ts';
+export type { WebListenerDeps } from './web-listener.ts';
+export { WebListener } from './web-listener.ts';

@@ -1,9 +1,9 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import { type HistogramView, isVoter, membersOf } from '../../../base/index.ts';
+import { type HistogramView, isVoter, listMembers } from '../../../base/index.ts';
 import type { BackupHealth } from '../../../protocol/native/index.ts';
 import type { NodeCounts, NodeStatus } from '../../node/index.ts';
-import { type Server, slotsOf } from '../rpc/index.ts';
-import type { Full } from './places.ts';
+import { readSlots, type Server } from '../rpc/index.ts';
+import type { LimitScope } from './connection-limiter.ts';
 import { ScrapedHistogram } from './scraped-histogram.ts';
 
 /** The byte counts include closed connections. */
@@ -12,11 +12,11 @@ export type ConnectionCounts = {
   readonly receivedBytes: number;
   readonly sentBytes: number;
   /** Rejected connections, by the limit that was reached. */
-  readonly refused: Readonly<Record<Full, number>>;
+  readonly refused: Readonly<Record<LimitScope, number>>;
 };
 
 /** Statistics of the peer connections. */
-export type LinkFigures = {
+export type PeerLinkStats = {
   readonly linked: number;
   readonly framesSent: number;
   readonly framesReceived: number;
@@ -25,11 +25,11 @@ export type LinkFigures = {
   readonly bytesReceived: number;
 };
 
-export type MetricsParts = {
+export type MetricsDeps = {
   readonly server: Server;
   readonly connections: () => ConnectionCounts;
   /** Returns `null` if the node has no peer transport. */
-  readonly links: () => LinkFigures | null;
+  readonly links: () => PeerLinkStats | null;
   /** The time taken to make a log batch durable. */
   readonly saveSeconds: HistogramView;
   /** Also export process metrics (memory, garbage collection, event loop). This starts a timer. */
@@ -40,7 +40,7 @@ export type MetricsParts = {
 type Scrape = {
   readonly status: NodeStatus;
   readonly counts: NodeCounts;
-  readonly parts: MetricsParts;
+  readonly deps: MetricsDeps;
 };
 
 type Values = readonly (readonly [labels: { readonly [label: string]: string }, value: number])[];
@@ -58,20 +58,20 @@ type Metric = {
  * their counters as plain numbers. Every label has low cardinality.
  */
 export class Metrics {
-  readonly #parts: MetricsParts;
+  readonly #deps: MetricsDeps;
   readonly #registry = new Registry();
   #scrape: Scrape;
 
-  constructor(parts: MetricsParts) {
-    this.#parts = parts;
-    this.#scrape = this.#look();
+  constructor(deps: MetricsDeps) {
+    this.#deps = deps;
+    this.#scrape = this.#readScrape();
     for (const metric of gauges) this.#add(Gauge, metric);
     for (const metric of counters) this.#add(Counter, metric);
     for (const { name, help, of } of histograms) {
       const view = () => of(this.#scrape);
       this.#registry.registerMetric(new ScrapedHistogram({ name, help, registers: [] }, view));
     }
-    if (parts.ofProcess) ofProcess ??= processRegistry();
+    if (deps.ofProcess) sharedProcessRegistry ??= createProcessRegistry();
   }
 
   get contentType(): string {
@@ -79,15 +79,15 @@ export class Metrics {
   }
 
   async text(): Promise<string> {
-    this.#scrape = this.#look();
+    this.#scrape = this.#readScrape();
     const own = await this.#registry.metrics();
-    if (!this.#parts.ofProcess || ofProcess === null) return own;
-    return `${own}\n${await ofProcess.metrics()}`;
+    if (!this.#deps.ofProcess || sharedProcessRegistry === null) return own;
+    return `${own}\n${await sharedProcessRegistry.metrics()}`;
   }
 
-  #look(): Scrape {
-    const { node } = this.#parts.server;
-    return { status: node.status(), counts: node.counts(), parts: this.#parts };
+  #readScrape(): Scrape {
+    const { node } = this.#deps.server;
+    return { status: node.status(), counts: node.counts(), deps: this.#deps };
   }
 
   #add(kind: typeof Gauge | typeof Counter, { name, help, labels = [], read }: Metric): void {
@@ -100,10 +100,10 @@ export class Metrics {
       registers: [],
       collect() {
         metric.reset();
-        const found = read(scrape());
-        const values: Values = typeof found === 'number' ? [[{}, found]] : found;
+        const result = read(scrape());
+        const values: Values = typeof result === 'number' ? [[{}, result]] : result;
         // Counters have no `set`, so increment from the 0 left by the reset.
-        for (const [its, value] of values) metric.inc(its, value);
+        for (const [sampleLabels, value] of values) metric.inc(sampleLabels, value);
         // After a reset, a metric without labels would be exported as 0 instead of omitted.
         if (values.length === 0) metric.remove({});
       },
@@ -113,9 +113,9 @@ export class Metrics {
 }
 
 /** The process metrics, shared by all nodes in the process. */
-let ofProcess: Registry | null = null;
+let sharedProcessRegistry: Registry | null = null;
 
-function processRegistry(): Registry {
+function createProcessRegistry(): Registry {
   const register = new Registry();
   collectDefaultMetrics({ register });
   return register;
@@ -128,11 +128,11 @@ const roles = ['follower', 'preCandidate', 'candidate', 'leader'] as const;
 // biome-ignore format: the table is easier to read with one metric per row.
 const gauges: readonly Metric[] = [
   { name: 'doozer_info', help: 'Always 1; the labels identify the node', labels: ['cluster', 'node', 'version'],
-    read: ({ status, parts }) => [[{ cluster: status.clusterName, node: status.id, version: parts.server.version }, 1]] },
+    read: ({ status, deps: parts }) => [[{ cluster: status.clusterName, node: status.id, version: parts.server.version }, 1]] },
   { name: 'doozer_uptime_seconds', help: 'Time since the process started',
-    read: ({ parts }) => seconds(parts.server.host?.uptimeMs() ?? 0) },
+    read: ({ deps: parts }) => seconds(parts.server.host?.uptimeMs() ?? 0) },
   { name: 'doozer_ready', help: '1 if the node is a member, knows the leader and serves requests, as /readyz reports',
-    read: ({ parts }) => (parts.server.ready() ? 1 : 0) },
+    read: ({ deps: parts }) => (parts.server.ready() ? 1 : 0) },
   { name: 'doozer_role', help: '1 for the current Raft role of the node', labels: ['role'],
     read: ({ status }) => roles.map((role) => [{ role }, status.raft.role === role ? 1 : 0]) },
   { name: 'doozer_leader_known', help: '1 if the node knows the current leader', read: ({ status }) => (status.raft.leader === null ? 0 : 1) },
@@ -142,19 +142,19 @@ const gauges: readonly Metric[] = [
   { name: 'doozer_applied_index', help: 'Index of the last entry applied to the tree', read: ({ status }) => status.appliedIndex },
   { name: 'doozer_apply_lag_entries', help: 'Entries committed on any node but not yet applied on this one', read: ({ status }) => Math.max(0, status.newestCommit - status.appliedIndex) },
   { name: 'doozer_state_age_seconds', help: 'Maximum staleness of the tree, as `local` reads report it; absent if unknown',
-    read: ({ parts }) => valueOrNone(secondsOrNone(parts.server.node.ageMs())) },
+    read: ({ deps: parts }) => valueOrNone(secondsOrNone(parts.server.node.ageMs())) },
   { name: 'doozer_replica_source', help: 'Replica only: 1 for the node that it replicates from', labels: ['address'],
     read: ({ status: { replica } }) => (replica?.source ? [[{ address: replica.source }, 1]] : []) },
   { name: 'doozer_failure_tolerance', help: 'Leader only: number of additional voters that can fail without stopping writes',
-    read: ({ parts }) => valueOrNone(parts.server.judgement()?.failureTolerance) },
+    read: ({ deps: parts }) => valueOrNone(parts.server.judgement()?.failureTolerance) },
   { name: 'doozer_uncommitted_seconds', help: 'Leader only: how long entries have been waiting to be committed',
     read: ({ status: { commits } }) => (commits === null ? [] : [[{}, seconds(commits.waitingMs)]]) },
   { name: 'doozer_revision', help: 'Current revision of the tree', read: ({ status }) => status.revision },
-  { name: 'doozer_history_oldest_revision', help: 'Oldest revision that can still be read', read: ({ parts }) => parts.server.node.oldestRevision() },
-  { name: 'doozer_files', help: 'Number of files in the tree', read: ({ parts }) => parts.server.node.view().files.size },
-  { name: 'doozer_leases', help: 'Number of leases and sessions', read: ({ parts }) => parts.server.node.view().leases.size },
+  { name: 'doozer_history_oldest_revision', help: 'Oldest revision that can still be read', read: ({ deps: parts }) => parts.server.node.oldestRevision() },
+  { name: 'doozer_files', help: 'Number of files in the tree', read: ({ deps: parts }) => parts.server.node.view().files.size },
+  { name: 'doozer_leases', help: 'Number of leases and sessions', read: ({ deps: parts }) => parts.server.node.view().leases.size },
   { name: 'doozer_members', help: 'Number of members, by voter or spare', labels: ['part'], read: ({ status }) => membersByPart(status) },
-  { name: 'doozer_slots_empty', help: 'Number of unoccupied voter slots', read: ({ parts }) => slotsOf(parts.server.node.view()).empty.length },
+  { name: 'doozer_slots_empty', help: 'Number of unoccupied voter slots', read: ({ deps: parts }) => readSlots(parts.server.node.view()).empty.length },
   { name: 'doozer_member_silent_seconds', help: 'Time since this node last heard from the member', labels: ['member'],
     read: ({ status }) => status.peers.map(({ id, silentMs }) => [{ member: id }, seconds(silentMs ?? 0)]) },
   { name: 'doozer_member_lag_entries', help: 'Leader only: committed entries that the member does not have', labels: ['member'],
@@ -165,23 +165,23 @@ const gauges: readonly Metric[] = [
   { name: 'doozer_reads_waiting', help: 'Reads waiting for a read barrier to be requested', read: ({ counts }) => counts.readsWaiting },
   { name: 'doozer_log_tail_bytes', help: 'Size of the log after the latest snapshot', read: ({ counts }) => counts.logTailBytes },
   { name: 'doozer_snapshot_bytes', help: 'Size of the latest snapshot written since startup; 0 if none', read: ({ counts }) => counts.snapshotBytes },
-  { name: 'doozer_data_bytes', help: 'Size of the data directory', read: ({ parts }) => valueOrNone(parts.server.host?.disk().dataBytes) },
+  { name: 'doozer_data_bytes', help: 'Size of the data directory', read: ({ deps: parts }) => valueOrNone(parts.server.host?.disk().dataBytes) },
   { name: 'doozer_memory_used_bytes', help: 'Estimated memory used by the tree, as counted against the quota', read: ({ status }) => valueOrNone(status.memory?.usedBytes) },
   { name: 'doozer_memory_quota_bytes', help: 'Smallest memory quota among the members; on a replica, its own capacity', read: ({ status }) => valueOrNone(status.memory?.quotaBytes) },
-  { name: 'doozer_disk_free_bytes', help: 'Free space on the disk of the data directory', read: ({ parts }) => valueOrNone(parts.server.host?.disk().freeBytes) },
+  { name: 'doozer_disk_free_bytes', help: 'Free space on the disk of the data directory', read: ({ deps: parts }) => valueOrNone(parts.server.host?.disk().freeBytes) },
   { name: 'doozer_disk_full', help: '1 if the disk is too full to accept set requests', read: ({ status }) => (status.diskFull ? 1 : 0) },
-  { name: 'doozer_connections', help: 'Open client connections', read: ({ parts }) => parts.connections().connections },
-  { name: 'doozer_waits', help: 'Active client waits and watches', read: ({ parts }) => parts.server.waiting.waits },
-  { name: 'doozer_peer_links', help: 'Number of members that this node is connected to', read: ({ parts }) => valueOrNone(parts.links()?.linked) },
-  { name: 'doozer_clock_seconds', help: 'System clock of the machine, as Unix time', read: ({ parts }) => valueOrNone(parts.server.host && seconds(parts.server.host.clockMs())) },
+  { name: 'doozer_connections', help: 'Open client connections', read: ({ deps: parts }) => parts.connections().connections },
+  { name: 'doozer_waits', help: 'Active client waits and watches', read: ({ deps: parts }) => parts.server.waiting.waits },
+  { name: 'doozer_peer_links', help: 'Number of members that this node is connected to', read: ({ deps: parts }) => valueOrNone(parts.links()?.linked) },
+  { name: 'doozer_clock_seconds', help: 'System clock of the machine, as Unix time', read: ({ deps: parts }) => valueOrNone(parts.server.host && seconds(parts.server.host.clockMs())) },
   { name: 'doozer_backup_age_seconds', help: 'On the node that writes the backup: time since the latest backed-up change was committed; also grows when there are no writes',
-    read: ({ parts }) => agoSeconds(parts, ({ newestMs }) => newestMs) },
+    read: ({ deps: parts }) => secondsSince(parts, ({ newestMs }) => newestMs) },
   { name: 'doozer_backup_behind_seconds', help: 'How long the backup has been missing changes, as far as this node knows; 0 if up to date',
-    read: ({ parts }) => valueOrNone(parts.server.host?.backup() && seconds(parts.server.host.backup()?.behindMs ?? 0)) },
+    read: ({ deps: parts }) => valueOrNone(parts.server.host?.backup() && seconds(parts.server.host.backup()?.behindMs ?? 0)) },
   { name: 'doozer_backup_proved_seconds', help: 'Time since the backup was last verified by a test restore',
-    read: ({ parts }) => agoSeconds(parts, ({ provedMs }) => provedMs) },
+    read: ({ deps: parts }) => secondsSince(parts, ({ provedMs }) => provedMs) },
   { name: 'doozer_alarm', help: '1 for each active alarm', labels: ['alarm'],
-    read: ({ parts }) => (parts.server.host?.alarms.standing ?? []).map(({ name }) => [{ alarm: name }, 1]) },
+    read: ({ deps: parts }) => (parts.server.host?.alarms.active ?? []).map(({ name }) => [{ alarm: name }, 1]) },
 ];
 
 // biome-ignore format: the table is easier to read with one metric per row.
@@ -192,16 +192,16 @@ const counters: readonly Metric[] = [
   { name: 'doozer_proposals_failed_total', help: 'Client commands that failed without a result from the tree', read: ({ counts }) => counts.proposalsFailed },
   { name: 'doozer_snapshots_written_total', help: 'Snapshots written', read: ({ counts }) => counts.snapshotsWritten },
   { name: 'doozer_snapshots_installed_total', help: 'Snapshots installed from other nodes', read: ({ counts }) => counts.snapshotsInstalled },
-  { name: 'doozer_requests_total', help: 'Client requests', labels: ['protocol', 'verb'], read: ({ parts }) => requests(parts.server) },
+  { name: 'doozer_requests_total', help: 'Client requests', labels: ['protocol', 'verb'], read: ({ deps: parts }) => requests(parts.server) },
   { name: 'doozer_internal_errors_total', help: 'Unexpected exceptions that failed one request, connection or stored file', labels: ['source'],
-    read: ({ parts }) => parts.server.errors.counts.map(([source, count]) => [{ source }, count]) },
+    read: ({ deps: parts }) => parts.server.errors.counts.map(([source, count]) => [{ source }, count]) },
   { name: 'doozer_connections_refused_total', help: 'Connections rejected because the limit per node or per address was reached', labels: ['full'],
-    read: ({ parts }) => Object.entries(parts.connections().refused).map(([full, count]) => [{ full }, count]) },
-  { name: 'doozer_received_bytes_total', help: 'Bytes received from clients', read: ({ parts }) => parts.connections().receivedBytes },
-  { name: 'doozer_sent_bytes_total', help: 'Bytes sent to clients', read: ({ parts }) => parts.connections().sentBytes },
-  { name: 'doozer_log_lines_lost_total', help: 'Log lines that could not be written', read: ({ parts }) => parts.server.host?.lostLogLines() ?? 0 },
-  { name: 'doozer_peer_frames_total', help: 'Peer frames sent, received and dropped', labels: ['way'], read: ({ parts }) => frames(parts) },
-  { name: 'doozer_peer_bytes_total', help: 'Bytes of peer frames sent and received', labels: ['way'], read: ({ parts }) => peerBytes(parts) },
+    read: ({ deps: parts }) => Object.entries(parts.connections().refused).map(([full, count]) => [{ full }, count]) },
+  { name: 'doozer_received_bytes_total', help: 'Bytes received from clients', read: ({ deps: parts }) => parts.connections().receivedBytes },
+  { name: 'doozer_sent_bytes_total', help: 'Bytes sent to clients', read: ({ deps: parts }) => parts.connections().sentBytes },
+  { name: 'doozer_log_lines_lost_total', help: 'Log lines that could not be written', read: ({ deps: parts }) => parts.server.host?.lostLogLines() ?? 0 },
+  { name: 'doozer_peer_frames_total', help: 'Peer frames sent, received and dropped', labels: ['way'], read: ({ deps: parts }) => frames(parts) },
+  { name: 'doozer_peer_bytes_total', help: 'Bytes of peer frames sent and received', labels: ['way'], read: ({ deps: parts }) => peerBytes(parts) },
 ];
 
 const histograms: readonly {
@@ -217,7 +217,7 @@ const histograms: readonly {
   {
     name: 'doozer_log_save_seconds',
     help: 'Time to write and sync one batch of the log',
-    of: ({ parts }) => parts.saveSeconds,
+    of: ({ deps: parts }) => parts.saveSeconds,
   },
 ];
 
@@ -226,7 +226,10 @@ const valueOrNone = (value: number | null | undefined): Values =>
   value === null || value === undefined ? [] : [[{}, value]];
 
 /** Returns the seconds since a wall-clock timestamp in the backup's health report. */
-function agoSeconds({ server }: MetricsParts, of: (backup: BackupHealth) => number | null): Values {
+function secondsSince(
+  { server }: MetricsDeps,
+  of: (backup: BackupHealth) => number | null,
+): Values {
   const backup = server.host?.backup() ?? null;
   const atMs = backup && of(backup);
   if (!server.host || atMs === null) return [];
@@ -234,7 +237,7 @@ function agoSeconds({ server }: MetricsParts, of: (backup: BackupHealth) => numb
 }
 
 function membersByPart({ raft: { membership } }: NodeStatus): Values {
-  const all = membersOf(membership);
+  const all = listMembers(membership);
   const voters = all.filter((id) => isVoter(membership, id)).length;
   return [
     [{ part: 'voter' }, voters],
@@ -247,33 +250,33 @@ const requests = ({ requests: { native, doozer } }: Server): Values => [
   ...doozer.map(([verb, count]) => [{ protocol: 'doozer', verb }, count] as const),
 ];
 
-function frames({ links }: MetricsParts): Values {
-  const it = links();
-  if (it === null) return [];
+function frames({ links }: MetricsDeps): Values {
+  const stats = links();
+  if (stats === null) return [];
   return [
-    [{ way: 'sent' }, it.framesSent],
-    [{ way: 'received' }, it.framesReceived],
-    [{ way: 'dropped' }, it.framesDropped],
+    [{ way: 'sent' }, stats.framesSent],
+    [{ way: 'received' }, stats.framesReceived],
+    [{ way: 'dropped' }, stats.framesDropped],
   ];
 }
 
-function peerBytes({ links }: MetricsParts): Values {
-  const it = links();
-  if (it === null) return [];
+function peerBytes({ links }: MetricsDeps): Values {
+  const stats = links();
+  if (stats === null) return [];
   return [
-    [{ way: 'sent' }, it.bytesSent],
-    [{ way: 'received' }, it.bytesReceived],
+    [{ way: 'sent' }, stats.bytesSent],
+    [{ way: 'received' }, stats.bytesReceived],
   ];
 }
 
 /** The table rows of docs/operations/metrics.md, one per doozer metric. */
 export const metricRows: readonly string[] = [
-  ...gauges.map((metric) => rowOf(metric, 'gauge')),
-  ...counters.map((metric) => rowOf(metric, 'counter')),
-  ...histograms.map((metric) => rowOf(metric, 'histogram')),
+  ...gauges.map((metric) => formatRow(metric, 'gauge')),
+  ...counters.map((metric) => formatRow(metric, 'counter')),
+  ...histograms.map((metric) => formatRow(metric, 'histogram')),
 ];
 
-function rowOf({ name, help, labels = [] }: Omit<Metric, 'read'>, kind: string): string {
+function formatRow({ name, help, labels = [] }: Omit<Metric, 'read'>, kind: string): string {
   const shown = labels.map((label) => `\`${label}\``).join(', ');
   return `| \`${name}\` | ${kind} | ${shown} | ${help} |`.replaceAll(' |  | ', ' | | ');
 }

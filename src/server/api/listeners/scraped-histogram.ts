@@ -24,15 +24,15 @@ export class ScrapedHistogram extends Gauge {
   override async get(): Promise<MetricObjectWithValues<never>> {
     const { name, help } = this.#config;
     const { bounds, counts, sum, count } = this.#view();
-    let below = 0;
+    let cumulative = 0;
     const values: Value[] = bounds.map((le, i) => {
-      below += counts[i] ?? 0;
-      return { metricName: `${name}_bucket`, labels: { le }, value: below };
+      cumulative += counts[i] ?? 0;
+      return { metricName: `${name}_bucket`, labels: { le }, value: cumulative };
     });
     values.push({ metricName: `${name}_bucket`, labels: { le: '+Inf' }, value: count });
     values.push({ metricName: `${name}_sum`, labels: {}, value: sum });
     values.push({ metricName: `${name}_count`, labels: {}, value: count });
-    const told = { name, help, type: 'histogram', values, aggregator: 'sum' };
-    return told as unknown as MetricObjectWithValues<never>;
+    const metric = { name, help, type: 'histogram', values, aggregator: 'sum' };
+    return metric as unknown as MetricObjectWithValues<never>;
   }
 }

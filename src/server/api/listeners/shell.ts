@@ -1,5 +1,5 @@
 import { assetsPath } from './assets.ts';
-import { escapeHtml } from './page.ts';
+import { escapeHtml } from './plain-page.ts';
 
 /**
  * The headers of the live page. They allow resources only from this host, and forbid inline
@@ -28,7 +28,7 @@ export const shellHeaders = {
  * Renders the HTML that loads the web view's scripts. Without JavaScript it links to the plain
  * page.
  */
-export function shellOf(title: string, scripts: readonly string[]): string {
+export function renderShell(title: string, scripts: readonly string[]): string {
   const preloads = scripts
     .map((name) => `<link rel="modulepreload" href="${assetsPath}${escapeHtml(name)}">`)
     .join('\n');

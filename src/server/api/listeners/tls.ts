@@ -8,4 +8,5 @@ export type ListenerTls = {
 };
 
 /** The error for a client that has no certificate although one is required. */
-export const certificateWanted = 'This node wants a certificate of its clients (tlscert, tlskey)';
+export const certificateRequiredMessage =
+  'This node wants a certificate of its clients (tlscert, tlskey)';

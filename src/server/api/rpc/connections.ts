@@ -28,7 +28,7 @@ export type Wire = {
 };
 
 /** The details of a connection that are shown to operators. */
-export type Use = {
+export type ConnectionUsage = {
   readonly protocol: 'doozer' | 'native' | 'http';
   /** `null` until the client has identified itself. */
   readonly client: ClientConnection | null;
@@ -43,7 +43,7 @@ export type Use = {
  * methods.
  */
 export type Connection = {
-  readonly use: Use;
+  readonly use: ConnectionUsage;
   readonly received: (bytes: Uint8Array) => void;
   readonly drained: () => void;
   readonly closed: () => void;
@@ -56,30 +56,30 @@ export type Connection = {
 };
 
 /** The polling interval while connections drain. */
-const lookMs = 5;
+const drainPollMs = 5;
 
 /**
  * Gives in-flight requests up to `limits.drainMs` to complete, then closes the connections. Open
  * waits do not delay this. Resolves when `isClosed` returns true or `limits.farewellMs` has passed.
  */
-export async function endAll(
+export async function drainAndClose(
   open: () => Iterable<Pick<Connection, 'idle' | 'quiesce' | 'end'>>,
   clock: Clock,
-  isOver: () => boolean,
+  isClosed: () => boolean,
 ): Promise<void> {
   for (const connection of open()) connection.quiesce();
   await until(clock, () => [...open()].every(({ idle }) => idle), limits.drainMs);
   for (const connection of open()) connection.end();
-  await until(clock, isOver, limits.farewellMs);
+  await until(clock, isClosed, limits.farewellMs);
 }
 
 function until(clock: Clock, reached: () => boolean, withinMs: number): Promise<void> {
   const endMs = clock.now() + withinMs;
   return new Promise((resolve) => {
-    const look = () => {
+    const poll = () => {
       if (reached() || clock.now() >= endMs) resolve();
-      else clock.after(lookMs, look);
+      else clock.after(drainPollMs, poll);
     };
-    look();
+    poll();
   });
 }

@@ -5,20 +5,20 @@
 // Clients other than operators reach the node only through `AuthorizedNode`. The requests, waits
 // and buffered bytes of each connection are bounded (invariant N3). An unexpected exception fails
 // one request or connection, never the node.
-export type { Secrets } from './auth/access.ts';
-export type { Rights } from './auth/rights.ts';
-export { AlarmWatch } from './common/alarm-watch.ts';
+export type { Secrets } from './auth/authenticator.ts';
+export type { ClientPermissions } from './auth/permissions.ts';
+export { AlarmMonitor } from './common/alarm-monitor.ts';
 export type { ServerLimits } from './common/client-connection.ts';
-export { slotsOf } from './common/health.ts';
+export { readSlots } from './common/health.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';
+export { PartialFrame, PartialFrameBudget } from './common/partial-frames.ts';
 export { RequestQueue } from './common/request-queue.ts';
-export { ResponseQueue, Unsent } from './common/response-queue.ts';
-export { HalfFrame, Unfinished } from './common/unfinished.ts';
-export { type Connection, endAll, type Use, type Wire } from './connections.ts';
-export { DoozerConnection } from './legacy/connection.ts';
-export type { DoozerSession, DoozerSink } from './legacy/session.ts';
-export type { About } from './native/answers.ts';
+export { ResponseQueue, UnsentBudget } from './common/response-queue.ts';
+export { type Connection, type ConnectionUsage, drainAndClose, type Wire } from './connections.ts';
+export { LegacyConnection } from './legacy/connection.ts';
+export type { LegacySession, LegacySink } from './legacy/session.ts';
+export type { NodeInfo } from './native/answers.ts';
 export { closeCodes, NativeConnection } from './native/connection.ts';
 export type { NativeSession, NativeSink } from './native/session.ts';
-export type { Opened, ServerParts } from './server.ts';
+export type { HandshakeResult, ServerDeps } from './server.ts';
 export { Server } from './server.ts';

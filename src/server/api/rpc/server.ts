@@ -6,9 +6,9 @@ import {
   plainAddress,
   utf8,
 } from '../../../base/index.ts';
-import type { Judgement } from '../../../core/health/index.ts';
+import type { ClusterEvaluation } from '../../../core/health/index.ts';
 import { compileGlob, type Glob } from '../../../core/paths/index.ts';
-import { Cursors } from '../../../core/tree/index.ts';
+import { CursorCache } from '../../../core/tree/index.ts';
 import type { Clock, Host, Logger, Random } from '../../../io/interfaces/index.ts';
 import {
   type ClientHello,
@@ -18,24 +18,24 @@ import {
   type ServerHello,
 } from '../../../protocol/native/index.ts';
 import { type Cancel, type NodeHandle, Scheduler } from '../../node/index.ts';
-import { Access, type Secrets, type Verdict } from './auth/access.ts';
-import type { Rights } from './auth/rights.ts';
+import { Authenticator, type AuthResult, type Secrets } from './auth/authenticator.ts';
+import type { ClientPermissions } from './auth/permissions.ts';
 import {
   ClientConnection,
-  type ClientConnectionParts,
+  type ClientConnectionDeps,
   defaultServerLimits,
   type ServerLimits,
-  type Waiting,
+  type WaitCounter,
 } from './common/client-connection.ts';
-import { RequestCounts } from './common/counts.ts';
 import type { Replicas } from './common/feed-readers.ts';
-import { healthOf, judgementOf } from './common/health.ts';
+import { evaluateClusterHealth, getNodeHealth } from './common/health.ts';
 import type { ClientPort } from './common/open-connections.ts';
-import { DoozerSession, type DoozerSink } from './legacy/session.ts';
-import { type About, leaderAddressOf } from './native/answers.ts';
+import { RequestCounts } from './common/request-counts.ts';
+import { LegacySession, type LegacySink } from './legacy/session.ts';
+import { getLeaderAddress, type NodeInfo } from './native/answers.ts';
 import { NativeSession, type NativeSink } from './native/session.ts';
 
-export type ServerParts = {
+export type ServerDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly random: Random;
@@ -46,7 +46,7 @@ export type ServerParts = {
    */
   readonly sha256?: (text: string) => string;
   /** The information that `status` reports in addition to the node's own state. */
-  readonly about: About;
+  readonly about: NodeInfo;
   /** Changes to files that match these globs are audited, in addition to those below `/ctl`. */
   readonly audit?: readonly string[] | undefined;
   /** Overrides of the default limits, from flags or tests. */
@@ -56,7 +56,7 @@ export type ServerParts = {
 };
 
 /** The result of a native handshake: the server's hello and, on success, a session. */
-export type Opened =
+export type HandshakeResult =
   | { readonly hello: Extract<ServerHello, { kind: 'welcome' }>; readonly session: NativeSession }
   | {
       readonly hello: Extract<ServerHello, { kind: 'refused' }>;
@@ -67,52 +67,56 @@ export type Opened =
 
 /** Creates a session for each connection and holds the state that sessions share. */
 export class Server {
-  readonly #parts: ServerParts;
+  readonly #deps: ServerDeps;
   readonly #limits: ServerLimits;
-  readonly #access: Access;
+  readonly #authenticator: Authenticator;
   /** Shared with the web view, so that all reads together have one budget. */
   readonly scheduler: Scheduler;
   readonly requests = new RequestCounts();
   /** Shared with the listeners, so that one metric counts them all. */
   readonly errors: InternalErrors;
-  readonly waiting: Waiting = { waits: 0 };
+  readonly waiting: WaitCounter = { waits: 0 };
   readonly #replicas: Replicas = new Map();
   readonly #audited: readonly Glob[];
   /** The listeners that accept clients. */
   readonly ports = new Set<ClientPort>();
   /** Caches the positions of offset-based listings for all clients. */
-  readonly #cursors = new Cursors(limits.cursorPlacesMax);
+  readonly #cursors = new CursorCache(limits.cursorPlacesMax);
 
-  constructor(parts: ServerParts) {
-    this.#parts = parts;
-    this.#audited = (parts.audit ?? []).flatMap((text) => compileGlob(text) ?? []);
-    this.#limits = { ...defaultServerLimits, ...parts.limits };
-    this.errors = new InternalErrors(parts);
-    this.#access = new Access({ ...parts, errors: this.errors, wallMs: parts.about.host?.clockMs });
-    this.scheduler = new Scheduler(parts.clock, this.#limits.scanSliceSteps);
+  constructor(deps: ServerDeps) {
+    this.#deps = deps;
+    this.#audited = (deps.audit ?? []).flatMap((text) => compileGlob(text) ?? []);
+    this.#limits = { ...defaultServerLimits, ...deps.limits };
+    this.errors = new InternalErrors(deps);
+    this.#authenticator = new Authenticator({
+      ...deps,
+      errors: this.errors,
+      wallMs: deps.about.host?.clockMs,
+    });
+    this.scheduler = new Scheduler(deps.clock, this.#limits.scanSliceSteps);
   }
 
   /** The process that hosts the node, or `null` if there is none. */
   get host(): Host | null {
-    return this.#parts.about.host ?? null;
+    return this.#deps.about.host ?? null;
   }
 
   get version(): string {
-    return this.#parts.about.version;
+    return this.#deps.about.version;
   }
 
   get node(): NodeHandle {
-    return this.#parts.node;
+    return this.#deps.node;
   }
 
   /** Returns the `health` response, for listeners that serve it themselves. */
   health(): NodeHealth {
-    return healthOf(this.#parts.node, this.host, this.#replicas);
+    return getNodeHealth(this.#deps.node, this.host, this.#replicas);
   }
 
   /** Evaluates the cluster's health. Returns `null` unless this node is the leader. */
-  judgement(): Judgement | null {
-    return judgementOf(this.#parts.node, this.host);
+  judgement(): ClusterEvaluation | null {
+    return evaluateClusterHealth(this.#deps.node, this.host);
   }
 
   /**
@@ -120,26 +124,26 @@ export class Server {
    * clients.
    */
   get guarded(): boolean {
-    return this.#access.guarded;
+    return this.#authenticator.guarded;
   }
 
   /** Authenticates a secret from `address`, for listeners that obtain it themselves. */
-  judge(secret: string, address: string, program = ''): Verdict {
-    return this.#access.judge(utf8(secret), address, program);
+  authenticate(secret: string, address: string, program = ''): AuthResult {
+    return this.#authenticator.authenticate(utf8(secret), address, program);
   }
 
   /** See `Authenticator.subscribe`. */
-  follow(...of: Parameters<Access['follow']>): Cancel {
-    return this.#access.follow(...of);
+  subscribe(...args: Parameters<Authenticator['follow']>): Cancel {
+    return this.#authenticator.follow(...args);
   }
 
   /** The permissions of a client that presents no secret. */
-  get anonymous(): Rights {
-    return this.#access.anonymous;
+  get anonymous(): ClientPermissions {
+    return this.#authenticator.anonymous;
   }
 
   ready(): boolean {
-    return this.unready() === null;
+    return this.notReadyReason() === null;
   }
 
   /**
@@ -147,8 +151,8 @@ export class Server {
    * A node that has no leader or lags behind cannot confirm that its state is current, and a
    * diverged node cannot serve any data.
    */
-  unready(): string | null {
-    const { node } = this.#parts;
+  notReadyReason(): string | null {
+    const { node } = this.#deps;
     const { life, raft } = node.status();
     if (life !== 'ready') return life;
     if (!node.serves()) return 'condemned';
@@ -162,16 +166,16 @@ export class Server {
    * Opens a legacy protocol session, with the permissions of an ACCESS request with an empty
    * secret.
    *
-   * @param room Called when the connection can accept requests again. It must only schedule work.
+   * @param onCapacity Called when the connection can accept requests again. It must only schedule work.
    * @param address The client's address without the port.
    */
-  openDoozer(sink: DoozerSink, room: () => void, address = ''): DoozerSession {
-    return new DoozerSession({
-      client: this.#client(this.#access.anonymous, room, address),
-      access: this.#access,
+  openLegacy(sink: LegacySink, onCapacity: () => void, address = ''): LegacySession {
+    return new LegacySession({
+      client: this.#createClient(this.#authenticator.anonymous, onCapacity, address),
+      access: this.#authenticator,
       cursors: this.#cursors,
       requests: this.requests,
-      clock: this.#parts.clock,
+      clock: this.#deps.clock,
       address,
       sink,
     });
@@ -181,36 +185,44 @@ export class Server {
    * Checks a native client's hello (version, cluster name and secret, in that order) and opens a
    * session.
    */
-  openNative(hello: ClientHello, sink: NativeSink, room: () => void, address = ''): Opened {
-    const status = this.#parts.node.status();
+  openNative(
+    hello: ClientHello,
+    sink: NativeSink,
+    onCapacity: () => void,
+    address = '',
+  ): HandshakeResult {
+    const status = this.#deps.node.status();
     if (hello.version < nativeProtocol.oldest) {
-      return refused(
+      return rejectHandshake(
         'ERR_BAD_FRAME',
         `Cannot use version ${hello.version} of the native protocol: this node supports ${nativeProtocol.oldest} to ${nativeProtocol.newest}`,
       );
     }
     if (hello.clusterName !== null && hello.clusterName !== status.clusterName) {
-      return refused(
+      return rejectHandshake(
         'ERR_WRONG_CLUSTER',
         `This is cluster "${status.clusterName}", not "${hello.clusterName}"`,
       );
     }
-    const verdict = this.judge(hello.secret, address, hello.client);
-    if (verdict.kind === 'unheard') {
-      return refused('ERR_OVERLOADED', 'Too many wrong secrets from this address: try again later');
+    const result = this.authenticate(hello.secret, address, hello.client);
+    if (result.kind === 'unheard') {
+      return rejectHandshake(
+        'ERR_OVERLOADED',
+        'Too many wrong secrets from this address: try again later',
+      );
     }
     // As in the legacy protocol, a client without a secret gets anonymous access, which always
     // includes REV and SELF.
-    if (verdict.kind === 'wrong' && hello.secret !== '') {
+    if (result.kind === 'wrong' && hello.secret !== '') {
       const detail = "permission denied: the secret is not this cluster's";
-      return refused('ERR_ACCESS_DENIED', detail, verdict.afterMs);
+      return rejectHandshake('ERR_ACCESS_DENIED', detail, result.afterMs);
     }
-    if (verdict.kind === 'unknown') return refused(verdict.why.code, verdict.why.message);
-    const rights = verdict.kind === 'right' ? verdict.rights : this.#access.anonymous;
-    const client = this.#client(rights, room, address, hello.client);
-    const { clock, about, random } = this.#parts;
-    const isTold = client.refusalTo('know') === null;
-    const members = isTold ? [...status.raft.membership.addresses] : [];
+    if (result.kind === 'unknown') return rejectHandshake(result.why.code, result.why.message);
+    const permissions = result.kind === 'right' ? result.rights : this.#authenticator.anonymous;
+    const client = this.#createClient(permissions, onCapacity, address, hello.client);
+    const { clock, about, random } = this.#deps;
+    const maySeeMembers = client.refusalTo('know') === null;
+    const members = maySeeMembers ? [...status.raft.membership.addresses] : [];
     return {
       hello: {
         kind: 'welcome',
@@ -221,7 +233,7 @@ export class Server {
         epochId: status.lineage?.epochId ?? '',
         nodeId: status.id,
         boot: status.boot,
-        leaderAddress: isTold ? leaderAddressOf(status) : null,
+        leaderAddress: maySeeMembers ? getLeaderAddress(status) : null,
         members: members.map(([id, address]) => ({ id, address })),
       },
       session: new NativeSession({
@@ -229,13 +241,13 @@ export class Server {
         version: hello.version,
         health: () => ({
           ...this.health(),
-          oldSecrets: client.operated === null ? null : this.#oldSecrets(),
+          oldSecrets: client.operatorNode === null ? null : this.#oldSecrets(),
         }),
         cursors: this.#cursors,
         requests: this.requests,
         ports: this.ports,
         replicas: this.#replicas,
-        refusalTo: (author, command) => this.#access.refusalTo(author, command),
+        refusalTo: (author, command) => this.#authenticator.refusalTo(author, command),
         clock,
         random,
         about,
@@ -249,9 +261,9 @@ export class Server {
    * if no old secret is accepted.
    */
   #oldSecrets(): readonly OldSecret[] | null {
-    const { oldSecrets } = this.#access;
+    const { oldSecrets } = this.#authenticator;
     if (oldSecrets.length === 0) return null;
-    const peers = this.#parts.about.oldSecretPeers?.() ?? [];
+    const peers = this.#deps.about.oldSecretPeers?.() ?? [];
     const nodes = peers.map(({ id, address }) => {
       return { program: `doozerd ${id}`, address, connections: 1, agoMs: 0 };
     });
@@ -260,14 +272,19 @@ export class Server {
     });
   }
 
-  #client(rights: Rights, room: () => void, from: string, program = ''): ClientConnection {
+  #createClient(
+    permissions: ClientPermissions,
+    onCapacity: () => void,
+    from: string,
+    program = '',
+  ): ClientConnection {
     const address = plainAddress(from);
     const { waiting } = this;
-    const { logger } = this.#parts;
-    const follow: ClientConnectionParts['follow'] = (...of) => this.follow(...of, program);
+    const { logger } = this.#deps;
+    const follow: ClientConnectionDeps['follow'] = (...args) => this.subscribe(...args, program);
     return new ClientConnection({
-      rights,
-      room,
+      rights: permissions,
+      onCapacity,
       address,
       waiting,
       lane: this.scheduler.lane(),
@@ -280,7 +297,7 @@ export class Server {
   }
 }
 
-function refused(code: ErrorCode, detail: string, afterMs = 0): Opened {
+function rejectHandshake(code: ErrorCode, detail: string, afterMs = 0): HandshakeResult {
   const { code: checked, message } = new ClusterError(code, detail);
   return {
     hello: { kind: 'refused', version: nativeProtocol.newest, code: checked, detail: message },

@@ -14,9 +14,9 @@ import {
   type Lane,
   runScan,
 } from '../../node/index.ts';
-import { fileCardOf, filePastOf } from './file-card.ts';
-import { type List, Lists } from './lists.ts';
-import { encoded, type Viewer } from './viewer.ts';
+import { createFileCard, createFileHistory } from './file-card.ts';
+import { type LiveList, OpenLists } from './open-lists.ts';
+import { encodeWebMessage, type Viewer } from './viewer.ts';
 
 /** The cost of one file card, in steps of a scan. */
 const cardSteps = 16;
@@ -24,7 +24,7 @@ const cardSteps = 16;
 /** The pages that have the same read permissions. They share lists and encoded messages. */
 export class Audience {
   readonly node: ClientNode;
-  readonly lists: Lists;
+  readonly lists: OpenLists;
   readonly viewers = new Set<Viewer>();
   readonly #errors: InternalErrors;
   readonly #hurry: () => void;
@@ -34,7 +34,7 @@ export class Audience {
   #cancelPass: Cancel | null = null;
   /** The start time of the running pass, or `null` if none is running. */
   #passSinceMs: number | null = null;
-  #restsUntilMs = 0;
+  #pausedUntilMs = 0;
 
   /** @param hurry Called when the tree changes. */
   constructor(
@@ -46,7 +46,7 @@ export class Audience {
   ) {
     this.#lane = lane;
     this.node = node;
-    this.lists = new Lists(openLists, errors);
+    this.lists = new OpenLists(openLists, errors);
     this.#errors = errors;
     this.#hurry = hurry;
   }
@@ -54,31 +54,33 @@ export class Audience {
   /**
    * Starts a pass that reads the changed entries and queues messages for the pages that show them.
    */
-  tell(nowMs: number): void {
+  startPass(nowMs: number): void {
     if (this.#passSinceMs !== null) {
       // A pass that spans several calls is followed by a pause proportional to its duration.
-      this.#restsUntilMs = nowMs + (nowMs - this.#passSinceMs) * (limits.webTickShare - 1);
+      this.#pausedUntilMs = nowMs + (nowMs - this.#passSinceMs) * (limits.webTickShare - 1);
       return;
     }
-    if (nowMs < this.#restsUntilMs) return;
+    if (nowMs < this.#pausedUntilMs) return;
     this.#passSinceMs = nowMs;
     const done = (): void => {
       this.#passSinceMs = null;
     };
-    this.#cancelPass = runScan(this.#lane, this.#pass(nowMs), done, (error) => this.#threw(error));
+    this.#cancelPass = runScan(this.#lane, this.#pass(nowMs), done, (error) =>
+      this.#onError(error),
+    );
   }
 
   *#pass(nowMs: number): Scan<void> {
     if (!this.node.serves()) return;
     this.#watch();
     const lists = new Set(this.lists.all);
-    yield* this.lists.settle(this.node.view(), nowMs);
-    yield* this.#tellLists(lists);
-    yield* this.#tellFiles();
+    yield* this.lists.applyChanges(this.node.view(), nowMs);
+    yield* this.#sendLists(lists);
+    yield* this.#sendFiles();
   }
 
   /** Changes may have been missed, so these pages reconnect and load their lists again. */
-  #threw(error: unknown): void {
+  #onError(error: unknown): void {
     this.#errors.report('web', error, 'stream');
     this.unwatch();
     for (const viewer of this.viewers) viewer.end('internal error');
@@ -91,18 +93,18 @@ export class Audience {
     this.#passSinceMs = null;
   }
 
-  *#tellLists(lists: ReadonlySet<List>): Scan<void> {
+  *#sendLists(lists: ReadonlySet<LiveList>): Scan<void> {
     for (const list of lists) {
       try {
-        if (list.dirty) yield* this.#tellList(list);
+        if (list.dirty) yield* this.#sendList(list);
       } catch (error) {
         this.#errors.report('web', error, 'list');
         for (const viewer of this.viewers) viewer.fail(list);
       }
     }
     const view = this.node.view();
-    for (const viewer of this.#shown(view)) {
-      for (const list of viewer.owed(lists)) {
+    for (const viewer of this.#eligibleViewers(view)) {
+      for (const list of viewer.takePendingListings(lists)) {
         const listing = list.listing(view.revision);
         viewer.send(listing);
         yield listing.rows.length;
@@ -110,69 +112,69 @@ export class Audience {
     }
   }
 
-  *#tellList(list: List): Scan<void> {
+  *#sendList(list: LiveList): Scan<void> {
     // Use the latest view, because the list has recorded changes up to now.
     const view = this.node.view();
     const update = yield* list.update(view);
     if (update === null || !this.node.serves()) return;
-    const message = encoded(update);
-    for (const viewer of this.#shown(view)) viewer.tell(list, message);
+    const message = encodeWebMessage(update);
+    for (const viewer of this.#eligibleViewers(view)) viewer.sendChange(list, message);
     yield 1;
   }
 
-  *#tellFiles(): Scan<void> {
+  *#sendFiles(): Scan<void> {
     const changed = new Set(this.#changedFiles);
     this.#changedFiles.clear();
-    for (const viewer of this.#shown(this.node.view())) {
-      const { looksAt, owedFile } = viewer;
+    for (const viewer of this.#eligibleViewers(this.node.view())) {
+      const { selectedPath: looksAt, needsFile: owedFile } = viewer;
       if (looksAt === null || !(owedFile || changed.has(looksAt))) continue;
-      if (!viewer.room || !this.node.serves()) {
-        viewer.owedFile = true;
+      if (!viewer.hasCapacity || !this.node.serves()) {
+        viewer.needsFile = true;
         continue;
       }
-      viewer.send(fileCardOf(this.node.view(), looksAt));
-      if (owedFile) viewer.send(filePastOf(this.node, looksAt));
-      viewer.owedFile = false;
+      viewer.send(createFileCard(this.node.view(), looksAt));
+      if (owedFile) viewer.send(createFileHistory(this.node, looksAt));
+      viewer.needsFile = false;
       yield cardSteps;
     }
   }
 
   /** Yields the viewers that have not already seen a revision newer than `view`. */
-  *#shown(view: View): Generator<Viewer, void> {
+  *#eligibleViewers(view: View): Generator<Viewer, void> {
     for (const viewer of this.viewers) if (viewer.from <= view.revision) yield viewer;
   }
 
   #watch(): void {
     if (this.#cancelWatch !== null) return;
     // Changes were not recorded while there was no watch.
-    this.lists.forget();
+    this.lists.invalidate();
     this.#changedFiles.clear();
-    for (const viewer of this.viewers) viewer.owedFile = viewer.looksAt !== null;
+    for (const viewer of this.viewers) viewer.needsFile = viewer.selectedPath !== null;
     let isOver = false;
     const watcher: EventWatcher & ErrorBoundary = {
       event: ({ path, revision }) => {
         try {
-          this.lists.note(path, revision);
-          this.#noteFile(path);
+          this.lists.recordChange(path, revision);
+          this.#recordFileChange(path);
           this.#hurry();
         } catch (error) {
-          this.#threw(error);
+          this.#onError(error);
         }
       },
       compacted: () => {
         isOver = true;
         this.#cancelWatch = null;
       },
-      threw: (error) => this.#threw(error),
+      threw: (error) => this.#onError(error),
     };
     const all = must(compileGlob('/**'), '/** is a valid glob');
     const cancel = this.node.watch(all, nextRevision(this.node.view().revision), watcher);
     if (!isOver) this.#cancelWatch = cancel;
   }
 
-  #noteFile(path: Path): void {
+  #recordFileChange(path: Path): void {
     for (const viewer of this.viewers) {
-      if (viewer.looksAt === path) this.#changedFiles.add(path);
+      if (viewer.selectedPath === path) this.#changedFiles.add(path);
     }
   }
 }

@@ -1,8 +1,8 @@
 import { compareText, limits } from '../../../base/index.ts';
-import { childOf, endOfSubtree, type Path } from '../../../core/paths/index.ts';
-import { namesOf, type Scan, scanEach, scanStat, type View } from '../../../core/tree/index.ts';
-import { Rows } from './list.ts';
-import type { Changes, Listing, Row } from './messages.ts';
+import { endOfSubtree, joinPath, type Path } from '../../../core/paths/index.ts';
+import { listNames, type Scan, scanEach, scanStat, type View } from '../../../core/tree/index.ts';
+import type { ListChanges, Listing, ListRow } from './messages.ts';
+import { RowWindow } from './row-window.ts';
 
 /**
  * The first names of a directory, kept up to date for all pages that have it open. A change is only
@@ -11,13 +11,13 @@ import type { Changes, Listing, Row } from './messages.ts';
 export class DirectoryList {
   readonly id: string;
   readonly path: Path;
-  readonly #rows: Rows;
+  readonly #rows: RowWindow;
   /** The names that changed since the last update, each with its latest revision. */
   readonly #changed = new Map<string, number>();
   /** The revision of the latest change under each listed subdirectory. */
   readonly #touched = new Map<string, number>();
   /** The list needs a full read, because it is new or too many names changed. */
-  #unknown = true;
+  #needsReload = true;
   /** A name after the last row changed, which affects only the count of remaining names. */
   #moreChanged = false;
   #entries = 0;
@@ -27,44 +27,44 @@ export class DirectoryList {
   constructor(id: string, path: Path, pages: number) {
     this.id = id;
     this.path = path;
-    this.#rows = new Rows(pages * limits.webRows, compareText);
+    this.#rows = new RowWindow(pages * limits.webRows, compareText);
   }
 
   get dirty(): boolean {
-    return this.#unknown || this.#moreChanged || this.#changed.size > 0;
+    return this.#needsReload || this.#moreChanged || this.#changed.size > 0;
   }
 
   /** Records a change at or under `name`. */
-  note(name: string, revision: number): void {
-    if (this.#unknown) return;
+  recordChange(name: string, revision: number): void {
+    if (this.#needsReload) return;
     if (!this.#isUpdating && this.#isBeyond(name)) {
       this.#moreChanged = true;
     } else if (this.#changed.size < limits.webChangedMax) {
       this.#changed.set(name, revision);
     } else {
-      this.forget();
+      this.invalidate();
     }
   }
 
   /** Invalidates the list, so that the next update reads the whole directory. */
-  forget(): void {
-    this.#unknown = true;
+  invalidate(): void {
+    this.#needsReload = true;
     this.#changed.clear();
   }
 
   /** Returns the message for the pages, or `null`. `view` is the latest state when the scan starts. */
-  *update(view: View): Scan<Changes | Listing | null> {
+  *update(view: View): Scan<ListChanges | Listing | null> {
     const before = this.#entries;
-    const isFirst = this.#unknown;
+    const isFirst = this.#needsReload;
     const changed = [...this.#changed].filter(([name]) => !this.#isBeyond(name));
     this.#changed.clear();
     this.#moreChanged = false;
-    this.#unknown = false;
+    this.#needsReload = false;
     this.#isUpdating = true;
-    const found = yield* scanStat(view, this.path, null);
-    this.#entries = found.kind === 'directory' ? found.count : 0;
+    const stat = yield* scanStat(view, this.path, null);
+    this.#entries = stat.kind === 'directory' ? stat.count : 0;
     if (isFirst) this.#rows.clear();
-    for (const [name, revision] of changed) yield* this.#look(view, name, revision);
+    for (const [name, revision] of changed) yield* this.#refreshRow(view, name, revision);
     this.#rows.trim();
     yield* this.#fill(view);
     this.#isUpdating = false;
@@ -90,7 +90,7 @@ export class DirectoryList {
     return this.#more > 0 && !this.#rows.isWithin(name);
   }
 
-  *#look(view: View, name: string, revision: number): Scan<void> {
+  *#refreshRow(view: View, name: string, revision: number): Scan<void> {
     this.#touched.set(name, revision);
     if (!(yield* this.#put(view, name))) {
       this.#rows.remove(name);
@@ -100,28 +100,28 @@ export class DirectoryList {
 
   /** Adds the names after the last row, until the rows are full. */
   *#fill(view: View): Scan<void> {
-    const wanted = Math.min(this.#rows.room, this.#more);
-    if (wanted <= 0) return;
+    const count = Math.min(this.#rows.freeCapacity, this.#more);
+    if (count <= 0) return;
     const { last } = this.#rows;
-    const after = last === null ? null : endOfSubtree(childOf(this.path, last));
+    const after = last === null ? null : endOfSubtree(joinPath(this.path, last));
     const names: string[] = [];
-    yield* scanEach(namesOf(view, this.path), after, (name) => names.push(name) < wanted);
+    yield* scanEach(listNames(view, this.path), after, (name) => names.push(name) < count);
     for (const name of names) yield* this.#put(view, name);
   }
 
   *#put(view: View, name: string): Scan<boolean> {
-    const row = yield* rowOf(view, childOf(this.path, name), name, this.#touched.get(name) ?? 0);
+    const row = yield* readRow(view, joinPath(this.path, name), name, this.#touched.get(name) ?? 0);
     if (row !== null) this.#rows.put(row);
     yield 1;
     return row !== null;
   }
 }
 
-function* rowOf(view: View, path: Path, name: string, touched: number): Scan<Row | null> {
+function* readRow(view: View, path: Path, name: string, touched: number): Scan<ListRow | null> {
   const file = view.files.get(path);
   if (file !== undefined) {
     return { name, revision: file.changed, bytes: file.body.length, lease: file.lease };
   }
-  const found = yield* scanStat(view, path, null);
-  return found.kind === 'directory' ? { name, entries: found.count, touched } : null;
+  const stat = yield* scanStat(view, path, null);
+  return stat.kind === 'directory' ? { name, entries: stat.count, touched } : null;
 }

@@ -1,27 +1,27 @@
 import { limits } from '../../../base/index.ts';
 import { compileGlob, type Path } from '../../../core/paths/index.ts';
-import { fileAt, isForOneFile, leaseKey, type View } from '../../../core/tree/index.ts';
-import { writtenByText } from '../../../protocol/native/index.ts';
+import { fileAt, isSingleFileLease, leaseKey, type View } from '../../../core/tree/index.ts';
+import { formatWrittenBy } from '../../../protocol/native/index.ts';
 import type { ClientNode } from '../../node/index.ts';
-import type { FileCard, FilePast } from './messages.ts';
+import type { FileCard, FileHistory } from './messages.ts';
 
 /** A safe number of arguments for one function call. */
-const pieceBytes = 8192;
+const chunkBytes = 8192;
 
 /**
  * Encodes each byte as one character, which takes about as much space in JSON as the bytes
  * themselves.
  */
-function charactersOf(bytes: Uint8Array): string {
+function toBinaryString(bytes: Uint8Array): string {
   let text = '';
-  for (let at = 0; at < bytes.length; at += pieceBytes) {
-    text += String.fromCharCode(...bytes.subarray(at, at + pieceBytes));
+  for (let at = 0; at < bytes.length; at += chunkBytes) {
+    text += String.fromCharCode(...bytes.subarray(at, at + chunkBytes));
   }
   return text;
 }
 
 /** Builds the details that a page shows for one file. */
-export function fileCardOf(view: View, path: Path): FileCard {
+export function createFileCard(view: View, path: Path): FileCard {
   const { revision } = view;
   const file = fileAt(view, path);
   if (file === null) return { kind: 'file', path, revision, file: null };
@@ -32,11 +32,11 @@ export function fileCardOf(view: View, path: Path): FileCard {
     path,
     revision,
     file: {
-      body: charactersOf(body.subarray(0, limits.webBodyBytesMax)),
+      body: toBinaryString(body.subarray(0, limits.webBodyBytesMax)),
       bytes: body.length,
       created,
       changed,
-      by: by && writtenByText({ ...by, time: wallSeconds * 1000 }),
+      by: by && formatWrittenBy({ ...by, time: wallSeconds * 1000 }),
       lease:
         lease === undefined
           ? null
@@ -44,19 +44,19 @@ export function fileCardOf(view: View, path: Path): FileCard {
               id: lease.id,
               lengthMs: lease.lengthMs,
               files: lease.files.size,
-              isSession: lease.session !== null && !isForOneFile(lease),
+              isSession: lease.session !== null && !isSingleFileLease(lease),
             },
     },
   };
 }
 
 /** Returns a file's most recent changes from the node's history. */
-export function filePastOf(node: ClientNode, path: Path): FilePast {
+export function createFileHistory(node: ClientNode, path: Path): FileHistory {
   const { revision } = node.view();
   const oldest = node.oldestRevision();
   const since = Math.max(oldest, revision - limits.webPastRevisions + 1, 1);
   const glob = compileGlob(path);
-  const events: FilePast['events'][number][] = [];
+  const events: FileHistory['events'][number][] = [];
   for (let next = since; glob !== null && next <= revision; ) {
     const past = node.pastEvent(glob, next as typeof revision, revision - next + 1);
     if (past.kind === 'compacted') break;

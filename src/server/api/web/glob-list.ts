@@ -1,8 +1,8 @@
 import { limits } from '../../../base/index.ts';
 import { comparePaths, type Glob, type Path } from '../../../core/paths/index.ts';
-import { matchesOf, type Scan, type View } from '../../../core/tree/index.ts';
-import { Rows } from './list.ts';
-import type { Changes, Listing, More } from './messages.ts';
+import { listMatches, type Scan, type View } from '../../../core/tree/index.ts';
+import type { ListChanges, Listing, RemainingRows } from './messages.ts';
+import { RowWindow } from './row-window.ts';
 
 /**
  * The first files that match a glob, kept up to date. Finding them may require scanning every file,
@@ -12,12 +12,12 @@ import type { Changes, Listing, More } from './messages.ts';
 export class GlobList {
   readonly id: string;
   readonly #glob: Glob;
-  readonly #rows: Rows;
+  readonly #rows: RowWindow;
   readonly #changed = new Set<Path>();
   /** The position from which the scan resumes, or `null` if it has finished. */
   #scan: { readonly after: Path | null } | null = null;
   /** The list needs a full scan, because it is new or was invalidated. */
-  #unknown = true;
+  #needsReload = true;
   /** There may be more matches after the last row. */
   #more = false;
   /** The scan has finished, but the pages have not been notified yet. */
@@ -26,21 +26,23 @@ export class GlobList {
   constructor(id: string, glob: Glob, pages: number) {
     this.id = id;
     this.#glob = glob;
-    this.#rows = new Rows(pages * limits.webRows, (a, b) => comparePaths(a as Path, b as Path));
+    this.#rows = new RowWindow(pages * limits.webRows, (a, b) =>
+      comparePaths(a as Path, b as Path),
+    );
   }
 
   get dirty(): boolean {
-    return this.#unknown || this.#scan !== null || this.#ended || this.#changed.size > 0;
+    return this.#needsReload || this.#scan !== null || this.#ended || this.#changed.size > 0;
   }
 
-  note(path: Path): void {
-    if (this.#unknown || !this.#glob.matches(path)) return;
+  recordChange(path: Path): void {
+    if (this.#needsReload || !this.#glob.matches(path)) return;
     if (this.#changed.size < limits.webChangedMax) this.#changed.add(path);
-    else this.forget();
+    else this.invalidate();
   }
 
-  forget(): void {
-    this.#unknown = true;
+  invalidate(): void {
+    this.#needsReload = true;
     this.#changed.clear();
     this.#scan = null;
   }
@@ -49,40 +51,40 @@ export class GlobList {
    * Returns the message for the pages, or `null` if nothing changed. Scans at most
    * `limits.webScanFiles` files.
    */
-  *update(view: View): Scan<Changes | Listing | null> {
-    if (this.#unknown) {
-      this.#unknown = false;
+  *update(view: View): Scan<ListChanges | Listing | null> {
+    if (this.#needsReload) {
+      this.#needsReload = false;
       this.#rows.clear();
       this.#more = false;
       this.#scan = { after: null };
-      yield* this.#slice(view);
-      yield* this.#settle(view);
-      this.#rows.changes(this.id, view.revision, this.#left);
+      yield* this.#scanSlice(view);
+      yield* this.#applyChanges(view);
+      this.#rows.changes(this.id, view.revision, this.#remaining);
       this.#ended = false;
       return this.listing(view.revision);
     }
-    yield* this.#slice(view);
-    yield* this.#settle(view);
+    yield* this.#scanSlice(view);
+    yield* this.#applyChanges(view);
     const ended = this.#ended;
     this.#ended = false;
-    return this.#rows.changes(this.id, view.revision, this.#left, ended);
+    return this.#rows.changes(this.id, view.revision, this.#remaining, ended);
   }
 
   listing(revision: number): Listing {
-    return this.#rows.listing(this.id, revision, this.#left);
+    return this.#rows.listing(this.id, revision, this.#remaining);
   }
 
-  get #left(): More {
+  get #remaining(): RemainingRows {
     if (this.#scan !== null) return 'looking';
     return this.#more ? 'many' : 0;
   }
 
-  *#slice(view: View): Scan<void> {
+  *#scanSlice(view: View): Scan<void> {
     if (this.#scan === null) return;
     let left: number = limits.webScanFiles;
-    for (const step of matchesOf(view, this.#glob).steps(this.#scan.after)) {
+    for (const step of listMatches(view, this.#glob).steps(this.#scan.after)) {
       if (step !== null && step.item !== null && this.#rows.get(step.after) === undefined) {
-        if (this.#rows.full) return this.#end(true);
+        if (this.#rows.full) return this.#finishScan(true);
         this.#put(view, step.after);
       }
       if (step !== null && --left === 0) {
@@ -91,10 +93,10 @@ export class GlobList {
       }
       yield 1;
     }
-    this.#end(false);
+    this.#finishScan(false);
   }
 
-  #end(more: boolean): void {
+  #finishScan(more: boolean): void {
     this.#scan = null;
     this.#more = more;
     this.#ended = true;
@@ -104,7 +106,7 @@ export class GlobList {
    * Applies the recorded changes. This waits for the scan to finish, because only then is the range
    * of the rows known.
    */
-  *#settle(view: View): Scan<void> {
+  *#applyChanges(view: View): Scan<void> {
     if (this.#scan !== null) return;
     for (const path of this.#changed) {
       if (this.#more && !this.#rows.isWithin(path)) continue;

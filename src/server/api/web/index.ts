@@ -2,9 +2,10 @@
 // services and cluster status to pages, and `LegacyEventStream` serves the dashboards of the
 // original doozerd. The view is read-only, and each page sees only what its secret may read.
 // Updates are batched and bounded, so that open pages cannot stall the node.
-export type { LiveViewParts, WebStream } from './live-view.ts';
+
+export { compileLegacyGlob, LegacyEventStream } from './legacy-event-stream.ts';
+export type { LiveViewDeps, WebStream } from './live-view.ts';
 export { LiveView } from './live-view.ts';
-export type { Row, WebMessage, WebRequest } from './messages.ts';
-export { OldStream, oldGlob } from './old-stream.ts';
+export type { ListRow, WebMessage, WebRequest } from './messages.ts';
 export { uiDirectory } from './ui-directory.ts';
 export type { WebSink } from './viewer.ts';

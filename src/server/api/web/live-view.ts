@@ -1,16 +1,26 @@
-import { type HistogramView, type InternalErrors, limits, membersOf } from '../../../base/index.ts';
+import {
+  type HistogramView,
+  type InternalErrors,
+  limits,
+  listMembers,
+} from '../../../base/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
 import type { NodeHealth } from '../../../protocol/native/index.ts';
 import type { ClientNode, NodeHandle, NodeStatus, Scheduler } from '../../node/index.ts';
 import { Audience } from './audience.ts';
-import { clusterFactsOf, isNewsBeside, nowOf, sceneOf } from './facts.ts';
-import { type ClusterFacts, type Now, readRequest, type WebRequest } from './messages.ts';
-import { Pulses } from './pulses.ts';
+import { isUrgentChange, toClusterFacts, toClusterScene, toLiveStatus } from './facts.ts';
+import { MemberHeartbeats } from './member-heartbeats.ts';
+import {
+  type ClusterFacts,
+  type LiveStatus,
+  parseWebRequest,
+  type WebRequest,
+} from './messages.ts';
 import { SampleRing } from './samples.ts';
 import { Timeline } from './timeline.ts';
-import { encoded, Viewer, type WebSink } from './viewer.ts';
+import { encodeWebMessage, Viewer, type WebSink } from './viewer.ts';
 
-export type LiveViewParts = {
+export type LiveViewDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly errors: InternalErrors;
@@ -29,17 +39,17 @@ export type WebStream = {
 };
 
 /** The intervals between status messages and between updates of the cluster view. */
-const nowMs = 250;
-const clusterMs = 500;
+const statusIntervalMs = 250;
+const clusterIntervalMs = 500;
 /** The interval between chart samples, and between passes while no page is open. */
-const sampleMs = 1000;
+const sampleIntervalMs = 1000;
 
 /**
  * Streams the node's state to the open pages. An event only records what changed. At most twenty
  * times per second, a pass reads the changed entries and sends them to the pages that show them.
  */
 export class LiveView {
-  readonly #parts: LiveViewParts;
+  readonly #deps: LiveViewDeps;
   readonly #viewers = new Set<Viewer>();
   /** Keyed by the permission-filtered node that the pages read from. */
   readonly #audiences = new Map<ClientNode, Audience>();
@@ -47,20 +57,20 @@ export class LiveView {
   readonly #openLists = { count: 0 };
   readonly #samples = new SampleRing();
   readonly #timeline: Timeline;
-  readonly #pulses = new Pulses();
+  readonly #heartbeats = new MemberHeartbeats();
   #timer: Timer | null = null;
-  #now: Now | null = null;
-  #nowAtMs = 0;
+  #status: LiveStatus | null = null;
+  #statusAtMs = 0;
   #clusterAtMs = 0;
   #sampleAtMs = 0;
   /** The earliest time for the next pass, after a pass that sent messages. */
-  #restsUntilMs = 0;
-  #hurries = false;
+  #pausedUntilMs = 0;
+  #isPassImminent = false;
   #stopped = false;
 
-  constructor(parts: LiveViewParts) {
-    this.#parts = parts;
-    this.#timeline = new Timeline(parts.clock.now());
+  constructor(deps: LiveViewDeps) {
+    this.#deps = deps;
+    this.#timeline = new Timeline(deps.clock.now());
   }
 
   start(): void {
@@ -76,21 +86,23 @@ export class LiveView {
   }
 
   /** @param node The node, filtered by the page's permissions. */
-  open(sink: WebSink, node: ClientNode = this.#parts.node): WebStream {
+  open(sink: WebSink, node: ClientNode = this.#deps.node): WebStream {
     let audience = this.#audiences.get(node);
     if (audience === undefined) {
-      const { errors, scheduler } = this.#parts;
-      audience = new Audience(node, this.#openLists, errors, scheduler.lane(), () => this.#hurry());
+      const { errors, scheduler } = this.#deps;
+      audience = new Audience(node, this.#openLists, errors, scheduler.lane(), () =>
+        this.#requestPass(),
+      );
       this.#audiences.set(node, audience);
     }
     const { viewers, lists } = audience;
     const viewer = new Viewer(sink, lists);
     this.#viewers.add(viewer);
     viewers.add(viewer);
-    if (this.#viewers.size === 1) this.#plan(0);
+    if (this.#viewers.size === 1) this.#schedulePass(0);
     return {
       receive: (text) =>
-        this.#parts.errors.guard(
+        this.#deps.errors.guard(
           'web',
           'request',
           () => this.#receive(viewer, text),
@@ -100,170 +112,175 @@ export class LiveView {
         viewer.closeAll();
         this.#viewers.delete(viewer);
         viewers.delete(viewer);
-        if (viewers.size === 0) this.#leave(node);
+        if (viewers.size === 0) this.#removeAudience(node);
       },
     };
   }
 
   /** Removes an audience whose last page has closed. */
-  #leave(node: ClientNode): void {
+  #removeAudience(node: ClientNode): void {
     this.#audiences.get(node)?.unwatch();
     this.#audiences.delete(node);
   }
 
   #receive(viewer: Viewer, text: string): void {
     if (this.#stopped) return;
-    if (!viewer.mayAsk(this.#parts.clock.now())) return viewer.end('too many requests');
-    const request = readRequest(text);
+    if (!viewer.allowRequest(this.#deps.clock.now())) return viewer.end('too many requests');
+    const request = parseWebRequest(text);
     if (request === null) viewer.refuse('Unknown request: reload the page');
-    else if (request.kind === 'hello') this.#greet(viewer, request);
+    else if (request.kind === 'hello') this.#handleHello(viewer, request);
     else if (viewer.greeted) this.#serve(viewer, request);
     else viewer.refuse('The first request must be "hello"');
     viewer.flush();
   }
 
-  #greet(viewer: Viewer, { from, cluster }: WebRequest & { kind: 'hello' }): void {
-    const { node, address, version, health } = this.#parts;
+  #handleHello(viewer: Viewer, { from, cluster }: WebRequest & { kind: 'hello' }): void {
+    const { node, address, version, health } = this.#deps;
     const status = node.status();
     const { lineage, revision } = status;
-    const own = lineage === null ? '' : `${lineage.clusterId}.${lineage.epoch}.${lineage.epochId}`;
+    const clusterKey =
+      lineage === null ? '' : `${lineage.clusterId}.${lineage.epoch}.${lineage.epochId}`;
     viewer.greeted = true;
     // Revisions from another cluster are meaningless here.
-    viewer.from = cluster === own ? (from ?? 0) : 0;
+    viewer.from = cluster === clusterKey ? (from ?? 0) : 0;
     viewer.send({
       kind: 'welcome',
       clusterName: status.clusterName,
-      cluster: own,
+      cluster: clusterKey,
       node: status.id,
       address: address(),
       version,
       revision,
       clockMs: health().clockMs,
     });
-    viewer.send(nowOf(node, status));
+    viewer.send(toLiveStatus(node, status));
   }
 
   #serve(viewer: Viewer, request: Exclude<WebRequest, { kind: 'hello' }>): void {
     switch (request.kind) {
       case 'open': {
-        const why = viewer.open(request.list, request.pages);
-        if (why !== null) viewer.refuse(why, request.list.id);
+        const reason = viewer.open(request.list, request.pages);
+        if (reason !== null) viewer.refuse(reason, request.list.id);
         return;
       }
       case 'close':
         return viewer.close(request.list);
       case 'look':
-        viewer.looksAt = request.path;
-        viewer.owedFile = request.path !== null;
+        viewer.selectedPath = request.path;
+        viewer.needsFile = request.path !== null;
         return;
       case 'cluster':
         viewer.showsCluster = request.on;
-        if (request.on) this.#tellCluster(viewer);
+        if (request.on) this.#sendCluster(viewer);
     }
   }
 
-  #tellCluster(viewer: Viewer): void {
-    const { node, health, clock } = this.#parts;
+  #sendCluster(viewer: Viewer): void {
+    const { node, health, clock } = this.#deps;
     if (!node.serves()) return;
-    viewer.send(this.#facts(node.status(), health()));
-    viewer.send(this.#history(clock.now()));
+    viewer.send(this.#clusterFacts(node.status(), health()));
+    viewer.send(this.#encodeTimeline(clock.now()));
     viewer.send({ kind: 'samples', all: true, samples: this.#samples.all });
   }
 
-  #facts(status: NodeStatus, health: NodeHealth): ClusterFacts {
-    const { node, clock } = this.#parts;
-    const nowMs = clock.now();
-    return clusterFactsOf(status, node.view(), health, (id) => this.#pulses.of(id, nowMs));
+  #clusterFacts(status: NodeStatus, health: NodeHealth): ClusterFacts {
+    const { node, clock } = this.#deps;
+    const statusIntervalMs = clock.now();
+    return toClusterFacts(status, node.view(), health, (id) =>
+      this.#heartbeats.get(id, statusIntervalMs),
+    );
   }
 
-  #history(atMs: number): string {
+  #encodeTimeline(atMs: number): string {
     const [entries, sinceMs] = [this.#timeline.entries(atMs), this.#timeline.sinceMs(atMs)];
-    return encoded({ kind: 'timeline', entries, sinceMs });
+    return encodeWebMessage({ kind: 'timeline', entries, sinceMs });
   }
 
-  #plan(afterMs: number): void {
+  #schedulePass(afterMs: number): void {
     this.#timer?.cancel();
-    if (!this.#stopped) this.#timer = this.#parts.clock.after(afterMs, () => this.#pass());
+    if (!this.#stopped) this.#timer = this.#deps.clock.after(afterMs, () => this.#pass());
   }
 
   /** An exception outside any one audience skips this pass; pages warn when their data gets old. */
   #pass(): void {
-    this.#parts.errors.guard(
+    this.#deps.errors.guard(
       'web',
       'update',
       () => this.#update(),
-      () => this.#plan(sampleMs),
+      () => this.#schedulePass(sampleIntervalMs),
     );
   }
 
   #update(): void {
-    const { clock, node } = this.#parts;
-    const beganMs = clock.now();
-    this.#hurries = false;
+    const { clock, node } = this.#deps;
+    const startMs = clock.now();
+    this.#isPassImminent = false;
     // Check before sending more, or a slow reader's buffer would always appear full.
-    for (const viewer of this.#viewers) viewer.check(beganMs);
+    for (const viewer of this.#viewers) viewer.checkStalled(startMs);
     const status = node.status();
-    this.#tellNow(nowOf(node, status), beganMs);
+    this.#sendStatus(toLiveStatus(node, status), startMs);
     // A condemned state is never shown.
     if (node.serves()) {
-      this.#parts.errors.guard(
+      this.#deps.errors.guard(
         'web',
         'cluster view',
-        () => this.#notice(status, beganMs),
+        () => this.#updateClusterView(status, startMs),
         () => {},
       );
-      for (const audience of this.#audiences.values()) audience.tell(beganMs);
+      for (const audience of this.#audiences.values()) audience.startPass(startMs);
     }
-    let told = false;
-    for (const viewer of this.#viewers) told = viewer.flush() || told;
-    const tookMs = clock.now() - beganMs;
+    let sent = false;
+    for (const viewer of this.#viewers) sent = viewer.flush() || sent;
+    const tookMs = clock.now() - startMs;
     const restMs = Math.max(limits.webTickMs, tookMs * limits.webTickShare);
-    if (told) this.#restsUntilMs = beganMs + restMs;
-    this.#plan(this.#viewers.size === 0 ? sampleMs : restMs - tookMs);
+    if (sent) this.#pausedUntilMs = startMs + restMs;
+    this.#schedulePass(this.#viewers.size === 0 ? sampleIntervalMs : restMs - tookMs);
   }
 
   /** Runs a pass immediately for the first change after an idle period. */
-  #hurry(): void {
-    if (this.#hurries || this.#parts.clock.now() < this.#restsUntilMs) return;
-    this.#hurries = true;
-    this.#plan(0);
+  #requestPass(): void {
+    if (this.#isPassImminent || this.#deps.clock.now() < this.#pausedUntilMs) return;
+    this.#isPassImminent = true;
+    this.#schedulePass(0);
   }
 
-  #tellNow(now: Now, atMs: number): void {
-    const isNews = this.#now === null || isNewsBeside(now, this.#now);
-    if (!isNews && atMs - this.#nowAtMs < nowMs) return;
-    this.#now = now;
-    this.#nowAtMs = atMs;
-    if (isNews) this.#clusterAtMs = 0;
-    const message = encoded(now);
-    for (const viewer of this.#viewers) if (viewer.greeted && viewer.room) viewer.send(message);
+  #sendStatus(now: LiveStatus, atMs: number): void {
+    const isUrgent = this.#status === null || isUrgentChange(now, this.#status);
+    if (!isUrgent && atMs - this.#statusAtMs < statusIntervalMs) return;
+    this.#status = now;
+    this.#statusAtMs = atMs;
+    if (isUrgent) this.#clusterAtMs = 0;
+    const message = encodeWebMessage(now);
+    for (const viewer of this.#viewers)
+      if (viewer.greeted && viewer.hasCapacity) viewer.send(message);
   }
 
   /** Updates the cluster view: its status, timeline and charts. */
-  #notice(status: NodeStatus, atMs: number): void {
-    const { node, health, saveSeconds } = this.#parts;
-    const isDue = atMs - this.#clusterAtMs >= clusterMs || this.#clusterAtMs === 0;
-    const isSampled = atMs - this.#sampleAtMs >= sampleMs || this.#sampleAtMs === 0;
+  #updateClusterView(status: NodeStatus, atMs: number): void {
+    const { node, health, saveSeconds } = this.#deps;
+    const isDue = atMs - this.#clusterAtMs >= clusterIntervalMs || this.#clusterAtMs === 0;
+    const isSampled = atMs - this.#sampleAtMs >= sampleIntervalMs || this.#sampleAtMs === 0;
     if (!isDue && !isSampled) return;
-    const known = health();
-    this.#pulses.look(node.view(), status.workRevision, membersOf(status.members), atMs);
+    const nodeHealth = health();
+    this.#heartbeats.poll(node.view(), status.workRevision, listMembers(status.members), atMs);
     const messages: string[] = [];
-    if (this.#timeline.look(sceneOf(status, known), atMs)) messages.push(this.#history(atMs));
+    if (this.#timeline.observe(toClusterScene(status, nodeHealth), atMs))
+      messages.push(this.#encodeTimeline(atMs));
     if (isSampled) {
       this.#sampleAtMs = atMs;
       const { commitSeconds } = node.counts();
       const { revision } = status;
       const sample = this.#samples.take({ revision, commitSeconds, saveSeconds }, atMs);
       if (sample !== null)
-        messages.push(encoded({ kind: 'samples', all: false, samples: [sample] }));
+        messages.push(encodeWebMessage({ kind: 'samples', all: false, samples: [sample] }));
     }
     if (isDue) {
       this.#clusterAtMs = atMs;
       const shown = [...this.#viewers].some(({ showsCluster }) => showsCluster);
-      if (shown) messages.push(encoded(this.#facts(status, known)));
+      if (shown) messages.push(encodeWebMessage(this.#clusterFacts(status, nodeHealth)));
     }
     for (const viewer of this.#viewers) {
-      if (!viewer.showsCluster || !viewer.room) continue;
+      if (!viewer.showsCluster || !viewer.hasCapacity) continue;
       for (const message of messages) viewer.send(message);
     }
   }

@@ -1,17 +1,17 @@
 // The JSON messages between a page and its node.
 import { limits } from '../../../base/index.ts';
 import {
+  baseName,
   compileGlob,
   type Glob,
-  nameOf,
   type Path,
-  parentOf,
+  parentPath,
   parsePath,
 } from '../../../core/paths/index.ts';
 import {
   type InstanceState,
   type ListedState,
-  servicesFolder,
+  servicesDirectory,
 } from '../../../core/services/index.ts';
 
 /** A request from a page. `parseWebRequest` validates it. */
@@ -39,7 +39,7 @@ export type ListName =
   | { readonly kind: 'services'; readonly id: string; readonly service: string | null };
 
 /** One row of a list. In a glob list, `name` is a full path. */
-export type Row =
+export type ListRow =
   | {
       readonly name: string;
       readonly revision: number;
@@ -79,21 +79,21 @@ export type ServiceHealth = {
 
 /** A message from the node to a page. */
 export type WebMessage =
-  | Welcome
-  | Now
+  | WelcomeMessage
+  | LiveStatus
   | Listing
-  | Changes
+  | ListChanges
   | FileCard
-  | FilePast
+  | FileHistory
   | ClusterFacts
-  | TimelineTold
-  | Samples
+  | TimelineMessage
+  | SamplesMessage
   /**
    * The request was invalid or exceeded a limit. `list` names the list that was not opened, if any.
    */
   | { readonly kind: 'refused'; readonly why: string; readonly list: string | null };
 
-export type Welcome = {
+export type WelcomeMessage = {
   readonly kind: 'welcome';
   readonly clusterName: string;
   /** Distinguishes clusters that have the same name. Empty if not known yet. */
@@ -110,7 +110,7 @@ export type Welcome = {
  * The node's status. Sent four times per second, and immediately when the leader, role or lifecycle
  * state changes.
  */
-export type Now = {
+export type LiveStatus = {
   readonly kind: 'now';
   readonly revision: number;
   readonly files: number;
@@ -135,25 +135,25 @@ export type Listing = {
   readonly kind: 'listing';
   readonly list: string;
   readonly revision: number;
-  readonly rows: readonly Row[];
-  readonly more: More;
+  readonly rows: readonly ListRow[];
+  readonly more: RemainingRows;
 };
 
 /** The changes to a list since its previous message. */
-export type Changes = {
+export type ListChanges = {
   readonly kind: 'changes';
   readonly list: string;
   readonly revision: number;
-  readonly set: readonly Row[];
+  readonly set: readonly ListRow[];
   /** Names that were deleted. */
   readonly gone: readonly string[];
   /** Names that still exist, but are now out of range. */
   readonly left: readonly string[];
-  readonly more: More;
+  readonly more: RemainingRows;
 };
 
 /** The number of rows that were not sent: `many` if it is unknown, or `looking` during a scan. */
-export type More = number | 'many' | 'looking';
+export type RemainingRows = number | 'many' | 'looking';
 
 /** The details of a file. `file` is `null` if it does not exist. */
 export type FileCard = {
@@ -181,7 +181,7 @@ export type FileCard = {
 };
 
 /** The most recent changes to a file in the node's history, latest first. */
-export type FilePast = {
+export type FileHistory = {
   readonly kind: 'past';
   readonly path: string;
   readonly events: readonly {
@@ -257,7 +257,7 @@ export type TimelineEntry = {
 };
 
 /** All retained timeline entries, oldest first. */
-export type TimelineTold = {
+export type TimelineMessage = {
   readonly kind: 'timeline';
   readonly entries: readonly TimelineEntry[];
   /** How long this node has been recording the timeline. */
@@ -280,7 +280,7 @@ export type Sample = {
 };
 
 /** If `all` is true, the samples replace those on the page. Otherwise they are appended. */
-export type Samples = {
+export type SamplesMessage = {
   readonly kind: 'samples';
   readonly all: boolean;
   readonly samples: readonly Sample[];
@@ -289,7 +289,7 @@ export type Samples = {
 const listPattern = /^[dgs]\//;
 
 /** Parses a list id. Returns `null` if it is too long or has an invalid path or glob. */
-export function listNamed(id: string): ListName | null {
+export function parseListName(id: string): ListName | null {
   if (!listPattern.test(id) || id.length > limits.pathBytesMax) return null;
   const text = id.slice(1);
   if (id.startsWith('g')) {
@@ -299,43 +299,45 @@ export function listNamed(id: string): ListName | null {
   const path = parsePath(text);
   if (path === null) return null;
   if (id.startsWith('d')) return { kind: 'directory', id, path };
-  if (path === servicesFolder) return { kind: 'services', id, service: null };
-  return parentOf(path) === servicesFolder ? { kind: 'services', id, service: nameOf(path) } : null;
+  if (path === servicesDirectory) return { kind: 'services', id, service: null };
+  return parentPath(path) === servicesDirectory
+    ? { kind: 'services', id, service: baseName(path) }
+    : null;
 }
 
 /** Parses a request from a page. Returns `null` if it is invalid. */
-export function readRequest(text: string): WebRequest | null {
-  const said = parsed(text);
-  if (said === null) return null;
-  switch (said['kind']) {
+export function parseWebRequest(text: string): WebRequest | null {
+  const fields = parseJsonObject(text);
+  if (fields === null) return null;
+  switch (fields['kind']) {
     case 'hello':
       return {
         kind: 'hello',
-        from: wholeOrNull(said['from']),
-        cluster: typeof said['cluster'] === 'string' ? said['cluster'] : null,
+        from: toNonNegativeInteger(fields['from']),
+        cluster: typeof fields['cluster'] === 'string' ? fields['cluster'] : null,
       };
     case 'open': {
-      const list = listIn(said);
-      const pages = wholeOrNull(said['pages']) ?? 1;
-      return list && { kind: 'open', list, pages: clamped(pages, limits.webRowPagesMax) };
+      const list = readListField(fields);
+      const pages = toNonNegativeInteger(fields['pages']) ?? 1;
+      return list && { kind: 'open', list, pages: clamp(pages, limits.webRowPagesMax) };
     }
     case 'close': {
-      const list = listIn(said);
+      const list = readListField(fields);
       return list && { kind: 'close', list };
     }
     case 'look': {
-      if (said['path'] === null) return { kind: 'look', path: null };
-      const path = typeof said['path'] === 'string' ? parsePath(said['path']) : null;
+      if (fields['path'] === null) return { kind: 'look', path: null };
+      const path = typeof fields['path'] === 'string' ? parsePath(fields['path']) : null;
       return path && { kind: 'look', path };
     }
     case 'cluster':
-      return { kind: 'cluster', on: said['on'] === true };
+      return { kind: 'cluster', on: fields['on'] === true };
     default:
       return null;
   }
 }
 
-function parsed(text: string): Readonly<Record<string, unknown>> | null {
+function parseJsonObject(text: string): Readonly<Record<string, unknown>> | null {
   try {
     const value: unknown = JSON.parse(text);
     return typeof value === 'object' && value !== null && !Array.isArray(value)
@@ -346,10 +348,10 @@ function parsed(text: string): Readonly<Record<string, unknown>> | null {
   }
 }
 
-const listIn = (said: Readonly<Record<string, unknown>>): ListName | null =>
-  typeof said['list'] === 'string' ? listNamed(said['list']) : null;
+const readListField = (fields: Readonly<Record<string, unknown>>): ListName | null =>
+  typeof fields['list'] === 'string' ? parseListName(fields['list']) : null;
 
-const wholeOrNull = (value: unknown): number | null =>
+const toNonNegativeInteger = (value: unknown): number | null =>
   typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 ? value : null;
 
-const clamped = (value: number, most: number): number => Math.min(Math.max(1, value), most);
+const clamp = (value: number, max: number): number => Math.min(Math.max(1, value), max);

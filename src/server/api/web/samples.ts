@@ -2,16 +2,20 @@ import { type HistogramView, limits } from '../../../base/index.ts';
 import type { Sample } from './messages.ts';
 
 /** Monotonic counters. A sample is the difference between two readings. */
-export type Meters = {
+export type SampleCounters = {
   readonly revision: number;
   readonly commitSeconds: HistogramView;
   /** `null` if it is not measured. */
   readonly saveSeconds: HistogramView | null;
 };
 
-type Kept = { readonly counts: readonly number[]; readonly sum: number; readonly count: number };
+type HistogramSnapshot = {
+  readonly counts: readonly number[];
+  readonly sum: number;
+  readonly count: number;
+};
 
-const kept = (view: HistogramView | null): Kept =>
+const snapshotHistogram = (view: HistogramView | null): HistogramSnapshot =>
   view === null
     ? { counts: [], sum: 0, count: 0 }
     : { counts: [...view.counts], sum: view.sum, count: view.count };
@@ -20,8 +24,8 @@ const kept = (view: HistogramView | null): Kept =>
 export class SampleRing {
   readonly #samples: Sample[] = [];
   #revision: number | null = null;
-  #commit = kept(null);
-  #save = kept(null);
+  #commit = snapshotHistogram(null);
+  #save = snapshotHistogram(null);
   #atMs = 0;
 
   get all(): readonly Sample[] {
@@ -29,16 +33,16 @@ export class SampleRing {
   }
 
   /** Adds a sample for the time since the previous call. Returns `null` on the first call. */
-  take({ revision, commitSeconds, saveSeconds }: Meters, nowMs: number): Sample | null {
+  take({ revision, commitSeconds, saveSeconds }: SampleCounters, nowMs: number): Sample | null {
     const [before, commit, save] = [this.#revision, this.#commit, this.#save];
     const seconds = Math.max(0.001, (nowMs - this.#atMs) / 1000);
     this.#revision = revision;
-    this.#commit = kept(commitSeconds);
-    this.#save = kept(saveSeconds);
+    this.#commit = snapshotHistogram(commitSeconds);
+    this.#save = snapshotHistogram(saveSeconds);
     this.#atMs = nowMs;
     if (before === null) return null;
-    const commitNow = between(commitSeconds, commit);
-    const saveNow = saveSeconds === null ? nothing : between(saveSeconds, save);
+    const commitNow = summarizeSince(commitSeconds, commit);
+    const saveNow = saveSeconds === null ? noLatency : summarizeSince(saveSeconds, save);
     const sample: Sample = {
       writes: Math.round(Math.max(0, revision - before) / seconds),
       commitMs: commitNow.meanMs,
@@ -52,9 +56,9 @@ export class SampleRing {
   }
 }
 
-type Spread = { readonly meanMs: number | null; readonly p99Ms: number | null };
+type LatencySummary = { readonly meanMs: number | null; readonly p99Ms: number | null };
 
-const nothing: Spread = { meanMs: null, p99Ms: null };
+const noLatency: LatencySummary = { meanMs: null, p99Ms: null };
 
 const toHundredths = (ms: number): number => Math.round(ms * 100) / 100;
 
@@ -62,15 +66,15 @@ const toHundredths = (ms: number): number => Math.round(ms * 100) / 100;
  * Summarises the observations added to a histogram. `p99Ms` is the upper bound of the bucket that
  * contains the 99th percentile.
  */
-function between(now: HistogramView, before: Kept): Spread {
+function summarizeSince(now: HistogramView, before: HistogramSnapshot): LatencySummary {
   const count = now.count - before.count;
-  if (count <= 0) return nothing;
+  if (count <= 0) return noLatency;
   const meanMs = toHundredths(((now.sum - before.sum) / count) * 1000);
-  let seen = 0;
+  let cumulative = 0;
   for (const [i, total] of now.counts.entries()) {
-    seen += total - (before.counts[i] ?? 0);
+    cumulative += total - (before.counts[i] ?? 0);
     const bound = now.bounds[i];
-    if (seen >= count * 0.99) {
+    if (cumulative >= count * 0.99) {
       const highest = now.bounds.at(-1) ?? 0;
       return { meanMs, p99Ms: toHundredths((bound ?? highest) * 1000) };
     }

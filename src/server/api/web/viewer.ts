@@ -1,7 +1,7 @@
 import { limits, utf8 } from '../../../base/index.ts';
 import type { Path } from '../../../core/paths/index.ts';
-import type { List, Lists } from './lists.ts';
 import type { ListName, WebMessage } from './messages.ts';
+import type { LiveList, OpenLists } from './open-lists.ts';
 
 /** The output side of the connection to one page. */
 export type WebSink = {
@@ -10,28 +10,32 @@ export type WebSink = {
   /** Returns the number of bytes passed to `send` that are still buffered. */
   readonly unsentBytes: () => number;
   /** Closes the connection with a human-readable reason. */
-  readonly close: (why: string) => void;
+  readonly close: (reason: string) => void;
 };
 
 /** Encodes a message, so that it can be serialised once for all pages. */
-export const encoded = (message: WebMessage): string => JSON.stringify(message);
+export const encodeWebMessage = (message: WebMessage): string => JSON.stringify(message);
 
-type Opened = { readonly name: ListName; readonly pages: number; readonly list: List };
+type ListSubscription = {
+  readonly name: ListName;
+  readonly pages: number;
+  readonly list: LiveList;
+};
 
 /** The subscriptions and pending output of one page. */
 export class Viewer {
   readonly #sink: WebSink;
-  readonly #lists: Lists;
-  readonly #open = new Map<string, Opened>();
+  readonly #lists: OpenLists;
+  readonly #open = new Map<string, ListSubscription>();
   /** The lists for which the page needs a full listing. */
-  readonly #owed = new Set<string>();
+  readonly #needsListing = new Set<string>();
   /** True once the page has sent `hello`. */
   greeted = false;
   /** The page has already seen this revision, so it is sent nothing older. */
   from = 0;
-  looksAt: Path | null = null;
+  selectedPath: Path | null = null;
   /** True if the selected file must be sent. */
-  owedFile = false;
+  needsFile = false;
   showsCluster = false;
   /** The messages for the next frame. */
   #pending: string[] = [];
@@ -40,26 +44,26 @@ export class Viewer {
   #requests = 0;
   #requestsSinceMs = 0;
 
-  constructor(sink: WebSink, lists: Lists) {
+  constructor(sink: WebSink, lists: OpenLists) {
     this.#sink = sink;
     this.#lists = lists;
   }
 
   /** False while the send buffer is full. */
-  get room(): boolean {
+  get hasCapacity(): boolean {
     return this.#sink.unsentBytes() <= limits.webUnsentBytesMax;
   }
 
   /** Closes the stream if the page has not read for too long. */
-  check(nowMs: number): void {
-    if (this.room) this.#fullSinceMs = null;
+  checkStalled(nowMs: number): void {
+    if (this.hasCapacity) this.#fullSinceMs = null;
     else this.#fullSinceMs ??= nowMs;
     const sinceMs = this.#fullSinceMs ?? nowMs;
     if (nowMs - sinceMs > limits.webUnreadMs) this.end('the client is not reading');
   }
 
   /** Counts a request, and returns false if the page exceeds the rate limit. */
-  mayAsk(nowMs: number): boolean {
+  allowRequest(nowMs: number): boolean {
     if (nowMs - this.#requestsSinceMs > 1000) {
       this.#requestsSinceMs = nowMs;
       this.#requests = 0;
@@ -70,7 +74,7 @@ export class Viewer {
 
   /** Queues a message until `flush`. */
   send(message: WebMessage | string): void {
-    this.#pending.push(typeof message === 'string' ? message : encoded(message));
+    this.#pending.push(typeof message === 'string' ? message : encodeWebMessage(message));
   }
 
   /** Sends all queued messages as a JSON array in one frame. Returns whether there were any. */
@@ -81,12 +85,12 @@ export class Viewer {
     return true;
   }
 
-  refuse(why: string, list: string | null = null): void {
-    this.send({ kind: 'refused', why, list });
+  refuse(reason: string, list: string | null = null): void {
+    this.send({ kind: 'refused', why: reason, list });
   }
 
-  end(why: string): void {
-    this.#sink.close(why);
+  end(reason: string): void {
+    this.#sink.close(reason);
   }
 
   /** Subscribes to a list. Returns `null` on success, or the reason for the rejection. */
@@ -108,7 +112,7 @@ export class Viewer {
     }
     this.#open.set(name.id, { name, pages, list });
     if (before !== undefined) this.#lists.close(before.name, before.pages);
-    this.#owed.add(name.id);
+    this.#needsListing.add(name.id);
     return null;
   }
 
@@ -116,12 +120,12 @@ export class Viewer {
     const before = this.#open.get(name.id);
     if (before === undefined) return;
     this.#open.delete(name.id);
-    this.#owed.delete(name.id);
+    this.#needsListing.delete(name.id);
     this.#lists.close(before.name, before.pages);
   }
 
   /** Closes `list` if this page has it open, and sends the page an error. */
-  fail(list: List): void {
+  fail(list: LiveList): void {
     const opened = this.#open.get(list.id);
     if (opened?.list !== list) return;
     this.close(opened.name);
@@ -136,23 +140,23 @@ export class Viewer {
    * Queues a change if the page has the list open and is up to date with it. If the buffer is full,
    * the page gets a full listing later instead.
    */
-  tell(list: List, change: string): void {
+  sendChange(list: LiveList, change: string): void {
     const { id } = list;
-    if (this.#open.get(id)?.list !== list || this.#owed.has(id)) return;
-    if (this.room) this.send(change);
-    else this.#owed.add(id);
+    if (this.#open.get(id)?.list !== list || this.#needsListing.has(id)) return;
+    if (this.hasCapacity) this.send(change);
+    else this.#needsListing.add(id);
   }
 
   /**
    * Returns the lists in `updated` that need a full listing and marks them as sent. Returns none
    * while the buffer is full.
    */
-  owed(updated: ReadonlySet<List>): readonly List[] {
-    if (this.#owed.size === 0 || !this.room) return [];
-    const lists = [...this.#owed]
+  takePendingListings(updated: ReadonlySet<LiveList>): readonly LiveList[] {
+    if (this.#needsListing.size === 0 || !this.hasCapacity) return [];
+    const lists = [...this.#needsListing]
       .flatMap((id) => this.#open.get(id)?.list ?? [])
       .filter((list) => updated.has(list));
-    for (const { id } of lists) this.#owed.delete(id);
+    for (const { id } of lists) this.#needsListing.delete(id);
     return lists;
   }
 }

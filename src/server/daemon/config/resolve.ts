@@ -35,7 +35,7 @@ export function resolveConfig(
     pulseMs: values.pulseMs ?? nodeOptions.pulseMs.default,
     silenceMs: values.silenceMs ?? nodeOptions.silenceMs.default,
     ...resolveHistory(values),
-    dataFolder: values.data ?? null,
+    dataDirectory: values.data ?? null,
     wal: { readableBytes: values.logKeptBytes ?? nodeOptions.logKeptBytes.default },
     ...(quotaBytes !== undefined && { quotaBytes }),
     minVoters: values.minVoters ?? nodeOptions.minVoters.default,

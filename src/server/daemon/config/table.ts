@@ -5,8 +5,8 @@ import {
   isHostName,
   isOrigin,
   parseAddress,
+  parseAdvertisedAddress,
   parseListenAddress,
-  parseSharedAddress,
 } from '../../../client/discovery/index.ts';
 import { compileGlob } from '../../../core/paths/index.ts';
 
@@ -88,7 +88,7 @@ export const nodeOptions = {
   advertise: {
     type: 'string',
     flag: 'advertise',
-    format: matching(reachable, (text) => parseSharedAddress(text) !== null),
+    format: matching(reachable, (text) => parseAdvertisedAddress(text) !== null),
   },
   // By default `doozerd` uses ./CLUSTER.doozer/HOST-PORT, and `startNode` keeps the data in memory.
   data: {
@@ -99,7 +99,7 @@ export const nodeOptions = {
   seed: {
     type: 'list',
     flag: 'seed',
-    format: lowerCase({ expected: reachable, parse: parseSharedAddress }),
+    format: lowerCase({ expected: reachable, parse: parseAdvertisedAddress }),
     maxItems: limits.votersMax,
     conflicts: { attach: 'a node with seeds finds its cluster through them' },
   },

@@ -2,7 +2,7 @@ import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
 import { observeProgress } from '../../../base/index.ts';
 import { handshakeReason, systemReason } from '../../../io/tls/index.ts';
-import { PeerLink, type PeerLinkParts } from '../index.ts';
+import { PeerLink, type PeerLinkDeps } from '../index.ts';
 
 /**
  * Creates a link over a WebSocket and subscribes to the socket's events.
@@ -10,13 +10,13 @@ import { PeerLink, type PeerLinkParts } from '../index.ts';
  * @param accepted the underlying connection if the peer opened the WebSocket; `null` if this node
  * dials.
  */
-export function linkOver(
+export function createWebSocketLink(
   socket: WebSocket,
   accepted: Duplex | null,
-  parts: Omit<PeerLinkParts, 'wire'>,
+  deps: Omit<PeerLinkDeps, 'wire'>,
 ): PeerLink {
   const link = new PeerLink({
-    ...parts,
+    ...deps,
     wire: {
       get isOpen() {
         return socket.readyState === socket.OPEN;
@@ -27,7 +27,7 @@ export function linkOver(
       // Send each frame as one unfragmented write.
       send: (bytes) => socket.send(bytes, { binary: true, compress: false, fin: true }),
       ping: () => socket.ping(),
-      close: (code, reason) => socket.close(code, cut(reason)),
+      close: (code, reason) => socket.close(code, truncateReason(reason)),
       cut: () => socket.terminate(),
     },
   });
@@ -37,8 +37,8 @@ export function linkOver(
     // Pass a plain Uint8Array, because `Buffer.slice` shares memory where callers expect a copy.
     link.received(isBytes ? new Uint8Array(data.buffer, data.byteOffset, data.length) : null);
   });
-  socket.on('ping', () => link.sign());
-  socket.on('pong', () => link.sign());
+  socket.on('ping', () => link.onHeartbeat());
+  socket.on('pong', () => link.onHeartbeat());
   socket.on('error', (error: NodeJS.ErrnoException) => {
     // A host with several addresses fails with an AggregateError that has one error per address.
     const isUnreachable = error.syscall === 'connect' || error instanceof AggregateError;
@@ -50,7 +50,7 @@ export function linkOver(
   socket.on('close', (code, reason) => link.closed(code, reason.toString()));
   const observe = (stream: Duplex): void =>
     observeProgress(socket, stream, {
-      now: () => parts.clock.now(),
+      now: () => deps.clock.now(),
       progress: (direction) => link.progressed(direction),
     });
   if (accepted !== null) observe(accepted);
@@ -64,7 +64,7 @@ export function linkOver(
 }
 
 /** Truncates the reason to 123 bytes, the limit of a close frame. */
-function cut(reason: string): string {
+function truncateReason(reason: string): string {
   let text = reason;
   while (Buffer.byteLength(text) > 123) text = text.slice(0, -1);
   return text;

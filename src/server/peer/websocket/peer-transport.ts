@@ -1,12 +1,12 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { WebSocket, WebSocketServer } from 'ws';
-import { Guesses, limits } from '../../../base/index.ts';
-import { connectionOptions, peerNameRefusal, peerRefusal } from '../../../io/tls/index.ts';
-import { helloOf, type LinkEvents, Links, type PeerLink, type Proofs } from '../index.ts';
-import { nonceFor, proofsOf } from './greeting.ts';
-import { linkOver } from './link.ts';
+import { AuthThrottle, limits } from '../../../base/index.ts';
+import { checkPeerCertificate, checkPeerName, connectionOptions } from '../../../io/tls/index.ts';
+import { createHello, type LinkEvents, Links, type PeerLink, type SecretProver } from '../index.ts';
+import { createWebSocketLink } from './link.ts';
 import type { PeerTls, PeerTransportOptions } from './options.ts';
+import { createNonce, createProvers } from './proofs.ts';
 
 /** The URL path of peer links. */
 export const peerUrlPath = '/peer';
@@ -15,8 +15,8 @@ export const peerUrlPath = '/peer';
 export class PeerTransport extends Links {
   readonly #options: PeerTransportOptions;
   /** Creates the handshake options for a new link. */
-  readonly #greeting: () => ReturnType<typeof greetingOf>;
-  readonly #guesses = new Guesses();
+  readonly #handshakeOptions: () => ReturnType<typeof createHandshakeOptions>;
+  readonly #authThrottle = new AuthThrottle();
   readonly #server = new WebSocketServer({
     noServer: true,
     clientTracking: false,
@@ -26,22 +26,23 @@ export class PeerTransport extends Links {
 
   constructor(options: PeerTransportOptions) {
     const { tls = null } = options;
-    const proofs = proofsOf(options.secret, options.oldSecret ?? '', options.clusterName);
+    const proofs = createProvers(options.secret, options.oldSecret ?? '', options.clusterName);
     /** Addresses that just rejected the new secret. The next attempt there uses the old one. */
-    const refusing = new Set<string>();
+    const rejectedNewSecret = new Set<string>();
     super({
       ...options,
       dial: (address, expect, events) => {
         const socket = dialSocket(address, tls);
         if (socket === null) return null;
-        const shown = refusing.delete(address) ? proofs.slice(1) : proofs;
+        const offered = rejectedNewSecret.delete(address) ? proofs.slice(1) : proofs;
         const down: LinkEvents['down'] = (_, reason, isExpected) => {
-          const hasOther = link.isProofRefused && shown.length > 1;
-          if (hasOther && refusing.size < limits.peerPlacesMax) refusing.add(address);
-          events.down(link, reason, isExpected || hasOther);
+          const hasFallback = link.isProofRefused && offered.length > 1;
+          if (hasFallback && rejectedNewSecret.size < limits.peerPlacesMax)
+            rejectedNewSecret.add(address);
+          events.down(link, reason, isExpected || hasFallback);
         };
-        const link: PeerLink = linkOver(socket, null, {
-          ...greetingOf(options, shown),
+        const link: PeerLink = createWebSocketLink(socket, null, {
+          ...createHandshakeOptions(options, offered),
           dialled: true,
           // No delay is needed here, since a listener cannot initiate guesses.
           wrongProof: () => 0,
@@ -52,7 +53,7 @@ export class PeerTransport extends Links {
       },
     });
     this.#options = options;
-    this.#greeting = () => greetingOf(options, proofs);
+    this.#handshakeOptions = () => createHandshakeOptions(options, proofs);
   }
 
   /**
@@ -70,17 +71,17 @@ export class PeerTransport extends Links {
       return null;
     }
     const mutual = this.#options.tls?.mutual === true;
-    const refusal = mutual ? peerRefusal(socket) : null;
+    const refusal = mutual ? checkPeerCertificate(socket) : null;
     if (refusal !== null) {
-      this.news.down(null, refusal, from);
+      this.linkLogger.down(null, refusal, from);
       return `403 ${refusal}`;
     }
     this.#server.handleUpgrade(request, socket, head, (webSocket) => {
-      const link = linkOver(webSocket, socket, {
-        ...this.#greeting(),
-        wrongProof: () => this.#guesses.failed(from, this.#options.clock.now()),
+      const link = createWebSocketLink(webSocket, socket, {
+        ...this.#handshakeOptions(),
+        wrongProof: () => this.#authThrottle.recordFailure(from, this.#options.clock.now()),
         dialled: false,
-        expect: ({ address }) => (mutual ? peerNameRefusal(socket, address) : null),
+        expect: ({ address }) => (mutual ? checkPeerName(socket, address) : null),
         events,
       });
       this.accept(link);
@@ -89,11 +90,11 @@ export class PeerTransport extends Links {
   }
 }
 
-function greetingOf(options: PeerTransportOptions, proofs: readonly Proofs[]) {
-  const nonce = nonceFor(proofs);
+function createHandshakeOptions(options: PeerTransportOptions, proofs: readonly SecretProver[]) {
+  const nonce = createNonce(proofs);
   return {
     clock: options.clock,
-    hello: () => helloOf(options, nonce),
+    hello: () => createHello(options, nonce),
     proofs,
     helloTimeoutMs: options.peerHelloTimeoutMs,
   };

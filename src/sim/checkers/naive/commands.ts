@@ -1,5 +1,5 @@
 // The effect of each kind of write on the naive tree, or the reason why it is rejected.
-import { type ErrorCode, textOf, utf8 } from '../../../base/index.ts';
+import { decodeUtf8, type ErrorCode, utf8 } from '../../../base/index.ts';
 import { errorFile, type Path, parsePath } from '../../../core/paths/index.ts';
 import type {
   Command,
@@ -11,7 +11,7 @@ import type {
 import type { NaiveTree } from './tree.ts';
 
 /** The text that `/ctl/err` contains after each kind of rejection. */
-export const notes: Partial<Record<ErrorCode, string>> = {
+export const errorTexts: Partial<Record<ErrorCode, string>> = {
   ERR_REV_MISMATCH: 'rev mismatch',
   ERR_NOT_DIRECTORY: 'not a directory',
   ERR_IS_DIRECTORY: 'is a directory',
@@ -23,22 +23,22 @@ export const notes: Partial<Record<ErrorCode, string>> = {
   ERR_UNKNOWN_VERB: 'bad mutation',
 };
 
-export type Done =
+export type WriteOutcome =
   | { readonly code: ErrorCode }
   | { readonly code: null; readonly value: number | null };
 
 /** Returns true if the lease exists and the requester may use it. */
 export type HasLease = (lease: number) => boolean;
 
-const done: Done = { code: null, value: null };
-const refused = (code: ErrorCode): Done => ({ code });
+const done: WriteOutcome = { code: null, value: null };
+const refused = (code: ErrorCode): WriteOutcome => ({ code });
 
-export function write(tree: NaiveTree, hasLease: HasLease, command: Write): Done {
+export function write(tree: NaiveTree, hasLease: HasLease, command: Write): WriteOutcome {
   switch (command.kind) {
     case 'set':
       return put(tree, hasLease, command.path, command.body, command.guard, command.lease ?? 0);
     case 'delete': {
-      const code = misplaced(tree, command.path, command.guard);
+      const code = findWriteError(tree, command.path, command.guard);
       if (code !== null) return refused(code);
       tree.delete(command.path);
       return done;
@@ -61,8 +61,8 @@ function put(
   body: Uint8Array,
   guard: number,
   lease: number | 'kept',
-): Done {
-  const code = misplaced(tree, path, guard);
+): WriteOutcome {
+  const code = findWriteError(tree, path, guard);
   if (code !== null) return refused(code);
   if (lease !== 0 && lease !== 'kept' && !hasLease(lease)) return refused('ERR_NO_LEASE');
   tree.set(path, body, lease === 'kept' ? (tree.fileAt(path)?.lease ?? 0) : lease);
@@ -73,11 +73,11 @@ function count(
   tree: NaiveTree,
   hasLease: HasLease,
   { path, delta, guard }: Extract<Write, { kind: 'count' }>,
-): Done {
-  const code = misplaced(tree, path, guard);
+): WriteOutcome {
+  const code = findWriteError(tree, path, guard);
   if (code !== null) return refused(code);
   const old = tree.fileAt(path);
-  const text = old === null ? '0' : textOf(old.body);
+  const text = old === null ? '0' : decodeUtf8(old.body);
   const value = /^-?\d{1,16}$/.test(text) ? Number(text) + delta : Number.NaN;
   if (!Number.isSafeInteger(value)) return refused('ERR_BAD_ARGUMENT');
   const outcome = put(tree, hasLease, path, utf8(`${value + 0}`), guard, 'kept');
@@ -88,7 +88,7 @@ function count(
  * Returns the error for a write after revision `at`, or `null`. It checks for a file among the
  * ancestors, then the guard, then for a directory at the path.
  */
-export function misplaced(
+export function findWriteError(
   tree: NaiveTree,
   path: Path,
   guard: number,
@@ -104,7 +104,7 @@ export function misplaced(
 
 type Transaction = Extract<Command, { kind: 'transaction' }>;
 
-export type Transacted =
+export type TransactionOutcome =
   | { readonly code: ErrorCode }
   | {
       readonly code: null;
@@ -115,8 +115,12 @@ export type Transacted =
 /**
  * Runs one branch of a transaction. On a rejection, the caller must roll back its partial effects.
  */
-export function transact(tree: NaiveTree, hasLease: HasLease, command: Transaction): Transacted {
-  const succeeded = command.compares.every((compare) => holds(tree, compare));
+export function transact(
+  tree: NaiveTree,
+  hasLease: HasLease,
+  command: Transaction,
+): TransactionOutcome {
+  const succeeded = command.compares.every((compare) => isSatisfied(tree, compare));
   const results: OperationResult[] = [];
   for (const operation of succeeded ? command.ifTrue : command.ifFalse) {
     const outcome = operate(tree, hasLease, operation);
@@ -147,7 +151,7 @@ function operate(
   ) as OperationResult;
 }
 
-export function holds(tree: NaiveTree, compare: Compare): boolean {
+export function isSatisfied(tree: NaiveTree, compare: Compare): boolean {
   const file = tree.fileAt(compare.path);
   switch (compare.kind) {
     case 'exists':
@@ -161,7 +165,7 @@ export function holds(tree: NaiveTree, compare: Compare): boolean {
       return relates(compare.relation, file?.[compare.kind] ?? 0, compare.revision);
     case 'value': {
       if (file === null) return compare.relation === 'unequal';
-      const order = orderOf(file.body, compare.body);
+      const order = compareBytes(file.body, compare.body);
       return relates(compare.relation, order, 0);
     }
   }
@@ -173,7 +177,7 @@ function relates(relation: 'equal' | 'unequal' | 'less' | 'greater', a: number, 
   return relation === 'less' ? a < b : a > b;
 }
 
-function orderOf(a: Uint8Array, b: Uint8Array): number {
+function compareBytes(a: Uint8Array, b: Uint8Array): number {
   for (let i = 0; ; i++) {
     const x = a[i] ?? -1;
     const y = b[i] ?? -1;
@@ -183,7 +187,7 @@ function orderOf(a: Uint8Array, b: Uint8Array): number {
 }
 
 /** Records a rejection in `/ctl/err`, or emits a nop if that path cannot be written. */
-export function leaveNote(tree: NaiveTree, code: ErrorCode): void {
-  if (misplaced(tree, errorFile, -1) !== null) tree.nop();
-  else tree.set(errorFile, utf8(notes[code] ?? code), 0);
+export function recordRejection(tree: NaiveTree, code: ErrorCode): void {
+  if (findWriteError(tree, errorFile, -1) !== null) tree.nop();
+  else tree.set(errorFile, utf8(errorTexts[code] ?? code), 0);
 }

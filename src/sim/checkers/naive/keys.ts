@@ -1,5 +1,5 @@
 // The expected effect of a request for keys and its reply, in the first epoch of a cluster.
-import { textOf, utf8 } from '../../../base/index.ts';
+import { decodeUtf8, utf8 } from '../../../base/index.ts';
 import { path } from '../../../core/paths/index.ts';
 import type { Command, Reply } from '../../../core/tree/index.ts';
 import type { NaiveTree } from './tree.ts';
@@ -11,15 +11,17 @@ export function takeKeys(
 ): Reply {
   const at = path(`/ctl/keys/${space}`);
   const before = tree.fileAt(at);
-  const known = JSON.parse(before === null ? '{}' : textOf(before.body));
+  const known = JSON.parse(before === null ? '{}' : decodeUtf8(before.body));
   const { sets = 0, next = 1 } = known;
-  const isIn = known.form ?? form ?? 'uuid';
-  const more = { uuid: '', number: ',"epoch":1', short: '' }[isIn as 'uuid'];
-  const counted = isIn === 'uuid' ? '' : `,"next":${next + count}`;
-  const end = isIn === 'short' ? ',"start":1,"skip":10000' : '';
-  tree.set(at, utf8(`{"form":"${isIn}","sets":${sets + 1}${more}${counted}${end}}`), 0);
+  const keyForm = known.form ?? form ?? 'uuid';
+  const more = { uuid: '', number: ',"epoch":1', short: '' }[keyForm as 'uuid'];
+  const counted = keyForm === 'uuid' ? '' : `,"next":${next + count}`;
+  const end = keyForm === 'short' ? ',"start":1,"skip":10000' : '';
+  tree.set(at, utf8(`{"form":"${keyForm}","sets":${sets + 1}${more}${counted}${end}}`), 0);
   const { revision } = tree;
-  const first = { uuid: revision, number: 1_000_000_000_000 + next, short: next }[isIn as 'uuid'];
-  const drawn = isIn === 'uuid' ? random : 0;
-  return { kind: 'keys', revision, form: isIn, first, random: drawn, count } as Reply;
+  const first = { uuid: revision, number: 1_000_000_000_000 + next, short: next }[
+    keyForm as 'uuid'
+  ];
+  const drawn = keyForm === 'uuid' ? random : 0;
+  return { kind: 'keys', revision, form: keyForm, first, random: drawn, count } as Reply;
 }

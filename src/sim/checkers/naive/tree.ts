@@ -1,6 +1,6 @@
-import { must, noBytes, textOf } from '../../../base/index.ts';
+import { decodeUtf8, must, noBytes } from '../../../base/index.ts';
 import {
-  ancestorsOf,
+  ancestorPaths,
   comparePaths,
   compileGlob,
   type Path,
@@ -8,7 +8,7 @@ import {
 } from '../../../core/paths/index.ts';
 import type { Authorship, Event as TreeEvent } from '../../../core/tree/index.ts';
 import type { WrittenBy } from '../../../protocol/native/index.ts';
-import type { Shown } from '../../history.ts';
+import type { ClientEvent } from '../../history.ts';
 
 export type Event = Authorship & Pick<TreeEvent, 'kind' | 'path' | 'body' | 'revision'>;
 
@@ -33,7 +33,7 @@ export class NaiveTree {
   readonly #below = new Map<string, Path[]>();
   /** Caches the paths that match each glob. Cleared when a new path is added. */
   readonly #matches = new Map<string, readonly Path[]>();
-  readonly #shown: Shown[] = [];
+  readonly #shown: ClientEvent[] = [];
   /** The revision before the last command. */
   #before = 0;
   /** The author and time of the last command. */
@@ -54,7 +54,7 @@ export class NaiveTree {
     this.#before = this.revision;
   }
 
-  takeBack(): void {
+  rollBack(): void {
     while (this.revision > this.#before) {
       const { path } = must(this.#events.pop(), 'there is an event for each revision');
       const versions = this.#versions.get(path) ?? [];
@@ -64,19 +64,19 @@ export class NaiveTree {
 
   set(path: Path, body: Uint8Array, lease: number): void {
     const created = this.fileAt(path)?.created ?? this.revision + 1;
-    const changed = this.#take('set', path, body);
+    const changed = this.#appendEvent('set', path, body);
     if (!this.#versions.has(path)) this.#add(path);
     const file = { body, created, changed, lease, ...this.#authorship };
     this.#versions.get(path)?.push({ revision: changed, file });
   }
 
   delete(path: Path): void {
-    const revision = this.#take('delete', path, noBytes);
+    const revision = this.#appendEvent('delete', path, noBytes);
     this.#versions.get(path)?.push({ revision, file: null });
   }
 
   nop(): void {
-    this.#take('nop', rootPath, noBytes);
+    this.#appendEvent('nop', rootPath, noBytes);
   }
 
   /** Applies an event without checking it. */
@@ -97,7 +97,7 @@ export class NaiveTree {
   }
 
   isBelowFile(path: Path, revision = this.revision): boolean {
-    return ancestorsOf(path).some((above) => this.fileAt(above, revision) !== null);
+    return ancestorPaths(path).some((above) => this.fileAt(above, revision) !== null);
   }
 
   /** The names in a directory. */
@@ -132,7 +132,7 @@ export class NaiveTree {
   }
 
   /** Returns true if the last command removed the last file of this lease. */
-  hasLost(lease: number): boolean {
+  hasLostLastFile(lease: number): boolean {
     const isOf = (path: Path, revision: number) => this.fileAt(path, revision)?.lease === lease;
     const had = this.events.some(({ path, revision }) => isOf(path, revision - 1));
     return had && this.filesOf(lease).length === 0;
@@ -142,29 +142,30 @@ export class NaiveTree {
    * Returns an event as clients see it. The result is cached, so the event must not be rolled back
    * afterwards.
    */
-  shown(revision: number): Shown | undefined {
+  shown(revision: number): ClientEvent | undefined {
     const event = this.#events[revision - 1];
     if (event !== undefined && this.#shown[revision] === undefined) {
       const { kind, path, body } = event;
       const before = this.fileAt(path, revision - 1);
-      const previous = before && textOf(before.body);
-      const by = toldBy(event);
-      this.#shown[revision] = { kind, path, body: textOf(body), revision, previous, by };
+      const previous = before && decodeUtf8(before.body);
+      const by = toWrittenBy(event);
+      this.#shown[revision] = { kind, path, body: decodeUtf8(body), revision, previous, by };
     }
     return this.#shown[revision];
   }
 
   /** Yields the events that a watch receives between two revisions, inclusive. */
-  *matching(glob: string, from: number, to = this.revision): Generator<Shown> {
+  *matching(glob: string, from: number, to = this.revision): Generator<ClientEvent> {
     const pattern = must(compileGlob(glob), 'the server accepted this glob');
     for (let revision = Math.max(1, from); revision <= to; revision++) {
       const event = this.#events[revision - 1];
       // A nop has the path `/` and matches like any other event.
-      if (event !== undefined && pattern.matches(event.path)) yield this.shown(revision) as Shown;
+      if (event !== undefined && pattern.matches(event.path))
+        yield this.shown(revision) as ClientEvent;
     }
   }
 
-  #take(kind: Event['kind'], path: Path, body: Uint8Array): number {
+  #appendEvent(kind: Event['kind'], path: Path, body: Uint8Array): number {
     const revision = (this.revision + 1) as Event['revision'];
     this.#events.push({ kind, path, body, revision, ...this.#authorship });
     return revision;
@@ -173,7 +174,7 @@ export class NaiveTree {
   #add(path: Path): void {
     this.#versions.set(path, []);
     this.#matches.clear();
-    for (const above of ancestorsOf(path)) {
+    for (const above of ancestorPaths(path)) {
       const below = this.#below.get(above);
       if (below === undefined) this.#below.set(above, [path]);
       else below.push(path);
@@ -182,7 +183,7 @@ export class NaiveTree {
 }
 
 /** Converts authorship to the form that the client library reports. */
-export const toldBy = ({ by, wallSeconds }: Authorship): WrittenBy | null =>
+export const toWrittenBy = ({ by, wallSeconds }: Authorship): WrittenBy | null =>
   by && { name: by.name, address: by.address, time: wallSeconds * 1000 };
 
 /** Counts the items at or before `revision` in a list sorted by revision. */

@@ -2,14 +2,14 @@ import { expect, it } from 'vitest';
 import { ProxiedService } from '../../../../src/agent/gateway/proxy/services.ts';
 import { proxyTimes } from '../../../../src/agent/gateway/proxy/times.ts';
 import { silentLogger } from '../../../server/api/rpc/support/silent.ts';
-import { MadeUpDirectory } from './support/directory.ts';
+import { FakeServiceDirectory } from './support/directory.ts';
 
 type Backend = { weight?: number; ms?: number; status?: (nth: number) => number };
 
 /** Runs clients that each send one request after another, in virtual time. Returns each backend's share in percent. */
 function shares(clients: number, backends: Backend[]): number[] {
   const total = 10_000;
-  const directory = new MadeUpDirectory();
+  const directory = new FakeServiceDirectory();
   for (const [i, { weight = 100 }] of backends.entries()) directory.add('web', i, { weight });
   let now = 0;
   let seed = 1;
@@ -26,7 +26,7 @@ function shares(clients: number, backends: Backend[]): number[] {
   const send = () => {
     const instance = service.pick(new Set());
     const { ms = 20, status = () => 200 } = backends[instance.port];
-    instance.begin();
+    instance.startRequest();
     return {
       instance,
       status: status(++counts[instance.port]),
@@ -37,7 +37,7 @@ function shares(clients: number, backends: Backend[]): number[] {
   for (let i = clients; i < total; i++) {
     const { instance, status, endsAt } = open.sort((a, b) => a.endsAt - b.endsAt).shift();
     now = endsAt;
-    service.responded(instance, status);
+    service.recordResponse(instance, status);
     instance.end();
     open.push(send());
   }

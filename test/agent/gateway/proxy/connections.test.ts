@@ -1,7 +1,7 @@
 import { Agent } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
-import { ask, instance, proxied, until } from './support/proxied.ts';
+import { instance, sendRequest, startProxy, until } from './support/proxied.ts';
 
 /** A backend that never closes an idle connection, and counts the open ones. */
 async function backend(handler: Parameters<typeof instance>[0]) {
@@ -19,15 +19,15 @@ async function backend(handler: Parameters<typeof instance>[0]) {
 it.each([1, 4])(
   'keeps no more connections than %i clients need for POST and GET',
   async (clients) => {
-    const { directory, port } = await proxied();
+    const { directory, port } = await startProxy();
     const { port: own, counts } = await backend((_, response) => response.end());
     directory.serve('web', [own]);
     const agent = new Agent({ keepAlive: true });
     onTestFinished(() => agent.destroy());
     const run = async () => {
       for (let i = 0; i < 10; i++) {
-        await ask(port, 'web.localhost', { agent, method: 'POST', body: 'x' });
-        await ask(port, 'web.localhost', { agent });
+        await sendRequest(port, 'web.localhost', { agent, method: 'POST', body: 'x' });
+        await sendRequest(port, 'web.localhost', { agent });
       }
     };
     await Promise.all(Array.from({ length: clients }, run));
@@ -39,13 +39,13 @@ it.each([1, 4])(
 );
 
 it('closes the connections of a burst soon after it, but not one with a slow request', async () => {
-  const { directory, port } = await proxied({ times: { idleMs: limits.proxyIdleMs } });
+  const { directory, port } = await startProxy({ times: { idleMs: limits.proxyIdleMs } });
   const pending: (() => void)[] = [];
   const { port: own, counts } = await backend((_, response) =>
     pending.push(() => response.end('done')),
   );
   directory.serve('web', [own]);
-  const responses = Array.from({ length: 10 }, () => ask(port, 'web.localhost'));
+  const responses = Array.from({ length: 10 }, () => sendRequest(port, 'web.localhost'));
   await until(() => expect(pending).toHaveLength(10));
   for (const finish of pending.splice(1)) finish();
   await until(() => expect(counts.open).toBe(1));

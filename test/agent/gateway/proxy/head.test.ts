@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { readHead } from '../../../../src/agent/gateway/proxy/head.ts';
+import { parseRequestHead } from '../../../../src/agent/gateway/proxy/head.ts';
 
 const read = (url: string) =>
-  readHead({ url, method: 'GET', httpVersion: '1.0', headers: {}, rawHeaders: [] });
+  parseRequestHead({ url, method: 'GET', httpVersion: '1.0', headers: {}, rawHeaders: [] });
 
 test.each([
   ['http://web', '/'],

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { implicitPolicy } from '../../../../src/agent/gateway/proxy/implicit.ts';
-import { trustIn } from '../../../../src/agent/gateway/proxy/trust.ts';
-import { ask, instance, proxied, sendRaw } from './support/proxied.ts';
+import { trustedProxyTest } from '../../../../src/agent/gateway/proxy/trust.ts';
+import { instance, sendRaw, sendRequest, startProxy } from './support/proxied.ts';
 
 const allows = (values, address, headers = {}) => implicitPolicy(values)(address, headers);
 
@@ -66,14 +66,14 @@ it('rejects invalid values', () => {
 });
 
 it('does not serve an implicit name to an outside client, in every form of request', async () => {
-  const { directory, port } = await proxied({ isTrusted: trustIn(['127.0.0.1']) });
+  const { directory, port } = await startProxy({ isTrusted: trustedProxyTest(['127.0.0.1']) });
   for (const name of ['payroll', 'shop']) {
     directory.serve(name, [(await instance((_, response) => response.end(name))).port]);
   }
   const from = (address) => ({ headers: { 'x-forwarded-for': address } });
   for (const host of ['payroll.localhost', 'Payroll.Service.Doozer.:80']) {
-    expect(await ask(port, host, from('10.0.0.7'))).toMatchObject({ body: 'payroll' });
-    expect(await ask(port, host, from('203.0.113.7'))).toMatchObject({ status: 404 });
+    expect(await sendRequest(port, host, from('10.0.0.7'))).toMatchObject({ body: 'payroll' });
+    expect(await sendRequest(port, host, from('203.0.113.7'))).toMatchObject({ status: 404 });
   }
   for (const head of [
     'GET http://payroll.localhost/ HTTP/1.1\r\nHost: shop.example\r\nConnection: close',
@@ -84,6 +84,10 @@ it('does not serve an implicit name to an outside client, in every form of reque
     expect(response).toMatch(/^HTTP\/1.1 404 /);
   }
   directory.routes('-', { '/': 'shop' });
-  expect(await ask(port, 'payroll.localhost', from('203.0.113.7'))).toMatchObject({ status: 404 });
-  expect(await ask(port, 'shop.example', from('203.0.113.7'))).toMatchObject({ body: 'shop' });
+  expect(await sendRequest(port, 'payroll.localhost', from('203.0.113.7'))).toMatchObject({
+    status: 404,
+  });
+  expect(await sendRequest(port, 'shop.example', from('203.0.113.7'))).toMatchObject({
+    body: 'shop',
+  });
 });

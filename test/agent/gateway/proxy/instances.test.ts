@@ -6,21 +6,21 @@ import { expect, it, onTestFinished } from 'vitest';
 import type { ProxyTimes } from '../../../../src/agent/gateway/proxy/times.ts';
 import { limits } from '../../../../src/base/index.ts';
 import {
-  type Asked,
-  ask,
   closedPort,
   instance,
-  proxied,
   rawInstance,
+  sendRequest,
+  startProxy,
+  type TestRequest,
   until,
 } from './support/proxied.ts';
 
 const ok = 'HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\ngood';
 
-const good = async () => (await instance((_, response) => response.end('good'))).port;
+const healthyInstance = async () => (await instance((_, response) => response.end('good'))).port;
 
 /** Starts an instance that responds after reading the whole request. */
-const reading = async () => {
+const readingInstance = async () => {
   const { port } = await instance((request, response) => {
     request.resume().once('end', () => response.end('good'));
   });
@@ -36,7 +36,7 @@ const perRequest = (each: (socket: Socket, nth: number, text: string) => void) =
     socket.on('data', (chunk: Buffer) => each(socket, ++nth, chunk.toString('latin1')));
   });
 
-const answering = (text: string, then?: (socket: Socket) => void) =>
+const respondingWith = (text: string, then?: (socket: Socket) => void) =>
   perRequest((socket) => {
     socket.write(text, () => then?.(socket));
   });
@@ -44,7 +44,7 @@ const answering = (text: string, then?: (socket: Socket) => void) =>
 type Row = readonly [
   what: string,
   instances: readonly (() => Promise<number>)[],
-  asked: Asked,
+  asked: TestRequest,
   /** A pattern for each response: the status and body, or `broken`. */
   expected: string,
   times?: Partial<ProxyTimes>,
@@ -53,19 +53,24 @@ type Row = readonly [
 const cut = (socket: Socket) => socket.destroy();
 const reset = (socket: Socket) => socket.resetAndDestroy();
 const large = Buffer.alloc(4 * 1024 * 1024);
-const repeated = { answerMs: 50 };
+const shortTimeout = { answerMs: 50 };
 
 it.each<Row>([
-  ['retries when an instance refuses the connection', [closedPort, good], {}, '200 good'],
+  [
+    'retries when an instance refuses the connection',
+    [closedPort, healthyInstance],
+    {},
+    '200 good',
+  ],
   [
     'retries a POST when an instance refuses the connection',
-    [closedPort, good],
+    [closedPort, healthyInstance],
     { method: 'POST' },
     '200 good',
   ],
   [
     'sends the whole body to the next instance after a refused connection',
-    [closedPort, reading],
+    [closedPort, readingInstance],
     { method: 'PUT', body: 'x' },
     '200 good',
     { answerMs: 5000 },
@@ -75,7 +80,7 @@ it.each<Row>([
     [() => rawInstance(() => {})],
     {},
     '504',
-    repeated,
+    shortTimeout,
   ],
   [
     'retries when a pooled connection is reset',
@@ -91,13 +96,13 @@ it.each<Row>([
   ],
   [
     'retries when an instance resets after receiving the request',
-    [() => perRequest(reset), good],
+    [() => perRequest(reset), healthyInstance],
     {},
     '200 good',
   ],
   [
     'replays the body when an instance resets after receiving the request',
-    [() => perRequest(reset), good],
+    [() => perRequest(reset), healthyInstance],
     { method: 'PUT', body: 'x'.repeat(60_000) },
     '200 good',
   ],
@@ -109,13 +114,16 @@ it.each<Row>([
   ],
   [
     'aborts a truncated response that has a Content-Length',
-    [() => answering(ok.slice(0, -2), cut), good],
+    [() => respondingWith(ok.slice(0, -2), cut), healthyInstance],
     { method: 'POST' },
     'broken|200 good',
   ],
   [
     'aborts a truncated chunked response',
-    [() => answering('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\ngood\r\n', cut)],
+    [
+      () =>
+        respondingWith('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\ngood\r\n', cut),
+    ],
     {},
     'broken',
   ],
@@ -138,13 +146,16 @@ it.each<Row>([
   ],
   [
     'handles an instance that closes after each response',
-    [() => answering(ok, (socket) => socket.end())],
+    [() => respondingWith(ok, (socket) => socket.end())],
     {},
     '200 good',
   ],
   [
     'retries on another instance after a 503',
-    [async () => (await instance((_, response) => response.writeHead(503).end())).port, good],
+    [
+      async () => (await instance((_, response) => response.writeHead(503).end())).port,
+      healthyInstance,
+    ],
     {},
     '200 good',
   ],
@@ -167,30 +178,33 @@ it.each<Row>([
   ],
   [
     'responds 502 to a response that is not HTTP',
-    [() => answering('what?\r\n\r\n')],
+    [() => respondingWith('what?\r\n\r\n')],
     {},
     '502 .* not valid HTTP',
   ],
   [
     'responds 502 to a response with two Content-Length headers',
-    [() => answering(`${ok.slice(0, 15)}\r\nContent-Length: 5${ok.slice(15)}`)],
+    [() => respondingWith(`${ok.slice(0, 15)}\r\nContent-Length: 5${ok.slice(15)}`)],
     {},
     '502',
   ],
   [
     'responds 502 to oversized response headers',
-    [() => answering(`HTTP/1.1 200 OK\r\nX-A: ${'x'.repeat(limits.proxyHeadBytesMax)}\r\n\r\n`)],
+    [
+      () =>
+        respondingWith(`HTTP/1.1 200 OK\r\nX-A: ${'x'.repeat(limits.proxyHeadBytesMax)}\r\n\r\n`),
+    ],
     {},
     '502 .* more than 32768 bytes of headers',
   ],
   ['responds 503 when no instance is reachable', [closedPort], {}, '503', { waitMs: 100 }],
-])('%s', async (_, instances, asked, expected, times) => {
-  const { directory, port } = await proxied({ times: { leftOutMsMin: 1, ...times } });
+])('%s', async (_, instances, options, expected, times) => {
+  const { directory, port } = await startProxy({ times: { leftOutMsMin: 1, ...times } });
   const ports = await Promise.all(instances.map((start) => start()));
   directory.serve('web', ports);
   const agent = new Agent({ keepAlive: true });
   for (let i = 0; i < 6; i++) {
-    const got = await ask(port, 'web.localhost', { ...asked, agent }).then(
+    const got = await sendRequest(port, 'web.localhost', { ...options, agent }).then(
       ({ body, status }) => `${status} ${body}`,
       () => 'broken',
     );
@@ -200,7 +214,7 @@ it.each<Row>([
 });
 
 it('passes on the reset of a close-delimited response to an HTTP/1.0 client', async () => {
-  const { directory, port } = await proxied();
+  const { directory, port } = await startProxy();
   let end = (_: 'end' | 'reset') => {};
   const own = await perRequest((socket) => {
     socket.write('HTTP/1.0 200 OK\r\n\r\ngood');
@@ -224,7 +238,7 @@ it('passes on the reset of a close-delimited response to an HTTP/1.0 client', as
 });
 
 it('does not delay other requests behind a slow one', async () => {
-  const { directory, port } = await proxied();
+  const { directory, port } = await startProxy();
   let nth = 0;
   let finish = () => {};
   const { port: own } = await instance((_, response) => {
@@ -235,7 +249,7 @@ it('does not delay other requests behind a slow one', async () => {
   const agent = new Agent({ keepAlive: true, maxSockets: 10 });
   const got: string[] = [];
   const answers = Array.from({ length: 100 }, async () => {
-    got.push((await ask(port, 'web.localhost', { agent })).body);
+    got.push((await sendRequest(port, 'web.localhost', { agent })).body);
   });
   await until(() => expect(got).toHaveLength(99));
   finish();
@@ -254,94 +268,94 @@ it('ejects an instance that refuses connections, and tries it again later', asyn
     response.end('own');
   });
   server.close();
-  const { directory, port } = await proxied({ clock, random: () => 0 });
+  const { directory, port } = await startProxy({ clock, random: () => 0 });
   directory.serve('web', [own, other]);
-  expect((await ask(port, 'web.localhost')).body).toBe('other');
+  expect((await sendRequest(port, 'web.localhost')).body).toBe('other');
   server.listen(own, '127.0.0.1');
   now = 999;
-  expect((await ask(port, 'web.localhost')).body).toBe('other');
+  expect((await sendRequest(port, 'web.localhost')).body).toBe('other');
   now = 1000;
-  expect((await ask(port, 'web.localhost')).body).toBe('own');
+  expect((await sendRequest(port, 'web.localhost')).body).toBe('own');
   expect(taken).toBe(1);
 });
 
 it('falls back to failing instances when the others stay unreachable', async () => {
-  const { directory, port } = await proxied({ times: { leftOutMsMin: 100 } });
+  const { directory, port } = await startProxy({ times: { leftOutMsMin: 100 } });
   const failing = (await instance((_, response) => response.end('failing'))).port;
-  const passing = await good();
+  const passing = await healthyInstance();
   directory.serve('web', [failing], { state: 'failing' });
   directory.add('web', passing);
-  expect((await ask(port, 'web.localhost')).body).toBe('good');
+  expect((await sendRequest(port, 'web.localhost')).body).toBe('good');
   directory.serve('web', [failing], { state: 'failing' });
   directory.add('web', await closedPort());
-  expect((await ask(port, 'web.localhost')).body).toBe('failing');
+  expect((await sendRequest(port, 'web.localhost')).body).toBe('failing');
 });
 
 it('immediately ejects a recovered instance that refuses a connection again', async () => {
   const clock = { now: () => 0, after: () => ({ cancel: () => {} }), soon: () => {} };
-  const { directory, port, proxy } = await proxied({ clock, random: () => 0 });
+  const { directory, port, proxy } = await startProxy({ clock, random: () => 0 });
   const { port: own, server } = await instance((_, response) => response.end('own'));
   const failures = () => proxy.figures().failures[0]?.[2] ?? 0;
   server.close();
   directory.serve('web', [own]);
-  const answer = ask(port, 'web.localhost', { method: 'POST' });
+  const answer = sendRequest(port, 'web.localhost', { method: 'POST' });
   await until(() => expect(failures()).toBeGreaterThan(0));
   server.listen(own, '127.0.0.1');
   expect((await answer).body).toBe('own');
   server.close();
   server.closeAllConnections();
-  directory.serve('web', [own, await good()]);
+  directory.serve('web', [own, await healthyInstance()]);
   const before = failures();
   for (let i = 0; i < 3; i++) {
-    expect((await ask(port, 'web.localhost', { method: 'POST' })).body).toBe('good');
+    expect((await sendRequest(port, 'web.localhost', { method: 'POST' })).body).toBe('good');
   }
   expect(failures()).toBe(before + 1);
 });
 
 it('ejects an instance after several consecutive errors', async () => {
   const clock = { now: () => 0, after: () => ({ cancel: () => {} }), soon: () => {} };
-  const { directory, port } = await proxied({ clock, random: () => 0 });
+  const { directory, port } = await startProxy({ clock, random: () => 0 });
   const { port: bad } = await instance((_, response) => response.writeHead(502).end());
-  directory.serve('web', [bad, await good()]);
+  directory.serve('web', [bad, await healthyInstance()]);
   const statuses: number[] = [];
-  for (let i = 0; i < 8; i++) statuses.push((await ask(port, 'web.localhost')).status);
+  for (let i = 0; i < 8; i++) statuses.push((await sendRequest(port, 'web.localhost')).status);
   expect(statuses).toEqual([502, 502, 502, 502, 502, 200, 200, 200]);
 });
 
 it('sends waiting requests to the next instance that registers', async () => {
-  const { directory, port } = await proxied();
+  const { directory, port } = await startProxy();
   directory.serve('web', [await closedPort()]);
-  const answers = [1, 2, 3].map(() => ask(port, 'web.localhost', { method: 'POST' }));
+  const answers = [1, 2, 3].map(() => sendRequest(port, 'web.localhost', { method: 'POST' }));
   directory.serve('web', []);
-  directory.serve('web', [await good()]);
+  directory.serve('web', [await healthyInstance()]);
   for (const { body } of await Promise.all(answers)) expect(body).toBe('good');
 });
 
 it('does not reuse a connection after its address has moved to another service', async () => {
-  const { directory, port } = await proxied();
+  const { directory, port } = await startProxy();
   const seen = new Map<Socket, string[]>();
   const { port: own } = await instance(({ headers: { host = '' }, socket }, response) => {
     seen.set(socket, [...(seen.get(socket) ?? []), host]);
     response.end();
   });
   directory.serve('old', [own]);
-  await ask(port, 'old.localhost');
+  await sendRequest(port, 'old.localhost');
   const [before] = seen.keys();
   directory.serve('old', []);
   directory.serve('new', [own]);
   await until(() => expect(before?.destroyed).toBe(true));
-  await ask(port, 'new.localhost');
+  await sendRequest(port, 'new.localhost');
   expect([...seen.values()]).toEqual([['old.localhost'], ['new.localhost']]);
 });
 
 it('keeps tracking a new instance when a request to the previous one finishes', async () => {
-  const { directory, port } = await proxied();
+  const { directory, port } = await startProxy();
   let finish: (() => void) | null = null;
   const { port: old } = await instance((_, response) => {
     finish = () => response.end('old');
   });
   directory.serve('web', [old]);
-  const answer = ask(port, 'web.localhost');
+  const answer = sendRequest(port, 'web.localhost');
   await until(() => expect(finish).not.toBeNull());
   directory.serve('web', []);
   let kept: Socket | null = null;
@@ -352,7 +366,7 @@ it('keeps tracking a new instance when a request to the previous one finishes', 
   // The server never closes idle connections itself.
   server.keepAliveTimeout = 0;
   directory.serve('web', [fresh]);
-  expect((await ask(port, 'web.localhost')).body).toBe('new');
+  expect((await sendRequest(port, 'web.localhost')).body).toBe('new');
   finish?.();
   expect((await answer).body).toBe('old');
   directory.serve('web', []);
@@ -360,24 +374,24 @@ it('keeps tracking a new instance when a request to the previous one finishes', 
 });
 
 it('lets a deregistered instance finish its requests', async () => {
-  const { directory, port } = await proxied();
+  const { directory, port } = await startProxy();
   let finish = () => {};
   const { port: leaving } = await instance((_, response) => {
     response.write('one, ');
     finish = () => response.end('two');
   });
   directory.serve('web', [leaving]);
-  const answer = ask(port, 'web.localhost');
-  const begun = finish;
-  await until(() => expect(finish).not.toBe(begun));
-  directory.serve('web', [await good()]);
-  expect((await ask(port, 'web.localhost')).body).toBe('good');
+  const answer = sendRequest(port, 'web.localhost');
+  const initialFinish = finish;
+  await until(() => expect(finish).not.toBe(initialFinish));
+  directory.serve('web', [await healthyInstance()]);
+  expect((await sendRequest(port, 'web.localhost')).body).toBe('good');
   finish();
   expect((await answer).body).toBe('one, two');
 });
 
 it('succeeds when a dying instance closes a pooled connection and then a new one', async () => {
-  const { directory, port } = await proxied();
+  const { directory, port } = await startProxy();
   let requests = 0;
   const own = await perRequest((socket) => {
     requests++;
@@ -385,15 +399,15 @@ it('succeeds when a dying instance closes a pooled connection and then a new one
     else socket.write(ok);
   });
   directory.serve('web', [own]);
-  expect((await ask(port, 'web.localhost')).body).toBe('good');
-  expect((await ask(port, 'web.localhost')).body).toBe('good');
+  expect((await sendRequest(port, 'web.localhost')).body).toBe('good');
+  expect((await sendRequest(port, 'web.localhost')).body).toBe('good');
   expect(requests).toBe(4);
 });
 
 it.each(['has left', 'fails its checks'])(
   'retries the requests of an instance whose host is dead, once it %s',
   async (how) => {
-    const { directory, port } = await proxied({ times: { connectMs: 500 } });
+    const { directory, port } = await startProxy({ times: { connectMs: 500 } });
     // The server freezes on its first request, so it accepts no more connections.
     const worker = new Worker(
       `const { parentPort } = require('node:worker_threads');
@@ -407,13 +421,13 @@ it.each(['has left', 'fails its checks'])(
     onTestFinished(() => void worker.terminate());
     const [dead] = (await once(worker, 'message')) as [number];
     directory.serve('web', [dead]);
-    const answer = ask(port, 'web.localhost');
+    const answer = sendRequest(port, 'web.localhost');
     await once(worker, 'message');
     for (let i = 0; i < 3; i++) {
       const socket = connect(dead, '127.0.0.1').on('error', () => {});
       onTestFinished(() => void socket.destroy());
     }
-    const other = await good();
+    const other = await healthyInstance();
     directory.serve('web', how === 'has left' ? [] : [dead], { state: 'failing' });
     directory.add('web', other);
     expect((await answer).body).toBe('good');
@@ -421,7 +435,7 @@ it.each(['has left', 'fails its checks'])(
 );
 
 it('distributes requests by weight', async () => {
-  const { directory, port } = await proxied();
+  const { directory, port } = await startProxy();
   const counts = [0, 0];
   const ports = await Promise.all(
     counts.map(async (_, i) => {
@@ -435,23 +449,23 @@ it('distributes requests by weight', async () => {
   directory.add('web', ports[0] ?? 0, { weight: 900 });
   directory.add('web', ports[1] ?? 0, { weight: 100 });
   const agent = new Agent({ keepAlive: true });
-  for (let i = 0; i < 200; i++) await ask(port, 'web.localhost', { agent });
+  for (let i = 0; i < 200; i++) await sendRequest(port, 'web.localhost', { agent });
   agent.destroy();
   expect(counts[0]).toBeGreaterThan(150);
   expect(counts[1]).toBeGreaterThan(4);
 });
 
 it('counts requests by service and outcome, and failures by instance', async () => {
-  const { directory, port, proxy } = await proxied({ times: { waitMs: 1 } });
+  const { directory, port, proxy } = await startProxy({ times: { waitMs: 1 } });
   const { port: own } = await instance((_, response) => response.writeHead(404).end());
   const closed = await closedPort();
   directory.serve('web', [own]);
   directory.serve('down', [closed]);
-  await ask(port, 'web.localhost');
-  await ask(port, 'web.localhost');
-  await ask(port, 'down.localhost');
-  await ask(port, 'made-up.localhost');
-  await ask(port, 'nowhere.example');
+  await sendRequest(port, 'web.localhost');
+  await sendRequest(port, 'web.localhost');
+  await sendRequest(port, 'down.localhost');
+  await sendRequest(port, 'made-up.localhost');
+  await sendRequest(port, 'nowhere.example');
   await until(() => expect(proxy.figures().open).toBe(0));
   const { failures, requests, waiting } = proxy.figures();
   expect(requests).toEqual([

@@ -1,19 +1,21 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { registryOf, rowOf } from '../../../../src/agent/gateway/metrics.ts';
+import { createRegistry, formatMetricRow } from '../../../../src/agent/gateway/metrics.ts';
 import { proxyMetrics } from '../../../../src/agent/gateway/proxy/metrics.ts';
-import { ask, instance, proxied, until } from './support/proxied.ts';
+import { instance, sendRequest, startProxy, until } from './support/proxied.ts';
 
 it('exports the metrics that docs/operations/metrics.md lists', async () => {
-  const { directory, port, proxy } = await proxied();
+  const { directory, port, proxy } = await startProxy();
   const { port: own } = await instance((_, response) => response.writeHead(503).end());
   directory.serve('web', [own]);
-  await ask(port, 'web.localhost');
+  await sendRequest(port, 'web.localhost');
   await until(() => expect(proxy.figures().open).toBe(0));
   const metrics = proxyMetrics(proxy);
   const rows = readFileSync('docs/operations/metrics.md', 'utf8').split('\n');
-  expect(rows.filter((line) => line.startsWith('| `doozer_proxy_'))).toEqual(metrics.map(rowOf));
-  const page = await registryOf(metrics).metrics();
+  expect(rows.filter((line) => line.startsWith('| `doozer_proxy_'))).toEqual(
+    metrics.map(formatMetricRow),
+  );
+  const page = await createRegistry(metrics).metrics();
   expect(page).toContain('doozer_proxy_requests_total{service="web",status="5xx"} 1\n');
   expect(page).toContain(
     `doozer_proxy_failures_total{service="web",instance="127.0.0.1:${own}"} 1\n`,

@@ -1,8 +1,8 @@
 import { Agent } from 'node:http';
 import { expect, it, vi } from 'vitest';
-import { trustIn } from '../../../../src/agent/gateway/proxy/trust.ts';
+import { trustedProxyTest } from '../../../../src/agent/gateway/proxy/trust.ts';
 import { limits } from '../../../../src/base/index.ts';
-import { ask, instance, proxied, sendRaw, until } from './support/proxied.ts';
+import { instance, sendRaw, sendRequest, startProxy, until } from './support/proxied.ts';
 
 /** Starts a proxy in front of one instance that echoes each request. */
 async function withEcho() {
@@ -17,7 +17,7 @@ async function withEcho() {
       response.end(JSON.stringify({ method, url, headers, body, trailers }));
     });
   });
-  const it = await proxied();
+  const it = await startProxy();
   it.directory.serve('web', [own]);
   it.directory.routes('-', { '/': 'web' });
   return { ...it, seen };
@@ -76,15 +76,15 @@ it.each([
 });
 
 it('responds 408 when the headers arrive too slowly', async () => {
-  const { port } = await proxied({ times: { headMs: 50 } });
+  const { port } = await startProxy({ times: { headMs: 50 } });
   expect(await sendRaw(port, 'GET / HTTP/1.1\r\nHost: x')).toMatch(/^HTTP\/1.1 408 /);
 });
 
 it('rejects HTTP/2 with a GOAWAY frame', async () => {
   const { port } = await withEcho();
-  const told = await sendRaw(port, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0');
-  expect(told).toContain('HTTP/2 and gRPC are not supported');
-  expect(told.charCodeAt(12)).toBe(7);
+  const response = await sendRaw(port, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0');
+  expect(response).toContain('HTTP/2 and gRPC are not supported');
+  expect(response.charCodeAt(12)).toBe(7);
 });
 
 it.each([
@@ -112,21 +112,21 @@ it.each([
   const { port } = await withEcho();
   const connection = head.includes('h2c') ? 'Upgrade, HTTP2-Settings' : 'close';
   const body = head.includes('Length') ? 'body' : '';
-  const told = await sendRaw(port, `${head}Connection: ${connection}\r\n\r\n${body}`);
-  expect(told).toContain('200 OK');
-  const got = JSON.parse(told.slice(told.indexOf('{'), told.lastIndexOf('}') + 1));
+  const response = await sendRaw(port, `${head}Connection: ${connection}\r\n\r\n${body}`);
+  expect(response).toContain('200 OK');
+  const got = JSON.parse(response.slice(response.indexOf('{'), response.lastIndexOf('}') + 1));
   expect(got).toMatchObject({ url, headers: { host }, body });
 });
 
 it('accepts headers just under the size limit', async () => {
   const { port } = await withEcho();
   const long = 'x'.repeat(limits.proxyHeadBytesMax - 200);
-  const { body } = await ask(port, 'x', { headers: { 'x-long': long } });
+  const { body } = await sendRequest(port, 'x', { headers: { 'x-long': long } });
   expect(JSON.parse(body).headers['x-long']).toBe(long);
 });
 
 it('keeps client connections open when a route changes', async () => {
-  const { directory, port } = await proxied();
+  const { directory, port } = await startProxy();
   let finish = () => {};
   const { port: old } = await instance((_, response) => {
     finish = () => response.end('old');
@@ -137,13 +137,13 @@ it('keeps client connections open when a route changes', async () => {
   directory.routes('shop.example', { '/': 'old' });
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   const opened = vi.spyOn(agent, 'createConnection');
-  const begun = finish;
-  const answer = ask(port, 'shop.example', { agent });
-  await until(() => expect(finish).not.toBe(begun));
+  const initialFinish = finish;
+  const answer = sendRequest(port, 'shop.example', { agent });
+  await until(() => expect(finish).not.toBe(initialFinish));
   directory.routes('shop.example', { '/': 'new' });
   finish();
   expect((await answer).body).toBe('old');
-  expect((await ask(port, 'shop.example', { agent })).body).toBe('new');
+  expect((await sendRequest(port, 'shop.example', { agent })).body).toBe('new');
   expect(opened).toHaveBeenCalledTimes(1);
   agent.destroy();
 });
@@ -162,7 +162,7 @@ it('sets the forwarding headers and discards those from the client', async () =>
     'x-own': 'of this connection',
     'x-kept': 'é'.toString(),
   };
-  const { body } = await ask(port, 'shop.example', { headers });
+  const { body } = await sendRequest(port, 'shop.example', { headers });
   expect(JSON.parse(body).headers).toEqual({
     host: 'shop.example',
     'x-kept': 'é',
@@ -173,40 +173,44 @@ it('sets the forwarding headers and discards those from the client', async () =>
     connection: 'keep-alive',
   });
   const offer = { upgrade: 'h2c', connection: 'Upgrade, X-Own', 'x-own': 'of this connection' };
-  const { body: offered } = await ask(port, 'shop.example', { headers: offer });
+  const { body: offered } = await sendRequest(port, 'shop.example', { headers: offer });
   expect(JSON.parse(offered).headers).not.toHaveProperty('x-own');
 });
 
 it('trusts forwarding headers only from configured proxies', async () => {
-  const { directory, port } = await proxied({ isTrusted: trustIn(['10.0.0.0/8', '127.0.0.1']) });
+  const { directory, port } = await startProxy({
+    isTrusted: trustedProxyTest(['10.0.0.0/8', '127.0.0.1']),
+  });
   const { port: own } = await instance(({ headers }, response) => {
     response.end([headers['x-forwarded-for'], headers['x-forwarded-proto']].join());
   });
   directory.serve('web', [own]);
   directory.routes('shop.example', { '/': 'web' });
   const headers = { 'x-forwarded-for': '6.6.6.6', 'x-forwarded-proto': 'https' };
-  expect((await ask(port, 'shop.example', { headers })).body).toBe('6.6.6.6, 127.0.0.1,https');
-  const isTrusted = trustIn(['10.0.0.0/8', 'fd00::/8']);
+  expect((await sendRequest(port, 'shop.example', { headers })).body).toBe(
+    '6.6.6.6, 127.0.0.1,https',
+  );
+  const isTrusted = trustedProxyTest(['10.0.0.0/8', 'fd00::/8']);
   expect(['10.9.9.9', 'fd00::1', '11.0.0.1', '::1', ''].map(isTrusted)).toEqual([
     ...[true, true, false, false, false],
   ]);
   for (const text of ['10.0.0.0/33', 'proxy', '10.0.0.0/', '']) {
-    expect(() => trustIn([text])).toThrow('expected an IP address or a network');
+    expect(() => trustedProxyTest([text])).toThrow('expected an IP address or a network');
   }
 });
 
 it('detects a forwarding loop', async () => {
-  const { directory, port } = await proxied();
+  const { directory, port } = await startProxy();
   directory.serve('web', [port]);
-  const { body, status } = await ask(port, 'web.localhost');
+  const { body, status } = await sendRequest(port, 'web.localhost');
   expect([status, body]).toEqual([508, expect.stringContaining('Is a gateway registered')]);
 });
 
 it('waits for the first table', async () => {
-  const { directory, port, proxy } = await proxied();
+  const { directory, port, proxy } = await startProxy();
   directory.isKnown = false;
   const { port: own } = await instance((_, response) => response.end('known'));
-  const answer = ask(port, 'web.localhost');
+  const answer = sendRequest(port, 'web.localhost');
   await until(() => expect(proxy.figures().waiting).toBe(1));
   directory.isKnown = true;
   directory.serve('web', [own]);

@@ -4,18 +4,22 @@ import { proxyTimes } from '../../../../src/agent/gateway/proxy/times.ts';
 import { limits } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/io/system/index.ts';
 import { silentLogger } from '../../../server/api/rpc/support/silent.ts';
-import { MadeUpDirectory } from './support/directory.ts';
+import { FakeServiceDirectory } from './support/directory.ts';
 
 it('limits retries to a fifth of the requests, plus an initial burst', () => {
-  const parts = { directory: new MadeUpDirectory(), clock: systemClock(), random: Math.random };
+  const parts = {
+    directory: new FakeServiceDirectory(),
+    clock: systemClock(),
+    random: Math.random,
+  };
   const times = proxyTimes();
   const service = new ProxiedService(
     { service: 'web', tag: null },
     { ...parts, logger: silentLogger, times },
   );
   let repeats = 0;
-  while (service.mayRepeat()) repeats++;
+  while (service.tryChargeRetry()) repeats++;
   expect(repeats).toBe(limits.proxyRepeatsMax);
-  for (let i = 0; i < 2 * limits.proxyRequestsPerRepeat; i++) service.counts();
-  expect([1, 2, 3].map(() => service.mayRepeat())).toEqual([true, true, false]);
+  for (let i = 0; i < 2 * limits.proxyRequestsPerRepeat; i++) service.recordCompletion();
+  expect([1, 2, 3].map(() => service.tryChargeRetry())).toEqual([true, true, false]);
 });

@@ -4,17 +4,17 @@ import { connect } from 'node:net';
 import { expect, it, vi } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import {
-  ask,
   closedPort,
   instance,
-  proxied,
   rawInstance,
   sendRaw,
+  sendRequest,
+  startProxy,
   until,
 } from './support/proxied.ts';
 
-async function before(answer: Parameters<typeof instance>[0]) {
-  const it = await proxied();
+async function proxyFor(answer: Parameters<typeof instance>[0]) {
+  const it = await startProxy();
   const started = await instance(answer);
   it.directory.serve('web', [started.port]);
   return { ...it, ...started, port: it.port };
@@ -25,7 +25,7 @@ const host = '127.0.0.1';
 
 it('forwards a streamed response without buffering', async () => {
   let say = (_: string) => {};
-  const { port } = await before((_, response) => {
+  const { port } = await proxyFor((_, response) => {
     const name = Buffer.from('日').toString('latin1');
     response.writeHead(200, { 'content-type': 'text/event-stream', 'x-name': name });
     response.write('', 'latin1');
@@ -42,7 +42,7 @@ it('forwards a streamed response without buffering', async () => {
 });
 
 it('streams in both directions at once', async () => {
-  const { port } = await before((asked, response) => {
+  const { port } = await proxyFor((asked, response) => {
     asked.on('data', (chunk) => response.write(chunk));
     asked.on('end', () => response.end('bye'));
   });
@@ -62,7 +62,8 @@ async function settled(port: number, read: () => number): Promise<number> {
   let last = -1;
   while (read() !== last) {
     last = read();
-    for (let i = 0; i < 20; i++) await ask(port, 'web.localhost', { agent, path: '/other' });
+    for (let i = 0; i < 20; i++)
+      await sendRequest(port, 'web.localhost', { agent, path: '/other' });
   }
   agent.destroy();
   return last;
@@ -73,7 +74,7 @@ const chunks = 1000;
 
 it('applies backpressure when the client does not read', async () => {
   let sent = 0;
-  const { port } = await before(async ({ url }, response) => {
+  const { port } = await proxyFor(async ({ url }, response) => {
     for (let i = 0; url === '/large' && i < chunks; i++) {
       sent += chunk.length;
       if (!response.write(chunk)) await once(response, 'drain');
@@ -89,7 +90,7 @@ it('applies backpressure when the client does not read', async () => {
 });
 
 it('applies backpressure when the service does not read the body', async () => {
-  const { port } = await before((asked, response) => {
+  const { port } = await proxyFor((asked, response) => {
     if (asked.url === '/large') asked.pause();
     else response.end();
   });
@@ -108,15 +109,15 @@ it('applies backpressure when the service does not read the body', async () => {
 });
 
 it('forwards the rest of a request after an early response', async () => {
-  const { directory, port } = await proxied();
+  const { directory, port } = await startProxy();
   let taken = 0;
-  let goOn = () => {};
+  let resume = () => {};
   const own = await rawInstance((socket) => {
     socket.on('data', (part: Buffer) => {
       if (taken === 0) {
         socket.write('HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nearly');
         socket.pause();
-        goOn = () => socket.resume();
+        resume = () => socket.resume();
       }
       taken += part.length;
     });
@@ -124,15 +125,15 @@ it('forwards the rest of a request after an early response', async () => {
   directory.serve('web', [own]);
   const body = Buffer.alloc(16 * 1024 * 1024);
   const agent = new Agent({ keepAlive: true });
-  const answer = await ask(port, 'web.localhost', { method: 'POST', body, agent });
+  const answer = await sendRequest(port, 'web.localhost', { method: 'POST', body, agent });
   expect(answer.body).toBe('early');
-  goOn();
+  resume();
   await until(() => expect(taken).toBeGreaterThan(body.length));
   agent.destroy();
 });
 
 it('limits how long it reads a request after an early response', async () => {
-  const { directory, port } = await proxied({ times: { restMs: 30 } });
+  const { directory, port } = await startProxy({ times: { restMs: 30 } });
   const { port: own } = await instance((_, response) => response.writeHead(413).end('no'));
   directory.serve('web', [own]);
   const head = 'POST / HTTP/1.1\r\nHost: web.localhost\r\nContent-Length: 9\r\n\r\npart';
@@ -142,15 +143,15 @@ it('limits how long it reads a request after an early response', async () => {
 
 it('closes stalled clients, but waits for a slow service', async () => {
   const times = { stalledMs: 40 };
-  const { directory, port } = await proxied({ times });
+  const { directory, port } = await startProxy({ times });
   let finish = () => {};
   const { port: own } = await instance(({ method }, response) => {
     if (method === 'GET') finish = () => response.end('late');
   });
   directory.serve('web', [own]);
-  const begun = finish;
-  const answer = ask(port, 'web.localhost');
-  await until(() => expect(finish).not.toBe(begun));
+  const initialFinish = finish;
+  const answer = sendRequest(port, 'web.localhost');
+  await until(() => expect(finish).not.toBe(initialFinish));
   const part = 'POST / HTTP/1.1\r\nHost: web.localhost\r\nContent-Length: 3\r\n\r\na';
   // Both connections time out, although the service has had its request for longer.
   expect(await sendRaw(port, part)).toBe('');
@@ -160,7 +161,7 @@ it('closes stalled clients, but waits for a slow service', async () => {
 });
 
 it('accepts a request that arrives byte by byte', async () => {
-  const { port } = await before(async (asked, response) => {
+  const { port } = await proxyFor(async (asked, response) => {
     let got = '';
     for await (const part of asked) got += part;
     response.end(got);
@@ -168,20 +169,20 @@ it('accepts a request that arrives byte by byte', async () => {
   const client = connect({ port, host, noDelay: true });
   const text =
     'POST / HTTP/1.1\r\nHost: web.localhost\r\nConnection: close\r\nContent-Length: 3\r\n\r\nabc';
-  let told = '';
+  let received = '';
   client.on('data', (data) => {
-    told += data;
+    received += data;
   });
   for (const char of text) {
     client.write(char);
     await new Promise(setImmediate);
   }
   await once(client, 'close');
-  expect(told).toMatch(/^HTTP\/1.1 200 OK\r\n.*abc/s);
+  expect(received).toMatch(/^HTTP\/1.1 200 OK\r\n.*abc/s);
 });
 
 it('forwards trailers in both directions, except forbidden ones', async () => {
-  const { port } = await before((asked, response) => {
+  const { port } = await proxyFor((asked, response) => {
     asked.resume();
     asked.on('end', () => {
       response.writeHead(200, { trailer: 'X-Sum' });
@@ -206,7 +207,7 @@ it.each([
   ['accepts the body', 200, 'abc'],
   ['rejects the body', 413, ''],
 ])('forwards Expect: 100-continue to a service that %s', async (_, status, body) => {
-  const { port, server } = await before((asked, response) => asked.pipe(response));
+  const { port, server } = await proxyFor((asked, response) => asked.pipe(response));
   server.on('checkContinue', (asked, response) => {
     if (status === 413) return void response.writeHead(413).end();
     response.writeContinue();
@@ -223,21 +224,21 @@ it.each([
 });
 
 it('reuses the connection after responses without a body', async () => {
-  const { port } = await before(({ url = '' }, response) => {
+  const { port } = await proxyFor(({ url = '' }, response) => {
     const status = Number(url.slice(1));
     response.writeHead(status, status === 200 ? { 'content-length': 5 } : { etag: '"1"' }).end();
   });
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   const opened = vi.spyOn(agent, 'createConnection');
   const asked = { agent, method: 'HEAD' };
-  const head = await ask(port, 'web.localhost', { ...asked, path: '/200' });
+  const head = await sendRequest(port, 'web.localhost', { ...asked, path: '/200' });
   expect([head.status, head.headers['content-length'], head.body]).toEqual([200, '5', '']);
   for (const status of [204, 304]) {
     const {
       body,
       headers: got,
       status: its,
-    } = await ask(port, 'web.localhost', {
+    } = await sendRequest(port, 'web.localhost', {
       agent,
       path: `/${status}`,
     });
@@ -249,7 +250,7 @@ it('reuses the connection after responses without a body', async () => {
 
 it('serves pipelined requests one at a time, in order', async () => {
   let open = 0;
-  const { port } = await before(({ url }, response) => {
+  const { port } = await proxyFor(({ url }, response) => {
     expect(++open).toBe(1);
     setImmediate(() => {
       open--;
@@ -258,19 +259,21 @@ it('serves pipelined requests one at a time, in order', async () => {
   });
   const one = (path: string, last = '') =>
     `GET ${path} HTTP/1.1\r\nHost: web.localhost\r\n${last}\r\n`;
-  const told = await sendRaw(port, one('/1') + one('/2') + one('/3', 'Connection: close\r\n'));
-  expect(told.match(/<[^>]*>/g)).toEqual(['</1>', '</2>', '</3>']);
+  const received = await sendRaw(port, one('/1') + one('/2') + one('/3', 'Connection: close\r\n'));
+  expect(received.match(/<[^>]*>/g)).toEqual(['</1>', '</2>', '</3>']);
 });
 
 it('honours HTTP/1.0 keep-alive when the length is known', async () => {
-  const { port } = await before((_, response) => response.end('known'));
+  const { port } = await proxyFor((_, response) => response.end('known'));
   const one = (more: string) => `GET / HTTP/1.0\r\nHost: web.localhost\r\n${more}\r\n`;
-  const told = await sendRaw(port, one('Connection: keep-alive\r\n') + one(''));
-  expect(told.match(/known/g)).toHaveLength(2);
+  const received = await sendRaw(port, one('Connection: keep-alive\r\n') + one(''));
+  expect(received.match(/known/g)).toHaveLength(2);
 });
 
 it('proxies a WebSocket to a reachable instance', async () => {
-  const { directory, port, server } = await before((_, response) => response.writeHead(404).end());
+  const { directory, port, server } = await proxyFor((_, response) =>
+    response.writeHead(404).end(),
+  );
   const sockets = new WebSocketServer({ server, path: '/live' });
   sockets.on('connection', (socket, { headers: { host: asked } }) => {
     socket.send(asked ?? '');
@@ -304,16 +307,16 @@ it('proxies a WebSocket to a reachable instance', async () => {
 
 it('finishes open requests on stop, and refuses new ones', async () => {
   let finish = () => {};
-  const { port, proxy } = await before((_, response) => {
+  const { port, proxy } = await proxyFor((_, response) => {
     response.write('one, ');
     finish = () => response.end('two');
   });
   const agent = new Agent({ keepAlive: true });
-  const answer = ask(port, 'web.localhost', { agent });
-  const begun = finish;
-  await until(() => expect(finish).not.toBe(begun));
+  const answer = sendRequest(port, 'web.localhost', { agent });
+  const initialFinish = finish;
+  await until(() => expect(finish).not.toBe(initialFinish));
   const stopped = proxy.stop();
-  await expect(ask(port, 'web.localhost')).rejects.toThrow('ECONNREFUSED');
+  await expect(sendRequest(port, 'web.localhost')).rejects.toThrow('ECONNREFUSED');
   finish();
   expect((await answer).body).toBe('one, two');
   await stopped;

@@ -8,8 +8,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { CertificateSet } from '../../../../src/agent/gateway/certificates.ts';
 import { systemClock } from '../../../../src/io/system/index.ts';
 import { silentLogger } from '../../../server/api/rpc/support/silent.ts';
-import { pemFiles, place } from '../../../support/certificates.ts';
-import { instance, proxied } from './support/proxied.ts';
+import { installPem, pemFiles } from '../../../support/certificates.ts';
+import { instance, startProxy } from './support/proxied.ts';
 
 const hostPort = (address: string) => {
   const [host = '', port] = address.split(':');
@@ -21,13 +21,13 @@ it('serves TLS, and uses a reloaded certificate for new connections', async () =
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const files = { certFile: join(folder, 'cert.pem'), keyFile: join(folder, 'key.pem') };
   const put = (name: string) => {
-    place(name, files.certFile);
-    place(`${name}-key`, files.keyFile);
+    installPem(name, files.certFile);
+    installPem(`${name}-key`, files.keyFile);
   };
   put('node');
   const certificates = new CertificateSet([files], systemClock(), silentLogger);
   onTestFinished(() => certificates.stop());
-  const { directory, proxy } = await proxied();
+  const { directory, proxy } = await startProxy();
   const address = await proxy.listen('127.0.0.1:0', certificates);
   const { port: own } = await instance(({ headers }, response) => {
     response.end(headers['x-forwarded-proto']);
@@ -38,10 +38,10 @@ it('serves TLS, and uses a reloaded certificate for new connections', async () =
     const url = `https://${address}/`;
     const sent = request(url, { agent, headers, rejectUnauthorized: false }).end();
     const [answer] = await once(sent, 'response');
-    const shown = (answer.socket as TLSSocket).getPeerCertificate().fingerprint256;
+    const fingerprint = (answer.socket as TLSSocket).getPeerCertificate().fingerprint256;
     let body = '';
     for await (const chunk of answer) body += chunk;
-    return { body, shown };
+    return { body, shown: fingerprint };
   };
   const before = new Agent({ keepAlive: true });
   const after = new Agent({ keepAlive: true });
@@ -56,9 +56,9 @@ it('serves TLS, and uses a reloaded certificate for new connections', async () =
   offering.write(
     'GET / HTTP/1.1\r\nHost: web.localhost\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n',
   );
-  let told = '';
-  for await (const chunk of offering) told += chunk;
-  expect(told).toContain('200 OK');
+  let received = '';
+  for await (const chunk of offering) received += chunk;
+  expect(received).toContain('200 OK');
   before.destroy();
   after.destroy();
 });
@@ -68,8 +68,8 @@ it('selects the certificate by server name, and reloads each one', async () => {
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const files = { certFile: join(folder, 'cert.pem'), keyFile: join(folder, 'key.pem') };
   const install = (name: string) => {
-    place(name, files.certFile);
-    place(`${name}-key`, files.keyFile);
+    installPem(name, files.certFile);
+    installPem(`${name}-key`, files.keyFile);
   };
   install('elsewhere');
   const certificates = new CertificateSet(
@@ -78,7 +78,7 @@ it('selects the certificate by server name, and reloads each one', async () => {
     silentLogger,
   );
   onTestFinished(() => certificates.stop());
-  const { proxy } = await proxied();
+  const { proxy } = await startProxy();
   const address = hostPort(await proxy.listen('127.0.0.1:0', certificates));
   const subject = async (servername: string) => {
     const socket = connect({ ...address, servername, rejectUnauthorized: false });

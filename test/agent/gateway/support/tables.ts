@@ -1,13 +1,13 @@
-import { Table } from '../../../../src/agent/gateway/table.ts';
+import { GatewayTable } from '../../../../src/agent/gateway/table.ts';
 import { leaseId, noBytes, revision, utf8 } from '../../../../src/base/index.ts';
 import type { WalkedFile } from '../../../../src/client/index.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { noting } from '../../../support/noting.ts';
+import { lineLogger } from '../../../support/line-logger.ts';
 
 export const cluster = { name: 'local', id: 'CLUSTERAAAAAAAAA', epoch: '1' };
 
 /** Creates a file as a walk returns it. Files under /service have a lease. */
-export const fileOf = (path: string, body: unknown): WalkedFile => ({
+export const createWalkedFile = (path: string, body: unknown): WalkedFile => ({
   path,
   body: utf8(typeof body === 'string' ? body : JSON.stringify(body)),
   revision: revision(5),
@@ -20,25 +20,30 @@ export const fileOf = (path: string, body: unknown): WalkedFile => ({
  * Creates a table that has received these files from a cluster, with its clock and log. With
  * `null`, it has received nothing.
  */
-export function tableOf(files: Readonly<Record<string, unknown>> | null) {
+export function createTable(files: Readonly<Record<string, unknown>> | null) {
   const clock = new FakeClock();
   const lines: string[] = [];
-  const logger = noting(lines);
-  const table = new Table({ clock, logger, domain: 'doozer' });
-  const all = Object.entries(files ?? {}).map(([path, body]) => fileOf(path, body));
+  const logger = lineLogger(lines);
+  const table = new GatewayTable({ clock, logger, domain: 'doozer' });
+  const all = Object.entries(files ?? {}).map(([path, body]) => createWalkedFile(path, body));
   const below = (folder: string) => all.filter(({ path }) => path.startsWith(folder));
   const tell = () => {
-    table.begin(cluster);
-    table.takeServices({ kind: 'all', files: below('/service/') });
-    table.takeRoutes({ kind: 'all', files: below('/route/') });
+    table.setCluster(cluster);
+    table.applyServices({ kind: 'all', files: below('/service/') });
+    table.applyRoutes({ kind: 'all', files: below('/route/') });
   };
   if (files !== null) tell();
   const set = (path: string, body: unknown) =>
-    table.takeServices({ kind: 'set', previous: null, ...fileOf(path, body) });
+    table.applyServices({ kind: 'set', previous: null, ...createWalkedFile(path, body) });
   const remove = (path: string) => {
-    const change = { ...fileOf(path, ''), kind: 'delete', previous: null, body: noBytes } as const;
-    if (path.startsWith('/route/')) table.takeRoutes(change);
-    else table.takeServices(change);
+    const change = {
+      ...createWalkedFile(path, ''),
+      kind: 'delete',
+      previous: null,
+      body: noBytes,
+    } as const;
+    if (path.startsWith('/route/')) table.applyRoutes(change);
+    else table.applyServices(change);
   };
   return { table, clock, lines, set, remove, tell };
 }

@@ -3,17 +3,17 @@ import { existsSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync }
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readAnswers, writeAnswer } from '../../../../src/agent/supervisor/keep/choices.ts';
-import { keptViews, writeViews } from '../../../../src/agent/supervisor/keep/views.ts';
+import { readKeptViews, writeKeptViews } from '../../../../src/agent/supervisor/keep/views.ts';
 import { limits } from '../../../../src/base/index.ts';
-import { aRun, until } from '../runs.ts';
+import { createTestRun, until } from '../runs.ts';
 
 it('exits 1 while the store is lost or saves are inconsistent, and prints a command that works', async () => {
-  const run = aRun('shop');
+  const run = createTestRun('shop');
   const [data, store] = [join(run.state, 'data'), join(run.state, 'store')];
   for (const path of [data, store]) mkdirSync(path);
   writeFileSync(join(data, 'file'), 'text');
   const start = () => run.start(['sleep', '1000'], '-keep', `${data}=${store}`);
-  const view = () => keptViews(run.folder)[0];
+  const view = () => readKeptViews(run.folder)[0];
   const first = start();
   await until(() => run.pid() > 0 && Boolean(view()?.savedAt), 'the first save');
   first.child.kill('SIGTERM');
@@ -32,12 +32,12 @@ it('exits 1 while the store is lost or saves are inconsistent, and prints a comm
   expect(existsSync(join(store, 'packs'))).toBe(true);
   expect((await run.doozer('shop').exit).code).toBe(0);
 
-  writeViews(run.folder, [{ ...view(), isConsistent: false }]);
+  writeKeptViews(run.folder, [{ ...view(), isConsistent: false }]);
   expect((await run.doozer('shop').exit).code).toBe(1);
 });
 
 it('ignores a choice that has expired', () => {
-  const { folder } = aRun('shop');
+  const { folder } = createTestRun('shop');
   writeAnswer(folder, { id: 'question', options: [] }, 'local');
   expect(readAnswers(folder)).toEqual({ question: 'local' });
   const past = new Date(Date.now() - limits.keptChoiceMs - 1000);

@@ -2,15 +2,15 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { Keeping } from '../../../../src/agent/supervisor/keep/keeping.ts';
-import { keptViews } from '../../../../src/agent/supervisor/keep/views.ts';
+import { DataSync } from '../../../../src/agent/supervisor/keep/data-sync.ts';
+import { readKeptViews } from '../../../../src/agent/supervisor/keep/views.ts';
 import { FakeCluster } from '../../../client/fake-cluster.ts';
 import { serve } from '../../../client/fake-server.ts';
-import { aRun, until } from '../runs.ts';
+import { createTestRun, until } from '../runs.ts';
 import { machines, never, sealing } from './machines.ts';
 
 /** Returns commands that copy `data` to and from `store`, and log each call there. */
-function commandsOf(data: string, store: string) {
+function copyCommands(data: string, store: string) {
   const line = (what: string, from: string, to: string) =>
     `echo ${what} >>'${store}/log' && cp '${from}' '${to}'`;
   const saved = join(store, 'saved');
@@ -19,14 +19,14 @@ function commandsOf(data: string, store: string) {
 
 it('loads the data that another machine saved', async () => {
   const { address } = await serve(new FakeCluster());
-  const machine = () => aRun('shop', { DOOZER_URI: `doozer:?ca=${address}` });
+  const machine = () => createTestRun('shop', { DOOZER_URI: `doozer:?ca=${address}` });
   const [one, other] = [machine(), machine()];
   const store = join(one.state, 'store');
   mkdirSync(store);
   writeFileSync(join(store, 'saved'), 'first ');
   const begin = (of: typeof one) => {
     const data = join(of.state, 'data');
-    const { load, save } = commandsOf(data, store);
+    const { load, save } = copyCommands(data, store);
     const program = ['sh', '-c', 'printf "more " >>"$0"; exec sleep 1000', data];
     return of.doozer('-one', '-save', save, '-load', load, 'shop', '--', ...program);
   };
@@ -41,30 +41,30 @@ it('loads the data that another machine saved', async () => {
 });
 
 it('skips -load on the machine that ran last, and reports why -save fails', async () => {
-  const { folder, state } = aRun('shop');
+  const { folder, state } = createTestRun('shop');
   folder.make();
   const data = join(state, 'data');
   let note: string | null = null;
   const lastStart = () => ({ read: async () => note, write: async () => (note = 'this machine') });
-  const commands = { ...commandsOf(data, state), save: 'echo no room >&2; exit 3' };
+  const commands = { ...copyCommands(data, state), save: 'echo no room >&2; exit 3' };
   const plan = { places: [], commands, beforeSave: null, cwd: state, env: {}, lastStart };
   writeFileSync(join(state, 'saved'), 'saved');
-  const said: string[] = [];
+  const lines: string[] = [];
   for (const token of [1, 2, 3]) {
     const turn = { token, env: {}, ending: never, over: never };
     if (token === 3) note = 'another machine';
-    const keeping = new Keeping(folder, plan);
+    const keeping = new DataSync(folder, plan);
     writeFileSync(join(state, 'data'), String(token));
-    expect(await keeping.prepare(turn, (line) => said.push(line), never)).toBe(true);
-    await keeping.leave((line) => said.push(line), never);
+    expect(await keeping.prepare(turn, (line) => lines.push(line), never)).toBe(true);
+    await keeping.saveFinal((line) => lines.push(line), never);
   }
   expect(readFileSync(join(state, 'log'), 'utf8')).toBe('load\nload\n');
-  expect(keptViews(folder)[0]?.problem).toBe('-save failed: no room (status 3)');
-  expect(said.at(-1)).toContain('NOT SAVED: -save failed: no room');
+  expect(readKeptViews(folder)[0]?.problem).toBe('-save failed: no room (status 3)');
+  expect(lines.at(-1)).toContain('NOT SAVED: -save failed: no room');
 });
 
 it('-before-save copies excluded data into the first save, and its failure after a stop is reported', async () => {
-  const { folder: run } = aRun('shop');
+  const { folder: run } = createTestRun('shop');
   run.make();
   const { folder, store } = machines();
   const { root } = folder('here');
@@ -74,26 +74,26 @@ it('-before-save copies excluded data into the first save, and its failure after
   // It succeeds only once.
   const beforeSave = 'mv live copy';
   const plan = { places, commands: null, beforeSave, cwd: root, env: {}, lastStart: null };
-  const keeping = new Keeping(run, plan);
-  const said: string[] = [];
-  const log = (line: string) => said.push(line);
+  const keeping = new DataSync(run, plan);
+  const lines: string[] = [];
+  const log = (line: string) => lines.push(line);
   await keeping.prepare(null, log, never);
-  await keeping.leave(log, never);
-  expect(said.at(-1)).toContain('NOT SAVED: -before-save failed');
+  await keeping.saveFinal(log, never);
+  expect(lines.at(-1)).toContain('NOT SAVED: -before-save failed');
   const there = folder('there');
   await there.start();
   expect(readFileSync(join(there.root, 'copy'), 'utf8')).toBe('data');
 });
 
 it('reports the data as not saved until the final save has finished', async () => {
-  const { folder, state } = aRun('shop');
+  const { folder, state } = createTestRun('shop');
   folder.make();
   const commands = { save: 'true', load: null };
   const plan = { places: [], commands, beforeSave: null, cwd: state, env: {}, lastStart: null };
-  const keeping = new Keeping(folder, plan);
+  const keeping = new DataSync(folder, plan);
   await keeping.prepare(null, () => undefined, never);
-  const leaving = keeping.leave(() => undefined, never);
-  expect(keptViews(folder)[0]?.problem).toBe('the final save has not finished');
+  const leaving = keeping.saveFinal(() => undefined, never);
+  expect(readKeptViews(folder)[0]?.problem).toBe('the final save has not finished');
   await leaving;
-  expect(keptViews(folder)[0]?.problem).toBeNull();
+  expect(readKeptViews(folder)[0]?.problem).toBeNull();
 });

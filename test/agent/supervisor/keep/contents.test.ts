@@ -13,9 +13,9 @@ import {
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
-import { CopiedFolder } from '../../../../src/agent/supervisor/keep/copied-folder.ts';
-import { removeTree } from '../../../../src/agent/supervisor/keep/own-files.ts';
-import { permissionsOf } from '../../../../src/agent/supervisor/keep/scan.ts';
+import { CopiedDirectory } from '../../../../src/agent/supervisor/keep/copied-directory.ts';
+import { removeTree } from '../../../../src/agent/supervisor/keep/metadata.ts';
+import { readPermissions } from '../../../../src/agent/supervisor/keep/scan.ts';
 import { machines, never, sealing } from './machines.ts';
 
 it('restores the mode and owner of the directory itself', async () => {
@@ -26,9 +26,9 @@ it('restores the mode and owner of the directory itself', async () => {
   if (process.getuid?.() === 0) chownSync(here.root, 1234, 5678);
   await here.kept.save(null);
   await there.start();
-  await new CopiedFolder({ root: copy.root, store, sealing }).prepare(never, false, {});
+  await new CopiedDirectory({ root: copy.root, store, sealing }).prepare(never, false, {});
   for (const { root } of [there, copy])
-    expect(permissionsOf(root)).toEqual(permissionsOf(here.root));
+    expect(readPermissions(root)).toEqual(readPermissions(here.root));
 });
 
 it('moves read-only directories and ignores lost+found without root', async () => {
@@ -37,17 +37,17 @@ it('moves read-only directories and ignores lost+found without root', async () =
   const built = (file: string) => new URL(`../../../../dist/src/${file}`, import.meta.url);
   const script = `
     import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
-    import { KeptFolder } from '${built('agent/supervisor/keep/kept-folder.js')}';
-    import { FolderStore } from '${built('io/object-store/folder.js')}';
+    import { KeptDirectory } from '${built('agent/supervisor/keep/kept-directory.js')}';
+    import { DirectoryStore } from '${built('io/object-store/directory-store.js')}';
     if (process.getuid() === 0) process.setuid(65534);
     for (const path of ['store', 'a/docs/old', 'a/lost+found', 'b/lost+found']) mkdirSync(path, { recursive: true });
     writeFileSync('a/docs/old/file', '');
     for (const path of ['a/lost+found', 'b/lost+found']) chmodSync(path, 0);
     for (const path of ['a/docs/old', 'a/docs', 'a']) chmodSync(path, 0o555);
     const sealing = { keyFingerprint: null, seal: (_, body) => body, unseal: (_, bytes) => bytes };
-    const store = new FolderStore(process.cwd() + '/store');
+    const store = new DirectoryStore(process.cwd() + '/store');
     for (const name of ['a', 'b', 'a', 'b', 'a']) {
-      const kept = new KeptFolder({ root: process.cwd() + '/' + name, store, sealing }, 'shop');
+      const kept = new KeptDirectory({ root: process.cwd() + '/' + name, store, sealing }, 'shop');
       await kept.prepare(new AbortController().signal, false);
       await kept.start(null);
       await kept.save(null);

@@ -1,8 +1,12 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { newestState } from '../../../../src/agent/supervisor/keep/holders.ts';
+import { readLatestState } from '../../../../src/agent/supervisor/keep/holders.ts';
 import { readIdentity } from '../../../../src/agent/supervisor/keep/identity.ts';
-import { aboutName, holderName, startedName } from '../../../../src/agent/supervisor/keep/names.ts';
+import {
+  holderName,
+  identityName,
+  startedName,
+} from '../../../../src/agent/supervisor/keep/names.ts';
 import { ClusterError, utf8 } from '../../../../src/base/index.ts';
 import { memoryStore } from '../../../io/object-store/support/memory-store.ts';
 import { jsonLike } from '../../../support/json-shapes.ts';
@@ -20,11 +24,11 @@ test('a holder file with arbitrary JSON is either usable or rejected with a code
     jsonLike({ from: 'a' }),
     async (one, claim) => {
       const store = memoryStore();
-      await store.claim(aboutName, utf8(one));
+      await store.claim(identityName, utf8(one));
       await store.claim(holderName(1), utf8(claim));
       await store.claim(startedName(1), utf8(''));
       const identity = await readIdentity({ sealing, store }, 'shop').catch(rejected);
-      const state = await newestState(store).catch(rejected);
+      const state = await readLatestState(store).catch(rejected);
       for (const text of [identity?.id, state?.save]) expect(text ?? '').toBeTypeOf('string');
     },
   );

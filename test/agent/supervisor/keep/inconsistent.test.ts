@@ -2,11 +2,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { CopiedFolder } from '../../../../src/agent/supervisor/keep/copied-folder.ts';
-import { readList } from '../../../../src/agent/supervisor/keep/load.ts';
+import { CopiedDirectory } from '../../../../src/agent/supervisor/keep/copied-directory.ts';
+import { readSaveList } from '../../../../src/agent/supervisor/keep/load.ts';
 import { encodeList } from '../../../../src/agent/supervisor/keep/save-list.ts';
 import { limits } from '../../../../src/base/index.ts';
-import { answer, machines, never, questionOf, sealing } from './machines.ts';
+import { answer, expectQuestion, machines, never, sealing } from './machines.ts';
 
 /** Saves while the program runs, on a machine where every pause takes too long. */
 function saveSlowly(kept) {
@@ -50,7 +50,7 @@ it('loads a recent consistent save instead, and logs the lost time', async () =>
 it('loads the consistent save for -from, too', async () => {
   const { folder, store } = await torn(60_000);
   const { root } = folder('copy');
-  expect(await new CopiedFolder({ root, store, sealing }).prepare(never, false, {})).toContain(
+  expect(await new CopiedDirectory({ root, store, sealing }).prepare(never, false, {})).toContain(
     'LOST',
   );
   expect(contents(root)).toBe('consistent');
@@ -63,7 +63,7 @@ it.each([
   const ms = limits.keptTidyMs + 60_000;
   const { folder } = await torn(ms, ms, ms);
   const there = folder('there');
-  const question = await questionOf(there.start());
+  const question = await expectQuestion(there.start());
   expect(question.options[0].effect).toContain('lose at least 93 min of changes');
   await there.start(answer(question, choice));
   expect(contents(there.root)).toBe(wanted);
@@ -72,13 +72,17 @@ it.each([
 it('offers only the newest save if the consistent one is incomplete', async () => {
   const { folder, good, store } = await torn(60_000);
   store.objects.delete(`packs/${good.known[0].parts[0][0]}`);
-  const { options } = await questionOf(folder('there').start());
+  const { options } = await expectQuestion(folder('there').start());
   expect(options.map(({ choice }) => choice)).toEqual(['newest']);
 });
 
 it('finds the consistent save among the lists that 0.2.0 wrote', async () => {
   const { folder, saved, store } = await torn(60_000, 60_000);
-  const { lastConsistent: _, root: __, ...list } = await readList({ store, sealing }, saved.name);
+  const {
+    lastConsistent: _,
+    root: __,
+    ...list
+  } = await readSaveList({ store, sealing }, saved.name);
   await store.create(saved.name, sealing.seal(saved.name, await encodeList(list)));
   const there = folder('there');
   await there.start();

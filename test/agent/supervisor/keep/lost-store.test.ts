@@ -2,9 +2,9 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { readList } from '../../../../src/agent/supervisor/keep/load.ts';
+import { readSaveList } from '../../../../src/agent/supervisor/keep/load.ts';
 import { limits } from '../../../../src/base/index.ts';
-import { answer, machines, never, picture, questionOf, sealing } from './machines.ts';
+import { answer, describeTree, expectQuestion, machines, never, sealing } from './machines.ts';
 
 /** A machine that has saved one file. */
 async function running(options = {}) {
@@ -28,10 +28,10 @@ async function running(options = {}) {
     };
   };
   const expectComplete = async () => {
-    const wanted = picture(here.root);
+    const wanted = describeTree(here.root);
     const next = folder('next');
     await next.start();
-    expect(picture(next.root)).toEqual(wanted);
+    expect(describeTree(next.root)).toEqual(wanted);
   };
   return { folder, store, here, write, names, remove, unmount, expectComplete };
 }
@@ -113,12 +113,12 @@ it('starts an empty store over when the operator chooses the local data', async 
   await there.start();
   writeFileSync(join(there.root, 'second'), '');
   remove('');
-  const question = await questionOf(there.kept.save(null));
+  const question = await expectQuestion(there.kept.save(null));
   await there.kept.save(null, { answers: answer(question, 'local') });
   await there.kept.save(null);
   // Machines that knew the lost store do not ask again.
   await folder('here').start();
-  expect(picture(here.root)).toEqual(picture(there.root));
+  expect(describeTree(here.root)).toEqual(describeTree(there.root));
 });
 
 it.each(['local', 'store'])(
@@ -129,7 +129,7 @@ it.each(['local', 'store'])(
     await folder('there').start();
     await expect(here.kept.save(null)).rejects.toThrow('is not the store that');
     const again = folder('here');
-    const question = await questionOf(again.start());
+    const question = await expectQuestion(again.start());
     expect(readFileSync(join(here.root, 'first'), 'utf8')).toBe('first');
     await again.start(answer(question, choice));
     const kept = choice === 'local' ? 'first' : '.doozer/replaced/first';
@@ -158,7 +158,7 @@ it('finds a damaged pack in the daily verification, and uploads its data again',
   vi.setSystemTime(Date.now() + limits.keptVerifyMs);
   expect(await here.kept.verify(never)).toEqual([pack]);
   const { name } = await here.kept.save(null);
-  const { entries } = await readList({ store, sealing }, name);
+  const { entries } = await readSaveList({ store, sealing }, name);
   expect(JSON.stringify(entries)).not.toContain(pack.slice('packs/'.length));
   await expectComplete();
 });

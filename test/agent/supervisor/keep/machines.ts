@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { ChoiceNeeded } from '../../../../src/agent/supervisor/keep/choices.ts';
-import { KeptFolder } from '../../../../src/agent/supervisor/keep/kept-folder.ts';
+import { KeptDirectory } from '../../../../src/agent/supervisor/keep/kept-directory.ts';
 import { keptObjectBytesMax } from '../../../../src/agent/supervisor/keep/save-list.ts';
-import { at, filesIn } from '../../../../src/agent/supervisor/keep/scan.ts';
-import { keyOf } from '../../../../src/server/backup/key.ts';
+import { joinRawPath, walkFiles } from '../../../../src/agent/supervisor/keep/scan.ts';
+import { parseBackupKey } from '../../../../src/server/backup/key.ts';
 import { seal, unseal } from '../../../../src/server/backup/seal.ts';
 import { memoryStore } from '../../../io/object-store/support/memory-store.ts';
 
-const key = keyOf(Buffer.alloc(32, 'k'), 'key');
+const key = parseBackupKey(Buffer.alloc(32, 'k'), 'key');
 export const sealing = {
   keyFingerprint: key.fingerprint,
   seal: (name: string, body: Uint8Array) => seal(name, body, key),
@@ -28,9 +28,9 @@ export function machines(store = memoryStore(), options = {}) {
      * Returns a machine's directory as a new supervisor sees it. Pass `before` to continue in the
      * same process.
      */
-    folder(machine: string, run = 'shop', before: KeptFolder | null = null) {
+    folder(machine: string, run = 'shop', before: KeptDirectory | null = null) {
       const root = join(top, machine);
-      const kept = new KeptFolder({ root, store, sealing, ...options }, run, before);
+      const kept = new KeptDirectory({ root, store, sealing, ...options }, run, before);
       const start = async (answers = {}) => {
         const line = await kept.prepare(never, false, answers);
         await kept.start(null);
@@ -44,7 +44,7 @@ export function machines(store = memoryStore(), options = {}) {
 export const never = new AbortController().signal;
 
 /** Returns the question with which `work` is rejected. */
-export async function questionOf(work: Promise<unknown>) {
+export async function expectQuestion(work: Promise<unknown>) {
   const error = await work.catch((reason) => reason);
   expect(error).toBeInstanceOf(ChoiceNeeded);
   return error.question;
@@ -53,10 +53,10 @@ export async function questionOf(work: Promise<unknown>) {
 export const answer = ({ id }: { id: string }, choice: string) => ({ [id]: choice });
 
 /** Returns everything about a directory's contents that a save must preserve. */
-export function picture(root: string): Readonly<Record<string, string>> {
+export function describeTree(root: string): Readonly<Record<string, string>> {
   const rows: Record<string, string> = {};
-  for (const { changedMs, kind, mode, path } of filesIn(root)) {
-    const file = at(root, path);
+  for (const { changedMs, kind, mode, path } of walkFiles(root)) {
+    const file = joinRawPath(root, path);
     const contents =
       kind === 'link' ? readlinkSync(file) : kind === 'file' ? readFileSync(file, 'latin1') : '';
     rows[path] = `${kind} ${kind === 'link' ? '' : mode.toString(8)} ${changedMs} ${contents}`;

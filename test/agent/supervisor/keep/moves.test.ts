@@ -2,11 +2,15 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { aRun, until } from '../runs.ts';
+import { createTestRun, until } from '../runs.ts';
 import { machines } from './machines.ts';
 
 it('gives a program on another machine the data written before the stop', async () => {
-  const [first, second, other] = [aRun('shop'), aRun('shop'), aRun('other')];
+  const [first, second, other] = [
+    createTestRun('shop'),
+    createTestRun('shop'),
+    createTestRun('other'),
+  ];
   const store = join(first.state, 'store');
   mkdirSync(store);
   const begin = (run: typeof first, option: string) => {

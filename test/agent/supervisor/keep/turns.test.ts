@@ -4,11 +4,11 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { Turn } from '../../../../src/agent/supervisor/cluster.ts';
-import { RunFolder } from '../../../../src/agent/supervisor/index.ts';
-import { Keeping } from '../../../../src/agent/supervisor/keep/keeping.ts';
-import { keptViews } from '../../../../src/agent/supervisor/keep/views.ts';
-import { ClusterError, type Prng, prng } from '../../../../src/base/index.ts';
+import type { Tenure } from '../../../../src/agent/supervisor/cluster.ts';
+import { RunDirectory } from '../../../../src/agent/supervisor/index.ts';
+import { DataSync } from '../../../../src/agent/supervisor/keep/data-sync.ts';
+import { readKeptViews } from '../../../../src/agent/supervisor/keep/views.ts';
+import { ClusterError, createPrng, type Prng } from '../../../../src/base/index.ts';
 import type { ObjectStore } from '../../../../src/io/interfaces/index.ts';
 import { machines, never, sealing } from './machines.ts';
 
@@ -34,7 +34,7 @@ class Cluster {
   note: string | null = null;
 
   lastStart(gate: Gate) {
-    return ({ token }: Turn) => ({
+    return ({ token }: Tenure) => ({
       read: () => gate(null).then(() => this.note),
       write: async () => {
         await gate(null);
@@ -47,7 +47,7 @@ class Cluster {
 }
 
 /** Draws the point at which a process stalls, and whether it can reach the store. */
-function trouble(random: Prng) {
+function drawFaults(random: Prng) {
   const isAway = random.below(4) === 0;
   let callsLeft = random.below(3) === 0 ? random.below(25) : Number.POSITIVE_INFINITY;
   // The worst point is just before the start becomes visible to other machines.
@@ -73,7 +73,7 @@ function trouble(random: Prng) {
 
 describe('a directory that machines take turns with', () => {
   it.each([3, 8])('never loses saved data (seed %i)', async (seed) => {
-    const random = prng(seed);
+    const random = createPrng(seed);
     const { folder, store } = machines();
     const cluster = new Cluster();
     const sleepers = new Map<string, () => void>();
@@ -93,17 +93,17 @@ describe('a directory that machines take turns with', () => {
       // A process that was still stalled on this machine counts as killed.
       const machine = `machine${random.below(3)}`;
       const { root } = folder(machine);
-      const run = new RunFolder(join(root, '..', `state of ${machine}`), 'shop');
+      const run = new RunDirectory(join(root, '..', `state of ${machine}`), 'shop');
       run.make();
       mkdirSync(root, { recursive: true });
-      const { gate, isAway, stand, still, wake } = trouble(random);
+      const { gate, isAway, stand, still, wake } = drawFaults(random);
       const over = new AbortController();
       const { signal } = over;
       const turn = { token: ++cluster.token, env: {}, ending: signal, over: signal };
       const place = { root, store: gated(store, gate), sealing, isCopy: false };
       const lastStart = cluster.lastStart(gate);
       const plan = { places: [place], commands: null, beforeSave: null, cwd: root, env: {} };
-      const keeping = new Keeping(run, { ...plan, lastStart });
+      const keeping = new DataSync(run, { ...plan, lastStart });
       const noteBefore = cluster.note;
       const say = (line: string) => line.includes('waiting for') && stand();
       const isReady = await Promise.race([keeping.prepare(turn, say, signal), still]);
@@ -127,8 +127,8 @@ describe('a directory that machines take turns with', () => {
       writeFileSync(file, String(++version));
       last = { machine, had: version, saved: isSame ? last.saved : has, isOnly: true };
       if (random.below(3) === 0) continue;
-      await Promise.race([keeping.leave(() => undefined, never), still]);
-      if (keptViews(run)[0]?.problem === null && !isAway) {
+      await Promise.race([keeping.saveFinal(() => undefined, never), still]);
+      if (readKeptViews(run)[0]?.problem === null && !isAway) {
         const isSaved = (await Promise.race([still, Promise.resolve('moves')])) === 'moves';
         if (isSaved) last = { ...last, saved: version };
       }

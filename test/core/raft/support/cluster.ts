@@ -5,13 +5,13 @@ import type { BootNumber, LogIndex, Membership, NodeId, Term } from '../../../..
 import {
   bootNumber,
   clusterTime,
+  createPrng,
   emptyMembership,
   limits,
   logIndex,
   noIndex,
   noTerm,
   noTime,
-  prng,
   term,
   utf8,
 } from '../../../../src/base/index.ts';
@@ -35,7 +35,7 @@ export const at = (index: number, ofTerm: number): Position => ({
   term: term(ofTerm),
 });
 
-export const membershipOf = (
+export const createMembership = (
   voters: readonly (number | string)[],
   learners: readonly (number | string)[] = [],
 ): Membership => ({
@@ -47,7 +47,11 @@ export const membershipOf = (
   addresses: new Map([...voters, ...learners].map((name) => [id(name), `host${name}:1`])),
 });
 
-export const snapshotOf = (membership: Membership, index = 0, ofTerm = 0): SnapshotMeta => ({
+export const createSnapshotMeta = (
+  membership: Membership,
+  index = 0,
+  ofTerm = 0,
+): SnapshotMeta => ({
   index: logIndex(index),
   term: term(ofTerm),
   time: noTime,
@@ -89,11 +93,14 @@ export const defaults = {
 export type Tuning = Partial<Record<keyof typeof defaults, number>>;
 
 /** Returns the options of a new node, with the overrides in `more`. */
-export const optionsOf = (name: number | string, more: Partial<RaftOptions> = {}): RaftOptions => ({
+export const createRaftOptions = (
+  name: number | string,
+  more: Partial<RaftOptions> = {},
+): RaftOptions => ({
   ...defaults,
   id: id(name),
   boot: bootNumber(1),
-  prng: prng(Number(name)),
+  prng: createPrng(Number(name)),
   hardState: { term: noTerm, votedFor: null },
   snapshot: noSnapshot,
   entries: [],
@@ -102,7 +109,7 @@ export const optionsOf = (name: number | string, more: Partial<RaftOptions> = {}
 });
 
 /** Stands in for a node's tree: the applied index and the last applied membership. */
-type State = {
+type AppliedState = {
   readonly index: LogIndex;
   readonly membership: Membership;
   readonly membershipAt: Position;
@@ -112,7 +119,7 @@ const later = (a: Position | null, b: Position): Position =>
   a === null || b.term > a.term || (b.term === a.term && b.index > a.index) ? b : a;
 
 /** How many of the latest saves can be corrupted. Matches the number of slots in a ring. */
-const undoneMax = 16;
+const corruptibleSavesMax = 16;
 
 /** Stores saves in memory and asserts that they form a valid log. */
 export class TestDisk {
@@ -122,7 +129,7 @@ export class TestDisk {
   boot = 0;
   suspect: Position | null = null;
   /** The highest position lost to corruption and not yet recovered. */
-  rotten: Position | null = null;
+  corruptedThrough: Position | null = null;
   /**
    * For each recent save since the last snapshot: the log before the save, and its last position
    * afterwards.
@@ -142,9 +149,9 @@ export class TestDisk {
       this.entries = this.entries.filter((entry) => entry.index > this.snapshot.index);
     } else if (persist.entries.length > 0 || persist.truncateFrom !== null) {
       this.#before.push({ entries: before, last: persist.through });
-      if (this.#before.length > undoneMax) this.#before.shift();
+      if (this.#before.length > corruptibleSavesMax) this.#before.shift();
     }
-    this.#saveVows(persist);
+    this.#saveHardState(persist);
     const { truncateFrom } = persist;
     this.entries = [...this.entries];
     if (truncateFrom !== null) {
@@ -158,10 +165,10 @@ export class TestDisk {
       this.entries.push(entry);
     }
     expect(this.last, 'the saved log must end at persist.through').toEqual(persist.through);
-    if (this.#reaches(this.rotten)) this.rotten = null;
+    if (this.#reaches(this.corruptedThrough)) this.corruptedThrough = null;
   }
 
-  #saveVows({ hardState }: Persist): void {
+  #saveHardState({ hardState }: Persist): void {
     if (hardState === null) return;
     this.hardState = hardState;
     if (this.#reaches(this.suspect)) this.suspect = null;
@@ -177,25 +184,25 @@ export class TestDisk {
    */
   tear(persist: Persist): void {
     if (persist.snapshot !== null) return;
-    this.#saveVows(persist);
+    this.#saveHardState(persist);
     const hasRecords = persist.entries.length > 0 || persist.truncateFrom !== null;
     // A save marked `alone` leaves no suspect mark, because no peer could clear it.
     if (hasRecords && persist.alone !== true) this.suspect = later(this.suspect, persist.through);
   }
 
   /** The number of saves that can be corrupted. */
-  get rottable(): number {
+  get corruptibleSaves(): number {
     return this.#before.length;
   }
 
   /** Corrupts the last `saves` saves, which reverts the log to its state before them. */
-  rot(saves: number): void {
+  corrupt(saves: number): void {
     for (let i = 0; i < saves; i++) {
       const undone = this.#before.pop();
       if (undone === undefined) return;
       this.entries = undone.entries;
       this.suspect = later(this.suspect, undone.last);
-      this.rotten = later(this.rotten, undone.last);
+      this.corruptedThrough = later(this.corruptedThrough, undone.last);
     }
   }
 
@@ -216,13 +223,13 @@ export class TestNode {
   readonly disk: TestDisk;
   /** `null` while crashed. */
   raft: Raft | null = null;
-  state: State;
+  state: AppliedState;
   /** The output whose save is pending. */
   saving: Output | null = null;
   /** If true, saves complete only on an explicit `persist`. */
   isHeld = false;
   /** If true, messages are processed during a save, which a real driver must not do. */
-  isImpatient = false;
+  stepsDuringSave = false;
   readonly inbox: Input[] = [];
 
   constructor(name: NodeId, snapshot: SnapshotMeta) {
@@ -244,7 +251,7 @@ export type Packet = {
 };
 
 /** Callbacks that let a test observe the cluster. */
-export type Watcher = {
+export type ClusterObserver = {
   readonly delivered?: (packet: Packet) => void;
   readonly output?: (node: TestNode, output: Output) => void;
   readonly applied?: (node: TestNode, entry: Entry) => void;
@@ -256,14 +263,14 @@ export class TestCluster {
   /** Directed links that drop all packets, such as "1->2". */
   readonly cuts = new Set<string>();
   readonly #tuning: Tuning;
-  readonly #watcher: Watcher;
+  readonly #watcher: ClusterObserver;
   readonly #seed: number;
 
   constructor({
     tuning = {},
     watcher = {},
     seed = 0,
-  }: { tuning?: Tuning; watcher?: Watcher; seed?: number } = {}) {
+  }: { tuning?: Tuning; watcher?: ClusterObserver; seed?: number } = {}) {
     this.#tuning = tuning;
     this.#watcher = watcher;
     this.#seed = seed;
@@ -290,10 +297,10 @@ export class TestCluster {
     node.state = snapshot;
     node.saving = null;
     node.raft = new Raft(
-      optionsOf(node.name, {
+      createRaftOptions(node.name, {
         ...this.#tuning,
         boot: node.boot,
-        prng: prng(this.#seed * 1000 + Number(node.name) * 10 + disk.boot),
+        prng: createPrng(this.#seed * 1000 + Number(node.name) * 10 + disk.boot),
         hardState,
         snapshot,
         entries: [...entries],
@@ -321,7 +328,7 @@ export class TestCluster {
   turn(node: TestNode): void {
     const { raft } = node;
     if (raft === null) return;
-    if (node.saving !== null && node.isImpatient) {
+    if (node.saving !== null && node.stepsDuringSave) {
       for (const input of node.inbox.splice(0)) raft.step(input);
     }
     while (node.saving === null) {
@@ -434,8 +441,8 @@ export class TestCluster {
     const limit = 3 * defaults.electionTimeoutTicks;
     for (let i = 0; i < limit; i++) {
       this.tick(node);
-      const isNews = !isAsking && raft?.view().role !== 'follower';
-      if (isNews || this.packets.length > before) return;
+      const hasStarted = !isAsking && raft?.view().role !== 'follower';
+      if (hasStarted || this.packets.length > before) return;
     }
   }
 

@@ -14,10 +14,17 @@ import type {
 } from '../../../../src/core/raft/index.ts';
 import { Raft } from '../../../../src/core/raft/index.ts';
 import { outputOf } from '../../../support/output.ts';
-import { at, command, id, membershipOf, optionsOf, snapshotOf } from './cluster.ts';
+import {
+  at,
+  command,
+  createMembership,
+  createRaftOptions,
+  createSnapshotMeta,
+  id,
+} from './cluster.ts';
 
 /** Creates entries with these terms, starting at index `from`. */
-export const entriesOf = (terms: readonly number[], from = 1): Entry[] =>
+export const createEntries = (terms: readonly number[], from = 1): Entry[] =>
   terms.map((it, i) => command(from + i, it, `${from + i}@${it}`));
 
 export const append = (
@@ -30,7 +37,7 @@ export const append = (
   term: term(ofTerm),
   previous,
   commit: logIndex(commit),
-  entries: entriesOf(terms, previous.index + 1),
+  entries: createEntries(terms, previous.index + 1),
 });
 
 export const heartbeat = (ofTerm: number, commit = 0, round = 0): Message => ({
@@ -53,7 +60,7 @@ export const heartbeatReply = (ofTerm: number, round = 0): Message => ({
   round,
 });
 
-export const asksVote = (
+export const voteRequest = (
   kind: 'voteRequest' | 'preVoteRequest',
   ofTerm: number,
   last: Position,
@@ -65,7 +72,7 @@ export const asksVote = (
     : { kind, term: term(ofTerm), last, memberIndex };
 };
 
-type Start = {
+type CoreSetup = {
   readonly voters?: readonly number[];
   readonly learners?: readonly number[];
   readonly membership?: Membership;
@@ -80,11 +87,11 @@ type Start = {
 export class Core {
   readonly raft: Raft;
 
-  constructor({ voters = [1, 2, 3], learners = [], terms = [], ...start }: Start = {}) {
+  constructor({ voters = [1, 2, 3], learners = [], terms = [], ...start }: CoreSetup = {}) {
     this.raft = new Raft(
-      optionsOf(1, {
-        snapshot: snapshotOf(start.membership ?? membershipOf(voters, learners)),
-        entries: entriesOf(terms),
+      createRaftOptions(1, {
+        snapshot: createSnapshotMeta(start.membership ?? createMembership(voters, learners)),
+        entries: createEntries(terms),
         hardState: {
           term: term(start.term ?? terms.at(-1) ?? 0),
           votedFor: start.votedFor === undefined ? null : id(start.votedFor),
@@ -139,7 +146,7 @@ export class Core {
    * Runs one loop iteration: takes the output, reports the save as durable and applies the
    * committed entries.
    */
-  turn(): Output {
+  iterate(): Output {
     const output = this.take();
     this.persisted(output);
     const last = output.committed.at(-1);
@@ -150,13 +157,13 @@ export class Core {
   /** Wins an election and returns the output of the first iteration as leader. */
   lead(): Output {
     for (let i = 0; i < 200 && this.view.role === 'follower'; i++) this.tick(1);
-    this.turn();
+    this.iterate();
     for (const voter of [2, 3]) {
       const next = term(this.view.term + 1);
       if (this.view.role === 'preCandidate')
         this.receive(voter, { kind: 'preVoteReply', term: next, granted: true, doubt: null });
     }
-    this.turn();
+    this.iterate();
     for (const voter of [2, 3]) {
       if (this.view.role === 'candidate')
         this.receive(voter, {
@@ -167,7 +174,7 @@ export class Core {
         });
     }
     expect(this.view.role).toBe('leader');
-    return this.turn();
+    return this.iterate();
   }
 
   /** Becomes leader and commits the whole log with acknowledgements from `followers`. */
@@ -175,28 +182,28 @@ export class Core {
     this.lead();
     for (const follower of followers)
       this.receive(follower, appendReply(this.view.term, this.view.last.index));
-    this.turn();
-    this.turn();
+    this.iterate();
+    this.iterate();
     expect(this.view.established).toBe(true);
   }
 }
 
-export type Sent = { readonly to: NodeId; readonly message: Message };
+export type SentMessage = { readonly to: NodeId; readonly message: Message };
 
 /** Filters the sent messages by kind. */
 export function ofKind<K extends Message['kind']>(
-  sent: readonly Sent[],
+  sent: readonly SentMessage[],
   kind: K,
 ): (Extract<Message, { kind: K }> & { readonly to: NodeId })[] {
-  const found = [];
+  const matching = [];
   for (const { to, message } of sent) {
-    if (message.kind === kind) found.push({ ...(message as Extract<Message, { kind: K }>), to });
+    if (message.kind === kind) matching.push({ ...(message as Extract<Message, { kind: K }>), to });
   }
-  return found;
+  return matching;
 }
 
-export const everything = (output: Output): Sent[] => [
+export const allSent = (output: Output): SentMessage[] => [
   ...output.sendNow,
   ...output.sendAfterPersist,
 ];
-export const nowhere = at(0, 0);
+export const zeroPosition = at(0, 0);

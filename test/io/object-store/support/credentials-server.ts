@@ -2,13 +2,13 @@
 import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-type Answer = { readonly status?: number; readonly body: string };
+type MockResponse = { readonly status?: number; readonly body: string };
 
 export type CredentialsServer = {
   readonly endpoint: string;
   readonly asked: { method: string; path: string; headers: IncomingHttpHeaders; body: string }[];
   /** Responses by method and path, such as `GET /x`. */
-  readonly answers: Map<string, Answer>;
+  readonly answers: Map<string, MockResponse>;
   readonly close: () => Promise<void>;
 };
 
@@ -17,8 +17,8 @@ export async function credentialsServer(): Promise<CredentialsServer> {
   const answers: CredentialsServer['answers'] = new Map();
   const http = createServer((request, response) => {
     let body = '';
-    request.on('data', (piece) => {
-      body += piece;
+    request.on('data', (chunk) => {
+      body += chunk;
     });
     request.on('end', () => {
       const { method = '', url: path = '', headers } = request;

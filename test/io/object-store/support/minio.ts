@@ -14,16 +14,16 @@ export type Minio = { readonly endpoint: string; readonly stop: () => Promise<vo
 
 /** Starts MinIO with an empty bucket named "backups". */
 export async function startMinio(): Promise<Minio> {
-  const folder = mkdtempSync(join(tmpdir(), 'doozer-minio-'));
+  const directory = mkdtempSync(join(tmpdir(), 'doozer-minio-'));
   // The port is below the ephemeral range, and concurrent runs rarely choose the same one.
   const address = `127.0.0.1:${20_000 + (process.pid % 10_000)}`;
   // Stops MinIO however this process exits, because exiting closes the pipe.
   const script = 'minio "$@" </dev/null & cat >/dev/null; kill $!; wait $!';
-  const words = ['server', '--quiet', '--address', address, join(folder, 'data')];
-  const shell = spawn('sh', ['-c', script, 'sh', ...words], {
+  const args = ['server', '--quiet', '--address', address, join(directory, 'data')];
+  const shell = spawn('sh', ['-c', script, 'sh', ...args], {
     env: {
       PATH: process.env['PATH'],
-      HOME: folder,
+      HOME: directory,
       MINIO_ROOT_USER: minioKeys.accessKeyId,
       MINIO_ROOT_PASSWORD: minioKeys.secretAccessKey,
       MINIO_BROWSER: 'off',
@@ -36,7 +36,7 @@ export async function startMinio(): Promise<Minio> {
   const stop = async () => {
     shell.stdin.end();
     await ended;
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   };
   const endpoint = `http://${address}`;
   const client = new AwsClient({ ...minioKeys, service: 's3', region: 'us-east-1', retries: 0 });

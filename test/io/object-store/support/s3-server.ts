@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { compareText } from '../../../../src/base/index.ts';
 
-export type Asked = {
+export type S3Request = {
   readonly method: string;
   /** Decoded, without the bucket. */
   readonly key: string;
@@ -27,9 +27,9 @@ type Fault =
 export type S3Server = {
   readonly endpoint: string;
   readonly objects: Map<string, { bytes: Buffer; storedMs: number }>;
-  readonly asked: Asked[];
+  readonly asked: S3Request[];
   /** Returns the fault to inject into this request, if any. */
-  fault: (asked: Asked) => Fault | undefined;
+  fault: (asked: S3Request) => Fault | undefined;
   /** A fixed response to every listing. If empty, the server lists its objects. */
   page: string;
   /** Lets a claim overwrite an existing object, as some servers do. */
@@ -50,7 +50,7 @@ const failure = (status: number, code: string, more = '') => ({ status, code, mo
 export async function s3Server(bucket = 'backups'): Promise<S3Server> {
   const objects: S3Server['objects'] = new Map();
 
-  const answer = (asked: Asked, response: ServerResponse): void => {
+  const respond = (asked: S3Request, response: ServerResponse): void => {
     const now = Date.now() + server.aheadMs;
     response.setHeader('date', new Date(now).toUTCString());
     const fail = ({ status, code, more = '', headers = {} }: Exclude<Fault, string>) => {
@@ -62,14 +62,14 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
     const fault = server.fault(asked);
     if (fault === 'stall') return;
     if (typeof fault === 'object') return fail(fault);
-    const refusal = refusalOf(asked, now);
+    const refusal = checkAuthorization(asked, now);
     if (refusal !== null) return fail(refusal);
     if (fault === 'lost') {
-      carryOut(asked, now);
+      execute(asked, now);
       response.destroy();
       return;
     }
-    const done = carryOut(asked, now);
+    const done = execute(asked, now);
     if ('code' in done) return fail(done);
     response.writeHead(done.status, { 'content-length': done.body.length, ...done.headers });
     if (fault === 'cut') {
@@ -79,7 +79,7 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
     response.end(done.body);
   };
 
-  const refusalOf = ({ headers }: Asked, now: number) => {
+  const checkAuthorization = ({ headers }: S3Request, now: number) => {
     const [, key = '', region = ''] =
       /Credential=([^/]+)\/\d{8}\/([^/]+)\/s3\/aws4_request/.exec(headers.authorization ?? '') ??
       [];
@@ -94,9 +94,9 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
     return null;
   };
 
-  const carryOut = (asked: Asked, now: number) => {
+  const execute = (asked: S3Request, now: number) => {
     const { method, key, query, headers, body } = asked;
-    const there = objects.get(key);
+    const existing = objects.get(key);
     const ok = (status: number, bytes: Buffer, more: Record<string, string> = {}) => ({
       status,
       body: bytes,
@@ -105,7 +105,7 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
     if (method === 'PUT') {
       if (headers['content-md5'] !== createHash('md5').update(body).digest('base64'))
         return failure(400, 'BadDigest');
-      if (headers['if-none-match'] === '*' && there !== undefined && !server.ignoresConditions)
+      if (headers['if-none-match'] === '*' && existing !== undefined && !server.ignoresConditions)
         return failure(412, 'PreconditionFailed');
       objects.set(key, { bytes: body, storedMs: now });
       const sse = 'x-amz-server-side-encryption';
@@ -116,18 +116,18 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
       objects.delete(key);
       return ok(204, Buffer.alloc(0));
     }
-    if (key === '') return ok(200, Buffer.from(server.page || pageOf(query)));
-    if (there === undefined) return failure(404, 'NoSuchKey');
+    if (key === '') return ok(200, Buffer.from(server.page || formatPage(query)));
+    if (existing === undefined) return failure(404, 'NoSuchKey');
     const [, from, to] = /^bytes=(\d+)-(\d+)$/.exec(headers.range ?? '') ?? [];
-    if (from === undefined) return ok(200, there.bytes, { etag: '"x"' });
-    const all = there.bytes.length;
+    if (from === undefined) return ok(200, existing.bytes, { etag: '"x"' });
+    const all = existing.bytes.length;
     if (Number(from) >= all) return failure(416, 'InvalidRange');
-    const part = there.bytes.subarray(Number(from), Number(to) + 1);
+    const part = existing.bytes.subarray(Number(from), Number(to) + 1);
     const range = `bytes ${from}-${Number(from) + part.length - 1}/${all}`;
     return ok(206, part, { 'content-range': range, etag: '"x"' });
   };
 
-  const pageOf = (query: URLSearchParams): string => {
+  const formatPage = (query: URLSearchParams): string => {
     const after = query.get('continuation-token')?.slice(2) ?? query.get('start-after') ?? '';
     const prefix = query.get('prefix') ?? '';
     const delimiter = query.get('delimiter');
@@ -160,21 +160,21 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
   };
 
   const http = createServer((request, response) => {
-    const pieces: Buffer[] = [];
-    request.on('data', (piece: Buffer) => pieces.push(piece));
+    const chunks: Buffer[] = [];
+    request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
       const url = new URL(request.url ?? '', 'http://localhost');
       const isVirtualHosted = request.headers.host?.startsWith(`${bucket}.`);
       const path = (isVirtualHosted ? `/${bucket}` : '') + decodeURIComponent(url.pathname);
-      const asked: Asked = {
+      const asked: S3Request = {
         method: request.method ?? '',
         key: path.slice(bucket.length + 2),
         query: url.searchParams,
         headers: request.headers,
-        body: Buffer.concat(pieces),
+        body: Buffer.concat(chunks),
       };
       server.asked.push(asked);
-      if (path.split('/')[1] === bucket) return answer(asked, response);
+      if (path.split('/')[1] === bucket) return respond(asked, response);
       response.writeHead(404).end('<Error><Code>NoSuchBucket</Code></Error>');
     });
   });

@@ -1,10 +1,10 @@
 // A client without permission is rejected before its parameters and its body are parsed.
 import { expect, test } from 'vitest';
 import { authorsVersion } from '../../../../src/core/tree/index.ts';
-import { Served } from '../listeners/support/served.ts';
+import { ServedNode } from '../listeners/support/served.ts';
 import { openWeb, StreamClient } from '../listeners/support/web.ts';
-import { accessFile } from '../rpc/support/names.ts';
-import { ask } from './support/ask.ts';
+import { accessFile } from '../rpc/support/accounts.ts';
+import { sendRequest } from './support/request.ts';
 
 const secrets = { rw: 'rw-secret', ro: 'ro-secret' };
 const bearer = (secret: string) => ({ authorization: `Bearer ${secret}` });
@@ -18,20 +18,22 @@ const writes = [
 ];
 
 test.each([...writes, 'GET /v1/tree/a?revision=x', 'GET /v1/watch?wait=x'])('%s', async (what) => {
-  const served = await Served.open({ secrets });
+  const served = await ServedNode.open({ secrets });
   const sent = /^P/.test(what) ? { body } : {};
-  expect((await ask(served, what, sent)).status).toBe(401);
-  const reader = await ask(served, what, { ...sent, headers: bearer(secrets.ro) });
+  expect((await sendRequest(served, what, sent)).status).toBe(401);
+  const reader = await sendRequest(served, what, { ...sent, headers: bearer(secrets.ro) });
   expect(reader.status).toBe(writes.includes(what) ? 403 : 400);
-  expect((await ask(served, what, { ...sent, headers: bearer(secrets.rw) })).status).toBe(400);
+  expect((await sendRequest(served, what, { ...sent, headers: bearer(secrets.rw) })).status).toBe(
+    400,
+  );
 });
 
 test('rejects a write to a forbidden path before granting a lease', async () => {
-  const served = await Served.open({ secrets });
+  const served = await ServedNode.open({ secrets });
   served.node.found(authorsVersion);
   served.node.set('/ctl/access/app', accessFile({ read: ['/**'], write: ['/app/**'] }, 'app.x'));
   for (const path of ['/service/web/a', '/other']) {
-    const answer = await ask(served, `PUT /v1/tree${path}?length=10s`, {
+    const answer = await sendRequest(served, `PUT /v1/tree${path}?length=10s`, {
       body,
       headers: bearer('app.x'),
     });

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
-import { Town } from '../../daemon/support/town.ts';
+import { TestNodes } from '../../daemon/support/test-nodes.ts';
 
 const page = readFileSync(
   fileURLToPath(new URL('../../../../docs/guides/http.md', import.meta.url)),
@@ -23,7 +23,7 @@ const examples = [...page.matchAll(/^```(sh|python)\n(.*?)^```\n(?:\n```\n(.*?)^
 );
 
 /** Masks revisions, ids and authors, which differ between runs. */
-const alike = (text: string): string =>
+const normalize = (text: string): string =>
   text
     .replaceAll(/"id":"[^"]+"/g, '"id":"..."')
     .replaceAll(/"by":\{"name":"\w*","address":"[0-9.]+","time":"[-0-9T:]+Z"\}/g, '"by":{}')
@@ -32,27 +32,31 @@ const alike = (text: string): string =>
 /**
  * Collects a program's output until it exits or has printed `expected`. Some examples never exit.
  */
-function outputOf(command: readonly string[], folder: string, wanted: string): Promise<string> {
+function runExample(
+  command: readonly string[],
+  directory: string,
+  expected: string,
+): Promise<string> {
   const [program = '', ...args] = command;
-  const env = { ...process.env, CURL_HOME: folder };
-  const child = spawn(program, args, { cwd: folder, detached: true, env });
+  const env = { ...process.env, CURL_HOME: directory };
+  const child = spawn(program, args, { cwd: directory, detached: true, env });
   // Kill the whole process group, to include child processes.
   const kill = () => process.kill(-(child.pid ?? 0), 'SIGKILL');
-  const patience = setTimeout(kill, 10_000);
-  let [text, complaints] = ['', ''];
+  const timeout = setTimeout(kill, 10_000);
+  let [text, stderr] = ['', ''];
   return new Promise((resolve, reject) => {
     child.on('error', reject);
     child.stderr.on('data', (chunk: Buffer) => {
-      complaints += chunk.toString();
+      stderr += chunk.toString();
     });
     child.stdout.on('data', (chunk: Buffer) => {
       text += chunk.toString();
-      if (alike(text) === wanted) kill();
+      if (normalize(text) === expected) kill();
     });
     child.on('close', (code) => {
-      clearTimeout(patience);
+      clearTimeout(timeout);
       const status = code === null || code === 0 ? '' : `status ${code}`;
-      resolve(alike(text) + complaints + status);
+      resolve(normalize(text) + stderr + status);
     });
   });
 }
@@ -61,15 +65,15 @@ test('the examples in docs/guides/http.md print the documented output', {
   timeout: 60_000,
 }, async () => {
   expect(examples.length).toBeGreaterThan(8);
-  const town = new Town();
+  const town = new TestNodes();
   onTestFinished(() => town.end());
-  const { address } = await town.start('node', { dataFolder: null });
+  const { address } = await town.start('node', { dataDirectory: null });
   // Hide the progress meter, as curl does on a terminal.
   writeFileSync(join(town.folder, '.curlrc'), 'silent\nshow-error\n');
   for (const { code, language, prints } of examples) {
     expect(code).toContain(writtenAddress);
     const command = [...(programs[language] ?? []), code.replaceAll(writtenAddress, address)];
-    const said = await outputOf(command, town.folder, alike(prints));
-    expect(said, code).toBe(alike(prints));
+    const output = await runExample(command, town.folder, normalize(prints));
+    expect(output, code).toBe(normalize(prints));
   }
 });

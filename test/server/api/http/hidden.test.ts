@@ -1,13 +1,19 @@
 // The checks of test/server/api/rpc/hidden.test.ts, for the HTTP API and the plain HTML pages.
 import { expect, onTestFinished, test } from 'vitest';
-import { prng } from '../../../../src/base/index.ts';
+import { createPrng } from '../../../../src/base/index.ts';
 import { compileGlob, type Path, path } from '../../../../src/core/paths/index.ts';
 import { openWeb } from '../listeners/support/web.ts';
-import { changeHidden, hasRoomAt, oneOf, someGlob, somePath } from '../rpc/support/hidden.ts';
-import { accessFile } from '../rpc/support/names.ts';
+import { accessFile } from '../rpc/support/accounts.ts';
+import {
+  changeHidden,
+  isWritablePath,
+  oneOf,
+  randomGlob,
+  randomPath,
+} from '../rpc/support/hidden.ts';
 
 async function openWorld() {
-  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  const { recordSuccess: served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   await served.listener.start();
   onTestFinished(() => served.listener.stop());
   served.node.found(3);
@@ -16,11 +22,11 @@ async function openWorld() {
 
 test('gives identical responses for two trees that differ only in files the client cannot read', async () => {
   const worlds = [await openWorld(), await openWorld()];
-  const chance = prng(1);
+  const random = createPrng(1);
   const statuses = new Set<number>();
   for (let round = 0; round < 15; round++) {
-    const rights = { read: [someGlob(chance)], write: [someGlob(chance)] };
-    const globs = [...rights.read, ...rights.write].map((text) => compileGlob(text));
+    const permissions = { read: [randomGlob(random)], write: [randomGlob(random)] };
+    const globs = [...permissions.read, ...permissions.write].map((text) => compileGlob(text));
     const mayRead = (at: Path) => globs.some((glob) => glob?.matches(at));
     for (const { node } of worlds) {
       // Remove the previous round's files, which the new permissions could make visible.
@@ -28,26 +34,26 @@ test('gives identical responses for two trees that differ only in files the clie
         if (!at.startsWith('/ctl')) node.apply({ kind: 'delete', path: at, guard: -1 });
       }
       while (node.state.revision < 200 * (round + 1)) node.apply({ kind: 'nop' });
-      node.set('/ctl/access/app', accessFile(rights, 'app.one'));
+      node.set('/ctl/access/app', accessFile(permissions, 'app.one'));
     }
     for (let step = 0; step < 10; step++) {
-      for (const { node } of worlds) changeHidden(node, chance, mayRead, false);
-      const at = somePath(chance);
-      const isFree = worlds.every(({ node }) => hasRoomAt(node, at));
+      for (const { node } of worlds) changeHidden(node, random, mayRead, false);
+      const at = randomPath(random);
+      const isFree = worlds.every(({ node }) => isWritablePath(node, at));
       if (isFree && mayRead(at)) for (const { node } of worlds) node.set(at, String(step));
-      const place = oneOf(chance, [somePath(chance), '/', '/ctl/access', at]);
-      const query = oneOf(chance, ['', '?recursive', '?local', '/']);
-      const method = isFree && place === at ? oneOf(chance, ['PUT', 'DELETE', 'GET']) : 'GET';
-      const answers = worlds.map(async ({ http, web }) => {
+      const target = oneOf(random, [randomPath(random), '/', '/ctl/access', at]);
+      const query = oneOf(random, ['', '?recursive', '?local', '/']);
+      const method = isFree && target === at ? oneOf(random, ['PUT', 'DELETE', 'GET']) : 'GET';
+      const responses = worlds.map(async ({ http, web }) => {
         const headers = { authorization: 'Bearer app.one' };
-        const told = await fetch(`${http}${place}${query}`, { method, headers });
-        const page = await fetch(`${web}${place}/?plain`.replace('//?', '/?'), { headers });
-        const { status } = told;
+        const response = await fetch(`${http}${target}${query}`, { method, headers });
+        const page = await fetch(`${web}${target}/?plain`.replace('//?', '/?'), { headers });
+        const { status } = response;
         statuses.add(status);
-        return [status, told.headers.get('etag'), await told.text(), await page.text()];
+        return [status, response.headers.get('etag'), await response.text(), await page.text()];
       });
-      const [one, other] = await Promise.all(answers);
-      expect(one, `${method} ${place}${query} ${JSON.stringify(rights)}`).toEqual(other);
+      const [one, other] = await Promise.all(responses);
+      expect(one, `${method} ${target}${query} ${JSON.stringify(permissions)}`).toEqual(other);
     }
   }
   expect([...statuses].sort()).toEqual(expect.arrayContaining([200, 403, 404]));

@@ -4,9 +4,9 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { authorsVersion } from '../../../../src/core/tree/index.ts';
 import { jsonLike, validInstance } from '../../../support/json-shapes.ts';
-import { Served } from '../listeners/support/served.ts';
+import { ServedNode } from '../listeners/support/served.ts';
 import { openWeb, StreamClient } from '../listeners/support/web.ts';
-import { ask } from './support/ask.ts';
+import { sendRequest } from './support/request.ts';
 
 const compares = [
   { compare: 'value', path: '/a', relation: '=', body: 'x' },
@@ -26,13 +26,17 @@ const transactions = [
 ];
 const short = jsonLike('x').map((text) => encodeURIComponent(text.slice(0, 200).toWellFormed()));
 
-async function expectHandled(served: Served, what: string, asked: Parameters<typeof ask>[2]) {
-  const { status } = await ask(served, what, asked);
+async function expectHandled(
+  served: ServedNode,
+  what: string,
+  asked: Parameters<typeof sendRequest>[2],
+) {
+  const { status } = await sendRequest(served, what, asked);
   expect(status).toBeLessThan(500);
 }
 
-async function open(): Promise<Served> {
-  const served = await Served.open({ rethrows: false });
+async function open(): Promise<ServedNode> {
+  const served = await ServedNode.open({ rethrows: false });
   served.node.found(authorsVersion);
   return served;
 }
@@ -81,7 +85,7 @@ test('every route handles any path, parameter or header', { timeout: 60_000 }, a
 });
 
 test('the web view handles any path and any stream message', { timeout: 60_000 }, async () => {
-  const { served, at } = await openWeb({ rethrows: false });
+  const { recordSuccess: served, at } = await openWeb({ rethrows: false });
   for (const value of fc.sample(short, 10)) {
     for (const path of [`${value}/?plain`, `$services/${value}`, `$ticket?${value}`]) {
       expect((await fetch(`${at}/${path}`)).status).toBeLessThan(500);

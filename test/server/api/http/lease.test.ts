@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import { authorsVersion, leaseKey } from '../../../../src/core/tree/index.ts';
-import { Served } from '../listeners/support/served.ts';
-import { ask } from './support/ask.ts';
+import { ServedNode } from '../listeners/support/served.ts';
+import { sendRequest } from './support/request.ts';
 
 test('?length gives the file its own lease, and repeating the request only renews it', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const { node } = served;
   node.found(2);
   const put = async (body: string, length: string, headers = {}) => {
-    const { json, status } = await ask(served, `PUT /v1/tree/svc?length=${length}`, {
+    const { json, status } = await sendRequest(served, `PUT /v1/tree/svc?length=${length}`, {
       body,
       headers,
     });
@@ -36,7 +36,7 @@ test('?length gives the file its own lease, and repeating the request only renew
 });
 
 test('does not renew a lease shared with other files, and revokes an unused lease', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const { node } = served;
   node.found(2);
   const granted = node.apply({ kind: 'grant', lengthMs: 10_000, window: 0 });
@@ -45,20 +45,20 @@ test('does not renew a lease shared with other files, and revokes an unused leas
   const body = Buffer.from('x');
   for (const path of ['/a', '/b'] as never[])
     node.apply({ kind: 'set', path, body, guard: -1, lease });
-  expect((await ask(served, 'PUT /v1/tree/a?length=10s', { body })).status).toBe(200);
+  expect((await sendRequest(served, 'PUT /v1/tree/a?length=10s', { body })).status).toBe(200);
   expect(node.kept).toEqual([]);
   const count = node.state.leases.size;
-  expect((await ask(served, 'PUT /v1/tree/a/b?length=10s', { body })).status).toBe(409);
+  expect((await sendRequest(served, 'PUT /v1/tree/a/b?length=10s', { body })).status).toBe(409);
   expect(node.state.leases.size).toBe(count);
 });
 
 test.each(['10', '10S', ' 10s ', '0s', '500ms', '1e3s', 'P1D', '-5s', '25h', '"10s"', ''])(
   'rejects the length %j and shows a valid example',
   async (length) => {
-    const served = await Served.open();
+    const served = await ServedNode.open();
     served.node.found(authorsVersion);
     const query = encodeURIComponent(length);
-    const { json } = await ask(served, `PUT /v1/tree/a?length=${query}`, { body: 'x' });
+    const { json } = await sendRequest(served, `PUT /v1/tree/a?length=${query}`, { body: 'x' });
     expect(json.detail).toBe(
       `"length" must be a duration from 1s to 86400s, such as 30s, not "${length}"`,
     );
@@ -66,12 +66,12 @@ test.each(['10', '10S', ' 10s ', '0s', '500ms', '1e3s', 'P1D', '-5s', '25h', '"1
 );
 
 test('revokes the lease when its file is deleted or rewritten with a different length or none', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const { node } = served;
   node.found(authorsVersion);
-  const put = (query: string) => ask(served, `PUT /v1/tree/${query}`, { body: 'x' });
+  const put = (query: string) => sendRequest(served, `PUT /v1/tree/${query}`, { body: 'x' });
   for (const query of ['a?length=24h', 'b?length=24h', 'c?length=24h']) await put(query);
-  await ask(served, 'DELETE /v1/tree/a');
+  await sendRequest(served, 'DELETE /v1/tree/a');
   await put('b');
   await put('c?length=10s');
   const left = [...node.state.leases.entries()].map(([, { lengthMs }]) => lengthMs);
@@ -79,10 +79,11 @@ test('revokes the lease when its file is deleted or rewritten with a different l
 });
 
 test('rewrites the file instead of renewing a lease from an earlier epoch', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const { node } = served;
   node.found(2);
-  const put = async () => (await ask(served, 'PUT /v1/tree/a?length=10s', { body: 'x' })).json;
+  const put = async () =>
+    (await sendRequest(served, 'PUT /v1/tree/a?length=10s', { body: 'x' })).json;
   const lease = () => node.state.files.get('/a' as never)?.lease;
   const { revision } = await put();
   const first = lease();
@@ -105,11 +106,11 @@ test.each([
   ['service/web', '{"address":"10.0.0.5:80"}', 'the path must be /service/NAME/INSTANCE'],
   ['service/web/i/7', '{"address":"10.0.0.5:80"}', 'the path must be /service/NAME/INSTANCE'],
 ])('validates a service instance at %s with body %s: %s', async (path, body, why) => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   served.node.found(2);
-  const { json, status } = await ask(served, `PUT /v1/tree/${path}?length=10s`, { body });
+  const { json, status } = await sendRequest(served, `PUT /v1/tree/${path}?length=10s`, { body });
   expect(status).toBe(why === null ? 201 : 400);
   if (why !== null) expect(json.detail).toContain(why);
   // Without a length, the file is not validated.
-  expect((await ask(served, `PUT /v1/tree/${path}`, { body })).status).toBeLessThan(300);
+  expect((await sendRequest(served, `PUT /v1/tree/${path}`, { body })).status).toBeLessThan(300);
 });

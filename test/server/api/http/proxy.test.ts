@@ -1,21 +1,21 @@
 import { expect, test } from 'vitest';
 import type { Clock } from '../../../../src/io/interfaces/index.ts';
-import { realClock, Served, until } from '../listeners/support/served.ts';
-import { ask, Stream } from './support/ask.ts';
+import { realClock, ServedNode, until } from '../listeners/support/served.ts';
 import { startProxy } from './support/proxy.ts';
+import { ResponseStream, sendRequest } from './support/request.ts';
 
 const bearer = (secret: string) => ({ headers: { authorization: `Bearer ${secret}` } });
 
 test('clients that share a proxy connection each get the permissions of their own secret', async () => {
-  const served = await Served.open({ secrets: { rw: 'w', ro: 'r' } });
+  const served = await ServedNode.open({ secrets: { rw: 'w', ro: 'r' } });
   const proxy = await startProxy(served, { prefix: '/doozer' });
   const url = '/doozer/v1/tree/a%2Fb';
   const asked = [
-    ask(proxy, `PUT ${url}`, { ...bearer('w'), body: 'x' }),
-    ask(proxy, `PUT ${url}`, { ...bearer('r'), body: 'y' }),
-    ask(proxy, `GET ${url}`),
-    ask(proxy, `GET ${url}`, bearer('r')),
-    ask(proxy, `DELETE ${url}`, bearer('w')),
+    sendRequest(proxy, `PUT ${url}`, { ...bearer('w'), body: 'x' }),
+    sendRequest(proxy, `PUT ${url}`, { ...bearer('r'), body: 'y' }),
+    sendRequest(proxy, `GET ${url}`),
+    sendRequest(proxy, `GET ${url}`, bearer('r')),
+    sendRequest(proxy, `DELETE ${url}`, bearer('w')),
   ];
   const answers = await Promise.all(asked);
   expect(answers.map(({ status }) => status)).toEqual([201, 403, 401, 200, 200]);
@@ -26,9 +26,9 @@ test('clients that share a proxy connection each get the permissions of their ow
 test('a watch survives a proxy with a one-minute idle timeout', async () => {
   /** Runs 50 times faster, so a minute takes 1.2 s. */
   const clock: Clock = { ...realClock, after: (ms, then) => realClock.after(ms / 50, then) };
-  const served = await Served.open({ clock });
+  const served = await ServedNode.open({ clock });
   const proxy = await startProxy(served, { idleMs: 60_000 / 50 });
-  const watch = new Stream(proxy, '/v1/watch');
+  const watch = new ResponseStream(proxy, '/v1/watch');
   const beganMs = performance.now();
   await until(() => watch.isOver || performance.now() - beganMs > 1500);
   served.node.set('/a', 'x');
@@ -36,11 +36,11 @@ test('a watch survives a proxy with a one-minute idle timeout', async () => {
 });
 
 test('"wait" delivers every change through a proxy that buffers responses', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const proxy = await startProxy(served, { buffers: true });
   const seen: string[] = [];
   for (let from = '0'; seen.length < 3; ) {
-    const asked = ask(proxy, `GET /v1/watch?glob=/a&wait=30s&from=${from}`);
+    const asked = sendRequest(proxy, `GET /v1/watch?glob=/a&wait=30s&from=${from}`);
     if (from !== '0') await until(() => served.node.watches.size === 1);
     served.node.set('/a', String(seen.length));
     const lines = (await asked).text.trimEnd().split('\n');

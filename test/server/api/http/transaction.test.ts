@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import { Served } from '../listeners/support/served.ts';
-import { ask } from './support/ask.ts';
+import { ServedNode } from '../listeners/support/served.ts';
+import { sendRequest } from './support/request.ts';
 
 async function open() {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   served.node.found(2);
   const transact = (transaction: unknown) =>
-    ask(served, 'POST /v1/transaction', { body: JSON.stringify(transaction) });
-  return { served, transact };
+    sendRequest(served, 'POST /v1/transaction', { body: JSON.stringify(transaction) });
+  return { recordSuccess: served, transact };
 }
 
 test('supports every compare and operation of doozer txn', async () => {
@@ -56,7 +56,7 @@ test('supports every compare and operation of doozer txn', async () => {
 });
 
 test('rejects an invalid transaction, names the invalid field and writes nothing', async () => {
-  const { served, transact } = await open();
+  const { recordSuccess: served, transact } = await open();
   const wrong = async (transaction: unknown) => {
     const { json, status } = await transact(transaction);
     expect(status).toBe(400);
@@ -81,14 +81,14 @@ test('rejects an invalid transaction, names the invalid field and writes nothing
     'must be a lease id',
   );
   const body = '{"ifTrue": [';
-  expect((await ask(served, 'POST /v1/transaction', { body })).json.detail).toContain(
+  expect((await sendRequest(served, 'POST /v1/transaction', { body })).json.detail).toContain(
     'not valid JSON',
   );
   const latin1 = Buffer.from(
     '{"ifTrue":[{"operation":"set","path":"/a","body":"\xe9"}]}',
     'latin1',
   );
-  expect((await ask(served, 'POST /v1/transaction', { body: latin1 })).json.detail).toBe(
+  expect((await sendRequest(served, 'POST /v1/transaction', { body: latin1 })).json.detail).toBe(
     'The transaction is not valid JSON: it is not valid UTF-8',
   );
   expect(await of({ operation: 'set', path: '/a', body: 'a\ud83d' })).toContain('lone surrogate');

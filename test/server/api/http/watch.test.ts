@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
-import { realClock, Served, until } from '../listeners/support/served.ts';
-import { ask, Stream } from './support/ask.ts';
+import { realClock, ServedNode, until } from '../listeners/support/served.ts';
+import { ResponseStream, sendRequest } from './support/request.ts';
 
 const id = (revision: number) => `CCCCDDDDEEEEFFFF-1-${revision}`;
 const set = (path: string, revision: number, body: string) => ({
@@ -9,9 +9,9 @@ const set = (path: string, revision: number, body: string) => ({
 });
 
 test('streams each change once as a JSON line, from now or from an id', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   served.node.set('/a/old', 'x');
-  const watch = new Stream(served, '/v1/watch?glob=/a/**');
+  const watch = new ResponseStream(served, '/v1/watch?glob=/a/**');
   await until(() => served.node.watches.size === 1);
   served.node.set('/b', 'x');
   served.node.set('/a/new', 'line\n"quoted"');
@@ -24,20 +24,20 @@ test('streams each change once as a JSON line, from now or from an id', async ()
     'content-type': 'application/x-ndjson',
     'x-accel-buffering': 'no',
   });
-  const again = new Stream(served, `/v1/watch?glob=/a/**&from=${id(3)}`);
+  const again = new ResponseStream(served, `/v1/watch?glob=/a/**&from=${id(3)}`);
   expect((await again.has(1))[0].revision).toBe(4);
   // A bare revision also works.
-  expect((await new Stream(served, '/v1/watch?from=1').has(3)).length).toBe(3);
+  expect((await new ResponseStream(served, '/v1/watch?from=1').has(3)).length).toBe(3);
   watch.leave();
   await until(() => served.node.watches.size === 2);
 });
 
 test('a watch started before the node joined its cluster gets valid ids', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const { node } = served;
   const status = node.status.bind(node);
   node.status = () => ({ ...status(), lineage: null });
-  const watch = new Stream(served, '/v1/watch');
+  const watch = new ResponseStream(served, '/v1/watch');
   await until(() => node.watches.size === 1);
   node.status = status;
   node.set('/a', 'x');
@@ -45,10 +45,10 @@ test('a watch started before the node joined its cluster gets valid ids', async 
 });
 
 test('server-sent events start with an id, and Last-Event-ID overrides "from"', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   served.node.set('/a', 'one');
   const headers = { accept: 'text/event-stream' };
-  const watch = new Stream(served, '/v1/watch', headers);
+  const watch = new ResponseStream(served, '/v1/watch', headers);
   await until(() => watch.text !== '');
   expect(watch.headers['content-type']).toBe('text/event-stream');
   served.node.set('/a', 'two');
@@ -57,14 +57,14 @@ test('server-sent events start with an id, and Last-Event-ID overrides "from"', 
   expect(watch.text).toBe(`id: ${id(1)}\n\nid: ${id(2)}\ndata: ${event}\n\n`);
   served.node.set('/a', 'three');
   const more = { ...headers, 'last-event-id': id(2) };
-  const again = new Stream(served, `/v1/watch?from=${id(1)}`, more);
+  const again = new ResponseStream(served, `/v1/watch?from=${id(1)}`, more);
   await until(() => again.text !== '');
   expect(again.text).toContain('"revision":3');
   expect(again.text).not.toContain('"revision":2');
 });
 
 test('sends "forgotten" and all files if the id is compacted or from another cluster or epoch', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   for (const body of ['one', 'two']) served.node.set('/a', body);
   served.node.set('/b', 'x');
   served.node.forget(3);
@@ -77,24 +77,24 @@ test('sends "forgotten" and all files if the id is compacted or from another clu
   // A compacted revision, another epoch, a future revision (so another cluster), and two ways to
   // request all files.
   for (const from of [id(1), 'CCCCDDDDEEEEFFFF-2ABC-2', '9', '0', id(0)]) {
-    const watch = new Stream(served, `/v1/watch?from=${from}`);
+    const watch = new ResponseStream(served, `/v1/watch?from=${from}`);
     expect(await watch.has(4), from).toEqual(all);
     watch.leave();
   }
   const events = { accept: 'text/event-stream', 'last-event-id': 'nonsense' };
-  const watch = new Stream(served, '/v1/watch', events);
+  const watch = new ResponseStream(served, '/v1/watch', events);
   await until(() => watch.text.includes('event: current'));
   expect(watch.text).toMatch(/^event: forgotten\nid: \S+-0\ndata: .*\n\ndata: .*"\/a"/);
   served.node.set('/a', 'three');
   await until(() => watch.text.includes('three'));
-  expect((await ask(served, 'GET /v1/watch?from=nonsense')).status).toBe(400);
+  expect((await sendRequest(served, 'GET /v1/watch?from=nonsense')).status).toBe(400);
 });
 
 test('with "wait", responds once: with missed changes, with the next change, or on timeout', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   served.node.set('/a', 'one');
   const values = async (query: string) =>
-    (await ask(served, `GET /v1/watch?${query}`)).text
+    (await sendRequest(served, `GET /v1/watch?${query}`)).text
       .trimEnd()
       .split('\n')
       .map((line) => JSON.parse(line));
@@ -110,20 +110,20 @@ test('with "wait", responds once: with missed changes, with the next change, or 
   expect((await values(`from=${last.id}&wait=0`))[0].revision).toBe(3);
   expect(served.node.watches.size).toBe(0);
   for (const wait of ['301s', '-1s', 'x', '']) {
-    expect((await ask(served, `GET /v1/watch?wait=${wait}`)).status, wait).toBe(400);
+    expect((await sendRequest(served, `GET /v1/watch?wait=${wait}`)).status, wait).toBe(400);
   }
 });
 
 test('rejects an invalid glob and methods other than GET', async () => {
-  const served = await Served.open();
-  const bad = await ask(served, 'GET /v1/watch?glob=a');
+  const served = await ServedNode.open();
+  const bad = await sendRequest(served, 'GET /v1/watch?glob=a');
   expect(bad.json).toMatchObject({ status: 400, code: 'ERR_BAD_GLOB' });
-  expect((await ask(served, 'GET /v1/watch?glob=a&from=0')).json).toEqual(bad.json);
-  expect((await ask(served, 'POST /v1/watch')).headers.allow).toBe('GET, OPTIONS');
+  expect((await sendRequest(served, 'GET /v1/watch?glob=a&from=0')).json).toEqual(bad.json);
+  expect((await sendRequest(served, 'POST /v1/watch')).headers.allow).toBe('GET, OPTIONS');
 });
 
 test('applies backpressure to a client that does not read, without losing events', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const socket = (await served.dial()).socket;
   socket.removeAllListeners('data');
   socket.pause();
@@ -156,7 +156,7 @@ test('keeps a slow reader, and disconnects a client that reads nothing for three
       return { cancel: () => {} };
     },
   };
-  const served = await Served.open({ clock });
+  const served = await ServedNode.open({ clock });
   for (let i = 0; i < 40; i++) served.node.set(`/a/${i}`, 'x'.repeat(1_000_000));
   const client = await served.dial();
   const { socket } = client;
@@ -186,21 +186,21 @@ test('keeps a slow reader, and disconnects a client that reads nothing for three
 });
 
 test('ends watches with the reason when the node stops or its state has diverged', async () => {
-  const served = await Served.open();
-  const first = new Stream(served, '/v1/watch');
+  const served = await ServedNode.open();
+  const first = new ResponseStream(served, '/v1/watch');
   await until(() => served.node.watches.size === 1);
   served.node.diverge();
   expect(await first.has(1)).toMatchObject([{ event: 'end', code: 'ERR_CONDEMNED' }]);
   // A browser reconnects only after an event-stream response.
   const headers = { accept: 'text/event-stream' };
   const [plain, events] = [
-    await ask(served, 'GET /v1/watch'),
-    await ask(served, 'GET /v1/watch', { headers }),
+    await sendRequest(served, 'GET /v1/watch'),
+    await sendRequest(served, 'GET /v1/watch', { headers }),
   ];
   expect([plain.status, events.status]).toEqual([503, 200]);
   expect(events.text).toMatch(/^event: end\ndata: \{.*"ERR_CONDEMNED".*\}\n\n$/);
   served.node.isDiverged = false;
-  const second = new Stream(served, '/v1/watch');
+  const second = new ResponseStream(served, '/v1/watch');
   await until(() => served.node.watches.size === 1);
   const begun = performance.now();
   await served.listener.stop();

@@ -5,15 +5,22 @@ import { connect } from '../../../../src/client/connect/index.ts';
 import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../src/protocol/native/index.ts';
 import { request } from '../rpc/support/doozer.ts';
-import { Served, type ServedOptions, until } from './support/served.ts';
+import { ServedNode, type ServedNodeOptions, until } from './support/served.ts';
 
-type Question = Extract<NativeRequest, { readonly kind: 'connections' | 'disconnect' }>;
-const all: Question = { kind: 'connections', tag: 1 };
+type ConnectionsRequest = Extract<NativeRequest, { readonly kind: 'connections' | 'disconnect' }>;
+const all: ConnectionsRequest = { kind: 'connections', tag: 1 };
 
 /** Sends a request as a client that has `secret` but no socket, and returns the reply. */
-function ask({ server }: Served, question: Question, secret = 'w'): NativeReply | undefined {
+function ask(
+  { server }: ServedNode,
+  question: ConnectionsRequest,
+  secret = 'w',
+): NativeReply | undefined {
   const replies: NativeReply[] = [];
-  const sink = { answer: (reply: NativeReply) => void replies.push(reply), room: () => true };
+  const sink = {
+    answer: (reply: NativeReply) => void replies.push(reply),
+    hasCapacity: () => true,
+  };
   const hello = { version: 10, clusterName: null, secret, client: 'test' };
   const { session } = server.openNative(hello, sink, () => {}, '127.0.0.1');
   session?.handle(question);
@@ -21,26 +28,26 @@ function ask({ server }: Served, question: Question, secret = 'w'): NativeReply 
   return replies[0];
 }
 
-const listed = (served: Served, question = all, secret = 'w') => {
+const listed = (served: ServedNode, question = all, secret = 'w') => {
   const reply = ask(served, question, secret);
   return reply?.kind === 'connections' ? reply.connections : [];
 };
 
-const doozer = async (served: Served, from: string, ...verbs: Parameters<typeof request>[]) => {
+const doozer = async (served: ServedNode, from: string, ...verbs: Parameters<typeof request>[]) => {
   const client = await served.dial(from);
   for (const verb of verbs) client.write(encodeDoozerRequest(request(...verb)));
   return client;
 };
 
-async function native(served: Served, program: string) {
+async function native(served: ServedNode, program: string) {
   const uri = `doozer:?ca=${served.listener.address()}&sk=w`;
   const client = await connect({ uri, client: program, sessionLengthMs: null });
   onTestFinished(() => client.close());
   return client;
 }
 
-const open = (options: ServedOptions = {}) =>
-  Served.open({ secrets: { rw: 'w', ro: 'r' }, ...options });
+const open = (options: ServedNodeOptions = {}) =>
+  ServedNode.open({ secrets: { rw: 'w', ro: 'r' }, ...options });
 
 test('lists connections with their protocol, program and activity', async () => {
   const served = await open();
@@ -86,10 +93,10 @@ test('lists connections with their protocol, program and activity', async () => 
 test('does not count pings as requests', async () => {
   const { server } = await open();
   const hello = { version: 10, clusterName: null, secret: 'w', client: 'test' };
-  const sink = { answer: () => {}, room: () => true };
+  const sink = { answer: () => {}, hasCapacity: () => true };
   const { session } = server.openNative(hello, sink, () => {});
   for (const kind of ['ping', 'self', 'ping'] as const) session?.handle({ kind, tag: 1 });
-  expect(session?.client.asked).toBe(1);
+  expect(session?.client.requestCount).toBe(1);
   session?.close();
 });
 
@@ -108,7 +115,12 @@ test('only operators may list or close connections', async () => {
   const served = await open();
   const client = await doozer(served, '127.0.0.2', ['SELF', { tag: 1 }]);
   await client.got(1);
-  const close: Question = { kind: 'disconnect', tag: 1, address: '127.0.0.2', port: null };
+  const close: ConnectionsRequest = {
+    kind: 'disconnect',
+    tag: 1,
+    address: '127.0.0.2',
+    port: null,
+  };
   for (const secret of ['', 'r']) {
     for (const question of [all, close]) {
       expect(ask(served, question, secret)).toMatchObject({ code: 'ERR_ACCESS_DENIED' });

@@ -8,10 +8,10 @@ import {
   encodeDoozerRequest,
 } from '../../../../src/protocol/legacy/index.ts';
 import { request } from '../rpc/support/doozer.ts';
-import { Served, until } from './support/served.ts';
+import { ServedNode, until } from './support/served.ts';
 
 /** Checks that no connections or waits remain, and that a new client is served. */
-async function unharmed(served: Served): Promise<void> {
+async function expectHealthy(served: ServedNode): Promise<void> {
   await until(() => served.listener.connections === 0);
   expect(served.node.watches.size).toBe(0);
   expect(served.node.futures.size).toBe(0);
@@ -53,7 +53,7 @@ const mayWait = ({ verb, rev }: DoozerRequest): boolean =>
 
 describe('random requests', () => {
   test('each well-formed request gets exactly one response, or waits', async () => {
-    const served = await Served.open();
+    const served = await ServedNode.open();
     const requests = fc.array(wellFormed, { minLength: 1, maxLength: 40 });
     await fc.assert(
       fc.asyncProperty(requests, async (asked) => {
@@ -61,25 +61,27 @@ describe('random requests', () => {
         const frames = asked.map((one, tag) => encodeDoozerRequest({ ...one, tag }));
         client.write(Buffer.concat(frames));
         const due = asked.flatMap((one, tag) => (mayWait(one) ? [] : [tag]));
-        const told = () => client.responses.map((response) => response.tag ?? -1);
-        await client.until(() => client.closed || due.every((tag) => told().includes(tag)));
+        const respondedTags = () => client.responses.map((response) => response.tag ?? -1);
+        await client.until(
+          () => client.closed || due.every((tag) => respondedTags().includes(tag)),
+        );
         const last = asked.length;
         client.write(encodeDoozerRequest({ ...emptyDoozerRequest, tag: last, verb: 20 }));
-        await client.until(() => client.closed || told().includes(last));
+        await client.until(() => client.closed || respondedTags().includes(last));
         expect(client.closed).toBe(false);
-        expect(new Set(told()).size).toBe(told().length);
-        expect(told().every((tag) => tag >= 0 && tag <= last)).toBe(true);
+        expect(new Set(respondedTags()).size).toBe(respondedTags().length);
+        expect(respondedTags().every((tag) => tag >= 0 && tag <= last)).toBe(true);
         client.socket.destroy();
       }),
       { numRuns: 150, seed },
     );
-    await unharmed(served);
+    await expectHealthy(served);
   });
 
   test('a corrupted request gets a response or closes only its own connection', async () => {
-    const served = await Served.open();
+    const served = await ServedNode.open();
     /** A corrupted frame, with or without a correct length prefix. */
-    const hurt = fc
+    const corrupted = fc
       .tuple(
         wellFormed,
         fc.array(fc.tuple(fc.nat(200), fc.nat(255)), { maxLength: 4 }),
@@ -93,21 +95,21 @@ describe('random requests', () => {
       });
     const noise = fc.uint8Array({ minLength: 1, maxLength: 60 }).map((bytes) => Buffer.from(bytes));
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.oneof(hurt, noise), { maxLength: 6 }), async (pieces) => {
+      fc.asyncProperty(fc.array(fc.oneof(corrupted, noise), { maxLength: 6 }), async (chunks) => {
         const client = await served.dial();
-        for (const piece of pieces) client.write(piece);
+        for (const chunk of chunks) client.write(chunk);
         client.socket.end();
         await client.until(() => client.closed);
       }),
       { numRuns: 150, seed },
     );
-    await unharmed(served);
+    await expectHealthy(served);
   });
 });
 
 describe('an incomplete frame', () => {
   test('times out and closes its connection, but idle time between frames does not', async () => {
-    const served = await Served.open({ unfinishedMs: 50 });
+    const served = await ServedNode.open({ unfinishedMs: 50 });
     const silent = await served.dial();
     silent.write(encodeDoozerRequest(request('SELF', { tag: 1 })));
     await silent.got(1);
@@ -126,11 +128,11 @@ describe('an incomplete frame', () => {
     silent.write(encodeDoozerRequest(request('SELF', { tag: 2 })));
     expect(await silent.got(2)).toHaveLength(2);
     silent.socket.destroy();
-    await unharmed(served);
+    await expectHealthy(served);
   });
 
   test('does not time out while frames keep completing, even if one is always incomplete', async () => {
-    const served = await Served.open({ unfinishedMs: 60 });
+    const served = await ServedNode.open({ unfinishedMs: 60 });
     const client = await served.dial();
     const frame = encodeDoozerRequest(request('SELF', { tag: 1 }));
     const startMs = performance.now();
@@ -142,11 +144,11 @@ describe('an incomplete frame', () => {
     }
     expect(client.closed).toBe(false);
     client.socket.destroy();
-    await unharmed(served);
+    await expectHealthy(served);
   });
 
   test('is dropped when incomplete frames exceed their total budget, while small ones continue', async () => {
-    const served = await Served.open({ unfinishedBytesMax: 100_000 });
+    const served = await ServedNode.open({ unfinishedBytesMax: 100_000 });
     const small = await served.dial();
     const frame = encodeDoozerRequest(request('SELF', { tag: 1 }));
     small.write(frame.subarray(0, 6));
@@ -159,7 +161,7 @@ describe('an incomplete frame', () => {
     small.write(frame.subarray(6));
     expect(await small.got(1)).toHaveLength(1);
     for (const client of [small, ...greedy]) client.socket.destroy();
-    await unharmed(served);
+    await expectHealthy(served);
     // The closed connections no longer count towards the budget.
     const next = await served.dial();
     const whole = encodeDoozerRequest(

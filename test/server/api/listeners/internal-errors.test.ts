@@ -2,10 +2,10 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { Histogram, secondsBounds } from '../../../../src/base/index.ts';
 import { authorsVersion } from '../../../../src/core/tree/index.ts';
-import { Conditions } from '../../../../src/server/api/http/conditions.ts';
+import { Preconditions } from '../../../../src/server/api/http/preconditions.ts';
 import { ServiceList } from '../../../../src/server/api/web/service-list.ts';
-import { ask } from '../http/support/ask.ts';
-import { Served } from './support/served.ts';
+import { sendRequest } from '../http/support/request.ts';
+import { ServedNode } from './support/served.ts';
 import { openWeb, StreamClient } from './support/web.ts';
 
 const boom = (): never => {
@@ -17,36 +17,40 @@ afterEach(() => vi.restoreAllMocks());
 const meters = { links: () => null, saveSeconds: new Histogram(secondsBounds), ofProcess: false };
 
 test('a route that throws before proposing its write responds with 500 and counts the error', async () => {
-  const served = await Served.open({ rethrows: false, meters });
-  vi.spyOn(Conditions.prototype, 'judge').mockImplementationOnce(boom);
-  const { json } = await ask(served, 'PUT /v1/tree/a', { headers: { 'if-none-match': '*' } });
+  const served = await ServedNode.open({ rethrows: false, meters });
+  vi.spyOn(Preconditions.prototype, 'judge').mockImplementationOnce(boom);
+  const { json } = await sendRequest(served, 'PUT /v1/tree/a', {
+    headers: { 'if-none-match': '*' },
+  });
   expect(json).toMatchObject({ status: 500, code: 'ERR_INTERNAL', effect: 'none' });
   expect(served.node.proposed).toEqual([]);
-  expect((await ask(served, 'GET /metrics')).text).toContain(
+  expect((await sendRequest(served, 'GET /metrics')).text).toContain(
     'doozer_internal_errors_total{source="http"} 1',
   );
-  expect((await ask(served, 'PUT /v1/tree/a')).status).toBe(201);
+  expect((await sendRequest(served, 'PUT /v1/tree/a')).status).toBe(201);
 });
 
 test('a route that throws after proposing its write reports an unknown outcome', async () => {
-  const served = await Served.open({ rethrows: false });
+  const served = await ServedNode.open({ rethrows: false });
   served.node.found(authorsVersion);
   // The second call follows the grant of the lease.
-  vi.spyOn(Conditions.prototype, 'judge').mockReturnValueOnce('holds').mockImplementationOnce(boom);
+  vi.spyOn(Preconditions.prototype, 'judge')
+    .mockReturnValueOnce('holds')
+    .mockImplementationOnce(boom);
   const headers = { 'if-none-match': '*' };
-  const { json } = await ask(served, 'PUT /v1/tree/a?length=10s', { headers });
+  const { json } = await sendRequest(served, 'PUT /v1/tree/a?length=10s', { headers });
   expect(json).toMatchObject({ status: 504, code: 'ERR_OUTCOME_UNKNOWN', effect: 'unknown' });
 });
 
 test.each(['/metrics', '/readyz'])('%s responds with 500 after an exception', async (path) => {
-  const served = await Served.open({ rethrows: false, meters });
+  const served = await ServedNode.open({ rethrows: false, meters });
   vi.spyOn(served.node, 'status').mockImplementationOnce(boom);
-  expect((await ask(served, `GET ${path}`)).status).toBe(500);
-  expect((await ask(served, `GET ${path}`)).status).toBe(200);
+  expect((await sendRequest(served, `GET ${path}`)).status).toBe(500);
+  expect((await sendRequest(served, `GET ${path}`)).status).toBe(200);
 });
 
 test('a page responds with 500 after an exception', async () => {
-  const { served, at } = await openWeb({ rethrows: false });
+  const { recordSuccess: served, at } = await openWeb({ rethrows: false });
   const spy = vi.spyOn(served.node, 'status').mockImplementation(boom);
   expect((await fetch(`${at}/?plain`)).status).toBe(500);
   spy.mockRestore();
@@ -54,7 +58,7 @@ test('a page responds with 500 after an exception', async () => {
 });
 
 test('an exception in one list of the web view does not affect the other lists', async () => {
-  const { served, at } = await openWeb({ rethrows: false });
+  const { recordSuccess: served, at } = await openWeb({ rethrows: false });
   vi.spyOn(ServiceList.prototype, 'update').mockImplementation(boom);
   const page = new StreamClient(`${at}/$live`);
   await page.until(() => page.socket.readyState === page.socket.OPEN);
@@ -68,7 +72,7 @@ test('an exception in one list of the web view does not affect the other lists',
 });
 
 test('an exception closes an event stream without failing the write that it was sending', async () => {
-  const { served, at } = await openWeb({ rethrows: false });
+  const { recordSuccess: served, at } = await openWeb({ rethrows: false });
   const stream = new StreamClient(`${at}/$events/`);
   await vi.waitFor(() => expect(served.node.watches.size).toBe(1), 10_000);
   vi.spyOn(served.node, 'serves').mockImplementationOnce(boom);

@@ -8,7 +8,7 @@ import { Alarms } from '../../../../src/core/health/index.ts';
 import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
 import { metricRows } from '../../../../src/server/api/listeners/metrics.ts';
 import { request } from '../rpc/support/doozer.ts';
-import { Served, type ServedOptions, until } from './support/served.ts';
+import { ServedNode, type ServedNodeOptions, until } from './support/served.ts';
 
 const read = (path: string) =>
   readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8');
@@ -23,11 +23,11 @@ const links = () => ({
   bytesReceived: 60,
 });
 
-const open = (options: ServedOptions = {}): Promise<Served> =>
-  Served.open({ meters: { links, saveSeconds, ofProcess: true }, ...options });
+const open = (options: ServedNodeOptions = {}): Promise<ServedNode> =>
+  ServedNode.open({ meters: { links, saveSeconds, ofProcess: true }, ...options });
 
-const page = async (of: Served, headers: { [name: string]: string } = {}) => {
-  const response = await fetch(`http://${of.listener.address()}/metrics`, { headers });
+const scrape = async (served: ServedNode, headers: { [name: string]: string } = {}) => {
+  const response = await fetch(`http://${served.listener.address()}/metrics`, { headers });
   return {
     status: response.status,
     type: response.headers.get('content-type'),
@@ -40,28 +40,28 @@ const namesIn = (text: string) =>
   [...text.matchAll(/^# TYPE (\w+) /gm)].map(([, name]) => name ?? '');
 
 /** Returns the metric names that a query uses. */
-const namesAsked = (query: string) =>
+const namesInQuery = (query: string) =>
   [...query.matchAll(/\b((?:doozer(?!_gateway_|_proxy_)|nodejs|process)_\w+)/g)].map(([, name]) =>
     (name ?? '').replace(/_(?:bucket|sum|count)$/, ''),
   );
 
 test('a scrape reports request counts by verb and the current gauges', async () => {
-  const of = await open();
-  const before = await page(of);
+  const served = await open();
+  const before = await scrape(served);
   expect(before).toMatchObject({
     status: 200,
     type: expect.stringContaining('text/plain; version=') as string,
   });
   expect(before.text).toContain('\ndoozer_connections 1\n');
   expect(before.text).not.toContain('verb="SELF"');
-  const client = await of.dial();
+  const client = await served.dial();
   client.write(encodeDoozerRequest(request('SELF', { tag: 1 })));
   await client.got(1);
   client.write(encodeDoozerRequest({ ...request(null, { tag: 2 }), verb: 77 }));
   await client.got(2);
-  saveSeconds.note(0.003);
-  saveSeconds.note(9);
-  const { text } = await page(of);
+  saveSeconds.observe(0.003);
+  saveSeconds.observe(9);
+  const { text } = await scrape(served);
   expect(text).toContain('\ndoozer_requests_total{protocol="doozer",verb="SELF"} 1\n');
   expect(text).toContain('\ndoozer_requests_total{protocol="doozer",verb="other"} 1\n');
   expect(text).toContain('\ndoozer_peer_frames_total{way="dropped"} 1\n');
@@ -76,28 +76,28 @@ test('a scrape reports request counts by verb and the current gauges', async () 
 });
 
 test('the sent-bytes counter does not decrease when a client disconnects without reading', async () => {
-  const of = await open();
-  of.node.set('/big', 'x'.repeat(1_000_000));
-  const client = await of.dial();
+  const served = await open();
+  served.node.set('/big', 'x'.repeat(1_000_000));
+  const client = await served.dial();
   client.socket.pause();
   const number = async (name: string) =>
-    Number((await page(of)).text.split(`\n${name} `)[1]?.split('\n')[0]);
+    Number((await scrape(served)).text.split(`\n${name} `)[1]?.split('\n')[0]);
   // Each response is a separate write, so all but the first are queued in the socket.
   for (let tag = 1; tag <= 8; tag++) {
     client.write(encodeDoozerRequest(request('GET', { tag, path: '/big' })));
     while ((await number('doozer_requests_total{protocol="doozer",verb="GET"}')) < tag);
   }
   const before = await number('doozer_sent_bytes_total');
-  const { connections } = of.listener;
+  const { connections } = served.listener;
   client.socket.destroy();
-  await until(() => of.listener.connections < connections);
+  await until(() => served.listener.connections < connections);
   expect(await number('doozer_sent_bytes_total')).toBeGreaterThanOrEqual(before);
 });
 
 test('exports an alarm while it is active', async () => {
   const alarms = new Alarms();
   const backup = { newestMs: 4000, behindMs: 500, provedMs: null };
-  const of = await open({
+  const served = await open({
     host: {
       alarms,
       disk: () => ({ freeBytes: 5, dataBytes: null }),
@@ -111,7 +111,7 @@ test('exports an alarm while it is active', async () => {
     },
   });
   alarms.raise({ name: 'disk-full', cause: 'c', next: 'n' });
-  const { text } = await page(of);
+  const { text } = await scrape(served);
   expect(text).toContain('\ndoozer_alarm{alarm="disk-full"} 1\n');
   expect(text).toContain('\ndoozer_disk_free_bytes 5\n');
   expect(text).toContain('\ndoozer_uptime_seconds 1.5\n');
@@ -120,38 +120,38 @@ test('exports an alarm while it is active', async () => {
   expect(text).not.toContain('\ndoozer_backup_proved_seconds ');
   expect(text).toContain('\ndoozer_log_lines_lost_total 7\n');
   alarms.clear('disk-full');
-  expect((await page(of)).text).not.toContain('disk-full');
+  expect((await scrape(served)).text).not.toContain('disk-full');
 });
 
 test('requires a secret for /metrics if the cluster has one', async () => {
-  const of = await open({ secrets: { rw: 'w', ro: 'r' } });
-  expect((await page(of)).status).toBe(401);
-  expect((await page(of, { authorization: 'Bearer x' })).status).toBe(401);
-  expect((await page(of, { authorization: 'Bearer r' })).status).toBe(200);
+  const served = await open({ secrets: { rw: 'w', ro: 'r' } });
+  expect((await scrape(served)).status).toBe(401);
+  expect((await scrape(served, { authorization: 'Bearer x' })).status).toBe(401);
+  expect((await scrape(served, { authorization: 'Bearer r' })).status).toBe(200);
   const basic = Buffer.from('prometheus:w').toString('base64');
-  expect((await page(of, { authorization: `Basic ${basic}` })).status).toBe(200);
+  expect((await scrape(served, { authorization: `Basic ${basic}` })).status).toBe(200);
 });
 
 test('/readyz gives the reason in its body when the node is not ready', async () => {
-  const of = await open();
+  const served = await open();
   const ask = async () => {
-    const response = await fetch(`http://${of.listener.address()}/readyz`);
+    const response = await fetch(`http://${served.listener.address()}/readyz`);
     return `${response.status} ${await response.text()}`;
   };
   expect(await ask()).toBe('200 ready\n');
-  of.node.age = null;
+  served.node.age = null;
   expect(await ask()).toBe('503 catching up\n');
-  of.node.age = 6000;
+  served.node.age = 6000;
   expect(await ask()).toBe('503 behind\n');
-  of.node.leader = null;
+  served.node.leader = null;
   expect(await ask()).toBe('503 no leader\n');
-  of.node.diverge();
+  served.node.diverge();
   expect(await ask()).toBe('503 condemned\n');
 });
 
 test('docs/operations/metrics.md lists exactly the exported metrics, with their help texts', async () => {
-  const of = await open();
-  const own = namesIn((await page(of)).text).filter((name) => name.startsWith('doozer_'));
+  const served = await open();
+  const own = namesIn((await scrape(served)).text).filter((name) => name.startsWith('doozer_'));
   const rows = read('docs/operations/metrics.md')
     .split('\n')
     .filter((line) => /^\| `doozer_(?!gateway_|proxy_)/.test(line));
@@ -164,14 +164,14 @@ test.each([
   'docs/operations/grafana/alerts.yml',
   'docs/operations/metrics.md',
 ])('%s uses only metrics that exist', async (path) => {
-  const known = new Set(namesIn((await page(await open())).text));
-  const asked = namesAsked(read(path));
-  expect(asked.length).toBeGreaterThan(5);
-  expect(asked.filter((name) => !known.has(name))).toEqual([]);
+  const known = new Set(namesIn((await scrape(await open())).text));
+  const used = namesInQuery(read(path));
+  expect(used.length).toBeGreaterThan(5);
+  expect(used.filter((name) => !known.has(name))).toEqual([]);
 });
 
-const promtool = (...words: string[]) =>
-  execFileSync('promtool', words, { encoding: 'utf8', stdio: 'pipe' });
+const promtool = (...args: string[]) =>
+  execFileSync('promtool', args, { encoding: 'utf8', stdio: 'pipe' });
 const hasPromtool = (() => {
   try {
     return promtool('--version') !== '';

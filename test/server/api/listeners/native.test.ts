@@ -14,7 +14,7 @@ import {
   type ServerHello,
 } from '../../../../src/protocol/native/index.ts';
 import { describe, request, set } from '../rpc/support/native.ts';
-import { Served, until } from './support/served.ts';
+import { ServedNode, until } from './support/served.ts';
 
 /** A native client that records its replies. */
 class Client {
@@ -25,7 +25,7 @@ class Client {
   hello: ServerHello | null = null;
   closing: string | null = null;
 
-  constructor(served: Served) {
+  constructor(served: ServedNode) {
     this.socket = new WebSocket(`ws://${served.listener.address()}/client`, {
       perMessageDeflate: false,
     });
@@ -44,7 +44,7 @@ class Client {
     this.socket.on('error', () => {});
   }
 
-  static async greet(served: Served, hello: Partial<ClientHello> = {}): Promise<Client> {
+  static async greet(served: ServedNode, hello: Partial<ClientHello> = {}): Promise<Client> {
     const client = new Client(served);
     await new Promise((resolve) => client.socket.once('open', resolve));
     const usual = { version: 6, clusterName: 'test', secret: '', client: 'test' };
@@ -66,7 +66,7 @@ class Client {
 const get = (tag: number, path: string) => request('get', { tag, path });
 
 test('exchanges hellos, then requests and replies', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const client = await Client.greet(served);
   expect(client.hello).toMatchObject({
     kind: 'welcome',
@@ -100,7 +100,7 @@ test("sends only the fields of the client's protocol version", async () => {
     setLogLevel: () => undefined,
     uptimeMs: () => 0,
   } as const;
-  const served = await Served.open({ host });
+  const served = await ServedNode.open({ host });
   for (const version of [4, 5]) {
     const client = await Client.greet(served, { version });
     expect(client.hello).toMatchObject({ version });
@@ -113,7 +113,7 @@ test("sends only the fields of the client's protocol version", async () => {
 });
 
 test('rejects a hello with the reason and closes the connection', async () => {
-  const served = await Served.open({ secrets: { rw: 'w', ro: '' } });
+  const served = await ServedNode.open({ secrets: { rw: 'w', ro: '' } });
   const stranger = await Client.greet(served, { clusterName: 'prod' });
   expect(stranger.hello).toMatchObject({ kind: 'refused', code: 'ERR_WRONG_CLUSTER' });
   await until(() => stranger.closing !== null);
@@ -124,7 +124,7 @@ test('rejects a hello with the reason and closes the connection', async () => {
 });
 
 test('garbage, text messages and requests before the hello close only their own connection', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const sent: readonly (readonly [Buffer | string, string])[] = [
     [Buffer.from('garbage'), '1002'],
     [Buffer.from(encodeRequests([get(1, '/a')])), '1002'],
@@ -148,7 +148,7 @@ test('garbage, text messages and requests before the hello close only their own 
 });
 
 test('closes the connection if a message exceeds the frame limit', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const client = await Client.greet(served);
   client.socket.send(Buffer.alloc(8 * 1024 * 1024 + 1));
   await until(() => client.closing !== null);
@@ -156,7 +156,7 @@ test('closes the connection if a message exceeds the frame limit', async () => {
 });
 
 test('streams the events of a watch, and cancels it when the connection closes', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const client = await Client.greet(served);
   client.ask(request('watch', { glob: '/**', credits: 1000 }));
   await until(() => served.node.watches.size === 1);
@@ -172,7 +172,7 @@ test('streams the events of a watch, and cancels it when the connection closes',
 });
 
 test('a slow reader receives every event from the history, without gaps or duplicates', async () => {
-  const served = await Served.open({ unsentBytesMax: 64 * 1024 });
+  const served = await ServedNode.open({ unsentBytesMax: 64 * 1024 });
   const client = await Client.greet(served);
   client.ask(request('watch', { glob: '/a', credits: 1_000_000 }));
   await until(() => served.node.watches.size === 1);
@@ -196,7 +196,7 @@ test('a slow reader receives every event from the history, without gaps or dupli
 });
 
 test('applies backpressure above the in-flight limit, and responds to every request', async () => {
-  const served = await Served.open({ limits: { requestsPerConnectionMax: 8 } });
+  const served = await ServedNode.open({ limits: { requestsPerConnectionMax: 8 } });
   const client = await Client.greet(served);
   served.node.holdsReads = true;
   const count = 100;
@@ -214,7 +214,7 @@ test('applies backpressure above the in-flight limit, and responds to every requ
 });
 
 test('stop() completes in-flight requests and notifies the client', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const client = await Client.greet(served);
   served.node.holdsReads = true;
   client.ask(get(1, '/a'), request('watch', { tag: 2, glob: '/**', credits: 9 }));
@@ -233,7 +233,7 @@ test('stop() completes in-flight requests and notifies the client', async () => 
 });
 
 test('stop() accepts no new requests, and confirms this to the client', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const client = await Client.greet(served);
   const stopped = served.listener.stop();
   client.ask(set(1, '/a', 'x'));
@@ -244,7 +244,7 @@ test('stop() accepts no new requests, and confirms this to the client', async ()
 });
 
 test('stop() does not report an outcome for a write that it abandoned', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   const client = await Client.greet(served);
   served.node.holdsWrites = true;
   client.ask(set(1, '/a', 'x'));
@@ -255,7 +255,7 @@ test('stop() does not report an outcome for a write that it abandoned', async ()
 });
 
 test('decodes a large message one request at a time, and rejects oversized lists by their length', async () => {
-  const served = await Served.open();
+  const served = await ServedNode.open();
   served.node.found(2);
   const client = await Client.greet(served);
   const ifTrue = Array.from({ length: 100_000 }, () => ({ kind: 'get', path: '/a' }));

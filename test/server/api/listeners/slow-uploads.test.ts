@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { limits } from '../../../../src/base/index.ts';
-import { HalfFrame, Unfinished } from '../../../../src/server/api/rpc/index.ts';
+import { PartialFrame, PartialFrameBudget } from '../../../../src/server/api/rpc/index.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { Served } from './support/served.ts';
+import { ServedNode } from './support/served.ts';
 
 test.each([
   [limits.slowLinkBytesPerSecond, 0],
@@ -12,12 +12,12 @@ test.each([
 ])('an upload at %i bytes per second is dropped %i times', async (rate, drops) => {
   const clock = new FakeClock();
   const reasons = [];
-  const half = new HalfFrame(new Unfinished({ clock }), {
+  const half = new PartialFrame(new PartialFrameBudget({ clock }), {
     paused: () => false,
     drop: (reason) => reasons.push(reason),
   });
   for (let seconds = 10; seconds <= 120 && reasons.length === 0; seconds += 10) {
-    half.holds(seconds * rate, false);
+    half.update(seconds * rate, false);
     await clock.advance(10_000);
   }
   expect(reasons).toHaveLength(drops);
@@ -27,7 +27,7 @@ test.each([
   [{ unfinishedMs: 20 }, 'a frame was not completed within'],
   [{ unfinishedBytesMax: 500 }, 'partial frames hold more than 500 bytes'],
 ])('an incomplete WebSocket message is bounded by %o', async (options, reason) => {
-  const served = await Served.open(options);
+  const served = await ServedNode.open(options);
   const socket = new WebSocket(`ws://${served.listener.address()}/client`);
   await once(socket, 'open');
   socket.send(new Uint8Array(1000), { fin: false });

@@ -1,9 +1,9 @@
 // DNS rebinding: a page's own host name resolves to the node, so its Host and Origin headers agree.
 import { request } from 'node:http';
 import { afterEach, expect, it } from 'vitest';
-import { Town } from '../../daemon/support/town.ts';
+import { TestNodes } from '../../daemon/support/test-nodes.ts';
 
-const town = new Town();
+const town = new TestNodes();
 afterEach(() => town.end());
 
 const pages = ['/', '/?plain', '/$cluster', '/$services', '/$ticket'];

@@ -5,11 +5,11 @@ import { expect, test, vi } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { path } from '../../../../src/core/paths/index.ts';
 import { Assets } from '../../../../src/server/api/listeners/assets.ts';
-import { Tickets } from '../../../../src/server/api/listeners/tickets.ts';
+import { TicketStore } from '../../../../src/server/api/listeners/ticket-store.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { accessFile } from '../rpc/support/names.ts';
+import { accessFile } from '../rpc/support/accounts.ts';
 import { nextAccepted, upgradeTo } from './support/raw.ts';
-import { Served, until } from './support/served.ts';
+import { ServedNode, until } from './support/served.ts';
 import { basic, openWeb, StreamClient } from './support/web.ts';
 
 const ticketFrom = async (at: string, headers: Record<string, string> = {}): Promise<string> => {
@@ -18,9 +18,9 @@ const ticketFrom = async (at: string, headers: Record<string, string> = {}): Pro
 };
 
 test('survives a client that resets its connection during the delay after a wrong secret', async () => {
-  const { served, web } = await openWeb({ secrets: { rw: 'secret', ro: '' } });
+  const { recordSuccess: served, web } = await openWeb({ secrets: { rw: 'secret', ro: '' } });
   const judged = new Promise<void>((resolve) => {
-    const judge = served.server.judge.bind(served.server);
+    const judge = served.server.authenticate.bind(served.server);
     vi.spyOn(served.server, 'judge').mockImplementation((...secret) => {
       resolve();
       return judge(...secret);
@@ -92,7 +92,7 @@ test('only same-origin pages may open a stream', async () => {
 });
 
 test('with a secret set, a stream requires the secret or a single-use ticket', async () => {
-  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  const { recordSuccess: served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   expect((await fetch(`${at}/$ticket`)).status).toBe(401);
   expect((await fetch(`${at}/$web/main.js`)).status).toBe(401);
   expect(await new StreamClient(`${at}/$live`).outcome()).toBe(401);
@@ -106,7 +106,7 @@ test('with a secret set, a stream requires the secret or a single-use ticket', a
 });
 
 test('shows each page only what its secret may read, and closes it when the permissions change', async () => {
-  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  const { recordSuccess: served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   const { node } = served;
   node.found(3);
   node.set('/open/a', '1');
@@ -145,7 +145,7 @@ test('shows each page only what its secret may read, and closes it when the perm
 });
 
 test('shows only the services that the secret may read', async () => {
-  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  const { recordSuccess: served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   const { node } = served;
   node.found(3);
   for (const name of ['api', 'web', 'zoo']) {
@@ -169,8 +169,8 @@ test('shows only the services that the secret may read', async () => {
 
 test('expires tickets after ten seconds, and evicts the oldest at the limit', async () => {
   const clock = new FakeClock();
-  const tickets = new Tickets(clock);
-  const rights = new Served().server.anonymous;
+  const tickets = new TicketStore(clock);
+  const rights = new ServedNode().server.anonymous;
   const [first, second] = [tickets.issue(rights), tickets.issue(rights)];
   for (let i = 1; i < limits.webTicketsMax; i++) tickets.issue(rights);
   expect([tickets.redeem(first), tickets.redeem(second)]).toEqual([null, rights]);
@@ -180,7 +180,7 @@ test('expires tickets after ten seconds, and evicts the oldest at the limit', as
 });
 
 test('a stream sends open lists and their changes, and is read-only', async () => {
-  const { served, at } = await openWeb();
+  const { recordSuccess: served, at } = await openWeb();
   served.node.set('/a', '1');
   const page = new StreamClient(`${at}/$live`);
   await page.outcome();
@@ -206,7 +206,7 @@ test('closes all streams when the node stops', async () => {
 });
 
 test("sends a legacy dashboard the files and then each change, in doozerd's frame format", async () => {
-  const { served, at } = await openWeb();
+  const { recordSuccess: served, at } = await openWeb();
   served.node.set('/svc/web/1', 'up');
   served.node.set('/other', 'x');
   const dashboard = new StreamClient(`${at}/$events/svc/`);
@@ -234,7 +234,7 @@ test("sends a legacy dashboard the files and then each change, in doozerd's fram
 });
 
 test('sends NOPs to a legacy dashboard of the root, and rejects an invalid directory', async () => {
-  const { served, at } = await openWeb();
+  const { recordSuccess: served, at } = await openWeb();
   const dashboard = new StreamClient(`${at}/$events/`);
   await dashboard.outcome();
   await until(() => served.node.watches.size === 1);

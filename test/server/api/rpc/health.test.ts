@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { type LogLevel, nodeId } from '../../../../src/base/index.ts';
 import { Alarms } from '../../../../src/core/health/index.ts';
 import type { Host } from '../../../../src/io/interfaces/index.ts';
-import { AlarmWatch } from '../../../../src/server/api/rpc/index.ts';
+import { AlarmMonitor } from '../../../../src/server/api/rpc/index.ts';
 import { NativeConversation, request } from './support/native.ts';
 
 class FakeHost implements Host {
@@ -23,19 +23,21 @@ class FakeHost implements Host {
   };
 }
 
-const names = ({ alarms }: FakeHost) => alarms.standing.map(({ name }) => name);
+const names = ({ alarms }: FakeHost) => alarms.active.map(({ name }) => name);
 
 test('reports members, slots and alarms to any reader, even on a diverged node', () => {
   const host = new FakeHost();
-  const talk = new NativeConversation({ host });
-  talk.node.set('/ctl/cal/0', talk.node.id);
-  talk.node.set('/ctl/cal/1', '');
+  const conversation = new NativeConversation({ host });
+  conversation.node.set('/ctl/cal/0', conversation.node.id);
+  conversation.node.set('/ctl/cal/1', '');
   host.alarms.raise({ name: 'disk-full', cause: 'c', next: 'n' });
-  expect(talk.ask(request('health'))).toBe('1 health voter 0,spare null empty=1 alarms=disk-full');
-  talk.node.diverge();
-  expect(talk.ask(request('health', { tag: 2 }))).toContain('2 health');
-  const stranger = new NativeConversation({ rw: 'w', ro: 'r' });
-  expect(stranger.ask(request('health'))).toBe('1 ERR_ACCESS_DENIED');
+  expect(conversation.ask(request('health'))).toBe(
+    '1 health voter 0,spare null empty=1 alarms=disk-full',
+  );
+  conversation.node.diverge();
+  expect(conversation.ask(request('health', { tag: 2 }))).toContain('2 health');
+  const anonymous = new NativeConversation({ rw: 'w', ro: 'r' });
+  expect(anonymous.ask(request('health'))).toBe('1 ERR_ACCESS_DENIED');
   const reader = new NativeConversation({ rw: 'w', ro: 'r', secret: 'r' });
   expect(reader.ask(request('health'))).toContain('1 health');
 });
@@ -58,8 +60,8 @@ test('rejects a leadership transfer from a read-only client', () => {
 test('raises no-leader after a delay and clears it when a leader returns', () => {
   const host = new FakeHost();
   const { node, clock } = new NativeConversation();
-  const watch = new AlarmWatch({ node, clock, host });
-  watch.start();
+  const monitor = new AlarmMonitor({ node, clock, host });
+  monitor.start();
   node.leader = null;
   clock.pass(5000);
   expect(names(host)).toEqual([]);
@@ -70,7 +72,7 @@ test('raises no-leader after a delay and clears it when a leader returns', () =>
   expect(names(host)).toEqual([]);
   node.leader = null;
   clock.pass(10_000);
-  watch.stop();
+  monitor.stop();
   expect(names(host)).toEqual([]);
   expect(clock.timers).toBe(0);
 });
@@ -78,7 +80,7 @@ test('raises no-leader after a delay and clears it when a leader returns', () =>
 test('includes peer connection errors in the no-leader alarm', () => {
   const host = new FakeHost();
   const { node, clock } = new NativeConversation();
-  const watch = new AlarmWatch({ node, clock, host });
+  const monitor = new AlarmMonitor({ node, clock, host });
   const peer = { id: nodeId('PEERPEERPEERPEER'), address: 'n2:1', silentMs: null, behindMs: null };
   node.peers = [
     { ...peer, trouble: 'secret: peer has another' },
@@ -86,46 +88,46 @@ test('includes peer connection errors in the no-leader alarm', () => {
     { ...peer, address: 'n4:1', trouble: null },
   ];
   node.leader = null;
-  watch.start();
+  monitor.start();
   clock.pass(7000);
-  expect(host.alarms.standing[0]?.cause).toMatch(
+  expect(host.alarms.active[0]?.cause).toMatch(
     /cut off; no link with n2:1: secret: peer has another; no link with n3:1: connect ECONNREFUSED$/,
   );
-  watch.stop();
+  monitor.stop();
 });
 
 test('raises slot-empty on the leader after a spare has had time to fill the slot', () => {
   const host = new FakeHost();
   const { node, clock } = new NativeConversation();
-  const watch = new AlarmWatch({ node, clock, host });
+  const monitor = new AlarmMonitor({ node, clock, host });
   node.set('/ctl/cal/1', '');
   node.isLeading = true;
-  watch.start();
+  monitor.start();
   clock.pass(10_000);
   expect(names(host)).toEqual([]);
   clock.pass(7000);
   expect(names(host)).toEqual(['slot-empty']);
-  expect(host.alarms.standing[0]).toMatchObject({
+  expect(host.alarms.active[0]).toMatchObject({
     cause: 'slot 1 is empty: the cluster has 1 of 2 voters',
     next: expect.stringContaining('`doozerd -c test ') as string,
   });
   node.isLeading = false;
   clock.pass(1000);
   expect(names(host)).toEqual([]);
-  watch.stop();
+  monitor.stop();
 });
 
 test('raises disk-slow only after syncs have been slow for a while', () => {
   const host = new FakeHost();
   const { node, clock } = new NativeConversation();
-  const watch = new AlarmWatch({ node, clock, host });
-  watch.start();
+  const monitor = new AlarmMonitor({ node, clock, host });
+  monitor.start();
   host.sync = 400;
   clock.pass(3000);
   expect(names(host)).toEqual([]);
   clock.pass(4000);
   expect(names(host)).toEqual(['disk-slow']);
-  watch.stop();
+  monitor.stop();
 });
 
 test.each([
@@ -138,10 +140,10 @@ test.each([
   const status = node.status();
   const peers = [{ id: nodeId('NODEBBBBBBBBBBBB'), address: 'b:1', silentMs: 9000, trouble }];
   node.status = () => ({ ...status, peers });
-  const watch = new AlarmWatch({ node, clock, host });
-  watch.start();
+  const monitor = new AlarmMonitor({ node, clock, host });
+  monitor.start();
   clock.pass(7000);
-  const { next } = host.alarms.standing.find(({ name }) => name === 'no-leader');
+  const { next } = host.alarms.active.find(({ name }) => name === 'no-leader');
   expect(next.includes('-a HOST:PORT')).toBe(advises);
-  watch.stop();
+  monitor.stop();
 });

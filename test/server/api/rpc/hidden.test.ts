@@ -2,14 +2,20 @@
 // request in every protocol must return the same response on both.
 
 import { expect, test } from 'vitest';
-import { type LeaseId, type Prng, prng, textOf, utf8 } from '../../../../src/base/index.ts';
+import {
+  createPrng,
+  decodeUtf8,
+  type LeaseId,
+  type Prng,
+  utf8,
+} from '../../../../src/base/index.ts';
 import { compileGlob, type Glob, type Path, path } from '../../../../src/core/paths/index.ts';
 import {
-  Cursors,
+  CursorCache,
   children,
-  matchesOf,
-  namesOf,
-  type Source,
+  type ListingSource,
+  listMatches,
+  listNames,
   scanEach,
   scanIsDirectory,
   scanStat,
@@ -19,61 +25,65 @@ import { systemRandom } from '../../../../src/io/system/index.ts';
 import type { DoozerRequest, DoozerResponse } from '../../../../src/protocol/legacy/index.ts';
 import type { NativeRequest } from '../../../../src/protocol/native/index.ts';
 import { Scope } from '../../../../src/server/api/rpc/auth/scope.ts';
-import { SeenViews } from '../../../../src/server/api/rpc/auth/seen-view.ts';
+import { ScopedViews } from '../../../../src/server/api/rpc/auth/scoped-views.ts';
 import {
-  type DoozerSession,
+  type LegacySession,
   type NativeSession,
   Server,
 } from '../../../../src/server/api/rpc/index.ts';
-import { LiveView, OldStream, type WebStream } from '../../../../src/server/api/web/index.ts';
+import {
+  LegacyEventStream,
+  LiveView,
+  type WebStream,
+} from '../../../../src/server/api/web/index.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { strictErrors } from '../../../support/internal-errors.ts';
 import { finish } from '../../../support/scan.ts';
+import { accessFile, type Patterns, sha256 } from './support/accounts.ts';
 import { request as asked, describe as told } from './support/doozer.ts';
 import { FakeNode } from './support/fake-node.ts';
-import { changeHidden, hasRoomAt, oneOf, someGlob, somePath } from './support/hidden.ts';
-import { accessFile, type Patterns, sha256 } from './support/names.ts';
+import { changeHidden, isWritablePath, oneOf, randomGlob, randomPath } from './support/hidden.ts';
 import { request } from './support/native.ts';
 import { silentLogger } from './support/silent.ts';
 
 const compiled = (text: string): Glob => compileGlob(text) as Glob;
 const isHidden = (at: string) => /^\/ctl\/(access|seen)(\/|$)/.test(at);
 
-function all<T>(source: Source<T>, after: Path | null = null): T[] {
+function all<T>(source: ListingSource<T>, after: Path | null = null): T[] {
   const items: T[] = [];
   finish(scanEach(source, after, (item) => items.push(item) > 0));
   return items;
 }
 
 test('a scoped view contains exactly the matching files, for every query and start position', () => {
-  const chance = prng(1);
+  const rng = createPrng(1);
   for (let run = 0; run < 80; run++) {
     const node = new FakeNode();
     for (let i = 0; i < 30; i++)
-      node.apply({ kind: 'set', path: somePath(chance), body: utf8(''), guard: -1 });
-    for (const name of ['access/x', 'seen/x', 'y'].slice(chance.below(3)))
+      node.apply({ kind: 'set', path: randomPath(rng), body: utf8(''), guard: -1 });
+    for (const name of ['access/x', 'seen/x', 'y'].slice(rng.below(3)))
       node.set(`/ctl/${name}`, '');
-    const globs = Array.from({ length: 1 + chance.below(3) }, () => compiled(someGlob(chance)));
-    const seen = new SeenViews(new Scope(globs, [], null)).of(node.state);
+    const globs = Array.from({ length: 1 + rng.below(3) }, () => compiled(randomGlob(rng)));
+    const seen = new ScopedViews(new Scope(globs, [], null)).filter(node.state);
     const mayRead = (at: Path) => !isHidden(at) && globs.some((glob) => glob.matches(at));
     const expected = new FakeNode();
     for (const [at] of node.state.files.entries()) if (mayRead(at)) expected.set(at, '');
     const paths = [...expected.state.files.entries()].map(([at]) => at);
     const context = `${globs.map(({ text }) => text).join(' ')} in ${[...node.state.files.entries()].map(([at]) => at).join(' ')}`;
     expect(
-      all(matchesOf(seen, compiled('/**'))).map((found) => found.path),
+      all(listMatches(seen, compiled('/**'))).map((found) => found.path),
       context,
     ).toEqual(paths);
     for (const place of [
       path('/'),
       path('/ctl'),
-      ...Array.from({ length: 20 }, () => somePath(chance)),
+      ...Array.from({ length: 20 }, () => randomPath(rng)),
     ]) {
       const from = [...expected.state.files.entries(place)]
         .map(([at]) => at)
         .filter((at) => at !== place);
       expect(
-        all(matchesOf(seen, compiled('/**')), place).map((found) => found.path),
+        all(listMatches(seen, compiled('/**')), place).map((found) => found.path),
         `${place}: ${context}`,
       ).toEqual(from);
       expect(finish(scanIsDirectory(seen, place)), context).toBe(
@@ -81,23 +91,23 @@ test('a scoped view contains exactly the matching files, for every query and sta
       );
       expect(seen.files.has(place), context).toBe(expected.state.files.has(place));
       const { kind, ...details } = stat(expected.state, place);
-      for (const cursors of [null, new Cursors(10)]) {
+      for (const cursors of [null, new CursorCache(10)]) {
         expect(finish(scanStat(seen, place, cursors)), `${place}: ${context}`).toMatchObject(
           kind === 'directory' ? { kind, ...details } : { kind },
         );
       }
-      expect(all(namesOf(seen, place))).toEqual([...children(expected.state, place)]);
+      expect(all(listNames(seen, place))).toEqual([...children(expected.state, place)]);
     }
-    const glob = compiled(someGlob(chance));
+    const glob = compiled(randomGlob(rng));
     expect(
-      all(matchesOf(seen, glob)).map((found) => found.path),
+      all(listMatches(seen, glob)).map((found) => found.path),
       glob.text,
     ).toEqual(paths.filter((at) => glob.matches(at)));
   }
 });
 
 /** A tree, with one client connected to it through every front end. */
-class World {
+class Fixture {
   readonly node = new FakeNode();
   readonly clock = new FakeClock();
   readonly heard: unknown[] = [];
@@ -112,7 +122,7 @@ class World {
     about: { address: () => '127.0.0.1:8046', version: 'test' },
   });
   readonly native: NativeSession;
-  readonly doozer: DoozerSession;
+  readonly doozer: LegacySession;
   readonly page: WebStream;
 
   constructor(rights: Patterns) {
@@ -120,18 +130,18 @@ class World {
     this.node.set('/ctl/access/app', accessFile(rights, 'app.one'));
     const hear = (what: unknown) => void this.heard.push(what);
     const hello = { version: 6, clusterName: null, secret: 'app.one', client: '' };
-    const sink = { answer: hear, room: () => true };
+    const sink = { answer: hear, hasCapacity: () => true };
     const { session } = this.#server.openNative(hello, sink, () => {});
     if (session === null) throw new Error('the secret was rejected');
     this.native = session;
     const answer = (response: DoozerResponse) => hear(told(response));
-    this.doozer = this.#server.openDoozer({ answer, drop: hear }, () => {});
+    this.doozer = this.#server.openLegacy({ answer, drop: hear }, () => {});
     this.doozer.handle(asked('ACCESS', { value: 'app.one' }));
-    const verdict = this.#server.judge('app.one', '');
+    const verdict = this.#server.authenticate('app.one', '');
     if (verdict.kind !== 'right') throw new Error('the secret was rejected');
     const { node } = verdict.rights;
     const frames = (frame: Uint8Array) => {
-      const messages: { kind?: string }[] = [JSON.parse(textOf(frame))].flat();
+      const messages: { kind?: string }[] = [JSON.parse(decodeUtf8(frame))].flat();
       // Cluster-wide totals are not confidential.
       hear(messages.filter(({ kind }) => kind !== 'now'));
     };
@@ -150,7 +160,7 @@ class World {
     this.page = live.open(web, node);
     this.#look({ kind: 'hello', from: null, cluster: null });
     for (const list of ['d/', 'd/a', 'g/**']) this.#look({ kind: 'open', list, pages: 1 });
-    new OldStream({
+    new LegacyEventStream({
       node,
       errors: strictErrors,
       clock: this.clock,
@@ -163,7 +173,7 @@ class World {
     this.page.receive(JSON.stringify(what));
   }
 
-  ask(question: Question): void {
+  ask(question: AnyRequest): void {
     if ('verb' in question) this.doozer.handle(question);
     else if ('look' in question) this.#look({ kind: 'look', path: question.look });
     else this.native.handle(question);
@@ -172,33 +182,32 @@ class World {
   }
 }
 
-type Question = NativeRequest | DoozerRequest | { readonly look: Path };
+type AnyRequest = NativeRequest | DoozerRequest | { readonly look: Path };
 
-function someQuestion(chance: Prng, tag: number, newest: number, index: number): Question {
-  const at = oneOf(chance, [somePath(chance), path('/'), path('/ctl'), path('/ctl/seen/x')]);
-  const glob = oneOf(chance, [someGlob(chance), '/**', '/ctl/**', at]);
-  const rev = oneOf(chance, [null, null, newest - chance.below(5)]);
-  const page = { tag, rev, offset: chance.below(4), limit: 1 + chance.below(4) };
-  const lease = chance.below(index + 2) as LeaseId;
-  const guess = { session: lease, seq: 1 + chance.below(2), ackedBelow: 1 };
-  const inSession = chance.below(4) === 0 ? guess : {};
-  const tied = chance.below(4) === 0 ? { lease } : {};
-  const body = utf8(String(chance.below(3)));
-  const guard = { rev: oneOf(chance, [-1, -1, 0, newest, -5]) };
-  const exists = { kind: 'exists', path: somePath(chance), exists: true };
-  const get = { kind: 'get', path: somePath(chance) };
+function randomRequest(rng: Prng, tag: number, newest: number, index: number): AnyRequest {
+  const at = oneOf(rng, [randomPath(rng), path('/'), path('/ctl'), path('/ctl/seen/x')]);
+  const glob = oneOf(rng, [randomGlob(rng), '/**', '/ctl/**', at]);
+  const rev = oneOf(rng, [null, null, newest - rng.below(5)]);
+  const page = { tag, rev, offset: rng.below(4), limit: 1 + rng.below(4) };
+  const lease = rng.below(index + 2) as LeaseId;
+  const guess = { session: lease, seq: 1 + rng.below(2), ackedBelow: 1 };
+  const inSession = rng.below(4) === 0 ? guess : {};
+  const tied = rng.below(4) === 0 ? { lease } : {};
+  const body = utf8(String(rng.below(3)));
+  const guard = { rev: oneOf(rng, [-1, -1, 0, newest, -5]) };
+  const exists = { kind: 'exists', path: randomPath(rng), exists: true };
+  const get = { kind: 'get', path: randomPath(rng) };
   const put = { kind: 'set', path: at, body, lease: 0, ...guard };
-  const old = { path: chance.below(2) === 0 ? at : glob, offset: chance.below(3), rev: newest };
-  return oneOf<() => Question>(chance, [
+  const old = { path: rng.below(2) === 0 ? at : glob, offset: rng.below(3), rev: newest };
+  return oneOf<() => AnyRequest>(rng, [
     () => request('get', { tag, path: at, rev }),
     () => request('stat', { tag, path: at, rev }),
     () => request('list', { path: at, ...page }),
     () => request('walk', { glob, ...page }),
-    () => request('wait', { tag, glob, rev: newest - chance.below(9) }),
-    () => request('watch', { tag, glob, from: newest - chance.below(9), previous: true }),
+    () => request('wait', { tag, glob, rev: newest - rng.below(9) }),
+    () => request('watch', { tag, glob, from: newest - rng.below(9), previous: true }),
     () => request('lease', { tag, lease }),
-    () =>
-      request('keepAlive', { tag, leases: [lease, 2 as LeaseId], renew: chance.below(2) === 0 }),
+    () => request('keepAlive', { tag, leases: [lease, 2 as LeaseId], renew: rng.below(2) === 0 }),
     () => request('set', { tag, path: at, body, ...guard, ...inSession, ...tied }),
     () => request('delete', { tag, path: at, ...guard, ...inSession }),
     () => request('count', { tag, path: at, delta: 1, ...guard, ...inSession }),
@@ -206,39 +215,39 @@ function someQuestion(chance: Prng, tag: number, newest: number, index: number):
     () =>
       request('transact', { tag, compares: [exists], ifTrue: [get], ifFalse: [get], ...inSession }),
     () => request('transact', { tag, compares: [], ifTrue: [put, get], ...inSession }),
-    () => request('grant', { tag, lengthMs: 1000, window: chance.below(2), ...inSession }),
+    () => request('grant', { tag, lengthMs: 1000, window: rng.below(2), ...inSession }),
     () => request('revoke', { tag, lease, ...inSession }),
-    () => asked(oneOf(chance, ['GET', 'STAT', 'GETDIR', 'WALK', 'WAIT', 'SET', 'DEL']), old),
+    () => asked(oneOf(rng, ['GET', 'STAT', 'GETDIR', 'WALK', 'WAIT', 'SET', 'DEL']), old),
     () => ({ look: at }),
   ])();
 }
 
 test('gives identical responses on two trees that differ only in unreadable data', () => {
-  let [answers, inTheWay] = [0, 0];
+  let [answers, conflicts] = [0, 0];
   for (let seed = 1; seed <= 40; seed++) {
-    const chance = prng(seed);
-    const some = () => Array.from({ length: chance.below(3) }, () => someGlob(chance));
-    const rights = { read: [someGlob(chance), ...some()], write: some() };
+    const rng = createPrng(seed);
+    const some = () => Array.from({ length: rng.below(3) }, () => randomGlob(rng));
+    const rights = { read: [randomGlob(rng), ...some()], write: some() };
     const globs = [...rights.read, ...rights.write].map(compiled);
     const mayRead = (at: Path) => globs.some((glob) => glob.matches(at));
-    const worlds = [new World(rights), new World(rights)] as const;
+    const worlds = [new Fixture(rights), new Fixture(rights)] as const;
     const [one, other] = worlds;
     const isSame = (context: () => string) => {
-      const [heard, alsoHeard] = worlds.map((world) => JSON.stringify(world.heard.splice(0)));
+      const [heard, otherHeard] = worlds.map((world) => JSON.stringify(world.heard.splice(0)));
       answers += 1;
-      if (heard === alsoHeard) return true;
+      if (heard === otherHeard) return true;
       // A write that conflicts with a hidden file has to fail, so this difference is allowed.
-      if (!`${heard}${alsoHeard}`.includes('read the conflicting path')) {
-        expect(heard, `seed ${seed}, ${JSON.stringify(rights)}: ${context()}`).toBe(alsoHeard);
+      if (!`${heard}${otherHeard}`.includes('read the conflicting path')) {
+        expect(heard, `seed ${seed}, ${JSON.stringify(rights)}: ${context()}`).toBe(otherHeard);
       }
-      inTheWay += 1;
+      conflicts += 1;
       return false;
     };
     for (let step = 1; step <= 60; step++) {
-      const ofLeases = chance.below(4) === 0;
-      for (const { node } of worlds) changeHidden(node, chance, mayRead, ofLeases);
-      const at = somePath(chance);
-      if (mayRead(at) && worlds.every(({ node }) => hasRoomAt(node, at))) {
+      const ofLeases = rng.below(4) === 0;
+      for (const { node } of worlds) changeHidden(node, rng, mayRead, ofLeases);
+      const at = randomPath(rng);
+      if (mayRead(at) && worlds.every(({ node }) => isWritablePath(node, at))) {
         for (const { node } of worlds) node.set(at, String(step));
       }
       const { revision: newest, appliedIndex } = one.node.state;
@@ -246,11 +255,11 @@ test('gives identical responses on two trees that differ only in unreadable data
         other.node.state.revision,
         other.node.state.appliedIndex,
       ]);
-      const question = someQuestion(chance, step, newest, appliedIndex);
+      const question = randomRequest(rng, step, newest, appliedIndex);
       for (const world of worlds) world.ask(question);
       if (!isSame(() => JSON.stringify(question))) break;
     }
   }
   expect(answers).toBeGreaterThan(1000);
-  expect(inTheWay).toBeLessThan(40);
+  expect(conflicts).toBeLessThan(40);
 });

@@ -6,9 +6,9 @@ import type { NativeReply } from '../../../../src/protocol/native/index.ts';
 import { Scope } from '../../../../src/server/api/rpc/auth/scope.ts';
 import { Server } from '../../../../src/server/api/rpc/index.ts';
 import { Cluster } from '../../../support/cluster.ts';
-import { Conversation } from './support/doozer.ts';
+import { LegacyConversation } from './support/doozer.ts';
 import { get, describe as line, NativeConversation, request, set } from './support/native.ts';
-import { Readable } from './support/reader.ts';
+import { ServedNode } from './support/reader.ts';
 import { silentLogger } from './support/silent.ts';
 
 const boom = (): never => {
@@ -32,30 +32,32 @@ describe('the native protocol', () => {
   ] as const)(
     'fails the request in which %s throws, and leaks nothing',
     async (method, asked, reply) => {
-      const talk = new NativeConversation({ rethrows: false });
-      vi.spyOn(talk.node, method).mockImplementationOnce(boom);
-      talk.ask(asked);
-      await talk.clock.advance(1);
-      expect(talk.news()).toEqual([reply]);
-      expect(talk.server.errors.counts).toEqual([['native', 1]]);
-      expect([talk.session.client.requests, talk.server.waiting.waits]).toEqual([0, 0]);
-      expect(talk.ask(set(2, '/b', 'x'))).toBe('2 revision 1');
+      const conversation = new NativeConversation({ rethrows: false });
+      vi.spyOn(conversation.node, method).mockImplementationOnce(boom);
+      conversation.ask(asked);
+      await conversation.clock.advance(1);
+      expect(conversation.news()).toEqual([reply]);
+      expect(conversation.server.errors.counts).toEqual([['native', 1]]);
+      expect([conversation.session.client.requests, conversation.server.waiting.waits]).toEqual([
+        0, 0,
+      ]);
+      expect(conversation.ask(set(2, '/b', 'x'))).toBe('2 revision 1');
     },
   );
 
   it('ends the watch whose permission check throws during apply', ({ onTestFinished }) => {
-    const talk = new NativeConversation({ rethrows: false, rw: 'secret' });
-    talk.ask(request('watch', { glob: '/**' }));
+    const conversation = new NativeConversation({ rethrows: false, rw: 'secret' });
+    conversation.ask(request('watch', { glob: '/**' }));
     const spy = vi.spyOn(Scope.prototype, 'mayRead').mockImplementationOnce(boom);
     onTestFinished(() => spy.mockRestore());
-    talk.node.set('/a', 'x');
-    expect(talk.news()).toEqual(['1 ERR_INTERNAL']);
-    expect(talk.node.watches.size).toBe(0);
+    conversation.node.set('/a', 'x');
+    expect(conversation.news()).toEqual(['1 ERR_INTERNAL']);
+    expect(conversation.node.watches.size).toBe(0);
   });
 
   it('fails only the reply that cannot be encoded', async () => {
     const cluster = await Cluster.found();
-    const node = new Readable(cluster);
+    const node = new ServedNode(cluster);
     const client = node.client();
     await node.settle(client.set('/a', 'x', -1));
     const status = cluster.node('A').status();
@@ -74,13 +76,13 @@ describe('the legacy protocol', () => {
     ['propose', 'SET', 'outcome unknown'],
     ['watch', 'WAIT', 'internal error'],
   ] as const)('fails the request when %s throws in %s', async (method, verb, detail) => {
-    const talk = new Conversation();
-    vi.spyOn(talk.node, method).mockImplementationOnce(boom);
-    talk.ask(verb, verb === 'GET' ? { path: '/a' } : { path: '/a', rev: 9 });
-    await talk.clock.advance(1);
-    expect(talk.answers).toEqual([expect.stringContaining(`OTHER "${detail}`)]);
-    expect(talk.server.errors.counts).toEqual([['doozer', 1]]);
-    expect(talk.ask('REV')).toContain('rev=0');
+    const conversation = new LegacyConversation();
+    vi.spyOn(conversation.node, method).mockImplementationOnce(boom);
+    conversation.ask(verb, verb === 'GET' ? { path: '/a' } : { path: '/a', rev: 9 });
+    await conversation.clock.advance(1);
+    expect(conversation.answers).toEqual([expect.stringContaining(`OTHER "${detail}`)]);
+    expect(conversation.server.errors.counts).toEqual([['doozer', 1]]);
+    expect(conversation.ask('REV')).toContain('rev=0');
   });
 });
 
@@ -99,7 +101,7 @@ describe('the apply loop of a real node', () => {
       replies.push(line(reply));
     };
     const hello = { version: 7, clusterName: null, secret: '', client: 'test' };
-    const { session } = server.openNative(hello, { answer, room: () => true }, () => {});
+    const { session } = server.openNative(hello, { answer, hasCapacity: () => true }, () => {});
     const from = cluster.node('A').view().revision + 1;
     session?.handle(request('watch', { tag: 1, glob: '/a', from }));
     session?.handle(request('wait', { tag: 2, glob: '/a', rev: from }));
@@ -127,7 +129,7 @@ describe('the apply loop of a real node', () => {
 
   it('stops when apply itself throws', async ({ onTestFinished }) => {
     const cluster = await Cluster.found();
-    const node = new Readable(cluster);
+    const node = new ServedNode(cluster);
     const client = node.client();
     await node.settle(client.rev());
     const { files } = cluster.node('A').view();

@@ -4,10 +4,10 @@ import { expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import type { Client, LogEntries } from '../../../../src/client/index.ts';
 import type { Entry } from '../../../../src/core/raft/index.ts';
-import { digestText, snapshotDecoder } from '../../../../src/core/tree/index.ts';
+import { createSnapshotDecoder, formatStateDigest } from '../../../../src/core/tree/index.ts';
 import { decodeEntry, decodeSnapshotMeta } from '../../../../src/protocol/index.ts';
 import { Cluster } from '../../../support/cluster.ts';
-import { Readable } from './support/reader.ts';
+import { ServedNode } from './support/reader.ts';
 
 const beginning = { epochId: '', index: 0, term: 0 };
 const indexes = (entries: readonly Uint8Array[]) => entries.map((it) => decodeEntry(it).index);
@@ -15,27 +15,27 @@ const indexes = (entries: readonly Uint8Array[]) => entries.map((it) => decodeEn
 /**
  * Reads all committed entries after `after`, and returns them with the responses that carried them.
  */
-async function readAll(node: Readable, client: Client, after = beginning) {
+async function readAll(node: ServedNode, client: Client, after = beginning) {
   const [found, answers]: [Entry[], LogEntries[]] = [[], []];
-  for (let place = after; ; ) {
-    const answer = await node.settle(client.admin.entries(place));
+  for (let position = after; ; ) {
+    const answer = await node.settle(client.admin.entries(position));
     if (answer.entries.length === 0) return { found, answers };
     answers.push(answer);
     found.push(...answer.entries.map(decodeEntry));
     const { index, term } = found.at(-1) as Entry;
-    place = { ...after, index, term };
+    position = { ...after, index, term };
   }
 }
 
-async function begun(writes = 3) {
+async function startCluster(writes = 3) {
   const cluster = await Cluster.found();
   for (let i = 0; i < writes; i++) await cluster.write('A', `/f/${i}`, `body ${i}`);
-  const node = new Readable(cluster);
+  const node = new ServedNode(cluster);
   return { cluster, node, client: node.client() };
 }
 
 test('returns all committed entries from the first without gaps, then an empty response', async () => {
-  const { cluster, node, client } = await begun();
+  const { cluster, node, client } = await startCluster();
   const last = cluster.status('A').appliedIndex;
   const { found, answers } = await readAll(node, client);
   expect(found.map(({ index }) => index)).toEqual(Array.from({ length: last }, (_, i) => i + 1));
@@ -46,7 +46,7 @@ test('returns all committed entries from the first without gaps, then an empty r
 });
 
 test('completes a long poll with the next committed entry, or with none on timeout', async () => {
-  const { cluster, node, client } = await begun();
+  const { cluster, node, client } = await startCluster();
   const { committed } = await node.settle(client.admin.entries(beginning));
   const after = { epochId: '', ...committed };
   const next = client.admin.entries(after, { waitMs: 5000 });
@@ -55,22 +55,22 @@ test('completes a long poll with the next committed entry, or with none on timeo
   const { entries } = await node.settle(next);
   expect(indexes(entries)).toEqual([committed.index + 1]);
   const newest = { epochId: '', ...(await node.settle(client.admin.entries(after))).committed };
-  const beganMs = cluster.clock.now();
+  const startMs = cluster.clock.now();
   expect((await node.settle(client.admin.entries(newest, { waitMs: 700 }))).entries).toEqual([]);
-  expect(cluster.clock.now() - beganMs).toBeGreaterThanOrEqual(700);
+  expect(cluster.clock.now() - startMs).toBeGreaterThanOrEqual(700);
 });
 
 test('limits a response to bytesMax but always returns at least one entry', async () => {
-  const { node, client } = await begun(0);
+  const { node, client } = await startCluster(0);
   const { entries } = await node.settle(client.admin.entries(beginning, { bytesMax: 1 }));
   expect(indexes(entries)).toEqual([1]);
 });
 
 test('reports a position from another history as diverged, but not one beyond the commit index', async () => {
-  const { node, client } = await begun();
-  const ask = async (place: object) => {
+  const { node, client } = await startCluster();
+  const ask = async (position: object) => {
     const { outcome, entries } = await node.settle(
-      client.admin.entries({ ...beginning, ...place }),
+      client.admin.entries({ ...beginning, ...position }),
     );
     return `${outcome} ${entries.length}`;
   };
@@ -83,7 +83,7 @@ test('reports compacted once a snapshot has replaced the start of the log', asyn
   const options = { snapshotEveryBytes: 2000, logKeptBytes: 100 };
   const cluster = await Cluster.found({ node: options });
   Reflect.deleteProperty(cluster.store('A').log, 'read');
-  const node = new Readable(cluster);
+  const node = new ServedNode(cluster);
   for (let i = 0; i < 20; i++) await cluster.write('A', '/f', 'x'.repeat(200));
   await cluster.until(() => cluster.status('A').raft.firstIndex > 1, 'the log is compacted');
   const { outcome } = await node.settle(node.client().admin.entries(beginning));
@@ -93,7 +93,7 @@ test('reports compacted once a snapshot has replaced the start of the log', asyn
 test('reads entries evicted from memory from disk, without a gap to those in memory', async () => {
   const options = { snapshotEveryBytes: 2000, logKeptBytes: 100 };
   const cluster = await Cluster.found({ node: options });
-  const node = new Readable(cluster);
+  const node = new ServedNode(cluster);
   for (let i = 0; i < 20; i++) await cluster.write('A', '/f', 'x'.repeat(200));
   await cluster.until(() => cluster.status('A').raft.firstIndex > 10, 'the log is compacted');
   const client = node.client();
@@ -107,7 +107,7 @@ test('reads entries evicted from memory from disk, without a gap to those in mem
 test('returns only digests that a majority of voters agree on', async () => {
   const cluster = await Cluster.of('ABC');
   await cluster.run(3 * limits.digestEveryMs);
-  const node = new Readable(cluster, 'B');
+  const node = new ServedNode(cluster, 'B');
   const { digests, committed, ageMs } = await node.settle(node.client().admin.entries(beginning));
   expect(digests[0]?.index).toBe(committed.index);
   expect(ageMs).toBeLessThan(1000);
@@ -120,7 +120,7 @@ test('returns only digests that a majority of voters agree on', async () => {
 
 test('requires the read-write secret to read the log', async () => {
   const cluster = await Cluster.found();
-  const node = new Readable(cluster, 'A', { rw: 'change', ro: 'look' });
+  const node = new ServedNode(cluster, 'A', { rw: 'change', ro: 'look' });
   await expect(node.settle(node.client('look').admin.entries(beginning))).rejects.toMatchObject({
     code: 'ERR_ACCESS_DENIED',
   });
@@ -130,7 +130,7 @@ test('requires the read-write secret to read the log', async () => {
 });
 
 test('defers responses to a client that is not reading', async () => {
-  const { cluster, node } = await begun(20);
+  const { cluster, node } = await startCluster(20);
   const client = node.client('', 500);
   await node.settle(client.open());
   const [line] = node.lines;
@@ -146,7 +146,7 @@ test('defers responses to a client that is not reading', async () => {
 
 test('reports the commit time of entries, even after idle or leaderless periods', async () => {
   const cluster = await Cluster.of('ABC', { controller: null });
-  const node = new Readable(cluster, 'B');
+  const node = new ServedNode(cluster, 'B');
   const client = node.client();
   const idleMs = 10_000;
   const committedAt = new Map<number, number>();
@@ -166,23 +166,23 @@ test('reports the commit time of entries, even after idle or leaderless periods'
   await write('/again');
   cluster.wallAtZeroMs += 100 * idleMs;
   await write('/after-the-clock-was-set');
-  const toldOf: number[] = [];
+  const reportedIndexes: number[] = [];
   for (const { entries, clock } of (await readAll(node, client)).answers) {
     for (const { index, time } of entries.map(decodeEntry)) {
       const atMs = committedAt.get(index);
       if (atMs === undefined || clock === null) continue;
-      toldOf.push(index);
+      reportedIndexes.push(index);
       expect(Math.abs(clock.wallMs + time - clock.clusterMs - atMs)).toBeLessThan(1000);
     }
   }
-  expect(toldOf).toEqual([...committedAt.keys()]);
+  expect(reportedIndexes).toEqual([...committedAt.keys()]);
 });
 
 test('streams the complete latest snapshot, after which the log continues', async () => {
-  const { cluster, node, client } = await begun(30);
+  const { cluster, node, client } = await startCluster(30);
   // A new cluster has no snapshot yet, so this request creates one.
   const state = await node.settle(client.admin.state());
-  const decoder = snapshotDecoder();
+  const decoder = createSnapshotDecoder();
   await node.settle(
     (async () => {
       for await (const piece of state.pieces) decoder.push(piece);
@@ -190,7 +190,7 @@ test('streams the complete latest snapshot, after which the log continues', asyn
   );
   const meta = decodeSnapshotMeta(state.meta);
   const tree = decoder.finish();
-  expect(digestText(tree)).toBe(digestText(cluster.node('A').view()));
+  expect(formatStateDigest(tree)).toBe(formatStateDigest(cluster.node('A').view()));
   expect(meta).toMatchObject({ index: tree.appliedIndex, term: tree.appliedTerm });
   await cluster.write('A', '/next', 'x');
   const { entries } = await node.settle(client.admin.entries({ epochId: '', ...meta }));
@@ -198,7 +198,7 @@ test('streams the complete latest snapshot, after which the log continues', asyn
 });
 
 test('times out a stalled snapshot reader and frees its slot', async () => {
-  const { cluster, node } = await begun();
+  const { cluster, node } = await startCluster();
   const body = 'x'.repeat(500_000);
   for (let i = 0; i < 6; i++) await cluster.write('A', `/large/${i}`, body);
   const clients = Array.from({ length: limits.feedStatesMax + 1 }, () => node.client());
@@ -217,7 +217,7 @@ test('times out a stalled snapshot reader and frees its slot', async () => {
 });
 
 test('releases a snapshot that the reader abandons', async () => {
-  const { cluster, node, client } = await begun();
+  const { cluster, node, client } = await startCluster();
   await cluster.write('A', '/large', 'x'.repeat(900_000));
   for (let i = 0; i < 2 * limits.feedStatesMax; i++) {
     const { pieces } = await node.settle(client.admin.state());

@@ -21,10 +21,10 @@ test.each([
   ['has a control character', 'node\u001b:8046'],
 ])('rejects a member address that %s', async (_, address) => {
   for (const asked of requestsWith(address)) {
-    const talk = new NativeConversation();
-    talk.ask(asked);
+    const conversation = new NativeConversation();
+    conversation.ask(asked);
     await settled();
-    expect(talk.answers).toEqual([expect.stringContaining('ERR_BAD_ARGUMENT')]);
-    expect(talk.detail).toContain('Cannot use the address');
+    expect(conversation.answers).toEqual([expect.stringContaining('ERR_BAD_ARGUMENT')]);
+    expect(conversation.detail).toContain('Cannot use the address');
   }
 });

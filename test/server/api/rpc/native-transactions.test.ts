@@ -9,13 +9,13 @@ import type {
 } from '../../../../src/protocol/native/index.ts';
 import { inSession, NativeConversation, request } from './support/native.ts';
 
-function founded(
+function connect(
   bounds: Partial<TreeLimits> = {},
   options: ConstructorParameters<typeof NativeConversation>[0] = {},
 ): NativeConversation {
-  const talk = new NativeConversation(options);
-  talk.node.found(2, bounds);
-  return talk;
+  const conversation = new NativeConversation(options);
+  conversation.node.found(2, bounds);
+  return conversation;
 }
 
 const transact = (
@@ -36,8 +36,8 @@ const exists = (path: string, it = true): NativeCompare => ({ kind: 'exists', pa
 
 describe('a transaction', () => {
   test('executes one whole branch and returns the result of each operation', () => {
-    const talk = founded();
-    talk.node.set('/a', 'old');
+    const conversation = connect();
+    conversation.node.set('/a', 'old');
     const asked = transact(
       [exists('/a'), { kind: 'value', path: '/a', relation: 'equal', body: utf8('old') }],
       [
@@ -50,76 +50,80 @@ describe('a transaction', () => {
       ],
       [read('/n')],
     );
-    expect(talk.ask(asked)).toBe(
+    expect(conversation.ask(asked)).toBe(
       '1 decided true @5 written@2,"new"@2 of 1 lease=0,written@3,counted 7@4,written@5,nothing',
     );
-    expect(talk.ask(asked)).toBe('1 decided false @5 "7"@4 of 4 lease=0');
+    expect(conversation.ask(asked)).toBe('1 decided false @5 "7"@4 of 4 lease=0');
   });
 
   test('consumes no revision if it only reads', () => {
-    const talk = founded();
-    talk.node.set('/a', 'x');
-    expect(talk.ask(transact([], [read('/a')]))).toBe('1 decided true @1 "x"@1 of 1 lease=0');
-    expect(talk.ask(transact([exists('/b')], [], []))).toBe('1 decided false @1 ');
-    expect(talk.ask(transact([], []))).toBe('1 decided true @1 ');
+    const conversation = connect();
+    conversation.node.set('/a', 'x');
+    expect(conversation.ask(transact([], [read('/a')]))).toBe(
+      '1 decided true @1 "x"@1 of 1 lease=0',
+    );
+    expect(conversation.ask(transact([exists('/b')], [], []))).toBe('1 decided false @1 ');
+    expect(conversation.ask(transact([], []))).toBe('1 decided true @1 ');
   });
 
   test('is rejected entirely if one write fails, naming the operation', () => {
-    const talk = founded();
-    talk.node.set('/a', 'x');
-    expect(talk.ask(transact([], [set('/b'), set('/a', 'y', 0)]))).toBe('1 ERR_REV_MISMATCH rev=2');
-    expect(talk.detail).toContain('Operation 2 of the transaction');
+    const conversation = connect();
+    conversation.node.set('/a', 'x');
+    expect(conversation.ask(transact([], [set('/b'), set('/a', 'y', 0)]))).toBe(
+      '1 ERR_REV_MISMATCH rev=2',
+    );
+    expect(conversation.detail).toContain('Operation 2 of the transaction');
     const tied: NativeOperation = { ...set('/b'), lease: leaseId(77) } as NativeOperation;
-    expect(talk.ask(transact([], [tied]))).toBe('1 ERR_NO_LEASE rev=3');
+    expect(conversation.ask(transact([], [tied]))).toBe('1 ERR_NO_LEASE rev=3');
   });
 
   test('is applied only once when retried in a session', () => {
-    const talk = founded();
-    talk.ask(request('grant', { lengthMs: 10_000, window: 4 }));
+    const conversation = connect();
+    conversation.ask(request('grant', { lengthMs: 10_000, window: 4 }));
     const add: NativeOperation = { kind: 'count', path: '/n', delta: 1, rev: -1 };
     const asked = { ...transact([], [add, read('/n')]), ...inSession(2, 1) };
-    const first = talk.ask(asked);
+    const first = conversation.ask(asked);
     expect(first).toBe('1 decided true @1 counted 1@1,"1"@1 of 1 lease=0');
-    expect(talk.ask(asked)).toBe(first);
+    expect(conversation.ask(asked)).toBe(first);
   });
 });
 
 describe('validation before the proposal', () => {
-  const refusedWith = (talk: NativeConversation, asked: NativeRequest, code: string) => {
-    expect(talk.ask(asked)).toBe(`1 ${code}`);
-    expect(talk.node.proposed).toEqual([]);
-    return talk.detail;
+  const refusedWith = (conversation: NativeConversation, asked: NativeRequest, code: string) => {
+    expect(conversation.ask(asked)).toBe(`1 ${code}`);
+    expect(conversation.node.proposed).toEqual([]);
+    return conversation.detail;
   };
 
   test("counts compares and the operations of both branches against the cluster's limit", () => {
-    const talk = founded({ transactionOperationsMax: 3 });
+    const conversation = connect({ transactionOperationsMax: 3 });
     const three = transact([exists('/a')], [set('/a')], [set('/b')]);
-    expect(talk.ask(three)).toContain('1 decided');
-    talk.node.proposed.length = 0;
+    expect(conversation.ask(three)).toContain('1 decided');
+    conversation.node.proposed.length = 0;
     const four = transact([exists('/a')], [set('/a')], [set('/b'), read('/c')]);
-    expect(refusedWith(talk, four, 'ERR_TOO_LARGE')).toBe(
+    expect(refusedWith(conversation, four, 'ERR_TOO_LARGE')).toBe(
       'Cannot run a transaction with 4 compares and operations: the limit is 3',
     );
   });
 
   test('counts the bytes of paths and values, including those of compares', () => {
-    const talk = founded({ transactionBytesMax: 20 });
+    const conversation = connect({ transactionBytesMax: 20 });
     const compare: NativeCompare = {
       kind: 'value',
       path: '/a',
       relation: 'unequal',
       body: utf8('12345678'),
     };
-    expect(talk.ask(transact([compare], [set('/b', '12345678')]))).toContain('1 decided');
-    talk.node.proposed.length = 0;
+    expect(conversation.ask(transact([compare], [set('/b', '12345678')]))).toContain('1 decided');
+    conversation.node.proposed.length = 0;
     const large = transact([compare], [set('/b', '12345678')], [read('/')]);
-    expect(refusedWith(talk, large, 'ERR_TOO_LARGE')).toBe(
+    expect(refusedWith(conversation, large, 'ERR_TOO_LARGE')).toBe(
       'Cannot run a transaction with 21 bytes of paths and values: the limit is 20',
     );
   });
 
   test('checks each path, prefix and value, and names its position in the transaction', () => {
-    const talk = founded({}, { limits: { valueBytesMax: 10, pathBytesMax: 40 } });
+    const conversation = connect({}, { limits: { valueBytesMax: 10, pathBytesMax: 40 } });
     const wrong: [NativeRequest, string, string][] = [
       [
         transact([exists('/a'), exists('b')], []),
@@ -158,7 +162,7 @@ describe('validation before the proposal', () => {
       ],
     ];
     for (const [request, code, words] of wrong) {
-      expect(refusedWith(talk, request, code)).toContain(words);
+      expect(refusedWith(conversation, request, code)).toContain(words);
     }
   });
 });

@@ -5,11 +5,11 @@ import { noQuorum, otherId } from './support/fake-node.ts';
 import { del, NativeConversation, nop, request, set } from './support/native.ts';
 
 function fixture(): NativeConversation {
-  const talk = new NativeConversation();
-  talk.node.set('/a', 'one'); // 1
-  talk.node.set('/d/x', 'ex'); // 2
-  talk.node.set('/d/y', 'why'); // 3
-  return talk;
+  const conversation = new NativeConversation();
+  conversation.node.set('/a', 'one'); // 1
+  conversation.node.set('/d/x', 'ex'); // 2
+  conversation.node.set('/d/y', 'why'); // 3
+  return conversation;
 }
 
 const rows: readonly (readonly [NativeRequest, string])[] = [
@@ -64,41 +64,41 @@ test('returns the expected reply for each kind of request', () => {
 });
 
 test('pushes the member list with tag 0 when the membership changes', () => {
-  const talk = fixture();
-  const before = talk.answers.length;
-  talk.node.tellMembers();
-  expect(talk.answers.slice(before)).toEqual(['0 members 127.0.0.1:8046,127.0.0.1:8047']);
+  const conversation = fixture();
+  const before = conversation.answers.length;
+  conversation.node.tellMembers();
+  expect(conversation.answers.slice(before)).toEqual(['0 members 127.0.0.1:8046,127.0.0.1:8047']);
   // A diverged node pushes nothing, and neither does a closed session.
-  talk.node.diverge();
-  talk.node.tellMembers();
-  talk.node.isDiverged = false;
-  talk.session.close();
-  talk.node.tellMembers();
-  expect(talk.answers).toHaveLength(before + 1);
-  expect(talk.node.membersListeners.size).toBe(0);
+  conversation.node.diverge();
+  conversation.node.tellMembers();
+  conversation.node.isDiverged = false;
+  conversation.session.close();
+  conversation.node.tellMembers();
+  expect(conversation.answers).toHaveLength(before + 1);
+  expect(conversation.node.membersListeners.size).toBe(0);
 });
 
 test('returns the applied membership after a read barrier', () => {
-  const talk = new NativeConversation();
-  talk.node.holdsReads = true;
+  const conversation = new NativeConversation();
+  conversation.node.holdsReads = true;
   // The log has a different, uncommitted membership.
-  talk.node.logMembers = ['127.0.0.1:8046'];
-  expect(talk.ask(request('members'))).toBe('nothing');
-  talk.node.releaseReads();
-  expect(talk.answers).toEqual(['1 members 127.0.0.1:8046,127.0.0.1:8047']);
+  conversation.node.logMembers = ['127.0.0.1:8046'];
+  expect(conversation.ask(request('members'))).toBe('nothing');
+  conversation.node.releaseReads();
+  expect(conversation.answers).toEqual(['1 members 127.0.0.1:8046,127.0.0.1:8047']);
   // Without a quorum the list may be stale, and could wrongly tell a node that it was removed.
-  talk.session.handle(request('members', { tag: 2 }));
-  talk.node.failReads(noQuorum);
-  expect(talk.answers.slice(1)).toEqual(['2 ERR_NO_LEADER']);
+  conversation.session.handle(request('members', { tag: 2 }));
+  conversation.node.failReads(noQuorum);
+  expect(conversation.answers.slice(1)).toEqual(['2 ERR_NO_LEADER']);
 });
 
 test('caps a page at the entry limit regardless of the requested limit', () => {
-  const talk = new NativeConversation();
-  for (let i = 0; i < 1001; i++) talk.node.set(`/n/${i}`, '');
+  const conversation = new NativeConversation();
+  for (let i = 0; i < 1001; i++) conversation.node.set(`/n/${i}`, '');
   const page = { after: null, tag: 1, offset: 0, limit: 1_000_000, rev: null, least: null };
-  talk.session.handle({ kind: 'list', path: '/n', ...page });
-  talk.session.handle({ kind: 'walk', glob: '/n/*', ...page });
-  for (const reply of talk.replies) {
+  conversation.session.handle({ kind: 'list', path: '/n', ...page });
+  conversation.session.handle({ kind: 'walk', glob: '/n/*', ...page });
+  for (const reply of conversation.replies) {
     const entries =
       reply.kind === 'names' ? reply.names : reply.kind === 'files' ? reply.files : [];
     expect(entries.length).toBe(1000);
@@ -107,69 +107,78 @@ test('caps a page at the entry limit regardless of the requested limit', () => {
 });
 
 test('limits a page of large files by bytes, with at least one file', () => {
-  const talk = new NativeConversation();
-  for (let i = 0; i < 4; i++) talk.node.set(`/big/${i}`, 'x'.repeat(200_000));
+  const conversation = new NativeConversation();
+  for (let i = 0; i < 4; i++) conversation.node.set(`/big/${i}`, 'x'.repeat(200_000));
   const page = { after: null, tag: 1, offset: 0, limit: 9, rev: null, least: null };
-  expect(talk.ask({ kind: 'walk', glob: '/big/*', ...page })).toBe(
+  expect(conversation.ask({ kind: 'walk', glob: '/big/*', ...page })).toBe(
     '1 files @4 /big/0@1,/big/1@2 more',
   );
 });
 
 test('fails reads of the latest state without a quorum, and reports the effect of a failed write', () => {
-  const talk = fixture();
-  talk.node.failsWith = noQuorum;
-  expect(talk.ask(request('rev'))).toBe('1 ERR_NO_LEADER');
-  expect(talk.ask(request('get', { path: '/a' }))).toBe('1 ERR_NO_LEADER');
-  expect(talk.ask(request('get', { path: '/a', rev: 1 }))).toBe('1 value @1 rev=1 "one"');
-  talk.node.failsWith = new ClusterError('ERR_OUTCOME_UNKNOWN', 'No answer in time');
-  expect(talk.ask(set(1, '/a', 'x'))).toBe('1 ERR_OUTCOME_UNKNOWN effect=unknown');
+  const conversation = fixture();
+  conversation.node.failsWith = noQuorum;
+  expect(conversation.ask(request('rev'))).toBe('1 ERR_NO_LEADER');
+  expect(conversation.ask(request('get', { path: '/a' }))).toBe('1 ERR_NO_LEADER');
+  expect(conversation.ask(request('get', { path: '/a', rev: 1 }))).toBe('1 value @1 rev=1 "one"');
+  conversation.node.failsWith = new ClusterError('ERR_OUTCOME_UNKNOWN', 'No answer in time');
+  expect(conversation.ask(set(1, '/a', 'x'))).toBe('1 ERR_OUTCOME_UNKNOWN effect=unknown');
 });
 
 test('reports the oldest revision when a read is compacted', () => {
-  const talk = fixture();
-  talk.node.forget(3);
-  expect(talk.ask(request('get', { path: '/a', rev: 2 }))).toBe('1 ERR_COMPACTED oldest=3');
-  expect(talk.ask(request('wait', { glob: '/a', rev: 2 }))).toBe('1 ERR_COMPACTED oldest=3');
+  const conversation = fixture();
+  conversation.node.forget(3);
+  expect(conversation.ask(request('get', { path: '/a', rev: 2 }))).toBe('1 ERR_COMPACTED oldest=3');
+  expect(conversation.ask(request('wait', { glob: '/a', rev: 2 }))).toBe(
+    '1 ERR_COMPACTED oldest=3',
+  );
 });
 
 test('rejects a write in a session at behaviour version 1 instead of running it without one', () => {
-  const talk = fixture();
-  talk.node.found(1);
-  const revision = talk.node.state.revision;
+  const conversation = fixture();
+  conversation.node.found(1);
+  const revision = conversation.node.state.revision;
   const request = { ...set(1, '/a', 'x'), session: sessionId(7) };
-  expect(talk.ask(request)).toBe(`1 ERR_UNKNOWN_VERB rev=${revision + 1}`);
-  expect(talk.detail).toContain('behaviour version 1');
+  expect(conversation.ask(request)).toBe(`1 ERR_UNKNOWN_VERB rev=${revision + 1}`);
+  expect(conversation.detail).toContain('behaviour version 1');
 });
 
 test('checks permissions for reads, writes and membership changes', () => {
-  const talk = new NativeConversation({ rw: 'w', ro: 'r', secret: 'r' });
-  expect(talk.ask(request('get', { path: '/a' }))).toBe('1 value @0 rev=0 ""');
-  expect(talk.ask(set(1, '/a', 'x'))).toBe('1 ERR_ACCESS_DENIED');
-  expect(talk.ask(joining())).toBe('1 ERR_ACCESS_DENIED');
-  const stranger = new NativeConversation({ rw: 'w', ro: 'r' });
-  expect(stranger.ask(request('get', { path: '/a' }))).toBe('1 ERR_ACCESS_DENIED');
-  expect(stranger.ask(request('watch', { glob: '/**', credits: 1 }))).toBe('1 ERR_ACCESS_DENIED');
-  expect(stranger.ask(request('rev'))).toBe('1 revision 0');
+  const conversation = new NativeConversation({ rw: 'w', ro: 'r', secret: 'r' });
+  expect(conversation.ask(request('get', { path: '/a' }))).toBe('1 value @0 rev=0 ""');
+  expect(conversation.ask(set(1, '/a', 'x'))).toBe('1 ERR_ACCESS_DENIED');
+  expect(conversation.ask(joining())).toBe('1 ERR_ACCESS_DENIED');
+  const anonymous = new NativeConversation({ rw: 'w', ro: 'r' });
+  expect(anonymous.ask(request('get', { path: '/a' }))).toBe('1 ERR_ACCESS_DENIED');
+  expect(anonymous.ask(request('watch', { glob: '/**', credits: 1 }))).toBe('1 ERR_ACCESS_DENIED');
+  expect(anonymous.ask(request('rev'))).toBe('1 revision 0');
 });
 
 test('checks the version, cluster name and secret of a hello and reports the reason for a rejection', () => {
   const { server } = new NativeConversation({ rw: 'w', ro: '' });
   const hello = { version: 6, clusterName: 'test', secret: 'w', client: 'x' };
-  const sink = { answer: () => {}, room: () => true };
-  const say = (changed: object) =>
+  const sink = { answer: () => {}, hasCapacity: () => true };
+  const sendHello = (changed: object) =>
     server.openNative({ ...hello, ...changed }, sink, () => {}).hello;
-  expect(say({})).toMatchObject({ kind: 'welcome', version: 6, leaderAddress: '127.0.0.1:8046' });
-  expect(say({ clusterName: null, version: 12 })).toMatchObject({ kind: 'welcome', version: 11 });
+  expect(sendHello({})).toMatchObject({
+    kind: 'welcome',
+    version: 6,
+    leaderAddress: '127.0.0.1:8046',
+  });
+  expect(sendHello({ clusterName: null, version: 12 })).toMatchObject({
+    kind: 'welcome',
+    version: 11,
+  });
   // The lower of the two versions is used.
-  expect(say({ version: 4 })).toMatchObject({ kind: 'welcome', version: 4 });
-  expect(say({ clusterName: 'other' })).toMatchObject({
+  expect(sendHello({ version: 4 })).toMatchObject({ kind: 'welcome', version: 4 });
+  expect(sendHello({ clusterName: 'other' })).toMatchObject({
     kind: 'refused',
     code: 'ERR_WRONG_CLUSTER',
     detail: 'This is cluster "test", not "other"',
   });
-  expect(say({ secret: 'x' })).toMatchObject({ kind: 'refused', code: 'ERR_ACCESS_DENIED' });
-  expect(say({ secret: '' })).toMatchObject({ kind: 'welcome' });
-  expect(say({ version: 3 })).toMatchObject({ kind: 'refused', code: 'ERR_BAD_FRAME' });
+  expect(sendHello({ secret: 'x' })).toMatchObject({ kind: 'refused', code: 'ERR_ACCESS_DENIED' });
+  expect(sendHello({ secret: '' })).toMatchObject({ kind: 'welcome' });
+  expect(sendHello({ version: 3 })).toMatchObject({ kind: 'refused', code: 'ERR_BAD_FRAME' });
 });
 
 type Join = Extract<NativeRequest, { kind: 'join' }>;
@@ -187,64 +196,68 @@ const joining = (changed: Partial<Join> = {}): Join =>
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
 test('adds a joining node and responds with the member list', async () => {
-  const talk = fixture();
-  talk.ask(joining());
-  expect(talk.session.client.requests).toBe(1);
+  const conversation = fixture();
+  conversation.ask(joining());
+  expect(conversation.session.client.requests).toBe(1);
   await settled();
-  expect(talk.answers).toEqual(['1 members 127.0.0.1:8046,127.0.0.1:8047']);
-  expect(talk.node.changes).toEqual([
+  expect(conversation.answers).toEqual(['1 members 127.0.0.1:8046,127.0.0.1:8047']);
+  expect(conversation.node.changes).toEqual([
     { change: { kind: 'add', id: otherId, address: '127.0.0.1:8047' }, at: null },
   ]);
-  expect(talk.session.client.requests).toBe(0);
+  expect(conversation.session.client.requests).toBe(0);
 });
 
 test('rejects a join for another cluster, with a stale membership, or on a follower', async () => {
-  const talk = fixture();
-  const otherLife = { ...talk.node.status().lineage, epoch: 2, epochId: 'x' } as Join['lineage'];
+  const conversation = fixture();
+  const otherLineage = {
+    ...conversation.node.status().lineage,
+    epoch: 2,
+    epochId: 'x',
+  } as Join['lineage'];
   const cases: readonly (readonly [Partial<Join>, string])[] = [
     [{ clusterName: 'prod' }, '1 ERR_WRONG_CLUSTER'],
-    [{ lineage: otherLife }, '1 ERR_WRONG_CLUSTER'],
+    [{ lineage: otherLineage }, '1 ERR_WRONG_CLUSTER'],
     [{ membershipIndexSeen: logIndex(9) }, '1 ERR_MEMBERSHIP_REFUSED'],
   ];
   for (const [changed, expected] of cases) {
-    talk.session.handle(joining(changed));
+    conversation.session.handle(joining(changed));
     await settled();
-    expect(talk.news()).toEqual([expected]);
+    expect(conversation.news()).toEqual([expected]);
   }
-  talk.node.isLeading = false;
-  talk.node.leader = otherId;
-  talk.session.handle(joining());
-  talk.session.handle({
+  conversation.node.isLeading = false;
+  conversation.node.leader = otherId;
+  conversation.session.handle(joining());
+  conversation.session.handle({
     kind: 'change',
     tag: 2,
     change: { kind: 'promote', id: otherId },
     ifMembershipAt: null,
   });
   await settled();
-  expect(talk.news()).toEqual([
+  expect(conversation.news()).toEqual([
     '1 ERR_NOT_LEADER leader=127.0.0.1:8047',
     '2 ERR_NOT_LEADER leader=127.0.0.1:8047',
   ]);
-  expect(talk.node.changes).toEqual([]);
+  expect(conversation.node.changes).toEqual([]);
 });
 
 test('makes a join conditional on the membership it saw, and reports failures unless the session is closed', async () => {
-  const talk = fixture();
-  talk.session.handle(joining({ membershipIndexSeen: logIndex(1) }));
+  const conversation = fixture();
+  conversation.session.handle(joining({ membershipIndexSeen: logIndex(1) }));
   await settled();
-  expect(talk.node.changes[0]?.at).toEqual({ index: 1, term: 1 });
-  talk.news();
-  talk.node.changeFails = new ClusterError('ERR_OUTCOME_UNKNOWN', 'No answer in time');
-  talk.session.handle({
+  expect(conversation.node.changes[0]?.at).toEqual({ index: 1, term: 1 });
+  conversation.news();
+  conversation.node.changeFails = new ClusterError('ERR_OUTCOME_UNKNOWN', 'No answer in time');
+  conversation.session.handle({
     kind: 'change',
     tag: 2,
     change: { kind: 'remove', id: otherId },
     ifMembershipAt: null,
   });
   await settled();
-  expect(talk.news()).toEqual(['2 ERR_OUTCOME_UNKNOWN effect=unknown']);
-  talk.session.handle(joining());
-  talk.session.close();
+  expect(conversation.news()).toEqual(['2 ERR_OUTCOME_UNKNOWN effect=unknown']);
+  conversation.session.handle(joining());
+  conversation.session.close();
   await settled();
-  expect(talk.news()).toEqual([]);
+  expect(conversation.news()).toEqual([]);
 });

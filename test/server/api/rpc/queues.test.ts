@@ -1,12 +1,12 @@
 import { Writable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
-import { RequestQueue, ResponseQueue, Unsent } from '../../../../src/server/api/rpc/index.ts';
+import { RequestQueue, ResponseQueue, UnsentBudget } from '../../../../src/server/api/rpc/index.ts';
 
 const frameBytes = 10;
 
 /** Creates a response queue whose socket completes a write only when the test calls `take`. */
-function slowQueue(unsentBytesMax: number, all = new Unsent()) {
+function slowQueue(unsentBytesMax: number, all = new UnsentBudget()) {
   const takes: (() => void)[] = [];
   const writes: string[] = [];
   const seen = { most: 0, drained: 0, overrun: 0, encoded: 0 };
@@ -50,35 +50,35 @@ function slowQueue(unsentBytesMax: number, all = new Unsent()) {
     },
   });
   socket.on('drain', () => queue.drained());
-  const turn = () => new Promise((resolve) => setImmediate(resolve));
+  const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
   const take = async () => {
     takes.shift()?.();
-    await turn();
+    await nextIteration();
   };
-  return { queue, socket, writes, seen, turn, take };
+  return { queue, socket, writes, seen, turn: nextIteration, take };
 }
 
 test('sends the responses of each iteration in one write', async () => {
-  const { queue, writes, turn, take } = slowQueue(1000);
+  const { queue, writes, turn: nextIteration, take } = slowQueue(1000);
   queue.put('a', 0);
   queue.put('b', 0);
   expect(writes).toEqual([]);
-  await turn();
+  await nextIteration();
   expect(writes).toEqual(['ab'.padEnd(20, '.')]);
   queue.put('c', 0);
-  await turn();
+  await nextIteration();
   await take();
   expect(writes.at(-1)).toBe('c'.padEnd(10, '.'));
 });
 
 test('encodes responses only as buffer space allows, and sends all of them in order', async () => {
-  const { queue, writes, seen, turn, take } = slowQueue(40);
+  const { queue, writes, seen, turn: nextIteration, take } = slowQueue(40);
   for (const letter of 'abcdefghijkl') queue.put(letter, 0);
   // The client cannot have read anything before the iteration ends, so it is not behind yet.
-  expect(queue.room).toBe(true);
-  await turn();
+  expect(queue.hasCapacity).toBe(true);
+  await nextIteration();
   expect(seen.encoded).toBe(4);
-  expect(queue.room).toBe(false);
+  expect(queue.hasCapacity).toBe(false);
   expect(queue.empty).toBe(false);
   while (!queue.empty) await take();
   expect(writes.join('').replaceAll('.', '')).toBe('abcdefghijkl');
@@ -107,15 +107,15 @@ test("overruns on events that pin memory, but never on responses that share the 
 });
 
 test('writes as many events of an iteration as fit before it checks for an overrun', async () => {
-  const { queue, seen, turn } = slowQueue(40);
+  const { queue, seen, turn: nextIteration } = slowQueue(40);
   for (let i = 0; i < 9; i++) queue.put('e', 10);
-  await turn();
+  await nextIteration();
   expect(seen.encoded).toBe(4);
   expect(seen.overrun).toBe(1);
 });
 
 test('respects the shared budget while each connection progresses by at least one response', async () => {
-  const all = new Unsent(60);
+  const all = new UnsentBudget(60);
   const [greedy, modest] = [slowQueue(1000, all), slowQueue(1000, all)];
   for (let i = 0; i < 20; i++) greedy.queue.put('g', 0);
   await greedy.turn();
@@ -130,7 +130,7 @@ test('respects the shared budget while each connection progresses by at least on
 });
 
 test('closes clients that are not reading once the shared budget is exceeded twice over', async () => {
-  const all = new Unsent(50);
+  const all = new UnsentBudget(50);
   const crowd = Array.from({ length: 9 }, () => slowQueue(1000, all));
   for (const { queue } of crowd) for (let i = 0; i < 3; i++) queue.put('x', 10);
   await crowd[0]?.turn();
@@ -145,7 +145,7 @@ test('closes clients that are not reading once the shared budget is exceeded twi
 function requests(capacity: number) {
   const handled: number[] = [];
   const state = { free: capacity, reading: true };
-  const way = new RequestQueue<number>({
+  const intake = new RequestQueue<number>({
     clock: { now: () => 0 },
     handle: (request) => {
       handled.push(request);
@@ -159,33 +159,33 @@ function requests(capacity: number) {
       state.reading = true;
     },
   });
-  return { way, handled, state };
+  return { way: intake, handled, state };
 }
 
 test('handles requests while there is capacity, then queues the rest and pauses reading', async () => {
-  const { way, handled, state } = requests(2);
-  way.offer([1, 2, 3, 4, 5]);
+  const { way: intake, handled, state } = requests(2);
+  intake.offer([1, 2, 3, 4, 5]);
   expect(handled).toEqual([1, 2]);
   expect(state.reading).toBe(false);
   state.free = 2;
-  way.goOn();
-  way.goOn();
+  intake.wake();
+  intake.wake();
   // The caller is in the middle of a response, so the queue continues in a microtask.
   expect(handled).toEqual([1, 2]);
   await Promise.resolve();
   expect(handled).toEqual([1, 2, 3, 4]);
   expect(state.reading).toBe(false);
   // A paused WebSocket may still deliver messages that it has already read.
-  way.offer([6]);
+  intake.offer([6]);
   state.free = 9;
-  way.goOn();
+  intake.wake();
   await Promise.resolve();
   expect(handled).toEqual([1, 2, 3, 4, 5, 6]);
   expect(state.reading).toBe(true);
 });
 
 test('handles no more requests after closing, even in the middle of a chunk', () => {
-  const { way, handled, state } = requests(9);
+  const { way: intake, handled, state } = requests(9);
   const stopping = new RequestQueue<number>({
     clock: { now: () => 0 },
     handle: (request) => {
@@ -200,8 +200,8 @@ test('handles no more requests after closing, even in the middle of a chunk', ()
   expect(handled).toEqual([1, 2]);
   stopping.offer([4]);
   expect(handled).toEqual([1, 2]);
-  way.close();
-  way.offer([5]);
+  intake.close();
+  intake.offer([5]);
   expect(handled).toEqual([1, 2]);
 });
 
@@ -231,9 +231,9 @@ test('a batch of slow requests is handled in slices, in order, while the connect
 test('reports no room before the events of one iteration can overrun the client', async () => {
   const { queue, seen } = slowQueue(100);
   let count = 0;
-  for (; queue.room && count < 100; count++) queue.put('e', 50);
+  for (; queue.hasCapacity && count < 100; count++) queue.put('e', 50);
   expect(count).toBe(2);
   await Promise.resolve();
   expect(seen).toMatchObject({ overrun: 0, drained: 1 });
-  expect(queue.room).toBe(true);
+  expect(queue.hasCapacity).toBe(true);
 });

@@ -3,14 +3,14 @@ import { describe, expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { Pins } from '../../../../src/core/watch/pins.ts';
 import { nativeProtocol } from '../../../../src/protocol/native/index.ts';
-import { Conversation } from './support/doozer.ts';
-import { accessFile } from './support/names.ts';
+import { accessFile } from './support/accounts.ts';
+import { LegacyConversation } from './support/doozer.ts';
 import { NativeConversation, request, describe as text } from './support/native.ts';
 
 const tiny = { scanSliceSteps: 20 };
 const files = 400;
 /** The minimum number of iterations that a scan over all files takes. */
-const turnsMin = files / (tiny.scanSliceSteps * limits.scanSlices);
+const iterationsMin = files / (tiny.scanSliceSteps * limits.scanSlices);
 
 function fill(node) {
   for (let i = 0; i < files; i++) node.set(`/app/${1000 + i}/x`, '');
@@ -18,24 +18,33 @@ function fill(node) {
 }
 
 function serve(more = {}) {
-  const talk = new NativeConversation({ rw: 'w', secret: 'w', limits: { ...tiny, ...more } });
-  talk.node.found(3);
-  talk.node.set('/ctl/access/app', accessFile({ read: ['/**/public/**'] }, 'app.one'));
-  fill(talk.node);
+  const conversation = new NativeConversation({
+    rw: 'w',
+    secret: 'w',
+    limits: { ...tiny, ...more },
+  });
+  conversation.node.found(3);
+  conversation.node.set('/ctl/access/app', accessFile({ read: ['/**/public/**'] }, 'app.one'));
+  fill(conversation.node);
   const connect = (secret = 'w', version = nativeProtocol.newest) => {
     const replies = [];
-    const sink = { answer: (reply) => replies.push(reply), room: () => true };
+    const sink = { answer: (reply) => replies.push(reply), hasCapacity: () => true };
     const hello = { version, clusterName: null, secret, client: 'test' };
-    const { session } = talk.server.openNative(hello, sink, () => {});
+    const { session } = conversation.server.openNative(hello, sink, () => {});
     const send = (kind, fields) => session.handle(request(kind, fields));
     const ask = (kind, fields) => {
       send(kind, fields);
-      talk.clock.runAll();
+      conversation.clock.runAll();
       return replies.at(-1);
     };
     return { session, replies, send, ask };
   };
-  return { node: talk.node, clock: talk.clock, server: talk.server, connect };
+  return {
+    node: conversation.node,
+    clock: conversation.clock,
+    server: conversation.server,
+    connect,
+  };
 }
 
 describe('a long scan', () => {
@@ -51,7 +60,7 @@ describe('a long scan', () => {
     const { replies, send } = connect(secret);
     send(kind, fields);
     expect(replies).toEqual([]);
-    expect(clock.runAll()).toBeGreaterThanOrEqual(turnsMin);
+    expect(clock.runAll()).toBeGreaterThanOrEqual(iterationsMin);
     expect(replies.map(text)).toEqual([expect.stringMatching(expected)]);
   });
 
@@ -59,7 +68,7 @@ describe('a long scan', () => {
     const { clock, connect } = serve();
     const { replies, send } = connect();
     send('walk', { glob: '/app/**', rev: 2 });
-    expect(clock.runAll()).toBeGreaterThanOrEqual(turnsMin);
+    expect(clock.runAll()).toBeGreaterThanOrEqual(iterationsMin);
     expect(replies[0].more).toBe(false);
   });
 
@@ -129,15 +138,15 @@ describe('a long scan', () => {
   });
 
   test('that throws after a pause fails only its own request', () => {
-    const talk = new NativeConversation({ limits: tiny, rethrows: false });
-    fill(talk.node);
-    talk.session.handle(request('walk', { glob: '/**/none' }));
-    talk.node.viewAt = () => {
+    const conversation = new NativeConversation({ limits: tiny, rethrows: false });
+    fill(conversation.node);
+    conversation.session.handle(request('walk', { glob: '/**/none' }));
+    conversation.node.viewAt = () => {
       throw new TypeError('injected');
     };
-    talk.clock.runAll();
-    expect(talk.replies.map(text)).toEqual(['1 ERR_INTERNAL']);
-    expect(talk.session.client.requests).toBe(0);
+    conversation.clock.runAll();
+    expect(conversation.replies.map(text)).toEqual(['1 ERR_INTERNAL']);
+    expect(conversation.session.client.requests).toBe(0);
   });
 });
 
@@ -214,15 +223,15 @@ test('a listing pins its revision from its first page to its last', () => {
 
 describe('in the legacy protocol', () => {
   test('reads at a distant offset yield, and respond in request order', () => {
-    const talk = new Conversation({ limits: tiny });
-    fill(talk.node);
-    talk.ask('WALK', { tag: 1, path: '/app/**', offset: files - 1 });
-    talk.ask('GET', { tag: 2, path: '/z/public/a' });
-    talk.ask('GETDIR', { tag: 3, path: '/app', offset: files - 1 });
-    talk.ask('STAT', { tag: 4, path: '/z' });
-    expect(talk.answers).toEqual([]);
-    expect(talk.clock.runAll()).toBeGreaterThanOrEqual(2 * turnsMin);
-    expect(talk.answers).toEqual([
+    const conversation = new LegacyConversation({ limits: tiny });
+    fill(conversation.node);
+    conversation.ask('WALK', { tag: 1, path: '/app/**', offset: files - 1 });
+    conversation.ask('GET', { tag: 2, path: '/z/public/a' });
+    conversation.ask('GETDIR', { tag: 3, path: '/app', offset: files - 1 });
+    conversation.ask('STAT', { tag: 4, path: '/z' });
+    expect(conversation.answers).toEqual([]);
+    expect(conversation.clock.runAll()).toBeGreaterThanOrEqual(2 * iterationsMin);
+    expect(conversation.answers).toEqual([
       'tag=1 flags=4 rev=400 path=/app/1399/x value=""',
       'tag=2 rev=401 value=""',
       'tag=3 path=1399',
@@ -231,21 +240,21 @@ describe('in the legacy protocol', () => {
   });
 
   test('a listing at a fixed revision pins it until RANGE', () => {
-    const talk = new Conversation();
-    for (const name of 'ab') talk.node.set(`/${name}`, '');
+    const conversation = new LegacyConversation();
+    for (const name of 'ab') conversation.node.set(`/${name}`, '');
     const steps = [];
-    talk.node.pin = (revision, step) => steps.push(`${step} ${revision}`);
-    for (const offset of [0, 1, 2]) talk.ask('GETDIR', { path: '/', offset, rev: 2 });
+    conversation.node.pin = (revision, step) => steps.push(`${step} ${revision}`);
+    for (const offset of [0, 1, 2]) conversation.ask('GETDIR', { path: '/', offset, rev: 2 });
     expect(steps).toEqual(['begin 2', 'continue 2', 'end 2']);
   });
 
   test('WAIT searches a long history in slices', () => {
-    const talk = new Conversation();
-    for (let i = 0; i < 2 * limits.catchUpRevisions; i++) talk.node.set('/busy', '');
-    talk.node.set('/quiet', '');
-    expect(talk.ask('WAIT', { path: '/q*', rev: 1 })).toBe('nothing');
-    talk.clock.runAll();
-    expect(talk.answers).toEqual([expect.stringContaining('path=/quiet')]);
-    expect(talk.session.client.requests).toBe(0);
+    const conversation = new LegacyConversation();
+    for (let i = 0; i < 2 * limits.catchUpRevisions; i++) conversation.node.set('/busy', '');
+    conversation.node.set('/quiet', '');
+    expect(conversation.ask('WAIT', { path: '/q*', rev: 1 })).toBe('nothing');
+    conversation.clock.runAll();
+    expect(conversation.answers).toEqual([expect.stringContaining('path=/quiet')]);
+    expect(conversation.session.client.requests).toBe(0);
   });
 });

@@ -2,9 +2,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { doozer } from '../../../../src/cli/doozer.ts';
 import { del, put } from '../../../../src/client/connect/index.ts';
 import { FakeTerminal } from '../../../cli/fake-terminal.ts';
-import { read, Town } from '../../daemon/support/town.ts';
+import { read, TestNodes } from '../../daemon/support/test-nodes.ts';
 
-const town = new Town();
+const town = new TestNodes();
 const weight = '/service/web/a.weight';
 let address;
 let operator;

@@ -1,20 +1,20 @@
 // A page's lists must converge to the contents of the tree after any sequence of changes.
 import { expect, test } from 'vitest';
-import { limits, prng } from '../../../../src/base/index.ts';
+import { createPrng, limits } from '../../../../src/base/index.ts';
 import { compileGlob, path } from '../../../../src/core/paths/index.ts';
 import { children, stat, walk } from '../../../../src/core/tree/index.ts';
-import { Gallery, type Page } from './support/page.ts';
+import { type FakePage, LiveViewFixture } from './support/page.ts';
 import { namesShown, newModel, type PageModel } from './support/shown.ts';
 
 const rows = limits.webRows;
 
 /** Applies the page's new messages to its model. */
-function read(page: Page, model: PageModel): void {
+function read(page: FakePage, model: PageModel): void {
   for (const message of page.told.splice(0)) model.take(message, 0);
 }
 
 test('sends an open directory in full, and then only its changes, once per tick', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   served.node.set('/svc/a', '1');
   served.node.set('/svc/b/c', '22');
   const page = served.page();
@@ -55,7 +55,7 @@ test('sends an open directory in full, and then only its changes, once per tick'
 });
 
 test('reports deleted files and emptied directories as gone', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   served.node.set('/a/x', '');
   served.node.set('/b', '');
   const page = served.page();
@@ -69,7 +69,7 @@ test('reports deleted files and emptied directories as gone', async () => {
 });
 
 test('sends the first names of a large directory with the remaining count, and more on request', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const name = (i: number) => String(i).padStart(5, '0');
   for (let i = 0; i < 3 * rows; i++) served.node.set(`/n/${name(i)}`, '');
   const page = served.page();
@@ -93,7 +93,7 @@ test('sends the first names of a large directory with the remaining count, and m
 });
 
 test('a filter lists the matching files in all directories and tracks their changes', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   for (let i = 0; i < 3 * limits.webScanFiles; i++) served.node.set(`/many/${i}`, '');
   served.node.set('/z/found/1', 'x');
   const page = served.page();
@@ -116,8 +116,8 @@ test('a filter lists the matching files in all directories and tracks their chan
 
 test('a page converges to the tree after random changes and read stalls', async () => {
   for (let seed = 1; seed <= 6; seed++) {
-    const random = prng(seed);
-    const served = new Gallery();
+    const random = createPrng(seed);
+    const served = new LiveViewFixture();
     const page = served.page();
     const model = await newModel();
     const lists = ['d/', 'd/m', 'g/m/**', 'g/**1**'];
@@ -160,7 +160,7 @@ test('a page converges to the tree after random changes and read stalls', async 
 });
 
 test('sends nothing to a stalled page, and a full listing when it reads again', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   served.node.set('/a', '');
   const page = served.page();
   page.ask({ kind: 'open', list: 'd/', pages: 1 });
@@ -184,7 +184,7 @@ test('sends nothing to a stalled page, and a full listing when it reads again', 
 });
 
 test('keeps a slow page connected as long as it reads', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const page = served.page();
   page.ask({ kind: 'open', list: 'd/', pages: 1 });
   page.frameBytes = limits.webUnsentBytesMax + 1;
@@ -197,7 +197,7 @@ test('keeps a slow page connected as long as it reads', async () => {
 });
 
 test('pages share a list, and closing one page does not affect the other', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   served.node.set('/a', '');
   const [one, other] = [served.page(), served.page()];
   one.ask({ kind: 'open', list: 'd/', pages: 1 });

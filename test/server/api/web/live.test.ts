@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { limits, utf8 } from '../../../../src/base/index.ts';
 import { path } from '../../../../src/core/paths/index.ts';
-import { Gallery } from './support/page.ts';
+import { LiveViewFixture } from './support/page.ts';
 
 test('sends a welcome, then the status four times per second and immediately on a leader change', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   served.node.set('/a', '');
   const page = served.page();
   expect(page.last('welcome')).toMatchObject({ clusterName: 'test', revision: 1, version: 'test' });
@@ -21,7 +21,7 @@ test('sends a welcome, then the status four times per second and immediately on 
 });
 
 test('sends a page at most twenty frames per second, however fast the tree changes', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const page = served.page();
   page.ask({ kind: 'open', list: 'd/', pages: 1 });
   await served.pass();
@@ -35,7 +35,7 @@ test('sends a page at most twenty frames per second, however fast the tree chang
 });
 
 test('sends the first change after an idle period immediately', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const page = served.page();
   page.ask({ kind: 'open', list: 'd/', pages: 1 });
   await served.pass(1190);
@@ -52,7 +52,7 @@ test('sends the first change after an idle period immediately', async () => {
 });
 
 test('a reconnecting page resumes and is sent nothing older than it has seen', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   served.node.found(2);
   for (let i = 0; i < 5; i++) served.node.set('/a', `${i}`);
   const first = served.page();
@@ -76,7 +76,7 @@ test('a reconnecting page resumes and is sent nothing older than it has seen', a
 });
 
 test('sends a file with its body, revisions and lease, and again when it changes', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   served.node.found(3);
   const author = { name: 'deploy', address: '10.0.0.7' };
   const granted = served.node.apply(
@@ -113,7 +113,7 @@ test('sends a file with its body, revisions and lease, and again when it changes
 });
 
 test('truncates a long body', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const body = utf8('x'.repeat(limits.webBodyBytesMax + 10));
   served.node.apply({ kind: 'set', path: path('/f'), body, guard: -1 });
   const page = served.page();
@@ -124,7 +124,7 @@ test('truncates a long body', async () => {
 });
 
 test('sends the cluster view its members, timeline and two minutes of samples', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   await served.pass(5000);
   for (let i = 0; i < 10; i++) served.node.set('/a', `${i}`);
   await served.pass(1000);
@@ -156,7 +156,7 @@ test('sends the cluster view its members, timeline and two minutes of samples', 
 });
 
 test('never shows a diverged state', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const page = served.page();
   page.ask({ kind: 'open', list: 'd/', pages: 1 });
   page.ask({ kind: 'cluster', on: true });
@@ -172,7 +172,7 @@ test('never shows a diverged state', async () => {
 });
 
 test('rejects invalid and excessive requests with a reason', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const page = served.page();
   for (const wrong of [
     '',
@@ -202,7 +202,7 @@ test('rejects invalid and excessive requests with a reason', async () => {
 });
 
 test('limits the open lists across all pages', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const count = limits.webListsAllMax / limits.webListsMax;
   const pages = Array.from({ length: count }, () => served.page());
   for (const [p, page] of pages.entries()) {
@@ -221,7 +221,7 @@ test('limits the open lists across all pages', async () => {
 });
 
 test('reloads a list after missing changes', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   served.node.set('/a', '');
   const page = served.page();
   page.ask({ kind: 'open', list: 'd/', pages: 1 });

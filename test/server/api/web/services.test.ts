@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { path } from '../../../../src/core/paths/index.ts';
-import type { Row } from '../../../../src/server/api/web/index.ts';
-import type { Page } from './support/page.ts';
-import { Gallery } from './support/page.ts';
+import type { ListRow } from '../../../../src/server/api/web/index.ts';
+import type { FakePage } from './support/page.ts';
+import { LiveViewFixture } from './support/page.ts';
 
 const all = 's/service';
 
@@ -11,12 +11,12 @@ const all = 's/service';
 const instance = (n: number, more: object = {}): string =>
   JSON.stringify({ address: `10.0.0.${n}:80`, static: true, ...more });
 
-const statesOf = (rows: readonly Row[]) =>
+const statesOf = (rows: readonly ListRow[]) =>
   rows.map((row) => [row.name, 'entries' in row ? row.service : row.instance?.state]);
 
 /** Returns the rows that a page shows after applying all its messages. */
-function rowsShown(page: Page, list: string): readonly Row[] {
-  const rows = new Map<string, Row>();
+function rowsShown(page: FakePage, list: string): readonly ListRow[] {
+  const rows = new Map<string, ListRow>();
   for (const message of page.told) {
     if (message.kind !== 'listing' && message.kind !== 'changes') continue;
     if (message.list !== list) continue;
@@ -30,7 +30,7 @@ function rowsShown(page: Page, list: string): readonly Row[] {
 }
 
 test('lists services and instances with their health, and tracks their changes', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const { node } = served;
   node.set('/service/web/a', instance(1, { version: '1.2', tags: ['blue'] }));
   node.set('/service/web/b', instance(2, { state: 'failing', reason: 'GET /health: 503' }));
@@ -74,7 +74,7 @@ test('lists services and instances with their health, and tracks their changes',
 });
 
 test('shows a vanished instance as gone for as long as it remains a fallback endpoint', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const { node } = served;
   node.set('/service/web/a', instance(1, { lengthMs: 2000 }));
   const page = served.page();
@@ -90,7 +90,7 @@ test('shows a vanished instance as gone for as long as it remains a fallback end
 });
 
 test('loads many instances in slices, and only while a page shows them', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const { node } = served;
   for (let s = 0; s < 250; s++) {
     for (let i = 0; i < 8; i++) node.set(`/service/s${1000 + s}/i${10 + i}`, instance(1 + i));
@@ -118,7 +118,7 @@ test('loads many instances in slices, and only while a page shows them', async (
 });
 
 test('reloads the services after missing changes', async () => {
-  const served = new Gallery();
+  const served = new LiveViewFixture();
   const { node } = served;
   node.set('/service/web/a', instance(1));
   const page = served.page();

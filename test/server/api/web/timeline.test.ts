@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { Histogram, limits } from '../../../../src/base/index.ts';
 import { SampleRing } from '../../../../src/server/api/web/samples.ts';
-import { type Scene, Timeline } from '../../../../src/server/api/web/timeline.ts';
+import { type ClusterScene, Timeline } from '../../../../src/server/api/web/timeline.ts';
 
-const quiet: Scene = {
+const initial: ClusterScene = {
   leader: 'AAAA1111',
   term: 3,
   members: new Map([
@@ -19,47 +19,47 @@ const quiet: Scene = {
 
 test('records the replacement of a voter and a leader change', () => {
   const timeline = new Timeline(0);
-  const told = (scene: Scene, nowMs: number): string[] => {
+  const observe = (scene: ClusterScene, nowMs: number): string[] => {
     const before = timeline.entries(nowMs).length;
-    timeline.look(scene, nowMs);
+    timeline.observe(scene, nowMs);
     return timeline
       .entries(nowMs)
       .slice(before)
       .map(({ text }) => text);
   };
-  expect(told(quiet, 0)).toEqual(['a:1 (AAAA) is the leader in term 3']);
-  expect(told(quiet, 1000)).toEqual([]);
-  const alone: Scene = {
-    ...quiet,
-    members: new Map([...quiet.members].slice(0, 1)),
-    slots: new Map([...quiet.slots, ['1', '']]),
+  expect(observe(initial, 0)).toEqual(['a:1 (AAAA) is the leader in term 3']);
+  expect(observe(initial, 1000)).toEqual([]);
+  const alone: ClusterScene = {
+    ...initial,
+    members: new Map([...initial.members].slice(0, 1)),
+    slots: new Map([...initial.slots, ['1', '']]),
     alarms: ['slot-empty'],
   };
-  expect(told(alone, 2000)).toEqual([
+  expect(observe(alone, 2000)).toEqual([
     'b:1 (BBBB) was removed',
     'slot 1 was emptied',
     'alarm slot-empty raised',
   ]);
-  const came: Scene = {
+  const joined: ClusterScene = {
     ...alone,
     members: new Map([...alone.members, ['CCCC3333', { part: 'spare', address: 'c:1' }]]),
   };
-  expect(told(came, 3000)).toEqual(['c:1 (CCCC) joined as a spare']);
-  const filled: Scene = {
-    ...came,
+  expect(observe(joined, 3000)).toEqual(['c:1 (CCCC) joined as a spare']);
+  const filled: ClusterScene = {
+    ...joined,
     members: new Map([...alone.members, ['CCCC3333', { part: 'voter', address: 'c:1' }]]),
     slots: new Map([...alone.slots, ['1', 'CCCC3333']]),
     alarms: [],
   };
-  expect(told(filled, 4000)).toEqual([
+  expect(observe(filled, 4000)).toEqual([
     'c:1 (CCCC) was promoted to voter',
     'slot 1 was taken by c:1 (CCCC)',
     'alarm slot-empty cleared',
   ]);
-  expect(told({ ...filled, leader: null, term: 4 }, 5000)).toEqual([
+  expect(observe({ ...filled, leader: null, term: 4 }, 5000)).toEqual([
     'a:1 (AAAA) is no longer the leader',
   ]);
-  expect(told({ ...filled, leader: 'CCCC3333', term: 4 }, 6000)).toEqual([
+  expect(observe({ ...filled, leader: 'CCCC3333', term: 4 }, 6000)).toEqual([
     'c:1 (CCCC) is the leader in term 4',
   ]);
   expect(
@@ -73,7 +73,7 @@ test('records the replacement of a voter and a leader change', () => {
 test('retains only the latest entries', () => {
   const timeline = new Timeline(0);
   for (let term = 1; term <= 2 * limits.webTimelineMax; term++)
-    timeline.look({ ...quiet, term }, term);
+    timeline.observe({ ...initial, term }, term);
   const entries = timeline.entries(0);
   expect(entries).toHaveLength(limits.webTimelineMax);
   expect(entries.at(-1)?.text).toContain(`term ${2 * limits.webTimelineMax}`);
@@ -82,10 +82,10 @@ test('retains only the latest entries', () => {
 test('a sample has the write rate, the mean latency and a bound on the 99th percentile', () => {
   const ring = new SampleRing();
   const commitSeconds = new Histogram([0.001, 0.01, 0.1]);
-  commitSeconds.note(5);
+  commitSeconds.observe(5);
   expect(ring.take({ revision: 100, commitSeconds, saveSeconds: null }, 0)).toBeNull();
-  for (let i = 0; i < 98; i++) commitSeconds.note(0.002);
-  for (let i = 0; i < 2; i++) commitSeconds.note(0.05);
+  for (let i = 0; i < 98; i++) commitSeconds.observe(0.002);
+  for (let i = 0; i < 2; i++) commitSeconds.observe(0.05);
   expect(ring.take({ revision: 160, commitSeconds, saveSeconds: null }, 2000)).toEqual({
     writes: 30,
     commitMs: 2.96,

@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { createServer } from 'node:net';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { until } from '../../../support/until.ts';
-import { nodeA, nodeB, Station } from './support.ts';
+import { nodeA, nodeB, TestPeer } from './support.ts';
 
 const names: Record<string, string[]> = {
   refused: ['127.0.0.1', '127.0.0.2'],
@@ -27,8 +27,8 @@ afterAll(() => {
 });
 
 test('tries another address if one accepts connections but never responds', async () => {
-  const a = await new Station(nodeA, { peerHelloTimeoutMs: 100 }).start();
-  const b = await new Station(nodeB).start();
+  const a = await new TestPeer(nodeA, { peerHelloTimeoutMs: 100 }).start();
+  const b = await new TestPeer(nodeB).start();
   const silent = createServer().listen(b.port, '127.0.0.3');
   await once(silent, 'listening');
   a.links.setPeers(new Map([[nodeB, `half:${b.port}`]]));
@@ -37,7 +37,7 @@ test('tries another address if one accepts connections but never responds', asyn
 });
 
 test('logs the connection error for every address', async () => {
-  const a = await new Station(nodeA).start();
+  const a = await new TestPeer(nodeA).start();
   a.links.setPeers(new Map([[nodeB, 'refused:1']]));
   await until(() => a.log.length > 0);
   expect(a.log[0]).toContain(

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { PeerTransportOptions } from '../../../../src/server/peer/websocket/index.ts';
 import { until } from '../../../support/until.ts';
-import { nodeA, nodeB, peersOf, Station } from './support.ts';
+import { nodeA, nodeB, peersOf, TestPeer } from './support.ts';
 
 type Secrets = Pick<PeerTransportOptions, 'secret' | 'oldSecret'>;
 
@@ -18,35 +18,35 @@ const cases: [string, Secrets, Secrets, isOld: boolean][] = [
 ];
 
 test.each(cases)('connects when %s', async (_, dialling, dialled, isOld) => {
-  const a = await new Station(nodeA, dialling).start();
-  const b = await new Station(nodeB, dialled).start();
+  const a = await new TestPeer(nodeA, dialling).start();
+  const b = await new TestPeer(nodeB, dialled).start();
   a.links.setPeers(peersOf(b));
   await until(() => a.links.linked().includes(nodeB) && b.links.linked().includes(nodeA));
   // Only a node with both secrets can detect that its peer uses the old one.
-  const told = [a, b].flatMap(({ links }) => links.oldSecretPeers().map(({ id }) => id));
-  expect(told).toEqual(isOld ? [dialling === both ? nodeB : nodeA] : []);
+  const reported = [a, b].flatMap(({ links }) => links.oldSecretPeers().map(({ id }) => id));
+  expect(reported).toEqual(isOld ? [dialling === both ? nodeB : nodeA] : []);
   expect(a.log.filter((line) => line.includes('link down'))).toEqual([]);
 });
 
 test('stops reporting a peer that restarts with the new secret', async () => {
-  const a = await new Station(nodeA, both).start();
-  const b = await new Station(nodeB, before).start();
+  const a = await new TestPeer(nodeA, both).start();
+  const b = await new TestPeer(nodeB, before).start();
   a.links.setPeers(peersOf(b));
   // `b` has rejected the new secret, so `a` uses the old one on its next attempt, even if `b` has
   // restarted by then.
   await until(() => b.log.some((line) => line.includes('secret: peer has a different secret')));
   await b.stop();
-  const again = await new Station(nodeB, both).start(b.port);
+  const again = await new TestPeer(nodeB, both).start(b.port);
   again.links.setPeers(peersOf(a));
   await until(() => again.links.linked().includes(nodeA) && a.links.linked().includes(nodeB));
   await until(() => [a, again].every(({ links }) => links.oldSecretPeers().length === 0));
 });
 
 test('rejects a node with neither secret, and sends it the reason', async () => {
-  const a = await new Station(nodeA, { secret: 'other', oldSecret: 'another' }).start();
-  const b = await new Station(nodeB, both).start();
+  const a = await new TestPeer(nodeA, { secret: 'other', oldSecret: 'another' }).start();
+  const b = await new TestPeer(nodeB, both).start();
   a.links.setPeers(peersOf(b));
   await until(() => a.log.some((line) => line.includes('secret: peer has a different secret')));
   expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
-  expect(a.links.troubleWith(nodeB)).toContain('secret: peer has a different secret');
+  expect(a.links.lastErrorFor(nodeB)).toContain('secret: peer has a different secret');
 });

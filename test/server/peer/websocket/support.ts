@@ -3,10 +3,17 @@ import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { onTestFinished } from 'vitest';
 import type { BootNumber, Lineage, NodeId } from '../../../../src/base/index.ts';
-import { bootNumber, logIndex, noBytes, nodeId, prng, term } from '../../../../src/base/index.ts';
+import {
+  bootNumber,
+  createPrng,
+  logIndex,
+  noBytes,
+  nodeId,
+  term,
+} from '../../../../src/base/index.ts';
 import type { Clock, LogFields, Logger } from '../../../../src/io/interfaces/index.ts';
 import type { PeerFrame } from '../../../../src/protocol/index.ts';
-import { refuse } from '../../../../src/server/api/listeners/http.ts';
+import { rejectSocket } from '../../../../src/server/api/listeners/http-server.ts';
 import type { PeerTransportOptions } from '../../../../src/server/peer/websocket/index.ts';
 import { PeerTransport, peerUrlPath } from '../../../../src/server/peer/websocket/index.ts';
 
@@ -56,13 +63,17 @@ export const largeFrame = (size: number): PeerFrame => ({
   ],
 });
 
-export type Heard = { readonly from: NodeId; readonly boot: BootNumber; readonly frame: PeerFrame };
+export type ReceivedFrame = {
+  readonly from: NodeId;
+  readonly boot: BootNumber;
+  readonly frame: PeerFrame;
+};
 
 /** One node's links with their own HTTP server, wired as in the daemon. */
-export class Station {
+export class TestPeer {
   readonly id: NodeId;
   readonly links: PeerTransport;
-  readonly heard: Heard[] = [];
+  readonly heard: ReceivedFrame[] = [];
   readonly closed: NodeId[] = [];
   /** The start report to send on new links, and the handler for the peer's report. */
   report: Uint8Array = noBytes;
@@ -96,14 +107,14 @@ export class Station {
       behaviourVersion: () => 0,
       secret: '',
       clock: realClock,
-      prng: prng(1),
+      prng: createPrng(1),
       logger: listLogger(this.log),
       ...options,
     });
     this.#server.on('upgrade', (request, socket, head) => {
       const isPeer = request.url === peerUrlPath;
       const refusal = isPeer ? this.links.handleUpgrade(request, socket, head) : '404 Not Found';
-      if (refusal !== null) refuse(socket, refusal);
+      if (refusal !== null) rejectSocket(socket, refusal);
     });
   }
 
@@ -167,5 +178,5 @@ export const lineageOf = (clusterIdText: string, epoch = 1): Lineage => ({
   epochId: '',
 });
 
-export const peersOf = (...stations: Station[]) =>
+export const peersOf = (...stations: TestPeer[]) =>
   new Map(stations.map((station) => [station.id, station.address]));

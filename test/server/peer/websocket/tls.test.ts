@@ -7,26 +7,26 @@ import { Certificates, clientTls } from '../../../../src/io/tls/index.ts';
 import type { PeerTransportOptions } from '../../../../src/server/peer/websocket/index.ts';
 import { pemFiles } from '../../../support/certificates.ts';
 import { until } from '../../../support/until.ts';
-import { frameOf, listLogger, nodeA, nodeB, peersOf, realClock, Station } from './support.ts';
+import { frameOf, listLogger, nodeA, nodeB, peersOf, realClock, TestPeer } from './support.ts';
 
 /** Starts a node with this certificate and CA, or with plain TCP if `name` is `null`. */
 async function station(
-  id: Station['id'],
+  id: TestPeer['id'],
   name: string | null,
   ca: string | undefined,
   options: Partial<PeerTransportOptions> = {},
-): Promise<Station> {
+): Promise<TestPeer> {
   const usual = { address: '127.0.0.1:1', ...options };
-  const made = name === null ? new Station(id, usual) : secured(id, name, ca, usual);
+  const made = name === null ? new TestPeer(id, usual) : secured(id, name, ca, usual);
   return made.start();
 }
 
 function secured(
-  id: Station['id'],
+  id: TestPeer['id'],
   name: string,
   ca: string | undefined,
   options: Partial<PeerTransportOptions>,
-): Station {
+): TestPeer {
   const certificates = new Certificates({
     files: pemFiles(name, ca),
     address: `${name === 'elsewhere' ? 'elsewhere.example' : '127.0.0.1'}:1`,
@@ -35,7 +35,7 @@ function secured(
     alarms: new Alarms(),
   });
   const { dialTexts, mutual } = certificates;
-  return new Station(id, { ...options, tls: { dialTexts, mutual } }, (answer) =>
+  return new TestPeer(id, { ...options, tls: { dialTexts, mutual } }, (answer) =>
     createTlsServer(certificates.serverOptions(), answer),
   );
 }
@@ -91,15 +91,18 @@ test.each<[string, string | null, string, string, string, RegExp, RegExp | null]
     /certificate: peer claims the address 127\.0\.0\.1:1, but its certificate is for IP Address:192\.0\.2\.1/,
     /peer claims the address/,
   ],
-])('rejects a node %s and logs the reason', async (_, mine, myCa, theirs, theirCa, heard, said) => {
-  const a = await station(nodeA, mine, myCa);
-  const b = await station(nodeB, theirs, theirCa);
-  a.links.setPeers(peersOf(b));
-  await until(() => a.closed.length > 0 && (said === null || b.log.length > 0));
-  expect(a.log[0]).toMatch(heard);
-  if (said !== null) expect(b.log[0]).toMatch(said);
-  expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
-});
+])(
+  'rejects a node %s and logs the reason',
+  async (_, mine, myCa, theirs, theirCa, diallerLog, listenerLog) => {
+    const a = await station(nodeA, mine, myCa);
+    const b = await station(nodeB, theirs, theirCa);
+    a.links.setPeers(peersOf(b));
+    await until(() => a.closed.length > 0 && (listenerLog === null || b.log.length > 0));
+    expect(a.log[0]).toMatch(diallerLog);
+    if (listenerLog !== null) expect(b.log[0]).toMatch(listenerLog);
+    expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
+  },
+);
 
 test('rejects a client certificate on a peer link, even from the right CA', async () => {
   const b = await station(nodeB, 'node', 'ca');

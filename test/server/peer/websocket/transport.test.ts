@@ -17,24 +17,24 @@ import {
   nodeC,
   peersOf,
   realClock,
-  Station,
+  TestPeer,
 } from './support.ts';
 
-const station = (id: Station['id'], options: Partial<PeerTransportOptions> = {}, port = 0) =>
-  new Station(id, options).start(port);
+const startPeer = (id: TestPeer['id'], options: Partial<PeerTransportOptions> = {}, port = 0) =>
+  new TestPeer(id, options).start(port);
 
-const linked = (from: Station, to: Station) => from.links.linked().includes(to.id);
+const linked = (from: TestPeer, to: TestPeer) => from.links.linked().includes(to.id);
 
 /** Starts two nodes that have dialled each other. */
 async function pair(
   optionsA: Partial<PeerTransportOptions> = {},
   optionsB: Partial<PeerTransportOptions> = {},
 ) {
-  const [a, b] = [await station(nodeA, optionsA), await station(nodeB, optionsB)];
+  const [a, b] = [await startPeer(nodeA, optionsA), await startPeer(nodeB, optionsB)];
   a.links.setPeers(peersOf(a, b));
   b.links.setPeers(peersOf(a, b));
   // Both links are up at both ends once each node has logged it twice.
-  const ups = (s: Station) => s.log.filter((line) => line.startsWith('link up')).length;
+  const ups = (s: TestPeer) => s.log.filter((line) => line.startsWith('link up')).length;
   await until(() => ups(a) === 2 && ups(b) === 2);
   return { a, b };
 }
@@ -78,7 +78,7 @@ describe('frames', () => {
   });
 
   test('to an unconnected peer are dropped and counted', async () => {
-    const a = await station(nodeA);
+    const a = await startPeer(nodeA);
     a.links.send(nodeC, frameOf(1));
     expect(a.links.counts().framesDropped).toBe(1);
     expect(a.links.unsentBytes(nodeC)).toBe(0);
@@ -104,7 +104,7 @@ describe('frames', () => {
 
 describe('links', () => {
   test('replies to a non-member on the link that it opened', async () => {
-    const [a, b] = [await station(nodeA), await station(nodeB)];
+    const [a, b] = [await startPeer(nodeA), await startPeer(nodeB)];
     a.links.setPeers(peersOf(b));
     await until(() => linked(a, b) && linked(b, a));
     a.links.send(nodeB, frameOf(1));
@@ -115,12 +115,12 @@ describe('links', () => {
   });
 
   test('connects to a peer that starts later', async () => {
-    const b = await station(nodeB);
+    const b = await startPeer(nodeB);
     await b.stop();
-    const a = await station(nodeA);
+    const a = await startPeer(nodeA);
     a.links.setPeers(peersOf(b));
     await until(() => a.closed.includes(nodeB));
-    const again = await station(nodeB, {}, b.port);
+    const again = await startPeer(nodeB, {}, b.port);
     await until(() => linked(a, again));
     a.links.send(nodeB, frameOf(3));
     await until(() => again.numbers.includes(3));
@@ -132,7 +132,7 @@ describe('links', () => {
     await until(() => a.closed.length > 0);
     expect(a.closed[0]).toBe(nodeB);
     await b.links.stop();
-    const again = await station(nodeB, { boot: bootNumber(2) }, b.port);
+    const again = await startPeer(nodeB, { boot: bootNumber(2) }, b.port);
     again.links.setPeers(peersOf(a));
     await until(() => linked(a, again) && linked(again, a));
     a.links.send(nodeB, frameOf(1));
@@ -159,7 +159,7 @@ describe('links', () => {
 
   test('follows a peer to a new address without reporting the old link as failed', async () => {
     const { a, b } = await pair();
-    const moved = await station(nodeB, { boot: bootNumber(2) });
+    const moved = await startPeer(nodeB, { boot: bootNumber(2) });
     a.links.setPeers(peersOf(a, moved));
     await until(() => moved.connections === 1 && linked(moved, a));
     // This end may be up slightly later than the other, and frames sent before then may be lost.
@@ -174,7 +174,7 @@ describe('links', () => {
   });
 
   test('stops dialling a removed peer, and neither end reports a failure', async () => {
-    const [a, b] = [await station(nodeA), await station(nodeB)];
+    const [a, b] = [await startPeer(nodeA), await startPeer(nodeB)];
     a.links.setPeers(peersOf(b));
     await until(() => linked(b, a));
     a.links.setPeers(new Map());
@@ -184,9 +184,9 @@ describe('links', () => {
   });
 
   test('keeps one link to a peer with two names while searching for another peer', async () => {
-    const b = await station(nodeB);
+    const b = await startPeer(nodeB);
     const elsewhere = () => [`localhost:${b.port}`];
-    const a = await station(nodeA, { elsewhere, peerQuietMs: 20 });
+    const a = await startPeer(nodeA, { elsewhere, peerQuietMs: 20 });
     const ups = () => b.log.filter((line) => line.startsWith('link up')).length;
     a.links.setPeers(new Map([...peersOf(b), [nodeC, '127.0.0.1:1']]));
     await until(() => ups() === 2 && linked(a, b));
@@ -197,14 +197,14 @@ describe('links', () => {
   });
 
   test('a node does not dial itself', async () => {
-    const a = await station(nodeA);
+    const a = await startPeer(nodeA);
     a.links.setPeers(peersOf(a));
     expect(a.links.linked()).toEqual([]);
     expect(a.connections).toBe(0);
   });
 
   test('logs an invalid address once, and connects when it is corrected', async () => {
-    const [a, b] = [await station(nodeA), await station(nodeB)];
+    const [a, b] = [await startPeer(nodeA), await startPeer(nodeB)];
     a.links.setPeers(new Map([[nodeB, 'no address']]));
     await until(() => a.log.length > 0);
     expect(a.log[0]).toContain('\\"no address\\" is not a valid address');
@@ -222,7 +222,7 @@ describe('links', () => {
   });
 
   test('closes a link after the maximum number of missed heartbeats', async () => {
-    const a = await station(nodeA, { peerQuietMs: 5 });
+    const a = await startPeer(nodeA, { peerQuietMs: 5 });
     // This peer sends its hello and then never responds, not even to pings.
     const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`, { autoPong: false });
     socket.on('open', () => socket.send(encodePeerHello(helloOfC)));
@@ -233,40 +233,40 @@ describe('links', () => {
 
   test('closes the link to an earlier boot of a peer when a later boot connects', async () => {
     const { a, b } = await pair();
-    const newer = await station(nodeB, { boot: bootNumber(2) });
+    const newer = await startPeer(nodeB, { boot: bootNumber(2) });
     newer.links.setPeers(peersOf(a));
     await until(() => a.log.join().includes('peer has restarted (boot 2)'));
     await until(() => b.log.join().includes('link down'));
   });
 
   test('redials a dead peer with jittered backoff that doubles up to two seconds', async () => {
-    const pauses: number[] = [];
+    const delays: number[] = [];
     const clock = {
       ...realClock,
       after: (ms: number, then: () => void) => {
         // The heartbeat and hello timers use the longer delays configured below.
         if (ms >= 5000) return realClock.after(ms, then);
-        pauses.push(ms);
+        delays.push(ms);
         return realClock.after(0, then);
       },
     };
-    const gone = await station(nodeB);
+    const gone = await startPeer(nodeB);
     await gone.stop();
-    const a = await station(nodeA, { clock, peerQuietMs: 5000, peerHelloTimeoutMs: 6000 });
+    const a = await startPeer(nodeA, { clock, peerQuietMs: 5000, peerHelloTimeoutMs: 6000 });
     a.links.setPeers(peersOf(gone));
-    await until(() => pauses.length >= 12);
-    pauses.slice(0, 12).forEach((pause, i) => {
-      const most = Math.min(limits.peerRedialMsMax, limits.peerRedialMsMin * 2 ** i);
-      expect(pause).toBeGreaterThanOrEqual(most / 2);
-      expect(pause).toBeLessThanOrEqual(most);
+    await until(() => delays.length >= 12);
+    delays.slice(0, 12).forEach((pause, i) => {
+      const max = Math.min(limits.peerRedialMsMax, limits.peerRedialMsMin * 2 ** i);
+      expect(pause).toBeGreaterThanOrEqual(max / 2);
+      expect(pause).toBeLessThanOrEqual(max);
     });
-    expect(new Set(pauses.slice(6, 12)).size).toBeGreaterThan(1);
+    expect(new Set(delays.slice(6, 12)).size).toBeGreaterThan(1);
     // A repeated failure is logged once.
     expect(a.log.length).toBe(1);
   });
 
   test('rejects connections beyond the limit before the handshake', async () => {
-    const a = await station(nodeA);
+    const a = await startPeer(nodeA);
     const sockets = Array.from({ length: limits.peerLinksMax }, () => {
       return new WebSocket(`ws://${a.address}${peerUrlPath}`);
     });
@@ -282,7 +282,7 @@ describe('links', () => {
   });
 
   test('a second link from a peer replaces its first', async () => {
-    const a = await station(nodeA);
+    const a = await startPeer(nodeA);
     const open = async () => {
       const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`);
       await once(socket, 'open');
@@ -349,29 +349,32 @@ describe('hellos', () => {
 
   test.each(refusals)(
     'with %s are rejected and logged once at each end',
-    async (_, forA, forB, why) => {
-      const [a, b] = [await station(nodeA, forA), await station(nodeB, forB)];
+    async (_, forA, forB, reason) => {
+      const [a, b] = [await startPeer(nodeA, forA), await startPeer(nodeB, forB)];
       a.links.setPeers(peersOf(b));
       const tries = () => a.closed.length;
       await until(() => tries() >= 4);
       expect(a.links.linked()).toEqual([]);
       expect(b.links.linked()).toEqual([]);
       expect(b.closed).toEqual([]);
-      expect(a.log).toEqual([expect.stringContaining(why)]);
-      expect(b.log).toEqual([expect.stringContaining(why)]);
+      expect(a.log).toEqual([expect.stringContaining(reason)]);
+      expect(b.log).toEqual([expect.stringContaining(reason)]);
     },
   );
 
-  test.each(oneSided)('with the secrets "%s" and "%s" are rejected', async (mine, theirs, why) => {
-    const [a, b] = [
-      await station(nodeA, { secret: mine }),
-      await station(nodeB, { secret: theirs }),
-    ];
-    a.links.setPeers(peersOf(b));
-    await until(() => a.closed.includes(nodeB) && b.log.length > 0);
-    expect(b.log[0]).toContain(why);
-    expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
-  });
+  test.each(oneSided)(
+    'with the secrets "%s" and "%s" are rejected',
+    async (mine, theirs, reason) => {
+      const [a, b] = [
+        await startPeer(nodeA, { secret: mine }),
+        await startPeer(nodeB, { secret: theirs }),
+      ];
+      a.links.setPeers(peersOf(b));
+      await until(() => a.closed.includes(nodeB) && b.log.length > 0);
+      expect(b.log[0]).toContain(reason);
+      expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
+    },
+  );
 
   test('and proofs cannot be replayed on another link', async () => {
     const { a, b } = await pair({ secret: 's' }, { secret: 's' });
@@ -384,7 +387,7 @@ describe('hellos', () => {
     }).listen(0, '127.0.0.1');
     await once(tap, 'listening');
     const { port } = tap.address() as AddressInfo;
-    const c = await station(nodeC, { secret: 's' });
+    const c = await startPeer(nodeC, { secret: 's' });
     c.links.setPeers(new Map([[nodeB, `127.0.0.1:${port}`]]));
     await until(() => c.links.linked().includes(nodeB));
     expect(Buffer.concat(said).includes(Buffer.from('dzq1'))).toBe(true);
@@ -402,7 +405,7 @@ describe('hellos', () => {
   });
 
   test('with wrong proofs are rejected after a delay, without blocking a peer at the same address', async () => {
-    const a = await station(nodeA, { secret: 's' });
+    const a = await startPeer(nodeA, { secret: 's' });
     const guess = async () => {
       const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`);
       const heard: number[] = [];
@@ -424,7 +427,7 @@ describe('hellos', () => {
       answered++;
       return said;
     });
-    const b = await station(nodeB, { secret: 's' });
+    const b = await startPeer(nodeB, { secret: 's' });
     await until(() => answered > 0);
     b.links.setPeers(new Map([[nodeA, a.address]]));
     await until(() => linked(b, a));
@@ -446,7 +449,7 @@ describe('hellos', () => {
   });
 
   test('from an unexpected node at the address are rejected', async () => {
-    const [a, c] = [await station(nodeA), await station(nodeC)];
+    const [a, c] = [await startPeer(nodeA), await startPeer(nodeC)];
     a.links.setPeers(new Map([[nodeB, c.address]]));
     await until(() => a.closed.includes(nodeB));
     expect(a.log[0]).toContain(`node id: ${c.address} is ${nodeC}, not ${nodeB}`);
@@ -454,14 +457,14 @@ describe('hellos', () => {
   });
 
   test('with the id of this node, from a copied data directory, are rejected', async () => {
-    const [a, twin] = [await station(nodeA), await station(nodeA)];
+    const [a, twin] = [await startPeer(nodeA), await startPeer(nodeA)];
     twin.links.setPeers(new Map([[nodeB, a.address]]));
     await until(() => a.log.length > 0);
     expect(a.log[0]).toContain('node id: peer has the same id as this node, NODEAAAAAAAAAAAA');
   });
 
   test('that time out close the link, at either end', async () => {
-    const a = await station(nodeA, { peerHelloTimeoutMs: 20 });
+    const a = await startPeer(nodeA, { peerHelloTimeoutMs: 20 });
     const silent = new WebSocket(`ws://${a.address}${peerUrlPath}`);
     await once(silent, 'close');
     await until(() => a.log.length > 0);
@@ -478,7 +481,7 @@ describe('hellos', () => {
   });
 
   test('and frames that are malformed close the link', async () => {
-    const a = await station(nodeA);
+    const a = await startPeer(nodeA);
     for (const first of [new Uint8Array([1, 2, 3]), 'text', encodePeerHello(helloOfC)]) {
       const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`);
       await once(socket, 'open');
@@ -515,7 +518,7 @@ describe('stop()', () => {
   });
 
   test('does not wait for a peer that has stopped reading', async () => {
-    const a = await station(nodeA);
+    const a = await startPeer(nodeA);
     const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`);
     await once(socket, 'open');
     socket.send(encodePeerHello(helloOfC));

@@ -1,14 +1,14 @@
 // Benchmarks the codecs of the legacy protocol, the native protocol and log entries.
-import { room } from '../../dist.mjs';
+import { loadModule } from '../../dist.mjs';
 import { entryOf } from '../entries.mjs';
 
-const protocol = await room('protocol');
-const ofClients = await room('protocol/native');
-const ofDoozer = await room('protocol/legacy');
+const protocol = await loadModule('protocol');
+const nativeCodecs = await loadModule('protocol/native');
+const legacyCodecs = await loadModule('protocol/legacy');
 
 const value = new Uint8Array(256).map((_, i) => (i * 31) & 255);
 const path = '/bench/k0001234';
-const together = 64;
+const batchSize = 64;
 
 export function codecs(measure) {
   doozerFrames(measure);
@@ -17,15 +17,16 @@ export function codecs(measure) {
 }
 
 function doozerFrames(measure) {
-  const { DoozerFramer, decodeDoozerRequest, encodeDoozerRequest, encodeDoozerResponse } = ofDoozer;
-  const { doozerVerbs, emptyDoozerRequest, emptyDoozerResponse } = ofDoozer;
+  const { DoozerFramer, decodeDoozerRequest, encodeDoozerRequest, encodeDoozerResponse } =
+    legacyCodecs;
+  const { doozerVerbs, emptyDoozerRequest, emptyDoozerResponse } = legacyCodecs;
   const set = { ...emptyDoozerRequest, tag: 7, verb: doozerVerbs.SET, path, value, rev: -1 };
   const frame = encodeDoozerRequest(set);
   // Use the framer to detect whether this build's encoder includes the length prefix.
   const stream = new DoozerFramer().push(frame).length === 1 ? frame : withLength(frame);
-  const chunk = Buffer.concat(Array.from({ length: together }, () => stream));
+  const chunk = Buffer.concat(Array.from({ length: batchSize }, () => stream));
   const framer = new DoozerFramer();
-  measure('doozerRequestDecode', together, () => framer.push(chunk).map(decodeDoozerRequest));
+  measure('doozerRequestDecode', batchSize, () => framer.push(chunk).map(decodeDoozerRequest));
   const answer = { ...emptyDoozerResponse, tag: 7, rev: 123_456 };
   measure('doozerResponseEncode', 1, () => encodeDoozerResponse(answer));
 }
@@ -37,18 +38,18 @@ function withLength(frame) {
 }
 
 function nativeFrames(measure) {
-  const { decodeReplies, decodeRequests, encodeReplies, encodeRequests } = ofClients;
+  const { decodeReplies, decodeRequests, encodeReplies, encodeRequests } = nativeCodecs;
   const inSession = { session: 0, seq: 0, ackedBelow: 0, lease: 0 };
-  const sets = Array.from({ length: together }, (_, tag) => {
+  const sets = Array.from({ length: batchSize }, (_, tag) => {
     return { kind: 'set', tag, path, body: value, rev: -1, ...inSession };
   });
   const requests = encodeRequests(sets);
-  measure('nativeRequestEncode', together, () => encodeRequests(sets));
-  measure('nativeRequestDecode', together, () => decodeRequests(requests));
+  measure('nativeRequestEncode', batchSize, () => encodeRequests(sets));
+  measure('nativeRequestDecode', batchSize, () => decodeRequests(requests));
   const revisions = sets.map(({ tag }) => ({ kind: 'revision', tag, revision: 123_456 }));
   const replies = encodeReplies(revisions);
-  measure('nativeReplyEncode', together, () => encodeReplies(revisions));
-  measure('nativeReplyDecode', together, () => decodeReplies(replies));
+  measure('nativeReplyEncode', batchSize, () => encodeReplies(revisions));
+  measure('nativeReplyDecode', batchSize, () => decodeReplies(replies));
 }
 
 function entries(measure) {

@@ -1,9 +1,9 @@
 // Runs three Raft cores in memory with instant disks and links. Measures their total cost of
 // committing a batch of 1 or 64 proposals on all three.
-import { room } from '../../dist.mjs';
+import { loadModule } from '../../dist.mjs';
 
-const { limits, prng } = await room('base');
-const { Raft } = await room('core/raft');
+const { limits, createPrng } = await loadModule('base');
+const { Raft } = await loadModule('core/raft');
 
 const ids = ['1', '2', '3'];
 const membership = {
@@ -21,15 +21,15 @@ const command = new Uint8Array(300);
 const keptEntries = 20_000;
 
 export function raftTurns(measure) {
-  for (const together of [1, 64]) {
-    const cluster = new Cores();
+  for (const batchSize of [1, 64]) {
+    const cluster = new InMemoryCluster();
     cluster.elect();
-    measure(`raftTurnOf${together}`, 1, () => cluster.propose(together));
+    measure(`raftTurnOf${batchSize}`, 1, () => cluster.propose(batchSize));
   }
 }
 
-class Cores {
-  #cores = new Map(ids.map((id, i) => [id, new Raft(optionsOf(id, i + 1))]));
+class InMemoryCluster {
+  #cores = new Map(ids.map((id, i) => [id, new Raft(createRaftOptions(id, i + 1))]));
   #inboxes = new Map(ids.map((id) => [id, []]));
   #committed = 1;
   #compacted = 1;
@@ -46,9 +46,9 @@ class Cores {
     }
   }
 
-  propose(together) {
-    const target = this.#committed + together;
-    const commands = Array.from({ length: together }, () => command);
+  propose(batchSize) {
+    const target = this.#committed + batchSize;
+    const commands = Array.from({ length: batchSize }, () => command);
     const ref = ++this.#ref;
     this.#leader.step({ kind: 'propose', ref, commands, time: 0, onlyInTerm: null });
     this.#settle();
@@ -62,11 +62,11 @@ class Cores {
   #settle() {
     for (let isBusy = true; isBusy; ) {
       isBusy = false;
-      for (const [id, core] of this.#cores) if (this.#turn(id, core)) isBusy = true;
+      for (const [id, core] of this.#cores) if (this.#runIteration(id, core)) isBusy = true;
     }
   }
 
-  #turn(id, core) {
+  #runIteration(id, core) {
     const inbox = this.#inboxes.get(id);
     for (const input of inbox.splice(0)) core.step(input);
     const output = core.take();
@@ -99,10 +99,10 @@ class Cores {
   }
 }
 
-function optionsOf(id, seed) {
+function createRaftOptions(id, seed) {
   return {
     ...limits,
-    ...{ id, boot: 1, prng: prng(seed), hardState: { term: 1, votedFor: null } },
+    ...{ id, boot: 1, prng: createPrng(seed), hardState: { term: 1, votedFor: null } },
     ...{ snapshot: meta, entries: [], suspect: null },
   };
 }

@@ -1,18 +1,18 @@
 // Benchmarks set, get and walk on a tree of 100,000 files.
-import { room } from '../../dist.mjs';
-import { pathOf } from '../../folder.mjs';
+import { loadModule } from '../../dist.mjs';
+import { benchFilePath } from '../../folder.mjs';
 import { envelopeOf } from '../entries.mjs';
 
-const { apply, emptyTree, fileAt, walk } = await room('core/tree');
-const { compileGlob } = await room('core/paths');
+const { apply, emptyTree, fileAt, walk } = await loadModule('core/tree');
+const { compileGlob } = await loadModule('core/paths');
 
 const files = 100_000;
 /** A prime stride through the files, because neighbouring files would hit the CPU cache. */
 const step = 7919;
-const together = 64;
+const batchSize = 64;
 
 export function trees(measure) {
-  const paths = Array.from({ length: files }, (_, n) => pathOf(n));
+  const paths = Array.from({ length: files }, (_, n) => benchFilePath(n));
   const body = new Uint8Array(100);
   let state = emptyTree();
   const set = (n) => {
@@ -27,13 +27,13 @@ export function trees(measure) {
     at = (at + step) % files;
     return at;
   };
-  measure('treeSet', together, () => {
-    for (let i = 0; i < together; i++) set(next());
+  measure('treeSet', batchSize, () => {
+    for (let i = 0; i < batchSize; i++) set(next());
     return state;
   });
-  measure('treeGet', together, () => {
+  measure('treeGet', batchSize, () => {
     let found = null;
-    for (let i = 0; i < together; i++) found = fileAt(state, paths[next()]);
+    for (let i = 0; i < batchSize; i++) found = fileAt(state, paths[next()]);
     return found;
   });
   const glob = compileGlob('/bench/group-0042/**');

@@ -1,26 +1,26 @@
 // Benchmarks durable appends of 300-byte entries to the write-ahead log on a real disk, in batches
 // of 1 and 64.
 import { join } from 'node:path';
-import { room } from '../../dist.mjs';
+import { loadModule } from '../../dist.mjs';
 import { entryOf, node } from '../entries.mjs';
 
 // Older builds require a checksum function.
-const { checksum, openDisk } = await room('io/system');
-const { openWal } = await room('server/wal');
+const { checksum, openDisk } = await loadModule('io/system');
+const { openWal } = await loadModule('server/wal');
 
 const quiet = { error: console.error, info: () => {}, debug: () => {}, child: () => quiet };
 const lineage = { clusterId: 'C'.repeat(16), epoch: 1, epochId: '' };
 const body = new Uint8Array(256);
 
 export async function walAppends(folder, measure) {
-  for (const together of [1, 64]) {
-    const disk = await openDisk(join(folder, `wal-${together}`));
+  for (const batchSize of [1, 64]) {
+    const disk = await openDisk(join(folder, `wal-${batchSize}`));
     const wal = await openWal({ disk, checksum, logger: quiet });
     await wal.createIdentity({ nodeId: node, lineage, clusterName: 'local' });
     await wal.recover();
     let index = 1;
     const append = async () => {
-      const entries = Array.from({ length: together }, () => {
+      const entries = Array.from({ length: batchSize }, () => {
         const path = `/bench/k${index}`;
         return entryOf(index++, { kind: 'set', path, body, guard: -1 }).entry;
       });
@@ -34,7 +34,7 @@ export async function walAppends(folder, measure) {
       ...{ snapshot: null, hardState: { term: 1, votedFor: node }, truncateFrom: null },
       ...{ entries: [], through: { index: 0, term: 0 } },
     });
-    await measure(`walAppendOf${together}`, 1, append);
+    await measure(`walAppendOf${batchSize}`, 1, append);
     await wal.stop();
   }
 }

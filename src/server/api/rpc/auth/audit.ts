@@ -1,18 +1,18 @@
 import type { ErrorBoundary } from '../../../../base/index.ts';
 import {
-  accessFolder,
-  controlFolder,
+  accessDirectory,
+  controlDirectory,
   type Glob,
   keySpaceFile,
   type Path,
-  seenFolder,
+  seenDirectory,
 } from '../../../../core/paths/index.ts';
 import type { Author, Command, Operation, Reply } from '../../../../core/tree/index.ts';
 import type { Logger } from '../../../../io/interfaces/index.ts';
 import type { ProposalWaiter } from '../../../node/index.ts';
 
-const inControl = `${controlFolder}/`;
-const ofNames = [`${accessFolder}/`, `${seenFolder}/`];
+const controlPrefix = `${controlDirectory}/`;
+const accountPrefixes = [`${accessDirectory}/`, `${seenDirectory}/`];
 /** Keeps an audit line short enough to read. */
 const changesMax = 8;
 
@@ -27,34 +27,34 @@ export function audit(logger: Logger, author: Author, what: string, outcome: str
 export const changesControl = (command: Command): boolean => writes(command, isInControl);
 
 /** Returns true if `command` may change client accounts or their last-seen records. */
-export const changesNames = (command: Command): boolean =>
-  writes(command, (path) => ofNames.some((folder) => path.startsWith(folder)));
+export const changesAccounts = (command: Command): boolean =>
+  writes(command, (path) => accountPrefixes.some((folder) => path.startsWith(folder)));
 
 /** Returns true if `command` may change a file that matches one of `globs`. */
 export const changesAny = (command: Command, globs: readonly Glob[]): boolean =>
-  globs.length > 0 && writes(command, isIn(globs));
+  globs.length > 0 && writes(command, matchesAnyGlob(globs));
 
 /** If `isPrefix` is true, `path` is only the start of the file's path. */
-type IsMeant = (path: string, isPrefix: boolean) => boolean;
+type PathPredicate = (path: string, isPrefix: boolean) => boolean;
 
-const isInControl: IsMeant = (path) => path.startsWith(inControl);
+const isInControl: PathPredicate = (path) => path.startsWith(controlPrefix);
 
-const isIn =
-  (globs: readonly Glob[]): IsMeant =>
+const matchesAnyGlob =
+  (globs: readonly Glob[]): PathPredicate =>
   (path, isPrefix) =>
     globs.some((glob) => (isPrefix ? glob.mayBegin(path) : glob.matches(path as Path)));
 
-function writes(change: Change, isMeant: IsMeant): boolean {
+function writes(change: Change, matches: PathPredicate): boolean {
   if (change.kind === 'transaction') {
     const { ifTrue, ifFalse } = change;
-    return [ifTrue, ifFalse].some((branch) => branch.some((each) => writes(each, isMeant)));
+    return [ifTrue, ifFalse].some((branch) => branch.some((each) => writes(each, matches)));
   }
-  const path = writtenIn(change);
-  return path !== null && isMeant(path, change.kind === 'create');
+  const path = getWrittenPath(change);
+  return path !== null && matches(path, change.kind === 'create');
 }
 
 /** Returns the path or path prefix that `change` writes, or `null` if there is none. */
-function writtenIn(change: Change): string | null {
+function getWrittenPath(change: Change): string | null {
   switch (change.kind) {
     case 'set':
     case 'delete':
@@ -74,7 +74,7 @@ function writtenIn(change: Change): string | null {
  * Wraps `waiter` so that the command's changes below `/ctl` or matching `globs` are logged with
  * their outcome.
  */
-export const audited = (
+export const withAudit = (
   logger: Logger,
   author: Author,
   command: Command,
@@ -84,7 +84,7 @@ export const audited = (
   applied: (reply) => {
     try {
       const outcome = reply.kind === 'refused' ? reply.code : `revision ${reply.revision}`;
-      const what = textOf(doneOf(command, reply), globs);
+      const what = formatChanges(getExecutedChanges(command, reply), globs);
       // The branch that the transaction took may not touch any audited path.
       if (what !== '') audit(logger, author, what, outcome);
     } catch (error) {
@@ -94,7 +94,7 @@ export const audited = (
   },
   failed: (error) => {
     try {
-      audit(logger, author, textOf(doneOf(command, null), globs), error.code);
+      audit(logger, author, formatChanges(getExecutedChanges(command, null), globs), error.code);
     } catch (thrown) {
       return waiter.threw(thrown);
     }
@@ -103,17 +103,17 @@ export const audited = (
   threw: (error) => waiter.threw(error),
 });
 
-function doneOf(command: Command, reply: Reply | null): readonly Change[] {
+function getExecutedChanges(command: Command, reply: Reply | null): readonly Change[] {
   if (command.kind !== 'transaction') return [command];
   if (reply?.kind !== 'decided') return [...command.ifTrue, ...command.ifFalse];
   return reply.succeeded ? command.ifTrue : command.ifFalse;
 }
 
-function textOf(changes: readonly Change[], globs: readonly Glob[]): string {
-  const isAsked = isIn(globs);
+function formatChanges(changes: readonly Change[], globs: readonly Glob[]): string {
+  const isAudited = matchesAnyGlob(globs);
   const texts = changes
-    .filter((change) => writes(change, isInControl) || writes(change, isAsked))
-    .map((change) => `${change.kind} ${writtenIn(change)}`);
+    .filter((change) => writes(change, isInControl) || writes(change, isAudited))
+    .map((change) => `${change.kind} ${getWrittenPath(change)}`);
   const more = texts.length > changesMax ? [`${texts.length - changesMax} more`] : [];
   return [...texts.slice(0, changesMax), ...more].join(', ');
 }

@@ -1,7 +1,12 @@
 import { limits, utf8 } from '../../../../base/index.ts';
-import { accessFolder, childOf, seenFolder } from '../../../../core/paths/index.ts';
-import { formatSeen, type LastSeen, msOf, parseSeen } from '../../../../protocol/index.ts';
-import { timeText } from '../../../../protocol/native/index.ts';
+import { accessDirectory, joinPath, seenDirectory } from '../../../../core/paths/index.ts';
+import {
+  formatSeen,
+  type LastSeen,
+  parseSeen,
+  parseTimestamp,
+} from '../../../../protocol/index.ts';
+import { formatTimestamp } from '../../../../protocol/native/index.ts';
 import type { NodeHandle } from '../../../node/index.ts';
 
 /** A client that was just active. `isOld` is true if it used an older secret of its account. */
@@ -12,22 +17,22 @@ export type ClientSeen = {
 };
 
 /** Records in the tree when a named client was last seen, unless any node has done so recently. */
-export function noteSeen(
+export function recordLastSeen(
   node: NodeHandle,
   { name, address, isOld }: ClientSeen,
   wallMs: number,
 ): void {
-  const path = childOf(seenFolder, name);
+  const path = joinPath(seenDirectory, name);
   const before = node.view().files.get(path);
   const known = before === undefined ? null : parseSeen(before.body);
-  if (known !== null && isNoted(known, isOld, wallMs)) return;
-  const seen = { at: timeText(wallMs), address };
+  if (known !== null && isRecentlyRecorded(known, isOld, wallMs)) return;
+  const seen = { at: formatTimestamp(wallMs), address };
   const body = formatSeen({ ...seen, old: isOld ? seen : (known?.old ?? null) });
   node.propose(
     {
       kind: 'transaction',
       compares: [
-        { kind: 'exists', path: childOf(accessFolder, name), exists: true },
+        { kind: 'exists', path: joinPath(accessDirectory, name), exists: true },
         // If several nodes saw the client at the same time, only one write succeeds.
         { kind: 'changed', path, relation: 'equal', revision: before?.changed ?? 0 },
       ],
@@ -39,8 +44,9 @@ export function noteSeen(
   );
 }
 
-function isNoted({ at, old }: LastSeen, isOld: boolean, wallMs: number): boolean {
-  const isWithin = (ms: number, noted: string) => Math.abs(wallMs - msOf(noted)) < ms;
+function isRecentlyRecorded({ at, old }: LastSeen, isOld: boolean, wallMs: number): boolean {
+  const isWithin = (ms: number, recordedAt: string) =>
+    Math.abs(wallMs - parseTimestamp(recordedAt)) < ms;
   // During a rotation, operators watch for the last use of the old secret and the first use of the
   // new one.
   if (isOld) return old !== null && isWithin(limits.accessOldSeenMs, old.at);

@@ -27,15 +27,15 @@ export class OldSecretUsers {
     user.lastMs = this.#clock.now();
     this.#users.delete(key);
     this.#users.set(key, user);
-    if (this.#users.size > limits.oldSecretUsersMax) this.#forgetOne();
+    if (this.#users.size > limits.oldSecretUsersMax) this.#evictOne();
     return user;
   }
 
   /** Records an open connection. Call the returned function when it closes. */
-  connected(...who: Parameters<OldSecretUsers['shown']>): Cancel {
-    this.shown(...who).connections += 1;
+  connected(...client: Parameters<OldSecretUsers['shown']>): Cancel {
+    this.shown(...client).connections += 1;
     return () => {
-      const user = this.shown(...who);
+      const user = this.shown(...client);
       user.connections = Math.max(0, user.connections - 1);
     };
   }
@@ -49,7 +49,7 @@ export class OldSecretUsers {
   }
 
   /** Evicts the least recently seen client, preferring one that is disconnected. */
-  #forgetOne(): void {
+  #evictOne(): void {
     const users = [...this.#users];
     const [key] = users.find(([, { connections }]) => connections === 0) ?? users[0] ?? [''];
     this.#users.delete(key);

@@ -1,27 +1,27 @@
-import { ClusterError, shown } from '../../../../base/index.ts';
+import { ClusterError, truncateForMessage } from '../../../../base/index.ts';
 import {
-  accessFolder,
+  accessDirectory,
   anySequencePath,
   comparePaths,
   compileGlob,
-  controlFolder,
+  controlDirectory,
   type Glob,
   isBelow,
   keySpaceFile,
   type Path,
-  parentOf,
+  parentPath,
   parsePath,
   rootPath,
-  seenFolder,
+  seenDirectory,
 } from '../../../../core/paths/index.ts';
 import { coversWeights, isWeightPath } from '../../../../core/services/index.ts';
-import type { Command, Operation, SeenLease } from '../../../../core/tree/index.ts';
+import type { Command, Operation, VisibleLease } from '../../../../core/tree/index.ts';
 
 /**
  * Creates a permission error. `needed` names the missing permission; if it is empty, the message
  * gives no detail.
  */
-export const denied = (needed = ''): ClusterError =>
+export const permissionDenied = (needed = ''): ClusterError =>
   new ClusterError('ERR_ACCESS_DENIED', `permission denied${needed && `: this needs ${needed}`}`);
 
 export const operatorNeeded = 'the read-write secret of the nodes';
@@ -30,13 +30,15 @@ export const operatorNeeded = 'the read-write secret of the nodes';
  * A range that may contain readable files: the path `head` if `isExact`, otherwise all paths that
  * start with `head`.
  */
-export type Stretch = { readonly head: Path; readonly isExact: boolean };
+export type ReadableRange = { readonly head: Path; readonly isExact: boolean };
 
-const isIn = (path: Path, folder: Path): boolean => path === folder || isBelow(path, folder);
+const isAtOrBelow = (path: Path, directory: Path): boolean =>
+  path === directory || isBelow(path, directory);
 
 /** Only operators can see these directories, regardless of an account's globs. */
-export const hiddenFolders: readonly Path[] = [accessFolder, seenFolder];
-const isHidden = (path: Path): boolean => hiddenFolders.some((folder) => isIn(path, folder));
+export const hiddenDirectories: readonly Path[] = [accessDirectory, seenDirectory];
+const isHidden = (path: Path): boolean =>
+  hiddenDirectories.some((directory) => isAtOrBelow(path, directory));
 
 /**
  * The paths that a client other than an operator may read and write. Write permission implies read
@@ -48,20 +50,20 @@ export class Scope {
   /** The account whose leases are visible, or `null` if all leases are. */
   readonly owner: string | null;
   /** The readable ranges in walk order. No range contains another. */
-  readonly stretches: readonly Stretch[];
+  readonly ranges: readonly ReadableRange[];
 
   constructor(read: readonly Glob[], write: readonly Glob[], owner: string | null) {
     this.#readable = [...read, ...write];
     this.#writable = write;
     this.owner = owner;
-    this.stretches = stretchesOf(this.#readable);
+    this.ranges = toReadableRanges(this.#readable);
   }
 
-  get reads(): boolean {
+  get canRead(): boolean {
     return this.#readable.length > 0;
   }
 
-  get writes(): boolean {
+  get canWrite(): boolean {
     return this.#writable.length > 0;
   }
 
@@ -80,15 +82,15 @@ export class Scope {
    * which is invisible if it contains only hidden directories.
    */
   readsAllIn(directory: Path): boolean {
-    if (directory === controlFolder) return false;
+    if (directory === controlDirectory) return false;
     const text = directory === rootPath ? '/' : `${directory}/`;
     return this.#readable.some(
       ({ text: all, head }) => all === `${head}**` && text.startsWith(head),
     );
   }
 
-  seesLease({ owner }: Pick<SeenLease, 'owner'>): boolean {
-    return this.reads && (this.owner === null || this.owner === owner);
+  seesLease({ owner }: Pick<VisibleLease, 'owner'>): boolean {
+    return this.canRead && (this.owner === null || this.owner === owner);
   }
 
   /**
@@ -96,7 +98,7 @@ export class Scope {
    * is none.
    */
   hiddenAbove(path: Path): Path | null {
-    const parent = parentOf(path);
+    const parent = parentPath(path);
     if (parent === null || this.mayReadBelow(parent)) return null;
     // If nothing below a directory is readable, the same holds for its subdirectories.
     return highestAncestor(path, (directory) => !this.mayReadBelow(directory));
@@ -110,95 +112,100 @@ export class Scope {
    * they reveal nothing. A path also passes if it may be a directory with readable files; a get
    * that finds no such directory must then call `checkRead`.
    */
-  toSee(what: 'place' | 'matches', text: string): ClusterError | null {
+  checkVisible(what: 'place' | 'matches', text: string): ClusterError | null {
     if (what === 'matches') {
       const glob = compileGlob(text);
-      return glob && this.#toMatch(glob);
+      return glob && this.#checkGlob(glob);
     }
     const path = parsePath(text);
     if (path === null) return null;
     // That the path is a directory reveals no more than the readable files in it do.
-    return this.mayReadBelow(path) ? null : this.toRead(path);
+    return this.mayReadBelow(path) ? null : this.checkRead(path);
   }
 
-  toRead(path: Path): ClusterError | null {
+  checkRead(path: Path): ClusterError | null {
     if (this.mayRead(path)) return null;
-    return denied(isHidden(path) ? operatorNeeded : `permission to read "${shown(path)}"`);
+    return permissionDenied(
+      isHidden(path) ? operatorNeeded : `permission to read "${truncateForMessage(path)}"`,
+    );
   }
 
   /**
    * Checks a glob query. Unreadable matches are filtered out later, so it is rejected only if no
    * match could be readable.
    */
-  #toMatch(glob: Glob): ClusterError | null {
-    if (glob.exact !== null) return this.toRead(glob.exact);
-    if (isHidden(glob.prefix)) return denied(operatorNeeded);
+  #checkGlob(glob: Glob): ClusterError | null {
+    if (glob.exact !== null) return this.checkRead(glob.exact);
+    if (isHidden(glob.prefix)) return permissionDenied(operatorNeeded);
     if (this.#readable.some((readable) => readable.mayBegin(glob.head))) return null;
-    return denied(`permission to read a path that matches "${shown(glob.text)}"`);
+    return permissionDenied(
+      `permission to read a path that matches "${truncateForMessage(glob.text)}"`,
+    );
   }
 
-  toDo(command: Command): ClusterError | null {
+  checkCommand(command: Command): ClusterError | null {
     switch (command.kind) {
       case 'set':
       case 'delete':
       case 'count':
       case 'create':
-        return this.#toOperate(command);
+        return this.#checkOperation(command);
       case 'nop':
       case 'grant':
       case 'revoke':
-        return this.writes ? null : denied('permission to write at least one path');
+        return this.canWrite ? null : permissionDenied('permission to write at least one path');
       case 'takeKeys':
-        return this.#toTakeKeys(command);
+        return this.#checkTakeKeys(command);
       case 'transaction': {
         const { compares, ifTrue, ifFalse } = command;
         for (const { path } of compares) {
-          const why = this.toRead(path);
-          if (why !== null) return why;
+          const error = this.checkRead(path);
+          if (error !== null) return error;
         }
         for (const operation of [...ifTrue, ...ifFalse]) {
-          const why = this.#toOperate(operation);
-          if (why !== null) return why;
+          const error = this.#checkOperation(operation);
+          if (error !== null) return error;
         }
         return null;
       }
       default:
-        return denied(operatorNeeded);
+        return permissionDenied(operatorNeeded);
     }
   }
 
   /**
    * Write permission on a key space's file allows taking keys from it, but no other change to it.
    */
-  #toTakeKeys({ begin, space }: Extract<Command, { kind: 'takeKeys' }>): ClusterError | null {
-    if (begin !== null) return denied(operatorNeeded);
+  #checkTakeKeys({ begin, space }: Extract<Command, { kind: 'takeKeys' }>): ClusterError | null {
+    if (begin !== null) return permissionDenied(operatorNeeded);
     const file = keySpaceFile(space);
     if (this.#writable.some((glob) => glob.matches(file))) return null;
-    return denied(`permission to write "${file}"`);
+    return permissionDenied(`permission to write "${file}"`);
   }
 
-  #toOperate(operation: Operation): ClusterError | null {
-    if (operation.kind === 'get') return this.toRead(operation.path);
-    if (operation.kind !== 'create') return this.#toWrite(operation.path, operation.path);
-    return this.#toWrite(anySequencePath(operation.prefix) as Path, operation.prefix);
+  #checkOperation(operation: Operation): ClusterError | null {
+    if (operation.kind === 'get') return this.checkRead(operation.path);
+    if (operation.kind !== 'create') return this.#checkWrite(operation.path, operation.path);
+    return this.#checkWrite(anySequencePath(operation.prefix) as Path, operation.prefix);
   }
 
-  #toWrite(path: Path, text: string): ClusterError | null {
-    if (isIn(path, controlFolder)) return denied(operatorNeeded);
+  #checkWrite(path: Path, text: string): ClusterError | null {
+    if (isAtOrBelow(path, controlDirectory)) return permissionDenied(operatorNeeded);
     const matching = this.#writable.filter((glob) => glob.matches(path));
-    if (matching.length === 0) return denied(`permission to write "${shown(text)}"`);
+    if (matching.length === 0)
+      return permissionDenied(`permission to write "${truncateForMessage(text)}"`);
     if (!isWeightPath(path) || matching.some(coversWeights)) return null;
-    return denied(
-      `permission to write all of /service, or a glob that ends in ".weight", for "${shown(text)}"`,
+    return permissionDenied(
+      `permission to write all of /service, or a glob that ends in ".weight", for "${truncateForMessage(text)}"`,
     );
   }
 }
 
 /**
- * Returns the highest directory above `path` for which `holds` is true, or `null`. It must then be true
+ * Returns the highest directory above `path` for which `predicate` is true, or `null`. It must then be true
  * for all lower ones too, so a binary search finds it even in a very deep path.
  */
-export function highestAncestor(path: Path, holds: (directory: Path) => boolean): Path | null {
+export function highestAncestor(path: Path, predicate: (directory: Path) => boolean): Path | null {
   const ends: number[] = [];
   for (let at = 0; at !== -1; at = path.indexOf('/', at + 1)) ends.push(at);
   const ancestor = (nth: number): Path =>
@@ -206,25 +213,25 @@ export function highestAncestor(path: Path, holds: (directory: Path) => boolean)
   let [low, high] = [0, ends.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (holds(ancestor(middle))) high = middle;
+    if (predicate(ancestor(middle))) high = middle;
     else low = middle + 1;
   }
   return low < ends.length ? ancestor(low) : null;
 }
 
-export const nothing = new Scope([], [], null);
+export const emptyScope = new Scope([], [], null);
 
-function stretchesOf(globs: readonly Glob[]): readonly Stretch[] {
+function toReadableRanges(globs: readonly Glob[]): readonly ReadableRange[] {
   const all = globs
     .map(({ head, exact }) => ({ head: head as Path, isExact: exact !== null }))
     // For equal heads, the prefix range comes first because it contains the exact one.
     .sort((a, b) => comparePaths(a.head, b.head) || Number(a.isExact) - Number(b.isExact));
-  const stretches: Stretch[] = [];
-  for (const one of all) {
-    const isHeld = stretches.some(({ head, isExact }) =>
-      isExact ? one.isExact && one.head === head : one.head.startsWith(head),
+  const stretches: ReadableRange[] = [];
+  for (const range of all) {
+    const isCovered = stretches.some(({ head, isExact }) =>
+      isExact ? range.isExact && range.head === head : range.head.startsWith(head),
     );
-    if (!isHeld) stretches.push(one);
+    if (!isCovered) stretches.push(range);
   }
   return stretches;
 }

@@ -4,15 +4,15 @@ import {
   type Effect,
   type InternalErrors,
   limits,
-  shown,
+  truncateForMessage,
 } from '../../../../base/index.ts';
-import { type Glob, keysFolder, parsePath } from '../../../../core/paths/index.ts';
+import { type Glob, keysDirectory, parsePath } from '../../../../core/paths/index.ts';
 import type { Author, Event, Reply, View } from '../../../../core/tree/index.ts';
 import type { Logger } from '../../../../io/interfaces/index.ts';
 import type { Cancel, ClientNode, Lane, NodeHandle } from '../../../node/index.ts';
 import { audit } from '../auth/audit.ts';
-import type { Rights } from '../auth/rights.ts';
-import { denied, operatorNeeded, type Scope } from '../auth/scope.ts';
+import type { ClientPermissions } from '../auth/permissions.ts';
+import { operatorNeeded, permissionDenied, type Scope } from '../auth/scope.ts';
 
 /**
  * The limits that a server enforces on clients. The defaults come from `limits`; flags and tests
@@ -47,12 +47,12 @@ export type Abandonable = { readonly abandon: () => void };
  * The callbacks that deliver a request's outcome to its session. `R` is the session's own request
  * object, passed back unchanged, so a request needs no closure or promise.
  */
-export type Answerer<R> = {
+export type Responder<R> = {
   readonly client: ClientConnection;
-  readonly wrote: (request: R, reply: Reply) => void;
-  readonly viewed: (request: R, view: View) => void;
-  readonly happened: (request: R, event: Event) => void;
-  readonly refuse: (request: R, error: ClusterError) => void;
+  readonly onWrite: (request: R, reply: Reply) => void;
+  readonly onRead: (request: R, view: View) => void;
+  readonly onEvent: (request: R, event: Event) => void;
+  readonly onError: (request: R, error: ClusterError) => void;
   /** A wait found nothing in the history. It is no longer in flight, although it has no response. */
   readonly waiting?: () => void;
   /**
@@ -63,16 +63,16 @@ export type Answerer<R> = {
 };
 
 /** The total number of waits and watches across all clients of a server. */
-export type Waiting = { waits: number };
+export type WaitCounter = { waits: number };
 
-export type ClientConnectionParts = {
-  readonly rights: Rights;
+export type ClientConnectionDeps = {
+  readonly rights: ClientPermissions;
   /** The client's address without the port, or an empty string if it is unknown. */
   readonly address: string;
   readonly limits: ServerLimits;
   /** Called when the connection is no longer `full`. It must only schedule work. */
-  readonly room: () => void;
-  readonly waiting: Waiting;
+  readonly onCapacity: () => void;
+  readonly waiting: WaitCounter;
   readonly lane: Lane;
   readonly logger: Logger;
   readonly errors: InternalErrors;
@@ -80,9 +80,9 @@ export type ClientConnectionParts = {
   readonly audited: readonly Glob[];
   /** See `Authenticator.subscribe`. */
   readonly follow: (
-    rights: Rights,
+    permissions: ClientPermissions,
     address: string,
-    told: (why: ClusterError | null) => void,
+    listener: (error: ClusterError | null) => void,
   ) => Cancel;
 };
 
@@ -91,35 +91,35 @@ export type ClientConnectionParts = {
  */
 export class ClientConnection {
   readonly limits: ServerLimits;
-  readonly #parts: ClientConnectionParts;
+  readonly #deps: ClientConnectionDeps;
   readonly #waiting = new Set<Abandonable>();
-  #rights: Rights;
+  #permissions: ClientPermissions;
   #author: Author;
-  #unfollow: Cancel | null = null;
+  #unsubscribe: Cancel | null = null;
   /** Set by the session. Called when the client's permissions are revoked, to end its waits. */
-  refused: (why: ClusterError) => void = () => {};
+  onRevoked: (error: ClusterError) => void = () => {};
   /** The number of requests received so far, excluding pings. */
-  asked = 0;
+  requestCount = 0;
   #requests = 0;
   #stalled = false;
   #closed = false;
 
-  constructor(parts: ClientConnectionParts) {
-    this.limits = parts.limits;
-    this.#parts = parts;
-    this.#rights = parts.rights;
-    this.#author = { name: parts.rights.name, address: parts.address };
-    this.#follow();
+  constructor(deps: ClientConnectionDeps) {
+    this.limits = deps.limits;
+    this.#deps = deps;
+    this.#permissions = deps.rights;
+    this.#author = { name: deps.rights.name, address: deps.address };
+    this.#subscribe();
   }
 
   /** The node, filtered by this client's permissions. */
   get node(): ClientNode {
-    return this.#rights.node;
+    return this.#permissions.node;
   }
 
   /** The unrestricted node, or `null` if the client is not an operator. */
-  get operated(): NodeHandle | null {
-    return this.#rights.operator;
+  get operatorNode(): NodeHandle | null {
+    return this.#permissions.operator;
   }
 
   /** The client's identity, as recorded in commands and leases. */
@@ -129,19 +129,19 @@ export class ClientConnection {
 
   /** Runs this connection's reads. */
   get lane(): Lane {
-    return this.#parts.lane;
+    return this.#deps.lane;
   }
 
   get logger(): Logger {
-    return this.#parts.logger;
+    return this.#deps.logger;
   }
 
   get errors(): InternalErrors {
-    return this.#parts.errors;
+    return this.#deps.errors;
   }
 
   get audited(): readonly Glob[] {
-    return this.#parts.audited;
+    return this.#deps.audited;
   }
 
   /** Writes an action of this client to the audit log. */
@@ -151,7 +151,7 @@ export class ClientConnection {
 
   /** The paths that the client may access, or `null` if it is unrestricted. */
   get scope(): Scope | null {
-    return this.#rights.scope();
+    return this.#permissions.scope();
   }
 
   get closed(): boolean {
@@ -182,13 +182,13 @@ export class ClientConnection {
    * is reserved for operators.
    */
   refusalTo(what: 'know' | 'read' | 'write' | 'operate'): ClusterError | null {
-    const { name, refusal } = this.#rights;
-    const why = refusal();
+    const { name, refusal } = this.#permissions;
+    const error = refusal();
     const { scope } = this;
-    if (why !== null || scope === null || what === 'know') return why;
-    if (what === 'operate') return denied(name && operatorNeeded);
-    if (what === 'read' ? scope.reads : scope.writes) return null;
-    return denied(name && `permission to ${what} at least one path`);
+    if (error !== null || scope === null || what === 'know') return error;
+    if (what === 'operate') return permissionDenied(name && operatorNeeded);
+    if (what === 'read' ? scope.canRead : scope.canWrite) return null;
+    return permissionDenied(name && `permission to ${what} at least one path`);
   }
 
   /**
@@ -197,10 +197,10 @@ export class ClientConnection {
    */
   refusalToWrite(text: string): ClusterError | null {
     const { scope } = this;
-    const why = this.refusalTo('write');
-    if (why !== null || scope === null) return why;
+    const error = this.refusalTo('write');
+    if (error !== null || scope === null) return error;
     const path = parsePath(text);
-    return path === null ? null : scope.toDo({ kind: 'delete', path, guard: -1 });
+    return path === null ? null : scope.checkCommand({ kind: 'delete', path, guard: -1 });
   }
 
   /**
@@ -208,39 +208,39 @@ export class ClientConnection {
    * checked when the command is proposed.
    */
   refusalToTakeKeys(space: string): ClusterError | null {
-    const why = this.refusalTo('know');
-    if (why !== null || this.scope?.writes !== false) return why;
-    return denied(`permission to write "${keysFolder}/${shown(space)}"`);
+    const error = this.refusalTo('know');
+    if (error !== null || this.scope?.canWrite !== false) return error;
+    return permissionDenied(`permission to write "${keysDirectory}/${truncateForMessage(space)}"`);
   }
 
   /**
    * Replaces the client's permissions with those of its latest secret. An operator keeps its
    * permissions.
    */
-  grant(rights: Rights): void {
-    if (this.operated !== null) return;
-    this.#rights = rights;
-    this.#author = { name: rights.name, address: this.#author.address };
-    this.#follow();
+  grant(permissions: ClientPermissions): void {
+    if (this.operatorNode !== null) return;
+    this.#permissions = permissions;
+    this.#author = { name: permissions.name, address: this.#author.address };
+    this.#subscribe();
   }
 
-  #follow(): void {
-    this.#unfollow?.();
-    this.#unfollow = this.#parts.follow(this.#rights, this.#author.address, (why) => {
-      if (why !== null) this.refused(why);
+  #subscribe(): void {
+    this.#unsubscribe?.();
+    this.#unsubscribe = this.#deps.follow(this.#permissions, this.#author.address, (error) => {
+      if (error !== null) this.onRevoked(error);
     });
   }
 
   /** Counts a request as in flight. The node guarantees that it completes or times out. */
-  begin(): void {
+  beginRequest(): void {
     this.#requests += 1;
   }
 
-  end(): void {
+  endRequest(): void {
     assert(this.#requests > 0, 'endRequest follows a matching beginRequest');
     const wasFull = this.full;
     this.#requests -= 1;
-    if (wasFull && !this.full && !this.#closed) this.#parts.room();
+    if (wasFull && !this.full && !this.#closed) this.#deps.onCapacity();
   }
 
   /** Stops accepting requests until `unstall`, to throttle the client. */
@@ -249,23 +249,23 @@ export class ClientConnection {
     this.#stalled = true;
   }
 
-  goOn(): void {
+  unstall(): void {
     this.#stalled = false;
-    if (!this.full && !this.#closed) this.#parts.room();
+    if (!this.full && !this.#closed) this.#deps.onCapacity();
   }
 
   /** Registers a wait until `release` is called. Returns false if a limit on waits is reached. */
-  hold(wait: Abandonable): boolean {
+  registerWait(wait: Abandonable): boolean {
     if (this.#waiting.size >= this.limits.watchersPerConnectionMax) return false;
-    if (this.#parts.waiting.waits >= this.limits.watchersMax) return false;
+    if (this.#deps.waiting.waits >= this.limits.watchersMax) return false;
     this.#waiting.add(wait);
-    this.#parts.waiting.waits += 1;
+    this.#deps.waiting.waits += 1;
     assert(this.#waiting.size <= this.limits.watchersPerConnectionMax, 'N3: waits are bounded');
     return true;
   }
 
   release(wait: Abandonable): void {
-    if (this.#waiting.delete(wait)) this.#parts.waiting.waits -= 1;
+    if (this.#waiting.delete(wait)) this.#deps.waiting.waits -= 1;
   }
 
   /**
@@ -275,10 +275,10 @@ export class ClientConnection {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#unfollow?.();
+    this.#unsubscribe?.();
     const waiting = [...this.#waiting];
     this.#waiting.clear();
-    this.#parts.waiting.waits -= waiting.length;
+    this.#deps.waiting.waits -= waiting.length;
     for (const wait of waiting) wait.abandon();
   }
 }

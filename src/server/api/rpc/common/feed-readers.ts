@@ -7,12 +7,12 @@ import type {
 } from '../../../../protocol/native/index.ts';
 import type { Lane, NodeHandle } from '../../../node/index.ts';
 import { LogReader } from '../native/log-reader.ts';
-import { StateStream } from '../native/state-stream.ts';
+import { SnapshotStream } from '../native/snapshot-stream.ts';
 import type { Abandonable, ClientConnection } from './client-connection.ts';
 
 type FeedRequest = Extract<NativeRequest, { readonly kind: 'entries' | 'state' }>;
 
-export type FeedReadersParts = {
+export type FeedReadersDeps = {
   readonly client: ClientConnection;
   /** The connection's native protocol version. */
   readonly version: number;
@@ -20,7 +20,7 @@ export type FeedReadersParts = {
   readonly clock: Clock;
   readonly lane: Lane;
   /** Returns false while the connection's send buffer is full. */
-  readonly room: () => boolean;
+  readonly hasCapacity: () => boolean;
   /** Registers the request so that it can be cancelled, until `over` is called. */
   readonly keep: (request: NativeRequest, wait: Abandonable) => void;
   readonly over: (request: NativeRequest) => void;
@@ -37,34 +37,38 @@ export type Replicas = Map<ClientConnection, ReplicaReader>;
 
 /** Tracks one connection's open reads of this node's log and snapshots. */
 export class FeedReaders {
-  readonly #parts: FeedReadersParts;
-  readonly #readers = new Map<number, LogReader | StateStream>();
+  readonly #deps: FeedReadersDeps;
+  readonly #readers = new Map<number, LogReader | SnapshotStream>();
 
-  constructor(parts: FeedReadersParts) {
-    this.#parts = parts;
+  constructor(deps: FeedReadersDeps) {
+    this.#deps = deps;
   }
 
   handle(request: FeedRequest, node: NodeHandle): void {
-    const { client, keep, over, refuse, replicas } = this.#parts;
+    const { client, keep, over, refuse, replicas } = this.#deps;
     const { tag } = request;
-    const { feedReadersMax: most } = limits;
-    const of = {
-      ...this.#parts,
+    const { feedReadersMax: readersMax } = limits;
+    const readerDeps = {
+      ...this.#deps,
       node,
-      threw: (error: unknown) => this.#parts.threw(request, error),
+      threw: (error: unknown) => this.#deps.threw(request, error),
       ended: () => {
         this.#readers.delete(tag);
         client.release(reader);
         over(request);
       },
     };
-    const reader: LogReader | StateStream =
+    const reader: LogReader | SnapshotStream =
       request.kind === 'entries'
-        ? new LogReader({ ...of, request, refuse: (error) => refuse(request, error) })
-        : new StateStream({ ...of, ...request, refuse: (error) => refuse(request, error) });
-    if (this.#readers.size >= most || !client.hold(reader)) {
-      const words = `Cannot read the log: ${most} such requests are open on this connection`;
-      return refuse(request, new ClusterError('ERR_OVERLOADED', words));
+        ? new LogReader({ ...readerDeps, request, refuse: (error) => refuse(request, error) })
+        : new SnapshotStream({
+            ...readerDeps,
+            ...request,
+            refuse: (error) => refuse(request, error),
+          });
+    if (this.#readers.size >= readersMax || !client.registerWait(reader)) {
+      const message = `Cannot read the log: ${readersMax} such requests are open on this connection`;
+      return refuse(request, new ClusterError('ERR_OVERLOADED', message));
     }
     this.#readers.set(tag, reader);
     if (request.kind === 'entries' && request.replica !== null) {
@@ -72,17 +76,17 @@ export class FeedReaders {
     }
     keep(request, reader);
     if (reader instanceof LogReader) reader.start();
-    else reader.start().catch(of.threw);
+    else reader.start().catch(readerDeps.threw);
   }
 
   /** Allows the snapshot stream with this tag to send `more` further chunks. */
   credit(tag: number, more: number): void {
     const reader = this.#readers.get(tag);
-    if (reader instanceof StateStream) reader.credit(more);
+    if (reader instanceof SnapshotStream) reader.credit(more);
   }
 
   close(): void {
-    this.#parts.replicas.delete(this.#parts.client);
+    this.#deps.replicas.delete(this.#deps.client);
   }
 
   /** Resumes all readers after the send buffer has drained. */

@@ -1,4 +1,4 @@
-import { bytesText, limits } from '../../../../base/index.ts';
+import { formatByteSize, limits } from '../../../../base/index.ts';
 import type { Alarm } from '../../../../core/health/index.ts';
 import type { NodeStatus } from '../../../node/index.ts';
 
@@ -28,7 +28,7 @@ export function memoryAlarms({
   if (memory === null) return [];
   const percent = (100 * memory.usedBytes) / memory.quotaBytes;
   if (percent < limits.quotaAlarmPercent) return [];
-  const size = bytesText(memory.quotaBytes);
+  const size = formatByteSize(memory.quotaBytes);
   const over = `the data uses over ${limits.quotaAlarmPercent} % of`;
   if (replica !== null) {
     return percent >= 100

@@ -16,28 +16,31 @@ export type OpenConnection = {
 /** A listener that can enumerate its client connections. */
 export type ClientPort = { readonly open: () => Iterable<OpenConnection> };
 
-const othersThan = (asker: ClientConnection, ports: Iterable<ClientPort>): OpenConnection[] =>
-  [...ports].flatMap((port) => [...port.open()].filter(({ client }) => client !== asker));
-
-export const reportsFor = (
-  asker: ClientConnection,
+const listOtherConnections = (
+  requester: ClientConnection,
   ports: Iterable<ClientPort>,
-): ConnectionReport[] => othersThan(asker, ports).map(({ report }) => report);
+): OpenConnection[] =>
+  [...ports].flatMap((port) => [...port.open()].filter(({ client }) => client !== requester));
+
+export const listConnectionReports = (
+  requester: ClientConnection,
+  ports: Iterable<ClientPort>,
+): ConnectionReport[] => listOtherConnections(requester, ports).map(({ report }) => report);
 
 /**
  * Closes the connections from `address`, or only the one from `port` if given, and returns their
  * reports. The requester's own connection is never closed.
  */
 export function disconnect(
-  asker: ClientConnection,
+  requester: ClientConnection,
   ports: Iterable<ClientPort>,
   address: string,
   port: number | null,
 ): ConnectionReport[] {
   const from = plainAddress(address);
-  const meant = othersThan(asker, ports).filter(
+  const matching = listOtherConnections(requester, ports).filter(
     ({ report }) => report.address === from && (port === null || report.port === port),
   );
-  for (const { cut } of meant) cut();
-  return meant.map(({ report }) => report);
+  for (const { cut } of matching) cut();
+  return matching.map(({ report }) => report);
 }

@@ -1,15 +1,15 @@
 import { ClusterError, type Revision } from '../../../../base/index.ts';
-import { type Cursors, type Scan, scanIndex, type View } from '../../../../core/tree/index.ts';
+import { type CursorCache, type Scan, scanIndex, type View } from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import type { Slice, Task } from '../../../node/index.ts';
 import type { Scope } from '../auth/scope.ts';
-import type { Answerer } from './client-connection.ts';
-import { compacted, revisionAsked } from './pending.ts';
+import type { Responder } from './client-connection.ts';
+import { clampRevision, compactedError } from './pending-requests.ts';
 
 export type ReadContext = {
   readonly view: View;
   readonly scope: Scope | null;
-  readonly cursors: Cursors;
+  readonly cursors: CursorCache;
   /** True once the request has taken so long that it should return what it has. */
   readonly isLate: () => boolean;
 };
@@ -20,21 +20,21 @@ export type ReadHandler<R, A> = {
   readonly check: (request: R) => ClusterError | null;
   readonly scan: (request: R, context: ReadContext) => Scan<A>;
   /** Returns `null` if the request is not a page of a listing. */
-  readonly pageOf: (request: R, outcome: A) => PageOfListing | null;
+  readonly pageOf: (request: R, outcome: A) => ListingPage | null;
   readonly respond: (request: R, outcome: A) => void;
 };
 
-export type PageOfListing = {
+export type ListingPage = {
   /** The revision at which the client will request the next page. */
   readonly revision: Revision;
   readonly isFirst: boolean;
   readonly isLast: boolean;
 };
 
-export type ReadQueueParts<R, A> = {
-  readonly answerer: Answerer<R>;
+export type ReadQueueDeps<R, A> = {
+  readonly answerer: Responder<R>;
   readonly handler: ReadHandler<R, A>;
-  readonly cursors: Cursors;
+  readonly cursors: CursorCache;
   readonly clock: Clock;
   /** How many reads run at once. With 1, responses are in the order of their requests. */
   readonly concurrency: number;
@@ -46,12 +46,12 @@ export type ReadQueueParts<R, A> = {
  * so pings get a response.
  */
 export class ReadQueue<R, A> {
-  readonly #parts: ReadQueueParts<R, A>;
-  readonly #running = new Set<Read<R, A>>();
-  readonly #waiting = new Set<Read<R, A>>();
+  readonly #deps: ReadQueueDeps<R, A>;
+  readonly #running = new Set<QueuedRead<R, A>>();
+  readonly #waiting = new Set<QueuedRead<R, A>>();
 
-  constructor(parts: ReadQueueParts<R, A>) {
-    this.#parts = parts;
+  constructor(deps: ReadQueueDeps<R, A>) {
+    this.#deps = deps;
   }
 
   get isEmpty(): boolean {
@@ -62,8 +62,8 @@ export class ReadQueue<R, A> {
    * @param rev A readable revision, or `null` for the latest revision at the time the read starts.
    */
   add(request: R, rev: number | null): void {
-    const read = new Read(this.#parts, request, rev, (done) => this.#remove(done));
-    if (this.#running.size < this.#parts.concurrency) this.#start(read);
+    const read = new QueuedRead(this.#deps, request, rev, (done) => this.#remove(done));
+    if (this.#running.size < this.#deps.concurrency) this.#start(read);
     else this.#waiting.add(read);
     read.pin();
   }
@@ -75,15 +75,15 @@ export class ReadQueue<R, A> {
     return reads.map(({ request }) => request);
   }
 
-  #start(read: Read<R, A>): void {
+  #start(read: QueuedRead<R, A>): void {
     this.#running.add(read);
-    this.#parts.answerer.client.lane.start(read);
+    this.#deps.answerer.client.lane.start(read);
   }
 
-  #remove(read: Read<R, A>): void {
+  #remove(read: QueuedRead<R, A>): void {
     if (this.#waiting.delete(read)) return;
     this.#running.delete(read);
-    const { lane } = this.#parts.answerer.client;
+    const { lane } = this.#deps.answerer.client;
     lane.cancel(read);
     const [next] = this.#waiting;
     if (next === undefined) return;
@@ -94,10 +94,10 @@ export class ReadQueue<R, A> {
   }
 }
 
-class Read<R, A> implements Task {
+class QueuedRead<R, A> implements Task {
   readonly request: R;
-  readonly #parts: ReadQueueParts<R, A>;
-  readonly #ended: (read: Read<R, A>) => void;
+  readonly #deps: ReadQueueDeps<R, A>;
+  readonly #ended: (read: QueuedRead<R, A>) => void;
   readonly #startMs: number;
   readonly #wantsLatest: boolean;
   /** `null` until a read of the latest state starts. */
@@ -106,47 +106,47 @@ class Read<R, A> implements Task {
   #scope: Scope | null = null;
   #isPinned = false;
   #isLate = false;
-  #isOver = false;
+  #isDone = false;
 
   constructor(
-    parts: ReadQueueParts<R, A>,
+    deps: ReadQueueDeps<R, A>,
     request: R,
     rev: number | null,
-    ended: (read: Read<R, A>) => void,
+    ended: (read: QueuedRead<R, A>) => void,
   ) {
     this.request = request;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#ended = ended;
     this.#wantsLatest = rev === null;
-    this.#revision = rev === null ? null : revisionAsked(rev);
-    this.#startMs = parts.clock.now();
-    parts.answerer.client.begin();
+    this.#revision = rev === null ? null : clampRevision(rev);
+    this.#startMs = deps.clock.now();
+    deps.answerer.client.beginRequest();
   }
 
   /** Keeps the revision readable while this read waits. The pin also accounts for what its view retains. */
   pin(): void {
-    if (this.#isOver || this.#revision === null) return;
-    this.#parts.answerer.client.node.pin(this.#revision, this.#isPinned ? 'continue' : 'begin');
+    if (this.#isDone || this.#revision === null) return;
+    this.#deps.answerer.client.node.pin(this.#revision, this.#isPinned ? 'continue' : 'begin');
     this.#isPinned = true;
   }
 
   end(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    const { client } = this.#parts.answerer;
+    if (this.#isDone) return;
+    this.#isDone = true;
+    const { client } = this.#deps.answerer;
     this.#ended(this);
-    client.end();
+    client.endRequest();
     this.#stopScan();
     if (this.#isPinned && this.#revision !== null) client.node.pin(this.#revision, 'end');
   }
 
   slice(slice: Slice): boolean {
-    const { answerer, clock } = this.#parts;
+    const { answerer, clock } = this.#deps;
     try {
       const scan = this.#resume();
       if (scan instanceof ClusterError) {
         this.end();
-        answerer.refuse(this.request, scan);
+        answerer.onError(this.request, scan);
         return false;
       }
       const step = slice.run(scan);
@@ -166,10 +166,10 @@ class Read<R, A> implements Task {
 
   /** The node's state and the client's permissions may have changed since the last slice. */
   #resume(): Scan<A> | ClusterError {
-    const { answerer, cursors, handler } = this.#parts;
+    const { answerer, cursors, handler } = this.#deps;
     const { node, scope } = answerer.client;
-    const why = handler.check(this.request);
-    if (why !== null) return why;
+    const error = handler.check(this.request);
+    if (error !== null) return error;
     const view = this.#revision === null ? node.view() : node.viewAt(this.#revision);
     if (typeof view === 'string' && this.#wantsLatest) {
       // A snapshot or the memory limit dropped the pin. Any later state also satisfies this read.
@@ -178,19 +178,19 @@ class Read<R, A> implements Task {
       this.#isPinned = false;
       return this.#resume();
     }
-    if (typeof view === 'string') return compacted(this.#revision ?? 0, node.oldestRevision());
+    if (typeof view === 'string') return compactedError(this.#revision ?? 0, node.oldestRevision());
     // Before the first write there is no revision to pin.
     if (view.revision > 0) this.#revision ??= view.revision;
     if (this.#scan !== null && scope === this.#scope) return this.#scan;
     this.#stopScan();
     this.#scope = scope;
     const context = { view, scope, cursors, isLate: () => this.#isLate };
-    this.#scan = prepared(view, handler.scan(this.request, context));
+    this.#scan = withIndex(view, handler.scan(this.request, context));
     return this.#scan;
   }
 
   #respond(outcome: A): void {
-    const { answerer, handler } = this.#parts;
+    const { answerer, handler } = this.#deps;
     const { node } = answerer.client;
     const page = handler.pageOf(this.request, outcome);
     if (page?.isFirst === true && !page.isLast) node.pin(page.revision, 'begin');
@@ -208,7 +208,7 @@ class Read<R, A> implements Task {
   }
 }
 
-function* prepared<A>(view: View, scan: Scan<A>): Scan<A> {
+function* withIndex<A>(view: View, scan: Scan<A>): Scan<A> {
   yield* scanIndex(view);
   return yield* scan;
 }

@@ -8,14 +8,14 @@ import {
 import { decodeEnvelope } from '../../../../protocol/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { ProposalWaiter } from '../../../node/index.ts';
-import { denied } from '../auth/scope.ts';
-import { checkPath, checkPrefix } from './checks.ts';
-import { type Answerer, defaultServerLimits } from './client-connection.ts';
-import { Pending } from './pending.ts';
+import { permissionDenied } from '../auth/scope.ts';
+import { defaultServerLimits, type Responder } from './client-connection.ts';
+import { PendingRequest } from './pending-requests.ts';
+import { checkPath, checkPrefix } from './validation.ts';
 
 type RelayRequest = Extract<NativeRequest, { readonly kind: 'relay' }>;
 
-export type RelayParts = {
+export type RelayDeps = {
   /** See `Authenticator.refusalTo`. */
   readonly refusalTo: (author: Author | null, command: Command) => ClusterError | null;
   readonly sink: { readonly answer: (reply: NativeReply, pinBytes: number) => void };
@@ -26,18 +26,19 @@ export type RelayParts = {
  * node checks the account's permissions.
  */
 export function relay(
-  answerer: Answerer<NativeRequest>,
+  responder: Responder<NativeRequest>,
   request: RelayRequest,
-  { refusalTo, sink }: RelayParts,
+  { refusalTo, sink }: RelayDeps,
 ): void {
-  const { client } = answerer;
-  const { operated: node } = client;
-  const stranger = client.refusalTo('operate');
-  if (stranger !== null || node === null) return answerer.refuse(request, stranger ?? denied());
+  const { client } = responder;
+  const { operatorNode: node } = client;
+  const denial = client.refusalTo('operate');
+  if (denial !== null || node === null)
+    return responder.onError(request, denial ?? permissionDenied());
   const { ackedBelow, by, command, seq, session } = decodeEnvelope(request.command);
-  const why = checkRelayed(command, request.command.length) ?? refusalTo(by, command);
-  if (why !== null) return answerer.refuse(request, why);
-  const pending = new Pending<NativeRequest>(answerer, request, 'unknown');
+  const reason = checkRelayed(command, request.command.length) ?? refusalTo(by, command);
+  if (reason !== null) return responder.onError(request, reason);
+  const pending = new PendingRequest<NativeRequest>(responder, request, 'unknown');
   const waiter: ProposalWaiter = {
     applied: (answer) =>
       pending.finish(() => {
@@ -66,7 +67,7 @@ export function checkRelayed(command: Command, bytes: number): ClusterError | nu
     const message = `Cannot relay a command of ${bytes} bytes: the limit is ${commandBytesMax}`;
     return new ClusterError('ERR_TOO_LARGE', message);
   }
-  for (const operation of operationsOf(command)) {
+  for (const operation of listOperations(command)) {
     const checked =
       operation.kind === 'create'
         ? checkPrefix(operation.prefix, defaultServerLimits)
@@ -76,7 +77,7 @@ export function checkRelayed(command: Command, bytes: number): ClusterError | nu
   return null;
 }
 
-function operationsOf(command: Command): readonly Operation[] {
+function listOperations(command: Command): readonly Operation[] {
   switch (command.kind) {
     case 'set':
     case 'delete':

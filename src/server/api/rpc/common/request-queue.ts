@@ -1,7 +1,7 @@
 import { assert, limits } from '../../../../base/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 
-export type RequestQueueParts<R> = {
+export type RequestQueueDeps<R> = {
   readonly clock: Pick<Clock, 'now' | 'soon'>;
   readonly handle: (request: R) => void;
   /**
@@ -21,7 +21,7 @@ export type RequestQueueParts<R> = {
  * that a large batch does not delay other connections.
  */
 export class RequestQueue<R> {
-  readonly #parts: RequestQueueParts<R>;
+  readonly #deps: RequestQueueDeps<R>;
   #waiting: readonly R[] = [];
   #first = 0;
   #paused = false;
@@ -31,8 +31,8 @@ export class RequestQueue<R> {
   #spentMs = 0;
   #isYielding = false;
 
-  constructor(parts: RequestQueueParts<R>) {
-    this.#parts = parts;
+  constructor(deps: RequestQueueDeps<R>) {
+    this.#deps = deps;
   }
 
   get closed(): boolean {
@@ -50,19 +50,19 @@ export class RequestQueue<R> {
     assert(isEmpty || this.#paused, 'requests are queued only while the connection is paused');
     this.#waiting = isEmpty ? requests : [...this.#waiting.slice(this.#first), ...requests];
     this.#first = 0;
-    this.#work();
+    this.#process();
   }
 
   /**
    * Continues if there is capacity again. This runs in a microtask, because the caller is in the
    * middle of sending a response.
    */
-  goOn(): void {
+  wake(): void {
     if (!this.#paused || this.#scheduled || this.#closed) return;
     this.#scheduled = true;
     void Promise.resolve().then(() => {
       this.#scheduled = false;
-      this.#work();
+      this.#process();
     });
   }
 
@@ -73,36 +73,36 @@ export class RequestQueue<R> {
     this.#first = 0;
   }
 
-  #work(): void {
-    const { clock } = this.#parts;
+  #process(): void {
+    const { clock } = this.#deps;
     const startMs = clock.now() - this.#spentMs;
     while (!this.#closed && this.#first < this.#waiting.length) {
-      if (this.#isYielding || !this.#parts.mayTake()) break;
+      if (this.#isYielding || !this.#deps.mayTake()) break;
       if (this.#spentMs >= limits.requestSliceMs) {
         this.#yield();
         break;
       }
       const request = this.#waiting[this.#first] as R;
       this.#first += 1;
-      this.#parts.handle(request);
+      this.#deps.handle(request);
       this.#spentMs = clock.now() - startMs;
     }
     if (this.#closed) return;
     // Pause even if the queue is empty, so that the next chunk stays in the kernel until there is
     // capacity.
-    const wait = !this.#parts.mayTake() || this.#first < this.#waiting.length;
-    if (wait === this.#paused) return;
-    this.#paused = wait;
-    if (wait) this.#parts.pause();
-    else this.#parts.resume();
+    const shouldPause = !this.#deps.mayTake() || this.#first < this.#waiting.length;
+    if (shouldPause === this.#paused) return;
+    this.#paused = shouldPause;
+    if (shouldPause) this.#deps.pause();
+    else this.#deps.resume();
   }
 
   #yield(): void {
     this.#isYielding = true;
-    this.#parts.clock.soon(() => {
+    this.#deps.clock.soon(() => {
       this.#isYielding = false;
       this.#spentMs = 0;
-      this.#work();
+      this.#process();
     });
   }
 }

@@ -2,7 +2,7 @@ import { appended, assert, limits } from '../../../../base/index.ts';
 import type { Wire } from '../connections.ts';
 
 /** The shared limit on response bytes that clients have not read yet. */
-export class Unsent {
+export class UnsentBudget {
   readonly bytesMax: number;
   bytes = 0;
 
@@ -14,20 +14,20 @@ export class Unsent {
 /** Schedules microtasks without the async context that `queueMicrotask` creates for each call. */
 const settled = Promise.resolve();
 
-export type ResponseQueueParts<A> = {
+export type ResponseQueueDeps<A> = {
   readonly wire: Wire;
   /**
    * Writes whole responses from index `first` on, in as few writes as possible, until `room` bytes
    * are exceeded or none are left. Returns how many it wrote, which must be at least one.
    */
-  readonly write: (answers: readonly A[], first: number, room: number) => number;
+  readonly write: (answers: readonly A[], first: number, bytesMax: number) => number;
   /**
    * The limit on encoded bytes in the transport's buffer. The connection may retain twice this in
    * total.
    */
   readonly unsentBytesMax: number;
   /** The budget shared by all connections. */
-  readonly all: Unsent;
+  readonly all: UnsentBudget;
   /** Called when the client has read enough for the queue to accept more. */
   readonly drained: () => void;
   /**
@@ -47,8 +47,8 @@ export type ResponseQueueParts<A> = {
  * `unsentBytesMax` of extra memory.
  */
 export class ResponseQueue<A> {
-  readonly #parts: ResponseQueueParts<A>;
-  #answers: A[] | null = null;
+  readonly #deps: ResponseQueueDeps<A>;
+  #responses: A[] | null = null;
   /** For each queued response, the bytes that only it retains. */
   #pins: number[] | null = null;
   #pinned = 0;
@@ -56,18 +56,18 @@ export class ResponseQueue<A> {
   /** This queue's current share of the shared budget. */
   #counted = 0;
   #scheduled = false;
-  #stuck = false;
+  #isBlocked = false;
   #closed = false;
 
-  constructor(parts: ResponseQueueParts<A>) {
-    this.#parts = parts;
+  constructor(deps: ResponseQueueDeps<A>) {
+    this.#deps = deps;
   }
 
   /** Call when the transport's buffer has drained. */
   drained(): void {
-    this.#count();
+    this.#updateBudget();
     this.#flush();
-    if (!this.#closed && this.room) this.#parts.drained();
+    if (!this.#closed && this.hasCapacity) this.#deps.drained();
   }
 
   /**
@@ -76,16 +76,16 @@ export class ResponseQueue<A> {
    */
   put(answer: A, pinBytes: number): void {
     if (this.#closed) return;
-    this.#answers = appended(this.#answers, answer);
+    this.#responses = appended(this.#responses, answer);
     this.#pins = appended(this.#pins, pinBytes);
     this.#pinned += pinBytes;
-    if (this.#stuck) {
+    if (this.#isBlocked) {
       this.#checkOverrun();
     } else if (!this.#scheduled) {
       this.#scheduled = true;
       // A microtask runs after all responses of this iteration are queued, and before the event
       // loop serves another socket.
-      void settled.then(this.#turnEnds);
+      void settled.then(this.#flushBatch);
     }
   }
 
@@ -93,13 +93,13 @@ export class ResponseQueue<A> {
    * False while the client is behind. Unwritten events count too: one write seen by many watches could
    * otherwise overrun a client that has had no chance to read.
    */
-  get room(): boolean {
-    return !this.#stuck && this.unsentBytes < this.#parts.unsentBytesMax;
+  get hasCapacity(): boolean {
+    return !this.#isBlocked && this.unsentBytes < this.#deps.unsentBytesMax;
   }
 
   /** The number of responses not yet passed to the transport. */
   get waiting(): number {
-    return (this.#answers?.length ?? 0) - this.#first;
+    return (this.#responses?.length ?? 0) - this.#first;
   }
 
   /** True if neither this queue nor the transport has anything left to send. */
@@ -115,22 +115,22 @@ export class ResponseQueue<A> {
   /** Discards queued responses and ignores further ones. */
   close(): void {
     this.#closed = true;
-    this.#forget();
-    this.#parts.all.bytes -= this.#counted;
+    this.#clear();
+    this.#deps.all.bytes -= this.#counted;
     this.#counted = 0;
   }
 
   get #unsent(): number {
-    return this.#parts.wire.unsentBytes;
+    return this.#deps.wire.unsentBytes;
   }
 
-  readonly #turnEnds = (): void => {
+  readonly #flushBatch = (): void => {
     this.#scheduled = false;
-    const hadRoom = this.room;
+    const hadCapacity = this.hasCapacity;
     this.#flush();
-    if (this.#stuck) this.#checkOverrun();
+    if (this.#isBlocked) this.#checkOverrun();
     // A transport that accepted everything at once emits no drain event.
-    else if (!hadRoom && !this.#closed && this.room) this.#parts.drained();
+    else if (!hadCapacity && !this.#closed && this.hasCapacity) this.#deps.drained();
   };
 
   #flush(): void {
@@ -138,43 +138,43 @@ export class ResponseQueue<A> {
       this.#write();
     } catch (error) {
       this.close();
-      this.#parts.threw(error);
+      this.#deps.threw(error);
     }
   }
 
   #write(): void {
-    const { wire, write } = this.#parts;
+    const { wire, write } = this.#deps;
     if (this.#closed || wire.isClosed) return;
-    while (this.#answers !== null && this.waiting > 0) {
-      const room = this.#roomForBytes();
-      if (room <= 0) break;
-      const count = write(this.#answers, this.#first, room);
+    while (this.#responses !== null && this.waiting > 0) {
+      const bytesMax = this.#availableBytes();
+      if (bytesMax <= 0) break;
+      const count = write(this.#responses, this.#first, bytesMax);
       assert(count > 0, 'every write sends at least one response');
       for (let i = 0; i < count; i++) this.#pinned -= this.#pins?.[this.#first + i] ?? 0;
       this.#first += count;
-      this.#count();
+      this.#updateBudget();
     }
     // Responses remain only if the transport is full, so a call to `drained` will follow.
-    this.#stuck = this.waiting > 0;
-    if (!this.#stuck) this.#forget();
+    this.#isBlocked = this.waiting > 0;
+    if (!this.#isBlocked) this.#clear();
   }
 
   /**
    * Returns the space left by this connection's limit and the shared budget. Unless the transport
    * is full, one response is always allowed, because no drain event would trigger a retry.
    */
-  #roomForBytes(): number {
-    const { all, wire, unsentBytesMax } = this.#parts;
-    const least = wire.isFull ? 0 : 1;
-    return Math.min(unsentBytesMax - this.#unsent, Math.max(all.bytesMax - all.bytes, least));
+  #availableBytes(): number {
+    const { all, wire, unsentBytesMax } = this.#deps;
+    const minBytes = wire.isFull ? 0 : 1;
+    return Math.min(unsentBytesMax - this.#unsent, Math.max(all.bytesMax - all.bytes, minBytes));
   }
 
   /**
    * Updates the shared budget. A transport that is not full counts as zero, because no event
    * reports when its remaining bytes are sent.
    */
-  #count(): void {
-    const { all, wire } = this.#parts;
+  #updateBudget(): void {
+    const { all, wire } = this.#deps;
     const held = wire.isFull ? this.#pinned + this.#unsent : 0;
     all.bytes += held - this.#counted;
     this.#counted = held;
@@ -182,16 +182,16 @@ export class ResponseQueue<A> {
   }
 
   #checkOverrun(): void {
-    this.#count();
-    const { all, unsentBytesMax } = this.#parts;
+    this.#updateBudget();
+    const { all, unsentBytesMax } = this.#deps;
     const isWithin = this.#pinned + this.#unsent <= 2 * unsentBytesMax;
     if (isWithin && all.bytes <= 2 * all.bytesMax) return;
     this.close();
-    this.#parts.overrun();
+    this.#deps.overrun();
   }
 
-  #forget(): void {
-    this.#answers = null;
+  #clear(): void {
+    this.#responses = null;
     this.#pins = null;
     this.#pinned = 0;
     this.#first = 0;

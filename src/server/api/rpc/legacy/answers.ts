@@ -7,7 +7,7 @@ import {
   doozerFlags,
   emptyDoozerResponse,
 } from '../../../../protocol/legacy/index.ts';
-import { type DoozerRefusal, doozerErrorOf } from './errors.ts';
+import { type LegacyRefusal, toLegacyError } from './errors.ts';
 
 /*
  * Constructors for legacy protocol responses. Each echoes the request's tag, or omits it if the
@@ -16,22 +16,22 @@ import { type DoozerRefusal, doozerErrorOf } from './errors.ts';
 
 type Tag = number | null;
 
-export const done = (tag: Tag): DoozerResponse => ({ ...emptyDoozerResponse, tag });
+export const okResponse = (tag: Tag): DoozerResponse => ({ ...emptyDoozerResponse, tag });
 
-export const revIs = (tag: Tag, rev: number): DoozerResponse => ({
+export const revResponse = (tag: Tag, rev: number): DoozerResponse => ({
   ...emptyDoozerResponse,
   tag,
   rev,
 });
 
-export const valueIs = (tag: Tag, value: Uint8Array): DoozerResponse => ({
+export const valueResponse = (tag: Tag, value: Uint8Array): DoozerResponse => ({
   ...emptyDoozerResponse,
   tag,
   value,
 });
 
 /** The response to GET. A missing file is not an error: it has revision 0 and an empty value. */
-export const fileIs = (tag: Tag, file: File | null): DoozerResponse => ({
+export const fileResponse = (tag: Tag, file: File | null): DoozerResponse => ({
   ...emptyDoozerResponse,
   tag,
   rev: file === null ? 0 : file.changed,
@@ -42,7 +42,7 @@ export const fileIs = (tag: Tag, file: File | null): DoozerResponse => ({
  * The response to STAT. A directory has revision -2. A missing path is not an error: its length and
  * revision are 0.
  */
-export function statIs(tag: Tag, stat: Stat): DoozerResponse {
+export function statResponse(tag: Tag, stat: Stat): DoozerResponse {
   switch (stat.kind) {
     case 'file':
       return { ...emptyDoozerResponse, tag, rev: stat.revision, len: stat.length };
@@ -56,14 +56,14 @@ export function statIs(tag: Tag, stat: Stat): DoozerResponse {
 const directoryRev = -2;
 
 /** The response to GETDIR. */
-export const nameIs = (tag: Tag, name: string): DoozerResponse => ({
+export const nameResponse = (tag: Tag, name: string): DoozerResponse => ({
   ...emptyDoozerResponse,
   tag,
   path: name,
 });
 
 /** The response to WALK. */
-export const matchIs = (tag: Tag, path: string, file: File): DoozerResponse => ({
+export const matchResponse = (tag: Tag, path: string, file: File): DoozerResponse => ({
   ...emptyDoozerResponse,
   tag,
   flags: doozerFlags.set,
@@ -73,29 +73,29 @@ export const matchIs = (tag: Tag, path: string, file: File): DoozerResponse => (
 });
 
 /** The response to WAIT. */
-export const eventIs = (tag: Tag, event: Event): DoozerResponse => ({
+export const eventResponse = (tag: Tag, event: Event): DoozerResponse => ({
   ...emptyDoozerResponse,
   tag,
-  flags: flagsOf(event),
+  flags: getEventFlags(event),
   rev: event.revision,
   path: event.path,
   value: event.body,
 });
 
-export const refused = (tag: Tag, refusal: DoozerRefusal): DoozerResponse => ({
+export const refusalResponse = (tag: Tag, refusal: LegacyRefusal): DoozerResponse => ({
   ...emptyDoozerResponse,
   tag,
   errCode: refusal.code,
   errDetail: refusal.detail,
 });
 
-export const refusedWith = (tag: Tag, name: Exclude<DoozerError, 'OTHER'>): DoozerResponse =>
-  refused(tag, { code: doozerErrors[name], detail: null });
+export const errorCodeResponse = (tag: Tag, name: Exclude<DoozerError, 'OTHER'>): DoozerResponse =>
+  refusalResponse(tag, { code: doozerErrors[name], detail: null });
 
-export const failed = (tag: Tag, error: ClusterError): DoozerResponse =>
-  refused(tag, doozerErrorOf(error));
+export const errorResponse = (tag: Tag, error: ClusterError): DoozerResponse =>
+  refusalResponse(tag, toLegacyError(error));
 
-function flagsOf(event: Event): number {
+function getEventFlags(event: Event): number {
   switch (event.kind) {
     case 'set':
       return doozerFlags.set;

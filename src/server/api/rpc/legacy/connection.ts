@@ -6,95 +6,95 @@ import {
   decodeDoozerRequest,
   encodeDoozerResponses,
 } from '../../../../protocol/legacy/index.ts';
+import { PartialFrame, type PartialFrameBudget } from '../common/partial-frames.ts';
 import { RequestQueue } from '../common/request-queue.ts';
-import { ResponseQueue, type Unsent } from '../common/response-queue.ts';
-import { HalfFrame, type Unfinished } from '../common/unfinished.ts';
-import type { Connection, Use, Wire } from '../connections.ts';
+import { ResponseQueue, type UnsentBudget } from '../common/response-queue.ts';
+import type { Connection, ConnectionUsage, Wire } from '../connections.ts';
 import { closeCodes } from '../native/connection.ts';
 import type { Server } from '../server.ts';
-import type { DoozerSession } from './session.ts';
+import type { LegacySession } from './session.ts';
 
-export type DoozerConnectionParts = {
-  readonly server: Pick<Server, 'openDoozer' | 'errors'>;
+export type LegacyConnectionDeps = {
+  readonly server: Pick<Server, 'openLegacy' | 'errors'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Overrides the default limit in tests. */
   readonly unsentBytesMax?: number | undefined;
   /** Both budgets are shared by all connections. */
-  readonly unsent: Unsent;
-  readonly unfinished: Unfinished;
+  readonly unsent: UnsentBudget;
+  readonly unfinished: PartialFrameBudget;
 };
 
 /** Handles framing and flow control for a legacy client's connection. */
-export class DoozerConnection implements Connection {
+export class LegacyConnection implements Connection {
   readonly #wire: Wire;
   readonly #logger: Logger;
   readonly #errors: InternalErrors;
   readonly #framer = new DoozerFramer();
-  readonly #session: DoozerSession;
+  readonly #session: LegacySession;
   readonly #responses: ResponseQueue<DoozerResponse>;
   readonly #requests: RequestQueue<Uint8Array>;
-  readonly #half: HalfFrame;
-  #isFinished = false;
+  readonly #partialFrame: PartialFrame;
+  #isHalfClosed = false;
 
-  constructor(parts: DoozerConnectionParts, wire: Wire) {
+  constructor(deps: LegacyConnectionDeps, wire: Wire) {
     this.#wire = wire;
-    this.#logger = parts.logger;
-    this.#errors = parts.server.errors;
-    this.#session = parts.server.openDoozer(
+    this.#logger = deps.logger;
+    this.#errors = deps.server.errors;
+    this.#session = deps.server.openLegacy(
       {
         answer: (response, pinBytes) => {
           this.#responses.put(response, pinBytes);
-          if (this.#isFinished) this.#endSoon();
+          if (this.#isHalfClosed) this.#endSoon();
         },
         drop: (reason) => this.#drop(reason),
         waiting: () => {
-          if (this.#isFinished) this.#endSoon();
+          if (this.#isHalfClosed) this.#endSoon();
         },
       },
-      () => this.#requests.goOn(),
+      () => this.#requests.wake(),
       wire.address,
     );
     this.#responses = new ResponseQueue<DoozerResponse>({
       wire,
-      write: (responses, first, room) => writeFrames(wire, responses, first, room),
-      unsentBytesMax: parts.unsentBytesMax ?? limits.unsentBytesMax,
-      all: parts.unsent,
-      drained: () => this.#requests.goOn(),
+      write: (responses, first, bytesMax) => writeFrames(wire, responses, first, bytesMax),
+      unsentBytesMax: deps.unsentBytesMax ?? limits.unsentBytesMax,
+      all: deps.unsent,
+      drained: () => this.#requests.wake(),
       overrun: () => this.#drop('the client is not reading its responses'),
-      threw: (error) => this.#threw(error),
+      threw: (error) => this.#onException(error),
     });
     this.#requests = new RequestQueue<Uint8Array>({
-      clock: parts.clock,
+      clock: deps.clock,
       handle: (frame) => this.#handle(frame),
-      mayTake: () => !this.#session.client.full && this.#responses.room,
+      mayTake: () => !this.#session.client.full && this.#responses.hasCapacity,
       pause: () => wire.pause(),
       resume: () => {
-        this.#half.again();
+        this.#partialFrame.restartTimeout();
         wire.resume();
       },
     });
-    this.#half = new HalfFrame(parts.unfinished, {
+    this.#partialFrame = new PartialFrame(deps.unfinished, {
       paused: wire.isPaused,
       drop: (reason) => this.#drop(reason),
     });
   }
 
-  get use(): Use {
+  get use(): ConnectionUsage {
     const { client } = this.#session;
     const { unsentBytes } = this.#responses;
-    return { protocol: 'doozer', client, program: '', requests: client.asked, unsentBytes };
+    return { protocol: 'doozer', client, program: '', requests: client.requestCount, unsentBytes };
   }
 
   received(chunk: Uint8Array): void {
     if (this.#requests.closed) return;
     try {
       const frames = this.#framer.push(chunk);
-      this.#half.holds(this.#framer.held, frames.length > 0);
+      this.#partialFrame.update(this.#framer.held, frames.length > 0);
       this.#requests.offer(frames);
       if (this.#framer.broken !== null) this.#drop(this.#framer.broken);
     } catch (error) {
-      this.#threw(error);
+      this.#onException(error);
     }
   }
 
@@ -103,7 +103,7 @@ export class DoozerConnection implements Connection {
    * still sent, but an open WAIT does not keep the connection alive.
    */
   finished(): void {
-    this.#isFinished = true;
+    this.#isHalfClosed = true;
     this.#endSoon();
   }
 
@@ -135,11 +135,11 @@ export class DoozerConnection implements Connection {
 
   drained(): void {
     this.#responses.drained();
-    if (this.#isFinished) this.#endSoon();
+    if (this.#isHalfClosed) this.#endSoon();
   }
 
   closed(): void {
-    this.#half.close();
+    this.#partialFrame.close();
     this.#requests.close();
     this.#responses.close();
     this.#session.close();
@@ -151,14 +151,14 @@ export class DoozerConnection implements Connection {
       if (request === null) this.#drop('cannot decode a request');
       else this.#session.handle(request);
     } catch (error) {
-      this.#threw(error);
+      this.#onException(error);
     }
     // The last request may be a WAIT, which produces no response yet.
-    if (this.#isFinished) this.#endSoon();
+    if (this.#isHalfClosed) this.#endSoon();
   }
 
   /** No tag is known to respond to, so the connection is closed. */
-  #threw(error: unknown): void {
+  #onException(error: unknown): void {
     this.#errors.report('doozer', error, 'connection');
     this.#drop('internal error');
   }
@@ -166,7 +166,7 @@ export class DoozerConnection implements Connection {
   /** Closes without a response, as the original doozerd does. Unsent responses are lost. */
   #drop(reason: string): void {
     this.#logger.debug({ reason }, 'doozer connection closed');
-    this.#half.close();
+    this.#partialFrame.close();
     this.#requests.close();
     this.#responses.close();
     this.#wire.cut();
@@ -182,9 +182,9 @@ function writeFrames(
   wire: Wire,
   responses: readonly DoozerResponse[],
   first: number,
-  room: number,
+  bytesMax: number,
 ): number {
-  const { bytes, count } = encodeDoozerResponses(responses, first, room);
+  const { bytes, count } = encodeDoozerResponses(responses, first, bytesMax);
   wire.send(bytes);
   return count;
 }

@@ -2,7 +2,7 @@ import type { ClusterError, ErrorCode } from '../../../../base/index.ts';
 import { type DoozerError, doozerErrors } from '../../../../protocol/legacy/index.ts';
 
 /** Maps each error code to a legacy protocol error. Only OTHER carries a `detail`. */
-const table = {
+const legacyErrorsByCode = {
   ERR_NOT_LEADER: { name: 'OTHER', detail: 'no leader' },
   ERR_NO_LEADER: { name: 'OTHER', detail: 'no quorum' },
   ERR_OVERLOADED: { name: 'OTHER', detail: 'overloaded' },
@@ -52,21 +52,21 @@ const table = {
 >;
 
 /** Fields 100 and 101 of a response. */
-export type DoozerRefusal = { readonly code: number; readonly detail: string | null };
+export type LegacyRefusal = { readonly code: number; readonly detail: string | null };
 
-export const doozerErrorOf = (error: ClusterError): DoozerRefusal =>
-  doozerErrorFor(error.code, error.message);
+export const toLegacyError = (error: ClusterError): LegacyRefusal =>
+  createLegacyError(error.code, error.message);
 
 /**
  * Like `toLegacyError`, but for a rejection by the tree, which is a reply rather than a
  * `ClusterError`.
  */
-export function doozerErrorFor(code: ErrorCode, words: string): DoozerRefusal {
-  const row: { readonly name: DoozerError; readonly detail?: string } = table[code];
+export function createLegacyError(code: ErrorCode, message: string): LegacyRefusal {
+  const row: { readonly name: DoozerError; readonly detail?: string } = legacyErrorsByCode[code];
   const { name, detail } = row;
   if (detail === undefined) return { code: doozerErrors[name], detail: null };
   // Some messages already start with the prefix.
-  const says = detail === '' || words.toLowerCase().startsWith(detail);
-  const text = says ? `${detail}${words.slice(detail.length)}` : `${detail}: ${words}`;
+  const hasPrefix = detail === '' || message.toLowerCase().startsWith(detail);
+  const text = hasPrefix ? `${detail}${message.slice(detail.length)}` : `${detail}: ${message}`;
   return { code: doozerErrors[name], detail: text };
 }

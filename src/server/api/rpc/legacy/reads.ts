@@ -2,7 +2,7 @@ import { must } from '../../../../base/index.ts';
 import { compileGlob, parsePath } from '../../../../core/paths/index.ts';
 import {
   fileAt,
-  matchesOf,
+  listMatches,
   type Scan,
   scanChild,
   scanIsDirectory,
@@ -14,14 +14,21 @@ import {
   type DoozerResponse,
   doozerVerbs,
 } from '../../../../protocol/legacy/index.ts';
-import { revisionAsked } from '../common/pending.ts';
-import type { PageOfListing, ReadContext } from '../common/read-queue.ts';
-import { failed, fileIs, matchIs, nameIs, refusedWith, statIs } from './answers.ts';
+import { clampRevision } from '../common/pending-requests.ts';
+import type { ListingPage, ReadContext } from '../common/read-queue.ts';
+import {
+  errorCodeResponse,
+  errorResponse,
+  fileResponse,
+  matchResponse,
+  nameResponse,
+  statResponse,
+} from './answers.ts';
 
-const notListed = { noEntry: 'NOENT', notDirectory: 'NOTDIR', range: 'RANGE' } as const;
+const getdirErrors = { noEntry: 'NOENT', notDirectory: 'NOTDIR', range: 'RANGE' } as const;
 
 /** Computes the response to GET, STAT, GETDIR or WALK. An invalid path is treated as missing, as in doozerd. */
-export function* readAnswer(request: DoozerRequest, read: ReadContext): Scan<DoozerResponse> {
+export function* scanLegacyRead(request: DoozerRequest, read: ReadContext): Scan<DoozerResponse> {
   const { cursors, scope, view } = read;
   const { tag } = request;
   const path = parsePath(request.path ?? '');
@@ -29,39 +36,41 @@ export function* readAnswer(request: DoozerRequest, read: ReadContext): Scan<Doo
   switch (request.verb) {
     case doozerVerbs.GET: {
       const file = path === null ? null : fileAt(view, path);
-      if (path === null || file !== null) return fileIs(tag, file);
-      if (yield* scanIsDirectory(view, path)) return refusedWith(tag, 'ISDIR');
-      const hidden = scope?.toRead(path) ?? null;
-      return hidden === null ? fileIs(tag, null) : failed(tag, hidden);
+      if (path === null || file !== null) return fileResponse(tag, file);
+      if (yield* scanIsDirectory(view, path)) return errorCodeResponse(tag, 'ISDIR');
+      const denial = scope?.checkRead(path) ?? null;
+      return denial === null ? fileResponse(tag, null) : errorResponse(tag, denial);
     }
     case doozerVerbs.STAT:
-      return statIs(
+      return statResponse(
         tag,
         path === null ? { kind: 'missing' } : yield* scanStat(view, path, cursors),
       );
     case doozerVerbs.GETDIR: {
-      if (path === null) return refusedWith(tag, 'NOENT');
+      if (path === null) return errorCodeResponse(tag, 'NOENT');
       const child = yield* scanChild(view, path, offset, cursors);
       return child.kind === 'name'
-        ? nameIs(tag, child.name)
-        : refusedWith(tag, notListed[child.kind]);
+        ? nameResponse(tag, child.name)
+        : errorCodeResponse(tag, getdirErrors[child.kind]);
     }
     default: {
       const glob = must(
         compileGlob(request.path ?? ''),
         'the glob of a WALK was already validated',
       );
-      const found = yield* scanItem(matchesOf(view, glob), offset, cursors);
-      return found === null ? refusedWith(tag, 'RANGE') : matchIs(tag, found.path, found.file);
+      const found = yield* scanItem(listMatches(view, glob), offset, cursors);
+      return found === null
+        ? errorCodeResponse(tag, 'RANGE')
+        : matchResponse(tag, found.path, found.file);
     }
   }
 }
 
 /** Every GETDIR or WALK at a fixed revision is a page of one item. The listing ends with an error. */
-export function doozerPageOf(
+export function getLegacyPage(
   { offset, rev, verb }: DoozerRequest,
   { errCode }: DoozerResponse,
-): PageOfListing | null {
+): ListingPage | null {
   if (rev === null || (verb !== doozerVerbs.GETDIR && verb !== doozerVerbs.WALK)) return null;
-  return { revision: revisionAsked(rev), isFirst: (offset ?? 0) <= 0, isLast: errCode !== null };
+  return { revision: clampRevision(rev), isFirst: (offset ?? 0) <= 0, isLast: errCode !== null };
 }

@@ -1,6 +1,6 @@
 import { ClusterError, type Effect, internalError, noBytes, utf8 } from '../../../../base/index.ts';
 import { parsePath } from '../../../../core/paths/index.ts';
-import type { Cursors, Event, Reply, View } from '../../../../core/tree/index.ts';
+import type { CursorCache, Event, Reply, View } from '../../../../core/tree/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import {
   type DoozerRequest,
@@ -8,22 +8,31 @@ import {
   doozerVerbs,
 } from '../../../../protocol/legacy/index.ts';
 import type { Cancel } from '../../../node/index.ts';
-import type { Access } from '../auth/access.ts';
-import { denied } from '../auth/scope.ts';
-import { checkBody, checkGlob, checkPath } from '../common/checks.ts';
-import type { Answerer, ClientConnection } from '../common/client-connection.ts';
-import type { RequestCounts } from '../common/counts.ts';
-import { Ordered } from '../common/ordered.ts';
-import { awaitEvent, isLatest, look, propose } from '../common/pending.ts';
+import type { Authenticator } from '../auth/authenticator.ts';
+import { permissionDenied } from '../auth/scope.ts';
+import type { ClientConnection, Responder } from '../common/client-connection.ts';
+import { awaitEvent, isLatest, propose, readAt } from '../common/pending-requests.ts';
 import { ReadQueue } from '../common/read-queue.ts';
-import { diverged } from '../native/answers.ts';
-import { done, eventIs, failed, fileIs, refused, refusedWith, revIs, valueIs } from './answers.ts';
-import { doozerErrorFor } from './errors.ts';
-import { doozerPageOf, readAnswer } from './reads.ts';
+import { ReplySequencer } from '../common/reply-sequencer.ts';
+import type { RequestCounts } from '../common/request-counts.ts';
+import { checkBody, checkGlob, checkPath } from '../common/validation.ts';
+import { divergedError } from '../native/answers.ts';
+import {
+  errorCodeResponse,
+  errorResponse,
+  eventResponse,
+  fileResponse,
+  okResponse,
+  refusalResponse,
+  revResponse,
+  valueResponse,
+} from './answers.ts';
+import { createLegacyError } from './errors.ts';
+import { getLegacyPage, scanLegacyRead } from './reads.ts';
 import { PendingRev } from './rev.ts';
 
 /** Receives a session's responses. Its callbacks must not re-enter the session. */
-export type DoozerSink = {
+export type LegacySink = {
   /** `pinBytes` is the memory that only this response retains; see `ResponseQueue`. */
   readonly answer: (response: DoozerResponse, pinBytes: number) => void;
   /**
@@ -34,15 +43,15 @@ export type DoozerSink = {
   readonly waiting?: () => void;
 };
 
-export type DoozerSessionParts = {
+export type LegacySessionDeps = {
   readonly client: ClientConnection;
-  readonly access: Access;
-  readonly cursors: Cursors;
+  readonly access: Authenticator;
+  readonly cursors: CursorCache;
   readonly requests: RequestCounts;
   readonly clock: Clock;
   /** The client's address, used to throttle failed authentication attempts. */
   readonly address: string;
-  readonly sink: DoozerSink;
+  readonly sink: LegacySink;
 };
 
 /**
@@ -53,45 +62,45 @@ export type DoozerSessionParts = {
  * Each verb checks permission, then required fields, then the glob or path, before it runs.
  * READONLY is never returned, because every node accepts writes and forwards them.
  */
-export class DoozerSession implements Answerer<DoozerRequest> {
+export class LegacySession implements Responder<DoozerRequest> {
   readonly client: ClientConnection;
-  readonly #access: Access;
+  readonly #authenticator: Authenticator;
   readonly #clock: Clock;
   readonly #address: string;
   readonly #reads: ReadQueue<DoozerRequest, DoozerResponse>;
-  readonly #sink: DoozerSink;
+  readonly #sink: LegacySink;
   readonly #requests: RequestCounts;
-  readonly #ordered: Ordered<DoozerResponse>;
+  readonly #sequencer: ReplySequencer<DoozerResponse>;
   readonly #cancelDiverged: Cancel;
   /** The timer that delays the response to a wrong secret. */
-  #refusal: Timer | null = null;
+  #rejectionTimer: Timer | null = null;
 
-  constructor(parts: DoozerSessionParts) {
-    this.client = parts.client;
-    this.#access = parts.access;
-    this.#clock = parts.clock;
-    this.#address = parts.address;
+  constructor(deps: LegacySessionDeps) {
+    this.client = deps.client;
+    this.#authenticator = deps.access;
+    this.#clock = deps.clock;
+    this.#address = deps.address;
     this.#reads = new ReadQueue<DoozerRequest, DoozerResponse>({
       answerer: this,
-      cursors: parts.cursors,
-      clock: parts.clock,
+      cursors: deps.cursors,
+      clock: deps.clock,
       // Clients pipeline consecutive offsets, and each continues the scan of the one before.
       concurrency: 1,
       handler: {
         check: (request) =>
           this.client.node.serves()
-            ? (this.client.refusalTo('read') ?? this.#toSee(request))
-            : diverged(),
-        scan: readAnswer,
-        pageOf: doozerPageOf,
+            ? (this.client.refusalTo('read') ?? this.#checkReadable(request))
+            : divergedError(),
+        scan: scanLegacyRead,
+        pageOf: getLegacyPage,
         respond: (_, response) => this.#sink.answer(response, 0),
       },
     });
-    this.#sink = parts.sink;
-    this.#requests = parts.requests;
-    this.#ordered = new Ordered((response) => this.#release(response));
+    this.#sink = deps.sink;
+    this.#requests = deps.requests;
+    this.#sequencer = new ReplySequencer((response) => this.#release(response));
     this.#cancelDiverged = this.client.node.onDiverged(() => this.#drop());
-    this.client.refused = (why) => this.#sink.drop(why.message);
+    this.client.onRevoked = (error) => this.#sink.drop(error.message);
   }
 
   handle(request: DoozerRequest): void {
@@ -104,8 +113,8 @@ export class DoozerSession implements Answerer<DoozerRequest> {
   }
 
   #dispatch(request: DoozerRequest): void {
-    this.#requests.countDoozer(request.verb);
-    this.client.asked += 1;
+    this.#requests.countLegacy(request.verb);
+    this.client.requestCount += 1;
     if (!this.client.node.serves()) return this.#drop();
     switch (request.verb) {
       case doozerVerbs.GET:
@@ -127,18 +136,18 @@ export class DoozerSession implements Answerer<DoozerRequest> {
       case doozerVerbs.STAT:
         return this.#stat(request);
       case doozerVerbs.SELF:
-        return this.#inOrder(valueIs(request.tag, utf8(this.client.node.id)));
+        return this.#respondInOrder(valueResponse(request.tag, utf8(this.client.node.id)));
       case doozerVerbs.ACCESS:
         return this.#accessVerb(request);
       default:
-        return this.#inOrder(refusedWith(request.tag, 'UNKNOWN_VERB'));
+        return this.#respondInOrder(errorCodeResponse(request.tag, 'UNKNOWN_VERB'));
     }
   }
 
   /** Releases the session and its waits after the connection has closed. */
   close(): void {
     this.#cancelDiverged();
-    this.#refusal?.cancel();
+    this.#rejectionTimer?.cancel();
     this.client.close();
     this.#reads.cancel();
   }
@@ -154,78 +163,80 @@ export class DoozerSession implements Answerer<DoozerRequest> {
   // Requests
 
   #get(request: DoozerRequest): void {
-    if (!this.#may(request, 'read')) return;
-    if (request.path === null) return this.#missing(request);
-    this.#look(request);
+    if (!this.#authorize(request, 'read')) return;
+    if (request.path === null) return this.#rejectMissingArgument(request);
+    this.#read(request);
   }
 
   #stat(request: DoozerRequest): void {
-    if (this.#may(request, 'read')) this.#look(request);
+    if (this.#authorize(request, 'read')) this.#read(request);
   }
 
   #getdir(request: DoozerRequest): void {
-    if (!this.#may(request, 'read')) return;
-    if (request.path === null || request.offset === null) return this.#missing(request);
-    this.#look(request);
+    if (!this.#authorize(request, 'read')) return;
+    if (request.path === null || request.offset === null)
+      return this.#rejectMissingArgument(request);
+    this.#read(request);
   }
 
   #walk(request: DoozerRequest): void {
-    if (!this.#may(request, 'read')) return;
-    if (request.path === null || request.offset === null) return this.#missing(request);
+    if (!this.#authorize(request, 'read')) return;
+    if (request.path === null || request.offset === null)
+      return this.#rejectMissingArgument(request);
     const glob = checkGlob(request.path, this.client.limits);
-    if (glob instanceof ClusterError) return this.#inOrder(failed(request.tag, glob));
-    if (request.offset < 0) return this.#inOrder(refusedWith(request.tag, 'RANGE'));
-    this.#look(request);
+    if (glob instanceof ClusterError) return this.#respondInOrder(errorResponse(request.tag, glob));
+    if (request.offset < 0) return this.#respondInOrder(errorCodeResponse(request.tag, 'RANGE'));
+    this.#read(request);
   }
 
   #wait(request: DoozerRequest): void {
-    if (!this.#may(request, 'read')) return;
-    if (request.path === null || request.rev === null) return this.#missing(request);
+    if (!this.#authorize(request, 'read')) return;
+    if (request.path === null || request.rev === null) return this.#rejectMissingArgument(request);
     const glob = checkGlob(request.path, this.client.limits);
-    if (glob instanceof ClusterError) return this.#inOrder(failed(request.tag, glob));
-    const hidden = this.#toSee(request);
-    if (hidden !== null) return this.#inOrder(failed(request.tag, hidden));
+    if (glob instanceof ClusterError) return this.#respondInOrder(errorResponse(request.tag, glob));
+    const denial = this.#checkReadable(request);
+    if (denial !== null) return this.#respondInOrder(errorResponse(request.tag, denial));
     awaitEvent(this, request, glob, request.rev);
   }
 
-  #look(request: DoozerRequest): void {
-    const hidden = this.#toSee(request);
-    if (hidden === null) look(this, request, request.rev);
-    else this.#inOrder(failed(request.tag, hidden));
+  #read(request: DoozerRequest): void {
+    const denial = this.#checkReadable(request);
+    if (denial === null) readAt(this, request, request.rev);
+    else this.#respondInOrder(errorResponse(request.tag, denial));
   }
 
   /** Returns the error if the client may not read the requested path or glob, otherwise `null`. */
-  #toSee({ verb, path }: DoozerRequest): ClusterError | null {
+  #checkReadable({ verb, path }: DoozerRequest): ClusterError | null {
     const isGlob = verb === doozerVerbs.WALK || verb === doozerVerbs.WAIT;
-    return this.client.scope?.toSee(isGlob ? 'matches' : 'place', path ?? '') ?? null;
+    return this.client.scope?.checkVisible(isGlob ? 'matches' : 'place', path ?? '') ?? null;
   }
 
   #set(request: DoozerRequest): void {
-    if (!this.#may(request, 'write')) return;
-    if (request.path === null || request.rev === null) return this.#missing(request);
+    if (!this.#authorize(request, 'write')) return;
+    if (request.path === null || request.rev === null) return this.#rejectMissingArgument(request);
     const path = checkPath(request.path, this.client.limits);
-    if (path instanceof ClusterError) return this.#inOrder(failed(request.tag, path));
+    if (path instanceof ClusterError) return this.#respondInOrder(errorResponse(request.tag, path));
     const body = request.value ?? noBytes;
     const tooLarge = checkBody(path, body, this.client.limits);
-    if (tooLarge !== null) return this.#inOrder(failed(request.tag, tooLarge));
+    if (tooLarge !== null) return this.#respondInOrder(errorResponse(request.tag, tooLarge));
     propose(this, request, { kind: 'set', path, body, guard: request.rev });
   }
 
   #delete(request: DoozerRequest): void {
-    if (!this.#may(request, 'write')) return;
-    if (request.path === null || request.rev === null) return this.#missing(request);
+    if (!this.#authorize(request, 'write')) return;
+    if (request.path === null || request.rev === null) return this.#rejectMissingArgument(request);
     const path = checkPath(request.path, this.client.limits);
-    if (path instanceof ClusterError) return this.#inOrder(failed(request.tag, path));
+    if (path instanceof ClusterError) return this.#respondInOrder(errorResponse(request.tag, path));
     propose(this, request, { kind: 'delete', path, guard: request.rev });
   }
 
   #nop(request: DoozerRequest): void {
-    if (this.#may(request, 'write')) propose(this, request, { kind: 'nop' });
+    if (this.#authorize(request, 'write')) propose(this, request, { kind: 'nop' });
   }
 
   #rev(request: DoozerRequest): void {
-    this.client.begin();
-    const pending = new PendingRev(this.client, this.#ordered, request);
+    this.client.beginRequest();
+    const pending = new PendingRev(this.client, this.#sequencer, request);
     try {
       this.client.node.read(pending);
     } catch (error) {
@@ -235,18 +246,18 @@ export class DoozerSession implements Answerer<DoozerRequest> {
 
   #accessVerb(request: DoozerRequest): void {
     const given = request.value ?? noBytes;
-    const verdict = this.#access.judge(given, this.#address);
-    switch (verdict.kind) {
+    const result = this.#authenticator.authenticate(given, this.#address);
+    switch (result.kind) {
       case 'unheard':
         return this.#sink.drop('too many wrong secrets');
       case 'unknown':
-        return this.#sink.drop(verdict.why.message);
+        return this.#sink.drop(result.why.message);
       case 'wrong':
-        return this.#refuseLate(request, verdict.afterMs);
+        return this.#rejectAfterDelay(request, result.afterMs);
       case 'right':
         // An empty secret grants nothing beyond what the client already has.
-        if (given.length > 0) this.client.grant(verdict.rights);
-        return this.#inOrder(done(request.tag));
+        if (given.length > 0) this.client.grant(result.rights);
+        return this.#respondInOrder(okResponse(request.tag));
     }
   }
 
@@ -254,58 +265,58 @@ export class DoozerSession implements Answerer<DoozerRequest> {
    * Unlike the original doozerd, this delays the response to a wrong secret and stalls the
    * connection meanwhile.
    */
-  #refuseLate(request: DoozerRequest, afterMs: number): void {
-    if (afterMs === 0) return this.#inOrder(failed(request.tag, denied()));
-    this.client.begin();
+  #rejectAfterDelay(request: DoozerRequest, afterMs: number): void {
+    if (afterMs === 0) return this.#respondInOrder(errorResponse(request.tag, permissionDenied()));
+    this.client.beginRequest();
     this.client.stall();
-    this.#refusal = this.#clock.after(afterMs, () => {
-      this.#refusal = null;
-      this.client.end();
-      if (!this.client.closed) this.#inOrder(failed(request.tag, denied()));
-      this.client.goOn();
+    this.#rejectionTimer = this.#clock.after(afterMs, () => {
+      this.#rejectionTimer = null;
+      this.client.endRequest();
+      if (!this.client.closed) this.#respondInOrder(errorResponse(request.tag, permissionDenied()));
+      this.client.unstall();
     });
   }
 
-  #may(request: DoozerRequest, what: 'read' | 'write'): boolean {
-    const why = this.client.refusalTo(what);
-    if (why === null) return true;
+  #authorize(request: DoozerRequest, what: 'read' | 'write'): boolean {
+    const error = this.client.refusalTo(what);
+    if (error === null) return true;
     // The error is specific to this node, so make the client try another.
-    if (why.retry === 'same') this.#sink.drop(why.message);
-    else this.#inOrder(failed(request.tag, why));
+    if (error.retry === 'same') this.#sink.drop(error.message);
+    else this.#respondInOrder(errorResponse(request.tag, error));
     return false;
   }
 
-  #missing(request: DoozerRequest): void {
-    this.#inOrder(refusedWith(request.tag, 'MISSING_ARG'));
+  #rejectMissingArgument(request: DoozerRequest): void {
+    this.#respondInOrder(errorCodeResponse(request.tag, 'MISSING_ARG'));
   }
 
   // Responses
 
-  wrote(request: DoozerRequest, reply: Reply): void {
-    this.#sink.answer(wroteAnswer(request, reply), 0);
+  onWrite(request: DoozerRequest, reply: Reply): void {
+    this.#sink.answer(toWriteResponse(request, reply), 0);
   }
 
-  viewed(request: DoozerRequest, view: View): void {
+  onRead(request: DoozerRequest, view: View): void {
     const { rev, tag, verb } = request;
     // The common case needs no scan: a file in the latest state, with no read to overtake.
     if (verb === doozerVerbs.GET && this.#reads.isEmpty && isLatest(this.client.node, rev)) {
       const path = parsePath(request.path ?? '');
       const file = path === null ? undefined : view.files.get(path);
-      if (file !== undefined) return this.#sink.answer(fileIs(tag, file), 0);
+      if (file !== undefined) return this.#sink.answer(fileResponse(tag, file), 0);
     }
     this.#reads.add(request, rev);
   }
 
-  happened(request: DoozerRequest, event: Event): void {
-    this.#sink.answer(eventIs(request.tag, event), event.body.length);
+  onEvent(request: DoozerRequest, event: Event): void {
+    this.#sink.answer(eventResponse(request.tag, event), event.body.length);
   }
 
   waiting(): void {
     this.#sink.waiting?.();
   }
 
-  refuse(request: DoozerRequest, error: ClusterError): void {
-    this.#sink.answer(failed(request.tag, error), 0);
+  onError(request: DoozerRequest, error: ClusterError): void {
+    this.#sink.answer(errorResponse(request.tag, error), 0);
   }
 
   threw(request: DoozerRequest, error: unknown, effect: Effect): void {
@@ -313,7 +324,7 @@ export class DoozerSession implements Answerer<DoozerRequest> {
     const what = `verb ${request.verb}`;
     errors.report('doozer', error, what);
     if (closed) return;
-    const respond = () => this.refuse(request, internalError(effect));
+    const respond = () => this.onError(request, internalError(effect));
     errors.guard('doozer', what, respond, () => this.#sink.drop('internal error'));
   }
 
@@ -321,24 +332,26 @@ export class DoozerSession implements Answerer<DoozerRequest> {
    * Responds immediately, or after earlier REV requests that are still waiting for their read
    * barrier.
    */
-  #inOrder(response: DoozerResponse): void {
-    if (this.#ordered.empty) {
+  #respondInOrder(response: DoozerResponse): void {
+    if (this.#sequencer.empty) {
       this.#sink.answer(response, 0);
       return;
     }
     // A queued response counts as in flight, which bounds the queue.
-    this.client.begin();
-    this.#ordered.take(response);
+    this.client.beginRequest();
+    this.#sequencer.reserve(response);
   }
 
   #release(response: DoozerResponse): void {
-    this.client.end();
+    this.client.endRequest();
     if (!this.client.closed) this.#sink.answer(response, 0);
   }
 }
 
-function wroteAnswer(request: DoozerRequest, reply: Reply): DoozerResponse {
+function toWriteResponse(request: DoozerRequest, reply: Reply): DoozerResponse {
   if (reply.kind === 'refused')
-    return refused(request.tag, doozerErrorFor(reply.code, reply.detail));
-  return request.verb === doozerVerbs.SET ? revIs(request.tag, reply.revision) : done(request.tag);
+    return refusalResponse(request.tag, createLegacyError(reply.code, reply.detail));
+  return request.verb === doozerVerbs.SET
+    ? revResponse(request.tag, reply.revision)
+    : okResponse(request.tag);
 }

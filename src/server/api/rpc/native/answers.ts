@@ -20,7 +20,7 @@ import type { ClientNode, NodeStatus } from '../../../node/index.ts';
 import type { WriteRequest } from './writes.ts';
 
 /** Information about a node that its `NodeHandle` does not have. */
-export type About = {
+export type NodeInfo = {
   readonly address: () => string;
   readonly version: string;
   /** The process that hosts the node, if there is one. */
@@ -35,19 +35,19 @@ export type About = {
 };
 
 /** The tag of unsolicited messages. */
-export const unasked = 0;
+export const unsolicitedTag = 0;
 
 type ErrorReply = Extract<NativeReply, { readonly kind: 'error' }>;
 
 /** Builds the reply to a committed write. */
-export function wroteReply(request: WriteRequest, reply: Reply): NativeReply {
+export function toWriteReply(request: WriteRequest, reply: Reply): NativeReply {
   const { tag } = request;
   const { revision } = reply;
   if (reply.kind === 'refused') return refusedReply(tag, reply.code, reply.detail, revision);
-  if (reply.kind !== kindOfReply[request.kind]) {
+  if (reply.kind !== expectedReplyKinds[request.kind]) {
     const { session, seq } = request;
-    const why = `Session ${session} already used request number ${seq} for a request other than this ${request.kind}`;
-    return refusedReply(tag, 'ERR_REQUEST_NUMBER', why, revision);
+    const message = `Session ${session} already used request number ${seq} for a request other than this ${request.kind}`;
+    return refusedReply(tag, 'ERR_REQUEST_NUMBER', message, revision);
   }
   switch (reply.kind) {
     case 'applied':
@@ -65,7 +65,7 @@ export function wroteReply(request: WriteRequest, reply: Reply): NativeReply {
     }
     case 'decided': {
       const { succeeded, results } = reply;
-      return { kind: 'decided', tag, succeeded, revision, results: results.map(resultOf) };
+      return { kind: 'decided', tag, succeeded, revision, results: results.map(toNativeResult) };
     }
   }
 }
@@ -74,7 +74,7 @@ export function wroteReply(request: WriteRequest, reply: Reply): NativeReply {
  * The kind of reply that the tree returns for each successful request. Any other kind is the cached
  * reply to an earlier request, which means that the client reused a request number.
  */
-const kindOfReply = {
+const expectedReplyKinds = {
   set: 'applied',
   delete: 'applied',
   nop: 'applied',
@@ -106,7 +106,7 @@ const refusedReply = (
   revision,
 });
 
-function resultOf(result: OperationResult): NativeResult {
+function toNativeResult(result: OperationResult): NativeResult {
   if (result.kind !== 'read') return result;
   if (result.file === null) return { kind: 'read', file: null };
   const { body, created, changed, lease } = result.file;
@@ -123,16 +123,20 @@ export const errorReply = (node: ClientNode, tag: number, error: ClusterError): 
   code: error.code,
   detail: error.message,
   effect: error.effect,
-  leaderAddress: error.code === 'ERR_NOT_LEADER' ? leaderAddressOf(node.status()) : null,
+  leaderAddress: error.code === 'ERR_NOT_LEADER' ? getLeaderAddress(node.status()) : null,
   oldest: error.code === 'ERR_COMPACTED' ? node.oldestRevision() : null,
   revision: null,
 });
 
-export const compactedReply = (tag: number, asked: Revision, oldest: Revision): NativeReply => ({
+export const compactedReply = (
+  tag: number,
+  requested: Revision,
+  oldest: Revision,
+): NativeReply => ({
   kind: 'error',
   tag,
   code: 'ERR_COMPACTED',
-  detail: `Cannot continue from revision ${asked}: the oldest revision on this node is ${oldest}`,
+  detail: `Cannot continue from revision ${requested}: the oldest revision on this node is ${oldest}`,
   effect: 'none',
   leaderAddress: null,
   oldest,
@@ -150,17 +154,18 @@ export const membersReply = (tag: number, status: NodeStatus): NativeReply => ({
 });
 
 /** Converts an event for the wire. The previous value is included only if `previous` is true. */
-export function eventFor(event: Event, previous: boolean): NativeEvent {
-  if (last?.of === event && last.previous === previous) return last.made;
+export function toNativeEvent(event: Event, previous: boolean): NativeEvent {
+  if (lastConversion?.of === event && lastConversion.previous === previous)
+    return lastConversion.made;
   const { kind, path, body, revision, lease } = event;
   const before = previous ? event.previous : null;
   const made = { kind, path, body, revision, previous: before, by: writtenBy(event), lease };
-  last = { of: event, previous, made };
+  lastConversion = { of: event, previous, made };
   return made;
 }
 
 /** Caches the last conversion, because an event is sent to all its watchers in a row. */
-let last: {
+let lastConversion: {
   readonly of: Event;
   readonly previous: boolean;
   readonly made: NativeEvent;
@@ -169,7 +174,7 @@ let last: {
 export const writtenBy = ({ by, wallSeconds }: Authorship): WrittenBy | null =>
   by && { name: by.name, address: by.address, time: wallSeconds * 1000 };
 
-const untouched: ReadonlySet<NativeRequest['kind']> = new Set([
+const treeIndependentKinds: ReadonlySet<NativeRequest['kind']> = new Set([
   ...(['status', 'home', 'health', 'logLevel', 'transfer'] as const),
   ...(['self', 'ping', 'credit', 'cancel', 'connections', 'disconnect'] as const),
 ]);
@@ -177,19 +182,19 @@ const untouched: ReadonlySet<NativeRequest['kind']> = new Set([
 /**
  * Returns false for requests that do not depend on the tree, which a diverged node still serves.
  */
-export const asksTheTree = ({ kind }: NativeRequest): boolean => !untouched.has(kind);
+export const dependsOnTree = ({ kind }: NativeRequest): boolean => !treeIndependentKinds.has(kind);
 
-export const diverged = (): ClusterError =>
+export const divergedError = (): ClusterError =>
   new ClusterError('ERR_CONDEMNED', 'The state of this node is condemned; use another node');
 
-export const homeReply = (tag: number, node: ClientNode, { home }: About): NativeReply => ({
+export const homeReply = (tag: number, node: ClientNode, { home }: NodeInfo): NativeReply => ({
   kind: 'home',
   tag,
   nodeId: node.id,
   ...(home?.() ?? { belongs: true, seeds: [] }),
 });
 
-export const reportOf = (status: NodeStatus, about: About): NodeReport => ({
+export const createNodeReport = (status: NodeStatus, about: NodeInfo): NodeReport => ({
   nodeId: status.id,
   boot: status.boot,
   address: about.address(),
@@ -204,7 +209,7 @@ export const reportOf = (status: NodeStatus, about: About): NodeReport => ({
 });
 
 /** Returns `null` if the leader or its address is unknown. */
-export function leaderAddressOf(status: NodeStatus): string | null {
+export function getLeaderAddress(status: NodeStatus): string | null {
   const leader: NodeId | null = status.raft.leader;
   return leader === null ? null : (status.raft.membership.addresses.get(leader) ?? null);
 }

@@ -13,19 +13,19 @@ import {
   sizeHint,
 } from '../../../../protocol/native/index.ts';
 import { RequestQueue } from '../common/request-queue.ts';
-import { ResponseQueue, type Unsent } from '../common/response-queue.ts';
-import type { Connection, Use, Wire } from '../connections.ts';
+import { ResponseQueue, type UnsentBudget } from '../common/response-queue.ts';
+import type { Connection, ConnectionUsage, Wire } from '../connections.ts';
 import type { Server } from '../server.ts';
 import type { NativeSession } from './session.ts';
 
-export type NativeConnectionParts = {
+export type NativeConnectionDeps = {
   readonly server: Pick<Server, 'openNative' | 'errors'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Overrides the default limit in tests. */
   readonly unsentBytesMax?: number | undefined;
   /** Shared with all other connections. */
-  readonly unsent: Unsent;
+  readonly unsent: UnsentBudget;
 };
 
 /** WebSocket close codes from RFC 6455. */
@@ -38,54 +38,55 @@ export const closeCodes = {
 } as const;
 
 /** A request, or a function that decodes it: a large message is decoded as its requests are handled. */
-type Received = NativeRequest | (() => NativeRequest);
+type ReceivedRequest = NativeRequest | (() => NativeRequest);
 
 /**
  * Handles the handshake, encoding and flow control for a native client's connection. One transport
  * message is one protocol message.
  */
 export class NativeConnection implements Connection {
-  readonly #parts: NativeConnectionParts;
+  readonly #deps: NativeConnectionDeps;
   readonly #wire: Wire;
   /** First the timeout for the client's hello, then the timer that delays a rejection. */
-  #patience: Timer;
+  #handshakeTimer: Timer;
   readonly #responses: ResponseQueue<NativeReply>;
-  readonly #requests: RequestQueue<Received>;
+  readonly #requests: RequestQueue<ReceivedRequest>;
   /** `null` until the handshake has succeeded. */
   #session: NativeSession | null = null;
   /** The protocol version negotiated in the handshake. */
   #version: number = nativeProtocol.oldest;
   #program = '';
 
-  constructor(parts: NativeConnectionParts, wire: Wire) {
-    this.#parts = parts;
+  constructor(deps: NativeConnectionDeps, wire: Wire) {
+    this.#deps = deps;
     this.#wire = wire;
-    this.#patience = parts.clock.after(limits.requestTimeoutMs, () => wire.cut());
+    this.#handshakeTimer = deps.clock.after(limits.requestTimeoutMs, () => wire.cut());
     this.#responses = new ResponseQueue<NativeReply>({
       wire,
-      write: (replies, first, room) => writeMessage(wire, this.#encode, replies, first, room),
-      unsentBytesMax: parts.unsentBytesMax ?? limits.unsentBytesMax,
-      all: parts.unsent,
+      write: (replies, first, availableBytes) =>
+        writeMessage(wire, this.#encode, replies, first, availableBytes),
+      unsentBytesMax: deps.unsentBytesMax ?? limits.unsentBytesMax,
+      all: deps.unsent,
       drained: () => {
-        this.#requests.goOn();
-        this.#session?.roomAgain();
+        this.#requests.wake();
+        this.#session?.onDrained();
       },
       overrun: () => this.drop(closeCodes.refused, 'the client is not reading its responses'),
-      threw: (error) => this.#threw(error),
+      threw: (error) => this.#onException(error),
     });
-    this.#requests = new RequestQueue<Received>({
-      clock: parts.clock,
+    this.#requests = new RequestQueue<ReceivedRequest>({
+      clock: deps.clock,
       handle: (request) => this.#handle(request),
-      mayTake: () => this.#session?.client.full !== true && this.#responses.room,
+      mayTake: () => this.#session?.client.full !== true && this.#responses.hasCapacity,
       pause: () => wire.pause(),
       resume: () => wire.resume(),
     });
   }
 
-  get use(): Use {
+  get use(): ConnectionUsage {
     const client = this.#session?.client ?? null;
     const { unsentBytes } = this.#responses;
-    const requests = client?.asked ?? 0;
+    const requests = client?.requestCount ?? 0;
     return { protocol: 'native', client, program: this.#program, requests, unsentBytes };
   }
 
@@ -103,7 +104,7 @@ export class NativeConnection implements Connection {
     // Every accepted request has its response, so the client can safely retry the rest on another
     // node.
     if (this.#session !== null && this.idle)
-      this.#wire.send(encodeReplies([farewell], this.#version));
+      this.#wire.send(encodeReplies([shutdownReply], this.#version));
     this.closed();
     // A paused transport would never read the client's half of the closing handshake.
     this.#wire.resume();
@@ -115,7 +116,7 @@ export class NativeConnection implements Connection {
   }
 
   closed(): void {
-    this.#patience.cancel();
+    this.#handshakeTimer.cancel();
     this.#requests.close();
     this.#responses.close();
     this.#session?.close();
@@ -124,30 +125,30 @@ export class NativeConnection implements Connection {
   received(bytes: Uint8Array): void {
     try {
       if (this.#requests.closed) return;
-      if (this.#session === null) this.#greet(bytes);
+      if (this.#session === null) this.#handleHello(bytes);
       else if (bytes.length <= limits.batchBytesMax) this.#requests.offer(decodeRequests(bytes));
       else this.#requests.offer(decodeRequestsLazily(bytes));
     } catch (error) {
-      this.#failed(error);
+      this.#onError(error);
     }
   }
 
-  #handle(request: Received): void {
+  #handle(request: ReceivedRequest): void {
     try {
       this.#session?.handle(typeof request === 'function' ? request() : request);
     } catch (error) {
-      this.#failed(error);
+      this.#onError(error);
     }
   }
 
-  #failed(error: unknown): void {
+  #onError(error: unknown): void {
     if (error instanceof ClusterError) this.drop(closeCodes.protocolError, error.message);
-    else this.#threw(error);
+    else this.#onException(error);
   }
 
   /** No tag is known to respond to, so the connection is closed. */
-  #threw(error: unknown): void {
-    this.#parts.server.errors.report('native', error, 'connection');
+  #onException(error: unknown): void {
+    this.#deps.server.errors.report('native', error, 'connection');
     this.drop(closeCodes.internalError, 'internal error');
   }
 
@@ -156,39 +157,39 @@ export class NativeConnection implements Connection {
     try {
       return encodeReplies(replies, this.#version);
     } catch {
-      return encodeReplies(replies.map(this.#encodable), this.#version);
+      return encodeReplies(replies.map(this.#toEncodable), this.#version);
     }
   };
 
-  readonly #encodable = (reply: NativeReply): NativeReply => {
+  readonly #toEncodable = (reply: NativeReply): NativeReply => {
     try {
       encodeReplies([reply], this.#version);
       return reply;
     } catch (error) {
-      this.#parts.server.errors.report('native', error, `${reply.kind} reply`);
+      this.#deps.server.errors.report('native', error, `${reply.kind} reply`);
       this.#session?.abandon(reply.tag);
       const { code, effect, message } = internalError(
-        readOnly.has(reply.kind) ? 'none' : 'unknown',
+        readOnlyReplyKinds.has(reply.kind) ? 'none' : 'unknown',
       );
-      return { ...farewell, tag: reply.tag, code, effect, detail: message };
+      return { ...shutdownReply, tag: reply.tag, code, effect, detail: message };
     }
   };
 
-  #greet(bytes: Uint8Array): void {
+  #handleHello(bytes: Uint8Array): void {
     const hello = decodeClientHello(bytes);
     this.#program = programName(hello.client);
-    const opened = this.#parts.server.openNative(
+    const opened = this.#deps.server.openNative(
       hello,
       {
         answer: (reply, pinBytes) => this.#responses.put(reply, pinBytes),
-        room: () => this.#responses.room,
+        hasCapacity: () => this.#responses.hasCapacity,
       },
-      () => this.#requests.goOn(),
+      () => this.#requests.wake(),
       this.#wire.address,
     );
-    this.#patience.cancel();
+    this.#handshakeTimer.cancel();
     if (opened.session === null) {
-      this.#refuse(opened.hello, opened.afterMs);
+      this.#rejectHello(opened.hello, opened.afterMs);
       return;
     }
     this.#wire.send(encodeServerHello(opened.hello));
@@ -197,20 +198,20 @@ export class NativeConnection implements Connection {
   }
 
   /** Stops reading and sends the rejection after `afterMs`, unless the client disconnects first. */
-  #refuse(hello: Extract<ServerHello, { kind: 'refused' }>, afterMs: number): void {
+  #rejectHello(hello: Extract<ServerHello, { kind: 'refused' }>, afterMs: number): void {
     this.#requests.close();
     const answer = () => {
       this.#wire.send(encodeServerHello(hello));
       this.drop(closeCodes.refused, hello.detail);
     };
     if (afterMs === 0) answer();
-    else this.#patience = this.#parts.clock.after(afterMs, answer);
+    else this.#handshakeTimer = this.#deps.clock.after(afterMs, answer);
   }
 
   /** Closes the connection and discards queued requests and replies. */
   drop(code: number, reason: string): void {
-    this.#parts.logger.debug({ reason }, 'native connection closed');
-    this.#patience.cancel();
+    this.#deps.logger.debug({ reason }, 'native connection closed');
+    this.#handshakeTimer.cancel();
     this.#requests.close();
     this.#responses.close();
     // A paused transport would never read the client's half of the closing handshake.
@@ -220,7 +221,7 @@ export class NativeConnection implements Connection {
 }
 
 /** The reply kinds that never belong to a write. */
-const readOnly: ReadonlySet<NativeReply['kind']> = new Set([
+const readOnlyReplyKinds: ReadonlySet<NativeReply['kind']> = new Set([
   ...(['value', 'stat', 'names', 'files', 'leaseFiles', 'event', 'events'] as const),
   ...(['status', 'health', 'entries', 'piece'] as const),
 ]);
@@ -229,7 +230,7 @@ const readOnly: ReadonlySet<NativeReply['kind']> = new Set([
  * Sent on shutdown with a tag that no request uses. It tells the client that requests without a
  * response were not accepted.
  */
-const farewell: Extract<NativeReply, { kind: 'error' }> = {
+const shutdownReply: Extract<NativeReply, { kind: 'error' }> = {
   kind: 'error',
   tag: 0,
   code: 'ERR_STOPPED',
@@ -246,15 +247,15 @@ function writeMessage(
   encode: (replies: readonly NativeReply[]) => Uint8Array,
   replies: readonly NativeReply[],
   first: number,
-  room: number,
+  availableBytes: number,
 ): number {
-  const bytesMax = Math.min(room, limits.batchBytesMax);
-  let upto = first;
-  for (let bytes = 0; upto < replies.length && bytes < bytesMax; upto++) {
-    if (upto - first === limits.batchRepliesMax) break;
-    bytes += sizeHint(replies[upto] as NativeReply);
+  const bytesMax = Math.min(availableBytes, limits.batchBytesMax);
+  let end = first;
+  for (let bytes = 0; end < replies.length && bytes < bytesMax; end++) {
+    if (end - first === limits.batchRepliesMax) break;
+    bytes += sizeHint(replies[end] as NativeReply);
   }
-  const whole = first === 0 && upto === replies.length;
-  wire.send(encode(whole ? replies : replies.slice(first, upto)));
-  return upto - first;
+  const whole = first === 0 && end === replies.length;
+  wire.send(encode(whole ? replies : replies.slice(first, end)));
+  return end - first;
 }

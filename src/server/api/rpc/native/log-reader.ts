@@ -1,11 +1,11 @@
 import { ClusterError, limits } from '../../../../base/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
-import type { Cancel, FeedPiece, Lane, NodeHandle, Slice, Task } from '../../../node/index.ts';
+import type { Cancel, FeedChunk, Lane, NodeHandle, Slice, Task } from '../../../node/index.ts';
 import type { Abandonable } from '../common/client-connection.ts';
-import { knowsRules } from '../common/releases.ts';
+import { supportsBehaviourVersion } from '../common/releases.ts';
 
-export type LogReaderParts = {
+export type LogReaderDeps = {
   readonly node: NodeHandle;
   /** The connection's native protocol version. */
   readonly version: number;
@@ -18,7 +18,7 @@ export type LogReaderParts = {
   /** Fails the request after an unexpected exception. */
   readonly threw: (error: unknown) => void;
   /** Returns false while the connection's send buffer is full. */
-  readonly room: () => boolean;
+  readonly hasCapacity: () => boolean;
   /** Called exactly once when the request ends, before any response is sent. */
   readonly ended: () => void;
 };
@@ -29,41 +29,41 @@ export type LogReaderParts = {
  * they can be sent.
  */
 export class LogReader implements Abandonable, Task {
-  readonly #parts: LogReaderParts;
+  readonly #deps: LogReaderDeps;
   #timer: Timer | null = null;
   /** What the reader is blocked on, other than its lane: buffer space or new entries. */
-  #waitsFor: 'room' | 'news' | null = null;
-  #cancelNews: Cancel | null = null;
-  #isLate = false;
-  #isOver = false;
+  #waitsFor: 'capacity' | 'entries' | null = null;
+  #cancelEntryWait: Cancel | null = null;
+  #isTimedOut = false;
+  #isDone = false;
 
-  constructor(parts: LogReaderParts) {
-    this.#parts = parts;
+  constructor(deps: LogReaderDeps) {
+    this.#deps = deps;
   }
 
   start(): void {
-    const { clock, request, lane } = this.#parts;
+    const { clock, request, lane } = this.#deps;
     this.#timer = clock.after(Math.min(request.waitMs, limits.feedWaitMsMax), () => {
-      this.#isLate = true;
-      if (this.#waitsFor === 'news') this.#guard(() => this.#answer(nothing));
+      this.#isTimedOut = true;
+      if (this.#waitsFor === 'entries') this.#guard(() => this.#respond(emptyChunk));
     });
     lane.start(this);
   }
 
   /** Called when the send buffer may have space again. */
   resume(): void {
-    if (this.#waitsFor !== 'room') return;
+    if (this.#waitsFor !== 'capacity') return;
     this.#waitsFor = null;
-    this.#parts.lane.start(this);
+    this.#deps.lane.start(this);
   }
 
   abandon(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isDone) return;
+    this.#isDone = true;
     this.#timer?.cancel();
-    this.#parts.lane.cancel(this);
-    this.#cancelNews?.();
-    this.#parts.ended();
+    this.#deps.lane.cancel(this);
+    this.#cancelEntryWait?.();
+    this.#deps.ended();
   }
 
   /** Called only by the lane. One read of the log counts as a whole slice. */
@@ -77,44 +77,47 @@ export class LogReader implements Abandonable, Task {
     try {
       task();
     } catch (error) {
-      this.#parts.threw(error);
+      this.#deps.threw(error);
     }
   }
 
   #read(): void {
-    const { node, request, room, lane } = this.#parts;
-    if (!room()) {
-      this.#waitsFor = 'room';
+    const { node, request, hasCapacity, lane } = this.#deps;
+    if (!hasCapacity()) {
+      this.#waitsFor = 'capacity';
       return;
     }
     const { after, epochId, bytesMax } = request;
-    const piece = node.feed.after({ ...after, epochId }, bytesMax, () => !this.#isOver);
-    if (piece instanceof Promise) return void this.#answerLater(piece).catch(this.#parts.threw);
-    if (piece !== null || this.#isLate) return this.#answer(piece ?? nothing);
-    this.#waitsFor = 'news';
-    this.#cancelNews = node.feed.whenAfter(after.index, () => {
+    const chunk = node.feed.after({ ...after, epochId }, bytesMax, () => !this.#isDone);
+    if (chunk instanceof Promise) return void this.#respondLater(chunk).catch(this.#deps.threw);
+    if (chunk !== null || this.#isTimedOut) return this.#respond(chunk ?? emptyChunk);
+    this.#waitsFor = 'entries';
+    this.#cancelEntryWait = node.feed.whenAfter(after.index, () => {
       this.#waitsFor = null;
       lane.start(this);
     });
   }
 
-  async #answerLater(piece: Promise<FeedPiece>): Promise<void> {
+  async #respondLater(chunk: Promise<FeedChunk>): Promise<void> {
     try {
-      this.#answer(await piece);
+      this.#respond(await chunk);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      if (this.#isOver) return;
+      if (this.#isDone) return;
       this.abandon();
-      this.#parts.refuse(error);
+      this.#deps.refuse(error);
     }
   }
 
-  #answer({ outcome, entries, clock }: FeedPiece): void {
-    if (this.#isOver) return;
-    const { node, request, answer, refuse, version } = this.#parts;
+  #respond({ outcome, entries, clock }: FeedChunk): void {
+    if (this.#isDone) return;
+    const { node, request, answer, refuse, version } = this.#deps;
     this.abandon();
     // Checked this late because the upgrade may have been finished while the request waited.
-    if (request.replica !== null && !knowsRules(version, node.view().behaviourVersion)) {
+    if (
+      request.replica !== null &&
+      !supportsBehaviourVersion(version, node.view().behaviourVersion)
+    ) {
       return refuse(replicaTooOld());
     }
     const { committed, digests } = node.feed;
@@ -139,4 +142,4 @@ const replicaTooOld = (): ClusterError =>
     "this replica's release does not support the cluster's behaviour version; install the release that the members run",
   );
 
-const nothing: FeedPiece = { outcome: 'entries', entries: [], clock: null };
+const emptyChunk: FeedChunk = { outcome: 'entries', entries: [], clock: null };

@@ -14,7 +14,7 @@ export class ProgressNotifier {
   /** The session's watches, by tag. */
   readonly #watches: ReadonlyMap<number, WatchStream>;
   #timer: Timer | null = null;
-  #looks = 0;
+  #ticks = 0;
 
   constructor(clock: Clock, node: ClientNode, watches: ReadonlyMap<number, WatchStream>) {
     this.#clock = clock;
@@ -23,8 +23,8 @@ export class ProgressNotifier {
   }
 
   /** Starts the timer unless it is running. Call this after adding a watch. */
-  begin(): void {
-    this.#timer ??= this.#clock.after(limits.progressMarkMs, () => this.#look());
+  start(): void {
+    this.#timer ??= this.#clock.after(limits.progressMarkMs, () => this.#tick());
   }
 
   stop(): void {
@@ -32,21 +32,21 @@ export class ProgressNotifier {
     this.#timer = null;
   }
 
-  #look(): void {
+  #tick(): void {
     this.#timer = null;
     if (this.#watches.size === 0) return;
     const { progressMarkLooks, progressMarkRevisions } = limits;
-    this.#looks += 1;
-    const revisionsMin = this.#looks % progressMarkLooks === 0 ? 1 : progressMarkRevisions;
-    let newest: Revision | null = null;
+    this.#ticks += 1;
+    const revisionsMin = this.#ticks % progressMarkLooks === 0 ? 1 : progressMarkRevisions;
+    let latest: Revision | null = null;
     for (const watch of this.#watches.values()) {
       try {
-        newest ??= this.#node.view().revision;
-        watch.notifyProgress(newest, revisionsMin);
+        latest ??= this.#node.view().revision;
+        watch.notifyProgress(latest, revisionsMin);
       } catch (error) {
         watch.threw(error);
       }
     }
-    this.begin();
+    this.start();
   }
 }

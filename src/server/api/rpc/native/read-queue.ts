@@ -1,40 +1,40 @@
 import { ClusterError, limits } from '../../../../base/index.ts';
 import { parsePath } from '../../../../core/paths/index.ts';
-import type { Cursors, View } from '../../../../core/tree/index.ts';
+import type { CursorCache, View } from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import {
   type NativeReply,
   type NativeRequest,
   resumablePagesVersion,
 } from '../../../../protocol/native/index.ts';
-import type { Answerer } from '../common/client-connection.ts';
-import { isLatest } from '../common/pending.ts';
+import type { Responder } from '../common/client-connection.ts';
+import { isLatest } from '../common/pending-requests.ts';
 import { ReadQueue } from '../common/read-queue.ts';
-import { diverged } from './answers.ts';
-import { nativePageOf, readReply, toSee, valueReply } from './reads.ts';
+import { divergedError } from './answers.ts';
+import { checkReadable, getNativePage, scanNativeRead, valueReply } from './reads.ts';
 
-type Parts = {
+type Deps = {
   /** The latest protocol version that the client supports. */
   readonly version: number;
-  readonly cursors: Cursors;
+  readonly cursors: CursorCache;
   readonly clock: Clock;
 };
 
 /** Serves the reads of one native connection once their revision is available. */
 export class NativeReadQueue {
-  readonly #session: Answerer<NativeRequest>;
+  readonly #session: Responder<NativeRequest>;
   readonly #clock: Clock;
-  readonly #answer: (reply: NativeReply) => void;
+  readonly #respond: (reply: NativeReply) => void;
   readonly #queue: ReadQueue<NativeRequest, NativeReply | ClusterError>;
 
   constructor(
-    session: Answerer<NativeRequest>,
-    { clock, cursors, version }: Parts,
+    session: Responder<NativeRequest>,
+    { clock, cursors, version }: Deps,
     answer: (reply: NativeReply) => void,
   ) {
     this.#session = session;
     this.#clock = clock;
-    this.#answer = answer;
+    this.#respond = answer;
     const { client } = session;
     const acceptsEmptyPages = version >= resumablePagesVersion;
     const entriesMax = client.limits.pageEntriesMax;
@@ -46,18 +46,18 @@ export class NativeReadQueue {
       handler: {
         check: (request) =>
           client.node.serves()
-            ? (client.refusalTo('read') ?? toSee(client.scope, request))
-            : diverged(),
+            ? (client.refusalTo('read') ?? checkReadable(client.scope, request))
+            : divergedError(),
         scan: (request, context) =>
-          readReply(request, {
+          scanNativeRead(request, {
             ageMs: this.#ageFrom(request),
             acceptsEmptyPages,
             entriesMax,
             ...context,
           }),
-        pageOf: nativePageOf,
+        pageOf: getNativePage,
         respond: (request, outcome) =>
-          outcome instanceof ClusterError ? session.refuse(request, outcome) : answer(outcome),
+          outcome instanceof ClusterError ? session.onError(request, outcome) : answer(outcome),
       },
     });
   }
@@ -65,7 +65,7 @@ export class NativeReadQueue {
   add(request: NativeRequest, view: View): void {
     const { tag } = request;
     if (request.kind === 'rev')
-      return this.#answer({ kind: 'revision', tag, revision: view.revision });
+      return this.#respond({ kind: 'revision', tag, revision: view.revision });
     const { node } = this.#session.client;
     // The common case needs no scan: a file in the latest state.
     if (request.kind === 'get' && isLatest(node, request.rev)) {
@@ -73,7 +73,7 @@ export class NativeReadQueue {
       const file = path === null ? undefined : view.files.get(path);
       if (file !== undefined) {
         const ageMs = request.least === null ? null : node.ageMs();
-        return this.#answer(valueReply(tag, view, file, ageMs === null ? null : Math.ceil(ageMs)));
+        return this.#respond(valueReply(tag, view, file, ageMs === null ? null : Math.ceil(ageMs)));
       }
     }
     this.#queue.add(request, 'rev' in request ? request.rev : null);

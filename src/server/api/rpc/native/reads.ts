@@ -6,26 +6,26 @@ import {
   noBytes,
   noLease,
   noRevision,
-  shown,
+  truncateForMessage,
 } from '../../../../base/index.ts';
 import {
-  childOf,
   compileGlob,
   endOfSubtree,
+  joinPath,
   type Path,
   parsePath,
   rootPath,
 } from '../../../../core/paths/index.ts';
 import {
+  bodyLength,
   type File,
-  type Found,
+  type FileMatch,
   fileAt,
+  type ListingSource,
   leaseKey,
-  lengthOf,
-  matchesOf,
-  namesOf,
+  listMatches,
+  listNames,
   type Scan,
-  type Source,
   type Stat,
   scanIsDirectory,
   scanPage,
@@ -34,13 +34,13 @@ import {
 } from '../../../../core/tree/index.ts';
 import type { NativeFile, NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { Scope } from '../auth/scope.ts';
-import type { PageOfListing, ReadContext } from '../common/read-queue.ts';
+import type { ListingPage, ReadContext } from '../common/read-queue.ts';
 import { writtenBy } from './answers.ts';
 
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
 type Outcome = NativeReply | ClusterError;
 
-export type NativeRead = ReadContext & {
+export type NativeReadContext = ReadContext & {
   /** Returns how old the view may be, for a read that accepts a stale one. */
   readonly ageMs: () => number | null;
   readonly entriesMax: number;
@@ -54,34 +54,34 @@ const bytesPerStep = 256;
 const pagedEntriesMin = 100;
 
 /** Returns the error if `scope` does not allow this read, otherwise `null`. */
-export function toSee(scope: Scope | null, request: NativeRequest): ClusterError | null {
+export function checkReadable(scope: Scope | null, request: NativeRequest): ClusterError | null {
   switch (request.kind) {
     case 'get':
     case 'stat':
     case 'list':
-      return scope?.toSee('place', request.path) ?? null;
+      return scope?.checkVisible('place', request.path) ?? null;
     case 'walk':
     case 'wait':
     case 'watch':
-      return scope?.toSee('matches', request.glob) ?? null;
+      return scope?.checkVisible('matches', request.glob) ?? null;
     default:
       return null;
   }
 }
 
 /** Computes the response to a read. An invalid path is treated as missing. */
-export function* readReply(request: NativeRequest, read: NativeRead): Scan<Outcome> {
+export function* scanNativeRead(request: NativeRequest, read: NativeReadContext): Scan<Outcome> {
   switch (request.kind) {
     case 'get':
-      return yield* value(request, read);
+      return yield* scanGet(request, read);
     case 'stat':
       return yield* statReply(request, read);
     case 'list':
-      return wrongPage(request) ?? (yield* names(request, read));
+      return checkPage(request) ?? (yield* scanList(request, read));
     case 'walk':
-      return wrongPage(request) ?? (yield* files(request, read));
+      return checkPage(request) ?? (yield* scanWalk(request, read));
     case 'lease': {
-      const reply = wrongPage(request) ?? leaseFiles(request, read.view);
+      const reply = checkPage(request) ?? readLeaseFiles(request, read.view);
       yield 'paths' in reply
         ? Math.min(request.offset + reply.paths.length, limits.leaseFilesMax)
         : 1;
@@ -93,7 +93,7 @@ export function* readReply(request: NativeRequest, read: NativeRead): Scan<Outco
 }
 
 /** Returns the response's position in a paged listing, or `null` if it is not part of one. */
-export function nativePageOf(request: NativeRequest, outcome: Outcome): PageOfListing | null {
+export function getNativePage(request: NativeRequest, outcome: Outcome): ListingPage | null {
   if (request.kind !== 'list' && request.kind !== 'walk') return null;
   if (outcome instanceof ClusterError || (outcome.kind !== 'names' && outcome.kind !== 'files'))
     return null;
@@ -119,27 +119,33 @@ export const valueReply = (
   by: file && writtenBy(file),
 });
 
-function* value(request: OfKind<'get'>, { ageMs, scope, view }: NativeRead): Scan<Outcome> {
+function* scanGet(
+  request: OfKind<'get'>,
+  { ageMs, scope, view }: NativeReadContext,
+): Scan<Outcome> {
   const path = parsePath(request.path);
   const file = path === null ? null : fileAt(view, path);
   if (path === null || file !== null) return valueReply(request.tag, view, file, ageMs());
   if (yield* scanIsDirectory(view, path)) {
     return new ClusterError('ERR_IS_DIRECTORY', `Cannot get "${path}": it is a directory`);
   }
-  return scope?.toRead(path) ?? valueReply(request.tag, view, null, ageMs());
+  return scope?.checkRead(path) ?? valueReply(request.tag, view, null, ageMs());
 }
 
-function* statReply(request: OfKind<'stat'>, { ageMs, cursors, view }: NativeRead): Scan<Outcome> {
+function* statReply(
+  request: OfKind<'stat'>,
+  { ageMs, cursors, view }: NativeReadContext,
+): Scan<Outcome> {
   const path = parsePath(request.path);
-  const found: Stat = path === null ? { kind: 'missing' } : yield* scanStat(view, path, cursors);
-  const file = path === null || found.kind !== 'file' ? null : fileAt(view, path);
+  const stat: Stat = path === null ? { kind: 'missing' } : yield* scanStat(view, path, cursors);
+  const file = path === null || stat.kind !== 'file' ? null : fileAt(view, path);
   return {
     kind: 'stat',
     tag: request.tag,
     at: view.revision,
-    what: found.kind,
+    what: stat.kind,
     revision: file?.changed ?? noRevision,
-    count: countOf(found),
+    count: getStatCount(stat),
     created: file?.created ?? noRevision,
     lease: file?.lease ?? noLease,
     ageMs: ageMs(),
@@ -147,31 +153,31 @@ function* statReply(request: OfKind<'stat'>, { ageMs, cursors, view }: NativeRea
   };
 }
 
-function countOf(found: Stat): number {
-  switch (found.kind) {
+function getStatCount(stat: Stat): number {
+  switch (stat.kind) {
     case 'file':
-      return found.length;
+      return stat.length;
     case 'directory':
-      return found.count;
+      return stat.count;
     case 'missing':
       return 0;
   }
 }
 
-function* names(request: OfKind<'list'>, read: NativeRead): Scan<Outcome> {
+function* scanList(request: OfKind<'list'>, read: NativeReadContext): Scan<Outcome> {
   const { view } = read;
   const path = parsePath(request.path);
   if (path !== null && view.files.has(path)) {
     return new ClusterError('ERR_NOT_DIRECTORY', `Cannot list "${path}": it is a file`);
   }
-  if (path === null) return noDirectory(request);
-  const last = request.after === null ? null : parsePath(childOf(path, request.after));
+  if (path === null) return noDirectoryError(request);
+  const last = request.after === null ? null : parsePath(joinPath(path, request.after));
   if (request.after !== null && (last === null || request.after.includes('/')))
-    return badAfter(request);
-  if (view.directories.get(path) === undefined) return noDirectory(request);
+    return badAfterError(request);
+  if (view.directories.get(path) === undefined) return noDirectoryError(request);
   const after = last === null ? null : endOfSubtree(last);
-  const { items, more } = yield* page(
-    namesOf(view, path),
+  const { items, more } = yield* readPage(
+    listNames(view, path),
     request,
     after,
     read,
@@ -181,19 +187,19 @@ function* names(request: OfKind<'list'>, read: NativeRead): Scan<Outcome> {
   if (items.length === 0 && !more) {
     const isFromStart = request.offset === 0 && after === null;
     const isEmpty = isFromStart ? path !== rootPath : !(yield* scanIsDirectory(view, path));
-    if (isEmpty) return noDirectory(request);
+    if (isEmpty) return noDirectoryError(request);
   }
   const { tag } = request;
   return { kind: 'names', tag, at: view.revision, names: items, more, ageMs: read.ageMs() };
 }
 
-function* files(request: OfKind<'walk'>, read: NativeRead): Scan<Outcome> {
+function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): Scan<Outcome> {
   const { view } = read;
   const glob = must(compileGlob(request.glob), 'the glob of a walk was already validated');
   const after = request.after === null ? null : parsePath(request.after);
-  if (request.after !== null && after === null) return badAfter(request);
-  const sizeOf = ({ path, file }: Found): number => path.length + lengthOf(file);
-  const { items, more } = yield* page(matchesOf(view, glob), request, after, read, sizeOf);
+  if (request.after !== null && after === null) return badAfterError(request);
+  const sizeOf = ({ path, file }: FileMatch): number => path.length + bodyLength(file);
+  const { items, more } = yield* readPage(listMatches(view, glob), request, after, read, sizeOf);
   const list = items.map(({ path, file }): NativeFile => {
     const { body, changed, created, lease } = file;
     return { path, body, revision: changed, created, lease, by: writtenBy(file) };
@@ -203,11 +209,11 @@ function* files(request: OfKind<'walk'>, read: NativeRead): Scan<Outcome> {
 }
 
 /** Reads one page. A slow scan ends it early, so that the client's request does not time out. */
-function* page<T>(
-  source: Source<T>,
+function* readPage<T>(
+  source: ListingSource<T>,
   { offset, limit }: OfKind<'list' | 'walk'>,
   after: Path | null,
-  { acceptsEmptyPages, cursors, entriesMax, isLate }: NativeRead,
+  { acceptsEmptyPages, cursors, entriesMax, isLate }: NativeReadContext,
   sizeOf: (item: T) => number,
 ): Scan<{ readonly items: T[]; readonly more: boolean }> {
   const itemsMax = Math.min(limit, entriesMax);
@@ -226,20 +232,23 @@ function* page<T>(
   return { items, more };
 }
 
-const noDirectory = ({ path }: OfKind<'list'>): ClusterError =>
-  new ClusterError('ERR_NO_ENTRY', `Cannot list "${shown(path)}": there is no such directory`);
+const noDirectoryError = ({ path }: OfKind<'list'>): ClusterError =>
+  new ClusterError(
+    'ERR_NO_ENTRY',
+    `Cannot list "${truncateForMessage(path)}": there is no such directory`,
+  );
 
-const badAfter = ({ after, kind }: OfKind<'list' | 'walk'>): ClusterError =>
+const badAfterError = ({ after, kind }: OfKind<'list' | 'walk'>): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot continue after "${shown(after ?? '')}": it is not a valid ${kind === 'list' ? 'name' : 'path'}`,
+    `Cannot continue after "${truncateForMessage(after ?? '')}": it is not a valid ${kind === 'list' ? 'name' : 'path'}`,
   );
 
 /**
  * Returns a page of a lease's files in walk order. A linear skip to the offset is fine, because a
  * lease has a bounded number of files.
  */
-function leaseFiles(request: OfKind<'lease'>, view: View): NativeReply | ClusterError {
+function readLeaseFiles(request: OfKind<'lease'>, view: View): NativeReply | ClusterError {
   const { tag, offset } = request;
   const lease = view.leases.get(leaseKey(request.lease));
   if (lease === undefined) {
@@ -248,13 +257,13 @@ function leaseFiles(request: OfKind<'lease'>, view: View): NativeReply | Cluster
       `Lease ${request.lease} does not exist: it has ended or was never granted`,
     );
   }
-  const most = Math.min(request.limit, limits.pageEntriesMax);
+  const pathsMax = Math.min(request.limit, limits.pageEntriesMax);
   const paths: string[] = [];
   let bytes = 0;
   let at = 0;
   for (const [path] of lease.files.entries()) {
     if (at++ < offset) continue;
-    if (paths.length === most || bytes >= limits.batchBytesMax) break;
+    if (paths.length === pathsMax || bytes >= limits.batchBytesMax) break;
     paths.push(path);
     bytes += path.length;
   }
@@ -262,7 +271,7 @@ function leaseFiles(request: OfKind<'lease'>, view: View): NativeReply | Cluster
   return { kind: 'leaseFiles', tag, at: view.revision, lengthMs: lease.lengthMs, paths, more };
 }
 
-function wrongPage({ offset, limit }: { offset: number; limit: number }): ClusterError | null {
+function checkPage({ offset, limit }: { offset: number; limit: number }): ClusterError | null {
   if (offset < 0)
     return new ClusterError(
       'ERR_RANGE',

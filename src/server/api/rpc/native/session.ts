@@ -6,56 +6,65 @@ import {
   type Revision,
 } from '../../../../base/index.ts';
 import type { Glob } from '../../../../core/paths/index.ts';
-import type { Cursors, Event, Reply, View } from '../../../../core/tree/index.ts';
+import type { CursorCache, Event, Reply, View } from '../../../../core/tree/index.ts';
 import type { Clock, Random } from '../../../../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { Cancel, NodeHandle } from '../../../node/index.ts';
-import { type ChangeRequest, perform, wordsFor } from '../common/changes.ts';
-import { checkGlob } from '../common/checks.ts';
-import type { Abandonable, Answerer, ClientConnection } from '../common/client-connection.ts';
-import type { RequestCounts } from '../common/counts.ts';
+import type { Abandonable, ClientConnection, Responder } from '../common/client-connection.ts';
+import {
+  type ChangeRequest,
+  describeClusterChange,
+  performClusterChange,
+} from '../common/cluster-changes.ts';
 import { FeedReaders, type Replicas } from '../common/feed-readers.ts';
 import {
   awaitEvent,
-  look,
-  lookAtLeast,
+  clampRevision,
   propose,
-  revisionAsked,
-  tooManyWaits,
-} from '../common/pending.ts';
-import { type RelayParts, relay } from '../common/relay.ts';
+  readAt,
+  readAtLeast,
+  tooManyWaitsError,
+} from '../common/pending-requests.ts';
+import { type RelayDeps, relay } from '../common/relay.ts';
+import type { RequestCounts } from '../common/request-counts.ts';
+import { checkGlob } from '../common/validation.ts';
 import {
-  asksTheTree,
   compactedReply,
-  diverged,
+  dependsOnTree,
+  divergedError,
   errorReply,
-  eventFor,
   membersReply,
-  unasked,
-  wroteReply,
+  toNativeEvent,
+  toWriteReply,
+  unsolicitedTag,
 } from './answers.ts';
 import { keepAlive } from './keep-alive.ts';
-import { answerOfNode, type NodeParts, type OwnRequest, rightTo } from './own-answers.ts';
+import {
+  getRequiredPermission,
+  handleLocalRequest,
+  type LocalRequest,
+  type LocalRequestDeps,
+} from './local-requests.ts';
 import { ProgressNotifier } from './progress-notifier.ts';
 import { NativeReadQueue } from './read-queue.ts';
-import { toSee } from './reads.ts';
+import { checkReadable } from './reads.ts';
 import { WatchStream } from './watch-stream.ts';
-import { commandOf, type WriteRequest } from './writes.ts';
+import { toCommand, type WriteRequest } from './writes.ts';
 
 /** Receives a session's replies. Its callbacks must not re-enter the session. */
 export type NativeSink = {
   /** `pinBytes` is the memory that only this reply retains; see `ResponseQueue`. */
   readonly answer: (reply: NativeReply, pinBytes: number) => void;
   /** Returns false while the send buffer is full. Watches then pause until `onDrained`. */
-  readonly room: () => boolean;
+  readonly hasCapacity: () => boolean;
 };
 
-export type NativeSessionParts = RelayParts &
-  NodeParts & {
+export type NativeSessionDeps = RelayDeps &
+  LocalRequestDeps & {
     readonly client: ClientConnection;
     /** The latest protocol version that the client supports. */
     readonly version: number;
-    readonly cursors: Cursors;
+    readonly cursors: CursorCache;
     readonly requests: RequestCounts;
     readonly replicas: Replicas;
     readonly clock: Clock;
@@ -63,7 +72,7 @@ export type NativeSessionParts = RelayParts &
     readonly sink: NativeSink;
   };
 
-type Kept = { readonly request: NativeRequest; readonly wait: Abandonable };
+type OpenWait = { readonly request: NativeRequest; readonly wait: Abandonable };
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
 type ReadRequest = OfKind<'get' | 'stat' | 'list' | 'walk'>;
 
@@ -74,39 +83,39 @@ const quotaVersion = 11;
  * Handles the requests of one native protocol connection. Replies may be sent in any order and are
  * matched by tag.
  */
-export class NativeSession implements Answerer<NativeRequest> {
+export class NativeSession implements Responder<NativeRequest> {
   readonly client: ClientConnection;
   readonly #version: number;
   readonly #reads: NativeReadQueue;
-  readonly #parts: NativeSessionParts;
+  readonly #deps: NativeSessionDeps;
   /** The cancellable waits and watches, by tag. The client's limit on waits bounds this map. */
-  readonly #waits = new Map<number, Kept>();
+  readonly #waits = new Map<number, OpenWait>();
   readonly #watches = new Map<number, WatchStream>();
   readonly #feed: FeedReaders;
   readonly #progress: ProgressNotifier;
   readonly #cancelDiverged: Cancel;
   readonly #cancelMembers: Cancel;
 
-  constructor(parts: NativeSessionParts) {
-    this.client = parts.client;
-    this.#version = parts.version;
-    this.#reads = new NativeReadQueue(this, parts, (reply) => this.#answer(reply));
-    this.#parts = parts;
-    this.#progress = new ProgressNotifier(parts.clock, parts.client.node, this.#watches);
+  constructor(deps: NativeSessionDeps) {
+    this.client = deps.client;
+    this.#version = deps.version;
+    this.#reads = new NativeReadQueue(this, deps, (reply) => this.#respond(reply));
+    this.#deps = deps;
+    this.#progress = new ProgressNotifier(deps.clock, deps.client.node, this.#watches);
     this.#feed = new FeedReaders({
-      ...parts,
-      ...parts.sink,
-      lane: parts.client.lane,
-      keep: (request, wait) => this.#keep(request, wait),
-      over: (request) => this.#over(request),
-      refuse: (request, error) => this.refuse(request, error),
+      ...deps,
+      ...deps.sink,
+      lane: deps.client.lane,
+      keep: (request, wait) => this.#registerWait(request, wait),
+      over: (request) => this.#unregisterWait(request),
+      refuse: (request, error) => this.onError(request, error),
       threw: (request, error) => this.threw(request, error, 'none'),
     });
-    this.#cancelDiverged = this.client.node.onDiverged(() => this.#endWaits(diverged()));
+    this.#cancelDiverged = this.client.node.onDiverged(() => this.#endWaits(divergedError()));
     this.#cancelMembers = this.client.node.onMembers(() =>
-      this.#guard('members', () => this.#tellMembers()),
+      this.#guard('members', () => this.#pushMembers()),
     );
-    this.client.refused = (why) => this.#endWaits(why);
+    this.client.onRevoked = (reason) => this.#endWaits(reason);
   }
 
   handle(request: NativeRequest): void {
@@ -114,31 +123,31 @@ export class NativeSession implements Answerer<NativeRequest> {
       this.#dispatch(request);
     } catch (error) {
       // A decoder found a payload malformed: that is the client's error.
-      if (error instanceof ClusterError) return this.refuse(request, error);
+      if (error instanceof ClusterError) return this.onError(request, error);
       // Once a write is proposed, it reports its own exceptions. Only these two requests take
       // effect synchronously.
-      const acts = request.kind === 'disconnect' || request.kind === 'logLevel';
-      this.threw(request, error, acts ? 'unknown' : 'none');
+      const hasEffect = request.kind === 'disconnect' || request.kind === 'logLevel';
+      this.threw(request, error, hasEffect ? 'unknown' : 'none');
     }
   }
 
   #dispatch(request: NativeRequest): void {
-    this.#parts.requests.countNative(request.kind);
+    this.#deps.requests.countNative(request.kind);
     // Idle clients send a ping every few seconds.
-    if (request.kind !== 'ping') this.client.asked += 1;
-    if (!this.client.node.serves() && asksTheTree(request)) {
-      return this.refuse(request, diverged());
+    if (request.kind !== 'ping') this.client.requestCount += 1;
+    if (!this.client.node.serves() && dependsOnTree(request)) {
+      return this.onError(request, divergedError());
     }
     switch (request.kind) {
       case 'get':
       case 'stat':
       case 'list':
-        if (this.#may(request, 'read')) this.#read(request);
+        if (this.#authorize(request, 'read')) this.#read(request);
         return;
       case 'walk':
         return this.#walk(request);
       case 'lease':
-        if (this.#may(request, 'read')) look(this, request, null);
+        if (this.#authorize(request, 'read')) readAt(this, request, null);
         return;
       case 'set':
       case 'delete':
@@ -151,17 +160,17 @@ export class NativeSession implements Answerer<NativeRequest> {
       case 'keys':
         return this.#write(request);
       case 'keepAlive':
-        if (this.#may(request, request.renew ? 'write' : 'read'))
-          keepAlive(this, request, this.#parts.sink);
+        if (this.#authorize(request, request.renew ? 'write' : 'read'))
+          keepAlive(this, request, this.#deps.sink);
         return;
       case 'members':
-        if (this.#may(request, 'know')) look(this, request, null);
+        if (this.#authorize(request, 'know')) readAt(this, request, null);
         return;
       case 'rev':
-        look(this, request, null);
+        readAt(this, request, null);
         return;
       case 'self':
-        return this.#answer({ kind: 'self', tag: request.tag, nodeId: this.client.node.id });
+        return this.#respond({ kind: 'self', tag: request.tag, nodeId: this.client.node.id });
       case 'wait':
         return this.#wait(request);
       case 'watch':
@@ -169,12 +178,12 @@ export class NativeSession implements Answerer<NativeRequest> {
       case 'entries':
       case 'state': {
         // The log contains all data regardless of permissions, so only operators may read it.
-        const node = this.#operated(request);
+        const node = this.#requireOperator(request);
         if (node !== null && !this.#isTagTaken(request)) this.#feed.handle(request, node);
         return;
       }
       case 'relay':
-        return relay(this, request, this.#parts);
+        return relay(this, request, this.#deps);
       case 'credit':
         this.#watches.get(request.tag)?.credit(request.more);
         this.#feed.credit(request.tag, request.more);
@@ -182,10 +191,10 @@ export class NativeSession implements Answerer<NativeRequest> {
       case 'cancel':
         return this.#cancel(request);
       case 'ping':
-        return this.#answer({ kind: 'pong', tag: request.tag });
+        return this.#respond({ kind: 'pong', tag: request.tag });
       case 'unknown': {
-        const words = `Cannot handle verb ${request.verb}: this node does not support it`;
-        return this.refuse(request, new ClusterError('ERR_UNKNOWN_VERB', words));
+        const message = `Cannot handle verb ${request.verb}: this node does not support it`;
+        return this.onError(request, new ClusterError('ERR_UNKNOWN_VERB', message));
       }
       default:
         return this.#administer(request);
@@ -193,7 +202,7 @@ export class NativeSession implements Answerer<NativeRequest> {
   }
 
   /** Handles requests about this node itself and requests that change the cluster. */
-  #administer(request: ChangeRequest | OwnRequest): void {
+  #administer(request: ChangeRequest | LocalRequest): void {
     switch (request.kind) {
       case 'status':
       case 'health':
@@ -201,16 +210,17 @@ export class NativeSession implements Answerer<NativeRequest> {
       case 'home':
       case 'connections':
       case 'disconnect':
-        if (this.#may(request, rightTo(request))) {
-          this.#answer(answerOfNode(request, this.client, this.#parts));
+        if (this.#authorize(request, getRequiredPermission(request))) {
+          this.#respond(handleLocalRequest(request, this.client, this.#deps));
         }
         return;
       default: {
-        const operated = this.#operated(request);
+        const operated = this.#requireOperator(request);
         if (operated === null) return;
-        this.#afterChange(request, perform(operated, request, this.#version)).catch(
-          (error: unknown) => this.threw(request, error, 'unknown'),
-        );
+        this.#respondAfterChange(
+          request,
+          performClusterChange(operated, request, this.#version),
+        ).catch((error: unknown) => this.threw(request, error, 'unknown'));
       }
     }
   }
@@ -219,14 +229,14 @@ export class NativeSession implements Answerer<NativeRequest> {
    * Pushes the member list unsolicited, so that a client that only watches can reconnect after all
    * the nodes it knew were replaced.
    */
-  #tellMembers(): void {
+  #pushMembers(): void {
     const { node } = this.client;
     if (!node.serves() || this.client.refusalTo('know') !== null) return;
-    this.#answer(membersReply(unasked, node.status()));
+    this.#respond(membersReply(unsolicitedTag, node.status()));
   }
 
   /** Resumes watches and log readers after the send buffer has drained. */
-  roomAgain(): void {
+  onDrained(): void {
     for (const watch of this.#watches.values()) watch.resume();
     this.#feed.resume();
   }
@@ -246,31 +256,31 @@ export class NativeSession implements Answerer<NativeRequest> {
   // Requests
 
   #read(request: ReadRequest): void {
-    const hidden = toSee(this.client.scope, request);
-    if (hidden !== null) return this.refuse(request, hidden);
+    const denial = checkReadable(this.client.scope, request);
+    if (denial !== null) return this.onError(request, denial);
     const { rev, least } = request;
-    if (least === null) return this.#keep(request, look(this, request, rev));
+    if (least === null) return this.#registerWait(request, readAt(this, request, rev));
     if (rev === null)
-      return this.#keep(request, lookAtLeast(this, this.#parts.clock, request, least));
-    const words = `Cannot read both at revision ${rev} and at ${least} or later: specify only one`;
-    this.refuse(request, new ClusterError('ERR_BAD_ARGUMENT', words));
+      return this.#registerWait(request, readAtLeast(this, this.#deps.clock, request, least));
+    const message = `Cannot read both at revision ${rev} and at ${least} or later: specify only one`;
+    this.onError(request, new ClusterError('ERR_BAD_ARGUMENT', message));
   }
 
   #walk(request: OfKind<'walk'>): void {
-    if (!this.#may(request, 'read')) return;
+    if (!this.#authorize(request, 'read')) return;
     const glob = checkGlob(request.glob, this.client.limits);
-    if (glob instanceof ClusterError) return this.refuse(request, glob);
+    if (glob instanceof ClusterError) return this.onError(request, glob);
     this.#read(request);
   }
 
   #write(request: WriteRequest): void {
     const { client } = this;
-    const why =
+    const reason =
       request.kind === 'keys' ? client.refusalToTakeKeys(request.space) : client.refusalTo('write');
-    if (why !== null) return this.refuse(request, why);
+    if (reason !== null) return this.onError(request, reason);
     const { limits: tree } = this.client.node.view();
-    const command = commandOf(request, { server: this.client.limits, tree }, this.#parts.random);
-    if (command instanceof ClusterError) return this.refuse(request, command);
+    const command = toCommand(request, { server: this.client.limits, tree }, this.#deps.random);
+    if (command instanceof ClusterError) return this.onError(request, command);
     const { session, seq, ackedBelow } = request;
     if (session === 0) propose(this, request, command);
     else propose(this, request, command, { session, seq, ackedBelow });
@@ -278,7 +288,7 @@ export class NativeSession implements Answerer<NativeRequest> {
 
   #wait(request: OfKind<'wait'>): void {
     const glob = this.#globToWaitFor(request);
-    if (glob !== null) this.#keep(request, awaitEvent(this, request, glob, request.rev));
+    if (glob !== null) this.#registerWait(request, awaitEvent(this, request, glob, request.rev));
   }
 
   #watch(request: OfKind<'watch'>): void {
@@ -290,41 +300,41 @@ export class NativeSession implements Answerer<NativeRequest> {
       node: client.node,
       lane: client.lane,
       glob,
-      from: revisionAsked(request.from),
+      from: clampRevision(request.from),
       previous,
       to: {
         events: (events, progress) => this.#sendEvents(tag, events, progress, previous),
         compacted: (next, oldest) => {
           client.release(stream);
-          this.#over(request);
-          this.#answer(compactedReply(tag, next, oldest));
+          this.#unregisterWait(request);
+          this.#respond(compactedReply(tag, next, oldest));
         },
-        room: this.#parts.sink.room,
+        hasCapacity: this.#deps.sink.hasCapacity,
         threw: (error) => this.threw(request, error, 'none'),
       },
     });
-    if (!client.hold(stream)) {
-      return this.refuse(request, tooManyWaits(client));
+    if (!client.registerWait(stream)) {
+      return this.onError(request, tooManyWaitsError(client));
     }
-    this.#keep(request, stream);
+    this.#registerWait(request, stream);
     this.#watches.set(tag, stream);
-    this.#progress.begin();
+    this.#progress.start();
     stream.credit(request.credits);
   }
 
   #globToWaitFor(request: OfKind<'wait'> | OfKind<'watch'>): Glob | null {
-    if (!this.#may(request, 'read')) return null;
+    if (!this.#authorize(request, 'read')) return null;
     if (this.#isTagTaken(request)) return null;
     const glob = checkGlob(request.glob, this.client.limits);
-    const why = glob instanceof ClusterError ? glob : toSee(this.client.scope, request);
-    if (why !== null) this.refuse(request, why);
-    return why === null ? (glob as Glob) : null;
+    const reason = glob instanceof ClusterError ? glob : checkReadable(this.client.scope, request);
+    if (reason !== null) this.onError(request, reason);
+    return reason === null ? (glob as Glob) : null;
   }
 
   #isTagTaken(request: NativeRequest): boolean {
     if (!this.#waits.has(request.tag)) return false;
-    const words = `Cannot wait: tag ${request.tag} is in use by another wait`;
-    this.refuse(request, new ClusterError('ERR_BAD_ARGUMENT', words));
+    const message = `Cannot wait: tag ${request.tag} is in use by another wait`;
+    this.onError(request, new ClusterError('ERR_BAD_ARGUMENT', message));
     return true;
   }
 
@@ -334,27 +344,27 @@ export class NativeSession implements Answerer<NativeRequest> {
     this.abandon(tag);
     const error = new ClusterError('ERR_CANCELLED', 'The wait was cancelled by the client');
     // Waits and reads change nothing, so the effect is known.
-    this.#answer({ ...errorReply(this.client.node, tag, error), effect: 'none' });
+    this.#respond({ ...errorReply(this.client.node, tag, error), effect: 'none' });
   }
 
   /**
    * Fails all waits, because the node's state has diverged or the client's permissions were
    * revoked.
    */
-  #endWaits(why: ClusterError): void {
+  #endWaits(reason: ClusterError): void {
     for (const { request, wait } of [...this.#waits.values()]) {
       try {
         wait.abandon();
         this.client.release(wait);
-        this.refuse(request, why);
+        this.onError(request, reason);
       } catch (error) {
         this.threw(request, error, 'none');
       }
     }
   }
 
-  async #afterChange(request: ChangeRequest, changed: Promise<void>): Promise<void> {
-    this.client.begin();
+  async #respondAfterChange(request: ChangeRequest, changed: Promise<void>): Promise<void> {
+    this.client.beginRequest();
     let error: ClusterError | null = null;
     try {
       await changed;
@@ -362,30 +372,30 @@ export class NativeSession implements Answerer<NativeRequest> {
       if (!(cause instanceof ClusterError)) throw cause;
       error = cause;
     } finally {
-      this.client.end();
+      this.client.endRequest();
     }
-    this.client.audit(wordsFor(request), error?.code);
+    this.client.audit(describeClusterChange(request), error?.code);
     if (this.client.closed) return;
-    if (error !== null) this.refuse(request, error);
-    else this.#answer(membersReply(request.tag, this.client.node.status()));
+    if (error !== null) this.onError(request, error);
+    else this.#respond(membersReply(request.tag, this.client.node.status()));
   }
 
-  #may(request: NativeRequest, what: Parameters<ClientConnection['refusalTo']>[0]): boolean {
-    const why = this.client.refusalTo(what);
-    if (why !== null) this.refuse(request, why);
-    return why === null;
+  #authorize(request: NativeRequest, what: Parameters<ClientConnection['refusalTo']>[0]): boolean {
+    const reason = this.client.refusalTo(what);
+    if (reason !== null) this.onError(request, reason);
+    return reason === null;
   }
 
   /**
    * Returns the unrestricted node. If the client is not an operator, rejects the request and
    * returns `null`.
    */
-  #operated(request: NativeRequest): NodeHandle | null {
-    return this.#may(request, 'operate') ? this.client.operated : null;
+  #requireOperator(request: NativeRequest): NodeHandle | null {
+    return this.#authorize(request, 'operate') ? this.client.operatorNode : null;
   }
 
   /** Registers a wait that is still open, so that it can be cancelled. */
-  #keep(request: NativeRequest, wait: Abandonable | null): void {
+  #registerWait(request: NativeRequest, wait: Abandonable | null): void {
     if (wait !== null) this.#waits.set(request.tag, { request, wait });
   }
 
@@ -393,7 +403,7 @@ export class NativeSession implements Answerer<NativeRequest> {
    * Unregisters `request` after its final response. Another request's wait with the same tag is
    * left alone.
    */
-  #over(request: NativeRequest): void {
+  #unregisterWait(request: NativeRequest): void {
     if (this.#waits.size === 0 || this.#waits.get(request.tag)?.request !== request) return;
     this.#waits.delete(request.tag);
     this.#watches.delete(request.tag);
@@ -401,37 +411,37 @@ export class NativeSession implements Answerer<NativeRequest> {
 
   // Responses
 
-  wrote(request: NativeRequest, reply: Reply): void {
+  onWrite(request: NativeRequest, reply: Reply): void {
     assert('session' in request, 'only writes are proposed');
-    this.#answer(wroteReply(request, reply));
+    this.#respond(toWriteReply(request, reply));
   }
 
-  viewed(request: NativeRequest, view: View): void {
-    this.#over(request);
+  onRead(request: NativeRequest, view: View): void {
+    this.#unregisterWait(request);
     // The member list also waits for the read barrier, because this node may be about to set its
     // data aside.
     if (request.kind === 'members') {
-      return this.#answer(membersReply(request.tag, this.client.node.status()));
+      return this.#respond(membersReply(request.tag, this.client.node.status()));
     }
     this.#reads.add(request, view);
   }
 
-  happened(request: NativeRequest, event: Event): void {
-    this.#over(request);
+  onEvent(request: NativeRequest, event: Event): void {
+    this.#unregisterWait(request);
     const { body } = event;
-    this.#parts.sink.answer(
-      { kind: 'event', tag: request.tag, event: eventFor(event, false) },
+    this.#deps.sink.answer(
+      { kind: 'event', tag: request.tag, event: toNativeEvent(event, false) },
       body.length,
     );
   }
 
-  refuse(request: NativeRequest, error: ClusterError): void {
-    this.#over(request);
+  onError(request: NativeRequest, error: ClusterError): void {
+    this.#unregisterWait(request);
     const reply = errorReply(this.client.node, request.tag, error);
     // Older clients treat an unknown code as ERR_BAD_ARGUMENT, which permanently ends their service
     // registrations.
     const isUnknown = error.code === 'ERR_QUOTA_EXCEEDED' && this.#version < quotaVersion;
-    this.#answer(isUnknown ? { ...reply, code: 'ERR_DISK_FULL' } : reply);
+    this.#respond(isUnknown ? { ...reply, code: 'ERR_DISK_FULL' } : reply);
   }
 
   threw(request: NativeRequest, error: unknown, effect: Effect): void {
@@ -440,17 +450,17 @@ export class NativeSession implements Answerer<NativeRequest> {
       // A credit carries the tag of the watch that it resumes.
       const isOwn = this.#waits.get(request.tag)?.request === request;
       if (isOwn || request.kind === 'credit') this.abandon(request.tag);
-      if (!this.client.closed) this.refuse(request, internalError(effect));
+      if (!this.client.closed) this.onError(request, internalError(effect));
     });
   }
 
   /** Ends the wait or watch with this tag, if there is one, without a response. */
   abandon(tag: number): void {
-    const kept = this.#waits.get(tag);
-    if (kept === undefined) return;
-    this.#over(kept.request);
-    this.client.release(kept.wait);
-    kept.wait.abandon();
+    const open = this.#waits.get(tag);
+    if (open === undefined) return;
+    this.#unregisterWait(open.request);
+    this.client.release(open.wait);
+    open.wait.abandon();
   }
 
   /** For work that has no request left to fail. */
@@ -459,12 +469,15 @@ export class NativeSession implements Answerer<NativeRequest> {
   }
 
   #sendEvents(tag: number, events: readonly Event[], progress: Revision, previous: boolean): void {
-    const all = events.map((event) => eventFor(event, previous));
-    const bytes = all.reduce((sum, it) => sum + it.body.length + (it.previous?.length ?? 0), 0);
-    this.#parts.sink.answer({ kind: 'events', tag, progress, events: all }, bytes);
+    const all = events.map((event) => toNativeEvent(event, previous));
+    const bytes = all.reduce(
+      (sum, event) => sum + event.body.length + (event.previous?.length ?? 0),
+      0,
+    );
+    this.#deps.sink.answer({ kind: 'events', tag, progress, events: all }, bytes);
   }
 
-  #answer(reply: NativeReply): void {
-    this.#parts.sink.answer(reply, 0);
+  #respond(reply: NativeReply): void {
+    this.#deps.sink.answer(reply, 0);
   }
 }

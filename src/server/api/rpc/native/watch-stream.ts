@@ -3,10 +3,10 @@ import type { Glob } from '../../../../core/paths/index.ts';
 import type { Event } from '../../../../core/tree/index.ts';
 import type { Cancel, ClientNode, EventWatcher, Lane, Slice, Task } from '../../../node/index.ts';
 import type { Abandonable } from '../common/client-connection.ts';
-import { eventSteps, revisionSteps } from '../common/pending.ts';
+import { eventSteps, revisionSteps } from '../common/pending-requests.ts';
 
 /** Receives the output of a watch stream. */
-export type StreamEvents = {
+export type WatchStreamSink = {
   /**
    * Delivers the remaining events up to revision `progress`. An empty list is a progress
    * notification.
@@ -15,19 +15,19 @@ export type StreamEvents = {
   /** Ends the stream: it needed revision `next`, but the history before `oldest` was compacted. */
   readonly compacted: (next: Revision, oldest: Revision) => void;
   /** Returns false while the connection's send buffer is full. */
-  readonly room: () => boolean;
+  readonly hasCapacity: () => boolean;
   /** Ends the stream after an unexpected exception. */
   readonly threw: (error: unknown) => void;
 };
 
-export type StreamParts = {
+export type WatchStreamDeps = {
   readonly node: ClientNode;
   readonly lane: Lane;
   readonly glob: Glob;
   readonly from: Revision;
   /** If true, each event includes the previous value, which counts towards its size. */
   readonly previous: boolean;
-  readonly to: StreamEvents;
+  readonly to: WatchStreamSink;
 };
 
 /**
@@ -40,20 +40,20 @@ export type StreamParts = {
  * almost no memory, and an idle watch never falls behind.
  */
 export class WatchStream implements Abandonable, Task {
-  readonly #parts: StreamParts;
+  readonly #deps: WatchStreamDeps;
   #next: Revision;
   /** The last revision reported to the client as complete. */
-  #told: number;
+  #reportedRevision: number;
   #credits = 0;
-  #live: Live | null = null;
+  #live: LiveSubscription | null = null;
   /** True while the stream is scheduled to read a slice of history. */
   #reading = false;
-  #over = false;
+  #isDone = false;
 
-  constructor(parts: StreamParts) {
-    this.#parts = parts;
-    this.#next = parts.from;
-    this.#told = parts.from - 1;
+  constructor(deps: WatchStreamDeps) {
+    this.#deps = deps;
+    this.#next = deps.from;
+    this.#reportedRevision = deps.from - 1;
   }
 
   /** Grants credits for `count` more events. */
@@ -64,15 +64,15 @@ export class WatchStream implements Abandonable, Task {
 
   /** Continues if the stream was paused for lack of credits or buffer space. */
   resume(): void {
-    if (this.#over || this.#live !== null || this.#reading) return;
+    if (this.#isDone || this.#live !== null || this.#reading) return;
     this.#reading = true;
-    this.#parts.lane.start(this);
+    this.#deps.lane.start(this);
   }
 
   /** Stops the stream without notifying the client. */
   abandon(): void {
-    this.#over = true;
-    this.#parts.lane.cancel(this);
+    this.#isDone = true;
+    this.#deps.lane.cancel(this);
     this.#live?.stop();
     this.#live = null;
   }
@@ -80,7 +80,7 @@ export class WatchStream implements Abandonable, Task {
   /** Ends the stream, since events may be missing from here on. */
   threw(error: unknown): void {
     this.abandon();
-    this.#parts.to.threw(error);
+    this.#deps.to.threw(error);
   }
 
   /**
@@ -88,17 +88,17 @@ export class WatchStream implements Abandonable, Task {
    * revision. All events up to `latest` must have been delivered, so this is never called during
    * delivery.
    */
-  notifyProgress(newest: Revision, revisionsMin: number): void {
-    if (this.#live?.isDelayed === false) this.#sendProgress(newest, revisionsMin);
+  notifyProgress(latest: Revision, revisionsMin: number): void {
+    if (this.#live?.isDelayed === false) this.#sendProgress(latest, revisionsMin);
   }
 
-  #sendProgress(newest: Revision, revisionsMin: number): void {
-    if (this.#live === null || newest - this.#told < revisionsMin) return;
-    if (!this.#parts.to.room()) return;
-    assert(newest >= this.#told, 'W2: progress never decreases');
-    this.#next = revision(newest + 1);
-    this.#told = newest;
-    this.#parts.to.events([], newest);
+  #sendProgress(latest: Revision, revisionsMin: number): void {
+    if (this.#live === null || latest - this.#reportedRevision < revisionsMin) return;
+    if (!this.#deps.to.hasCapacity()) return;
+    assert(latest >= this.#reportedRevision, 'W2: progress never decreases');
+    this.#next = revision(latest + 1);
+    this.#reportedRevision = latest;
+    this.#deps.to.events([], latest);
   }
 
   /**
@@ -114,18 +114,18 @@ export class WatchStream implements Abandonable, Task {
     }
     const revisions = Math.min(Math.max(this.#next - from, 0), limits.catchUpRevisions);
     slice.spend(revisions * revisionSteps + (credits - this.#credits) * eventSteps);
-    return this.#reading && !this.#over;
+    return this.#reading && !this.#isDone;
   }
 
   #readSlice(): void {
     this.#reading = false;
-    if (this.#over) return;
-    const { node, glob, previous } = this.#parts;
+    if (this.#isDone) return;
+    const { node, glob, previous } = this.#deps;
     const events: Event[] = [];
     let [bytes, work, left] = [0, 0, limits.catchUpRevisions as number];
     while (left > 0 && events.length < limits.catchUpEvents && bytes < limits.batchBytesMax) {
       const past = node.pastEvent(glob, this.#next, left);
-      if (past.kind === 'compacted') return this.#end(events, past.oldest);
+      if (past.kind === 'compacted') return this.#endCompacted(events, past.oldest);
       if (past.kind === 'none') {
         this.#next = past.next;
         if (past.next > node.view().revision) return this.#goLive(events);
@@ -135,74 +135,74 @@ export class WatchStream implements Abandonable, Task {
       left -= event.revision - this.#next + 1;
       this.#next = event.revision;
       // Pause until there are credits and buffer space.
-      if (events.length >= this.#credits || !this.#parts.to.room()) return this.#give(events);
+      if (events.length >= this.#credits || !this.#deps.to.hasCapacity()) return this.#send(events);
       events.push(event);
       bytes += event.body.length + (previous ? (event.previous?.length ?? 0) : 0);
-      this.#next = after(event);
+      this.#next = revisionAfter(event);
       work += past.work;
       if (work >= limits.watchSearchWork) break;
     }
-    this.#give(events);
-    if (this.#over) return;
+    this.#send(events);
+    if (this.#isDone) return;
     this.#reading = true;
   }
 
   #goLive(events: readonly Event[]): void {
-    this.#give(events);
-    if (this.#over) return;
+    this.#send(events);
+    if (this.#isDone) return;
     // This runs synchronously after the last history read, so no event can be missed.
-    this.#live = new Live(this);
-    this.#live.start(this.#parts.node, this.#parts.glob, this.#next);
+    this.#live = new LiveSubscription(this);
+    this.#live.start(this.#deps.node, this.#deps.glob, this.#next);
     // Tell a client that was reading history that it has caught up.
-    this.#sendProgress(this.#parts.node.view().revision, 1);
+    this.#sendProgress(this.#deps.node.view().revision, 1);
   }
 
   /**
    * Called only by `LiveSubscription`. Returns false if the event was not sent and the stream has
    * paused.
    */
-  take(event: Event): boolean {
+  offer(event: Event): boolean {
     assert(event.revision >= this.#next, 'W2: a watch never receives a duplicate or older event');
     this.#next = event.revision;
-    if (this.#credits === 0 || !this.#parts.to.room()) {
+    if (this.#credits === 0 || !this.#deps.to.hasCapacity()) {
       this.#live = null;
       return false;
     }
-    this.#give([event]);
-    this.#next = after(event);
+    this.#send([event]);
+    this.#next = revisionAfter(event);
     return true;
   }
 
   /** Called only by `LiveSubscription`. */
-  forgotten(oldest: Revision): void {
+  onCompacted(oldest: Revision): void {
     this.#live = null;
-    this.#end([], oldest);
+    this.#endCompacted([], oldest);
   }
 
-  #give(events: readonly Event[]): void {
+  #send(events: readonly Event[]): void {
     const last = events.at(-1);
     if (last === undefined) return;
     this.#credits -= events.length;
     assert(this.#credits >= 0, 'a watch sends no more events than it has credits for');
-    this.#told = last.revision;
-    this.#parts.to.events(events, last.revision);
+    this.#reportedRevision = last.revision;
+    this.#deps.to.events(events, last.revision);
   }
 
-  #end(events: readonly Event[], oldest: Revision): void {
-    this.#give(events);
-    if (this.#over) return;
+  #endCompacted(events: readonly Event[], oldest: Revision): void {
+    this.#send(events);
+    if (this.#isDone) return;
     this.abandon();
-    this.#parts.to.compacted(this.#next, oldest);
+    this.#deps.to.compacted(this.#next, oldest);
   }
 }
 
-const after = (event: Event): Revision => revision(event.revision + 1);
+const revisionAfter = (event: Event): Revision => revision(event.revision + 1);
 
 /**
  * A subscription to the node's events. It may receive events before `start` returns, and ignores
  * them once stopped.
  */
-class Live implements EventWatcher {
+class LiveSubscription implements EventWatcher {
   readonly #stream: WatchStream;
   #cancel: Cancel | null = null;
   #stopped = false;
@@ -235,7 +235,7 @@ class Live implements EventWatcher {
 
   event(event: Event): void {
     try {
-      if (!this.#stopped && !this.#stream.take(event)) this.stop();
+      if (!this.#stopped && !this.#stream.offer(event)) this.stop();
     } catch (error) {
       this.threw(error);
     }
@@ -245,7 +245,7 @@ class Live implements EventWatcher {
     if (this.#stopped) return;
     this.stop();
     try {
-      this.#stream.forgotten(oldest);
+      this.#stream.onCompacted(oldest);
     } catch (error) {
       this.threw(error);
     }

@@ -2,7 +2,7 @@ import { ClusterError, keyRandomBits, unreachable } from '../../../../base/index
 import {
   type Command,
   type Compare,
-  checkKeysAsked,
+  checkKeysRequest,
   type Operation,
   type TreeLimits,
   type Write,
@@ -13,23 +13,23 @@ import {
   type NativeRequest,
   transactionBytes,
 } from '../../../../protocol/native/index.ts';
-import { checkBody, checkPath, checkPrefix } from '../common/checks.ts';
 import type { ServerLimits } from '../common/client-connection.ts';
+import { checkBody, checkPath, checkPrefix } from '../common/validation.ts';
 
 /** A request that is proposed as a command, with or without a session. */
 export type WriteRequest = Extract<NativeRequest, { readonly session: unknown }>;
 type OfKind<Kind extends WriteRequest['kind']> = Extract<WriteRequest, { readonly kind: Kind }>;
 
 /** The limits of this node and of its cluster. */
-export type Bounds = { readonly server: ServerLimits; readonly tree: TreeLimits };
+export type WriteLimits = { readonly server: ServerLimits; readonly tree: TreeLimits };
 
 /**
  * Validates `request` and converts it to a command. A request rejected here consumes no revision or
  * log entry. The tree performs the checks that depend on the state.
  */
-export function commandOf(
+export function toCommand(
   request: WriteRequest,
-  bounds: Bounds,
+  bounds: WriteLimits,
   random: Random,
 ): Command | ClusterError {
   switch (request.kind) {
@@ -37,28 +37,28 @@ export function commandOf(
     case 'delete':
     case 'create':
     case 'count':
-      return writeOf(request, bounds);
+      return toWrite(request, bounds);
     case 'nop':
       return { kind: 'nop' };
     case 'transact':
-      return transactionOf(request, bounds);
+      return toTransaction(request, bounds);
     case 'grant':
-      return checkGrant(request, bounds) ?? grantOf(request);
+      return checkGrant(request, bounds) ?? toGrantCommand(request);
     case 'revoke':
       return { kind: 'revoke', lease: request.lease };
     case 'keys':
-      return keysOf(request, random);
+      return toKeysCommand(request, random);
     default:
       return unreachable(request);
   }
 }
 
-function keysOf(
+function toKeysCommand(
   { begin, count, form, skip, space, start }: OfKind<'keys'>,
   random: Random,
 ): Command | ClusterError {
-  const wrong = checkKeysAsked({ begin, count, space });
-  if (wrong !== null) return new ClusterError(wrong.code, wrong.detail);
+  const error = checkKeysRequest({ begin, count, space });
+  if (error !== null) return new ClusterError(error.code, error.detail);
   const [top = 0, ...rest] = random.bytes(Math.ceil(keyRandomBits / 8));
   const bits = rest.reduce((sum, byte) => sum * 256 + byte, top % 2 ** (keyRandomBits % 8));
   return { kind: 'takeKeys', space, form, count, random: bits, start, skip, begin };
@@ -66,11 +66,11 @@ function keysOf(
 
 type NativeWrite = Exclude<NativeOperation, { readonly kind: 'get' }>;
 
-function writeOf(write: NativeWrite, { server }: Bounds): Write | ClusterError {
+function toWrite(write: NativeWrite, { server }: WriteLimits): Write | ClusterError {
   if (write.kind === 'create') {
     const { prefix, body, lease } = write;
-    const wrong = checkPrefix(prefix, server) ?? checkBody(prefix, body, server);
-    return wrong ?? { kind: 'create', prefix, body, ...tied(lease) };
+    const error = checkPrefix(prefix, server) ?? checkBody(prefix, body, server);
+    return error ?? { kind: 'create', prefix, body, ...leaseField(lease) };
   }
   const path = checkPath(write.path, server);
   if (path instanceof ClusterError) return path;
@@ -78,7 +78,9 @@ function writeOf(write: NativeWrite, { server }: Bounds): Write | ClusterError {
   switch (write.kind) {
     case 'set': {
       const { body, lease } = write;
-      return checkBody(path, body, server) ?? { kind: 'set', path, body, guard, ...tied(lease) };
+      return (
+        checkBody(path, body, server) ?? { kind: 'set', path, body, guard, ...leaseField(lease) }
+      );
     }
     case 'delete':
       return { kind: 'delete', path, guard };
@@ -89,10 +91,11 @@ function writeOf(write: NativeWrite, { server }: Bounds): Write | ClusterError {
   }
 }
 
-const tied = (lease: OfKind<'set'>['lease']): Pick<Extract<Write, { kind: 'set' }>, 'lease'> =>
-  lease === 0 ? {} : { lease };
+const leaseField = (
+  lease: OfKind<'set'>['lease'],
+): Pick<Extract<Write, { kind: 'set' }>, 'lease'> => (lease === 0 ? {} : { lease });
 
-const grantOf = ({ lengthMs, window }: OfKind<'grant'>): Command => ({
+const toGrantCommand = ({ lengthMs, window }: OfKind<'grant'>): Command => ({
   kind: 'grant',
   lengthMs,
   window,
@@ -100,12 +103,12 @@ const grantOf = ({ lengthMs, window }: OfKind<'grant'>): Command => ({
 
 function checkGrant(
   { lengthMs, window }: OfKind<'grant'>,
-  { tree: { leaseLengthMsMin: least, leaseLengthMsMax: most, sessionWindowMax } }: Bounds,
+  { tree: { leaseLengthMsMin: minMs, leaseLengthMsMax: maxMs, sessionWindowMax } }: WriteLimits,
 ): ClusterError | null {
-  if (lengthMs < least || lengthMs > most) {
+  if (lengthMs < minMs || lengthMs > maxMs) {
     return new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot grant a lease of ${lengthMs} ms: the length must be from ${least} to ${most} ms`,
+      `Cannot grant a lease of ${lengthMs} ms: the length must be from ${minMs} to ${maxMs} ms`,
     );
   }
   if (window <= sessionWindowMax) return null;
@@ -115,42 +118,43 @@ function checkGrant(
   );
 }
 
-function transactionOf(request: OfKind<'transact'>, bounds: Bounds): Command | ClusterError {
+function toTransaction(request: OfKind<'transact'>, bounds: WriteLimits): Command | ClusterError {
   const tooLarge = checkTransaction(request, bounds.tree);
   if (tooLarge !== null) return tooLarge;
   const compares: Compare[] = [];
   for (const [i, compare] of request.compares.entries()) {
     const path = checkPath(compare.path, bounds.server, 'compare');
-    if (path instanceof ClusterError) return within(`compare ${i + 1}`, path);
+    if (path instanceof ClusterError) return withTransactionContext(`compare ${i + 1}`, path);
     compares.push({ ...compare, path });
   }
-  const ifTrue = operationsOf(request.ifTrue, bounds);
+  const ifTrue = toOperations(request.ifTrue, bounds);
   if (ifTrue instanceof ClusterError) return ifTrue;
-  const ifFalse = operationsOf(request.ifFalse, bounds);
+  const ifFalse = toOperations(request.ifFalse, bounds);
   if (ifFalse instanceof ClusterError) return ifFalse;
   return { kind: 'transaction', compares, ifTrue, ifFalse };
 }
 
-function operationsOf(
+function toOperations(
   operations: readonly NativeOperation[],
-  bounds: Bounds,
+  bounds: WriteLimits,
 ): Operation[] | ClusterError {
   const list: Operation[] = [];
   for (const [i, operation] of operations.entries()) {
-    const checked = operationOf(operation, bounds);
-    if (checked instanceof ClusterError) return within(`operation ${i + 1}`, checked);
+    const checked = toOperation(operation, bounds);
+    if (checked instanceof ClusterError)
+      return withTransactionContext(`operation ${i + 1}`, checked);
     list.push(checked);
   }
   return list;
 }
 
-function operationOf(operation: NativeOperation, bounds: Bounds): Operation | ClusterError {
-  if (operation.kind !== 'get') return writeOf(operation, bounds);
+function toOperation(operation: NativeOperation, bounds: WriteLimits): Operation | ClusterError {
+  if (operation.kind !== 'get') return toWrite(operation, bounds);
   const path = checkPath(operation.path, bounds.server, 'get');
   return path instanceof ClusterError ? path : { kind: 'get', path };
 }
 
-const within = (what: string, { code, message }: ClusterError): ClusterError =>
+const withTransactionContext = (what: string, { code, message }: ClusterError): ClusterError =>
   new ClusterError(code, `In ${what} of the transaction: ${message}`);
 
 /** Applies the cluster's limits, counting the same way as the tree. */

@@ -80,9 +80,9 @@ export class Stream {
     const scheme = location.protocol === 'https:' ? 'wss' : 'ws';
     const socket = new WebSocket(`${scheme}://${location.host}/$live?ticket=${ticket}`);
     this.#socket = socket;
-    const patience = setTimeout(() => socket.close(), ticketMsMax);
+    const timeout = setTimeout(() => socket.close(), ticketMsMax);
     socket.onopen = () => {
-      clearTimeout(patience);
+      clearTimeout(timeout);
       this.#busy = false;
       this.#tries = 0;
       this.#pauseMs = pauseMsMin;
@@ -96,7 +96,7 @@ export class Stream {
       for (const message of JSON.parse(data)) this.#to.message(message);
     };
     socket.onclose = () => {
-      clearTimeout(patience);
+      clearTimeout(timeout);
       this.#busy = false;
       if (socket === this.#socket) this.#lose();
     };

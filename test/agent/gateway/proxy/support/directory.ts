@@ -1,15 +1,15 @@
-import type { Directory } from '../../../../../src/agent/gateway/directory.ts';
+import type { ServiceDirectory } from '../../../../../src/agent/gateway/service-directory.ts';
 import {
   anyHost,
   type Endpoint,
   type HostRoutes,
+  matchRoute,
   parseRoutes,
-  routeIn,
   serviceOfHost,
 } from '../../../../../src/core/services/index.ts';
 
 /** Services and routes that a test controls. */
-export class MadeUpDirectory implements Directory {
+export class FakeServiceDirectory implements ServiceDirectory {
   isKnown = true;
   readonly #services = new Map<string, readonly Endpoint[]>();
   readonly #routes = new Map<string, HostRoutes>();
@@ -26,11 +26,11 @@ export class MadeUpDirectory implements Directory {
 
   readonly route = (host: string, path: string, allowsImplicit: () => boolean) => {
     const routes = this.#routes.get(host);
-    if (routes !== undefined) return routeIn(routes, path);
+    if (routes !== undefined) return matchRoute(routes, path);
     const service = serviceOfHost(host, 'doozer');
     if (service !== null) return allowsImplicit() ? { service, tag: null } : null;
     const others = this.#routes.get(anyHost);
-    return others === undefined ? null : routeIn(others, path);
+    return others === undefined ? null : matchRoute(others, path);
   };
 
   readonly onChange = (call: () => void) => {
@@ -65,6 +65,6 @@ export class MadeUpDirectory implements Directory {
 
 const endpointsAt = (ports: readonly number[], more: Partial<Endpoint>): readonly Endpoint[] =>
   ports.map((port) => {
-    const usual = { ports: {}, tags: [], version: '', meta: {}, state: 'passing' as const };
-    return { id: `i${port}`, address: `127.0.0.1:${port}`, weight: 100, ...usual, ...more };
+    const defaults = { ports: {}, tags: [], version: '', meta: {}, state: 'passing' as const };
+    return { id: `i${port}`, address: `127.0.0.1:${port}`, weight: 100, ...defaults, ...more };
   });

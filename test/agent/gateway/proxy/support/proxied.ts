@@ -15,28 +15,28 @@ import {
   type Socket,
 } from 'node:net';
 import { onTestFinished, vi } from 'vitest';
-import { HttpProxy, type ProxyParts } from '../../../../../src/agent/gateway/proxy/proxy.ts';
+import { HttpProxy, type ProxyDeps } from '../../../../../src/agent/gateway/proxy/proxy.ts';
 import { limits } from '../../../../../src/base/index.ts';
 import { systemClock } from '../../../../../src/io/system/index.ts';
 import { silentLogger } from '../../../../server/api/rpc/support/silent.ts';
-import { MadeUpDirectory } from './directory.ts';
+import { FakeServiceDirectory } from './directory.ts';
 
 /** Waits until `check` passes, with a timeout that allows for a busy machine. */
 export const until = (check: () => void): Promise<void> => vi.waitFor(check, 30_000);
 
 export type Proxied = {
   readonly proxy: HttpProxy;
-  readonly directory: MadeUpDirectory;
+  readonly directory: FakeServiceDirectory;
   readonly port: number;
 };
 
 /** Starts a proxy on a free port, with a service directory that the test fills. */
-export async function proxied(parts: Partial<ProxyParts> = {}): Promise<Proxied> {
-  const directory = new MadeUpDirectory();
-  const usual = { clock: systemClock(), logger: silentLogger };
+export async function startProxy(parts: Partial<ProxyDeps> = {}): Promise<Proxied> {
+  const directory = new FakeServiceDirectory();
+  const defaults = { clock: systemClock(), logger: silentLogger };
   // Tests of reused connections must not depend on the speed of the machine.
   const times = { idleMs: 600_000, ...parts.times };
-  const proxy = new HttpProxy({ directory, ...usual, ...parts, times });
+  const proxy = new HttpProxy({ directory, ...defaults, ...parts, times });
   onTestFinished(() => proxy.stop());
   const address = await proxy.listen('127.0.0.1:0');
   return { proxy, directory, port: Number(address.split(':')[1]) };
@@ -61,12 +61,12 @@ export async function instance(answer: RequestListener): Promise<{ port: number;
 }
 
 /** Starts a TCP instance that passes each connection to the test. */
-export async function rawInstance(take: (socket: Socket) => void): Promise<number> {
+export async function rawInstance(onConnection: (socket: Socket) => void): Promise<number> {
   const sockets = new Set<Socket>();
   const server = createPlainServer((socket) => {
     sockets.add(socket);
     socket.on('error', () => {});
-    take(socket);
+    onConnection(socket);
   });
   onTestFinished(() => {
     server.close();
@@ -84,14 +84,14 @@ export async function closedPort(): Promise<number> {
   return port;
 }
 
-export type Answer = {
+export type TestResponse = {
   readonly status: number;
   readonly headers: IncomingMessage['headers'];
   readonly body: string;
   readonly trailers: IncomingMessage['trailers'];
 };
 
-export type Asked = {
+export type TestRequest = {
   readonly method?: string;
   readonly path?: string;
   readonly headers?: OutgoingHttpHeaders;
@@ -100,8 +100,12 @@ export type Asked = {
 };
 
 /** Sends a request for `host` through the proxy. @throws if the response is truncated. */
-export async function ask(port: number, host: string, asked: Asked = {}): Promise<Answer> {
-  const { agent = new Agent(), body, headers, method = 'GET', path = '/' } = asked;
+export async function sendRequest(
+  port: number,
+  host: string,
+  options: TestRequest = {},
+): Promise<TestResponse> {
+  const { agent = new Agent(), body, headers, method = 'GET', path = '/' } = options;
   const sent = request({
     ...{ port, method, path, agent, host: '127.0.0.1' },
     headers: { host, ...headers },

@@ -3,7 +3,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
 
-export type ProxyHabits = {
+export type ProxyOptions = {
   /** A path prefix before `/v1`, which the proxy strips. */
   readonly prefix?: string;
   /** Buffers each response until it is complete. */
@@ -23,29 +23,32 @@ export type Proxy = {
 /** Starts a reverse proxy that sends all requests to the node over one connection. */
 export async function startProxy(
   node: { readonly port: number },
-  { buffers = false, idleMs = 0, prefix = '' }: ProxyHabits,
+  { buffers = false, idleMs = 0, prefix = '' }: ProxyOptions,
 ): Promise<Proxy> {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   const sockets = new Set<Socket>();
-  const proxy = createServer((asked, response) => {
-    const behind = request({
+  const proxy = createServer((incoming, response) => {
+    const upstream = request({
       ...{ host: '127.0.0.1', port: node.port, agent },
-      method: asked.method,
-      path: (asked.url ?? '').slice(prefix.length),
-      headers: passedOn(asked.headers),
+      method: incoming.method,
+      path: (incoming.url ?? '').slice(prefix.length),
+      headers: endToEndHeaders(incoming.headers),
     });
-    behind.on('socket', (socket) => sockets.add(socket));
-    behind.setTimeout(idleMs, () => behind.destroy());
-    behind.on('error', () => response.destroy());
-    behind.on('response', async (answer) => {
-      response.on('close', () => answer.destroy());
-      answer.on('error', () => response.destroy());
-      const whole = buffers ? await buffer(answer) : null;
-      response.writeHead(answer.statusCode ?? 502, passedOn(answer.headers));
-      if (whole === null) answer.pipe(response);
+    upstream.on('socket', (socket) => sockets.add(socket));
+    upstream.setTimeout(idleMs, () => upstream.destroy());
+    upstream.on('error', () => response.destroy());
+    upstream.on('response', async (upstreamResponse) => {
+      response.on('close', () => upstreamResponse.destroy());
+      upstreamResponse.on('error', () => response.destroy());
+      const whole = buffers ? await buffer(upstreamResponse) : null;
+      response.writeHead(
+        upstreamResponse.statusCode ?? 502,
+        endToEndHeaders(upstreamResponse.headers),
+      );
+      if (whole === null) upstreamResponse.pipe(response);
       else response.end(whole);
     });
-    asked.pipe(behind);
+    incoming.pipe(upstream);
   });
   await new Promise<void>((resolve) => void proxy.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => {
@@ -58,7 +61,7 @@ export async function startProxy(
 }
 
 /** Removes the hop-by-hop headers. */
-function passedOn({
+function endToEndHeaders({
   connection: _,
   'keep-alive': __,
   'transfer-encoding': ___,

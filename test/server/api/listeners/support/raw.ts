@@ -5,11 +5,11 @@ import type { Socket } from 'node:net';
 export const nextAccepted = (): Promise<Socket> =>
   new Promise((resolve) => {
     const channel = 'net.server.socket';
-    const heard = (message: unknown) => {
-      unsubscribe(channel, heard);
+    const onSocket = (message: unknown) => {
+      unsubscribe(channel, onSocket);
       resolve((message as { socket: Socket }).socket);
     };
-    subscribe(channel, heard);
+    subscribe(channel, onSocket);
   });
 
 /** Formats an HTTP upgrade request. */

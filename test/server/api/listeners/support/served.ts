@@ -9,12 +9,12 @@ import {
 } from '../../../../../src/protocol/legacy/index.ts';
 import {
   ClientListener,
-  type ClientListenerParts,
+  type ClientListenerDeps,
 } from '../../../../../src/server/api/listeners/index.ts';
-import { Server, type ServerParts } from '../../../../../src/server/api/rpc/index.ts';
+import { Server, type ServerDeps } from '../../../../../src/server/api/rpc/index.ts';
+import { sha256 } from '../../rpc/support/accounts.ts';
 import { describe } from '../../rpc/support/doozer.ts';
 import { FakeNode } from '../../rpc/support/fake-node.ts';
-import { sha256 } from '../../rpc/support/names.ts';
 import { silentLogger } from '../../rpc/support/silent.ts';
 
 export const realClock: Clock = {
@@ -28,9 +28,9 @@ export const realClock: Clock = {
   },
 };
 
-export type ServedOptions = Partial<
+export type ServedNodeOptions = Partial<
   Pick<
-    ClientListenerParts,
+    ClientListenerDeps,
     | 'browsers'
     | 'peers'
     | 'places'
@@ -40,18 +40,18 @@ export type ServedOptions = Partial<
     | 'meters'
   >
 > &
-  Partial<Pick<ServerParts, 'secrets' | 'limits' | 'rethrows'>> & {
+  Partial<Pick<ServerDeps, 'secrets' | 'limits' | 'rethrows'>> & {
     readonly host?: Host;
     readonly clock?: Clock;
   };
 
 /** A fake node behind a real listener on a free loopback port. */
-export class Served {
+export class ServedNode {
   readonly node = new FakeNode();
   readonly server: Server;
   readonly listener: ClientListener;
 
-  constructor(options: ServedOptions = {}) {
+  constructor(options: ServedNodeOptions = {}) {
     const { clock = realClock } = options;
     this.server = new Server({
       node: this.node,
@@ -76,7 +76,7 @@ export class Served {
       peers: options.peers ?? (() => '404 Not Found'),
       ...(options.meters && { meters: options.meters }),
       ...(options.browsers && { browsers: options.browsers }),
-      ...(options.places && { places: options.places }),
+      ...(options.limiter && { limiter: options.limiter }),
       ...(options.unsentBytesMax !== undefined && { unsentBytesMax: options.unsentBytesMax }),
       ...(options.unfinishedBytesMax !== undefined && {
         unfinishedBytesMax: options.unfinishedBytesMax,
@@ -86,8 +86,8 @@ export class Served {
   }
 
   /** Starts the listener, and stops it when the test ends. */
-  static async open(options: ServedOptions = {}): Promise<Served> {
-    const served = new Served(options);
+  static async open(options: ServedNodeOptions = {}): Promise<ServedNode> {
+    const served = new ServedNode(options);
     await served.listener.start();
     onTestFinished(() => served.listener.stop());
     return served;
@@ -98,7 +98,7 @@ export class Served {
   }
 
   /** Connects a legacy client. A `from` address other than the node's simulates a remote client. */
-  async dial(from = '127.0.0.1'): Promise<Client> {
+  async dial(from = '127.0.0.1'): Promise<RawLegacyClient> {
     const socket = connect({
       port: this.port,
       host: '127.0.0.1',
@@ -109,12 +109,12 @@ export class Served {
       socket.once('connect', resolve);
       socket.once('error', reject);
     });
-    return new Client(socket);
+    return new RawLegacyClient(socket);
   }
 }
 
 /** A legacy client that records its responses and the chunks in which they arrive. */
-export class Client {
+export class RawLegacyClient {
   readonly socket: Socket;
   readonly chunks: Buffer[] = [];
   readonly responses: DoozerResponse[] = [];
@@ -152,7 +152,7 @@ export class Client {
     this.socket.write(bytes);
   }
 
-  async until(reached: (client: Client) => boolean): Promise<void> {
+  async until(reached: (client: RawLegacyClient) => boolean): Promise<void> {
     while (!reached(this)) {
       await new Promise<void>((resolve) => {
         this.#changed = resolve;

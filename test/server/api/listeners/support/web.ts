@@ -2,13 +2,13 @@ import { onTestFinished } from 'vitest';
 import { WebSocket } from 'ws';
 import { WebListener } from '../../../../../src/server/api/listeners/index.ts';
 import { silentLogger } from '../../rpc/support/silent.ts';
-import { realClock, Served, type ServedOptions } from './served.ts';
+import { realClock, ServedNode, type ServedNodeOptions } from './served.ts';
 
 /** Starts a web listener for a fake node on a free port, and stops it when the test ends. */
 export async function openWeb(
-  options: ServedOptions = {},
-): Promise<{ served: Served; web: WebListener; at: string }> {
-  const served = new Served(options);
+  options: ServedNodeOptions = {},
+): Promise<{ recordSuccess: ServedNode; web: WebListener; at: string }> {
+  const served = new ServedNode(options);
   const web = new WebListener({
     address: '127.0.0.1:0',
     server: served.server,
@@ -19,7 +19,7 @@ export async function openWeb(
   });
   await web.start();
   onTestFinished(() => web.stop());
-  return { served, web, at: `http://${web.address()}` };
+  return { recordSuccess: served, web, at: `http://${web.address()}` };
 }
 
 export const basic = (password: string): { authorization: string } => ({
@@ -43,8 +43,8 @@ export class StreamClient {
     this.socket.on('message', (data: Buffer, isBinary) => {
       if (isBinary) throw new Error('unexpected binary frame');
       // Pages receive arrays of messages, and legacy dashboards one event per frame.
-      const said = JSON.parse(data.toString('utf8')) as Frame | Frame[];
-      this.frames.push(...(Array.isArray(said) ? said : [said]));
+      const parsed = JSON.parse(data.toString('utf8')) as Frame | Frame[];
+      this.frames.push(...(Array.isArray(parsed) ? parsed : [parsed]));
       this.#changed();
     });
     this.socket.on('unexpected-response', (_request, response) => {
@@ -79,8 +79,8 @@ export class StreamClient {
   }
 
   /** Waits for the first frame that matches. */
-  async got(holds: (frame: Frame) => boolean): Promise<Frame | undefined> {
-    await this.until(() => this.closed || this.frames.some(holds));
-    return this.frames.find(holds);
+  async got(matches: (frame: Frame) => boolean): Promise<Frame | undefined> {
+    await this.until(() => this.closed || this.frames.some(matches));
+    return this.frames.find(matches);
   }
 }

@@ -1,4 +1,4 @@
-import { textOf, utf8 } from '../../../../../src/base/index.ts';
+import { decodeUtf8, utf8 } from '../../../../../src/base/index.ts';
 import { systemRandom } from '../../../../../src/io/system/index.ts';
 import {
   type DoozerRequest,
@@ -8,16 +8,16 @@ import {
   emptyDoozerRequest,
 } from '../../../../../src/protocol/legacy/index.ts';
 import {
-  type DoozerSession,
+  type LegacySession,
   Server,
   type ServerLimits,
 } from '../../../../../src/server/api/rpc/index.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { sha256 } from './accounts.ts';
 import { FakeNode } from './fake-node.ts';
-import { sha256 } from './names.ts';
 import { silentLogger } from './silent.ts';
 
-export type Asked = {
+export type RequestFields = {
   readonly tag?: number;
   readonly path?: string;
   readonly value?: string | Uint8Array;
@@ -25,7 +25,10 @@ export type Asked = {
   readonly rev?: number;
 };
 
-export const request = (verb: keyof typeof doozerVerbs | null, asked: Asked): DoozerRequest => ({
+export const request = (
+  verb: keyof typeof doozerVerbs | null,
+  asked: RequestFields,
+): DoozerRequest => ({
   ...emptyDoozerRequest,
   verb: verb === null ? null : doozerVerbs[verb],
   tag: asked.tag ?? null,
@@ -44,7 +47,7 @@ export function describe(response: DoozerResponse): string {
     flags !== null && `flags=${flags}`,
     rev !== null && `rev=${rev}`,
     path !== null && `path=${path}`,
-    value !== null && `value=${JSON.stringify(textOf(value))}`,
+    value !== null && `value=${JSON.stringify(decodeUtf8(value))}`,
     len !== null && `len=${len}`,
     errCode !== null && name,
     errDetail !== null && JSON.stringify(errDetail),
@@ -53,13 +56,13 @@ export function describe(response: DoozerResponse): string {
 }
 
 /** A legacy session on a fake node that records its responses. */
-export class Conversation {
+export class LegacyConversation {
   readonly node = new FakeNode();
   readonly clock = new FakeClock();
   readonly server: Server;
-  readonly session: DoozerSession;
+  readonly session: LegacySession;
   readonly answers: string[] = [];
-  room = 0;
+  capacityEvents = 0;
 
   constructor(options: { rw?: string; ro?: string; limits?: Partial<ServerLimits> } = {}) {
     this.server = new Server({
@@ -72,19 +75,19 @@ export class Conversation {
       about: { address: () => '127.0.0.1:8046', version: 'test' },
       limits: options.limits ?? {},
     });
-    this.session = this.server.openDoozer(
+    this.session = this.server.openLegacy(
       {
         answer: (response) => this.answers.push(describe(response)),
         drop: (reason) => this.answers.push(`dropped: ${reason}`),
       },
       () => {
-        this.room += 1;
+        this.capacityEvents += 1;
       },
     );
   }
 
   /** Sends one request and returns the responses that it produced synchronously. */
-  ask(verb: keyof typeof doozerVerbs | null, asked: Asked = {}): string {
+  ask(verb: keyof typeof doozerVerbs | null, asked: RequestFields = {}): string {
     const before = this.answers.length;
     this.session.handle(request(verb, asked));
     return this.answers.slice(before).join(' | ') || 'nothing';

@@ -23,6 +23,7 @@ import {
   apply,
   authorsVersion,
   type Command,
+  defaultTreeLimits,
   type Event,
   emptyTree,
   type InSession,
@@ -30,10 +31,9 @@ import {
   type Reply,
   type TreeLimits,
   type TreeState,
-  usualLimits,
   type View,
 } from '../../../../../src/core/tree/index.ts';
-import { Counters, type NodeCounts } from '../../../../../src/server/node/counts.ts';
+import { Counters, type NodeCounts } from '../../../../../src/server/node/counters.ts';
 import type {
   Cancel,
   EventWatcher,
@@ -46,7 +46,7 @@ import type {
   ViewWaiter,
 } from '../../../../../src/server/node/index.ts';
 
-const alone: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
+const withoutSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
 
 export const fakeId: NodeId = nodeId('AAAABBBBCCCCDDDD');
 export const otherId: NodeId = nodeId('BBBBCCCCDDDDEEEE');
@@ -111,7 +111,7 @@ export class FakeNode implements NodeHandle {
   propose(
     command: Command,
     waiter: ProposalWaiter,
-    inSession: InSession = alone,
+    inSession: InSession = withoutSession,
     author?: Author,
   ): void {
     this.proposed.push(command);
@@ -189,12 +189,12 @@ export class FakeNode implements NodeHandle {
   pastEvent(glob: Glob, from: Revision, revisionsMax: number): PastEvent {
     this.looks.push(revisionsMax);
     if (from < this.oldest) return { kind: 'compacted', oldest: this.oldest };
-    const upto = Math.min(from + revisionsMax, this.state.revision + 1);
-    for (let r: number = from; r < upto; r++) {
+    const end = Math.min(from + revisionsMax, this.state.revision + 1);
+    for (let r: number = from; r < end; r++) {
       const event = this.events[r];
       if (event && glob.matches(event.path)) return { kind: 'found', event, work: 1 };
     }
-    return { kind: 'none', next: revision(Math.max(from, upto)) };
+    return { kind: 'none', next: revision(Math.max(from, end)) };
   }
 
   watch(glob: Glob, from: Revision, watcher: EventWatcher): Cancel {
@@ -304,7 +304,11 @@ export class FakeNode implements NodeHandle {
   }
 
   /** Applies a command as if another client had sent it. */
-  apply(command: Command, inSession: InSession = alone, author: Author | null = null): Reply {
+  apply(
+    command: Command,
+    inSession: InSession = withoutSession,
+    author: Author | null = null,
+  ): Reply {
     const by = this.state.behaviourVersion < authorsVersion ? null : author;
     const applied = apply(this.state, {
       index: nextIndex(this.state.appliedIndex),
@@ -337,7 +341,7 @@ export class FakeNode implements NodeHandle {
       lineage: { clusterId: clusterId('CCCCDDDDEEEEFFFF'), epoch: 1, epochId: '' },
       name: 'test',
       behaviourVersion,
-      limits: { ...usualLimits, ...bounds },
+      limits: { ...defaultTreeLimits, ...bounds },
       files: [],
     });
   }

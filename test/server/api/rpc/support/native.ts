@@ -1,4 +1,4 @@
-import { noLease, sessionId, textOf, utf8 } from '../../../../../src/base/index.ts';
+import { decodeUtf8, noLease, sessionId, utf8 } from '../../../../../src/base/index.ts';
 import type { Host, Logger } from '../../../../../src/io/interfaces/index.ts';
 import { systemRandom } from '../../../../../src/io/system/index.ts';
 import type {
@@ -13,8 +13,8 @@ import {
   type ServerLimits,
 } from '../../../../../src/server/api/rpc/index.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { sha256 } from './accounts.ts';
 import { FakeNode } from './fake-node.ts';
-import { sha256 } from './names.ts';
 import { silentLogger } from './silent.ts';
 
 /** Formats a reply on one line: `2 value @5 rev=3 "x"`. */
@@ -82,7 +82,7 @@ export function describe(reply: NativeReply): string {
 }
 
 const age = ({ ageMs }: { ageMs: number | null }) => (ageMs === null ? '' : ` age=${ageMs}`);
-const text = (bytes: Uint8Array) => JSON.stringify(textOf(bytes));
+const text = (bytes: Uint8Array) => JSON.stringify(decodeUtf8(bytes));
 const event = (e: NativeEvent) =>
   `${e.kind} ${e.path}@${e.revision}${e.previous === null ? '' : ` was ${text(e.previous)}`}`;
 
@@ -100,12 +100,12 @@ function result(r: NativeResult): string {
 }
 
 const noSession = { session: sessionId(0), seq: 0, ackedBelow: 0 };
-const newest = { rev: null, least: null };
-const page = { offset: 0, limit: 9, after: null, ...newest };
+const latest = { rev: null, least: null };
+const page = { offset: 0, limit: 9, after: null, ...latest };
 /** The default fields of each kind of request. */
-const usual: Readonly<Record<string, object>> = {
-  get: newest,
-  stat: newest,
+const defaultFields: Readonly<Record<string, object>> = {
+  get: latest,
+  stat: latest,
   list: page,
   walk: page,
   watch: { from: 1, credits: 100, previous: false },
@@ -124,7 +124,7 @@ const usual: Readonly<Record<string, object>> = {
 
 /** Builds a request with tag 1 and default fields, so that a test specifies only what matters. */
 export const request = (kind: NativeRequest['kind'], fields: object = {}) =>
-  ({ kind, tag: 1, ...usual[kind], ...fields }) as NativeRequest;
+  ({ kind, tag: 1, ...defaultFields[kind], ...fields }) as NativeRequest;
 export const set = (tag: number, path: string, body: string, rev = -1) =>
   request('set', { tag, path, body: utf8(body), rev });
 export const del = (tag: number, path: string) => request('delete', { tag, path });
@@ -144,7 +144,7 @@ export class NativeConversation {
   readonly server: Server;
   readonly session: NativeSession;
   readonly replies: NativeReply[] = [];
-  hasRoom = true;
+  hasCapacity = true;
 
   constructor(
     options: {
@@ -184,7 +184,7 @@ export class NativeConversation {
     });
     const opened = this.server.openNative(
       { version: 6, clusterName: 'test', secret: options.secret ?? '', client: 'test' },
-      { answer: (reply) => this.replies.push(reply), room: () => this.hasRoom },
+      { answer: (reply) => this.replies.push(reply), hasCapacity: () => this.hasCapacity },
       () => {},
       options.address,
     );

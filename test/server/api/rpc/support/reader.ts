@@ -1,11 +1,11 @@
-import { prng } from '../../../../../src/base/index.ts';
+import { createPrng } from '../../../../../src/base/index.ts';
 import { Client } from '../../../../../src/client/index.ts';
 import type { Socket } from '../../../../../src/io/interfaces/index.ts';
 import { systemRandom } from '../../../../../src/io/system/index.ts';
 import {
   NativeConnection,
   Server,
-  Unsent,
+  UnsentBudget,
   type Wire,
 } from '../../../../../src/server/api/rpc/index.ts';
 import type { Cluster } from '../../../../support/cluster.ts';
@@ -15,12 +15,12 @@ import { silentLogger } from './silent.ts';
  * An in-memory connection between a client and a node. While `isFull` is set, it buffers the node's
  * output until `drain`.
  */
-export class Line {
+export class MemoryConnection {
   isFull = false;
   readonly #held: Uint8Array[] = [];
   #message: (bytes: Uint8Array) => void = () => {};
   #closed: (reason: string) => void = () => {};
-  #isOver = false;
+  #isClosed = false;
   readonly #connection: NativeConnection;
   readonly socket: Socket;
 
@@ -28,8 +28,8 @@ export class Line {
     const { clock } = cluster;
     const line = this;
     const over = (reason: string) => {
-      if (line.#isOver) return;
-      line.#isOver = true;
+      if (line.#isClosed) return;
+      line.#isClosed = true;
       clock.soon(() => {
         line.#connection.closed();
         line.#closed(reason);
@@ -44,23 +44,29 @@ export class Line {
         return line.isFull;
       },
       get isClosed() {
-        return line.#isOver;
+        return line.#isClosed;
       },
       isPaused: () => false,
       send: (bytes) => {
         if (line.isFull) line.#held.push(bytes);
-        else clock.soon(() => line.#isOver || line.#message(Uint8Array.from(bytes)));
+        else clock.soon(() => line.#isClosed || line.#message(Uint8Array.from(bytes)));
       },
       pause: () => {},
       resume: () => {},
       close: (_, reason) => over(reason),
       cut: () => over('cut'),
     };
-    const parts = { server, clock, logger: silentLogger, unsent: new Unsent(), unsentBytesMax };
+    const parts = {
+      server,
+      clock,
+      logger: silentLogger,
+      unsent: new UnsentBudget(),
+      unsentBytesMax,
+    };
     this.#connection = new NativeConnection(parts, wire);
     this.socket = {
       send: (bytes) =>
-        clock.soon(() => line.#isOver || line.#connection.received(Uint8Array.from(bytes))),
+        clock.soon(() => line.#isClosed || line.#connection.received(Uint8Array.from(bytes))),
       onMessage: (handler) => {
         line.#message = handler;
       },
@@ -83,10 +89,10 @@ export class Line {
  * Runs a server on a node of `cluster`, and creates library clients that each have their own
  * connection.
  */
-export class Readable {
+export class ServedNode {
   readonly #cluster: Cluster;
   readonly server: Server;
-  readonly lines: Line[] = [];
+  readonly lines: MemoryConnection[] = [];
 
   constructor(cluster: Cluster, letter = 'A', secrets = { rw: '', ro: '' }) {
     this.#cluster = cluster;
@@ -102,11 +108,11 @@ export class Readable {
 
   client(secret = '', unsentBytesMax?: number): Client {
     const connect = async () => {
-      const line = new Line(this.#cluster, this.server, unsentBytesMax);
+      const line = new MemoryConnection(this.#cluster, this.server, unsentBytesMax);
       this.lines.push(line);
       return line.socket;
     };
-    const parts = { clock: this.#cluster.clock, dial: { connect }, prng: prng(1) };
+    const parts = { clock: this.#cluster.clock, dial: { connect }, prng: createPrng(1) };
     return new Client(parts, { addresses: ['a:1'], onlyThese: true, secret });
   }
 

@@ -1,5 +1,5 @@
-import { textOf } from '../../../../../src/base/index.ts';
-import { healthOf } from '../../../../../src/server/api/rpc/common/health.ts';
+import { decodeUtf8 } from '../../../../../src/base/index.ts';
+import { getNodeHealth } from '../../../../../src/server/api/rpc/common/health.ts';
 import type { WebMessage } from '../../../../../src/server/api/web/index.ts';
 import { LiveView, type WebSink, type WebStream } from '../../../../../src/server/api/web/index.ts';
 import { Scheduler } from '../../../../../src/server/node/index.ts';
@@ -11,7 +11,7 @@ type Kind = WebMessage['kind'];
 type Of<K extends Kind> = Extract<WebMessage, { kind: K }>;
 
 /** A page without a browser, which records the messages that it receives. */
-export class Page {
+export class FakePage {
   readonly told: WebMessage[] = [];
   frames = 0;
   readonly stream: WebStream;
@@ -25,11 +25,11 @@ export class Page {
       send: (frame) => {
         this.frames += 1;
         this.unsentBytes += this.frameBytes;
-        this.told.push(...(JSON.parse(textOf(frame)) as WebMessage[]));
+        this.told.push(...(JSON.parse(decodeUtf8(frame)) as WebMessage[]));
       },
       unsentBytes: () => this.unsentBytes,
-      close: (why) => {
-        this.closedFor = why;
+      close: (reason) => {
+        this.closedFor = reason;
       },
     };
     this.stream = live.open(sink);
@@ -60,7 +60,7 @@ export class Page {
 }
 
 /** A single fake node with a live view and a fake clock. */
-export class Gallery {
+export class LiveViewFixture {
   readonly node = new FakeNode();
   readonly clock = new FakeClock();
   readonly live: LiveView;
@@ -71,7 +71,7 @@ export class Gallery {
       scheduler: new Scheduler(this.clock),
       node: this.node,
       clock: this.clock,
-      health: () => healthOf(this.node, null),
+      health: () => getNodeHealth(this.node, null),
       address: () => '127.0.0.1:8046',
       version: 'test',
       saveSeconds: null,
@@ -79,8 +79,8 @@ export class Gallery {
     this.live.start();
   }
 
-  page(from: number | null = null, cluster: string | null = null): Page {
-    const page = new Page(this.live);
+  page(from: number | null = null, cluster: string | null = null): FakePage {
+    const page = new FakePage(this.live);
     page.hello(from, cluster);
     return page;
   }

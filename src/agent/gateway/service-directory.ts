@@ -1,0 +1,30 @@
+import type { Endpoint, Route } from '../../core/services/index.ts';
+
+/** A read-only view of the services and routes that a gateway knows. */
+export type ServiceDirectory = {
+  /** False until a table has been loaded from the cluster or from disk. */
+  readonly isKnown: boolean;
+  /**
+   * Returns the endpoints that may receive requests now, possibly none, or `null` if the service
+   * does not exist.
+   */
+  readonly endpoints: (service: string) => readonly Endpoint[] | null;
+  /**
+   * Like `endpoints`, but includes failing instances as a fallback. With a `tag`, returns only
+   * instances that have it.
+   */
+  readonly usable: (service: string, tag: string | null) => readonly Endpoint[] | null;
+  /** Returns the IP:PORT of an instance in any state, or `null` if the instance does not exist. */
+  readonly address: (service: string, instance: string) => string | null;
+  /**
+   * Returns the route for a host (from `routeHost`) and path (from `routePath`), or `null`. `allowsImplicit` is called
+   * only for an implicit service name. If it returns false, there is no route: the default route might lead to
+   * another gateway that would serve the name.
+   */
+  readonly route: (host: string, path: string, allowsImplicit: () => boolean) => Route | null;
+  /**
+   * Calls the listener after each change, but not when an instance merely expires. Returns a
+   * function that unsubscribes.
+   */
+  readonly onChange: (call: () => void) => () => void;
+};

@@ -1,0 +1,89 @@
+import { ClusterError, formatEpoch } from '../../base/index.ts';
+import type { ConnectOptions } from '../../client/connect/index.ts';
+import { type Changes, type Client, changes } from '../../client/index.ts';
+import { pause } from '../../io/async/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
+import { stayConnected } from '../registration/index.ts';
+import type { GatewayTable } from './table.ts';
+
+/** The interval and the timeout of the read that confirms that the table is current. */
+const confirmIntervalMs = 2000;
+const confirmTimeoutMs = 5000;
+/**
+ * A path that no service can have, but that any client with read permission for /service may read.
+ */
+const probePath = '/service/-';
+
+/**
+ * Keeps the table in sync with the cluster until `signal` aborts. Uses two watches, because no glob
+ * matches both /service and /route.
+ *
+ * @param onError receives the error when the cluster cannot be followed, and `null` when it can.
+ */
+export function syncTable(
+  table: GatewayTable,
+  clock: Clock,
+  cluster: ConnectOptions,
+  signal: AbortSignal,
+  onError: (error: ClusterError | null) => void,
+): Promise<void> {
+  return stayConnected(
+    cluster,
+    signal,
+    (client, connectionSignal) => watchTable(table, clock, client, connectionSignal),
+    onError,
+  );
+}
+
+async function watchTable(
+  table: GatewayTable,
+  clock: Clock,
+  client: Client,
+  connectionSignal: AbortSignal,
+): Promise<void> {
+  const failed = new AbortController();
+  const signal = AbortSignal.any([connectionSignal, failed.signal]);
+  const { clusterName, lineage } = await client.members({ signal });
+  table.setCluster({
+    name: clusterName,
+    id: lineage?.clusterId ?? '',
+    epoch: lineage === null ? '' : formatEpoch(lineage),
+  });
+  const feed = async (glob: string, apply: (change: Changes) => void): Promise<void> => {
+    for await (const change of changes(client, glob, { signal })) apply(change);
+  };
+  const all = [
+    feed('/service/**', (change) => table.applyServices(change)),
+    feed('/route/*', (change) => table.applyRoutes(change)),
+    confirmPeriodically(table, clock, client, signal),
+  ];
+  try {
+    await Promise.all(all);
+  } finally {
+    failed.abort();
+    await Promise.allSettled(all);
+  }
+}
+
+/**
+ * Confirms the table periodically. A watch on a partitioned node just receives nothing, but this
+ * read fails there and makes the client switch nodes.
+ */
+async function confirmPeriodically(
+  table: GatewayTable,
+  clock: Clock,
+  client: Client,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted) {
+    const sentAtMs = clock.now();
+    try {
+      await client.stat(probePath, { signal, timeoutMs: confirmTimeoutMs });
+      table.confirm(sentAtMs);
+    } catch (error) {
+      // The table's growing age reports the failure.
+      if (!(error instanceof ClusterError)) throw error;
+    }
+    await pause(clock, confirmIntervalMs, signal);
+  }
+}

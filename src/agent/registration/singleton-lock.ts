@@ -1,0 +1,353 @@
+import { uptime } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ClusterError, parseRecord } from '../../base/index.ts';
+import type { ConnectOptions } from '../../client/connect/index.ts';
+import {
+  type Client,
+  type InstanceOptions,
+  type Lock,
+  put,
+  validateInstance,
+} from '../../client/index.ts';
+import { formatInstance, instanceFile } from '../../core/services/index.ts';
+import { resolveAddress } from './address.ts';
+import { stayConnected } from './stay-connected.ts';
+
+/** Options for a program that runs on only one of several machines. */
+export type SingletonLockOptions = {
+  readonly cluster: ConnectOptions;
+  /** The lock's directory. */
+  readonly lock: string;
+  /**
+   * The length of the lock's lease: another machine takes over this long after the last renewal.
+   */
+  readonly lengthMs: number;
+  /** The human-readable content of the lock's file. */
+  readonly body: string;
+  /** The service to register, or `null` if the program is not a service. */
+  readonly service: {
+    readonly name: string;
+    readonly advertised: string;
+    readonly instance: Omit<InstanceOptions, 'address' | 'state' | 'reason'>;
+  } | null;
+  /** Stores one line on this machine, so that a successor process can resume the lock. */
+  readonly notes: { readonly read: () => string | null; readonly write: (line: string) => unknown };
+  /**
+   * Called each time the lock is acquired or resumed. The signal aborts when the lock or the client
+   * is lost.
+   */
+  readonly beside?: (client: Client, id: string, over: AbortSignal) => void;
+  /** Receives one line for each change. */
+  readonly note: (line: string) => void;
+};
+
+/**
+ * The locally stored record of a lock. It is guaranteed to be held until `endMs`, in ms since boot.
+ */
+type StoredLock = {
+  /**
+   * The cluster id, because another cluster may have a lock with the same path, token and lease.
+   * Earlier releases omit it.
+   */
+  readonly cluster?: string;
+  readonly path: string;
+  readonly token: number;
+  readonly lease: number;
+  readonly lengthMs: number;
+  readonly endMs: number;
+};
+
+type SingletonTenure = {
+  readonly token: number;
+  readonly env: Readonly<Record<string, string>>;
+  readonly ending: AbortSignal;
+  readonly over: AbortSignal;
+};
+
+const singletonId = 'one';
+/**
+ * The fractions of the lease that remain when the program is asked to stop, and when it is killed.
+ */
+const stopFraction = 1 / 3;
+const killFraction = 1 / 10;
+const pollIntervalMs = 100;
+/** The delay after a failed request. */
+const retryDelayMs = 1000;
+/** How often to check that the instance's file still exists. */
+const fileCheckIntervalMs = 5000;
+
+/**
+ * A permanent rejection this soon after startup is fatal, because the user is probably still there
+ * to read it.
+ */
+const failFastMs = 10_000;
+
+/** Errors that a retry cannot fix unless the cluster is reconfigured. */
+const permanentErrorCodes: ReadonlySet<string> = new Set([
+  'ERR_ACCESS_DENIED',
+  'ERR_BAD_PATH',
+  'ERR_UNKNOWN_VERB',
+  'ERR_WRONG_CLUSTER',
+]);
+
+/** A clock that advances during suspend and is the same in all processes. */
+const nowMs = (): number => uptime() * 1000;
+
+/**
+ * Holds the lock that lets one of several machines run a program, and registers the program as the
+ * only instance of its service, using the lock's lease and guard. The lock outlives this process,
+ * so that a successor on this machine can resume it.
+ */
+export class SingletonLock {
+  readonly #plan: SingletonLockOptions;
+  readonly #closed = new AbortController();
+  readonly #work: Promise<void>;
+  readonly #timer: NodeJS.Timeout;
+  readonly #startedAtMs = nowMs();
+  #stored: StoredLock | null;
+  /** Set while this process is connected and certain to hold the lock. */
+  #lock: Lock | null = null;
+  #tenure: { ending: AbortController; over: AbortController; turn: SingletonTenure } | null = null;
+  #cluster = '';
+  #health: Pick<InstanceOptions, 'state' | 'reason'> | null = null;
+  #isOffered = false;
+  /** Release the lock to the next waiter once the program has exited. */
+  #isHandingOver = false;
+  #isDisconnected = false;
+  #fatalError: unknown = null;
+
+  constructor(plan: SingletonLockOptions) {
+    this.#plan = plan;
+    this.#stored = parseStoredLock(plan.notes.read());
+    this.#timer = setInterval(() => this.#poll(), pollIntervalMs);
+    const { signal } = this.#closed;
+    this.#work = stayConnected(
+      plan.cluster,
+      signal,
+      (client, over) => this.#hold(client, over),
+      (reason) => this.#onError(reason),
+    ).catch((error: unknown) => {
+      this.#fatalError = error;
+    });
+  }
+
+  readonly tell = (state: 'passing' | 'failing' | 'draining', reason = ''): void => {
+    this.#health = { state, reason };
+  };
+
+  readonly resumed = async (): Promise<SingletonTenure | null> => {
+    const waitMaxMs = (this.#stored?.lengthMs ?? 0) * 2 * killFraction;
+    while (this.#stored !== null && this.#lock === null && this.#leftMs() > waitMaxMs) {
+      await sleep(pollIntervalMs / 5);
+    }
+    return this.#leftMs() > 0 ? this.#startTenure() : null;
+  };
+
+  readonly next = async (signal: AbortSignal): Promise<SingletonTenure | null> => {
+    // The caller has already stopped the program.
+    this.#tenure = null;
+    if (this.#isHandingOver) this.#release();
+    while (!signal.aborted) {
+      if (this.#fatalError !== null) throw this.#fatalError;
+      const isHeld = this.#lock !== null && !this.#lock.isLost;
+      if (isHeld && this.#leftMs() > this.#plan.lengthMs * stopFraction) return this.#startTenure();
+      await sleep(pollIntervalMs, null, { signal }).catch(() => null);
+    }
+    return null;
+  };
+
+  readonly offer = (): void => {
+    this.#isOffered = true;
+  };
+
+  /** Releases the lock, which also deregisters the instance. */
+  readonly close = async (): Promise<void> => {
+    this.#tenure = null;
+    clearInterval(this.#timer);
+    // Closing the client revokes its leases.
+    this.#closed.abort();
+    await this.#work;
+    this.#clearLock();
+  };
+
+  #startTenure(): SingletonTenure {
+    const { path = '', token = 0 } = this.#stored ?? {};
+    const ending = new AbortController();
+    const over = new AbortController();
+    const env = { DOOZER_LOCK_PATH: path, DOOZER_LOCK_TOKEN: String(token) };
+    const tenure = { token, env, ending: ending.signal, over: over.signal };
+    this.#tenure = { ending, over, turn: tenure };
+    return tenure;
+  }
+
+  #leftMs(): number {
+    return this.#stored === null ? 0 : Math.max(0, this.#stored.endMs - nowMs());
+  }
+
+  /** Enforces all deadlines by polling the clock, because timers can fire late. */
+  #poll(): void {
+    if (this.#lock !== null && !this.#lock.isLost) this.#storeLock(this.#lock);
+    if (this.#tenure === null) return;
+    const { ending, over } = this.#tenure;
+    const leftMs = this.#leftMs();
+    const { lengthMs } = this.#stored ?? this.#plan;
+    if (leftMs <= lengthMs * stopFraction) {
+      ending.abort(
+        this.#stored === null
+          ? 'its lock was lost'
+          : 'its lock may expire because the cluster is not responding',
+      );
+    }
+    if (leftMs <= lengthMs * killFraction) over.abort();
+  }
+
+  #storeLock({ lease, path, token }: Lock): void {
+    const endMs = Math.floor(nowMs() + lease.leftMs());
+    // Ignore jitter. A renewal moves the end by much more.
+    if (this.#stored?.token === token && Math.abs(endMs - this.#stored.endMs) < pollIntervalMs)
+      return;
+    const { id, lengthMs } = lease;
+    this.#stored = { cluster: this.#cluster, path, token, lease: id, lengthMs, endMs };
+    this.#plan.notes.write(JSON.stringify(this.#stored));
+  }
+
+  /** Called when the lock was lost or released. */
+  #clearLock(): void {
+    this.#lock = null;
+    this.#stored = null;
+    this.#plan.notes.write('');
+    this.#poll();
+  }
+
+  #release(): void {
+    const lock = this.#lock;
+    this.#isHandingOver = false;
+    this.#isOffered = false;
+    this.#clearLock();
+    void lock?.release().catch(() => undefined);
+  }
+
+  #onError(reason: ClusterError | null): void {
+    const { note } = this.#plan;
+    const isNew = this.#stored === null && nowMs() - this.#startedAtMs < failFastMs;
+    if (reason !== null && permanentErrorCodes.has(reason.code) && isNew) this.#fatalError = reason;
+    else if (reason?.code === 'ERR_QUOTA_EXCEEDED') note(`${reason.message}; retrying`);
+    else if (reason !== null) note(`cannot use the cluster: ${reason.message}; retrying`);
+    else if (this.#isDisconnected) note('the cluster is available again');
+    this.#isDisconnected = reason !== null;
+  }
+
+  async #hold(client: Client, over: AbortSignal): Promise<void> {
+    this.#cluster = (await client.members({ signal: over })).lineage?.clusterId ?? '';
+    if ((this.#stored?.cluster ?? this.#cluster) !== this.#cluster) this.#clearLock();
+    while (!over.aborted) {
+      const stored = this.#stored;
+      let lock = stored && (await client.resumeLock(stored, { signal: over }));
+      if (stored !== null && lock === null) this.#clearLock();
+      lock ??= await this.#acquire(client, over);
+      if (lock === null) continue;
+      this.#lock = lock;
+      this.#storeLock(lock);
+      this.#plan.beside?.(client, singletonId, AbortSignal.any([over, lock.lost]));
+      await this.#serve(client, lock, over);
+      // Keep the record if the lock may still exist: after a change of client, or after an outage
+      // longer than the lease.
+      if (over.aborted || this.#leftMs() <= 2 * pollIntervalMs) this.#lock = null;
+      else if (this.#lock === lock) this.#clearLock();
+    }
+  }
+
+  /** Waits for the lock. Returns `null` if the position in the queue was lost. */
+  async #acquire(client: Client, signal: AbortSignal): Promise<Lock | null> {
+    const { body, lengthMs, lock } = this.#plan;
+    try {
+      return await client.lock(lock, { lengthMs, body, signal });
+    } catch (error) {
+      if (error instanceof ClusterError && error.code === 'ERR_LOCK_LOST') return null;
+      throw error;
+    }
+  }
+
+  /**
+   * While the lock is held, publishes the program's health and hands the lock over if it was
+   * offered.
+   */
+  async #serve(client: Client, lock: Lock, over: AbortSignal): Promise<void> {
+    const { note, service } = this.#plan;
+    let address: string | null = null;
+    let published = '';
+    let loggedError = '';
+    let checkedAtMs = Number.NEGATIVE_INFINITY;
+    while (!over.aborted && this.#lock === lock && !lock.isLost) {
+      let pauseMs = pollIntervalMs;
+      try {
+        if (nowMs() - checkedAtMs > fileCheckIntervalMs) {
+          checkedAtMs = nowMs();
+          if (this.#isOffered) await this.#handOverIfContended(client);
+          if (service !== null) address = await resolveAddress(service.advertised, address);
+          if (!(await this.#isPublished(client, lock))) published = '';
+        }
+        const text = this.#instanceText(address);
+        if (text !== published) {
+          await this.#publish(client, lock, text);
+          loggedError = '';
+        }
+        published = text;
+      } catch (error) {
+        const { message } = error as Error;
+        const isTransient = error instanceof ClusterError && !permanentErrorCodes.has(error.code);
+        if (!isTransient && message !== loggedError) {
+          note(`${service?.name} is not registered: ${message}`);
+          loggedError = message;
+        }
+        checkedAtMs = Number.NEGATIVE_INFINITY;
+        pauseMs = retryDelayMs;
+      }
+      await sleep(pauseMs, null, { signal: over }).catch(() => null);
+    }
+  }
+
+  /** Returns the content of the instance's file, or an empty string while its health is unknown. */
+  #instanceText(address: string | null): string {
+    const { lengthMs, service } = this.#plan;
+    if (service === null || address === null || this.#health === null) return '';
+    const options = { ...service.instance, ...this.#health, address, lengthMs };
+    return formatInstance({ ...validateInstance(service.name, options).instance, isSingle: true });
+  }
+
+  /** The path is the same on every machine, so that there are never two instances. */
+  get #path(): string | null {
+    const { service } = this.#plan;
+    return service && instanceFile(service.name, singletonId);
+  }
+
+  async #publish(client: Client, { guard, lease }: Lock, text: string): Promise<void> {
+    if (this.#path === null || text === '') return;
+    await client.transact({ compares: [guard], ifTrue: [put(this.#path, text, { lease })] });
+  }
+
+  /** Checks that no other client has deleted or overwritten the instance's file. */
+  async #isPublished(client: Client, { lease }: Lock): Promise<boolean> {
+    return this.#path !== null && (await client.get(this.#path))?.lease === lease.id;
+  }
+
+  async #handOverIfContended(client: Client): Promise<void> {
+    const lockDirectory = await client.stat(this.#plan.lock);
+    this.#isOffered = false;
+    if (lockDirectory?.kind !== 'directory' || lockDirectory.count < 2) return;
+    this.#isHandingOver = true;
+    this.#tenure?.ending.abort('it is not becoming healthy and other machines are waiting');
+  }
+}
+
+/** Returns `null` if the line is missing or malformed. */
+function parseStoredLock(line: string | null): StoredLock | null {
+  const stored = parseRecord(line ?? '');
+  if (stored === null) return null;
+  const { cluster = '', endMs, lease, lengthMs, path, token } = stored;
+  const isValid =
+    [cluster, path].every((text) => typeof text === 'string') &&
+    [lease, token].every((id) => Number.isSafeInteger(id)) &&
+    [endMs, lengthMs].every((ms) => Number.isFinite(ms));
+  return isValid ? (stored as StoredLock) : null;
+}

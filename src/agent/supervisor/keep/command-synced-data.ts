@@ -1,0 +1,53 @@
+import type { RunDirectory } from '../run-directory.ts';
+import type { KeptData } from './kept-data.ts';
+
+/** The file that stores the cluster's last-start record from when the program last started here. */
+const lastStartFile = 'data';
+
+type Transfer = (signal: AbortSignal) => Promise<void>;
+
+/**
+ * Data that the user's `-load` and `-save` commands transfer. doozer only decides when and on which
+ * machine they run.
+ */
+export class CommandSyncedData implements KeptData {
+  readonly #run: RunDirectory;
+  readonly #load: Transfer | null;
+  readonly #save: Transfer;
+
+  constructor(run: RunDirectory, load: Transfer | null, save: Transfer) {
+    this.#run = run;
+    this.#load = load;
+    this.#save = save;
+  }
+
+  bears(note: string): boolean {
+    return this.#run.read(lastStartFile) === note;
+  }
+
+  async prepare(signal: AbortSignal): Promise<string | null> {
+    if (this.#load === null) return null;
+    // Clear the record first, so that a partial load is never mistaken for current data.
+    this.#writeLastStart('');
+    await this.#load(signal);
+    return 'its data was loaded by -load';
+  }
+
+  async start(note: string | null): Promise<void> {
+    if (note !== null) this.#writeLastStart(note);
+  }
+
+  resume(): boolean {
+    return true;
+  }
+
+  save(signal: AbortSignal): Promise<void> {
+    return this.#save(signal);
+  }
+
+  #writeLastStart(text: string): void {
+    if (!this.#run.write(lastStartFile, text)) {
+      throw new Error(`cannot write ${this.#run.path}/${lastStartFile}: is the disk full?`);
+    }
+  }
+}

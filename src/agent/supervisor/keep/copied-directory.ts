@@ -1,0 +1,78 @@
+import { mkdirSync } from 'node:fs';
+import { ClusterError } from '../../../base/index.ts';
+import type { Answers } from './choices.ts';
+import { readLatestState } from './holders.ts';
+import { readIdentity } from './identity.ts';
+import type { KeptData } from './kept-data.ts';
+import { loadSave } from './load.ts';
+import {
+  createMetadataDirectory,
+  listContents,
+  moveAll,
+  readMark,
+  recreateEmpty,
+  removeContents,
+  stagingDirectory,
+  writeMark,
+} from './metadata.ts';
+import { applyPermissions, finalPermissions, permissionsWarning } from './permissions.ts';
+import type { KeptLocation } from './saver.ts';
+import { selectSave } from './select-save.ts';
+
+const badArgument = (message: string): ClusterError =>
+  new ClusterError('ERR_BAD_ARGUMENT', message);
+
+const isCopy = (root: string): boolean => ['copy', 'copying'].includes(readMark(root)?.state ?? '');
+
+/**
+ * A copy of another run's kept directory (`-from`). It is loaded from the latest save and is never
+ * saved.
+ */
+export class CopiedDirectory implements KeptData {
+  readonly #place: KeptLocation;
+
+  constructor(place: KeptLocation) {
+    this.#place = place;
+  }
+
+  /**
+   * Loads the latest save and resolves with a line for the log. Safe to retry. @throws
+   * ERR_BAD_ARGUMENT if the operator must fix something.
+   */
+  async prepare(signal: AbortSignal, _isElsewhere: boolean, answers: Answers): Promise<string> {
+    const { root, store } = this.#place;
+    mkdirSync(root, { recursive: true });
+    if (listContents(root).length > 0 && !isCopy(root)) {
+      throw badArgument(`"${root}" is not empty: -from needs a dedicated directory`);
+    }
+    const identity = await readIdentity(this.#place, null);
+    if (identity === null) throw badArgument(`${store.name} is not the store of a kept directory`);
+    const { save, started } = await readLatestState(store);
+    if (save === null) throw badArgument(`${store.name} has no saves yet`);
+    const { list, warning } = await selectSave(this.#place, save, answers);
+    createMetadataDirectory(root);
+    await loadSave(this.#place, list, recreateEmpty(stagingDirectory(root)), signal);
+    const mark = { store: identity.id, holder: started };
+    writeMark(root, { ...mark, state: 'copying' });
+    const permissions = finalPermissions(root, list);
+    removeContents(root);
+    applyPermissions(root, permissions);
+    moveAll(stagingDirectory(root), root);
+    applyPermissions(root, permissions);
+    writeMark(root, { ...mark, state: 'copy' });
+    return `"${root}" is a copy of the save in ${store.name} from ${list.savedAt}${warning}${permissionsWarning(root, list)}`;
+  }
+
+  bears(): boolean {
+    return false;
+  }
+
+  async start(): Promise<void> {
+    // A copy is not recorded in the store.
+  }
+
+  /** Reuses the local copy. Returns false if there is no complete one. */
+  resume(): boolean {
+    return readMark(this.#place.root)?.state === 'copy';
+  }
+}

@@ -1,0 +1,423 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { backoffMs, ClusterError, errorCodeOf, errorMessage, limits } from '../../../base/index.ts';
+import { aborted } from '../../../io/async/index.ts';
+import type { Tenure } from '../cluster.ts';
+import { findProgramProcesses } from '../processes.ts';
+import { findWrapperShell } from '../program.ts';
+import type { RunDirectory } from '../run-directory.ts';
+import { ChoiceNeeded, clearAnswers, readAnswers } from './choices.ts';
+import { runCommand } from './command.ts';
+import { CommandSyncedData } from './command-synced-data.ts';
+import { CopiedDirectory } from './copied-directory.ts';
+import type { KeptData, LastStart } from './kept-data.ts';
+import { KeptDirectory } from './kept-directory.ts';
+import type { KeptLocation } from './saver.ts';
+import { StoreEmpty } from './store-check.ts';
+import {
+  choiceCommands,
+  describeChange,
+  type KeptView,
+  readKeptViews,
+  writeKeptViews,
+} from './views.ts';
+
+/** `isCopy` is true for a directory that is only loaded and never saved. */
+export type KeptDirectorySpec = KeptLocation & { readonly isCopy: boolean };
+
+export type DataSyncOptions = {
+  readonly places: readonly KeptDirectorySpec[];
+  /** Shell commands that save and load the data instead of `places`, or `null`. */
+  readonly commands: { readonly save: string; readonly load: string | null } | null;
+  /** A shell command that prepares the directories for copying while the program runs. */
+  readonly beforeSave: string | null;
+  /** The working directory of `commands`, and the environment of all commands. */
+  readonly cwd: string;
+  readonly env: Readonly<Record<string, string>>;
+  /** `null` for a run that is local to this machine. */
+  readonly lastStart: ((tenure: Tenure) => LastStart) | null;
+};
+
+type SyncItem = {
+  readonly place: KeptDirectorySpec | null;
+  kept: KeptDirectory | CopiedDirectory | CommandSyncedData;
+  view: KeptView;
+};
+
+/** How often a waiting supervisor checks for the operator's choice. */
+const answerPollMs = 200;
+/** The initial delay before retrying an unavailable store. */
+const retryDelayMs = 1000;
+const describeError = (error: unknown): string => {
+  if (errorCodeOf(error) === 'ENOSPC') {
+    return 'the disk is full: a save needs space for the changed files, and a load for all files';
+  }
+  return errorMessage(error);
+};
+
+/**
+ * Moves a program's data with it: loads the data before the program starts, and saves it
+ * periodically and after it exits.
+ */
+export class DataSync {
+  readonly #run: RunDirectory;
+  readonly #plan: DataSyncOptions;
+  readonly #items: readonly SyncItem[];
+  /** Aborting this stops the saves. `null` while the data is not ready. */
+  #saving: AbortController | null = null;
+  /** The tenure for which the data was prepared, or `null` for a local run. */
+  #tenure: Tenure | null = null;
+  /** The current operation. Operations run one at a time. */
+  #work: Promise<unknown> = Promise.resolve();
+  #retries = 0;
+  #isStuck = false;
+  #log: (line: string) => void = () => undefined;
+
+  constructor(run: RunDirectory, plan: DataSyncOptions) {
+    this.#run = run;
+    this.#plan = plan;
+    const views = readKeptViews(run);
+    const initialView = (folder: string, store: string): KeptView => {
+      const before = views.find((item) => item.folder === folder && item.store === store);
+      const none = { savedAt: null, isConsistent: true, problem: null };
+      return { ...(before ?? none), folder, store, isCopy: false, question: null };
+    };
+    const { commands, cwd, places } = plan;
+    this.#items = places.map((place) => {
+      const view = { ...initialView(place.root, place.store.name), isCopy: place.isCopy };
+      return { place, kept: this.#createKeptData(place), view };
+    });
+    if (commands !== null) {
+      const view = { ...initialView(cwd, commands.save), isCommand: true };
+      this.#items = [...this.#items, { place: null, kept: this.#createKeptData(null), view }];
+    }
+  }
+
+  /** True while the data cannot be prepared here. Another machine may have it. */
+  get isStuck(): boolean {
+    return this.#isStuck;
+  }
+
+  #createKeptData(
+    place: KeptDirectorySpec | null,
+    before: KeptData | null = null,
+  ): SyncItem['kept'] {
+    if (place !== null) {
+      if (place.isCopy) return new CopiedDirectory(place);
+      return new KeptDirectory(
+        place,
+        this.#run.name,
+        before instanceof KeptDirectory ? before : null,
+      );
+    }
+    const { load = null, save = '' } = this.#plan.commands ?? {};
+    const work = (option: string, line: string) => (signal: AbortSignal) =>
+      this.#command(option, line, this.#plan.cwd, limits.keptTransferMs, signal);
+    return new CommandSyncedData(
+      this.#run,
+      load === null ? null : work('-load', load),
+      work('-save', save),
+    );
+  }
+
+  /** Resumes saving the data of a program that is already running. */
+  resume(tenure: Tenure | null, note: (line: string) => void): void {
+    this.#log = note;
+    this.#setTenure(tenure);
+    for (const item of this.#items) {
+      if (!item.kept.resume()) {
+        this.#updateView(item, {
+          problem: `the program is running without this directory; use: doozer run -restart ${this.#run.name}`,
+        });
+      }
+    }
+    this.#startSaving();
+  }
+
+  /**
+   * Prepares the data, and resolves with true when the program may start, or with false if `signal`
+   * aborts first. With a `tenure`, other machines may have run the program before. Without one, the
+   * local data counts as the latest while the store is unavailable.
+   *
+   * @throws ERR_BAD_ARGUMENT if retrying cannot help.
+   */
+  async prepare(
+    tenure: Tenure | null,
+    note: (line: string) => void,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    this.#log = note;
+    const isReady = this.#saving !== null && tenure?.token === this.#tenure?.token;
+    this.#setTenure(tenure);
+    if (isReady) return true;
+    this.#saving?.abort();
+    this.#saving = null;
+    const work = this.#work.then(() => this.#makeReady(signal));
+    this.#work = work.catch(() => undefined);
+    try {
+      // A stop must not wait for an unavailable store.
+      await Promise.race([work, aborted(signal)]);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+    this.#isStuck = false;
+    if (signal.aborted) return false;
+    this.#retries = 0;
+    this.#startSaving();
+    return true;
+  }
+
+  /**
+   * Sets the tenure. Saving is aborted when it is over, because a command must not save after that.
+   */
+  #setTenure(tenure: Tenure | null): void {
+    this.#tenure = tenure;
+    const end = () => this.#tenure === tenure && this.#saving?.abort();
+    tenure?.over.addEventListener('abort', end, { once: true });
+  }
+
+  /**
+   * The start is recorded in the cluster only after all data is here, and before any store records
+   * it. A machine whose record is still current therefore has the latest data, whatever state the
+   * stores are in.
+   */
+  async #makeReady(signal: AbortSignal): Promise<void> {
+    const cluster = this.#tenure && (this.#plan.lastStart?.(this.#tenure) ?? null);
+    const all = this.#items;
+    for (const item of all) item.kept = this.#createKeptData(item.place, item.kept);
+    const retry = <T>(
+      items: readonly SyncItem[],
+      work: () => Promise<T>,
+      orElse?: (error: unknown) => boolean,
+    ) => this.#retry(items, work, signal, orElse);
+    const last = (cluster && (await retry(all, cluster.read))) ?? null;
+    const isHere = ({ kept }: SyncItem): boolean => last !== null && kept.bears(last);
+    const isElsewhere = last !== null && !all.some(isHere);
+    for (const item of all) {
+      if (isHere(item) && item.kept.resume()) continue;
+      const kept: KeptData = item.kept;
+      const beforeSave = () => this.#beforeFirstSave(item, signal);
+      const done = await retry(
+        [item],
+        () => kept.prepare(signal, isElsewhere, readAnswers(this.#run), beforeSave),
+        (error) => cluster === null && mayBeUnavailable(error) && item.kept.resume(),
+      );
+      if (typeof done === 'string') this.#log(done);
+    }
+    const isRecorded = cluster === null || all.every(isHere);
+    const now = isRecorded ? last : ((await retry(all, cluster.write)) ?? null);
+    for (const item of all) await retry([item], () => item.kept.start(now));
+    clearAnswers(this.#run);
+  }
+
+  /** Retries `work` until it succeeds or `orElse` returns true. */
+  async #retry<T>(
+    items: readonly SyncItem[],
+    work: () => Promise<T>,
+    signal: AbortSignal,
+    orElse: (error: unknown) => boolean = () => false,
+  ): Promise<T | undefined> {
+    let logged: string | null = null;
+    for (;;) {
+      signal.throwIfAborted();
+      try {
+        const done = await work();
+        for (const item of items) this.#updateView(item, { problem: null, question: null });
+        return done;
+      } catch (error) {
+        signal.throwIfAborted();
+        if (error instanceof ClusterError && error.code === 'ERR_BAD_ARGUMENT') throw error;
+        const problem = describeError(error);
+        const isDone = orElse(error);
+        const paths = items.map(({ view }) => `"${view.folder}"`).join(', ');
+        const next = isDone
+          ? `starting with the local contents of ${paths}`
+          : `waiting for ${paths}`;
+        for (const item of items) this.#updateView(item, toFailureView(error));
+        if (problem !== logged || isDone) this.#report(`${problem}; ${next}`, items[0]);
+        logged = problem;
+        if (isDone) return undefined;
+      }
+      const pauseMs = backoffMs(this.#retries, retryDelayMs, limits.keptPauseMsMax);
+      this.#isStuck = !(await this.#wait(pauseMs, signal));
+      this.#retries++;
+    }
+  }
+
+  /** Waits for `ms`. Returns true early if the operator answers an open question. */
+  async #wait(ms: number, signal: AbortSignal): Promise<boolean> {
+    const ids = this.#items.flatMap(({ view }) => view.question?.id ?? []);
+    const stepMs = ids.length > 0 ? answerPollMs : ms;
+    for (let leftMs = ms; leftMs > 0 && !signal.aborted; leftMs -= stepMs) {
+      await sleep(stepMs, null, { signal }).catch(() => null);
+      if (ids.some((id) => id in readAnswers(this.#run))) return true;
+    }
+    return false;
+  }
+
+  /** Logs a problem, followed by the commands that resolve it. */
+  #report(line: string, item: SyncItem | undefined): void {
+    this.#log(line);
+    for (const { command, effect } of item ? choiceCommands(this.#run.path, item.view) : []) {
+      this.#log(`to ${effect}: ${command}`);
+    }
+  }
+
+  /**
+   * Runs the final save after the program has exited. Other machines may own the data until the
+   * next `prepare`.
+   */
+  async saveFinal(note: (line: string) => void, hurry: AbortSignal): Promise<void> {
+    if (this.#saving === null) return;
+    this.#saving.abort();
+    const last = new AbortController();
+    this.#saving = last;
+    const timer = setTimeout(() => last.abort(), limits.keptLeaveMs);
+    void aborted(hurry).then(() => last.abort());
+    // Published first, so that `-stop` reports the loss if this process is killed during the save.
+    const markUnfinished = () => {
+      for (const item of this.#items) {
+        const { isCopy, problem } = item.view;
+        if (!isCopy && problem === null)
+          this.#updateView(item, { problem: 'the final save has not finished' });
+      }
+    };
+    markUnfinished();
+    this.#work = this.#work.then(() => {
+      // A periodic save that was still running may have cleared it.
+      markUnfinished();
+      return this.#saveAll(false, last.signal);
+    });
+    await Promise.race([this.#work, aborted(last.signal)]);
+    if (last.signal.aborted) markUnfinished();
+    clearTimeout(timer);
+    this.#saving = null;
+    for (const item of this.#items) {
+      const { folder, problem } = item.view;
+      if (problem !== null) note(`the latest changes in "${folder}" were NOT SAVED: ${problem}`);
+    }
+  }
+
+  #startSaving(): void {
+    this.#saving = new AbortController();
+    const { signal } = this.#saving;
+    const savePeriodically = async () => {
+      while (!signal.aborted) {
+        this.#work = this.#saveAll(true, signal);
+        await this.#work;
+        await this.#wait(limits.keptEveryMs, signal);
+      }
+    };
+    void savePeriodically();
+  }
+
+  async #saveAll(isRunning: boolean, signal: AbortSignal): Promise<void> {
+    const answers = readAnswers(this.#run);
+    for (const item of this.#items) {
+      const { kept, view: before } = item;
+      if (signal.aborted) return;
+      if (kept instanceof CopiedDirectory) continue;
+      const savedAt = new Date().toISOString();
+      try {
+        const { fallback, isConsistent } =
+          kept instanceof KeptDirectory
+            ? await kept.save(await this.#beforeSave(item, isRunning, signal), {
+                answers,
+                log: this.#log,
+              })
+            : await this.#saveByCommand(kept, signal);
+        const consistentAt = isConsistent ? savedAt : (fallback?.asOf ?? null);
+        this.#updateView(item, {
+          savedAt,
+          isConsistent,
+          consistentAt,
+          problem: null,
+          question: null,
+        });
+      } catch (error) {
+        // A save that a stop interrupts is repeated as the final save.
+        if (!(isRunning && signal.aborted)) this.#updateView(item, toFailureView(error));
+      }
+      if (!isRunning || signal.aborted) continue;
+      const change = describeChange(before, item.view);
+      if (change !== null) this.#report(change, item);
+      if (kept instanceof KeptDirectory && item.view.problem === null)
+        await this.#verify(item, kept, signal);
+    }
+    // A save that failed for another reason still needs its answer for the retry.
+    if (this.#items.every(({ view }) => view.problem === null)) clearAnswers(this.#run);
+  }
+
+  async #verify(item: SyncItem, kept: KeptDirectory, signal: AbortSignal): Promise<void> {
+    const { folder, store } = item.view;
+    const problem = await kept.verify(signal).then(
+      ([name]) => name && `"${name}" in ${store} is damaged; the next save uploads the data again`,
+      (error: unknown) => `cannot verify the save of "${folder}": ${describeError(error)}`,
+    );
+    if (!problem) return;
+    this.#updateView(item, { problem });
+    this.#log(problem);
+  }
+
+  /**
+   * Checks the lock first, because only doozer's own store can fence off the saves of a former
+   * holder.
+   */
+  async #saveByCommand(kept: CommandSyncedData, signal: AbortSignal) {
+    if (this.#tenure?.over.aborted === true) throw new Error('not saved: the lock was lost');
+    await kept.save(signal);
+    return { isConsistent: true, fallback: undefined };
+  }
+
+  /** Runs `-before-save`. Returns a function that finds the processes to pause, or `null` if none must pause. */
+  async #beforeSave({ place, view }: SyncItem, isRunning: boolean, signal: AbortSignal) {
+    const { beforeSave } = this.#plan;
+    if (beforeSave !== null) {
+      try {
+        await this.#command('-before-save', beforeSave, view.folder, limits.keptCommandMs, signal);
+      } catch (error) {
+        // After a stop the command may have no server to talk to, and the files at rest are good
+        // enough, unless they are excluded.
+        if (isRunning || (place?.excluded?.length ?? 0) > 0) throw error;
+        this.#log(`${describeError(error)}; "${view.folder}" is saved as the program left it`);
+      }
+    }
+    if (!isRunning || beforeSave !== null) return null;
+    const mark = this.#run.mark();
+    const shell = findWrapperShell(mark);
+    return () => findProgramProcesses(mark, shell);
+  }
+
+  /** Without the command's copy, the first save would lack the excluded data. */
+  async #beforeFirstSave(item: SyncItem, signal: AbortSignal): Promise<void> {
+    if (!item.place?.excluded?.length) return;
+    // The command may need the program, so its failure must not prevent the start.
+    await this.#beforeSave(item, false, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      this.#log(
+        `${describeError(error)}; the first save of "${item.view.folder}" lacks its result`,
+      );
+    });
+  }
+
+  #command(option: string, line: string, cwd: string, msMax: number, signal: AbortSignal) {
+    const env = { ...this.#plan.env, ...this.#tenure?.env };
+    return runCommand(this.#run, { option, line, cwd, env, msMax }, signal);
+  }
+
+  #updateView(item: SyncItem, changes: Partial<KeptView>): void {
+    item.view = { ...item.view, ...changes };
+    writeKeptViews(
+      this.#run,
+      this.#items.map(({ view }) => view),
+    );
+  }
+}
+
+const toFailureView = (error: unknown): Partial<KeptView> => ({
+  problem: describeError(error),
+  question: error instanceof ChoiceNeeded ? error.question : null,
+});
+
+/** Returns false if the store is reachable and its data conflicts with the folder's. */
+const mayBeUnavailable = (error: unknown): boolean =>
+  !(error instanceof ChoiceNeeded) || error instanceof StoreEmpty;

@@ -1,0 +1,41 @@
+import type { Answers } from './choices.ts';
+
+/** Data that follows a program from machine to machine. */
+export type KeptData = {
+  /** Returns true if the local data belongs to this last-start record of the cluster. */
+  readonly bears: (note: string) => boolean;
+  /**
+   * Fetches the latest data, and resolves with a line for the log or `null`. Safe to retry.
+   * `isElsewhere` means that the cluster records another machine as the last to start. `beforeSave`
+   * is called if the data has to be saved before the program starts.
+   *
+   * @throws ERR_BAD_ARGUMENT if retrying cannot help, ChoiceNeeded if the operator has to decide.
+   */
+  readonly prepare: (
+    signal: AbortSignal,
+    isElsewhere: boolean,
+    answers: Answers,
+    beforeSave: () => Promise<void>,
+  ) => Promise<string | null>;
+  /**
+   * Records that this machine has the latest data from now on. `note` is the cluster's last-start
+   * record, if any. Safe to retry.
+   */
+  readonly start: (note: string | null) => Promise<void>;
+  /**
+   * Continues with the local data without contacting the store. Returns false if it is not the
+   * latest, as far as is known locally.
+   */
+  readonly resume: () => boolean;
+};
+
+/**
+ * Access, during one tenure, to the cluster's record of the machine that started last and therefore
+ * has the latest data.
+ */
+export type LastStart = {
+  /** Returns a string that identifies the current record, or `null` if there is none. */
+  readonly read: () => Promise<string | null>;
+  /** Records this machine. @throws if its tenure has ended. */
+  readonly write: () => Promise<string>;
+};

@@ -1,0 +1,252 @@
+import { assert, ClusterError, limits } from '../../../base/index.ts';
+import type { ProcessInfo } from '../processes.ts';
+import type { Answers } from './choices.ts';
+import { claimHolder, hasLaterClaim, readSaveCount, recordStarted } from './holders.ts';
+import type { KeptData } from './kept-data.ts';
+import { loadSave } from './load.ts';
+import {
+  createMetadataDirectory,
+  type DirectoryMark,
+  findMountPoint,
+  listContents,
+  readMark,
+  recreateEmpty,
+  removeContents,
+  removeTree,
+  replacedDirectory,
+  stagingDirectory,
+  swapContents,
+  syncDisk,
+  writeMark,
+} from './metadata.ts';
+import { holderName, saveName } from './names.ts';
+import { finalPermissions, permissionsWarning } from './permissions.ts';
+import { pruneSaves } from './prune.ts';
+import { readSaveRecord, type SaveRecord, writeSaveRecord } from './save-record.ts';
+import { type KeptLocation, type SaveRequest, save } from './saver.ts';
+import { type SelectedSave, selectSave } from './select-save.ts';
+import { assertIdentity, confirmStore, inspectStore } from './store-check.ts';
+import { Verifier } from './verify.ts';
+
+type Holder = Omit<DirectoryMark, 'state'>;
+type SaveOptions = { readonly answers?: Answers; readonly log?: (line: string) => void };
+
+/** A directory that follows its program from machine to machine through a store. */
+export class KeptDirectory implements KeptData {
+  readonly #place: KeptLocation;
+  readonly #run: string;
+  readonly #verifier: Verifier;
+  /** `null` until the directory is ready. */
+  #holder: Holder | null = null;
+  #saved: SaveRecord | null = null;
+  /** The number of saves by this holder, or `null` if it must be read from the store. */
+  #count: number | null = null;
+  /** A holder number that was claimed but has not started yet. */
+  #claim: { readonly holder: number; readonly from: string | null } | null = null;
+  /** A claimed holder number that will never start. */
+  #unused: number | null;
+  /** The holder that `start` will record. */
+  #next: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
+  #isConfirmed = false;
+  #unreferenced: ReadonlySet<string> = new Set();
+  #prunedAtMs = performance.now();
+
+  /** `before` is the instance that this one replaces in this process. */
+  constructor(place: KeptLocation, run: string, before: KeptDirectory | null = null) {
+    this.#place = place;
+    this.#run = run;
+    this.#verifier = new Verifier(place, place.root);
+    this.#unused = before && (before.#claim?.holder ?? before.#unused);
+  }
+
+  bears(note: string): boolean {
+    const mark = readMark(this.#place.root);
+    return mark?.state === 'held' && mark.note === note;
+  }
+
+  /** Brings the directory up to date. Safe to retry after a failure or a crash at any point. */
+  async prepare(
+    signal: AbortSignal,
+    isElsewhere: boolean,
+    answers: Answers = {},
+    beforeSave?: () => Promise<void>,
+  ): Promise<string | null> {
+    const { root, store } = this.#place;
+    createMetadataDirectory(root);
+    const mark = this.#recoverMark();
+    const state = await inspectStore(this.#place, this.#run, { mark, isElsewhere, answers });
+    const { from, id, isOwn, started } = state;
+    const isNewest = mark !== null && isOwn && started > 0 && mark.holder === started;
+    this.#isConfirmed = true;
+    if (isNewest && !(await hasLaterClaim(store, started))) {
+      this.#next = { mark, isStarted: true };
+      return null;
+    }
+    if (isNewest || from === null) {
+      if (!isNewest && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
+      // Take a new number: a machine that claimed one in between may still start, which would
+      // invalidate saves under the old one.
+      const next = { store: id, holder: await this.#claimHolder(from, started) };
+      if (isNewest) this.#saved ??= readSaveRecord(root);
+      await beforeSave?.();
+      // Save now, or the next machine would start with no data or with older data.
+      await this.#save(next, { processes: null, isForced: true });
+      if (isNewest) writeMark(root, { ...mark, state: 'renewing' });
+      this.#next = { mark: next, isStarted: false };
+      if (isNewest) return null;
+      return started === 0
+        ? `${store.name} was empty, so "${root}" starts with its current contents`
+        : `"${root}" is now the newest save in ${store.name}`;
+    }
+    const selected = await selectSave(this.#place, from, answers);
+    if (mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
+    const holder = await this.#claimHolder(selected.name, started);
+    const next = { store: id, holder, address: store.name };
+    const line = await this.#load(selected, next, isOwn && mark?.state === 'loaded', signal);
+    this.#next = { mark: next, isStarted: false };
+    return line;
+  }
+
+  async start(note: string | null): Promise<void> {
+    assert(this.#next !== null, 'a directory is prepared before its program starts');
+    const { isStarted, mark } = this.#next;
+    // Clear the claim first: the write may take effect even if no response arrives.
+    this.#claim = null;
+    if (!isStarted) await recordStarted(this.#place.store, mark.holder);
+    this.#hold({ ...mark, address: this.#place.store.name, note });
+  }
+
+  resume(): boolean {
+    const mark = this.#recoverMark();
+    if (mark?.state !== 'held') return false;
+    this.#hold(mark);
+    return true;
+  }
+
+  /**
+   * @param processes finds the program's processes; `null` if it is not running or a command has
+   * prepared the directory.
+   */
+  async save(
+    processes: (() => readonly ProcessInfo[]) | null,
+    { answers = {}, log }: SaveOptions = {},
+  ): Promise<SaveRecord> {
+    const { root, store } = this.#place;
+    const held = this.#holder;
+    if (held === null) throw new ClusterError('ERR_STOPPED', `"${root}" is not ready yet`);
+    const fresh = await confirmStore(this.#place, this.#run, {
+      mark: { ...held, state: 'held' },
+      saved: this.#saved,
+      wasConfirmed: this.#isConfirmed,
+      answers,
+    });
+    if (fresh !== null) {
+      const next = { store: fresh.id, holder: await this.#claimHolder(null, 0) };
+      const saved = await this.#save(next, { processes, isForced: true });
+      this.#next = { mark: next, isStarted: false };
+      await this.start(held.note ?? null);
+      log?.(`"${root}" is now the newest save in ${store.name}`);
+      return saved;
+    }
+    this.#isConfirmed = true;
+    if (held.address !== store.name) this.#hold({ ...held, address: store.name });
+    const saved = await this.#save(held, { processes, log });
+    if (performance.now() - this.#prunedAtMs > limits.keptTidyMs) {
+      this.#prunedAtMs = performance.now();
+      this.#unreferenced = await pruneSaves(this.#place, held.holder, saved, this.#unreferenced);
+    }
+    return saved;
+  }
+
+  /** Reads back a part of the latest save, if that is due. Returns the damaged objects it found. */
+  async verify(signal: AbortSignal): Promise<readonly string[]> {
+    return this.#saved === null ? [] : this.#verifier.step(this.#saved, signal);
+  }
+
+  async #claimHolder(from: string | null, started: number): Promise<number> {
+    const { store } = this.#place;
+    this.#count = null;
+    if (this.#claim === null || this.#claim.from !== from || this.#claim.holder <= started) {
+      const unused = this.#claim?.holder ?? this.#unused;
+      this.#claim = { holder: await claimHolder(store, from), from };
+      // Remove the unused claim, or pruning would retain the save that it names.
+      if (unused !== null && unused !== this.#claim.holder) {
+        await store.remove([holderName(unused)]).catch(() => undefined);
+      }
+    }
+    return this.#claim.holder;
+  }
+
+  async #save(
+    { holder, store: id }: Holder,
+    request: Pick<SaveRequest, 'processes' | 'isForced' | 'log'>,
+  ): Promise<SaveRecord> {
+    const last = this.#saved;
+    const saved = await save(this.#place, {
+      ...request,
+      last,
+      damaged: this.#verifier.damaged,
+      checkStore: () => assertIdentity(this.#place, this.#run, id),
+      nextName: async () => {
+        // A killed process may have saved more often than it recorded locally.
+        this.#count ??= await readSaveCount(this.#place.store, holder);
+        this.#count += 1;
+        return saveName(holder, this.#count);
+      },
+    });
+    this.#saved = saved;
+    if (saved.known !== last?.known) await writeSaveRecord(this.#place.root, saved);
+    return saved;
+  }
+
+  #recoverMark(): DirectoryMark | null {
+    const mark = readMark(this.#place.root);
+    return mark && swapContents(this.#place.root, mark);
+  }
+
+  #hold(mark: Holder): void {
+    const { root } = this.#place;
+    writeMark(root, { ...mark, state: 'held' });
+    this.#next = { mark, isStarted: true };
+    this.#holder = mark;
+    this.#saved ??= readSaveRecord(root);
+  }
+
+  /**
+   * Replaces the directory's contents, and returns a line for the log. `isUnused` means that no
+   * program has changed them.
+   */
+  async #load(
+    { fallback, list, name, warning }: SelectedSave,
+    mark: Holder,
+    isUnused: boolean,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const { root, store } = this.#place;
+    const mount = findMountPoint(root);
+    if (mount !== null) {
+      const advice = 'mount it elsewhere and link to it';
+      const message = `cannot replace "${root}" because "${mount}" is a mount point: ${advice}`;
+      throw new ClusterError('ERR_BAD_ARGUMENT', message);
+    }
+    const directory = recreateEmpty(stagingDirectory(root));
+    const known = await loadSave(this.#place, list, directory, signal).catch((error: unknown) => {
+      // Free the space again, in case the disk is too small.
+      removeTree(directory);
+      throw error;
+    });
+    await syncDisk(root);
+    const asOf = new Date().toISOString();
+    this.#saved = { name, isConsistent: list.isConsistent, asOf, root: list.root, known, fallback };
+    await writeSaveRecord(root, this.#saved);
+    this.#verifier.markVerified();
+    signal.throwIfAborted();
+    const permissions = finalPermissions(root, list);
+    if (isUnused) removeContents(root);
+    const isReplacing = listContents(root).length > 0;
+    if (isReplacing) recreateEmpty(replacedDirectory(root));
+    swapContents(root, { ...mark, state: 'leaving', permissions });
+    const aside = isReplacing ? `; its previous contents are in "${replacedDirectory(root)}"` : '';
+    return `"${root}" was loaded from ${store.name}${aside}${warning}${permissionsWarning(root, list)}`;
+  }
+}

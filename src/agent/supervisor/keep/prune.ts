@@ -1,0 +1,45 @@
+import { readBaseSave } from './holders.ts';
+import { readSaveList, type SaveSource } from './load.ts';
+import {
+  holderName,
+  holdersPrefix,
+  packsPrefix,
+  parseHolder,
+  savesPrefix,
+  startedPrefix,
+} from './names.ts';
+import { referencedObjects, referencedPacks, type SaveRecord } from './save-record.ts';
+import { unlessCorrupt } from './verify.ts';
+
+/**
+ * Removes objects that are unused now and were already unused at the previous call (`before`),
+ * since another machine may be loading an older save. Returns the objects that are unused now.
+ */
+export async function pruneSaves(
+  source: SaveSource,
+  holder: number,
+  saved: SaveRecord,
+  before: ReadonlySet<string>,
+): Promise<ReadonlySet<string>> {
+  const { store } = source;
+  const needed = referencedObjects(saved);
+  // A machine with a later claim may still start, from the save that the claim names.
+  for await (const { name } of store.list(holdersPrefix, holderName(holder))) {
+    const from = await readBaseSave(store, name);
+    // That machine may be uploading packs that no save references yet.
+    if (from === null) return new Set();
+    if (needed.has(from)) continue;
+    needed.add(from);
+    const list = await unlessCorrupt(readSaveList(source, from));
+    for (const pack of referencedPacks(list?.entries ?? [])) needed.add(packsPrefix + pack);
+  }
+  const unreferenced = new Set<string>();
+  for (const prefix of [savesPrefix, packsPrefix, holdersPrefix, startedPrefix]) {
+    const isNumbered = prefix === holdersPrefix || prefix === startedPrefix;
+    for await (const { name } of store.list(prefix)) {
+      if (isNumbered ? parseHolder(name) < holder : !needed.has(name)) unreferenced.add(name);
+    }
+  }
+  await store.remove([...unreferenced].filter((name) => before.has(name)));
+  return unreferenced;
+}

@@ -1,0 +1,49 @@
+// This machine's record of its latest save, stored in `.doozer/saved`.
+
+import { modifiedAt, readMetadata, removeMetadata, writeMetadataAsync } from './metadata.ts';
+import { packsPrefix } from './names.ts';
+import type { ConsistentSave, LocalSaveEntry, SaveEntry } from './save-list.ts';
+import type { FilePermissions } from './scan.ts';
+import { encodeInSlices } from './slices.ts';
+
+/** A consistent save that is retained while newer saves are inconsistent. */
+export type FallbackSave = ConsistentSave & { readonly packs: readonly string[] };
+
+export type SaveRecord = {
+  readonly name: string;
+  readonly isConsistent: boolean;
+  /** The directory matched this save at that time. */
+  readonly asOf: string;
+  readonly root?: FilePermissions | undefined;
+  readonly known: readonly LocalSaveEntry[];
+  readonly fallback?: FallbackSave | undefined;
+};
+
+export function referencedPacks(files: Iterable<Pick<SaveEntry, 'parts'>>): Set<string> {
+  const packs = new Set<string>();
+  for (const { parts } of files) for (const [pack] of parts) packs.add(pack);
+  return packs;
+}
+
+/** Returns the names of all objects that the save and its fallback need. */
+export function referencedObjects({ fallback, known, name }: SaveRecord): Set<string> {
+  const packs = [...referencedPacks(known), ...(fallback?.packs ?? [])].map(
+    (pack) => packsPrefix + pack,
+  );
+  return new Set([...packs, name, ...(fallback ? [fallback.name] : [])]);
+}
+
+export function readSaveRecord(root: string): SaveRecord | null {
+  const saved = readMetadata<Omit<SaveRecord, 'asOf'> & { asOf?: string }>(root, 'saved');
+  // 0.2.0 did not record `asOf`.
+  return saved && { ...saved, asOf: saved.asOf ?? modifiedAt(root, 'saved') };
+}
+
+export async function writeSaveRecord(root: string, { known, ...head }: SaveRecord): Promise<void> {
+  try {
+    await writeMetadataAsync(root, 'saved', await encodeInSlices(head, 'known', known));
+  } catch {
+    // An outdated record would be mistaken for the latest save.
+    removeMetadata(root, 'saved');
+  }
+}

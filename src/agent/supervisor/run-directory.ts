@@ -1,0 +1,145 @@
+import { createHash } from 'node:crypto';
+import {
+  accessSync,
+  closeSync,
+  constants,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { errorCodeOf } from '../../base/index.ts';
+
+/**
+ * Returns this user's directory for persistent, machine-local state.
+ *
+ * @see https://specifications.freedesktop.org/basedir-spec/latest/
+ */
+export function stateDirectory(env: Readonly<Record<string, string | undefined>>): string {
+  const given = env['XDG_STATE_HOME'];
+  // The specification requires ignoring a relative path.
+  const home = given?.startsWith('/') ? given : join(homedir(), '.local', 'state');
+  return join(home, 'doozer');
+}
+
+/** Each file is preallocated to this size. */
+const fileBytes = 8192;
+const files = ['keeper', 'second', 'order', 'status', 'signal', 'lock', 'run.json', 'kept', 'data'];
+
+/**
+ * The local state of a run. Only the first line of each file counts, and it is overwritten in
+ * place, which works on a full disk and from a shell script.
+ *
+ * - `keeper`, `second`: the pid, start time and heartbeat of the supervisor and of the watchdog
+ * - `order`: `run`, `stop` or `restart`
+ * - `status`: the program's exit status, written by the wrapper shell
+ * - `signal`: that shell's standard error, where it reports that a signal killed the program
+ * - `alive`: touched by the program under `-watchdog`; `alive-path` can name another file for that
+ * - `run.json`, `kept`: the status of the run and of its data
+ * - `data`: the cluster's last-start record from when the program last started here
+ */
+export class RunDirectory {
+  readonly name: string;
+  readonly path: string;
+
+  constructor(state: string, name: string) {
+    this.name = name;
+    this.path = join(state, 'run', name);
+  }
+
+  /** Creates the directory and its files. @throws if the disk is full or permission is denied. */
+  make(): void {
+    mkdirSync(this.path, { recursive: true, mode: 0o700 });
+    closeSync(openSync(join(this.path, 'output'), 'a', 0o600));
+    for (const file of files) this.#preallocate(file);
+  }
+
+  /** Returns true if the directory belongs to another user and cannot be read. */
+  belongsToOtherUser(): boolean {
+    try {
+      accessSync(this.path, constants.R_OK + constants.X_OK);
+      return false;
+    } catch (error) {
+      return errorCodeOf(error) === 'EACCES';
+    }
+  }
+
+  /**
+   * Returns the string that identifies this run's processes. It is the same for every path to this
+   * directory.
+   */
+  mark(): string {
+    const path = realpathSync(this.path);
+    const { dev } = statSync(path);
+    return `doozer-run-${createHash('sha256').update(`${dev} ${path}`).digest('hex').slice(0, 32)}`;
+  }
+
+  /** Returns the first line of a file, or `null` if the file does not exist. */
+  read(file: string): string | null {
+    try {
+      const [line = ''] = readFileSync(join(this.path, file), 'utf8').split('\n', 1);
+      return line.trimEnd();
+    } catch (error) {
+      if (errorCodeOf(error) === 'ENOENT') return null;
+      throw error;
+    }
+  }
+
+  /** Overwrites the first line of a file. Returns false on failure. */
+  write(file: string, line: string): boolean {
+    try {
+      this.#overwrite(file, line);
+      return true;
+    } catch (error) {
+      if (errorCodeOf(error) !== 'ENOENT') return false;
+    }
+    try {
+      this.make();
+      this.#preallocate(file);
+      this.#overwrite(file, line);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** Returns the file's modification time, or 0 if it does not exist. */
+  writtenAtMs(file: string): number {
+    return statSync(join(this.path, file), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  }
+
+  #preallocate(file: string): void {
+    const fd = openSync(join(this.path, file), 'a', 0o600);
+    try {
+      const missing = fileBytes - fstatSync(fd).size;
+      if (missing > 0) writeSync(fd, '\n'.padEnd(missing));
+    } finally {
+      closeSync(fd);
+    }
+  }
+
+  #overwrite(file: string, line: string): void {
+    const fd = openSync(join(this.path, file), 'r+');
+    try {
+      writeSync(fd, `${line}\n`, 0);
+    } finally {
+      closeSync(fd);
+    }
+  }
+}
+
+/** Returns the names of all runs that have a directory. */
+export function runNames(state: string): readonly string[] {
+  try {
+    return readdirSync(join(state, 'run')).sort();
+  } catch (error) {
+    if (errorCodeOf(error) === 'ENOENT') return [];
+    throw error;
+  }
+}

@@ -1,0 +1,83 @@
+import { backoffMs } from './backoff.ts';
+import { limits } from './limits.ts';
+
+type AuthFailures = {
+  /** The number of failures since this address's record last expired. */
+  count: number;
+  lastMs: number;
+  /** When each delayed response is due. Past times are dropped on the next failure. */
+  pendingUntilMs: number[];
+};
+
+/**
+ * Slows down brute-force attacks on secrets. Each remote address is throttled separately, so other
+ * clients are unaffected.
+ *
+ * The response to a wrong secret is delayed with capped exponential backoff. While
+ * `limits.wrongSecretsPendingMax` responses are pending, no secret from that address is checked. A
+ * correct secret does not reset the delay, or a client with one secret could guess another at full
+ * speed.
+ *
+ * The caller owns the timers, at most one per connection. This class tracks at most
+ * `limits.wrongSecretAddressesMax` addresses.
+ */
+export class AuthThrottle {
+  readonly #records = new Map<string, AuthFailures>();
+
+  /** Returns true if a secret from `address` may be checked now. */
+  mayTry(address: string, nowMs: number): boolean {
+    const record = this.#records.get(toThrottleKey(address));
+    if (record === undefined) return true;
+    return (
+      record.pendingUntilMs.filter((until) => until > nowMs).length < limits.wrongSecretsPendingMax
+    );
+  }
+
+  /**
+   * Records a wrong secret from `address` and returns how long to delay the response, in
+   * milliseconds.
+   */
+  recordFailure(address: string, nowMs: number): number {
+    const key = toThrottleKey(address);
+    const before = this.#records.get(key);
+    const fresh = before === undefined || nowMs - before.lastMs > limits.wrongSecretForgottenMs;
+    const count = fresh ? 1 : before.count + 1;
+    const delayMs = backoffMs(count - 1, limits.wrongSecretMsMin, limits.wrongSecretMsMax);
+    const pending = (before?.pendingUntilMs ?? []).filter((until) => until > nowMs);
+    pending.push(nowMs + delayMs);
+    // Delete first, so that the map stays ordered by last failure.
+    this.#records.delete(key);
+    this.#records.set(key, { count, lastMs: nowMs, pendingUntilMs: pending });
+    if (this.#records.size > limits.wrongSecretAddressesMax) this.#evictOldest();
+    return delayMs;
+  }
+
+  /** The number of tracked addresses. */
+  get size(): number {
+    return this.#records.size;
+  }
+
+  #evictOldest(): void {
+    for (const key of this.#records.keys()) {
+      this.#records.delete(key);
+      return;
+    }
+  }
+}
+
+/** Converts an IPv4-mapped IPv6 address to plain IPv4. */
+export const plainAddress = (address: string): string =>
+  address.replace(/^::ffff:(?=[0-9.]+$)/i, '');
+
+/** Groups IPv6 addresses by /64 prefix, because one machine can use a whole /64. */
+function toThrottleKey(given: string): string {
+  const address = plainAddress(given);
+  if (!address.includes(':')) return address;
+  const [head = '', tail = ''] = address.split('::');
+  const groups = head === '' ? [] : head.split(':');
+  const missing = address.includes('::')
+    ? 8 - groups.length - (tail === '' ? 0 : tail.split(':').length)
+    : 0;
+  for (let i = 0; i < missing; i++) groups.push('0');
+  return groups.slice(0, 4).join(':');
+}

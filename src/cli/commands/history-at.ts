@@ -1,0 +1,84 @@
+// `history -at`: reconstructs past files from the changes since then, so it reaches back as far as
+// the change history.
+import { ClusterError } from '../../base/index.ts';
+import type { Client, WalkedFile } from '../../client/index.ts';
+import { CliError, status } from '../cli-error.ts';
+import { bytesField, jsonLine } from '../output.ts';
+import { findOldestRevision, revisionAt } from '../retained-history.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { expectedTimeFormats, parseWhen } from '../when.ts';
+
+/** A past version of a file. `lease` is 0 if the file had none or the lease is unknown. */
+type PastFile = { readonly body: Uint8Array; readonly lease: number };
+
+/**
+ * Prints the file at `path`, or the paths that match it as a glob. With -json, prints whole files
+ * for `backup put`.
+ */
+export async function printPastFiles(
+  context: CommandContext,
+  path: string,
+  when: string,
+): Promise<number> {
+  const { isJson, note, terminal } = context;
+  const client = await context.connect();
+  // The first page pins the revision, which a busy cluster would otherwise compact before the walk.
+  const listing = client.walk(path);
+  const first = await listing.next();
+  const to = listing.at ?? 0;
+  async function* current(): AsyncGenerator<WalkedFile> {
+    if (first.done !== true) yield first.value;
+    yield* listing;
+  }
+  const known = { from: to === 0 ? 1 : await findOldestRevision(client), to };
+  const revision = /^[0-9]+$/.test(when)
+    ? Math.min(Number(when), to)
+    : await revisionAt(client, parseAtTime(when), known);
+  if (revision < known.from - 1) {
+    throw new ClusterError(
+      'ERR_COMPACTED',
+      `Cannot read revision ${revision}: changes before revision ${known.from} have been compacted`,
+    );
+  }
+  const files = await reconstructFiles(client, path, revision, known, current());
+  const isGlob = /[*?]/.test(path);
+  for (const [at, { body, lease }] of files) {
+    if (isJson) await terminal.write(jsonLine({ path: at, lease, ...bytesField('body', body) }));
+    else await terminal.write(isGlob ? `${at}\n` : body);
+  }
+  if (files.length > 0) return status.done;
+  note(`doozer: ${path} did not exist at revision ${revision}`);
+  return status.not;
+}
+
+function parseAtTime(text: string): number {
+  const ms = parseWhen(text);
+  if (ms !== null) return ms;
+  throw new CliError(`Error: invalid -at "${text}": expected a revision, ${expectedTimeFormats}`);
+}
+
+async function reconstructFiles(
+  client: Client,
+  path: string,
+  revision: number,
+  { from, to }: { readonly from: number; readonly to: number },
+  current: AsyncIterable<WalkedFile>,
+): Promise<readonly (readonly [path: string, file: PastFile])[]> {
+  const leases = new Map<string, number>();
+  const files = new Map<string, PastFile | null>();
+  for await (const event of client.watch(path, { from, to, previous: true })) {
+    const { kind, lease, path: at, previous } = event;
+    if (kind === 'nop') continue;
+    if (event.revision <= revision) leases.set(at, kind === 'set' ? Number(lease ?? 0) : 0);
+    // The first later change carries the value that the file had at `revision`.
+    else if (!files.has(at)) {
+      files.set(at, previous && { body: previous, lease: leases.get(at) ?? 0 });
+    }
+  }
+  for await (const { body, lease, path: at } of current) {
+    if (!files.has(at)) files.set(at, { body, lease: Number(lease ?? 0) });
+  }
+  return [...files]
+    .flatMap(([at, file]) => (file === null ? [] : [[at, file] as const]))
+    .sort(([a], [b]) => (a < b ? -1 : 1));
+}

@@ -1,0 +1,207 @@
+// `doozerd check` and `doozerd new-epoch`, which operate on the data directory of a stopped node.
+import { ClusterError, formatByteSize, formatEpoch, lineForShell } from '../../base/index.ts';
+import type { DataDirReport, EpochPlan, MemberProbe } from '../../server/daemon/index.ts';
+import { CliError } from '../cli-error.ts';
+import { describeHeldSpaces } from '../held-keys.ts';
+import { withProgress } from '../progress.ts';
+import type { Terminal } from '../terminal.ts';
+import { readEnvVariable, tlsVariables } from '../variables.ts';
+
+/**
+ * The exit statuses of `doozerd check`. A node can start on a damaged directory, but not on an
+ * unusable one.
+ */
+export const checkStatus = { sound: 0, damaged: 1, unusable: 2 } as const;
+
+const usage =
+  'doozerd check [--json] DIR, doozerd new-epoch [--yes] [-backup STORE [-backup-key FILE]] DIR';
+
+const helpWords: ReadonlySet<string> = new Set(['-h', '-help', '--help']);
+
+export const dataDirectoryCommands: ReadonlySet<string> = new Set(['check', 'new-epoch']);
+
+/** The switch that each command accepts, before or after the directory. */
+export const dataDirectoryOptions: Readonly<Record<string, { name: string; text: string }>> = {
+  check: { name: '--json', text: 'print JSON' },
+  'new-epoch': { name: '--yes', text: 'start the new epoch instead of only showing the plan' },
+};
+
+/** Resolves with the exit status. */
+export async function runDataDirectoryCommand(
+  [command = '', ...all]: readonly string[],
+  terminal: Terminal,
+): Promise<number> {
+  const { words, values } =
+    command === 'new-epoch' ? splitValueOptions(all) : { words: all, values: {} };
+  if (words.some((word) => helpWords.has(word))) {
+    await terminal.write(`usage: ${usage}\nSee "doozerd -h" for details.\n`);
+    return 0;
+  }
+  const option = dataDirectoryOptions[command]?.name;
+  // As with all flags, a single dash also works.
+  const isOption = (word: string) => word === option || `-${word}` === option;
+  const isGiven = words.some(isOption);
+  const [folder, ...more] = words.filter((word) => !isOption(word));
+  if (folder === undefined || folder === '' || folder.startsWith('-') || more.length > 0) {
+    terminal.printError(`doozerd: usage: ${usage}`);
+    return checkStatus.unusable;
+  }
+  try {
+    if (command === 'check') return await check(folder, isGiven, terminal);
+    await startNewEpoch(folder, isGiven, terminal, values);
+    return 0;
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    const what = error.code === 'ERR_LOCKED' ? `a node is running on "${folder}": ` : '';
+    terminal.printError(`doozerd: ${what}${error.message}`);
+    return checkStatus.unusable;
+  }
+}
+
+async function check(folder: string, isJson: boolean, terminal: Terminal): Promise<number> {
+  const { checkDataDirectory } = await import('../../server/daemon/index.ts');
+  let bytes = 0;
+  const report = await withProgress(terminal, (show) =>
+    checkDataDirectory(folder, (more) => {
+      bytes += more;
+      show(() => `${formatByteSize(bytes)} read`);
+    }),
+  );
+  await terminal.write(isJson ? `${JSON.stringify(report, null, 2)}\n` : formatReport(report));
+  return checkStatus[report.verdict];
+}
+
+type Values = Readonly<Record<string, string>>;
+
+/** Separates the `new-epoch` options that take a value from the other arguments. */
+function splitValueOptions(all: readonly string[]): { words: string[]; values: Values } {
+  const words: string[] = [];
+  const values: Record<string, string> = {};
+  for (let at = 0; at < all.length; at++) {
+    const word = all[at] ?? '';
+    const [, name, value] = /^--?(backup|backup-key)(?:=(.*))?$/.exec(word) ?? [];
+    if (name === undefined) words.push(word);
+    else values[name] = value ?? all[++at] ?? '';
+  }
+  return { words, values };
+}
+
+async function startNewEpoch(
+  folder: string,
+  isSure: boolean,
+  terminal: Terminal,
+  { backup: url, 'backup-key': keyFile }: Values,
+): Promise<void> {
+  if (url === undefined && keyFile !== undefined)
+    throw new CliError('doozerd: -backup-key needs -backup', checkStatus.unusable);
+  const { newEpoch } = await import('../../server/daemon/index.ts');
+  const { env } = terminal;
+  const tls = tlsVariables(env);
+  const { plan, others } = await newEpoch(folder, {
+    isSure,
+    secret: readEnvVariable(env, 'DOOZER_RWSECRET') ?? '',
+    tls: tls.caFile === undefined ? null : tls,
+    backup: url === undefined ? null : { url, keyFile: keyFile ?? null },
+  });
+  const store = url === undefined ? [] : ['-backup', url];
+  const key = keyFile === undefined ? [] : ['-backup-key', keyFile];
+  const command = lineForShell(['doozerd', 'new-epoch', '--yes', ...store, ...key, folder]);
+  const isRefused = others.some(({ answers }) => answers !== null);
+  const last = isSure
+    ? `this node is now the only voter; start it as before, and the others with empty data directories and -a`
+    : `no epoch was started; ${isRefused ? 'stop the members that respond, then ' : ''}run "${command}" to start it, which cannot be undone`;
+  await terminal.write(`${formatLines([...planLines(plan, others), ['', last]])}`);
+}
+
+type ReportLine = readonly [kind: string, text: string];
+
+function planLines(plan: EpochPlan, others: readonly MemberProbe[]): ReportLine[] {
+  const { nodeId, clusterName, from, to } = plan;
+  const voters = `${plan.voters.length} at the end of the log: ${plan.voters.join(', ')}`;
+  return [
+    [
+      'node',
+      `${nodeId} of cluster "${clusterName}" (${from.clusterId}, epoch ${formatEpoch(from)})`,
+    ],
+    ['log', `through ${formatPosition(getLogEnd(plan))}, revision ${plan.revision}`],
+    ['voters', voters],
+    ['holds', describeRetainedWrites(plan)],
+    ...others.map(
+      ({ nodeId: id, address, answers }): ReportLine => [
+        'other',
+        `${id} at ${address}: ${answers === null ? 'does not answer' : `ANSWERS: ${answers}`}`,
+      ],
+    ),
+    ['becomes', `epoch ${formatEpoch(to)}, revision ${plan.revisionAfter}, one voter`],
+    ...describeHeldSpaces(plan.heldSpaces).map((text): ReportLine => ['keys', text]),
+  ];
+}
+
+function describeRetainedWrites({ holdsAll, suspect }: EpochPlan): string {
+  if (holdsAll) return 'all acknowledged writes, because every majority included this node';
+  return suspect === null
+    ? 'the log shown above; an unknown number of writes that other nodes acknowledged without this one will be lost'
+    : `the log shown above; this node once had entries up to ${formatPosition(suspect)}, which are lost`;
+}
+
+const getLogEnd = ({ lastIndex: index, lastTerm: term }: EpochPlan) => ({ index, term });
+
+const formatLines = (lines: readonly ReportLine[]): string =>
+  lines.map(([kind, text]) => `${kind.padEnd(9)} ${text}\n`).join('');
+
+const verdicts = {
+  sound: 'sound',
+  damaged: 'damaged, but a node can start on it',
+  unusable: 'of no use to a node under this id',
+} as const;
+
+/** Formats the report with one labelled line per item. */
+function formatReport(report: DataDirReport): string {
+  const { nodeId, clusterName, lineage, vows, last, rejoin } = report;
+  const lines: ReportLine[] = [['folder', `${report.folder}: ${verdicts[report.verdict]}`]];
+  if (nodeId !== null) {
+    const cluster =
+      lineage === null ? 'not known yet' : `${lineage.clusterId}, epoch ${formatEpoch(lineage)}`;
+    lines.push(['node', `${nodeId} of cluster "${clusterName}" (${cluster})`]);
+  }
+  if (vows !== null) {
+    const { term, votedFor, boot, suspect } = vows;
+    const doubt = suspect === null ? '' : `, suspect up to ${formatPosition(suspect)}`;
+    lines.push(['vows', `term ${term}, vote ${votedFor ?? 'none'}, boot ${boot}${doubt}`]);
+  }
+  if (last !== null) lines.push(['log', `through ${formatPosition(last)}`]);
+  for (const { path, bytes, from, to } of report.segments) {
+    const range =
+      from === null ? 'cannot be read' : `entries ${from.index + 1} to ${to?.index ?? '?'}`;
+    lines.push(['segment', `${path}, ${bytes} bytes, ${range}`]);
+  }
+  for (const snapshot of report.snapshots) {
+    const { path, bytes, vouched } = snapshot;
+    const confirmation = vouched
+      ? 'confirmed by the log'
+      : 'not used until the log is restarted from it';
+    lines.push([
+      'snapshot',
+      `${path}, ${bytes} bytes, ${formatPosition(snapshot)}, ${confirmation}`,
+    ]);
+  }
+  if (rejoin !== null) {
+    const { clusterName: name, addresses } = rejoin;
+    const to = `will rejoin cluster "${name}" as ${rejoin.nodeId} through ${addresses.join(', ')}`;
+    lines.push(['rejoin', to]);
+  }
+  for (const path of [...report.aside, ...report.damagedCopies]) lines.push(['kept', path]);
+  for (const { file, offset, expected, found, means } of report.problems) {
+    lines.push(['problem', `${file} at byte ${offset}: expected ${expected}, found ${found}`]);
+    lines.push(['', means]);
+  }
+  return formatLines(lines);
+}
+
+const formatPosition = ({
+  index,
+  term,
+}: {
+  readonly index: number;
+  readonly term: number;
+}): string => `index ${index} of term ${term}`;

@@ -1,0 +1,59 @@
+// Queries the change history that the connected node retains.
+import { ClusterError } from '../base/index.ts';
+import { type Client, oldestRevision } from '../client/index.ts';
+
+/** Returns the oldest revision whose change is retained. */
+export async function findOldestRevision(client: Client): Promise<number> {
+  try {
+    await client.wait('/**', 1);
+    return 1;
+  } catch (error) {
+    const oldest = error instanceof ClusterError ? oldestRevision(error) : null;
+    if (oldest === null) throw error;
+    return oldest;
+  }
+}
+
+/** How many changes to scan for a timestamp. The cluster's own changes have none. */
+const untimedChangesMax = 1000;
+
+/**
+ * Returns the time of the first timestamped change at or after revision `from`, or `null` if none
+ * is found.
+ */
+export async function timeAt(client: Client, from: number, to: number): Promise<number | null> {
+  for await (const { by } of client.watch('/**', {
+    from,
+    to: Math.min(to, from + untimedChangesMax),
+  })) {
+    if (by) return by.time;
+  }
+  return null;
+}
+
+/**
+ * Returns the last revision between `from` and `to` that was written at or before the time `ms`.
+ *
+ * @throws ERR_COMPACTED if compacted changes may also be later than `ms`.
+ */
+export async function revisionAt(
+  client: Client,
+  ms: number,
+  { from, to }: { readonly from: number; readonly to: number },
+): Promise<number> {
+  let last = to;
+  let isKnown = from === 1;
+  for await (const { by, revision } of client.watch('/**', { from, to })) {
+    if (!by) continue;
+    if (by.time > ms) {
+      last = revision - 1;
+      break;
+    }
+    isKnown = true;
+  }
+  if (isKnown) return last;
+  throw new ClusterError(
+    'ERR_COMPACTED',
+    `Cannot read the state at that time: changes before revision ${from} have been compacted; "-at ${last}" shows the oldest available state`,
+  );
+}

@@ -1,0 +1,68 @@
+import { decodeUtf8 } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import { parseInstance, serviceDirectory } from '../../core/services/index.ts';
+import type { CommandContext } from '../subcommand.ts';
+
+/** Returns the path of the lock that a `-one` run holds. */
+export const runLockPath = (name: string): string => `/run/${name}/lock`;
+
+/** The state of a run across all machines, as stored in the cluster. */
+export type ClusterRunState = {
+  /** The holder of the `-one` lock followed by the standbys, each as "HOST PID". */
+  readonly queue: readonly string[];
+  readonly instances: readonly {
+    readonly id: string;
+    readonly address: string;
+    readonly state: string;
+    readonly reason: string;
+  }[];
+};
+
+/** Short, because a user is waiting for the status. */
+const openTimeoutMs = 1500;
+
+/** Runs `work` with a short-lived client. @throws ClusterError */
+export async function withTemporaryClient<T>(
+  { connectOptions }: CommandContext,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
+  const { connect } = await import('../../client/connect/index.ts');
+  const client = await connect({ ...(await connectOptions()), openTimeoutMs });
+  try {
+    return await work(client);
+  } finally {
+    await client.close();
+  }
+}
+
+export async function readClusterRunState(client: Client, name: string): Promise<ClusterRunState> {
+  const queue: string[] = [];
+  for await (const { body } of client.walk(`${runLockPath(name)}/*`)) queue.push(decodeUtf8(body));
+  const instances: ClusterRunState['instances'][number][] = [];
+  for await (const { body, path } of client.walk(`${serviceDirectory(name)}/*`)) {
+    const instance = parseInstance(body);
+    if (path.endsWith('.weight') || typeof instance === 'string') continue;
+    const { address, reason, state } = instance;
+    instances.push({ id: path.slice(path.lastIndexOf('/') + 1), address, state, reason });
+  }
+  return { queue, instances };
+}
+
+export const isEmpty = ({ instances, queue }: ClusterRunState): boolean =>
+  queue.length + instances.length === 0;
+
+/** Returns the titled status rows that describe the run across machines. */
+export function clusterRunRows({
+  instances,
+  queue,
+}: ClusterRunState): readonly (readonly [string, string])[] {
+  const [first, ...waiting] = queue.map((holder) => holder.replace(' ', ', process '));
+  const shown = instances.map(
+    ({ address, reason, state }) => `${address} ${state}${reason && `: ${reason}`}`,
+  );
+  return [
+    ...(first === undefined ? [] : [['runs on', first] as const]),
+    ...(waiting.length === 0 ? [] : [['standing by', waiting.join('; ')] as const]),
+    ...(shown.length === 0 ? [] : [['service', shown.join('; ')] as const]),
+  ];
+}

@@ -1,0 +1,5 @@
+import { CliError, status } from '../cli-error.ts';
+
+/** Creates a usage error for `doozer run`. */
+export const runUsageError = (what: string): CliError =>
+  new CliError(`doozer: run: ${what}`, status.usage);

@@ -1,0 +1,166 @@
+import { keyForms, logLevels } from '../../base/index.ts';
+import { accessDirectory, keysDirectory, type Path } from '../../core/paths/index.ts';
+import { servicesDirectory } from '../../core/services/index.ts';
+import { createFlagTable } from '../doozer-help.ts';
+import { dataDirectoryCommands, dataDirectoryOptions } from '../doozerd/doozerd-data-directory.ts';
+import { doozerdFlagTable } from '../doozerd/help.ts';
+import { restoreFlags } from '../doozerd/restore.ts';
+import { type Flag, toFlagKinds } from '../flag-table.ts';
+import {
+  type BadFlag,
+  type ParsedFlags,
+  parseGoFlags,
+  parseInterspersedFlags,
+} from '../go-flags.ts';
+import { getFlagParser, type Subcommand } from '../subcommand.ts';
+
+/** A completion and its description. */
+type Candidate = readonly [word: string, text: string];
+
+/** The completions that are valid at the cursor. */
+export type Completions =
+  | { readonly kind: 'words'; readonly words: readonly Candidate[] }
+  /** Completed by the shell itself. */
+  | { readonly kind: 'files' | 'folders' | 'programs' }
+  /** Cluster paths that start with `prefix`. `flags` identify the cluster. */
+  | { readonly kind: 'paths'; readonly prefix: string; readonly flags: ParsedFlags }
+  /** The names of the files in `folder` that start with `prefix`. */
+  | {
+      readonly kind: 'names';
+      readonly folder: Path;
+      readonly prefix: string;
+      readonly flags: ParsedFlags;
+    };
+
+const nothing: Completions = { kind: 'words', words: [] };
+
+/**
+ * Completes a `doozer` command line. `words` are its arguments; the last one, which may be empty,
+ * is being completed.
+ */
+export function completeDoozer(
+  words: readonly string[],
+  verbs: readonly Subcommand[],
+): Completions {
+  const typed = words.at(-1) ?? '';
+  const table = createFlagTable(verbs);
+  const before = parseGoFlags(words.slice(0, -1), toFlagKinds(table));
+  if (before.kind === 'bad') return completeFlagValue(before, table, typed);
+  const [name, ...rest] = before.rest;
+  if (name === undefined) {
+    return typed.startsWith('-')
+      ? filterByPrefix(typed, flagCandidates(table))
+      : filterByPrefix(typed, subcommandCandidates(verbs));
+  }
+  const verb = verbs.find((known) => known.name === name);
+  if (verb === undefined) return nothing;
+  const after = getFlagParser(verb)(rest, toFlagKinds(table));
+  const given = [...before.given, ...after.given];
+  if (after.kind === 'bad') return completeFlagValue({ ...after, given }, table, typed);
+  if ((after.rest.length === 0 || verb.hasActions === true) && typed.startsWith('-')) {
+    const useful = table.filter(({ verbs: users }) => users?.includes(name) ?? true);
+    return filterByPrefix(typed, flagCandidates(useful));
+  }
+  return completeArgument(verb, after.rest.length, { flags: { ...after, given }, typed, verbs });
+}
+
+/** Completes a `doozerd` command line, like `completeDoozer`. */
+export function completeDoozerd(words: readonly string[]): Completions {
+  const typed = words.at(-1) ?? '';
+  if (words.length > 1 && dataDirectoryCommands.has(words[0] ?? '')) {
+    const option = dataDirectoryOptions[words[0] ?? ''];
+    if (!typed.startsWith('-')) return { kind: 'folders' };
+    return option === undefined ? nothing : filterByPrefix(typed, [[option.name, option.text]]);
+  }
+  if (words.length > 1 && words[0] === 'restore') {
+    const given = parseInterspersedFlags(words.slice(1, -1), toFlagKinds(restoreFlags));
+    if (given.kind === 'bad') return completeFlagValue(given, restoreFlags, typed);
+    if (typed.startsWith('-')) return filterByPrefix(typed, flagCandidates(restoreFlags, '-'));
+    return given.rest.length === 0 ? { kind: 'folders' } : nothing;
+  }
+  const before = parseGoFlags(words.slice(0, -1), toFlagKinds(doozerdFlagTable));
+  if (before.kind === 'bad') return completeFlagValue(before, doozerdFlagTable, typed);
+  if (typed.startsWith('-')) return filterByPrefix(typed, flagCandidates(doozerdFlagTable, '-'));
+  const commands = [...dataDirectoryCommands, 'restore'].map(
+    (name): Candidate => [name, 'operate on a data directory'],
+  );
+  return before.given.length === 0 ? filterByPrefix(typed, commands) : nothing;
+}
+
+/** Completes the value of the flag before the cursor. */
+function completeFlagValue(
+  { given, wants }: BadFlag,
+  table: readonly Flag[],
+  typed: string,
+): Completions {
+  const flag = table.find(({ name }) => name === wants);
+  const choice = { level: logLevels, form: keyForms }[flag?.value ?? ''];
+  if (choice !== undefined) {
+    return filterByPrefix(
+      typed,
+      choice.map((word): Candidate => [word, '']),
+    );
+  }
+  if (flag?.value === 'glob') {
+    return { kind: 'paths', prefix: typed, flags: { kind: 'parsed', given, rest: [] } };
+  }
+  if (flag?.value === 'file') return { kind: 'files' };
+  return flag?.value === 'folder' || flag?.value === 'store' ? { kind: 'folders' } : nothing;
+}
+
+type CursorContext = {
+  readonly typed: string;
+  readonly flags: ParsedFlags;
+  readonly verbs: readonly Subcommand[];
+};
+
+/** Completes argument number `at` of a command, based on the argument's name. */
+function completeArgument(
+  verb: Subcommand,
+  at: number,
+  { flags, typed, verbs }: CursorContext,
+): Completions {
+  const last = verb.args.at(-1) ?? '';
+  const given = verb.args[at] ?? (/\.\.\.\]?$/.test(last) ? last : '');
+  const name = given.replace(/^\[|\.{3}\]?$|\]$/g, '');
+  const choice = verb.words?.[name];
+  if (choice !== undefined)
+    return filterByPrefix(
+      typed,
+      choice.map((word): Candidate => [word, '']),
+    );
+  switch (name) {
+    case 'path':
+    case 'more':
+    case 'glob':
+      return { kind: 'paths', prefix: typed, flags };
+    case 'space':
+      return { kind: 'names', folder: keysDirectory, prefix: typed, flags };
+    case 'service':
+      return { kind: 'names', folder: servicesDirectory, prefix: typed, flags };
+    case 'client':
+      return flags.rest[0] === 'add'
+        ? nothing
+        : { kind: 'names', folder: accessDirectory, prefix: typed, flags };
+    case 'command':
+      return filterByPrefix(typed, subcommandCandidates(verbs));
+    case 'store':
+      return { kind: 'folders' };
+    case 'program':
+      return { kind: 'programs' };
+    default:
+      return nothing;
+  }
+}
+
+const filterByPrefix = (typed: string, words: readonly Candidate[]): Completions => ({
+  kind: 'words',
+  words: words.filter(([word]) => word.startsWith(typed)),
+});
+
+const subcommandCandidates = (verbs: readonly Subcommand[]): Candidate[] =>
+  verbs.map(({ name, summary }) => [name, summary]);
+
+/** Returns the flags as they are spelled in the help. */
+const flagCandidates = (table: readonly Flag[], dashesOfLong: '-' | '--' = '--'): Candidate[] =>
+  table.map(({ name, text }) => [(name.length === 1 ? '-' : dashesOfLong) + name, text]);

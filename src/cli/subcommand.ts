@@ -1,0 +1,94 @@
+import type { ClusterError } from '../base/index.ts';
+import type { ConnectOptions } from '../client/connect/index.ts';
+import type { Client } from '../client/index.ts';
+import type { Flag } from './flag-table.ts';
+import {
+  type ParsedFlags,
+  parseFlagsBeforeProgram,
+  parseGoFlags,
+  parseInterspersedFlags,
+} from './go-flags.ts';
+import type { Json } from './output.ts';
+import type { Terminal } from './terminal.ts';
+
+/** The parsed options and the services that are available to a subcommand. */
+export type CommandContext = {
+  readonly terminal: Terminal;
+  /**
+   * Returns the shared client, connecting on the first call. `signal` cancels the attempt, and
+   * `flags` replace the command's own flags for locating the cluster.
+   */
+  readonly connect: (signal?: AbortSignal, flags?: ParsedFlags) => Promise<Client>;
+  /**
+   * Returns the options that `connect` uses, for long-running commands that manage their own
+   * connections. @throws CliError
+   */
+  readonly connectOptions: () => Promise<ConnectOptions>;
+  /**
+   * Connects only to the node at `address`, within `timeoutMs`. The caller must close the client.
+   */
+  readonly connectTo: (address: string, timeoutMs: number) => Promise<Client>;
+  /** All given flags, from which a command reads its own. */
+  readonly flags: Pick<ParsedFlags, 'given'>;
+  /** `-r`, or `null` for the current revision. */
+  readonly revision: number | null;
+  /** `-t`, or 0 for no timeout. */
+  readonly timeoutMs: number;
+  /** The cluster's URI. */
+  readonly uri: string;
+  /** The boot cluster's URI, or an empty string if there is none. */
+  readonly bootUri: string;
+  /** `-length` and `-grace`, or `null` if not given. */
+  readonly lengthMs: number | null;
+  readonly graceMs: number | null;
+  /** `-force`. */
+  readonly isForced: boolean;
+  /** `-json`. */
+  readonly isJson: boolean;
+  /** Prints `plain` unchanged or, with -json, `value` on one line. Throws like `Terminal.write`. */
+  readonly print: (plain: string | Uint8Array, value: Json) => Promise<void>;
+  /** Writes a message or a non-fatal error to standard error. */
+  readonly note: (what: string | ClusterError) => void;
+  /** All subcommands. */
+  readonly verbs: readonly Subcommand[];
+  /** Returns the help text of the subcommand `name`. */
+  readonly helpOf: (name: string) => string;
+};
+
+/** A subcommand of `doozer`. */
+export type Subcommand = {
+  readonly name: string;
+  /** The argument names. Brackets mark an optional argument, and trailing dots a variadic one. */
+  readonly args: readonly string[];
+  /** True if the first argument is an action, so options may appear among the arguments. */
+  readonly hasActions?: boolean;
+  /** True if a program follows `--`, so options may also follow the first argument. */
+  readonly hasProgram?: boolean;
+  /** The usage text, if the argument names alone are not enough. */
+  readonly usage?: string;
+  /**
+   * The possible values of each argument, for completion. Paths, globs and programs need no list.
+   */
+  readonly words?: Readonly<Record<string, readonly string[]>>;
+  /** The flags that the command reads, besides the global ones. */
+  readonly flags?: readonly Flag[];
+  /** One line for the list of commands. */
+  readonly summary: string;
+  /** The text that `doozer help` prints after the usage line. */
+  readonly help: string;
+  /** Resolves with the exit status, or `undefined` for 0. */
+  readonly run: (context: CommandContext, args: readonly string[]) => Promise<number | undefined>;
+};
+
+/** Returns the flag parser for a subcommand. */
+export const getFlagParser = (verb: Pick<Subcommand, 'hasActions' | 'hasProgram'> | undefined) => {
+  if (verb?.hasProgram === true) return parseFlagsBeforeProgram;
+  return verb?.hasActions === true ? parseInterspersedFlags : parseGoFlags;
+};
+
+/** Formats a subcommand's arguments for its usage line. */
+export const formatArguments = ({ args, usage }: Subcommand): string =>
+  usage ?? args.map(formatArgument).join(' ');
+
+/** Formats an argument name in commander's syntax. */
+export const formatArgument = (name: string): string => (name.startsWith('[') ? name : `<${name}>`);

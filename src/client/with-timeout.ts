@@ -1,0 +1,47 @@
+import { ClusterError } from '../base/index.ts';
+import { offAbort, onAbort } from '../io/async/index.ts';
+import type { Clock } from '../io/interfaces/index.ts';
+import { checkDuration } from './arguments.ts';
+import { deadline } from './deadline.ts';
+import type { EventOptions, WaitOptions } from './types.ts';
+
+/** How long a timed-out wait may take to clean up, for example to leave a queue. */
+const cleanupMs = 500;
+
+/**
+ * Runs `wait` with a signal that is also aborted by the timeout. @throws ERR_TIMEOUT if that
+ * expires.
+ */
+export async function withTimeout<T>(
+  clock: Clock,
+  action: string,
+  { signal, timeoutMs }: WaitOptions,
+  wait: (bounds: EventOptions) => Promise<T>,
+): Promise<T> {
+  if (timeoutMs === undefined) return wait(signal ? { signal } : {});
+  checkDuration(timeoutMs, 'timeoutMs');
+  const controller = new AbortController();
+  const timeoutError = new ClusterError(
+    'ERR_TIMEOUT',
+    `${action}: timed out after ${timeoutMs} ms`,
+  );
+  let giveUp = (): void => undefined;
+  const givenUp = new Promise<never>((_, reject) => {
+    giveUp = () => reject(timeoutError);
+  });
+  const abort = (): void => controller.abort(signal?.reason);
+  onAbort(signal, abort);
+  let timer = deadline(clock, timeoutMs, () => {
+    timer = clock.after(cleanupMs, giveUp);
+    controller.abort(timeoutError);
+  });
+  try {
+    return await Promise.race([wait({ signal: controller.signal }), givenUp]);
+  } catch (error) {
+    const isCancelled = error instanceof ClusterError && error.code === 'ERR_CANCELLED';
+    throw isCancelled && controller.signal.reason === timeoutError ? timeoutError : error;
+  } finally {
+    timer.cancel();
+    offAbort(signal, abort);
+  }
+}

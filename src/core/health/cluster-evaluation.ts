@@ -1,0 +1,275 @@
+import { limits, lineForShell, majority } from '../../base/index.ts';
+import type { Alarm } from './alarms.ts';
+
+/**
+ * A member as seen by the leader or, if there is no leader, by a client that queried every node.
+ */
+export type MemberHealth = {
+  readonly id: string;
+  readonly address: string;
+  /** A `parked` spare becomes a voter again only if a slot names it. */
+  readonly part: 'voter' | 'spare' | 'parked';
+  /** Time since the last contact, or `null` if there has been none. */
+  readonly silentMs: number | null;
+  /** How long the member has been missing committed entries, or `null` if unknown. */
+  readonly behindMs: number | null;
+  /** The replication mode. */
+  readonly flow: 'probe' | 'replicate' | 'snapshot' | null;
+  /** Why the member is unreachable, if known. */
+  readonly trouble?: string | null;
+};
+
+/** The input to the health evaluation. A leader's health report has this shape. */
+export type ClusterView = {
+  readonly clusterName: string;
+  /** `null` if there is no leader. */
+  readonly leaderAddress: string | null;
+  readonly members: readonly MemberHealth[];
+  /** Slots that no voter occupies. */
+  readonly emptySlots: readonly string[];
+  /** How long the leader has had an uncommitted entry, or `null` if unknown. */
+  readonly uncommittedMs: number | null;
+  /** The leader's active alarms. */
+  readonly alarms: readonly Alarm[];
+  /** The cluster's backup store. */
+  readonly backup?: { readonly store: string; readonly keyFingerprint: string | null } | null;
+};
+
+export type ClusterAlarm = Alarm & {
+  /** How long the condition has lasted, or `null` if unknown. */
+  readonly forMs: number | null;
+};
+
+export type ClusterEvaluation = {
+  /** Whether the cluster currently accepts writes. */
+  readonly writes: boolean;
+  /** How many more voters can fail, in the worst case, before writes stop. */
+  readonly failureTolerance: number;
+  /** Cluster-wide alarms, most severe first. */
+  readonly alarms: readonly ClusterAlarm[];
+};
+
+/** The names of the alarms that the evaluation can return. */
+export const clusterAlarmNames = [
+  'no-leader',
+  'no-commit',
+  'voter-silent',
+  'voter-behind',
+  'slot-empty',
+  'few-voters',
+] as const;
+
+/** The number of voters needed to tolerate one failure. */
+const recommendedVoters = 3;
+
+/**
+ * Evaluates the health of a cluster. Status, alarms, metrics and the web view all use this pure
+ * function.
+ */
+export function evaluateCluster(view: ClusterView): ClusterEvaluation {
+  // In a superseded cluster, a missing member may be healthy and belong to the successor.
+  if (view.alarms.some(({ name }) => name === 'superseded')) {
+    return { writes: false, failureTolerance: 0, alarms: [] };
+  }
+  const voters = view.members.filter(({ part }) => part === 'voter');
+  const needed = majority(voters.length);
+  const healthy = voters.filter((voter) => isResponsive(voter) && !isBehind(voter));
+  const commits = view.leaderAddress !== null && (view.uncommittedMs ?? 0) < limits.uncommittedMs;
+  const has = (wanted: string): boolean => view.alarms.some(({ name }) => name === wanted);
+  const writes = commits && !has('disk-full') && !has('memory-full');
+  if (!commits) {
+    return { writes, failureTolerance: 0, alarms: [createBlockedAlarm(view, voters, needed)] };
+  }
+  return {
+    writes,
+    // At the memory quota the cluster still commits, and tolerates failures as before.
+    failureTolerance: has('disk-full') ? 0 : Math.max(0, healthy.length - needed),
+    alarms: [
+      ...checkUnresponsiveVoters(view, voters),
+      ...checkLaggingVoters(voters),
+      ...emptySlots(view, voters.length),
+      ...checkVoterCount(view, voters.length),
+    ],
+  };
+}
+
+/** Returns the ids of the voters that the alarm `name` reports as unresponsive or lagging. */
+export function votersNamedBy(name: string, { members }: ClusterView): readonly string[] {
+  const isNamed = (voter: MemberHealth): boolean => {
+    if (name === 'voter-silent') return isUnresponsive(voter);
+    if (name === 'voter-behind') return isResponsive(voter) && isBehind(voter);
+    return (
+      (name === 'no-leader' || name === 'no-commit') && (!isResponsive(voter) || isBehind(voter))
+    );
+  };
+  return members.filter((member) => member.part === 'voter' && isNamed(member)).map(({ id }) => id);
+}
+
+const isUnresponsive = ({ silentMs }: MemberHealth): boolean =>
+  (silentMs ?? 0) >= limits.memberQuietMs;
+
+const isResponsive = ({ silentMs }: MemberHealth): boolean =>
+  silentMs !== null && silentMs < limits.memberThereMs;
+
+const isBehind = ({ behindMs }: MemberHealth): boolean =>
+  behindMs !== null && behindMs >= limits.memberQuietMs;
+
+const formatMembers = (members: readonly MemberHealth[]): string =>
+  members.map(({ id, address }) => `${id} at ${address}`).join(', ');
+
+/** Lists members, each with the reason why it is unreachable, if known. */
+const formatMissingMembers = (members: readonly MemberHealth[]): string =>
+  members
+    .map((one) => `${formatMembers([one])}${one.trouble ? ` (${one.trouble})` : ''}`)
+    .join(', ');
+
+/**
+ * Returns advice for recovering an unresponsive node. It suggests "restart" because "start" does
+ * not affect a hung process, and points to the log of a node that cannot run.
+ */
+export const formatRestartAdvice = (addresses: string): string =>
+  `at ${addresses}: \`systemctl restart doozerd\`; if that does not help, check its log: \`journalctl -u doozerd -n 20\``;
+
+const formatAddresses = (members: readonly MemberHealth[]): string =>
+  members.map(({ address }) => address).join(', ');
+
+const isAre = (count: number): string => (count === 1 ? 'is' : 'are');
+
+/**
+ * Returns the alarm for a cluster that cannot commit. New members cannot be added in this state, so
+ * existing ones must be recovered.
+ */
+function createBlockedAlarm(
+  view: ClusterView,
+  voters: readonly MemberHealth[],
+  needed: number,
+): ClusterAlarm {
+  if (voters.length === 0) {
+    return {
+      name: 'no-leader',
+      cause: 'these nodes have not joined a cluster yet',
+      next: "check each node's log to see what it is waiting for: `journalctl -u doozerd -n 20`",
+      forMs: null,
+    };
+  }
+  const missing = voters.filter((voter) => !isResponsive(voter));
+  const behind = voters.filter((voter) => isResponsive(voter) && isBehind(voter));
+  const count = voters.length - missing.length - behind.length;
+  const cause = [
+    `${count} of ${voters.length} voters ${isAre(count)} up to date, ${needed} ${isAre(needed)} needed`,
+    ...(missing.length === 0 ? [] : [`missing: ${formatMissingMembers(missing)}`]),
+    ...(behind.length === 0 ? [] : [`behind: ${formatMembers(behind)}`]),
+  ].join('; ');
+  const next = [
+    ...(missing.length === 0 ? [] : [formatRestartAdvice(formatAddresses(missing))]),
+    ...(behind.length === 0
+      ? []
+      : [`at ${formatAddresses(behind)}: \`systemctl restart doozerd\``]),
+  ].join('; ');
+  if (view.leaderAddress !== null) {
+    return {
+      name: 'no-commit',
+      cause: `writes are not being committed: ${cause}`,
+      next: next || 'wait, or check which disk is slow: `doozer status`',
+      forMs: view.uncommittedMs,
+    };
+  }
+  // Voters that change address notify only current members, so the responding spares may have been
+  // removed.
+  const spares = view.members.filter((member) => member.part !== 'voter' && isResponsive(member));
+  const moved =
+    missing.length === voters.length && spares.length > 0
+      ? `if the voters have moved, restart ${formatAddresses(spares)} with the new address of one: \`-a HOST:PORT\`; otherwise `
+      : '';
+  return {
+    name: 'no-leader',
+    cause: `the cluster has no leader: ${cause}`,
+    next:
+      count < needed
+        ? `${moved}${next}; if their data directories are permanently lost, see docs/operations/troubleshooting.md, "Loss of the quorum"`
+        : 'an election takes about a second; check again: `doozer status`',
+    forMs: null,
+  };
+}
+
+function checkUnresponsiveVoters(
+  view: ClusterView,
+  voters: readonly MemberHealth[],
+): readonly ClusterAlarm[] {
+  const silent = voters.filter(isUnresponsive);
+  if (silent.length === 0) return [];
+  return [
+    {
+      name: 'voter-silent',
+      cause: `voter ${formatMissingMembers(silent)} ${isAre(silent.length)} unresponsive`,
+      next: `${formatRestartAdvice(formatAddresses(silent))}; if a machine is permanently lost, ${formatNewNodeAdvice(view)}`,
+      forMs: Math.max(...silent.map(({ silentMs }) => silentMs ?? 0)),
+    },
+  ];
+}
+
+function checkLaggingVoters(voters: readonly MemberHealth[]): readonly ClusterAlarm[] {
+  const behind = voters.filter((voter) => isResponsive(voter) && isBehind(voter));
+  if (behind.length === 0) return [];
+  const isReceivingSnapshot = behind.every(({ flow }) => flow === 'snapshot');
+  const reason = isReceivingSnapshot
+    ? 'a snapshot is being sent'
+    : 'a disk or the network is slow, or replication has stalled';
+  return [
+    {
+      name: 'voter-behind',
+      cause: `voter ${formatMembers(behind)} ${isAre(behind.length)} reachable but missing committed entries: ${reason}`,
+      next: isReceivingSnapshot
+        ? 'wait; if the transfer does not finish, check the network'
+        : `wait if the lag is shrinking; otherwise, at ${formatAddresses(behind)}: \`systemctl restart doozerd\``,
+      forMs: Math.max(...behind.map(({ behindMs }) => behindMs ?? 0)),
+    },
+  ];
+}
+
+function emptySlots(view: ClusterView, voters: number): readonly ClusterAlarm[] {
+  const { emptySlots: empty, members } = view;
+  const [slot] = empty;
+  if (slot === undefined) return [];
+  const spares = members.filter((member) => member.part === 'spare' && isResponsive(member));
+  const parked = members.find(({ part }) => part === 'parked');
+  const take =
+    parked === undefined ? formatNewNodeAdvice(view) : `\`doozer promote ${parked.address}\``;
+  return [
+    {
+      name: 'slot-empty',
+      cause: `slot ${empty.join(', ')} ${isAre(empty.length)} empty: the cluster has ${voters} of ${voters + empty.length} voters`,
+      next:
+        spares.length < empty.length
+          ? `${take}; or, to run with fewer voters: \`doozer del /ctl/cal/${slot} -1\``
+          : 'wait: a spare takes an empty slot once it has received the log',
+      forMs: null,
+    },
+  ];
+}
+
+/** Warns if the cluster cannot tolerate a failure. A single node is assumed to be intentional. */
+function checkVoterCount(view: ClusterView, voters: number): readonly ClusterAlarm[] {
+  const { members, emptySlots: empty } = view;
+  if (voters >= recommendedVoters || members.length < 2 || empty.length > 0) return [];
+  const wanted = recommendedVoters - voters;
+  const spares = members.filter((member) => member.part !== 'voter' && isResponsive(member));
+  const promote = spares.slice(0, wanted).map(({ address }) => `\`doozer promote ${address}\``);
+  const start = `${formatNewNodeAdvice(view)}, and then \`doozer promote HOST:8046\``;
+  return [
+    {
+      name: 'few-voters',
+      cause: `${voters} of ${members.length} members ${voters === 1 ? 'votes' : 'vote'}: writes stop if ${voters === 1 ? 'it' : 'either'} fails`,
+      next: [...promote, ...(promote.length < wanted ? [start] : [])].join('; '),
+      forMs: null,
+    },
+  ];
+}
+
+function formatNewNodeAdvice({ backup, clusterName, leaderAddress }: ClusterView): string {
+  const store = backup?.store ? ['-backup', backup.store] : [];
+  const key = store.length > 0 && backup?.keyFingerprint ? ['-backup-key', 'FILE'] : [];
+  const at = ['-l', 'HOST:8046', '-a', leaderAddress ?? 'HOST:8046'];
+  const command = lineForShell(['doozerd', '-c', clusterName, ...at, ...store, ...key]);
+  return `on a new machine with the same secrets and TLS options: \`${command}\``;
+}

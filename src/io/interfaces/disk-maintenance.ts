@@ -1,0 +1,35 @@
+import type { LogIndex } from '../../base/index.ts';
+
+/** The space available for a node's data. */
+export type DiskSpace = {
+  /** If true, the node may only accept writes that reduce its data. Has hysteresis. */
+  readonly isFull: boolean;
+  /** The free space in bytes, or `null` if it is unknown. */
+  readonly freeBytes: number | null;
+};
+
+/** Maintenance of a data directory. It has a single caller, and calls must not overlap. */
+export type DiskMaintenance = {
+  /**
+   * Returns true if the disk is already known to be full. Does no I/O. Needed because a fast writer
+   * can fill the disk between two checks.
+   */
+  readonly isFull: () => boolean;
+  /**
+   * Checks the free space, retries allocations that failed for lack of space, and refills the
+   * reserve. Call it periodically, and before relying on the result.
+   *
+   * @throws ERR_DISK_FAILED as for a save. The node must stop.
+   */
+  readonly checkSpace: () => Promise<DiskSpace>;
+  /**
+   * Frees space for a snapshot, so that the log can be compacted. Removes the segments retained for
+   * readers or, if there are none, the reserve. Returns false if there is nothing to free.
+   */
+  readonly spendReserve: () => Promise<boolean>;
+  /**
+   * Starts scrubbing old data in the background. Calls `damaged` when data is unreadable. To repair
+   * it, take a snapshot at or after `through` and compact the log up to that index. Call once.
+   */
+  readonly watch: (damaged: (through: LogIndex) => void) => void;
+};

@@ -1,0 +1,356 @@
+import { randomUUID } from 'node:crypto';
+import {
+  type FileHandle,
+  link,
+  mkdir,
+  open,
+  opendir,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  unlink,
+} from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { assert, ClusterError, compareText, limits, sameBytes } from '../../base/index.ts';
+import type { ObjectStore, StoredObject } from '../interfaces/index.ts';
+import { getFileErrorCode, toDirectoryError } from './directory-error.ts';
+import { isObjectName } from './names.ts';
+import { callTimeoutMs } from './store-errors.ts';
+
+const tempPrefix = '.draft-';
+/** The number of concurrent `stat` calls in a listing. */
+const statBatchSize = 64;
+
+/**
+ * An object store in a directory, which may be on a network file system. Each object is written to
+ * a temporary file, synced and then moved into place atomically. The root directory is never
+ * created, because it may be missing only while a volume is unmounted.
+ */
+export class DirectoryStore implements ObjectStore {
+  readonly name: string;
+  readonly #root: string;
+  readonly #limiter = new CallLimiter();
+  readonly #timeoutMs: (bytes: number) => number;
+
+  /**
+   * `root` is an absolute path. `timeoutMs` returns the timeout for a call that transfers the given
+   * number of bytes.
+   */
+  constructor(root: string, timeoutMs = callTimeoutMs) {
+    this.#root = root;
+    this.#timeoutMs = timeoutMs;
+    this.name = root;
+  }
+
+  create(name: string, bytes: Uint8Array): Promise<void> {
+    return this.#call(bytes.length, () => this.#put(name, bytes, rename));
+  }
+
+  async claim(name: string, bytes: Uint8Array): Promise<boolean> {
+    let hasStarted = false;
+    let isAbandoned = false;
+    let isOurs = true;
+    // A second hard link to the same name fails, even on network file systems.
+    const put = async (from: string, to: string) => {
+      // A call that hung and was reported as failed must not take effect later.
+      if (isAbandoned) return;
+      hasStarted = true;
+      try {
+        await link(from, to);
+      } catch (error) {
+        if (noHardLinkCodes.has(getFileErrorCode(error))) return rename(from, to);
+        if (getFileErrorCode(error) !== 'EEXIST') throw error;
+        // The existing file may be our own, if the response to an earlier attempt was lost.
+        isOurs = sameBytes(await readAll(to), bytes);
+      }
+    };
+    try {
+      await this.#call(bytes.length, () => this.#put(name, bytes, put));
+    } catch (error) {
+      isAbandoned = true;
+      if (!hasStarted || !(error instanceof ClusterError) || error.code !== 'ERR_STORE_UNREACHABLE')
+        throw error;
+      const message = `Cannot determine whether "${name}" was claimed: ${error.message}`;
+      throw new ClusterError('ERR_OUTCOME_UNKNOWN', message, { cause: error });
+    }
+    return isOurs;
+  }
+
+  async read(
+    name: string,
+    range?: { readonly from: number; readonly bytes: number },
+  ): Promise<Uint8Array | null> {
+    const path = this.#resolve(name);
+    // The timeout for the read depends on the size of the file.
+    const found = await this.#call(0, () => nullIfMissing(stat(path)));
+    if (found === null) {
+      await this.#call(0, () => stat(this.#root));
+      return null;
+    }
+    return this.#call(range?.bytes ?? found.size, () => nullIfMissing(readAll(path, range)));
+  }
+
+  list(prefix: string, after = ''): AsyncIterable<StoredObject> {
+    return this.#listDirectory('', prefix, after);
+  }
+
+  async folders(): Promise<string[]> {
+    const names = await this.#call(0, () => this.#namesIn('', (name) => name.endsWith('/')));
+    return names.map((name) => name.slice(0, -1));
+  }
+
+  /**
+   * Lists recursively, reading one directory at a time. `directory` is empty or ends with a slash.
+   */
+  async *#listDirectory(
+    directory: string,
+    prefix: string,
+    after: string,
+  ): AsyncGenerator<StoredObject> {
+    const isWanted = (name: string) =>
+      name.endsWith('/')
+        ? (name.startsWith(prefix) || prefix.startsWith(name)) &&
+          (name > after || after.startsWith(name))
+        : name.startsWith(prefix) && name > after;
+    const names = await this.#call(0, () => this.#namesIn(directory, isWanted));
+    for (let at = 0; at < names.length; at += statBatchSize) {
+      const batch = names.slice(at, at + statBatchSize);
+      const statFile = async (name: string) =>
+        name.endsWith('/') ? null : nullIfMissing(stat(join(this.#root, name)));
+      const found = await this.#call(0, () => Promise.all(batch.map(statFile)));
+      for (const [i, name] of batch.entries()) {
+        const file = found[i];
+        if (name.endsWith('/')) yield* this.#listDirectory(name, prefix, after);
+        else if (file?.isFile())
+          yield { name, bytes: file.size, storedMs: Math.floor(file.mtimeMs) };
+      }
+    }
+  }
+
+  async #namesIn(
+    directory: string,
+    isWanted: (name: string) => boolean,
+  ): Promise<readonly string[]> {
+    const path = join(this.#root, directory);
+    const entries = directory === '' ? await opendir(path) : await nullIfMissing(opendir(path));
+    const names: string[] = [];
+    for await (const entry of entries ?? []) {
+      if (entry.name.startsWith(tempPrefix)) await removeStaleTempFile(join(path, entry.name));
+      if (!isObjectName(entry.name)) continue;
+      const isDirectory =
+        entry.isDirectory() ||
+        (entry.isSymbolicLink() &&
+          (await nullIfMissing(stat(join(path, entry.name))))?.isDirectory() === true);
+      // The trailing slash sorts a directory where the names of its files belong: `a-b`, `a/b`,
+      // `a0`.
+      const name = `${directory}${entry.name}${isDirectory ? '/' : ''}`;
+      if (isWanted(name)) names.push(name);
+    }
+    return names.sort(compareText);
+  }
+
+  remove(names: readonly string[]): Promise<void> {
+    const paths = names.map((name) => this.#resolve(name));
+    return this.#call(0, async () => {
+      await stat(this.#root);
+      for (const path of paths) await nullIfMissing(unlink(path));
+      for (const directory of new Set(paths.map(dirname))) await this.#removeEmpty(directory);
+    });
+  }
+
+  async #removeEmpty(directory: string): Promise<void> {
+    for (let at = directory; at !== this.#root; at = dirname(at)) {
+      try {
+        await rmdir(at);
+      } catch {
+        return;
+      }
+    }
+  }
+
+  /**
+   * Returns the time of the clock that timestamps the objects, which is the file server's if there
+   * is one.
+   */
+  nowMs(): Promise<number> {
+    return this.#call(0, async () => {
+      await stat(this.#root);
+      const path = join(this.#root, tempPrefix + randomUUID());
+      try {
+        const file = await open(path, 'wx');
+        return await withFile(file, async () => Math.floor((await file.stat()).mtimeMs));
+      } catch (error) {
+        // Without write access, fall back to the local clock.
+        if (readOnlyCodes.has(getFileErrorCode(error))) return Date.now();
+        throw error;
+      } finally {
+        await rm(path, { force: true }).catch(() => {});
+      }
+    });
+  }
+
+  #resolve(name: string): string {
+    assert(isObjectName(name), `"${name}" is a valid object name`);
+    return join(this.#root, name);
+  }
+
+  async #put(
+    name: string,
+    bytes: Uint8Array,
+    put: (from: string, to: string) => Promise<void>,
+  ): Promise<void> {
+    const path = this.#resolve(name);
+    const directory = dirname(path);
+    for (let tries = 1; ; tries++) {
+      const tempPath = join(directory, tempPrefix + randomUUID());
+      try {
+        await writeDurably(tempPath, bytes);
+        await put(tempPath, path);
+        break;
+      } catch (error) {
+        // The directory does not exist yet, or another process removed it because it was empty.
+        if (getFileErrorCode(error) !== 'ENOENT' || tries === 5) throw error;
+        await this.#makeDirectories(dirname(name));
+      } finally {
+        await rm(tempPath, { force: true }).catch(() => {});
+      }
+    }
+    // Another process may have created the directories without syncing them yet.
+    for (let at = directory; at !== this.#root; at = dirname(at)) await syncDirectory(at);
+    await syncDirectory(this.#root);
+  }
+
+  async #makeDirectories(directory: string): Promise<void> {
+    if (directory === '.') return;
+    let path = this.#root;
+    for (const part of directory.split('/')) {
+      path = join(path, part);
+      try {
+        await mkdir(path);
+      } catch (error) {
+        if (getFileErrorCode(error) !== 'EEXIST') throw error;
+      }
+    }
+  }
+
+  async #call<T>(bytes: number, run: () => Promise<T>): Promise<T> {
+    try {
+      return await this.#limiter.take(run, this.#timeoutMs(bytes));
+    } catch (error) {
+      throw toDirectoryError(this.#root, error);
+    }
+  }
+}
+
+/** Limits concurrent calls. A call that hangs keeps its slot until it ends. */
+class CallLimiter {
+  #free = limits.storeFolderCallsMax;
+  /** Running calls that have not exceeded their timeout. */
+  #live = 0;
+  readonly #waiting: (() => void)[] = [];
+
+  take<T>(run: () => Promise<T>, timeoutMs: number): Promise<T> {
+    return new Promise((resolve, reject) => {
+      let isLive = false;
+      const endLive = () => {
+        if (isLive) this.#live--;
+        isLive = false;
+      };
+      const begin = () => {
+        this.#free--;
+        this.#live++;
+        isLive = true;
+        timer.refresh();
+        run()
+          .finally(() => {
+            clearTimeout(timer);
+            endLive();
+            this.#free++;
+            this.#waiting.shift()?.();
+          })
+          .then(resolve, reject);
+      };
+      const timer = setTimeout(() => {
+        const at = this.#waiting.indexOf(begin);
+        // Waiting behind a slow transfer is not a hang.
+        if (at !== -1 && this.#live > 0) return void timer.refresh();
+        if (at !== -1) this.#waiting.splice(at, 1);
+        endLive();
+        reject(
+          Object.assign(new Error(`no response within ${timeoutMs} ms`), { code: 'ETIMEDOUT' }),
+        );
+      }, timeoutMs);
+      if (this.#free > 0) begin();
+      else this.#waiting.push(begin);
+    });
+  }
+}
+
+const readOnlyCodes: ReadonlySet<string> = new Set(['EACCES', 'EPERM', 'EROFS']);
+const noHardLinkCodes: ReadonlySet<string> = new Set(['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS']);
+
+const isMissing = (error: unknown): boolean =>
+  ['ENOENT', 'ENOTDIR'].includes(getFileErrorCode(error));
+
+async function nullIfMissing<T>(promise: Promise<T>): Promise<T | null> {
+  try {
+    return await promise;
+  } catch (error) {
+    if (isMissing(error)) return null;
+    throw error;
+  }
+}
+
+async function withFile<T>(file: FileHandle, run: () => Promise<T>): Promise<T> {
+  try {
+    return await run();
+  } finally {
+    await file.close();
+  }
+}
+
+async function readAll(
+  path: string,
+  range?: { readonly from: number; readonly bytes: number },
+): Promise<Uint8Array> {
+  const file = await open(path, 'r');
+  return withFile(file, async () => {
+    if (range === undefined) {
+      const all = await file.readFile();
+      return new Uint8Array(all.buffer, all.byteOffset, all.length);
+    }
+    const bytes = new Uint8Array(range.bytes);
+    let have = 0;
+    while (have < bytes.length) {
+      const got = await file.read(bytes, have, bytes.length - have, range.from + have);
+      if (got.bytesRead === 0) break;
+      have += got.bytesRead;
+    }
+    return bytes.subarray(0, have);
+  });
+}
+
+async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
+  const file = await open(path, 'wx');
+  await withFile(file, async () => {
+    await file.writeFile(bytes);
+    await file.sync();
+  });
+}
+
+async function syncDirectory(path: string): Promise<void> {
+  const directory = await open(path, 'r');
+  try {
+    await withFile(directory, () => directory.sync());
+  } catch (error) {
+    // Some network file systems neither support nor need syncing a directory.
+    if (!['EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF'].includes(getFileErrorCode(error))) throw error;
+  }
+}
+
+async function removeStaleTempFile(path: string): Promise<void> {
+  const found = await nullIfMissing(stat(path));
+  if (found !== null && found.mtimeMs < Date.now() - limits.storeDraftMs)
+    await rm(path, { force: true }).catch(() => {});
+}

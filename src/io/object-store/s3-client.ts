@@ -1,0 +1,278 @@
+import { createHash } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
+import { AwsV4Signer } from 'aws4fetch';
+import { backoffMs, ClusterError, decodeUtf8, limits } from '../../base/index.ts';
+import {
+  type Bucket,
+  describeBucket,
+  encryptionHeader,
+  objectUrl,
+  percentEncode,
+} from './bucket.ts';
+import type { Credentials } from './credential-values.ts';
+import type { CredentialSource } from './credentials.ts';
+import {
+  classifyNetworkError,
+  classifyResponse,
+  credentialCodes,
+  type S3Failure,
+  type S3Response,
+  unencryptedFailure,
+} from './s3-failure.ts';
+import { redirectTarget } from './s3-redirect.ts';
+import { Download, ProgressWatchdog, uploadOptions } from './s3-transfer.ts';
+import { storeRefused } from './store-errors.ts';
+import { type Fetch, readResponseBody } from './web.ts';
+import { findText, parseXml } from './xml.ts';
+
+export type S3Call = {
+  readonly method: 'GET' | 'PUT' | 'DELETE';
+  /** Empty for the bucket itself. */
+  readonly key: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+  /** The response body is an object, not XML. */
+  readonly isObject?: boolean;
+  /** Error codes that the caller handles. */
+  readonly expects?: readonly string[];
+};
+
+/** The problems already corrected in this call. Each is corrected at most once. */
+type Corrections = Set<'region' | 'clock' | 'credentials'>;
+
+type Transfer = { readonly watchdog: ProgressWatchdog; readonly download: Download };
+
+/** The clock skew above which the signing time is corrected. AWS accepts up to 15 minutes. */
+const clockSkewMsMax = 300_000;
+
+/** Sends signed requests to one bucket, and retries transient failures. */
+export class S3Client {
+  readonly #bucket: Bucket;
+  readonly #credentials: CredentialSource;
+  readonly #tryMs: number;
+  readonly #fetch: Fetch;
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
+  #region: string;
+  /** How far the server's clock is ahead of ours. */
+  #aheadMs = 0;
+
+  constructor(bucket: Bucket, credentials: CredentialSource, tryMs: number, send: Fetch) {
+    this.#fetch = send;
+    this.#bucket = bucket;
+    this.#region = bucket.region;
+    this.#credentials = credentials;
+    this.#tryMs = tryMs;
+  }
+
+  /**
+   * Returns a successful response, or an error response listed in `call.expects`.
+   *
+   * @throws ERR_STORE_UNREACHABLE, ERR_STORE_REFUSED; with effect `unknown` if the request may have
+   * been executed
+   */
+  async request(call: S3Call): Promise<S3Response> {
+    let until = performance.now() + limits.storeCallMs;
+    const download = new Download();
+    const corrections: Corrections = new Set();
+    let isSent = false;
+    for (let tries = 1; ; tries++) {
+      const { furthestBytes } = download;
+      const transfer = { watchdog: new ProgressWatchdog(this.#tryMs), download };
+      const outcome = await this.#try(call, corrections, transfer).finally(() =>
+        transfer.watchdog.stop(),
+      );
+      // Only time and attempts without progress count towards the limits.
+      until += transfer.watchdog.activeMs;
+      if (download.furthestBytes > furthestBytes) {
+        tries = 1;
+        until = performance.now() + limits.storeCallMs;
+      }
+      if (outcome === null) continue;
+      if ('status' in outcome) return outcome;
+      isSent ||= outcome.isSent && call.method !== 'GET';
+      const pauseMs = backoffMs(tries - 1, limits.storePauseMsMin, limits.storePauseMsMax);
+      const waitMs = Math.random() * pauseMs;
+      if (!outcome.isPassing || tries >= limits.storeTriesMax || performance.now() + waitMs > until)
+        throw this.#error(call, outcome, tries, isSent);
+      await pause(waitMs);
+    }
+  }
+
+  #error(call: S3Call, failure: S3Failure, tries: number, isSent: boolean): ClusterError {
+    const attemptsSuffix = tries > 1 ? ` (${tries} attempts)` : '';
+    const object = failure.isAboutObject ? `"${call.key}" in ` : '';
+    const message = `Cannot use ${object}${describeBucket(this.#bucket)}: ${failure.message}${attemptsSuffix}`;
+    return new ClusterError(failure.code, message, {
+      cause: failure.cause,
+      effect: isSent ? 'unknown' : 'none',
+    });
+  }
+
+  /**
+   * Makes one attempt. Returns `null` if it corrected a problem and the call should be repeated at
+   * once.
+   */
+  async #try(
+    call: S3Call,
+    corrections: Corrections,
+    transfer: Transfer,
+  ): Promise<S3Response | S3Failure | null> {
+    let credentials: Credentials;
+    try {
+      credentials = await this.#credentials.get();
+    } catch (error) {
+      return unsentFailure(error);
+    }
+    let reply: S3Response;
+    const region = this.#region;
+    try {
+      reply = await this.#follow(call, credentials, transfer);
+    } catch (error) {
+      return error instanceof ClusterError ? unsentFailure(error) : classifyNetworkError(error);
+    }
+    // A web server that is not S3 may respond with 200 to any request.
+    const isTagged = call.key === '' || call.method === 'DELETE' || reply.headers.has('etag');
+    const isSuccess = reply.status >= 200 && reply.status < 300 && reply.code === '' && isTagged;
+    const wantsEncryption =
+      call.method === 'PUT' && encryptionHeader in this.#bucket.encryptionHeaders;
+    if (isSuccess && wantsEncryption && !reply.headers.has(encryptionHeader))
+      return unencryptedFailure;
+    if (isSuccess || call.expects?.includes(reply.code)) return reply;
+    try {
+      if (await this.#correct(reply, region, credentials, corrections)) return null;
+    } catch (error) {
+      return unsentFailure(error);
+    }
+    return classifyResponse(reply, region, credentials.source);
+  }
+
+  /**
+   * Corrects the region, clock offset or credentials. Returns true if repeating the call may now
+   * succeed.
+   */
+  async #correct(
+    reply: S3Response,
+    region: string,
+    credentials: Credentials,
+    corrections: Corrections,
+  ): Promise<boolean> {
+    const once = (what: 'region' | 'clock' | 'credentials') => {
+      const isFirst = !corrections.has(what);
+      corrections.add(what);
+      return isFirst;
+    };
+    if (reply.region !== null && reply.region !== region && reply.status < 500) {
+      if (!once('region')) return false;
+      this.#region = reply.region;
+      return true;
+    }
+    const dateMs = Date.parse(reply.headers.get('date') ?? '');
+    const isSkewed = Math.abs(dateMs - Date.now() - this.#aheadMs) > clockSkewMsMax;
+    if ((reply.status === 403 || reply.status === 400) && isSkewed && once('clock')) {
+      this.#aheadMs = dateMs - Date.now();
+      return true;
+    }
+    return (
+      credentialCodes.has(reply.code) &&
+      once('credentials') &&
+      (await this.#credentials.renew(credentials))
+    );
+  }
+
+  /** Sends the request, and signs it again for each redirect. Redirects are temporary, so their target is not cached. */
+  async #follow(call: S3Call, credentials: Credentials, transfer: Transfer): Promise<S3Response> {
+    transfer.watchdog.start();
+    let url = objectUrl(this.#bucket, this.#region, call.key);
+    url.search = Object.entries(call.query ?? {})
+      .map(([name, value]) => `${name}=${percentEncode(value)}`)
+      .join('&');
+    for (let redirects = 0; redirects <= limits.storeRedirectsMax; redirects++) {
+      const region = this.#region;
+      const reply = await this.#send(url, call, credentials, transfer);
+      const location =
+        reply.status === 307 || reply.status === 308 ? reply.headers.get('location') : null;
+      // `#correct` handles a response that names another region.
+      if (location === null || (reply.region ?? region) !== region) return reply;
+      url = redirectTarget(url, location, call.key);
+    }
+    throw storeRefused(
+      `the server redirects more than ${limits.storeRedirectsMax} times: correct AWS_ENDPOINT_URL`,
+    );
+  }
+
+  async #send(
+    url: URL,
+    call: S3Call,
+    credentials: Credentials,
+    { watchdog, download }: Transfer,
+  ): Promise<S3Response> {
+    const { method, body } = call;
+    const headers: Record<string, string> = {
+      ...call.headers,
+      ...(method === 'PUT' && this.#bucket.encryptionHeaders),
+    };
+    const { resumeRange } = download;
+    if (resumeRange !== null) headers['range'] = resumeRange;
+    // The hash is signed to detect tampering on an unencrypted connection. Not every server
+    // verifies it.
+    headers['x-amz-content-sha256'] = createHash('sha256')
+      .update(body ?? '')
+      .digest('hex');
+    if (body !== undefined)
+      headers['content-md5'] = createHash('md5').update(body).digest('base64');
+    const signed = await new AwsV4Signer({
+      method,
+      url: url.href,
+      headers,
+      service: 's3',
+      region: this.#region,
+      accessKeyId: credentials.accessKeyId,
+      secretAccessKey: credentials.secretAccessKey,
+      ...(credentials.sessionToken !== undefined && { sessionToken: credentials.sessionToken }),
+      datetime: new Date(Date.now() + this.#aheadMs).toISOString().replace(/[:-]|\.\d{3}/g, ''),
+      cache: this.#signingKeys,
+    }).sign();
+    // Requests objects exactly as stored. The header is not signed, because proxies change it.
+    signed.headers.set('accept-encoding', 'identity');
+    // A streamed body would be sent in chunked encoding, which S3 rejects.
+    if (body !== undefined) signed.headers.set('content-length', String(body.length));
+    const response = await this.#fetch(signed.url, {
+      method,
+      headers: signed.headers,
+      ...(body !== undefined && uploadOptions(body, watchdog)),
+      redirect: 'manual',
+      signal: watchdog.signal,
+    });
+    watchdog.progressed();
+    const isObject = call.isObject === true && response.ok && response.headers.has('etag');
+    if (isObject || (resumeRange !== null && response.status === 416))
+      return { ...(await download.read(response, watchdog)), code: '', message: '', region: null };
+    return this.#read(response, watchdog);
+  }
+
+  async #read(response: Response, watchdog: ProgressWatchdog): Promise<S3Response> {
+    const { status, headers } = response;
+    const body = await readResponseBody(response, limits.storeAnswerBytesMax, () =>
+      watchdog.progressed(),
+    );
+    const xml = body.length === 0 ? null : parseXml(decodeUtf8(body));
+    const error = xml?.name === 'Error' ? xml : null;
+    const region = headers.get('x-amz-bucket-region') ?? findText(error, 'Region') ?? '';
+    return {
+      status,
+      headers,
+      body,
+      code: findText(error, 'Code') ?? '',
+      message: findText(error, 'Message') ?? '',
+      // Validated because it becomes part of a host name.
+      region: /^[\w-]+$/.test(region) ? region : null,
+    };
+  }
+}
+
+function unsentFailure(error: unknown): S3Failure {
+  if (!(error instanceof ClusterError)) throw error;
+  const isPassing = error.code === 'ERR_STORE_UNREACHABLE';
+  return { code: error.code, message: error.message, cause: error, isPassing, isSent: false };
+}

@@ -1,0 +1,196 @@
+import { ClusterError, compareText, decodeUtf8, limits, sameBytes } from '../../base/index.ts';
+import type { ObjectStore, StoredObject } from '../interfaces/index.ts';
+import { type Bucket, formatBucketUrl } from './bucket.ts';
+import { isObjectName } from './names.ts';
+import type { S3Client } from './s3-client.ts';
+import type { S3Response } from './s3-failure.ts';
+import { storeRefused, storeUnreachable } from './store-errors.ts';
+import { findText, parseXml, type XmlElement } from './xml.ts';
+
+/** An object store in a bucket of S3 or a compatible server. */
+export class S3Store implements ObjectStore {
+  readonly name: string;
+  readonly #prefix: string;
+  readonly #client: S3Client;
+  readonly #pageNames: number;
+
+  constructor(bucket: Bucket, client: S3Client, pageNames: number) {
+    this.name = formatBucketUrl(bucket);
+    this.#prefix = bucket.prefix;
+    this.#client = client;
+    this.#pageNames = pageNames;
+  }
+
+  async create(name: string, body: Uint8Array): Promise<void> {
+    await this.#client.request({ method: 'PUT', key: this.#prefix + name, body });
+  }
+
+  async claim(name: string, body: Uint8Array): Promise<boolean> {
+    let response: S3Response;
+    try {
+      response = await this.#client.request({
+        method: 'PUT',
+        key: this.#prefix + name,
+        body,
+        headers: { 'if-none-match': '*' },
+        expects: ['PreconditionFailed', 'NotImplemented'],
+      });
+    } catch (error) {
+      if (!(error instanceof ClusterError) || error.effect === 'none') throw error;
+      return this.#resolveClaim(name, body, error);
+    }
+    if (response.code === 'NotImplemented') await this.create(name, body);
+    if (response.code !== 'PreconditionFailed') return true;
+    // The existing object may be our own, if the response to an earlier attempt was lost.
+    const found = await this.read(name);
+    return found !== null && sameBytes(found, body);
+  }
+
+  /** Determines whether a claim succeeded after its response was lost. */
+  async #resolveClaim(name: string, body: Uint8Array, cause: ClusterError): Promise<boolean> {
+    const found = await this.read(name).catch(() => null);
+    if (found !== null) return sameBytes(found, body);
+    // A request that is still in flight may be executed later.
+    const message = `Cannot determine whether "${name}" was claimed: ${cause.message}`;
+    throw new ClusterError('ERR_OUTCOME_UNKNOWN', message, { cause });
+  }
+
+  async read(
+    name: string,
+    range?: { readonly from: number; readonly bytes: number },
+  ): Promise<Uint8Array | null> {
+    const last = range && range.from + Math.max(1, range.bytes) - 1;
+    const response = await this.#client.request({
+      method: 'GET',
+      key: this.#prefix + name,
+      isObject: true,
+      ...(range && { headers: { range: `bytes=${range.from}-${last}` } }),
+      expects: ['NoSuchKey', 'InvalidRange'],
+    });
+    if (response.code === 'NoSuchKey') return null;
+    if (response.code === 'InvalidRange') return new Uint8Array(0);
+    if (range === undefined) return response.body;
+    // Some servers ignore the range and return the whole object.
+    const skipped = response.status === 206 ? 0 : range.from;
+    const part = response.body.subarray(skipped, skipped + range.bytes);
+    const [, from, all] =
+      /^bytes (\d+)-\d+\/(\d+)$/.exec(response.headers.get('content-range') ?? '') ?? [];
+    const isWhole =
+      response.status !== 206 ||
+      (Number(from) === range.from &&
+        part.length === Math.min(range.bytes, Number(all) - range.from));
+    if (!isWhole)
+      throw storeUnreachable(
+        `Cannot use ${this.name}: the server returned the wrong range of "${name}"`,
+      );
+    return part;
+  }
+
+  async *list(prefix: string, after = ''): AsyncGenerator<StoredObject> {
+    let last = after;
+    const start = after === '' ? {} : { 'start-after': this.#prefix + after };
+    for await (const page of this.#pages(prefix, start)) {
+      for (const object of objectsInPage(page, this.#prefix, prefix)) {
+        // Not every server supports `start-after`.
+        if (!isObjectName(object.name) || object.name <= after) continue;
+        if (object.name <= last)
+          throw storeRefused(
+            `${this.name} does not list objects in order: use another type of bucket`,
+          );
+        last = object.name;
+        yield object;
+      }
+    }
+  }
+
+  async folders(): Promise<string[]> {
+    const found = new Set<string>();
+    for await (const page of this.#pages('', { delimiter: '/' })) {
+      for (const element of page.children) {
+        if (element.name !== 'CommonPrefixes') continue;
+        const fullKey = decodeKey(page, element, 'Prefix');
+        const name = fullKey.slice(this.#prefix.length, -1);
+        if (fullKey.startsWith(this.#prefix) && isObjectName(name)) found.add(name);
+      }
+    }
+    return [...found].sort(compareText);
+  }
+
+  async *#pages(
+    prefix: string,
+    more: Readonly<Record<string, string>>,
+  ): AsyncGenerator<XmlElement> {
+    const query: Record<string, string> = {
+      'list-type': '2',
+      'encoding-type': 'url',
+      'max-keys': String(this.#pageNames),
+      prefix: this.#prefix + prefix,
+      ...more,
+    };
+    for (;;) {
+      const response = await this.#client.request({ method: 'GET', key: '', query });
+      const page = parseXml(decodeUtf8(response.body));
+      if (page?.name !== 'ListBucketResult')
+        throw storeUnreachable(`Cannot use ${this.name}: the response is not a list of objects`);
+      yield page;
+      if (findText(page, 'IsTruncated') !== 'true') return;
+      const token = findText(page, 'NextContinuationToken');
+      // A repeated token would loop forever.
+      if (token === undefined || token === query['continuation-token'])
+        throw storeRefused(`${this.name} does not support paginated listings: use another server`);
+      delete query['start-after'];
+      query['continuation-token'] = token;
+    }
+  }
+
+  async remove(names: readonly string[]): Promise<void> {
+    // Deletes objects individually, because not every server supports batch deletion. AWS charges
+    // for neither.
+    const all = [...names];
+    const worker = async () => {
+      for (let name = all.pop(); name !== undefined; name = all.pop())
+        await this.#client.request({
+          method: 'DELETE',
+          key: this.#prefix + name,
+          expects: ['NoSuchKey'],
+        });
+    };
+    await Promise.all(Array.from({ length: limits.storeRemovesMax }, worker));
+  }
+
+  async nowMs(): Promise<number> {
+    const query = { 'list-type': '2', 'max-keys': '1', prefix: this.#prefix };
+    const response = await this.#client.request({ method: 'GET', key: '', query });
+    const dateMs = Date.parse(response.headers.get('date') ?? '');
+    return Number.isNaN(dateMs) ? Date.now() : dateMs;
+  }
+}
+
+/**
+ * Yields the objects of a page that match `prefix`, with `root` removed from their names. SeaweedFS
+ * 4.18 may also return objects that do not match.
+ */
+function* objectsInPage(page: XmlElement, root: string, prefix: string): Generator<StoredObject> {
+  for (const object of page.children) {
+    if (object.name !== 'Contents') continue;
+    const fullKey = decodeKey(page, object, 'Key');
+    if (!fullKey.startsWith(root + prefix)) continue;
+    yield {
+      name: fullKey.slice(root.length),
+      bytes: Number(findText(object, 'Size')),
+      storedMs: Date.parse(findText(object, 'LastModified') ?? ''),
+    };
+  }
+}
+
+function decodeKey(page: XmlElement, element: XmlElement, name: string): string {
+  const key = findText(element, name) ?? '';
+  if (findText(page, 'EncodingType') !== 'url') return key;
+  try {
+    return decodeURIComponent(key.replaceAll('+', ' '));
+  } catch {
+    // Ceph allows keys that are not UTF-8. Such a key is not ours, and its percent signs make
+    // `isObjectName` reject it.
+    return key;
+  }
+}

@@ -1,0 +1,35 @@
+import { isIPv4 } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { formatHostPort, hostOf, isWildcard, portOf } from './host-port.ts';
+
+/**
+ * Returns this machine's external IP addresses. Link-local ones are excluded, because they are only
+ * valid on their own link.
+ */
+export const listLocalAddresses = (): string[] =>
+  Object.values(networkInterfaces())
+    .flatMap((candidate) => candidate ?? [])
+    .filter(({ internal, address }) => !internal && !/^(fe80:|169[.]254[.])/i.test(address))
+    .map(({ address }) => address);
+
+/**
+ * Returns the addresses at which other machines can reach a listener on `address`. A wildcard
+ * resolves to this machine's only address, to the one listed in `known`, or to loopback if the
+ * machine has none. If several remain, the operator must choose.
+ */
+export function listReachableAddresses(
+  address: string,
+  known: readonly string[] = [],
+  own: readonly string[] = listLocalAddresses(),
+): readonly [string, ...string[]] {
+  const host = hostOf(address);
+  if (!isWildcard(host)) return [address];
+  const ipv4Hosts = own.filter((candidate) => isIPv4(candidate));
+  // An IPv6 wildcard also accepts IPv4 connections.
+  const hosts = ipv4Hosts.length === 0 && host === '[::]' ? own : ipv4Hosts;
+  const addresses = hosts.map((candidate) => formatHostPort(candidate, portOf(address)));
+  const named = addresses.filter((candidate) => known.includes(candidate));
+  const [first = formatHostPort('127.0.0.1', portOf(address)), ...more] =
+    named.length === 1 ? named : addresses;
+  return [first, ...more];
+}

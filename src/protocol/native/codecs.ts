@@ -1,0 +1,167 @@
+import type {
+  BootNumber,
+  ClusterId,
+  LeaseId,
+  LogIndex,
+  NodeId,
+  Revision,
+  SessionId,
+  Term,
+} from '../../base/index.ts';
+import { assert, parseClusterId, parseNodeId } from '../../base/index.ts';
+import {
+  type TrailingFieldCodec as AnyLastPart,
+  type FieldCodec as AnyPart,
+  createTableHelpers,
+} from '../table.ts';
+import { Packer, Unpacker } from './msgpack.ts';
+
+/** Encodes and decodes one value as msgpack. */
+export type MsgpackCodec<T> = AnyPart<T, Packer, Unpacker>;
+export type TrailingMsgpackCodec<T> = AnyLastPart<T, Packer, Unpacker>;
+
+export const { fields, kind, oneOf, record } = createTableHelpers<Packer, Unpacker>();
+
+/** An integer from 0 to 2^53 - 1. */
+const unsigned = <Count extends number>(): MsgpackCodec<Count> => ({
+  write: (to, value) => to.number(value),
+  read: (from) => from.whole() as Count,
+});
+export const whole = unsigned<number>();
+export const bootNumber = unsigned<BootNumber>();
+export const leaseId = unsigned<LeaseId>();
+export const logIndex = unsigned<LogIndex>();
+export const revision = unsigned<Revision>();
+export const sessionId = unsigned<SessionId>();
+export const term = unsigned<Term>();
+/** An integer within +-(2^53 - 1). */
+export const signed: MsgpackCodec<number> = {
+  write: (to, value) => to.number(value),
+  read: (from) => from.signed(),
+};
+export const flag: MsgpackCodec<boolean> = {
+  write: (to, value) => to.flag(value),
+  read: (from) => from.flag(),
+};
+export const text: MsgpackCodec<string> = {
+  write: (to, value) => to.text(value),
+  read: (from) => from.text(),
+};
+/** Decoded as a view of the message. */
+export const bytes: MsgpackCodec<Uint8Array> = {
+  write: (to, value) => to.binary(value),
+  read: (from) => from.binary(),
+};
+export const nodeId: MsgpackCodec<NodeId> = {
+  write: text.write,
+  read: (from) => parseNodeId(from.text()) ?? from.fail('invalid node id'),
+};
+export const clusterId: MsgpackCodec<ClusterId> = {
+  write: text.write,
+  read: (from) => parseClusterId(from.text()) ?? from.fail('invalid cluster id'),
+};
+
+/** An enum, encoded as its index in `words`. */
+export const enumOf = <const Word extends string>(words: readonly Word[]): MsgpackCodec<Word> => ({
+  write: (to, value) => to.number(words.indexOf(value)),
+  read: (from) => words[from.whole()] ?? from.fail(`expected one of ${words.join(', ')}`),
+});
+
+export const orNull = <T>({ write, read }: MsgpackCodec<T>): MsgpackCodec<T | null> => ({
+  write: (to, value) => (value === null ? to.null() : write(to, value)),
+  read: (from) => (from.isNull() ? null : read(from)),
+});
+
+/** A trailing field that is omitted when it has its default value. */
+export const withDefault = <T>(
+  defaultValue: T,
+  { write, read }: MsgpackCodec<T>,
+): TrailingMsgpackCodec<T> => ({
+  write,
+  read: (from) => (from.left === 0 ? defaultValue : read(from)),
+  isLeftOut: (value) => value === defaultValue,
+});
+
+/** A trailing field that is omitted before protocol version `since`. */
+export const sinceVersion = <T>(
+  since: number,
+  part: MsgpackCodec<T>,
+): TrailingMsgpackCodec<T | null> => ({
+  ...withDefault(null, orNull(part)),
+  isLeftOut: (_, { version }) => version < since,
+});
+
+export const list = <T>(
+  { write, read }: MsgpackCodec<T>,
+  lengthMax?: number,
+): MsgpackCodec<readonly T[]> => ({
+  write(to, values) {
+    assert(Array.isArray(values), 'expected an array');
+    to.list(values.length);
+    for (const value of values) write(to, value);
+  },
+  read: (from) =>
+    from.list(() => {
+      const values: T[] = [];
+      while (from.left > 0) values.push(read(from));
+      return values;
+    }, lengthMax),
+});
+
+/** Encodes a message for protocol `version`. The caller owns the returned bytes. */
+export function pack(version: number, write: (to: Packer) => void): Uint8Array {
+  const packer = new Packer(version);
+  write(packer);
+  return packer.end();
+}
+
+/** @throws ERR_BAD_FRAME unless `bytes` contains exactly one value that `read` accepts. */
+export function unpack<T>(bytes: Uint8Array, what: string, read: (from: Unpacker) => T): T {
+  const from = new Unpacker(bytes, what);
+  const value = read(from);
+  from.end();
+  return value;
+}
+
+/**
+ * A list that the receiver rejects if it has more than `decodedMax` items. Further items are
+ * skipped and leave holes, so that the error can report the length without first allocating
+ * millions of objects.
+ */
+export const countedList = <T>(
+  part: MsgpackCodec<T>,
+  decodedMax: number,
+): MsgpackCodec<readonly T[]> => ({
+  write: list(part).write,
+  read: (from) =>
+    from.list(() => {
+      const length = from.left;
+      const values: T[] = [];
+      while (from.left > 0 && values.length < decodedMax) values.push(part.read(from));
+      from.skipRest();
+      values.length = length;
+      return values;
+    }),
+});
+
+/**
+ * Splits a message that is one list into a function per item, each of which decodes it. They must be called in order.
+ *
+ * @throws ERR_BAD_FRAME, as do the functions.
+ */
+export function unpackLazily<T>(
+  bytes: Uint8Array,
+  what: string,
+  { read }: MsgpackCodec<T>,
+  lengthMax: number,
+): (() => T)[] {
+  const from = new Unpacker(bytes, what);
+  const length = from.enterList(lengthMax);
+  if (length === 0) from.end();
+  const next = (): T => {
+    const value = read(from);
+    if (from.left === 0) from.end();
+    return value;
+  };
+  return Array.from({ length }, () => next);
+}

@@ -1,0 +1,214 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { type ClusterError, type Effect, internalError } from '../../../base/index.ts';
+import type { Server } from '../rpc/index.ts';
+import { discardBody } from './body.ts';
+import { type BrowserRules, checkHost, checkOrigin } from './browsers.ts';
+import { type ConnectionDeps, HttpConnection, type QueuedRequest } from './connection.ts';
+import type { Exchange } from './exchange.ts';
+import { takeKeys } from './keys.ts';
+import { Problem } from './problem.ts';
+import { read } from './read.ts';
+import { send } from './response.ts';
+import { challenge, type HttpSession } from './session.ts';
+import { decodeTreePath, parseTarget, QueryParameters, type RequestTarget } from './target.ts';
+import { transact } from './transaction.ts';
+import { watch } from './watch.ts';
+import {
+  EventTextCache,
+  eventStreamFormat,
+  selectWatchFormat,
+  toEndEvent,
+} from './watch-formats.ts';
+import { put, remove } from './write.ts';
+
+export type HttpApiDeps = Omit<ConnectionDeps, 'server' | 'texts' | 'errors'> & {
+  readonly server: Pick<Server, 'openNative' | 'node' | 'guarded' | 'errors'>;
+  readonly browsers: BrowserRules;
+  /** Called once per connection. Returns the reason to reject it, or `null` to accept it. */
+  readonly welcome: (socket: Socket) => ConnectionRejection | null;
+  /** Returns the request's secret, or an empty string if it has none. */
+  readonly secretIn: (request: IncomingMessage) => string;
+};
+
+/** The status and reason with which a connection is rejected. */
+export type ConnectionRejection = { readonly status: 403 | 503; readonly why: string };
+
+/** The handler for one method of a resource, and the query parameters that it accepts. */
+type MethodHandler = {
+  /** Returns why the client may not do this. It runs before the parameters and the body are read. */
+  readonly authorize: (client: HttpSession['client'], path: string) => ClusterError | null;
+  readonly parameters: readonly string[];
+  readonly answer: (exchange: Exchange, path: string) => Promise<void>;
+};
+
+const authorizeRead: MethodHandler['authorize'] = (client) => client.refusalTo('read');
+const authorizeWrite: MethodHandler['authorize'] = (client, path) => client.refusalToWrite(path);
+
+const get: MethodHandler = {
+  authorize: authorizeRead,
+  parameters: ['revision', 'local', 'recursive'],
+  answer: read,
+};
+
+type MethodHandlers = { readonly [method: string]: MethodHandler };
+
+const tree: MethodHandlers = {
+  GET: get,
+  HEAD: get,
+  PUT: { authorize: authorizeWrite, parameters: ['length'], answer: put },
+  DELETE: { authorize: authorizeWrite, parameters: [], answer: remove },
+};
+
+const watching: MethodHandlers = {
+  GET: { authorize: authorizeRead, parameters: ['glob', 'from', 'wait'], answer: watch },
+};
+
+const transactions: MethodHandlers = {
+  POST: { authorize: (client) => client.refusalTo('write'), parameters: [], answer: transact },
+};
+
+const keys: MethodHandlers = {
+  POST: {
+    authorize: (client, space) => client.refusalToTakeKeys(space),
+    parameters: ['n', 'form', 'start', 'skip'],
+    answer: takeKeys,
+  },
+};
+
+/**
+ * Serves the routes under `/v1`, for clients that do not use the library. See docs/guides/http.md.
+ */
+export class HttpApi {
+  readonly #deps: HttpApiDeps;
+  readonly #texts = new EventTextCache();
+  readonly #connections = new Map<Duplex, HttpConnection>();
+
+  constructor(deps: HttpApiDeps) {
+    this.#deps = deps;
+  }
+
+  /** The connections that have sent a request to this API. */
+  get connections(): ReadonlyMap<Duplex, HttpConnection> {
+    return this.#connections;
+  }
+
+  readonly onRequest = (request: IncomingMessage, response: ServerResponse): void => {
+    const { socket } = request;
+    let connection = this.#connections.get(socket);
+    if (connection === undefined) {
+      const refusal = this.#deps.welcome(socket);
+      if (refusal !== null) return rejectConnection(request, response, refusal);
+      connection = new HttpConnection(
+        { ...this.#deps, texts: this.#texts, errors: this.#deps.server.errors },
+        socket,
+        this.#handle,
+      );
+      this.#connections.set(socket, connection);
+      socket.once('close', () => this.#connections.delete(socket));
+    }
+    connection.enqueue({ request, response });
+  };
+
+  readonly #handle = async (call: QueuedRequest, connection: HttpConnection): Promise<void> => {
+    const { request, response } = call;
+    try {
+      await this.#dispatch(call, connection);
+    } catch (error) {
+      const problem = this.#toProblem(request, error, 'none');
+      // The headers are already sent, so close the connection to show that the response is
+      // incomplete.
+      if (response.headersSent) return void request.socket.destroy();
+      sendProblem(request, response, problem);
+    }
+  };
+
+  #toProblem(request: IncomingMessage, error: unknown, effect: Effect): Problem {
+    if (error instanceof Problem) return error;
+    this.#deps.server.errors.report('http', error, request.method ?? '');
+    const { code, message } = internalError(effect);
+    return new Problem(code, message);
+  }
+
+  async #dispatch({ request, response }: QueuedRequest, connection: HttpConnection): Promise<void> {
+    const { browsers, secretIn, server } = this.#deps;
+    const target = parseTarget(request);
+    checkOrigin(request, response, target.host, browsers);
+    const { methods, path } = resolveRoute(target);
+    const allow = `${Object.keys(methods).join(', ')}, OPTIONS`;
+    const method = methods[request.method ?? ''];
+    // Browsers send preflight requests without credentials.
+    if (request.method === 'OPTIONS') return sendOptions(response, allow);
+    const secret = server.guarded ? secretIn(request) : '';
+    if (secret === '') checkHost(target.host, browsers, server.guarded);
+    if (method === undefined) {
+      const detail = `Method ${request.method} is not allowed here: use one of ${allow}`;
+      throw new Problem('ERR_UNKNOWN_VERB', detail, { status: 405, headers: { allow } });
+    }
+    if (connection.isQuiet)
+      throw new Problem('ERR_STOPPED', 'This node is shutting down: retry on another node');
+    const session = await connection.session(secret);
+    const { writes } = session;
+    try {
+      const reason = method.authorize(session.client, path);
+      if (reason !== null) throw new Problem(reason.code, reason.message);
+      const parameters = new QueryParameters(target.query, method.parameters);
+      await method.answer({ request, response, connection, session, parameters }, path);
+    } catch (thrown) {
+      const error = this.#toProblem(request, thrown, session.writes > writes ? 'unknown' : 'none');
+      if (error.code === 'ERR_ACCESS_DENIED') {
+        // The secret may have new permissions or belong to another client by now.
+        connection.closeSession();
+        if (secret === '') {
+          throw new Problem(error.code, error.message, { status: 401, headers: challenge });
+        }
+      }
+      throw error;
+    }
+  }
+}
+
+function rejectConnection(
+  request: IncomingMessage,
+  response: ServerResponse,
+  { status, why }: ConnectionRejection,
+): void {
+  response.shouldKeepAlive = false;
+  const code = status === 403 ? 'ERR_ACCESS_DENIED' : 'ERR_OVERLOADED';
+  sendProblem(request, response, new Problem(code, why, { status }));
+}
+
+function sendProblem(request: IncomingMessage, response: ServerResponse, problem: Problem): void {
+  discardBody(request);
+  // A browser's EventSource never reconnects after a response that is not an event stream.
+  if (problem.status === 503 && selectWatchFormat(request) === eventStreamFormat) {
+    return send(response, 200, eventStreamFormat.type, eventStreamFormat.mark(toEndEvent(problem)));
+  }
+  send(response, problem.status, 'application/problem+json', problem.json, problem.headers);
+}
+
+/** @throws Problem if no route matches. */
+function resolveRoute({ path }: RequestTarget) {
+  const match = /^\/v1\/tree(?:$|(\/.*))/.exec(path);
+  if (match !== null) return { methods: tree, path: decodeTreePath(match[1] ?? '') };
+  const space = /^\/v1\/keys(\/.+)/.exec(path)?.[1];
+  if (space !== undefined) return { methods: keys, path: decodeTreePath(space).slice(1) };
+  if (path === '/v1/watch') return { methods: watching, path };
+  if (path === '/v1/transaction') return { methods: transactions, path };
+  const routes = '/v1/tree/PATH, /v1/watch, /v1/transaction and /v1/keys/SPACE';
+  const detail = `No route matches ${path.slice(0, 80)}: the routes are ${routes}`;
+  throw new Problem('ERR_UNKNOWN_VERB', detail, { status: 404 });
+}
+
+/** Responds to OPTIONS, including CORS preflight requests. */
+function sendOptions(response: ServerResponse, allow: string): void {
+  if (response.hasHeader('access-control-allow-origin')) {
+    const headers = 'authorization, content-type, if-match, if-none-match, last-event-id';
+    response.setHeader('access-control-allow-methods', allow);
+    response.setHeader('access-control-allow-headers', headers);
+    response.setHeader('access-control-max-age', '600');
+  }
+  response.writeHead(204, { allow });
+  response.end();
+}

@@ -1,0 +1,58 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Clock } from '../../../io/interfaces/index.ts';
+import { sendText } from '../../../io/system/index.ts';
+import type { ClientPermissions, Server } from '../rpc/index.ts';
+
+export type AuthenticationDeps = { readonly server: Server; readonly clock: Clock };
+
+/**
+ * Authenticates a request and calls `onAuthenticated` on success, or immediately if the cluster has
+ * no secret. The response to a wrong secret is delayed. The secret is the Basic password (RFC 7617,
+ * any user name) or a Bearer token (RFC 6750).
+ */
+export function authenticateRequest(
+  { server, clock }: AuthenticationDeps,
+  request: IncomingMessage,
+  response: ServerResponse,
+  onAuthenticated: (permissions: ClientPermissions) => void,
+): void {
+  if (!server.guarded) return onAuthenticated(server.anonymous);
+  const secret = extractSecret(request);
+  if (secret === '') return sendChallenge(response);
+  const { headers, socket } = request;
+  const result = server.authenticate(secret, socket.remoteAddress ?? '', headers['user-agent']);
+  if (result.kind === 'right') {
+    onAuthenticated(result.rights);
+  } else if (result.kind === 'unheard') {
+    sendText(
+      response,
+      429,
+      'Too many failed authentication attempts from this address: try again later.\n',
+    );
+  } else if (result.kind === 'unknown') {
+    sendText(response, 503, `${result.why.message}\n`);
+  } else {
+    const timer = clock.after(result.afterMs, () => sendChallenge(response));
+    response.once('close', () => timer.cancel());
+  }
+}
+
+/** Returns the secret from the `Authorization` header, or an empty string. */
+export function extractSecret({ headers }: IncomingMessage): string {
+  const { authorization = '' } = headers;
+  const bearer = /^Bearer +(.+)$/i.exec(authorization)?.[1];
+  // Node decodes headers as Latin-1, but a secret may contain any character, including spaces.
+  if (bearer !== undefined) return Buffer.from(bearer, 'latin1').toString('utf8');
+  const basic = /^Basic +([A-Za-z0-9+/=]+) *$/i.exec(authorization);
+  const pair = Buffer.from(basic?.[1] ?? '', 'base64').toString('utf8');
+  return pair.includes(':') ? pair.slice(pair.indexOf(':') + 1) : '';
+}
+
+function sendChallenge(response: ServerResponse): void {
+  response.setHeader('www-authenticate', 'Basic realm="doozer", charset="UTF-8"');
+  sendText(
+    response,
+    401,
+    "Authentication required: use the cluster's secret as the password, with any user name.\n",
+  );
+}

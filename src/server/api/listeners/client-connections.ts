@@ -1,0 +1,190 @@
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { type WebSocket, WebSocketServer } from 'ws';
+import { limits, observeProgress } from '../../../base/index.ts';
+import type { Clock, Logger } from '../../../io/interfaces/index.ts';
+import {
+  DoozerFramer,
+  decodeDoozerRequest,
+  doozerErrors,
+  emptyDoozerResponse,
+  encodeDoozerResponse,
+} from '../../../protocol/legacy/index.ts';
+import {
+  type Connection,
+  closeCodes,
+  LegacyConnection,
+  NativeConnection,
+  PartialFrame,
+  PartialFrameBudget,
+  type Server,
+  UnsentBudget,
+  type Wire,
+} from '../rpc/index.ts';
+import { closeGracefully } from './http-server.ts';
+
+export type ClientConnectionsDeps = {
+  readonly server: Server;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Overrides for tests. */
+  readonly unsentBytesMax?: number | undefined;
+  readonly unsentTogetherBytesMax?: number | undefined;
+  readonly unfinishedBytesMax?: number | undefined;
+  readonly unfinishedMs?: number | undefined;
+};
+
+/** The native and legacy client connections of one port. */
+export class ClientConnections {
+  readonly #deps: ClientConnectionsDeps;
+  readonly connections = new Map<Duplex, Connection>();
+  /** Shared with the HTTP connections. */
+  readonly unsent: UnsentBudget;
+  readonly unfinished: PartialFrameBudget;
+  readonly #webSockets = new WebSocketServer({
+    noServer: true,
+    // Compression costs more than it saves on small messages, and allocates a window per
+    // connection.
+    perMessageDeflate: false,
+    maxPayload: limits.frameBytesMax,
+    clientTracking: false,
+  });
+
+  constructor(deps: ClientConnectionsDeps) {
+    this.#deps = deps;
+    this.unsent = new UnsentBudget(deps.unsentTogetherBytesMax);
+    this.unfinished = new PartialFrameBudget({
+      clock: deps.clock,
+      bytesMax: deps.unfinishedBytesMax,
+      lengthMs: deps.unfinishedMs,
+    });
+  }
+
+  /** Handles an upgrade request for the native protocol. */
+  readonly upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
+    this.#webSockets.handleUpgrade(request, socket, head, (webSocket) => {
+      const wire = overWebSocket(webSocket, socket, request.socket.remoteAddress);
+      const connection = new NativeConnection({ ...this.#deps, unsent: this.unsent }, wire);
+      this.#track(connection, socket, webSocket);
+      this.#observeSlowMessages(connection, webSocket, socket);
+      webSocket.on('message', (data, isBinary) => {
+        // With the default `binaryType`, a message is a single Buffer.
+        if (isBinary) connection.received(data as Buffer);
+        else connection.drop(closeCodes.unsupported, 'only binary messages are supported');
+      });
+      // ws closes the connection itself, so the error is only logged.
+      webSocket.on('error', (error) => {
+        this.#deps.logger.debug({ reason: error.message }, 'native connection failed');
+      });
+    });
+  };
+
+  /**
+   * Takes over the socket of a legacy client. `first` contains the bytes that were already read.
+   */
+  accept(socket: Socket, first: Uint8Array): void {
+    const shared = { unsent: this.unsent, unfinished: this.unfinished };
+    const connection = new LegacyConnection({ ...this.#deps, ...shared }, overTcp(socket));
+    this.#track(connection, socket, socket);
+    socket.allowHalfOpen = true;
+    socket.once('end', () => connection.finished());
+    socket.on('data', (chunk: Buffer) => connection.received(chunk));
+    connection.received(first);
+  }
+
+  /** Reports the progress of a slow request to its client, and bounds incomplete messages. */
+  #observeSlowMessages(connection: NativeConnection, webSocket: WebSocket, socket: Duplex): void {
+    const partialFrame = new PartialFrame(this.unfinished, {
+      paused: () => webSocket.isPaused,
+      drop: (reason) => {
+        partialFrame.close();
+        connection.drop(closeCodes.refused, reason);
+        // The client's close frame would be queued behind the rest of its message.
+        webSocket.terminate();
+      },
+    });
+    observeProgress(webSocket, socket, {
+      now: () => this.#deps.clock.now(),
+      pending: (bytes) => partialFrame.update(bytes, false),
+    });
+    webSocket.once('close', () => partialFrame.close());
+  }
+
+  #track(connection: Connection, socket: Duplex, closes: WebSocket | Socket): void {
+    this.connections.set(socket, connection);
+    socket.on('drain', () => connection.drained());
+    closes.once('close', () => {
+      this.connections.delete(socket);
+      connection.closed();
+    });
+  }
+}
+
+/** The write state of a socket, independent of the protocol. */
+class SocketState implements Pick<Wire, 'unsentBytes' | 'isFull' | 'isClosed'> {
+  readonly #socket: Duplex;
+
+  constructor(socket: Duplex) {
+    this.#socket = socket;
+  }
+
+  get unsentBytes(): number {
+    return this.#socket.writableLength;
+  }
+
+  get isFull(): boolean {
+    return this.#socket.writableNeedDrain;
+  }
+
+  get isClosed(): boolean {
+    return this.#socket.destroyed;
+  }
+}
+
+const overWebSocket = (webSocket: WebSocket, socket: Duplex, address: string | undefined): Wire =>
+  Object.assign(new SocketState(socket), {
+    address,
+    isPaused: () => webSocket.isPaused,
+    send: (bytes: Uint8Array) => webSocket.send(bytes),
+    pause: () => webSocket.pause(),
+    resume: () => webSocket.resume(),
+    close: (code: number, reason: string) => webSocket.close(code, truncateCloseReason(reason)),
+    cut: () => webSocket.terminate(),
+  });
+
+const overTcp = (socket: Socket): Wire =>
+  Object.assign(new SocketState(socket), {
+    address: socket.remoteAddress,
+    isPaused: () => socket.isPaused(),
+    send: (bytes: Uint8Array) => void socket.write(bytes),
+    pause: () => void socket.pause(),
+    resume: () => void socket.resume(),
+    close: () => void socket.end(),
+    cut: () => void socket.destroy(),
+  });
+
+/** A close reason is limited to 123 bytes (RFC 6455, 5.5). */
+const truncateCloseReason = (reason: string): string =>
+  Buffer.from(reason)
+    .subarray(0, 120)
+    .toString('latin1')
+    .replace(/[^ -~]/g, '?');
+
+/**
+ * Rejects a legacy connection. If its first request is complete, the client receives `errDetail` as
+ * the response.
+ */
+export function rejectLegacyClient(socket: Socket, first: Uint8Array, errDetail: string): void {
+  const [frame] = new DoozerFramer().push(first);
+  const tag = frame === undefined ? null : (decodeDoozerRequest(frame)?.tag ?? null);
+  if (tag === null) {
+    socket.destroy();
+    return;
+  }
+  const errCode = doozerErrors.OTHER;
+  closeGracefully(
+    socket,
+    encodeDoozerResponse({ ...emptyDoozerResponse, tag, errCode, errDetail }),
+  );
+}

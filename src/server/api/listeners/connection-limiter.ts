@@ -1,0 +1,234 @@
+import type { Socket } from 'node:net';
+import { limits, plainAddress } from '../../../base/index.ts';
+import type { Alarms } from '../../../core/health/index.ts';
+
+export type ConnectionLimiterDeps = {
+  /** The process's open-file limit, or `null` if it is unlimited. */
+  readonly openFilesMax?: number | null;
+  readonly alarms?: Pick<Alarms, 'raise' | 'clear'>;
+  /** Defaults to `limits.connectionsMax`. */
+  readonly connectionsMax?: number;
+  /** The maximum number of client connections per address. Defaults to the limit of the node. */
+  readonly perAddressMax?: number | undefined;
+};
+
+/** Which connection limit was reached: that of the node or that of one address. */
+export type LimitScope = 'node' | 'address';
+
+/**
+ * Counts open connections. `others` do not count as clients: peers, connections in the reserve, and
+ * rejected connections that are closing.
+ */
+type ConnectionTally = {
+  all: number;
+  others: number;
+  /**
+   * Connections in the reserve that are neither admitted clients nor peers, oldest first, keyed by
+   * `connectionKey`.
+   */
+  readonly evictable: Map<string, Evictable>;
+};
+
+type Evictable = { readonly socket: Socket; readonly forget: () => void; isRefused: boolean };
+
+const createTally = (): ConnectionTally => ({ all: 0, others: 0, evictable: new Map() });
+
+/**
+ * Identifies a connection by its endpoints, because with TLS the accepted socket and the served
+ * socket are different objects.
+ */
+const connectionKey = ({ localAddress, localPort, remoteAddress, remotePort }: Socket): string =>
+  `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
+
+function markEvictable(socket: Socket, tallies: readonly ConnectionTally[]): void {
+  const key = connectionKey(socket);
+  const forget = (): void => {
+    for (const { evictable } of tallies) evictable.delete(key);
+  };
+  const entry = { socket, forget, isRefused: false };
+  for (const { evictable } of tallies) evictable.set(key, entry);
+  socket.once('close', forget);
+}
+
+const countClients = ({ all, others }: ConnectionTally): number => all - others;
+
+const nodeAlarm = 'connections-full';
+const addressAlarm = 'address-full';
+
+const getRemoteAddress = (socket: Socket): string => plainAddress(socket.remoteAddress ?? '');
+
+/**
+ * Limits the connections of a node across all its ports. Each connection uses a file descriptor, so
+ * some of the process's open-file limit is reserved for the data directory, peers and operators.
+ */
+export class ConnectionLimiter {
+  /** The maximum number of client connections. */
+  readonly clientsMax: number;
+  /**
+   * `clientsMax` plus the reserve for peers, health checks and connections that have not identified
+   * themselves yet.
+   */
+  readonly allMax: number;
+  readonly perAddressMax: number;
+  /** Counts rejected connections. */
+  readonly refused: Record<LimitScope, number> = { node: 0, address: 0 };
+  readonly #deps: ConnectionLimiterDeps;
+  readonly #total = createTally();
+  readonly #byAddress = new Map<string, ConnectionTally>();
+  #operators = 0;
+  /** Clears the `address-full` alarm. Set only while that alarm is active. */
+  #addressAlarmTimer: NodeJS.Timeout | null = null;
+
+  constructor(deps: ConnectionLimiterDeps = {}) {
+    this.#deps = deps;
+    const open = deps.openFilesMax ?? Number.POSITIVE_INFINITY;
+    const own = Math.min(limits.openFilesOwn, open / 2);
+    const reserve = Math.floor(Math.min(limits.connectionsReserve, (open - own) / 2));
+    const configuredMax = deps.connectionsMax ?? limits.connectionsMax;
+    this.clientsMax = Math.min(configuredMax, Math.floor(open - own - reserve));
+    this.allMax = this.clientsMax + reserve;
+    this.perAddressMax = deps.perAddressMax ?? this.clientsMax;
+  }
+
+  /**
+   * Counts a new connection until it closes, or returns false if there is no capacity for any kind
+   * of connection. If the reserve is full, its oldest idle connection is evicted instead, so that
+   * peers can still connect and clients get an error message.
+   */
+  register(socket: Socket): boolean {
+    const address = getRemoteAddress(socket);
+    const addressTally = this.#byAddress.get(address) ?? createTally();
+    const reserve = this.allMax - this.clientsMax;
+    if (this.#total.all >= this.allMax && !this.#evictOldest(this.#total, 'node')) {
+      this.recordRejection(socket, 'node');
+      return false;
+    }
+    // An address also gets a reserve, for its peers and for rejected connections that are closing.
+    if (
+      addressTally.all >= this.perAddressMax + reserve &&
+      !this.#evictOldest(addressTally, 'address')
+    ) {
+      this.recordRejection(socket, 'address');
+      return false;
+    }
+    this.#byAddress.set(address, addressTally);
+    for (const tally of [this.#total, addressTally]) tally.all += 1;
+    if (this.exceededLimit(socket) !== null) markEvictable(socket, [this.#total, addressTally]);
+    socket.once('close', () => {
+      for (const tally of [this.#total, addressTally]) tally.all -= 1;
+      if (addressTally.all === 0) this.#byAddress.delete(address);
+      if (countClients(this.#total) < 0.9 * this.clientsMax) this.#deps.alarms?.clear(nodeAlarm);
+    });
+    return true;
+  }
+
+  /** Stops counting a connection as a client, for example because it belongs to a peer. */
+  release(socket: Socket): void {
+    this.#protect(socket);
+    this.#countAsOther(socket);
+  }
+
+  #evictOldest({ evictable }: ConnectionTally, full: LimitScope): boolean {
+    const [oldest] = evictable.values();
+    if (oldest === undefined) return false;
+    oldest.forget();
+    if (!oldest.isRefused) this.recordRejection(oldest.socket, full);
+    oldest.socket.destroy();
+    return true;
+  }
+
+  /** Exempts a connection from eviction. */
+  #protect(socket: Socket): void {
+    if (this.#total.evictable.size === 0) return;
+    this.#total.evictable.get(connectionKey(socket))?.forget();
+  }
+
+  #countAsOther(socket: Socket): void {
+    const addressTally = this.#byAddress.get(getRemoteAddress(socket));
+    const tallies = addressTally === undefined ? [this.#total] : [this.#total, addressTally];
+    for (const tally of tallies) tally.others += 1;
+    // Run before `all` is decremented, or the client count would briefly be one too low.
+    socket.prependOnceListener('close', () => {
+      for (const tally of tallies) tally.others -= 1;
+    });
+  }
+
+  /** Returns the limit that is exceeded when this connection is counted, or `null`. */
+  exceededLimit(socket: Socket): LimitScope | null {
+    if (countClients(this.#total) > this.clientsMax) return 'node';
+    const addressTally = this.#byAddress.get(getRemoteAddress(socket));
+    return addressTally !== undefined && countClients(addressTally) > this.perAddressMax
+      ? 'address'
+      : null;
+  }
+
+  /**
+   * Admits a connection as a client and returns `null`, or returns the reason to reject it. A few
+   * local clients may exceed the limit, so that `doozer status` still works on a full node.
+   */
+  admitClient(socket: Socket): string | null {
+    const full = this.exceededLimit(socket);
+    if (full === null) {
+      this.#protect(socket);
+      return null;
+    }
+    // Stop counting it now, or a burst of connections would all be rejected.
+    this.#countAsOther(socket);
+    const isLocal = socket.remoteAddress === socket.localAddress;
+    if (isLocal && this.#operators < limits.connectionsOperators) {
+      this.#protect(socket);
+      this.#operators += 1;
+      socket.once('close', () => {
+        this.#operators -= 1;
+      });
+      return null;
+    }
+    this.recordRejection(socket, full);
+    const evictable = this.#total.evictable.get(connectionKey(socket));
+    if (evictable !== undefined) evictable.isRefused = true;
+    if (full === 'node') return `This node has ${this.clientsMax} connections and takes no more`;
+    return `This node has ${this.perAddressMax} connections from ${getRemoteAddress(socket)} and takes no more from there`;
+  }
+
+  /** Counts a rejected connection and raises the alarm. */
+  recordRejection(socket: Socket, full: LimitScope): void {
+    this.refused[full] += 1;
+    if (full === 'node') this.#raiseNodeAlarm();
+    else this.#raiseAddressAlarm(getRemoteAddress(socket));
+  }
+
+  #raiseNodeAlarm(): void {
+    const { openFilesMax = null, connectionsMax = limits.connectionsMax } = this.#deps;
+    const isLimitedByFiles = this.clientsMax < connectionsMax;
+    const reason = isLimitedByFiles
+      ? ` because this process may open only ${openFilesMax} files`
+      : '';
+    const remedy = isLimitedByFiles
+      ? 'raise the open-file limit (LimitNOFILE= in the unit, or ulimit -n) and restart the node'
+      : 'spread the clients over more nodes';
+    this.#deps.alarms?.raise({
+      name: nodeAlarm,
+      cause: `the limit of ${this.clientsMax} connections is reached${reason}: new connections are rejected`,
+      next: `list the connections with \`doozer clients\`; stop programs that leak connections, or ${remedy}`,
+    });
+  }
+
+  /**
+   * The alarm stays active until no connection has been rejected for a while, so that a client
+   * cannot flood the log.
+   */
+  #raiseAddressAlarm(address: string): void {
+    const { alarms } = this.#deps;
+    if (alarms === undefined) return;
+    if (this.#addressAlarmTimer !== null) return void this.#addressAlarmTimer.refresh();
+    this.#addressAlarmTimer = setTimeout(() => {
+      this.#addressAlarmTimer = null;
+      alarms.clear(addressAlarm);
+    }, limits.addressFullMs).unref();
+    alarms.raise({
+      name: addressAlarm,
+      cause: `${address} has reached the per-address limit of ${this.perAddressMax} connections: new connections are rejected`,
+      next: `list the connections with \`doozer clients ${address}\`; stop programs that leak connections, or start the nodes with a higher -clients-per-ip`,
+    });
+  }
+}

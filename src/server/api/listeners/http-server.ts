@@ -1,0 +1,227 @@
+import {
+  createServer,
+  type IncomingMessage,
+  type Server,
+  type ServerOptions,
+  type ServerResponse,
+} from 'node:http';
+import type { Duplex } from 'node:stream';
+import { type InternalErrors, internalError, limits } from '../../../base/index.ts';
+import { sendText } from '../../../io/system/index.ts';
+import { parseTarget } from '../http/index.ts';
+import type { Metrics } from './metrics.ts';
+
+/** Takes over a connection that requested a protocol upgrade. */
+export type UpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
+
+export type HttpServerDeps = {
+  readonly errors: InternalErrors;
+  /** Upgrade handlers by path. Other paths get a 404. */
+  readonly upgrades: ReadonlyMap<string, UpgradeHandler>;
+  /** Returns the handler for an upgrade path that same-origin browser pages may also use. */
+  readonly pageUpgrades?: (path: string) => UpgradeHandler | undefined;
+  /** Returns why the node is not ready, or `null` if it is. */
+  readonly unready: () => string | null;
+  readonly metrics: Metrics | null;
+  /** Calls `then` if the client may read the metrics, and otherwise sends an error response. */
+  readonly admit: (request: IncomingMessage, response: ServerResponse, then: () => void) => void;
+  /** Handles every request under /v1, including its body. If omitted, the API is disabled. */
+  readonly tree?: (request: IncomingMessage, response: ServerResponse) => void;
+  /** Handles all other requests. If `null`, they get a 404. */
+  readonly page: ((request: IncomingMessage, response: ServerResponse) => void) | null;
+};
+
+const headerBytesMax = 16 * 1024;
+
+const isWebSocketUpgrade = ({ headers }: IncomingMessage): boolean =>
+  /\bwebsocket\b/i.test(headers.upgrade ?? '');
+
+/**
+ * Newer Node versions call `shouldUpgradeCallback`. Older ones emit `upgrade` for every upgrade
+ * request.
+ */
+const options: ServerOptions & { shouldUpgradeCallback: typeof isWebSocketUpgrade } = {
+  maxHeaderSize: headerBytesMax,
+  shouldUpgradeCallback: isWebSocketUpgrade,
+};
+
+/**
+ * Creates the HTTP server for health checks, metrics, upgrades and pages. It does not listen
+ * itself: the port passes connections to it.
+ */
+export function createHttpServer(deps: HttpServerDeps): Server {
+  const server = createServer(options);
+  const pending = new PendingResponses();
+  // The idle timeout. It no longer applies after a WebSocket upgrade.
+  server.timeout = limits.httpQuietMs;
+  server.keepAliveTimeout = limits.httpKeptMs;
+  // Limits clients that send their headers very slowly.
+  server.headersTimeout = limits.httpQuietMs;
+  const guarded = (request: IncomingMessage, response: ServerResponse): void => {
+    try {
+      routeRequest(deps, request, response);
+    } catch (error) {
+      fail(deps, response, error);
+    }
+  };
+  server.on('request', (request, response) => {
+    pending.add(response);
+    // After a declined upgrade, Node 26 drops the data that follows the request.
+    if (request.headers.upgrade !== undefined) response.shouldKeepAlive = false;
+    guarded(request, response);
+  });
+  server.on('checkContinue', (request, response) => {
+    pending.add(response);
+    // A rejected client may or may not send its body, so the next bytes would be ambiguous.
+    response.shouldKeepAlive = false;
+    guarded(request, response);
+  });
+  const upgrade: UpgradeHandler = (request, socket, head) => {
+    if (pending.at(socket) !== undefined) return void socket.destroy();
+    if (!isWebSocketUpgrade(request)) return replayWithoutUpgrade(server, request, socket, head);
+    // Node has removed its own timeout listener.
+    socket.on('timeout', () => socket.destroy());
+    const path = getRequestPath(request);
+    const forPages = deps.pageUpgrades?.(path);
+    const handler = forPages ?? deps.upgrades.get(path);
+    if (handler === undefined) rejectSocket(socket, '404 Not Found');
+    // Only browsers send `Origin`, and they let any page open a WebSocket to any host. Without this
+    // check, any website could read or write a cluster on its visitor's machine.
+    else if (isForbiddenOrigin(request, forPages !== undefined))
+      rejectSocket(socket, '403 Forbidden');
+    else handler(request, socket, head);
+  };
+  server.on('upgrade', (request, socket, head) => {
+    const cut = () => void socket.destroy();
+    deps.errors.guard('connection', 'upgrade', () => upgrade(request, socket, head), cut);
+  });
+  server.on('clientError', (error: NodeJS.ErrnoException & { rawPacket?: Buffer }, socket) => {
+    const response = pending.at(socket);
+    const isLater = response !== undefined && (response.headersSent || response.req.complete);
+    if (isLater) socket.destroy();
+    else rejectSocket(socket, statusFor(error));
+  });
+  return server;
+}
+
+/**
+ * Tracks the pending responses of each connection. A client would mistake any other output for the
+ * response to a pending request.
+ */
+class PendingResponses {
+  readonly #all = new WeakMap<Duplex, Set<ServerResponse>>();
+
+  add(response: ServerResponse): void {
+    const { socket } = response.req;
+    const all = this.#all.get(socket) ?? new Set();
+    this.#all.set(socket, all.add(response));
+    response.once('close', () => all.delete(response));
+  }
+
+  /** Returns the oldest pending response. */
+  at(socket: Duplex): ServerResponse | undefined {
+    return this.#all.get(socket)?.values().next().value;
+  }
+}
+
+/** Maps an error from Node's HTTP parser to a status line. */
+function statusFor({ code, rawPacket }: NodeJS.ErrnoException & { rawPacket?: Buffer }): string {
+  if (code === 'HPE_HEADER_OVERFLOW') return '431 Request Header Fields Too Large';
+  if (code === 'ERR_HTTP_REQUEST_TIMEOUT') return '408 Request Timeout';
+  const isOtherMethod = /^[A-Z]+ \S+ HTTP\/1\.[01]\r?\n/.test(rawPacket?.toString('latin1') ?? '');
+  if (code === 'HPE_INVALID_METHOD' && isOtherMethod) return '501 Not Implemented';
+  return '400 Bad Request';
+}
+
+/**
+ * Serves a request over HTTP/1 although it offers another protocol, as `curl --http2` does (RFC
+ * 9110, 7.8). Node's parser has already released the socket, possibly in mid-body, so the request
+ * is replayed without its upgrade headers.
+ */
+function replayWithoutUpgrade(
+  server: Server,
+  { httpVersion, method, rawHeaders, url }: IncomingMessage,
+  socket: Duplex,
+  head: Buffer,
+): void {
+  const lines = [`${method} ${url} HTTP/${httpVersion}`, 'connection: close'];
+  for (let i = 0; i < rawHeaders.length; i += 2) {
+    const [name = '', value] = rawHeaders.slice(i, i + 2);
+    if (!/^(?:upgrade|connection|http2-settings)$/i.test(name)) lines.push(`${name}: ${value}`);
+  }
+  // Pause first, or the replayed bytes would flow before the server listens for them.
+  socket.pause();
+  socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), head]));
+  server.emit('connection', socket);
+  socket.resume();
+}
+
+/**
+ * Returns true for a browser request that is cross-origin or targets a path that pages may not use.
+ */
+function isForbiddenOrigin({ headers }: IncomingMessage, allowSameOrigin: boolean): boolean {
+  const { origin, host } = headers;
+  if (origin === undefined) return false;
+  return !allowSameOrigin || !URL.canParse(origin) || new URL(origin).host !== host?.toLowerCase();
+}
+
+/** Returns the request's path without the query. */
+export const getRequestPath = (request: IncomingMessage): string => parseTarget(request).path;
+
+function routeRequest(
+  deps: HttpServerDeps,
+  request: IncomingMessage,
+  response: ServerResponse,
+): void {
+  const path = getRequestPath(request);
+  if (deps.tree !== undefined && path.startsWith('/v1/')) return deps.tree(request, response);
+  // No other route takes a body, so discard it.
+  request.resume();
+  if (path === '/livez') {
+    sendText(response, 200, 'live\n');
+  } else if (path === '/readyz') {
+    const reason = deps.unready();
+    sendText(response, reason === null ? 200 : 503, `${reason ?? 'ready'}\n`);
+  } else if (path === '/metrics' && deps.metrics !== null) {
+    const { metrics } = deps;
+    deps.admit(request, response, () => {
+      sendMetrics(metrics, response).catch((error: unknown) => fail(deps, response, error));
+    });
+  } else if (deps.page !== null) {
+    deps.page(request, response);
+  } else {
+    sendText(response, 404, '');
+  }
+}
+
+/** Responds after an unexpected exception. Nothing here writes to the tree, so the effect is none. */
+function fail({ errors, page }: HttpServerDeps, response: ServerResponse, error: unknown): void {
+  errors.report(page === null ? 'http' : 'web', error, response.req.method ?? '');
+  if (response.headersSent) response.destroy();
+  else sendText(response, 500, `${internalError('none').message}\n`);
+}
+
+async function sendMetrics(metrics: Metrics, response: ServerResponse): Promise<void> {
+  sendText(response, 200, await metrics.text(), metrics.contentType);
+}
+
+/**
+ * Writes a status line directly to the socket and closes it. For sockets that the HTTP server does
+ * not manage.
+ */
+export function rejectSocket(socket: Duplex, status: string): void {
+  if (socket.writableEnded) return;
+  socket.on('error', () => socket.destroy());
+  closeGracefully(socket, `HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`);
+}
+
+/**
+ * Closes the socket after flushing it, and destroys it if the other side does not close in time.
+ */
+export function closeGracefully(socket: Duplex, finalData: string | Uint8Array = ''): void {
+  const timeout = setTimeout(() => socket.destroy(), limits.farewellMs);
+  socket.once('close', () => clearTimeout(timeout));
+  socket.end(finalData);
+  // Drain the input, or the other side's close would go unnoticed.
+  socket.resume();
+}

@@ -1,0 +1,292 @@
+import type { Server as HttpServer } from 'node:http';
+import { createServer, type Server, type Socket } from 'node:net';
+import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
+import { assert, type InternalErrors, limits, plainAddress } from '../../../base/index.ts';
+import type { Clock, Logger } from '../../../io/interfaces/index.ts';
+import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
+import { isCertified } from '../../../io/tls/index.ts';
+import type { ConnectionUsage, OpenConnection } from '../rpc/index.ts';
+import { rejectLegacyClient } from './client-connections.ts';
+import type { ConnectionLimiter } from './connection-limiter.ts';
+import { rejectSocket } from './http-server.ts';
+import type { ConnectionCounts } from './metrics.ts';
+import { certificateRequiredMessage, type ListenerTls } from './tls.ts';
+
+export type ListenerPortDeps = {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly errors: InternalErrors;
+  /**
+   * Takes over a legacy connection, with the bytes that were already read. If `null`, the port
+   * serves only HTTP.
+   */
+  readonly doozer: ((socket: Socket, first: Buffer) => void) | null;
+  readonly http: HttpServer;
+  /** Shared by all ports of a node. */
+  readonly limiter: ConnectionLimiter;
+  /** `null` for plain TCP. Otherwise the port accepts only TLS. */
+  readonly tls: ListenerTls | null;
+  /**
+   * Returns a connection's usage if a protocol handler owns it. The callback is `null` on the web
+   * view's port.
+   */
+  readonly use: ((socket: Socket) => ConnectionUsage | null) | null;
+};
+
+/**
+ * Detects HTTP from the first byte. A legacy frame starts with its length as 4 big-endian bytes.
+ * "GET " (0x47455420) would mean 1.1 GiB, far above the frame limit, so no valid frame starts with
+ * a capital letter.
+ */
+const isHttpStart = (first: number): boolean => first >= 0x41 && first <= 0x5a;
+assert(limits.frameBytesMax < 0x41_00_00_00, 'a frame length never starts with a letter');
+
+/**
+ * The first byte of a TLS handshake (RFC 8446, 5.1). No HTTP request or valid frame starts with it.
+ */
+const tlsHandshake = 0x16;
+
+const tlsRequiredStatus =
+  '400 This node accepts only TLS: use https: or doozers:, or start the connecting node with -tlscert';
+
+const handshakeKey = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
+  `${localAddress} ${remoteAddress} ${remotePort}`;
+
+/**
+ * `bytesWritten` includes queued bytes until the connection closes. They are subtracted, because a
+ * counter must never decrease.
+ */
+const getSentBytes = (socket: Socket): number => socket.bytesWritten - socket.writableLength;
+
+/**
+ * A TCP port that serves legacy clients, native clients, peers and browsers. Every accepted socket
+ * has an owner that closes it, and an error listener.
+ */
+export class ListenerPort {
+  readonly #deps: ListenerPortDeps;
+  readonly #server: Server;
+  /** Performs the TLS handshakes. `#server` does the listening. */
+  readonly #secure: TlsServer | null;
+  readonly #unsubscribeCertificates: () => void;
+  /** The open sockets, each with the time at which it was accepted. */
+  readonly #sockets = new Map<Socket, number>();
+  /** Sockets that need no graceful shutdown: their protocol is not known yet, or is plain HTTP. */
+  readonly #unowned = new Set<Socket>();
+  /**
+   * The raw sockets of pending TLS handshakes. They are keyed by endpoints, because Node does not
+   * report which raw socket a TLS socket wraps.
+   */
+  readonly #handshakes = new Map<string, Socket>();
+  #address = '';
+  #receivedBytes = 0;
+  #sentBytes = 0;
+
+  constructor(deps: ListenerPortDeps) {
+    this.#deps = deps;
+    const { tls } = deps;
+    const secure = tls === null ? null : this.#createSecureServer(tls);
+    this.#secure = secure;
+    this.#unsubscribeCertificates =
+      tls?.certificates.onChange(() =>
+        secure?.setSecureContext(tls.certificates.serverOptions()),
+      ) ?? (() => {});
+    this.#server = createServer({ noDelay: true }, (socket) => {
+      if (!deps.limiter.register(socket)) socket.destroy();
+      else if (secure === null) this.#accept(socket);
+      else this.#startHandshake(secure, socket);
+    });
+  }
+
+  /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT (see `listenOn`). */
+  async listen(address: string): Promise<void> {
+    await listenOn(this.#server, address);
+    this.#server.on('error', ({ message }) => {
+      this.#deps.logger.error({ error: message }, 'cannot accept a connection');
+    });
+    this.#address = getBoundAddress(this.#server);
+    // This event starts Node's checks for request timeouts.
+    this.#deps.http.emit('listening');
+  }
+
+  /**
+   * The resolved numeric address, with the assigned port if port 0 was requested. Still available
+   * after `close`.
+   */
+  get address(): string {
+    assert(this.#address !== '', 'the port must be listening before its address is read');
+    return this.#address;
+  }
+
+  /** The number of connections that count towards the limit. */
+  get connections(): number {
+    return this.#sockets.size;
+  }
+
+  /** Returns the client connection statistics. The byte counts include closed connections. */
+  stats(): ConnectionCounts {
+    let [receivedBytes, sentBytes] = [this.#receivedBytes, this.#sentBytes];
+    for (const socket of this.#sockets.keys()) {
+      receivedBytes += socket.bytesRead;
+      sentBytes += getSentBytes(socket);
+    }
+    const { refused } = this.#deps.limiter;
+    return { connections: this.#sockets.size, receivedBytes, sentBytes, refused };
+  }
+
+  /** Lists the open client connections for `doozer clients`. */
+  *open(): Iterable<OpenConnection> {
+    const { clock, use } = this.#deps;
+    const nowMs = clock.now();
+    for (const [socket, sinceMs] of this.#sockets) {
+      if (socket.destroyed || socket.writableEnded) continue;
+      const usage = use?.(socket) ?? null;
+      const { client = null, program = '', requests = 0 } = usage ?? {};
+      const defaultProtocol = socket.bytesRead === 0 ? '' : use === null ? 'web' : 'http';
+      const report = {
+        address: plainAddress(socket.remoteAddress ?? ''),
+        port: socket.remotePort ?? 0,
+        protocol: usage?.protocol ?? defaultProtocol,
+        program,
+        name: client?.author.name ?? '',
+        openMs: Math.round(nowMs - sinceMs),
+        requests,
+        waits: client?.waits ?? 0,
+        unsentBytes: usage?.unsentBytes ?? socket.writableLength,
+      };
+      yield { report, client, cut: () => void socket.destroy() };
+    }
+  }
+
+  /**
+   * Hands a peer connection over to the transport, which closes it. It no longer counts as a
+   * client.
+   */
+  release(socket: Socket): void {
+    this.#deps.limiter.release(socket);
+    this.#untrack(socket);
+  }
+
+  /** Stops tracking a socket, and adds its byte counts to the totals. */
+  #untrack(socket: Socket): void {
+    this.#unowned.delete(socket);
+    if (!this.#sockets.delete(socket)) return;
+    this.#receivedBytes += socket.bytesRead;
+    this.#sentBytes += getSentBytes(socket);
+  }
+
+  /** Marks a connection as owned by a client protocol handler, which closes it. */
+  markOwned(socket: Socket): void {
+    this.#unowned.delete(socket);
+  }
+
+  /** Stops accepting connections and destroys those that no handler owns. */
+  close(): void {
+    if (this.#server.listening) this.#server.close();
+    this.#deps.http.close();
+    this.#unsubscribeCertificates();
+    for (const socket of [...this.#unowned, ...this.#handshakes.values()]) socket.destroy();
+  }
+
+  destroyAll(): void {
+    for (const socket of this.#sockets.keys()) socket.destroy();
+  }
+
+  #createSecureServer({ certificates }: ListenerTls): TlsServer {
+    const secure = createTlsServer(certificates.serverOptions(), (socket) => {
+      this.#handshakes.delete(handshakeKey(socket));
+      this.#accept(socket);
+    });
+    secure.on('tlsClientError', (error, socket) => {
+      const from = socket.remoteAddress ?? null;
+      this.#deps.logger.debug({ from, reason: error.message }, 'TLS handshake failed');
+      socket.destroy();
+    });
+    return secure;
+  }
+
+  /**
+   * Checks the first byte before the handshake, so that a client without TLS fails immediately,
+   * with an explanation if it uses HTTP.
+   */
+  #startHandshake(secure: TlsServer, raw: Socket): void {
+    const key = handshakeKey(raw);
+    this.#unowned.add(raw);
+    const timeout = this.#deps.clock.after(limits.tlsHandshakeMs, () => raw.destroy());
+    raw.on('error', () => raw.destroy());
+    raw.once('close', () => {
+      timeout.cancel();
+      this.#unowned.delete(raw);
+      this.#handshakes.delete(key);
+    });
+    raw.once('data', (first: Buffer) => {
+      timeout.cancel();
+      if (first[0] !== tlsHandshake) {
+        const from = raw.remoteAddress ?? null;
+        this.#deps.logger.debug({ from }, 'rejected a client without TLS');
+        if (isHttpStart(first[0] ?? 0)) rejectSocket(raw, tlsRequiredStatus);
+        else raw.destroy();
+        return;
+      }
+      this.#unowned.delete(raw);
+      this.#handshakes.set(key, raw);
+      raw.pause();
+      raw.unshift(first);
+      // The TLS server has its own handshake timeout.
+      secure.emit('connection', raw);
+    });
+  }
+
+  #accept(socket: Socket): void {
+    const { clock, limiter: places } = this.#deps;
+    this.#sockets.set(socket, clock.now());
+    this.#unowned.add(socket);
+    // A client may stay idle for days, so TCP keep-alive detects dead machines.
+    socket.setKeepAlive(true, limits.keepAliveMs);
+    // Legacy clients may stay idle indefinitely, so only connections in the reserve have a timeout.
+    const full = places.exceededLimit(socket);
+    const timeout =
+      full &&
+      clock.after(limits.requestTimeoutMs, () => {
+        places.recordRejection(socket, full);
+        socket.destroy();
+      });
+    socket.on('error', (error) => {
+      this.#deps.logger.debug({ error: error.message }, 'connection failed');
+    });
+    socket.once('close', () => {
+      timeout?.cancel();
+      this.#untrack(socket);
+    });
+    socket.once('data', (first: Buffer) => {
+      timeout?.cancel();
+      const admit = () => this.#dispatch(socket, first);
+      this.#deps.errors.guard('connection', 'first bytes', admit, () => void socket.destroy());
+    });
+  }
+
+  #dispatch(socket: Socket, first: Buffer): void {
+    const { doozer } = this.#deps;
+    if (doozer !== null && !isHttpStart(first[0] ?? 0)) {
+      this.markOwned(socket);
+      const uncertified = this.#deps.tls?.clientsCertified === true && !isCertified(socket);
+      if (uncertified) {
+        const from = socket.remoteAddress ?? null;
+        this.#deps.logger.debug({ from }, 'rejected a client without a certificate');
+      } else if (this.#secure === null && first[0] === tlsHandshake) {
+        const from = socket.remoteAddress ?? null;
+        this.#deps.logger.debug({ from }, 'rejected a TLS client because -tlscert is not set');
+      }
+      const refusal = uncertified
+        ? certificateRequiredMessage
+        : this.#deps.limiter.admitClient(socket);
+      if (refusal === null) doozer(socket, first);
+      else rejectLegacyClient(socket, first, refusal);
+      return;
+    }
+    // Pause first, or the unshifted bytes would flow before the HTTP server listens for them.
+    socket.pause();
+    socket.unshift(first);
+    this.#deps.http.emit('connection', socket);
+    socket.resume();
+  }
+}

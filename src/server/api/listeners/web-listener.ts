@@ -1,0 +1,293 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { type HistogramView, isVoter } from '../../../base/index.ts';
+import { baseName, joinPath, parentPath, parsePath, rootPath } from '../../../core/paths/index.ts';
+import { listNames, type Scan, scanEach, scanStat, type View } from '../../../core/tree/index.ts';
+import type { Clock, Logger } from '../../../io/interfaces/index.ts';
+import { sendText } from '../../../io/system/index.ts';
+import { isCertified } from '../../../io/tls/index.ts';
+import { type ClientNode, type NodeStatus, runScan } from '../../node/index.ts';
+import { hostRefusal, parseTarget } from '../http/index.ts';
+import type { ClientPermissions, Server } from '../rpc/index.ts';
+import { LiveView } from '../web/index.ts';
+import { Assets, assetsPath } from './assets.ts';
+import { authenticateRequest } from './authentication.ts';
+import { ConnectionLimiter } from './connection-limiter.ts';
+import { createHttpServer, getRequestPath } from './http-server.ts';
+import { ListenerPort } from './listener-port.ts';
+import type { Metrics } from './metrics.ts';
+import { type PageEntry, type PageMember, pageHeaders, renderPlainPage } from './plain-page.ts';
+import { renderShell, shellHeaders } from './shell.ts';
+import { TicketStore } from './ticket-store.ts';
+import { certificateRequiredMessage, type ListenerTls } from './tls.ts';
+import { WebViewSockets } from './web-view-sockets.ts';
+
+export type WebListenerDeps = {
+  /** host:port. Port 0 selects a free port. */
+  readonly address: string;
+  readonly server: Server;
+  /** Served at /metrics, as on the node's main port. */
+  readonly metrics: Metrics | null;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Returns the node's advertised address. */
+  readonly nodeAddress: () => string;
+  /** The time taken to make a log batch durable, for a chart. Omitted if it is not measured. */
+  readonly saveSeconds?: HistogramView | null;
+  /** The names given with `-host`, under which a node without secrets may also be accessed. */
+  readonly hosts?: readonly string[];
+  /** Shared with the node's main port. */
+  readonly limiter?: ConnectionLimiter;
+  /** Defaults to plain TCP. */
+  readonly tls?: ListenerTls | null;
+};
+
+/** The maximum number of names on a plain page. */
+const namesMax = 1000;
+
+/** The cluster page. It cannot collide with a tree path, which never contains `$`. */
+const clusterPath = '/$cluster';
+/** The services page. Each service has a page under this path. */
+const servicesPath = '/$services';
+/** Issues the ticket for a page's stream. */
+const ticketPath = '/$ticket';
+
+/**
+ * Serves the web view: a live, read-only view of the tree and the cluster as this node sees them.
+ * With `?plain`, each directory is a page without scripts. See docs/operations/web-view.md.
+ *
+ * Unlike the original doozerd, it serves all resources itself and escapes every name. If a secret
+ * is set, it requests Basic authentication (RFC 7617, any user name), where doozerd hung.
+ */
+export class WebListener {
+  readonly #deps: WebListenerDeps;
+  readonly #port: ListenerPort;
+  readonly #assets = new Assets();
+  readonly #tickets: TicketStore;
+  readonly #live: LiveView;
+  readonly #sockets: WebViewSockets;
+
+  constructor(deps: WebListenerDeps) {
+    this.#deps = deps;
+    const { server, clock, logger, limiter: places = new ConnectionLimiter(), tls = null } = deps;
+    const { errors } = server;
+    this.#tickets = new TicketStore(clock);
+    this.#live = new LiveView({
+      scheduler: server.scheduler,
+      node: server.node,
+      clock,
+      errors,
+      health: () => server.health(),
+      address: deps.nodeAddress,
+      version: server.version,
+      saveSeconds: deps.saveSeconds ?? null,
+    });
+    this.#sockets = new WebViewSockets({
+      server,
+      clock,
+      live: this.#live,
+      tickets: this.#tickets,
+      isHostAllowed: (request) => this.#hostRefusal(request) === null,
+      limiter: places,
+      tls,
+    });
+    const http = createHttpServer({
+      errors,
+      upgrades: new Map(),
+      pageUpgrades: this.#sockets.findUpgradeHandler,
+      unready: () => deps.server.notReadyReason(),
+      metrics: deps.metrics,
+      admit: (request, response, then) => authenticateRequest(deps, request, response, then),
+      page: (request, response) => this.#handlePage(request, response),
+    });
+    this.#port = new ListenerPort({
+      clock,
+      logger,
+      errors,
+      doozer: null,
+      http,
+      limiter: places,
+      tls,
+      use: null,
+    });
+  }
+
+  /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
+  async start(): Promise<void> {
+    await this.#port.listen(this.#deps.address);
+    this.#deps.server.ports.add(this.#port);
+    this.#live.start();
+  }
+
+  address(): string {
+    return this.#port.address;
+  }
+
+  /** Closes immediately, since a page can simply be reloaded. Idempotent. */
+  stop(): void {
+    this.#live.stop();
+    this.#sockets.stop();
+    this.#port.close();
+    this.#port.destroyAll();
+  }
+
+  /** A page on a rebound host name does not know the secret, so only a node without one needs the check. */
+  #hostRefusal(request: IncomingMessage): string | null {
+    const { hosts = [], server } = this.#deps;
+    return server.guarded ? null : hostRefusal(parseTarget(request).host, hosts);
+  }
+
+  #handlePage(request: IncomingMessage, response: ServerResponse): void {
+    const refusal = this.#hostRefusal(request);
+    if (refusal !== null) return sendText(response, 403, `${refusal}\n`);
+    const path = getRequestPath(request);
+    const handler = this.#findHandler(path, (request.url ?? '').endsWith('?plain'));
+    if (request.method !== 'GET' && request.method !== 'HEAD') {
+      response.setHeader('allow', 'GET, HEAD');
+      sendText(response, 405, '');
+    } else if (path.startsWith('/$events/')) {
+      // As in doozerd, a stream path requires a WebSocket upgrade.
+      sendText(response, 400, '');
+    } else if (handler === null) {
+      sendText(response, 404, '');
+    } else if (this.#deps.tls?.clientsCertified === true && !isCertified(request.socket)) {
+      sendText(response, 403, `${certificateRequiredMessage}\n`);
+    } else {
+      authenticateRequest(this.#deps, request, response, (permissions) =>
+        handler(request, response, permissions),
+      );
+    }
+  }
+
+  /** Returns the handler for a path, or `null` if there is none. */
+  #findHandler(path: string, wantsPlain: boolean): PageHandler | null {
+    if (path.startsWith(assetsPath)) {
+      const name = path.slice(assetsPath.length);
+      return (request, response) => this.#assets.serve(request, response, name);
+    }
+    if (path === ticketPath)
+      return (_, response, permissions) => this.#sendTicket(response, permissions);
+    const isView = path === clusterPath || `${path}/`.startsWith(`${servicesPath}/`);
+    if (!isView && !path.endsWith('/')) return null;
+    if (wantsPlain && !isView) {
+      return (request, response, { node }) => this.#sendPlainPage(request, response, path, node);
+    }
+    return (request, response) => this.#sendShell(request, response, path);
+  }
+
+  #sendTicket(response: ServerResponse, permissions: ClientPermissions): void {
+    const text = `${JSON.stringify({ ticket: this.#tickets.issue(permissions) })}\n`;
+    sendText(response, 200, text, 'application/json');
+  }
+
+  /** Served even if the state is condemned, because the page then shows a warning. */
+  #sendShell(request: IncomingMessage, response: ServerResponse, path: string): void {
+    const { clusterName } = this.#deps.server.node.status();
+    const subject = /^\/\$(cluster|services)/.exec(path)?.[1] ?? decodeOrKeep(path);
+    send(
+      request,
+      response,
+      shellHeaders,
+      renderShell(`${clusterName} ${subject} doozer viewer`, this.#assets.scripts),
+    );
+  }
+
+  #sendPlainPage(
+    request: IncomingMessage,
+    response: ServerResponse,
+    path: string,
+    node: ClientNode,
+  ): void {
+    if (!node.serves()) {
+      sendText(response, 503, 'The state of this node is condemned: use another node.\n');
+    } else {
+      const { errors, scheduler } = this.#deps.server;
+      const view = node.view();
+      const directory = decodeOrKeep(path);
+      const cancel = runScan(
+        scheduler.lane(),
+        scanEntries(view, directory),
+        (names) => send(request, response, pageHeaders, this.#renderHtml(directory, view, names)),
+        (error) => {
+          errors.report('web', error, 'page');
+          if (response.headersSent) response.destroy();
+          else sendText(response, 500, "Internal error: see the node's log.\n");
+        },
+      );
+      response.once('close', cancel);
+    }
+  }
+
+  #renderHtml(path: string, view: View, names: readonly PageEntry[]): string {
+    const { server, nodeAddress } = this.#deps;
+    const status = server.node.status();
+    return renderPlainPage({
+      clusterName: status.clusterName,
+      path,
+      names: names.slice(0, namesMax),
+      cut: names.length > namesMax,
+      node: status.id,
+      address: nodeAddress(),
+      role: status.raft.role,
+      life: status.life,
+      leader: status.raft.leader,
+      revision: view.revision,
+      members: toPageMembers(status),
+      alarms: server.host?.alarms.active ?? [],
+    });
+  }
+}
+
+type PageHandler = (
+  request: IncomingMessage,
+  response: ServerResponse,
+  permissions: ClientPermissions,
+) => void;
+
+function send(
+  request: IncomingMessage,
+  response: ServerResponse,
+  headers: Readonly<Record<string, string>>,
+  html: string,
+): void {
+  response.writeHead(200, { ...headers, 'content-length': Buffer.byteLength(html) });
+  response.end(request.method === 'HEAD' ? undefined : html);
+}
+
+/** Percent-decodes a path, or returns it unchanged if the encoding is invalid. */
+function decodeOrKeep(path: string): string {
+  try {
+    return decodeURIComponent(path);
+  } catch {
+    return path;
+  }
+}
+
+/** Lists a directory, up to one entry more than a page shows. For a file, lists only that file. */
+function* scanEntries(view: View, text: string): Scan<PageEntry[]> {
+  const path = text === '/' ? rootPath : parsePath(text.slice(0, -1));
+  const names: PageEntry[] = [];
+  if (path === null) return names;
+  const isFile = view.files.has(path);
+  const directory = isFile ? (parentPath(path) ?? rootPath) : path;
+  const listed = isFile ? [baseName(path)] : [];
+  if (!isFile)
+    yield* scanEach(listNames(view, path), null, (name) => listed.push(name) <= namesMax);
+  for (const name of listed) {
+    const stat = yield* scanStat(view, joinPath(directory, name), null);
+    if (stat.kind === 'directory') names.push({ kind: 'directory', name, entries: stat.count });
+    if (stat.kind === 'file') {
+      names.push({ kind: 'file', name, bytes: stat.length, revision: stat.revision });
+    }
+    yield 1;
+  }
+  return names;
+}
+
+function toPageMembers(status: NodeStatus): PageMember[] {
+  const { membership } = status.raft;
+  return [...membership.addresses].map(([id, address]) => ({
+    id,
+    address,
+    part: isVoter(membership, id) ? 'voter' : 'spare',
+  }));
+}

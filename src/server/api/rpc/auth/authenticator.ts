@@ -1,0 +1,298 @@
+import {
+  AuthThrottle,
+  ClusterError,
+  type InternalErrors,
+  limits,
+  must,
+  noBytes,
+  utf8,
+} from '../../../../base/index.ts';
+import { compileGlob } from '../../../../core/paths/index.ts';
+import type { Author, Command } from '../../../../core/tree/index.ts';
+import type { Clock, Logger, Timer } from '../../../../io/interfaces/index.ts';
+import { operatorName } from '../../../../protocol/index.ts';
+import type { OldSecret } from '../../../../protocol/native/index.ts';
+import type { Cancel, NodeHandle } from '../../../node/index.ts';
+import { AuthorizedNode } from './authorized-node.ts';
+import { ClientAccounts, type ClientAccountsDeps } from './client-accounts.ts';
+import { OldSecretUsers } from './old-secret-users.ts';
+import type { ClientPermissions } from './permissions.ts';
+import { emptyScope, permissionDenied, Scope } from './scope.ts';
+
+/** An empty secret counts as unset. The daemon refuses to start with only a read-only secret. */
+export type Secrets = {
+  readonly rw: string;
+  readonly ro: string;
+  /**
+   * The previous secrets during a rotation. They stay valid until the nodes are restarted without
+   * them.
+   */
+  readonly oldRw?: string;
+  readonly oldRo?: string;
+};
+
+/** The result of authenticating a secret. */
+export type AuthResult =
+  | { readonly kind: 'right'; readonly rights: ClientPermissions }
+  /**
+   * Delay the response by `afterMs`, and handle no other request from the connection until then.
+   */
+  | { readonly kind: 'wrong'; readonly afterMs: number }
+  /**
+   * Too many responses to this address are already delayed. The secret was not checked; close the
+   * connection.
+   */
+  | { readonly kind: 'unheard' }
+  /** This node cannot verify the secret, but another node may be able to. */
+  | { readonly kind: 'unknown'; readonly why: ClusterError };
+
+export type AuthenticatorDeps = ClientAccountsDeps & {
+  readonly secrets: Secrets;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+/** A previous secret that is still accepted during a rotation. */
+type PreviousSecret = {
+  readonly secret: OldSecret['secret'];
+  readonly bytes: Uint8Array;
+  readonly rights: ClientPermissions;
+  readonly users: OldSecretUsers;
+};
+
+/**
+ * Called when permissions change, with the reason if they were revoked entirely and otherwise with
+ * `null`.
+ */
+type PermissionsListener = (error: ClusterError | null) => void;
+
+/**
+ * The listeners that share one set of permissions, and the state of those permissions at the last
+ * poll.
+ */
+type ListenerGroup = {
+  scope: Scope | null;
+  isRefused: boolean;
+  readonly followers: Set<PermissionsListener>;
+};
+
+/**
+ * Authenticates clients and maps their secrets to permissions. The node's own secrets never leave
+ * this class.
+ */
+export class Authenticator {
+  readonly #rw: Uint8Array;
+  readonly #ro: Uint8Array;
+  readonly #clock: Clock;
+  readonly #errors: InternalErrors;
+  readonly #throttle = new AuthThrottle();
+  readonly #accounts: ClientAccounts;
+  readonly #operator: ClientPermissions;
+  readonly #reader: ClientPermissions;
+  readonly #old: readonly PreviousSecret[];
+  /** The permissions of a client that presents no secret. */
+  readonly anonymous: ClientPermissions;
+  readonly #listenerGroups = new Map<ClientPermissions, ListenerGroup>();
+  #timer: Timer | null = null;
+
+  constructor(deps: AuthenticatorDeps) {
+    const { secrets, node, clock } = deps;
+    this.#rw = utf8(secrets.rw);
+    this.#ro = utf8(secrets.ro);
+    this.#clock = clock;
+    this.#errors = deps.errors;
+    this.#accounts = new ClientAccounts(deps);
+    const all = new Scope([must(compileGlob('/**'), '/** is a valid glob')], [], null);
+    this.#operator = createPermissions(node, operatorName, null, never);
+    this.#reader = createPermissions(node, '', all, never);
+    const { rw, ro, oldRw = '', oldRo = '' } = secrets;
+    const old = (
+      secret: OldSecret['secret'],
+      text: string,
+      permissions: ClientPermissions,
+    ): PreviousSecret => {
+      const users = new OldSecretUsers(clock);
+      return { secret, bytes: utf8(text), rights: { ...permissions, oldUsers: users }, users };
+    };
+    this.#old = [
+      ...(oldRw === '' || oldRw === rw ? [] : [old('rw', oldRw, this.#operator)]),
+      ...(oldRo === '' || oldRo === ro ? [] : [old('ro', oldRo, this.#reader)]),
+    ];
+    // Anonymous permissions depend on which secrets are set, and are revoked once the first client
+    // account exists.
+    const reads = constantTimeEqual(this.#ro, noBytes) ? all : emptyScope;
+    const scope = constantTimeEqual(this.#rw, noBytes) ? null : reads;
+    let isLogged = this.#rw.length > 0;
+    this.anonymous = createPermissions(node, '', scope, () => {
+      const isRevoked = this.#accounts.hasAccounts;
+      if (isRevoked && !isLogged) {
+        isLogged = true;
+        deps.logger.error({}, noOperatorMessage);
+      }
+      return isRevoked;
+    });
+  }
+
+  /**
+   * Authenticates a secret presented by a client at `address`. An empty secret does not count as a
+   * guess and is never throttled. Nothing is throttled if no secret is configured.
+   *
+   * @param program The name that the client reports for itself.
+   */
+  authenticate(given: Uint8Array, address: string, program = ''): AuthResult {
+    if (given.length === 0) {
+      const { anonymous: rights } = this;
+      const reads = rights.refusal() === null && rights.scope()?.canRead !== false;
+      return reads ? { kind: 'right', rights } : { kind: 'wrong', afterMs: 0 };
+    }
+    const now = this.#clock.now();
+    const { guarded } = this;
+    if (guarded && !this.#throttle.mayTry(address, now)) return { kind: 'unheard' };
+    const permissions = this.#findPermissions(given);
+    if (permissions instanceof ClusterError) return { kind: 'unknown', why: permissions };
+    if (permissions !== null) {
+      permissions.oldUsers?.shown(address, program);
+      return { kind: 'right', rights: permissions };
+    }
+    return { kind: 'wrong', afterMs: guarded ? this.#throttle.recordFailure(address, now) : 0 };
+  }
+
+  /**
+   * Authorises a command that a replica relays. Returns the error, or `null` if the command is
+   * allowed. A `null` author is the replica itself.
+   */
+  refusalTo(author: Author | null, command: Command): ClusterError | null {
+    if (!isClientCommand(command)) {
+      return new ClusterError(
+        'ERR_BAD_ARGUMENT',
+        `A replica cannot relay a ${command.kind} command`,
+      );
+    }
+    if (author === null || author.name === operatorName) return null;
+    const { anonymous } = this;
+    if (author.name !== '') return this.#accounts.getScope(author.name).checkCommand(command);
+    return anonymous.refusal() ?? anonymous.scope()?.checkCommand(command) ?? null;
+  }
+
+  /** True if any secret is configured, so that anonymous clients have restricted access. */
+  get guarded(): boolean {
+    return this.#rw.length > 0 || this.#ro.length > 0 || this.#accounts.hasAccounts;
+  }
+
+  /**
+   * Calls the listener when these permissions change, passing the reason if they were revoked.
+   * Changes are polled every `limits.accessLookMs`. Until the next poll, open requests continue
+   * within the new scope.
+   */
+  follow(
+    permissions: ClientPermissions,
+    address: string,
+    listener: PermissionsListener,
+    program = '',
+  ): Cancel {
+    if (permissions.oldUsers) return permissions.oldUsers.connected(address, program);
+    if (permissions.isFixed) return () => {};
+    permissions.seen?.(address);
+    let group = this.#listenerGroups.get(permissions);
+    if (group === undefined) {
+      group = {
+        scope: permissions.scope(),
+        isRefused: permissions.refusal() !== null,
+        followers: new Set(),
+      };
+      this.#listenerGroups.set(permissions, group);
+    }
+    const { followers } = group;
+    followers.add(listener);
+    this.#timer ??= this.#clock.after(limits.accessLookMs, this.#poll);
+    return () => {
+      followers.delete(listener);
+      if (followers.size === 0) this.#listenerGroups.delete(permissions);
+      if (this.#listenerGroups.size > 0) return;
+      this.#timer?.cancel();
+      this.#timer = null;
+    };
+  }
+
+  /** The previous secrets that are still accepted, and the clients that use them. */
+  get oldSecrets(): readonly OldSecret[] {
+    return this.#old.map(({ secret, users }) => ({ secret, users: users.all() }));
+  }
+
+  readonly #poll = (): void => {
+    this.#timer = this.#clock.after(limits.accessLookMs, this.#poll);
+    for (const [rights, group] of [...this.#listenerGroups]) {
+      const [error, scope] = [rights.refusal(), rights.scope()];
+      const isRefused = error !== null;
+      if (isRefused === group.isRefused && scope === group.scope) {
+        if (!isRefused) rights.seen?.();
+        continue;
+      }
+      group.isRefused = isRefused;
+      group.scope = scope;
+      for (const listener of [...group.followers]) {
+        this.#errors.guard(
+          'connection',
+          'permissions changed',
+          () => listener(error),
+          () => {},
+        );
+      }
+    }
+  };
+
+  /**
+   * The read-write secret takes precedence over the read-only secret, as in the original doozerd.
+   */
+  #findPermissions(given: Uint8Array): ClientPermissions | ClusterError | null {
+    // Always run every comparison, so that timing does not reveal which secret matched.
+    const writes = constantTimeEqual(this.#rw, given);
+    const reads = constantTimeEqual(this.#ro, given);
+    const [old] = this.#old.filter(({ bytes }) => constantTimeEqual(bytes, given));
+    if (writes) return this.#operator;
+    if (reads) return this.#reader;
+    return old?.rights ?? this.#accounts.findPermissions(given);
+  }
+}
+
+const clientCommandKinds: ReadonlySet<Command['kind']> = new Set([
+  ...(['set', 'delete', 'create', 'count', 'nop', 'transaction'] as const),
+  ...(['grant', 'revoke', 'takeKeys'] as const),
+]);
+
+/** All other commands are internal to the members. */
+const isClientCommand = ({ kind }: Command): boolean => clientCommandKinds.has(kind);
+
+const noOperatorMessage =
+  'client accounts exist, but this node was started without DOOZER_RWSECRET, so no operator can administer it';
+
+const never = (): boolean => false;
+
+/** @param scope Pass `null` for unrestricted access. */
+function createPermissions(
+  node: NodeHandle,
+  name: string,
+  scope: Scope | null,
+  isRevoked: () => boolean,
+): ClientPermissions {
+  const refusal = () => (isRevoked() ? permissionDenied('a secret') : null);
+  if (scope === null) {
+    return { name, operator: node, node, scope: () => null, refusal, isFixed: true };
+  }
+  const now = () => (isRevoked() ? emptyScope : scope);
+  const seen = new AuthorizedNode(node, { scope: now, refusal });
+  const isFixed = isRevoked === never || scope === emptyScope;
+  return { name, operator: null, node: seen, scope: now, refusal, isFixed };
+}
+
+/**
+ * Compares `given` with `secret` in a time that depends only on the length of `given`; an early
+ * exit would reveal how many bytes matched. This module cannot import Node's `timingSafeEqual`.
+ */
+function constantTimeEqual(secret: Uint8Array, given: Uint8Array): boolean {
+  let differs = secret.length ^ given.length;
+  for (let i = 0; i < given.length; i++) {
+    differs |= (secret[i % Math.max(secret.length, 1)] ?? 0) ^ (given[i] ?? 0);
+  }
+  return differs === 0;
+}

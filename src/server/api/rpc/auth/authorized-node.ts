@@ -1,0 +1,279 @@
+import {
+  type ClusterError,
+  type ErrorBoundary,
+  type LeaseId,
+  limits,
+  parseRevisionMismatch,
+  passTo,
+  type Revision,
+  revision,
+} from '../../../../base/index.ts';
+import type { Glob, Path } from '../../../../core/paths/index.ts';
+import {
+  type Author,
+  type Command,
+  type InSession,
+  leaseKey,
+  type Reply,
+  scanIsDirectory,
+  type View,
+} from '../../../../core/tree/index.ts';
+import type {
+  Cancel,
+  ClientNode,
+  EventWatcher,
+  LeaseWaiter,
+  NodeHandle,
+  PastEvent,
+  PinStep,
+  ProposalWaiter,
+  ViewWaiter,
+} from '../../../node/index.ts';
+import { highestAncestor, permissionDenied, type Scope } from './scope.ts';
+import { ScopedViews } from './scoped-views.ts';
+
+/** The client's current permissions, which may change while a request is waiting. */
+export type CurrentPermissions = {
+  readonly scope: () => Scope;
+  /**
+   * Returns the error that all requests currently fail with, or `null` if the permissions are
+   * valid.
+   */
+  readonly refusal: () => ClusterError | null;
+};
+
+/**
+ * Wraps a node for clients other than operators: unreadable files appear not to exist, and
+ * unauthorised writes are rejected. All their requests go through this class, in every protocol.
+ * Its callbacks run in the apply loop, so they pass their exceptions to the waiter's
+ * `ErrorBoundary`.
+ */
+export class AuthorizedNode implements ClientNode {
+  readonly #node: NodeHandle;
+  readonly #permissions: CurrentPermissions;
+  #views: { readonly scope: Scope; readonly views: ScopedViews } | null = null;
+
+  constructor(node: NodeHandle, permissions: CurrentPermissions) {
+    this.#node = node;
+    this.#permissions = permissions;
+  }
+
+  get id(): ClientNode['id'] {
+    return this.#node.id;
+  }
+
+  view(): ReturnType<ClientNode['view']> {
+    const state = this.#node.view();
+    return { ...this.#filterView(state), limits: state.limits };
+  }
+
+  viewAt(at: Revision): View | 'compacted' | 'future' {
+    const view = this.#node.viewAt(at);
+    return typeof view === 'string' ? view : this.#filterView(view);
+  }
+
+  pin(at: Revision, step: PinStep): void {
+    this.#node.pin(at, step);
+  }
+
+  read(waiter: ViewWaiter): void {
+    this.#node.read(this.#withFilteredView(waiter));
+  }
+
+  whenRevision(at: Revision, waiter: ViewWaiter): Cancel {
+    return this.#node.whenRevision(at, this.#withFilteredView(waiter));
+  }
+
+  pastEvent(glob: Glob, from: Revision, revisionsMax: number): PastEvent {
+    const scope = this.#permissions.scope();
+    const end = from + revisionsMax;
+    for (let next = from, work = 0; ; ) {
+      const past = this.#node.pastEvent(glob, next, end - next);
+      if (past.kind !== 'found') return past;
+      work += past.work;
+      if (scope.mayRead(past.event.path)) return { ...past, work };
+      next = revision(past.event.revision + 1);
+      if (next >= end || work >= limits.watchSearchWork) return { kind: 'none', next };
+    }
+  }
+
+  watch(glob: Glob, from: Revision, watcher: EventWatcher & ErrorBoundary): Cancel {
+    return this.#node.watch(glob, from, {
+      event: (event) => {
+        try {
+          if (this.#permissions.scope().mayRead(event.path)) watcher.event(event);
+        } catch (error) {
+          passTo(watcher, error);
+        }
+      },
+      compacted: (oldest) => watcher.compacted(oldest),
+      subscribed: (state) => watcher.subscribed?.(state),
+    });
+  }
+
+  propose(
+    command: Command,
+    waiter: ProposalWaiter & ErrorBoundary,
+    inSession?: InSession,
+    author?: Author,
+  ): void {
+    const reason = this.#permissions.refusal() ?? this.#permissions.scope().checkCommand(command);
+    if (reason !== null) return waiter.failed(reason);
+    const redactingWaiter: ProposalWaiter = {
+      applied: (reply) => {
+        try {
+          waiter.applied(this.#redactReply(command, reply));
+        } catch (error) {
+          passTo(waiter, error);
+        }
+      },
+      failed: (error) => waiter.failed(error),
+    };
+    this.#node.propose(command, redactingWaiter, inSession, author);
+  }
+
+  /** Other clients' leases are reported as expired. */
+  keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter & ErrorBoundary): void {
+    const { leases: known } = this.#node.view();
+    if (leases.every((id) => known.has(leaseKey(id)))) {
+      return this.#keepOwnLeasesAlive(leases, renew, waiter);
+    }
+    // This node may lag behind the one that granted the lease, so wait for a read barrier.
+    this.#node.read({
+      ready: () => {
+        try {
+          this.#keepOwnLeasesAlive(leases, renew, waiter);
+        } catch (error) {
+          passTo(waiter, error);
+        }
+      },
+      failed: (error) => waiter.failed(error),
+    });
+  }
+
+  #keepOwnLeasesAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
+    const reason = this.#permissions.refusal();
+    if (reason !== null) return waiter.failed(reason);
+    const { leases: known } = this.#node.view();
+    const scope = this.#permissions.scope();
+    const isOwn = leases.map((id) => {
+      const lease = known.get(leaseKey(id));
+      return lease !== undefined && scope.seesLease(lease);
+    });
+    const own = leases.filter((_, i) => isOwn[i]);
+    if (own.length === 0) return waiter.left(leases.map(() => 0));
+    this.#node.keepAlive(own, renew, {
+      left: (leftMs) => {
+        let at = 0;
+        waiter.left(isOwn.map((isVisible) => (isVisible ? (leftMs[at++] ?? 0) : 0)));
+      },
+      failed: (error) => waiter.failed(error),
+    });
+  }
+
+  ageMs(): number | null {
+    return this.#node.ageMs();
+  }
+
+  oldestRevision(): Revision {
+    return this.#node.oldestRevision();
+  }
+
+  serves(): boolean {
+    return this.#node.serves();
+  }
+
+  onDiverged(listener: () => void): Cancel {
+    return this.#node.onDiverged(listener);
+  }
+
+  onMembers(listener: () => void): Cancel {
+    return this.#node.onMembers(listener);
+  }
+
+  status(): ReturnType<ClientNode['status']> {
+    return this.#node.status();
+  }
+
+  #filterView(view: View): View {
+    const scope = this.#permissions.scope();
+    if (this.#views?.scope !== scope) this.#views = { scope, views: new ScopedViews(scope) };
+    return this.#views.views.filter(view);
+  }
+
+  #withFilteredView(waiter: ViewWaiter & ErrorBoundary): ViewWaiter {
+    return {
+      ready: (view) => {
+        try {
+          waiter.ready(this.#filterView(view));
+        } catch (error) {
+          passTo(waiter, error);
+        }
+      },
+      failed: (error) => waiter.failed(error),
+    };
+  }
+
+  /**
+   * A write fails if a file exists above its path, or files exist below it. The conflict itself
+   * cannot be hidden from a client that may write there, but its details can: if the conflicting
+   * file is unreadable, this returns a permission error instead.
+   */
+  #redactReply(command: Command, reply: Reply): Reply {
+    if (reply.kind !== 'refused') return reply;
+    const { code } = reply;
+    const state = this.#node.view();
+    const visible = this.#filterView(state);
+    const hasFileAbove = (path: Path): boolean => {
+      const above = highestAncestor(path, (ancestor) => !state.directories.has(ancestor));
+      return above !== null && visible.files.has(above);
+    };
+    const isVisible =
+      code === 'ERR_NOT_DIRECTORY'
+        ? writtenPaths(command).some(hasFileAbove)
+        : !(code === 'ERR_IS_DIRECTORY' || isDirectoryMismatch(reply)) ||
+          hasVisibleDirectory(visible, writtenPaths(command));
+    if (isVisible) return reply;
+    const { code: denial, message } = permissionDenied('permission to read the conflicting path');
+    return { ...reply, code: denial, detail: message };
+  }
+}
+
+/**
+ * Returns true if a readable file exists below one of `paths`. This runs in the apply loop and
+ * cannot pause, so it gives up after `limits.refusalScanSteps`. The write is then rejected with the
+ * less specific error.
+ */
+function hasVisibleDirectory(view: View, paths: readonly Path[]): boolean {
+  let steps = 0;
+  for (const path of paths) {
+    const scan = scanIsDirectory(view, path);
+    let step = scan.next();
+    for (; step.done !== true; step = scan.next()) {
+      if (++steps > limits.refusalScanSteps) return false;
+    }
+    if (step.value) return true;
+  }
+  return false;
+}
+
+/** Returns true if a revision guard failed because the path is a directory (revision -2). */
+const isDirectoryMismatch = ({ code, detail }: { code: string; detail: string }): boolean =>
+  code === 'ERR_REV_MISMATCH' && parseRevisionMismatch(detail)?.current === -2;
+
+function writtenPaths(command: Command): readonly Path[] {
+  switch (command.kind) {
+    case 'set':
+    case 'delete':
+    case 'count':
+      return [command.path];
+    case 'create':
+      return [command.prefix as Path];
+    case 'transaction':
+      return [...command.ifTrue, ...command.ifFalse].flatMap((operation) =>
+        operation.kind === 'get' ? [] : writtenPaths(operation),
+      );
+    default:
+      return [];
+  }
+}

@@ -1,0 +1,213 @@
+import { ClusterError, decodeText, type InternalErrors, limits } from '../../../../base/index.ts';
+import {
+  accessDirectory,
+  compileGlob,
+  joinPath,
+  type Path,
+  seenDirectory,
+} from '../../../../core/paths/index.ts';
+import { type Author, authorsVersion, type File, type View } from '../../../../core/tree/index.ts';
+import type { Clock } from '../../../../io/interfaces/index.ts';
+import {
+  type AccessEntry,
+  nameInSecret,
+  parseAccess,
+  type SecretHash,
+} from '../../../../protocol/index.ts';
+import type { ClientNode, NodeHandle } from '../../../node/index.ts';
+import { AuthorizedNode } from './authorized-node.ts';
+import { recordLastSeen } from './last-seen.ts';
+import type { ClientPermissions } from './permissions.ts';
+import { emptyScope, permissionDenied, Scope } from './scope.ts';
+
+export type ClientAccountsDeps = {
+  readonly node: NodeHandle;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly errors: InternalErrors;
+  /**
+   * Returns the SHA-256 hash of a string in hexadecimal. If absent, client accounts are disabled.
+   */
+  readonly sha256?: ((text: string) => string) | undefined;
+  /** Returns the Unix time in milliseconds. If absent, last-seen times are not recorded. */
+  readonly wallMs?: (() => number) | undefined;
+};
+
+/**
+ * The client accounts (named clients with their own secrets) stored in this node's tree. Accounts
+ * are ignored before behaviour version `authorsVersion`, because older members do not support them
+ * and leases have no owner.
+ */
+export class ClientAccounts {
+  readonly #deps: ClientAccountsDeps;
+  /** Caches the permissions of each secret that was presented and may still be valid. */
+  readonly #permissionsCache = new Map<string, AccountPermissions>();
+  #directories: View['directories'] | null = null;
+  #hasAccessDirectory = false;
+  /** The latest time at which this node is known to have had contact with a leader. */
+  #leaderContactMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: ClientAccountsDeps) {
+    this.#deps = deps;
+  }
+
+  /** True if at least one account exists. Anonymous clients then have no permissions. */
+  get hasAccounts(): boolean {
+    const { behaviourVersion, directories } = this.#deps.node.view();
+    // Cached because this runs on every anonymous request, and few writes create or remove a
+    // directory.
+    if (directories !== this.#directories) {
+      this.#directories = directories;
+      this.#hasAccessDirectory = directories.has(accessDirectory);
+    }
+    return this.#hasAccessDirectory && behaviourVersion >= authorsVersion;
+  }
+
+  /**
+   * True if this node has been without a leader for so long that it may have missed a revocation.
+   */
+  get isStale(): boolean {
+    const { clock, node } = this.#deps;
+    const nowMs = clock.now();
+    const ageMs = node.ageMs();
+    if (ageMs !== null) this.#leaderContactMs = Math.max(this.#leaderContactMs, nowMs - ageMs);
+    return nowMs - this.#leaderContactMs > limits.accessQuietMs;
+  }
+
+  /**
+   * Returns the permissions for a secret, `null` if the secret is wrong, or an error if this node
+   * is too stale to tell.
+   */
+  findPermissions(secret: Uint8Array): ClientPermissions | ClusterError | null {
+    const { sha256, node } = this.#deps;
+    const text = decodeText(secret);
+    const name = text === null ? null : nameInSecret(text);
+    if (text === null || name === null || sha256 === undefined) return null;
+    if (this.isStale) return staleAccountsError();
+    const file = this.hasAccounts ? node.view().files.get(getAccountPath(name)) : undefined;
+    const hashes =
+      file === undefined ? [] : (readAccessEntry(name, file, this.#deps)?.secrets ?? []);
+    const hash = hashes.find(({ salt, sha256: known }) => sha256(`${salt}${text}`) === known);
+    return hash === undefined ? null : this.#getCachedPermissions(name, hash);
+  }
+
+  /** Returns the paths that the account may read and write, according to this node's tree. */
+  getScope(name: string): Scope {
+    const file = this.#deps.node.view().files.get(getAccountPath(name));
+    const entry = file === undefined ? null : readAccessEntry(name, file, this.#deps);
+    return entry === null ? emptyScope : createAccountScope(name, entry);
+  }
+
+  #getCachedPermissions(name: string, hash: SecretHash): ClientPermissions {
+    const key = `${name} ${hash.sha256}`;
+    const known = this.#permissionsCache.get(key);
+    if (known !== undefined) return known;
+    for (const [old, { isRevoked: isOver }] of this.#permissionsCache)
+      if (isOver) this.#permissionsCache.delete(old);
+    const permissions = new AccountPermissions(name, hash, this.#deps, this);
+    this.#permissionsCache.set(key, permissions);
+    return permissions;
+  }
+}
+
+/** Returns the unmet prerequisite for managing client accounts, or `null` if there is none. */
+export function getMissingAccountPrerequisite(node: NodeHandle, { name }: Author): string | null {
+  // The first account revokes anonymous access, so only an operator with the secret could undo it.
+  if (name === '') return 'DOOZER_RWSECRET, set on all nodes';
+  return node.view().behaviourVersion < authorsVersion ? '`doozer finish-upgrade` first' : null;
+}
+
+/**
+ * The permissions of one account secret. They are read from the tree, so a change takes effect as
+ * soon as this node applies it.
+ */
+class AccountPermissions implements ClientPermissions {
+  readonly name: string;
+  readonly operator = null;
+  readonly node: ClientNode;
+  readonly isFixed = false;
+  readonly #deps: ClientAccountsDeps;
+  readonly #hash: SecretHash;
+  readonly #accounts: ClientAccounts;
+  #file: File | undefined;
+  #scope: Scope = emptyScope;
+  #address = '';
+  /** True if the account has a newer secret. */
+  #isOld = false;
+  #nextRecordMs = Number.NEGATIVE_INFINITY;
+
+  constructor(name: string, hash: SecretHash, deps: ClientAccountsDeps, names: ClientAccounts) {
+    this.name = name;
+    this.#hash = hash;
+    this.#deps = deps;
+    this.#accounts = names;
+    this.node = new AuthorizedNode(deps.node, this);
+  }
+
+  get isRevoked(): boolean {
+    return this.scope() === emptyScope;
+  }
+
+  readonly scope = (): Scope => {
+    const file = this.#deps.node.view().files.get(getAccountPath(this.name));
+    if (file !== this.#file) {
+      this.#file = file;
+      this.#scope = file === undefined ? emptyScope : this.#read(file);
+    }
+    return this.#scope;
+  };
+
+  readonly refusal = (): ClusterError | null => {
+    if (this.isRevoked) return permissionDenied('a valid secret');
+    return this.#accounts.isStale ? staleAccountsError() : null;
+  };
+
+  readonly seen = (address = this.#address): void => {
+    this.#address = address;
+    this.scope();
+    const { clock, node, wallMs } = this.#deps;
+    const nowMs = clock.now();
+    if (wallMs === undefined || nowMs < this.#nextRecordMs) return;
+    this.#nextRecordMs = nowMs + limits.accessOldSeenMs;
+    const note = () =>
+      recordLastSeen(node, { name: this.name, address, isOld: this.#isOld }, wallMs());
+    this.#deps.errors.guard('file', joinPath(seenDirectory, this.name), note, () => {});
+  };
+
+  #read(file: File): Scope {
+    const entry = readAccessEntry(this.name, file, this.#deps);
+    const { salt, sha256 } = this.#hash;
+    const secrets = entry?.secrets ?? [];
+    const at = secrets.findIndex((hash) => hash.salt === salt && hash.sha256 === sha256);
+    if (entry === null || at === -1) return emptyScope;
+    const isOld = at < secrets.length - 1;
+    if (isOld !== this.#isOld) this.#nextRecordMs = Number.NEGATIVE_INFINITY;
+    this.#isOld = isOld;
+    return createAccountScope(this.name, entry);
+  }
+}
+
+/** Returns `null` for a file that cannot be read: its name has no permissions. */
+const readAccessEntry = (
+  name: string,
+  { body }: File,
+  { errors }: ClientAccountsDeps,
+): AccessEntry | null =>
+  errors.guard(
+    'file',
+    getAccountPath(name),
+    () => parseAccess(body),
+    () => null,
+  );
+
+function createAccountScope(name: string, { read, write }: AccessEntry): Scope {
+  const globs = (texts: readonly string[]) => texts.flatMap((text) => compileGlob(text) ?? []);
+  return new Scope(globs(read), globs(write), name);
+}
+
+const getAccountPath = (name: string): Path => joinPath(accessDirectory, name);
+
+const staleAccountsError = (): ClusterError =>
+  new ClusterError(
+    'ERR_NO_LEADER',
+    `This node has had no contact with a leader for ${limits.accessQuietMs} ms, so it cannot verify that the secret is still valid`,
+  );

@@ -1,0 +1,234 @@
+import { anyIndex, limits } from '../../../../base/index.ts';
+import { type Alarm, clusterAlarmNames } from '../../../../core/health/index.ts';
+import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
+import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
+import { evaluateClusterHealth, getPeerError } from './health.ts';
+import { memoryAlarmNames, memoryAlarms } from './memory-alarms.ts';
+
+/** An alarm that is raised only after its condition has held for `waitMaxMs`. */
+type AlarmCondition = Alarm & { readonly waitMaxMs: number };
+
+/**
+ * The alarms that `AlarmMonitor` manages: those of the node and, on a leader, those of the cluster.
+ * Other components raise their alarms directly on the host's `alarms`.
+ */
+export const nodeAlarmNames = [
+  ...clusterAlarmNames,
+  ...memoryAlarmNames,
+  'condemned',
+  'disk-full',
+  'disk-slow',
+  'keys-not-backed-up',
+  'older-copy',
+  'start-unconfirmed',
+  'state-differs',
+  'state-dispute',
+  'suspect',
+] as const;
+
+type NodeAlarmName = (typeof nodeAlarmNames)[number];
+
+const checkIntervalMs = 1000;
+/**
+ * Longer than an election, a short stall, or the time a spare needs to fill an empty slot or be
+ * promoted.
+ */
+const leaderlessMs = 5000;
+const slowMs = 5000;
+/** Listing more connection errors would bury the rest of the alarm text. */
+const peerErrorsShownMax = 3;
+const waitMaxMs: { readonly [name: string]: number } = {
+  'no-commit': 3000,
+  'slot-empty': 15_000,
+  'few-voters': 15_000,
+};
+
+export type AlarmMonitorDeps = {
+  readonly node: NodeHandle;
+  readonly clock: Clock;
+  readonly host: Host;
+};
+
+/** Checks this node's health once a second and updates the host's alarms. */
+export class AlarmMonitor {
+  readonly #deps: AlarmMonitorDeps;
+  readonly #since = new Map<string, number>();
+  #timer: Timer | null = null;
+  #stopped = false;
+
+  constructor(deps: AlarmMonitorDeps) {
+    this.#deps = deps;
+  }
+
+  start(): void {
+    if (this.#stopped) return;
+    this.#timer = this.#deps.clock.after(checkIntervalMs, () => {
+      this.check();
+      this.start();
+    });
+  }
+
+  check(): void {
+    const { node, clock, host } = this.#deps;
+    const nowMs = clock.now();
+    const status = node.status();
+    const conditions = [
+      ...checkDigests(status),
+      ...memoryAlarms(status).map((alarm): AlarmCondition => ({ ...alarm, waitMaxMs: 0 })),
+      ...checkKeyBackup(status),
+      ...checkLocalNode(status, host),
+      ...(evaluateClusterHealth(node, host)?.alarms ?? []).map(
+        ({ name, cause, next }): AlarmCondition => ({
+          name,
+          cause,
+          next,
+          waitMaxMs: waitMaxMs[name] ?? 0,
+        }),
+      ),
+    ];
+    const names = new Set(conditions.map(({ name }) => name));
+    for (const name of this.#since.keys()) if (!names.has(name)) this.#since.delete(name);
+    const due = conditions.filter(({ name, waitMaxMs }) => {
+      const since = this.#since.get(name) ?? nowMs;
+      this.#since.set(name, since);
+      return nowMs - since >= waitMaxMs;
+    });
+    host.alarms.reconcile(nodeAlarmNames, due);
+  }
+
+  /** Stops checking and clears the alarms that this monitor raised. */
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+    this.#deps.host.alarms.reconcile(nodeAlarmNames, []);
+  }
+}
+
+const createCondition = (
+  name: NodeAlarmName,
+  cause: string,
+  next: string,
+  waitMaxMs = 0,
+): readonly AlarmCondition[] => [{ name, cause, next, waitMaxMs }];
+
+function checkDigests({ digests }: NodeStatus): readonly AlarmCondition[] {
+  const { diverged, outvoted, dispute } = digests;
+  return [
+    ...(diverged === null
+      ? []
+      : createCondition(
+          'condemned',
+          `this node's state at index ${diverged.index} differed from the majority's`,
+          'no action is needed if this clears within a minute: the node fetches the correct state automatically. If it recurs, replace the machine',
+        )),
+    ...(outvoted.length === 0
+      ? []
+      : createCondition(
+          'state-differs',
+          `the state of ${outvoted.join(', ')} differs from that of a majority`,
+          'check the alarms on the affected node: it replaces its state automatically',
+        )),
+    ...(dispute === null
+      ? []
+      : createCondition(
+          'state-dispute',
+          `voters differ at index ${dispute.index} and no majority agrees: ${[...dispute.groups].map(([digest, ids]) => `${ids.join(' ')} hold ${digest.slice(0, 8)}`).join(', ')}`,
+          'start the missing voters; otherwise see docs/operations/troubleshooting.md, "Nodes that differ"',
+        )),
+  ];
+}
+
+function checkKeyBackup({ keysAtRisk }: NodeStatus): readonly AlarmCondition[] {
+  if (keysAtRisk === null) return [];
+  const { isExhausted, space } = keysAtRisk;
+  return createCondition(
+    'keys-not-backed-up',
+    isExhausted
+      ? `keys of "${space}" are refused until the backup catches up, because a restore would issue them again`
+      : `the backup is stalled and "${space}" has used half of its -skip; its keys are refused when the rest is used`,
+    'repair the backup: `doozer backup status`',
+  );
+}
+
+/** Formats the errors of failed peer connections, which are usually the root cause of the alarm. */
+function formatPeerErrors({ peers }: NodeStatus): string {
+  const troubles = peers.flatMap((peer) => {
+    const problem = getPeerError(peer);
+    return problem === null ? [] : [`; no link with ${peer.address}: ${problem}`];
+  });
+  return troubles.slice(0, peerErrorsShownMax).join('');
+}
+
+/** Members that move notify only current members, so a node that was removed meanwhile cannot find them. */
+function movedAdvice({ peers }: NodeStatus): string {
+  const reachesNoPeer = peers.length > 0 && peers.every(({ trouble }) => trouble !== null);
+  return reachesNoPeer
+    ? 'if the cluster has moved, restart this node with the new address of a voter: `-a HOST:PORT`. Otherwise '
+    : '';
+}
+
+function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition[] {
+  const { raft, diskFull, isOlderCopy, replica, waitsFor } = status;
+  const { suspect, leader } = raft;
+  const syncMs = host.sustainedSyncMs();
+  const startVoters = `${movedAdvice(status)}start the missing voters: \`doozer status\` lists them`;
+  return [
+    ...(diskFull
+      ? createCondition(
+          'disk-full',
+          `less than ${limits.diskLowBytes} bytes are free, or there is no space for the next log segment`,
+          'free up space on the disk of the data directory, or delete files: `doozer del PATH -1`',
+        )
+      : []),
+    ...(syncMs >= limits.slowSyncMs
+      ? createCondition(
+          'disk-slow',
+          `syncs of the log repeatedly take ${limits.slowSyncMs} ms or more`,
+          'check what else writes to the disk of the data directory: `iostat -x 5`; if this node is the leader, run `doozer transfer`',
+          slowMs,
+        )
+      : []),
+    ...(suspect === null
+      ? []
+      : createCondition(
+          'suspect',
+          `acknowledged log data ${suspect.index === anyIndex ? '' : `up to index ${suspect.index} `}of term ${suspect.term} can no longer be read`,
+          'start the other voters, which will bring this node up to date. Then check this disk: `doozerd check DIR`',
+        )),
+    ...(isOlderCopy
+      ? createCondition(
+          'older-copy',
+          "this node's data directory is an older copy: the node does not participate until it has a new id",
+          'no action is needed if this clears within a minute; otherwise start the missing voters, and see docs/operations/troubleshooting.md, "An outdated data directory"',
+        )
+      : []),
+    ...(waitsFor !== null && !isOlderCopy
+      ? createCondition(
+          'start-unconfirmed',
+          `this node has just started and is waiting for a majority to confirm that its data directory is current; no response from: ${waitsFor.join(', ')}${formatPeerErrors(status)}`,
+          startVoters,
+          leaderlessMs,
+        )
+      : []),
+    ...(leader === null && replica !== null
+      ? createCondition(
+          'no-leader',
+          replica.source === null
+            ? 'this replica cannot find a node to read from'
+            : `${replica.source}, the source of this replica, has no leader`,
+          replica.source === null
+            ? 'restart it with -a and the address of a running member: `doozer status` lists them'
+            : 'start the missing voters: `doozer status` lists them',
+          leaderlessMs,
+        )
+      : []),
+    ...(leader === null && replica === null
+      ? createCondition(
+          'no-leader',
+          `this node has no leader: a majority of voters is down, or this node is cut off${formatPeerErrors(status)}`,
+          `${startVoters}. If their data directories are lost, see docs/operations/troubleshooting.md, "Loss of the quorum"`,
+          leaderlessMs,
+        )
+      : []),
+  ];
+}

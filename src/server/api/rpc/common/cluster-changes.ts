@@ -1,0 +1,176 @@
+import {
+  ClusterError,
+  formatEpoch,
+  type Lineage,
+  limits,
+  type NodeId,
+  sameLineage,
+  truncateForMessage,
+} from '../../../../base/index.ts';
+import { newestVersion } from '../../../../core/tree/index.ts';
+import type { NativeRequest } from '../../../../protocol/native/index.ts';
+import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
+import { supportsBehaviourVersion } from './releases.ts';
+
+type Join = Extract<NativeRequest, { readonly kind: 'join' }>;
+type Change = Extract<NativeRequest, { readonly kind: 'change' }>;
+/** A request that changes the membership, the leader or the behaviour version. */
+export type ChangeRequest =
+  | Join
+  | Change
+  | Extract<NativeRequest, { readonly kind: 'transfer' | 'finishUpgrade' }>;
+
+/**
+ * Executes a cluster change requested by an operator or a joining node.
+ *
+ * @param version The requester's native protocol version.
+ */
+export async function performClusterChange(
+  node: NodeHandle,
+  request: ChangeRequest,
+  version: number,
+): Promise<void> {
+  switch (request.kind) {
+    case 'transfer':
+      return transfer(node, request.to);
+    case 'join':
+      return join(node, request, version);
+    case 'change':
+      return change(node, request);
+    case 'finishUpgrade':
+      return finishUpgrade(node);
+  }
+}
+
+/** Describes the request for the audit log. */
+export function describeClusterChange(request: ChangeRequest): string {
+  switch (request.kind) {
+    case 'transfer':
+      return `transfer leadership${request.to === null ? '' : ` to ${request.to}`}`;
+    case 'finishUpgrade':
+      return 'finish the upgrade';
+    case 'join':
+      return `add ${request.nodeId} ${request.address}`;
+    case 'change': {
+      const { kind, ...details } = request.change;
+      return [kind, ...Object.entries(details).map((detail) => detail.join(' '))].join(' ');
+    }
+  }
+}
+
+/**
+ * Adds a new node as a learner. Resolves once the change is committed.
+ *
+ * @param version The new node's native protocol version, which identifies its release.
+ * @throws ERR_WRONG_CLUSTER, ERR_NOT_LEADER or ERR_MEMBERSHIP_REFUSED. The last is also thrown if
+ * the membership has changed since the requester read it, so that a delayed retry cannot re-add a
+ * node that was removed in the meantime.
+ */
+async function join(node: NodeHandle, request: Join, version: number): Promise<void> {
+  const status = node.status();
+  checkRelease(node, version);
+  checkCluster(status, request);
+  checkAddress(request.address);
+  checkIsLeader(status, 'add a node');
+  const { membershipAt } = status.raft;
+  const seen = request.membershipIndexSeen;
+  if (seen !== null && seen !== membershipAt.index) {
+    throw new ClusterError(
+      'ERR_MEMBERSHIP_REFUSED',
+      `Cannot add "${request.nodeId}": it saw the membership at index ${seen}, but the current one is at index ${membershipAt.index}`,
+    );
+  }
+  const { nodeId: id, address } = request;
+  await node.changeMembership({ kind: 'add', id, address }, seen === null ? null : membershipAt);
+}
+
+/** @throws ERR_NOT_LEADER, ERR_MEMBERSHIP_REFUSED, ERR_OUTCOME_UNKNOWN. */
+async function change(node: NodeHandle, request: Change): Promise<void> {
+  if ('address' in request.change) checkAddress(request.change.address);
+  checkIsLeader(node.status(), 'change the members');
+  await node.changeMembership(request.change, request.ifMembershipAt);
+}
+
+/** @throws ERR_NOT_LEADER, ERR_MEMBERSHIP_REFUSED, or ERR_TIMEOUT if no node took over. */
+async function transfer(node: NodeHandle, to: NodeId | null): Promise<void> {
+  checkIsLeader(node.status(), 'transfer leadership');
+  await node.transferLeadership(to);
+}
+
+/**
+ * Raises the cluster to the latest behaviour version. From then on, nodes of releases that do not
+ * support it are rejected.
+ *
+ * @throws ERR_MEMBERSHIP_REFUSED, naming the members that block the upgrade, or any error of
+ * `propose`.
+ */
+async function finishUpgrade(node: NodeHandle): Promise<void> {
+  const status = node.status();
+  if (status.replica !== null) checkIsLeader(status, 'finish the upgrade');
+  if (node.view().behaviourVersion >= newestVersion) return;
+  const behind = node.behindRelease();
+  if (behind.length > 0) {
+    const { addresses } = node.status().raft.membership;
+    const reasons = behind.map(
+      ({ id, isThere }) =>
+        `${id} at ${addresses.get(id)} ${isThere ? 'runs an older release' : 'is not connected to this node'}`,
+    );
+    throw new ClusterError(
+      'ERR_MEMBERSHIP_REFUSED',
+      `Cannot finish the upgrade: ${reasons.join(', ')}; upgrade or remove it, then retry`,
+    );
+  }
+  await new Promise<void>((resolve, reject) => {
+    const command = { kind: 'raiseVersion', behaviourVersion: newestVersion } as const;
+    node.propose(command, { applied: () => resolve(), failed: reject });
+  });
+}
+
+/**
+ * The address goes into a log entry. Its length must fit the entry's format, and it must decode to the same string on
+ * every member: decoders drop a leading byte order mark, which `\s` includes.
+ */
+function checkAddress(address: string): void {
+  if (address.length <= limits.addressLengthMax && !/[\s\p{Cc}]/u.test(address)) return;
+  throw new ClusterError(
+    'ERR_BAD_ARGUMENT',
+    `Cannot use the address ${JSON.stringify(truncateForMessage(address))}: use HOST:PORT, without spaces or control characters, and at most ${limits.addressLengthMax} characters long`,
+  );
+}
+
+/**
+ * Compares the cluster name, then the lineage if both sides have one. Names can be reused, but
+ * lineages are unique.
+ */
+function checkCluster(status: NodeStatus, request: Join): void {
+  if (request.clusterName !== status.clusterName) {
+    throw new ClusterError(
+      'ERR_WRONG_CLUSTER',
+      `Cannot join: this is cluster "${status.clusterName}", not "${request.clusterName}"`,
+    );
+  }
+  const { lineage } = status;
+  if (request.lineage !== null && lineage !== null && !sameLineage(request.lineage, lineage)) {
+    throw new ClusterError(
+      'ERR_WRONG_CLUSTER',
+      `Cannot join: this is cluster ${formatLineage(lineage)}, not ${formatLineage(request.lineage)}`,
+    );
+  }
+}
+
+function checkRelease(node: NodeHandle, version: number): void {
+  if (supportsBehaviourVersion(version, node.view().behaviourVersion)) return;
+  throw new ClusterError(
+    'ERR_MEMBERSHIP_REFUSED',
+    "Cannot join: the new node's release does not support this cluster's behaviour version; install the release that the other nodes run",
+  );
+}
+
+function checkIsLeader(status: NodeStatus, what: string): void {
+  if (status.raft.role !== 'leader') {
+    throw new ClusterError('ERR_NOT_LEADER', `Cannot ${what}: this node is not the leader`);
+  }
+}
+
+const formatLineage = (lineage: Lineage): string =>
+  `${lineage.clusterId} in epoch ${formatEpoch(lineage)}`;

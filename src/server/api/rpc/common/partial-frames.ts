@@ -1,0 +1,98 @@
+import { assert, limits, slowTransferMs } from '../../../../base/index.ts';
+import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
+
+export type PartialFrameBudgetDeps = {
+  readonly clock: Clock;
+  /** Overrides of the default limits, for tests. */
+  readonly bytesMax?: number | undefined;
+  readonly lengthMs?: number | undefined;
+};
+
+export type PartialFrameDeps = {
+  /**
+   * The timeout is suspended while the server has paused the connection, since that is not the
+   * client's fault.
+   */
+  readonly paused: () => boolean;
+  /** Closes the connection. The partial request was not executed. */
+  readonly drop: (reason: string) => void;
+};
+
+/**
+ * The memory and time limits for partially received frames, shared by all connections.
+ *
+ * A client may be idle for days between frames, but not within one: the received bytes stay in
+ * memory, possibly before the client has authenticated. A frame is allowed `lengthMs`, plus the
+ * time that the bytes received so far take on the slowest supported link.
+ */
+export class PartialFrameBudget {
+  readonly clock: Clock;
+  readonly bytesMax: number;
+  readonly lengthMs: number;
+  bytes = 0;
+
+  constructor({ clock, bytesMax, lengthMs }: PartialFrameBudgetDeps) {
+    this.clock = clock;
+    this.bytesMax = bytesMax ?? limits.unfinishedBytesMax;
+    this.lengthMs = lengthMs ?? limits.unfinishedMs;
+  }
+}
+
+/** Tracks the frame that one connection is currently receiving, if any. */
+export class PartialFrame {
+  readonly #budget: PartialFrameBudget;
+  readonly #deps: PartialFrameDeps;
+  #bytes = 0;
+  #sinceMs = 0;
+  /**
+   * One timer spans many frames and checks the deadline when it fires, because a timer per frame
+   * would be too costly.
+   */
+  #timer: Timer | null = null;
+
+  constructor(budget: PartialFrameBudget, deps: PartialFrameDeps) {
+    this.#budget = budget;
+    this.#deps = deps;
+  }
+
+  /**
+   * Records that `bytes` of a partial frame are buffered. `begins` is true if the previous frame
+   * has just completed.
+   */
+  update(bytes: number, begins: boolean): void {
+    const budget = this.#budget;
+    const isNew = begins || this.#bytes === 0;
+    budget.bytes += bytes - this.#bytes;
+    this.#bytes = bytes;
+    assert(budget.bytes >= 0, 'N3: the bytes of partial frames are counted exactly once');
+    if (bytes === 0) return;
+    if (budget.bytes > budget.bytesMax) {
+      this.#deps.drop(`partial frames hold more than ${budget.bytesMax} bytes in total`);
+      return;
+    }
+    if (isNew) this.restartTimeout();
+    this.#timer ??= budget.clock.after(budget.lengthMs, this.#checkDeadline);
+  }
+
+  /** Restarts the frame's timeout. */
+  restartTimeout(): void {
+    this.#sinceMs = this.#budget.clock.now();
+  }
+
+  close(): void {
+    this.update(0, false);
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  readonly #checkDeadline = (): void => {
+    this.#timer = null;
+    if (this.#bytes === 0) return;
+    if (this.#deps.paused()) this.restartTimeout();
+    const { clock, lengthMs } = this.#budget;
+    const allowedMs = lengthMs + Math.floor(slowTransferMs(this.#bytes));
+    const leftMs = this.#sinceMs + allowedMs - clock.now();
+    if (leftMs > 0) this.#timer = clock.after(Math.ceil(leftMs), this.#checkDeadline);
+    else this.#deps.drop(`a frame was not completed within ${allowedMs} ms`);
+  };
+}

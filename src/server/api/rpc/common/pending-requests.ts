@@ -1,0 +1,372 @@
+import {
+  ClusterError,
+  type Effect,
+  type ErrorBoundary,
+  limits,
+  type Revision,
+  revision,
+} from '../../../../base/index.ts';
+import type { Glob } from '../../../../core/paths/index.ts';
+import type { Command, Event, InSession, Reply, Scan, View } from '../../../../core/tree/index.ts';
+import type { Clock } from '../../../../io/interfaces/index.ts';
+import {
+  type Cancel,
+  type ClientNode,
+  type EventWatcher,
+  type PastEvent,
+  type ProposalWaiter,
+  runScan,
+  type ViewWaiter,
+} from '../../../node/index.ts';
+import { changesAccounts, changesAny, changesControl, withAudit } from '../auth/audit.ts';
+import { getMissingAccountPrerequisite } from '../auth/client-accounts.ts';
+import { permissionDenied } from '../auth/scope.ts';
+import type { Abandonable, ClientConnection, Responder } from './client-connection.ts';
+import { checkKeySpace } from './validation.ts';
+
+/**
+ * Clamps a revision from a client to the range 1 to `Number.MAX_SAFE_INTEGER`. The maximum is in
+ * effect always in the future.
+ */
+export const clampRevision = (rev: number): Revision =>
+  revision(Math.min(Math.max(Math.trunc(rev), 1), Number.MAX_SAFE_INTEGER));
+
+export const compactedError = (requested: number, oldest: Revision): ClusterError =>
+  new ClusterError(
+    'ERR_COMPACTED',
+    `Cannot read revision ${requested}: the oldest revision on this node is ${oldest}`,
+  );
+
+/** Returns true if a read at `rev` reads the latest state. */
+export const isLatest = (node: ClientNode, rev: number | null): boolean =>
+  rev === null || rev === node.view().revision;
+
+/** The cost, in steps of a scan, of examining a past revision and of sending an event. */
+export const revisionSteps = 2;
+export const eventSteps = 16;
+
+export const tooManyWaitsError = ({ limits, waits }: Responder<unknown>['client']): ClusterError =>
+  new ClusterError(
+    'ERR_OVERLOADED',
+    waits >= limits.watchersPerConnectionMax
+      ? `Cannot wait: this connection has reached its limit of ${limits.watchersPerConnectionMax} waits`
+      : `Cannot wait: this node has ${limits.watchersMax} watches, the most that its memory allows; use another node or fewer watches`,
+  );
+
+/** Proposes `command` and responds once its outcome is known. */
+export function propose<R>(
+  responder: Responder<R>,
+  request: R,
+  command: Command,
+  inSession?: InSession,
+): void {
+  const pending = new PendingRequest(responder, request, 'unknown');
+  try {
+    submit(responder.client, command, pending, inSession);
+  } catch (error) {
+    pending.threw(error);
+  }
+}
+
+function submit(
+  client: ClientConnection,
+  command: Command,
+  pending: Required<ErrorBoundary> & ProposalWaiter,
+  inSession?: InSession,
+): void {
+  const { author, operatorNode: operated } = client;
+  const malformed = command.kind === 'takeKeys' ? checkKeySpace(command, client.node.view()) : null;
+  if (malformed !== null) return pending.failed(malformed);
+  if (operated === null || !changesControl(command)) {
+    const waiter = changesAny(command, client.audited)
+      ? withAudit(client.logger, author, command, pending, client.audited)
+      : pending;
+    return client.node.propose(command, waiter, inSession, author);
+  }
+  const missing = changesAccounts(command) ? getMissingAccountPrerequisite(operated, author) : null;
+  if (missing !== null) return pending.failed(permissionDenied(missing));
+  const waiter = withAudit(client.logger, author, command, pending, client.audited);
+  operated.propose(command, waiter, inSession, author);
+}
+
+/**
+ * Responds with the local state at `rev`, waiting for that revision if necessary. If `rev` is
+ * `null`, responds with the latest state after a read barrier.
+ *
+ * @returns The wait for a future revision, or `null` if there is nothing to cancel.
+ */
+export function readAt<R>(
+  responder: Responder<R>,
+  request: R,
+  rev: number | null,
+): Abandonable | null {
+  const { client } = responder;
+  if (rev === null) {
+    const pending = new PendingRequest(responder, request, 'none');
+    try {
+      client.node.read(pending);
+    } catch (error) {
+      pending.threw(error);
+    }
+    return null;
+  }
+  const requested = clampRevision(rev);
+  const view = client.node.viewAt(requested);
+  if (view === 'compacted') {
+    responder.onError(request, compactedError(requested, client.node.oldestRevision()));
+  } else if (view === 'future') {
+    return new WaitingRequest(responder, request).start((wait) =>
+      client.node.whenRevision(requested, wait),
+    );
+  } else {
+    responder.onRead(request, view);
+  }
+  return null;
+}
+
+/**
+ * Responds with this node's latest state as soon as it has reached revision `least`. There is no
+ * read barrier, so the state may be stale, but a client that passes its last seen revision gets
+ * monotonic reads. Unlike a read at a future revision, this times out after
+ * `limits.requestTimeoutMs`.
+ *
+ * @returns The wait for a future revision, or `null` if there is nothing to cancel.
+ */
+export function readAtLeast<R>(
+  responder: Responder<R>,
+  clock: Clock,
+  request: R,
+  least: number,
+): Abandonable | null {
+  const { node } = responder.client;
+  const view = node.view();
+  if (view.revision >= least) {
+    responder.onRead(request, view);
+    return null;
+  }
+  return new WaitingRequest(responder, request).start((wait) => {
+    const answer = () => wait.guard(() => wait.ready(node.view()));
+    const waiter: ViewWaiter & ErrorBoundary = {
+      ready: answer,
+      // A snapshot skipped over the revision, so the current state is newer.
+      failed: (error) => (error.code === 'ERR_COMPACTED' ? answer() : wait.failed(error)),
+      threw: (error) => wait.threw(error),
+    };
+    const cancel = node.whenRevision(clampRevision(least), waiter);
+    const expire = () => wait.failed(catchUpTimeoutError(node, least));
+    const timer = clock.after(limits.requestTimeoutMs, () => wait.guard(expire));
+    return () => {
+      cancel();
+      timer.cancel();
+    };
+  });
+}
+
+const catchUpTimeoutError = (node: ClientNode, least: number): ClusterError =>
+  new ClusterError(
+    'ERR_TIMEOUT',
+    `Cannot read at revision ${least} or later: this node is still at revision ${node.view().revision} after ${limits.requestTimeoutMs} ms`,
+  );
+
+/**
+ * Responds with the first matching event at or after `rev`. As with the legacy WAIT, `rev` must
+ * still be readable, even though older events may be retained.
+ *
+ * @returns The wait, or `null` if the request has already completed.
+ */
+export function awaitEvent<R>(
+  responder: Responder<R>,
+  request: R,
+  glob: Glob,
+  rev: number,
+): Abandonable | null {
+  const { client } = responder;
+  const { lane, node } = client;
+  const from = clampRevision(rev);
+  const oldest = node.oldestRevision();
+  if (from < oldest) {
+    responder.onError(request, compactedError(from, oldest));
+    return null;
+  }
+  return new WaitingRequest(responder, request).start((wait) => {
+    const watcher: EventWatcher & ErrorBoundary = {
+      event: (event) => wait.event(event),
+      compacted: (now) => wait.failed(compactedError(from, now)),
+      threw: (error) => wait.threw(error),
+    };
+    if (from > node.view().revision) return node.watch(glob, from, watcher);
+    // The search counts as a request, so that a half-closed connection still gets a past event.
+    client.beginRequest();
+    let isSearching = true;
+    let cancelWatch: Cancel | null = null;
+    const endSearch = (): void => {
+      if (isSearching) client.endRequest();
+      isSearching = false;
+    };
+    const onSearchDone = (past: PastEvent): void => {
+      endSearch();
+      if (past.kind === 'found') watcher.event(past.event);
+      else if (past.kind === 'compacted') watcher.compacted(past.oldest);
+      else {
+        cancelWatch = node.watch(glob, past.next, watcher);
+        responder.waiting?.();
+      }
+    };
+    const cancelSearch = runScan(lane, scanHistory(node, glob, from), onSearchDone, (error) =>
+      wait.threw(error),
+    );
+    return () => {
+      endSearch();
+      cancelSearch();
+      cancelWatch?.();
+    };
+  });
+}
+
+/**
+ * Searches the history for the first match. Returns `none` if there is no match up to the latest
+ * revision.
+ */
+function* scanHistory(node: ClientNode, glob: Glob, from: Revision): Scan<PastEvent> {
+  for (let next = from; ; ) {
+    const past = node.pastEvent(glob, next, limits.catchUpRevisions);
+    if (past.kind !== 'none' || past.next > node.view().revision) {
+      return past;
+    }
+    yield (past.next - next) * revisionSteps;
+    next = past.next;
+  }
+}
+
+/**
+ * A request that the node completes or fails within a bounded time: a proposal, or a read behind a
+ * barrier.
+ */
+export class PendingRequest<R> implements ProposalWaiter, ViewWaiter {
+  readonly #responder: Responder<R>;
+  readonly #request: R;
+  /** The effect to report after an exception. A proposal may already be in the log by then. */
+  readonly #effect: Effect;
+  #isDone = false;
+
+  constructor(responder: Responder<R>, request: R, effect: Effect) {
+    this.#responder = responder;
+    this.#request = request;
+    this.#effect = effect;
+    responder.client.beginRequest();
+  }
+
+  applied(reply: Reply): void {
+    try {
+      if (this.#end()) this.#responder.onWrite(this.#request, reply);
+    } catch (error) {
+      this.threw(error);
+    }
+  }
+
+  ready(view: View): void {
+    try {
+      if (this.#end()) this.#responder.onRead(this.#request, view);
+    } catch (error) {
+      this.threw(error);
+    }
+  }
+
+  failed(error: ClusterError): void {
+    this.finish(() => this.#responder.onError(this.#request, error));
+  }
+
+  /**
+   * Completes the request and calls `respond`, unless the request has already ended or the client
+   * is gone.
+   */
+  finish(respond: () => void): void {
+    try {
+      if (this.#end()) respond();
+    } catch (error) {
+      this.threw(error);
+    }
+  }
+
+  threw(error: unknown): void {
+    this.#end();
+    this.#responder.threw(this.#request, error, this.#effect);
+  }
+
+  /** Returns false if the request has already failed or the client is gone. */
+  #end(): boolean {
+    if (this.#isDone) return false;
+    this.#isDone = true;
+    this.#responder.client.endRequest();
+    return !this.#responder.client.closed;
+  }
+}
+
+/** A request that may wait indefinitely, and so counts towards the connection's limit on waits. */
+class WaitingRequest<R> implements ViewWaiter, Abandonable {
+  readonly #responder: Responder<R>;
+  readonly #request: R;
+  #cancel: Cancel | null = null;
+  #isDone = false;
+
+  constructor(responder: Responder<R>, request: R) {
+    this.#responder = responder;
+    this.#request = request;
+  }
+
+  /**
+   * @param begin Starts the wait and may respond before it returns. The function that it returns is
+   * called when the wait ends.
+   */
+  start(begin: (wait: this) => Cancel): Abandonable | null {
+    const { client } = this.#responder;
+    if (!client.registerWait(this)) {
+      this.#responder.onError(this.#request, tooManyWaitsError(client));
+      return null;
+    }
+    this.guard(() => {
+      const cancel = begin(this);
+      if (this.#isDone) cancel();
+      else this.#cancel = cancel;
+    });
+    return this.#isDone ? null : this;
+  }
+
+  ready(view: View): void {
+    if (this.#end()) this.guard(() => this.#responder.onRead(this.#request, view));
+  }
+
+  event(event: Event): void {
+    if (this.#end()) this.guard(() => this.#responder.onEvent(this.#request, event));
+  }
+
+  failed(error: ClusterError): void {
+    if (this.#end()) this.guard(() => this.#responder.onError(this.#request, error));
+  }
+
+  guard(task: () => void): void {
+    try {
+      task();
+    } catch (error) {
+      this.threw(error);
+    }
+  }
+
+  threw(error: unknown): void {
+    this.#end();
+    this.#responder.threw(this.#request, error, 'none');
+  }
+
+  abandon(): void {
+    this.#end();
+  }
+
+  /** Returns false if the wait had already ended. */
+  #end(): boolean {
+    if (this.#isDone) return false;
+    this.#isDone = true;
+    this.#responder.client.release(this);
+    this.#cancel?.();
+    return true;
+  }
+}

@@ -1,0 +1,63 @@
+import { truncateForMessage } from '../../../../base/index.ts';
+import type { NativeReply, NativeRequest, NodeHealth } from '../../../../protocol/native/index.ts';
+import type { ClientConnection } from '../common/client-connection.ts';
+import { type ClientPort, disconnect, listConnectionReports } from '../common/open-connections.ts';
+import { createNodeReport, homeReply, type NodeInfo } from './answers.ts';
+
+/** A request about this node itself, which is served synchronously. */
+export type LocalRequest = Extract<
+  NativeRequest,
+  { readonly kind: 'status' | 'health' | 'logLevel' | 'home' | 'connections' | 'disconnect' }
+>;
+
+export type LocalRequestDeps = {
+  readonly about: NodeInfo;
+  readonly health: () => NodeHealth;
+  /** The listeners that accept clients. */
+  readonly ports: Iterable<ClientPort>;
+};
+
+/** Returns the permission that the request needs. */
+export function getRequiredPermission(request: LocalRequest): 'know' | 'read' | 'operate' {
+  if (request.kind === 'status') return 'know';
+  const onlyReads =
+    request.kind === 'health' || (request.kind === 'logLevel' && request.level === null);
+  return onlyReads ? 'read' : 'operate';
+}
+
+export function handleLocalRequest(
+  request: LocalRequest,
+  client: ClientConnection,
+  { about, health, ports }: LocalRequestDeps,
+): NativeReply {
+  const { kind, tag } = request;
+  const { node } = client;
+  switch (kind) {
+    case 'status':
+      return { kind, tag, report: createNodeReport(node.status(), about) };
+    case 'health':
+      return { kind, tag, report: createNodeReport(node.status(), about), health: health() };
+    case 'logLevel': {
+      const { level } = request;
+      if (level !== null) {
+        about.host?.setLogLevel(level);
+        client.audit(`log level ${level}`);
+      }
+      return { kind, tag, level: about.host?.logLevel() ?? 'info' };
+    }
+    case 'home':
+      return homeReply(tag, node, about);
+    case 'connections':
+      return { kind, tag, connections: listConnectionReports(client, ports) };
+    case 'disconnect': {
+      const { address, port } = request;
+      const connections = disconnect(client, ports, address, port);
+      const where =
+        port === null
+          ? truncateForMessage(address)
+          : `${truncateForMessage(address)}, port ${port}`;
+      client.audit(`disconnect ${where}`, `${connections.length} closed`);
+      return { kind: 'connections', tag, connections };
+    }
+  }
+}

@@ -1,0 +1,115 @@
+import { ClusterError, limits } from '../../../../base/index.ts';
+import type { Clock, SnapshotSource } from '../../../../io/interfaces/index.ts';
+import { encodeSnapshotMeta } from '../../../../protocol/index.ts';
+import type { NativeReply } from '../../../../protocol/native/index.ts';
+import type { NodeHandle } from '../../../node/index.ts';
+import type { Abandonable } from '../common/client-connection.ts';
+
+export type SnapshotStreamDeps = {
+  readonly node: NodeHandle;
+  readonly clock: Clock;
+  readonly tag: number;
+  /** The number of chunks that may be sent before the reader grants more credits. */
+  readonly credits: number;
+  readonly answer: (reply: NativeReply, pinBytes: number) => void;
+  /** Ends the stream with an error. */
+  readonly refuse: (error: ClusterError) => void;
+  /** Returns false while the connection's send buffer is full. */
+  readonly hasCapacity: () => boolean;
+  /** Called exactly once when the stream ends, before the final response. */
+  readonly ended: () => void;
+};
+
+/**
+ * Streams a snapshot to a reader. The file stays open until the last chunk is sent, the reader
+ * disconnects, or it times out. At most one chunk is read per event loop iteration, and only if
+ * there is a credit and buffer space for it.
+ */
+export class SnapshotStream implements Abandonable {
+  readonly #deps: SnapshotStreamDeps;
+  #credits: number;
+  #isDone = false;
+  /** Rechecks whether a chunk can be sent. */
+  #recheck: (() => void) | null = null;
+
+  constructor(deps: SnapshotStreamDeps) {
+    this.#deps = deps;
+    this.#credits = deps.credits;
+  }
+
+  async start(): Promise<void> {
+    const { node, refuse } = this.#deps;
+    let source: SnapshotSource | null = null;
+    try {
+      source = await node.openStates.open(() => !this.#isDone);
+      await this.#send(source);
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      if (this.#isDone) return;
+      this.abandon();
+      refuse(error);
+    } finally {
+      await source?.close();
+    }
+  }
+
+  credit(more: number): void {
+    this.#credits = Math.min(this.#credits + more, Number.MAX_SAFE_INTEGER);
+    this.resume();
+  }
+
+  /** Called when the send buffer may have space again. */
+  resume(): void {
+    this.#recheck?.();
+  }
+
+  abandon(): void {
+    if (this.#isDone) return;
+    this.#isDone = true;
+    this.#recheck?.();
+    this.#deps.ended();
+  }
+
+  async #send({ meta, bytes: size, read }: SnapshotSource): Promise<void> {
+    const { answer, clock, tag } = this.#deps;
+    for (let position = 0; position < size; ) {
+      await this.#waitForReader();
+      if (this.#isDone) return;
+      const bytes = await read(position, limits.snapshotPieceBytesMax);
+      if (this.#isDone) return;
+      this.#credits -= 1;
+      const encodedMeta = position === 0 ? encodeSnapshotMeta(meta) : null;
+      if (position + bytes.length >= size) this.abandon();
+      answer({ kind: 'piece', tag, position, size, meta: encodedMeta, bytes }, bytes.length);
+      position += bytes.length;
+      await new Promise<void>((resolve) => clock.soon(resolve));
+    }
+  }
+
+  /**
+   * Resolves when a chunk can be sent or the stream has ended.
+   *
+   * @throws ERR_TIMEOUT after `limits.feedQuietMs`.
+   */
+  #waitForReader(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const { clock, hasCapacity: room } = this.#deps;
+      const { feedQuietMs } = limits;
+      const timer = clock.after(feedQuietMs, () => {
+        reject(
+          new ClusterError(
+            'ERR_TIMEOUT',
+            `The reader accepted no snapshot chunk for ${feedQuietMs} ms`,
+          ),
+        );
+      });
+      this.#recheck = () => {
+        if (!this.#isDone && (this.#credits === 0 || !room())) return;
+        this.#recheck = null;
+        timer.cancel();
+        resolve();
+      };
+      this.#recheck();
+    });
+  }
+}

@@ -1,0 +1,160 @@
+import {
+  decodeUtf8,
+  type ErrorBoundary,
+  type InternalErrors,
+  limits,
+  nextRevision,
+  utf8,
+} from '../../../base/index.ts';
+import { compileGlob, type Glob, type Path } from '../../../core/paths/index.ts';
+import { type Event, listMatches } from '../../../core/tree/index.ts';
+import type { Clock, Timer } from '../../../io/interfaces/index.ts';
+import { type Cancel, type ClientNode, type EventWatcher, Slice } from '../../node/index.ts';
+import type { WebSink } from './viewer.ts';
+
+export type LegacyEventStreamDeps = {
+  readonly node: ClientNode;
+  readonly clock: Clock;
+  readonly errors: InternalErrors;
+  readonly sink: WebSink;
+  /**
+   * The path after `/$events`: a directory with a trailing slash, as in doozerd. See
+   * `compileLegacyGlob`.
+   */
+  readonly directory: string;
+};
+
+/** The retry delay while a dashboard's send buffer is full. */
+const retryMs = 50;
+
+/** Returns the glob for a stream of `directory`, or `null` if it is invalid. */
+export const compileLegacyGlob = (directory: string): Glob | null => compileGlob(`${directory}**`);
+
+/**
+ * The event stream of the original doozerd: the existing files and then each change, as one JSON
+ * object per frame. It preserves the behaviour that dashboards rely on;
+ * docs/reference/compatibility.md lists the differences. A dashboard that stops reading is
+ * disconnected and must start again.
+ */
+export class LegacyEventStream {
+  readonly #deps: LegacyEventStreamDeps;
+  /**
+   * The length of the prefix that is stripped from paths: the directory without its trailing slash.
+   */
+  readonly #prefixLength: number;
+  #cancel: Cancel | null = null;
+  #timer: Timer | null = null;
+  #stopped = false;
+
+  constructor(deps: LegacyEventStreamDeps) {
+    this.#deps = deps;
+    const { directory } = deps;
+    this.#prefixLength = /[*?]/.test(directory) ? 0 : Math.max(0, directory.lastIndexOf('/'));
+  }
+
+  start(): void {
+    const { node, sink, directory } = this.#deps;
+    const glob = compileLegacyGlob(directory);
+    if (glob === null || !node.serves()) return sink.close('invalid directory or condemned state');
+    const view = node.view();
+    const { revision } = view;
+    const steps = listMatches(view, glob).steps(null)[Symbol.iterator]();
+    node.pin(revision, 'begin');
+    const sendFiles = () => {
+      if (this.#stopped) return;
+      // The pin also bounds what the view retains for a dashboard that reads slowly.
+      if (revision > 0 && node.viewAt(revision) === 'compacted')
+        return this.#end('the client reads too slowly');
+      const slice = new Slice(this.#deps.clock, limits.webScanFiles);
+      let left: number = limits.webOldFiles;
+      while (sink.unsentBytes() <= limits.webUnsentBytesMax) {
+        if (left === 0 || slice.isOver) return this.#schedule(0, sendFiles);
+        const { done, value } = steps.next();
+        if (done === true) {
+          node.pin(revision, 'end');
+          return this.#follow(glob, nextRevision(revision));
+        }
+        slice.spend(1);
+        if (value === null || value.item === null) continue;
+        const { path, file } = value.item;
+        this.#send({ seqn: 0, path, body: file.body, rev: file.changed, mut: '' });
+        left--;
+      }
+      this.#schedule(retryMs, sendFiles);
+    };
+    this.#guard(sendFiles);
+  }
+
+  /** Stops sending. Idempotent. */
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+    this.#cancel?.();
+  }
+
+  #schedule(ms: number, then: () => void): void {
+    this.#timer = this.#deps.clock.after(ms, () => this.#guard(then));
+  }
+
+  #guard(task: () => void): void {
+    try {
+      task();
+    } catch (error) {
+      this.#onError(error);
+    }
+  }
+
+  #onError(error: unknown): void {
+    this.#deps.errors.report('web', error, 'event stream');
+    this.#end('internal error');
+  }
+
+  #follow(glob: Glob, from: Event['revision']): void {
+    const { node } = this.#deps;
+    const watcher: EventWatcher & ErrorBoundary = {
+      event: (event) => this.#guard(() => this.#onEvent(event)),
+      compacted: () => this.#end('changes were missed'),
+      threw: (error) => this.#onError(error),
+    };
+    const cancel = node.watch(glob, from, watcher);
+    if (this.#stopped) cancel();
+    else this.#cancel = cancel;
+  }
+
+  #onEvent({ kind, path, body, revision }: Event): void {
+    const { node, sink } = this.#deps;
+    if (this.#stopped) return;
+    if (!node.serves()) return this.#end('the state of this node is condemned');
+    if (sink.unsentBytes() > limits.webUnsentBytesMax)
+      return this.#end('the client is not reading');
+    const rev = { set: revision, delete: 0, nop: -3 }[kind];
+    const mut =
+      kind === 'nop' ? 'nop:' : `-1:${path}${kind === 'set' ? `=${decodeUtf8(body)}` : ''}`;
+    this.#send({ seqn: revision, path, body, rev, mut });
+  }
+
+  #end(reason: string): void {
+    this.stop();
+    this.#deps.sink.close(reason);
+  }
+
+  #send(event: {
+    readonly seqn: number;
+    readonly path: Path;
+    readonly body: Uint8Array;
+    readonly rev: number;
+    readonly mut: string;
+  }): void {
+    const { seqn, path, body, rev, mut } = event;
+    const frame = {
+      Seqn: seqn,
+      Path: path.slice(this.#prefixLength),
+      Body: decodeUtf8(body),
+      Rev: rev,
+      Mut: mut,
+      Err: null,
+      Getter: null,
+    };
+    this.#deps.sink.send(utf8(JSON.stringify(frame)));
+  }
+}

@@ -1,0 +1,90 @@
+import { createHash } from 'node:crypto';
+import { limits } from '../../base/index.ts';
+import { pause } from '../../io/async/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
+import type { MaintenanceRequest } from './maintenance.ts';
+import type { VerificationReport } from './types.ts';
+
+export type MaintenanceSchedulerDeps = {
+  readonly clock: Clock;
+  /** The node's address, which determines its time slot. */
+  readonly address: string;
+  /**
+   * Returns true if this node's copier is the active one. It then leaves maintenance to other
+   * nodes, if there are any.
+   */
+  readonly isCopying: () => boolean;
+  /**
+   * Performs one maintenance run, until the signal aborts. Resolves to `null` if the run failed.
+   */
+  readonly runMaintenance: (
+    turn: MaintenanceRequest,
+    signal: AbortSignal,
+  ) => Promise<VerificationReport | null>;
+};
+
+export const noVerification: VerificationReport = {
+  atMs: null,
+  tookMs: null,
+  failedMs: null,
+  trouble: null,
+};
+
+/**
+ * Schedules backup maintenance. Each node runs it hourly at its own offset, and usually finds
+ * nothing to do. Concurrent runs are harmless because they store the same objects.
+ */
+export class MaintenanceScheduler {
+  readonly #deps: MaintenanceSchedulerDeps;
+  readonly #stop = new AbortController();
+  #verification = noVerification;
+
+  constructor(deps: MaintenanceSchedulerDeps) {
+    this.#deps = deps;
+  }
+
+  get proof(): VerificationReport {
+    return this.#verification;
+  }
+
+  start(): void {
+    void this.#run();
+  }
+
+  /** Cancels maintenance, to free the machine for copying the last writes. */
+  stop(): void {
+    this.#stop.abort();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, address } = this.#deps;
+    const { signal } = this.#stop;
+    // Delay the first run, because a starting node is busy and nodes that start together should not
+    // run together.
+    await pause(clock, limits.backupFirstLookMs, signal);
+    await this.#runOnce(false);
+    await pause(clock, slotOffset(address) * limits.backupUpkeepMs, signal);
+    while (!signal.aborted) {
+      await this.#runOnce(true);
+      await pause(clock, limits.backupUpkeepMs, signal);
+    }
+  }
+
+  async #runOnce(mayWork: boolean): Promise<void> {
+    const { isCopying, runMaintenance: turn } = this.#deps;
+    const { signal } = this.#stop;
+    if (signal.aborted) return;
+    const proof = await turn(
+      { mayWork, isCopying: isCopying(), proof: this.#verification },
+      signal,
+    );
+    if (proof !== null) this.#verification = proof;
+    // The run may have been killed for using too much memory. A read-only run needs little and
+    // still detects overdue verification.
+    else if (mayWork) await this.#runOnce(false);
+  }
+}
+
+/** Returns the node's offset within the maintenance interval, from 0 to 1. */
+const slotOffset = (address: string): number =>
+  createHash('sha256').update(address).digest().readUInt32BE() / 2 ** 32;

@@ -1,0 +1,219 @@
+// One maintenance run on a backup store: prunes old objects, merges increments, and verifies the
+// backup with a test restore.
+import { ClusterError, type Lineage, limits, sameLineage } from '../../base/index.ts';
+import type { Clock, Logger, StoredObject } from '../../io/interfaces/index.ts';
+import {
+  type BackupStore,
+  listAllFullCopies,
+  listIncrements,
+  type StoredEpoch,
+} from './catalogue.ts';
+import { checkStore } from './marker.ts';
+import { findUnmerged, mergeIncrements } from './merge.ts';
+import { NodeView } from './node-view.ts';
+import { prune } from './prune.ts';
+import { formatWallTime } from './restore.ts';
+import type { EpochObjects, RetentionPolicy } from './retention.ts';
+import { isCorrupt } from './seal.ts';
+import { listEpochs } from './stored-epochs.ts';
+import type { NodeLog, VerificationReport } from './types.ts';
+import {
+  findVerifiedFullCopy,
+  listVerifications,
+  storeNodeState,
+  verificationDueMs,
+  verifyBackup,
+} from './verify.ts';
+
+export type MaintenanceRequest = {
+  /** False to only read the verification status. */
+  readonly mayWork: boolean;
+  /** If true, this node waits an extra hour so that another node does the work. */
+  readonly isCopying: boolean;
+  /** The previous verification report. */
+  readonly proof: VerificationReport;
+};
+
+export type MaintenanceDeps = BackupStore & {
+  readonly node: NodeLog;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Returns the wall time in ms since 1970. */
+  readonly wallMs: () => number;
+  readonly keep: RetentionPolicy;
+};
+
+/**
+ * @returns the updated verification report, or `null` if there was nothing to maintain or the store
+ * or node was unreachable.
+ */
+export async function runMaintenance(
+  deps: MaintenanceDeps,
+  request: MaintenanceRequest,
+): Promise<VerificationReport | null> {
+  const maintenance = new MaintenanceRun(deps);
+  return maintenance.attempt(() =>
+    maintenance.run(request).catch((error: unknown) => {
+      if (!isCorrupt(error)) throw error;
+      // Even the store's metadata is unreadable.
+      return { ...request.proof, trouble: error.message };
+    }),
+  );
+}
+
+/** The stored objects of a cluster at the start of a run. */
+type StoreInventory = {
+  readonly nowMs: number;
+  readonly lineage: Lineage;
+  readonly epochs: readonly StoredEpoch[];
+  readonly held: EpochObjects;
+  readonly verifications: readonly StoredObject[];
+};
+
+class MaintenanceRun {
+  readonly #deps: MaintenanceDeps;
+  readonly #node: NodeView;
+  /** Never aborted. A run is cancelled by killing its process. */
+  readonly #never = new AbortController().signal;
+
+  constructor(deps: MaintenanceDeps) {
+    this.#deps = deps;
+    this.#node = new NodeView(deps.node);
+  }
+
+  /**
+   * Runs one step. On failure it logs the error and returns `null`, so that later steps still run.
+   */
+  async attempt<T>(run: () => Promise<T>): Promise<T | null> {
+    try {
+      return await run();
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      this.#deps.logger.info({ why: error.message }, 'backup maintenance failed');
+      return null;
+    }
+  }
+
+  async run({ mayWork, isCopying, proof }: MaintenanceRequest): Promise<VerificationReport | null> {
+    const inventory = await this.#readInventory();
+    if (inventory === null) return null;
+    if (!mayWork) return this.#buildReport(inventory, proof);
+    const { held, nowMs } = inventory;
+    const extraDelayMs = isCopying ? limits.backupUpkeepMs : 0;
+    const isDue = (sinceMs: number | null) => sinceMs !== null && sinceMs + extraDelayMs <= nowMs;
+    // Prune first, because the store may be full.
+    await this.attempt(() => this.#prune(inventory).catch(this.#ignoreDenied));
+    const small = findUnmerged(held.logs);
+    if (isDue((small[0]?.storedMs ?? nowMs) + limits.backupUpkeepMs)) {
+      await this.attempt(() => mergeIncrements(this.#deps, inventory.lineage, small));
+    }
+    if (!isDue(verificationDueMs(held, inventory.verifications.at(-1)?.storedMs ?? null)))
+      return this.#buildReport(inventory, proof);
+    const result = await this.attempt(() => this.#verify(inventory));
+    const fulls = await listAllFullCopies(this.#deps.store, inventory.lineage);
+    const verifications = await listVerifications(this.#deps, inventory.lineage);
+    const after = { ...inventory, held: { ...held, fulls }, verifications };
+    return this.#buildReport(after, { ...proof, ...result });
+  }
+
+  async #readInventory(): Promise<StoreInventory | null> {
+    const summary = await this.#node.status(this.#never);
+    if (summary === null) return null;
+    const { lineage } = summary;
+    await checkStore(this.#deps);
+    const epochs = await listEpochs(this.#deps, lineage.clusterId);
+    const newest = epochs.findLast(({ state }) => state === 'begun');
+    // The copier has not registered its epoch yet, or the cluster has a successor that now owns the
+    // data.
+    if (newest === undefined || !sameLineage(newest.claim.lineage, lineage)) return null;
+    const nowMs = await this.#deps.store.nowMs();
+    const verifications = await listVerifications(this.#deps, lineage);
+    return { nowMs, lineage, epochs, held: await this.#listObjects(lineage), verifications };
+  }
+
+  async #listObjects(lineage: Lineage): Promise<EpochObjects> {
+    const { store } = this.#deps;
+    return {
+      logs: await listIncrements(store, lineage),
+      fulls: await listAllFullCopies(store, lineage),
+    };
+  }
+
+  /**
+   * Verifies the backup with a test restore. If that fails, stores a full copy of the node's state
+   * instead.
+   */
+  async #verify({ lineage, nowMs }: StoreInventory): Promise<Partial<VerificationReport>> {
+    const { clock, logger, wallMs } = this.#deps;
+    const startMs = clock.now();
+    try {
+      const { damage, index } = await verifyBackup(this.#deps, lineage);
+      const tookMs = Math.round(clock.now() - startMs);
+      for (const what of damage) logger.error({ what }, 'worked around damage in the backup');
+      logger.info({ index, tookMs }, 'the backup was verified by a test restore');
+      return { atMs: null, tookMs };
+    } catch (error) {
+      if (!isCorrupt(error)) throw error;
+      const problem = error.message;
+      logger.error(
+        { error: problem },
+        'the backup cannot be restored; storing a new full copy from the node',
+      );
+      await this.attempt(() => storeNodeState(this.#deps, this.#node, wallMs(), this.#never));
+      return { failedMs: nowMs, trouble: problem };
+    }
+  }
+
+  /**
+   * Builds the report from the store's records too, because another node may have verified the
+   * backup.
+   */
+  async #buildReport(
+    { held, nowMs, verifications }: StoreInventory,
+    known: VerificationReport,
+  ): Promise<VerificationReport> {
+    const { fulls, logs } = held;
+    const proofs = [await findVerifiedFullCopy(this.#deps, fulls), verifications.at(-1)];
+    const atMs = Math.max(...proofs.map((proof) => proof?.storedMs ?? 0)) || null;
+    const isOwn = known.atMs === null || known.atMs === atMs;
+    const summary = { atMs, tookMs: isOwn ? known.tookMs : null };
+    if (known.failedMs !== null && known.failedMs >= (atMs ?? 0)) return { ...known, ...summary };
+    const sinceMs = atMs ?? (logs[0] ?? fulls[0])?.storedMs ?? nowMs;
+    const isLate = nowMs - sinceMs >= limits.backupUnprovedMs;
+    const problem = isLate
+      ? `no test restore has succeeded since ${formatWallTime(sinceMs)}`
+      : null;
+    return { ...summary, failedMs: null, trouble: problem };
+  }
+
+  /** Ignores a denied deletion. Some operators deliberately make their backup undeletable. */
+  readonly #ignoreDenied = (error: unknown): void => {
+    if (!(error instanceof ClusterError) || error.code !== 'ERR_STORE_REFUSED') throw error;
+    this.#deps.logger.debug({ why: error.message }, 'not permitted to prune the backup');
+  };
+
+  async #prune({ epochs, held, lineage, nowMs, verifications }: StoreInventory): Promise<void> {
+    const { keep, logger, wallMs } = this.#deps;
+    let endMs: number | null = null;
+    let isVerified = false;
+    let removed = 0;
+    for (const { claim, state, storedMs } of epochs.toReversed()) {
+      // Its objects were pruned long ago.
+      if (state === 'given up' && nowMs - storedMs > 2 * limits.backupGraceMs) continue;
+      const isNewest = sameLineage(claim.lineage, lineage);
+      const objects = isNewest ? held : await this.#listObjects(claim.lineage);
+      // Use the earlier of the two clocks, so that one that runs ahead deletes nothing.
+      const when = {
+        nowMs: Math.min(nowMs, wallMs()),
+        // An abandoned epoch is never restored.
+        endMs: state === 'given up' ? 0 : endMs,
+      };
+      const done = await prune(this.#deps, objects, keep, when, isVerified);
+      isVerified ||= done.isProved;
+      removed += done.removed;
+      if (state === 'begun') endMs = storedMs;
+    }
+    await this.#deps.store.remove(verifications.slice(0, -1).map(({ name }) => name));
+    if (removed > 0) logger.debug({ removed }, 'pruned old objects from the backup');
+  }
+}

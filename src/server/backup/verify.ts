@@ -1,0 +1,130 @@
+// Verification by test restore. The result is stored as a full copy, which verifies all increments
+// since the previous one.
+import { ClusterError, type Lineage, limits, noBytes } from '../../base/index.ts';
+import { apply, type TreeState } from '../../core/tree/index.ts';
+import type { StoredObject } from '../../io/interfaces/index.ts';
+import { decodeEntry, toChange } from '../../protocol/index.ts';
+import { type BackupStore, listFullCopies, type StoredFullCopy } from './catalogue.ts';
+import { hashEntry, noHash } from './entries.ts';
+import { readFullCopy, storeFullCopy } from './full-copy.ts';
+import { findUnmerged } from './merge.ts';
+import { verifiedName, verifiedPrefix } from './names.ts';
+import type { NodeView } from './node-view.ts';
+import { type RestoreDeps, restore } from './restore.ts';
+import { type EpochObjects, finalIncrements } from './retention.ts';
+import { isCorrupt, seal } from './seal.ts';
+
+/** When the next test restore is due, by the store's clock; `null` if nothing is stored. */
+export function verificationDueMs(
+  { logs, fulls }: EpochObjects,
+  verifiedMs: number | null,
+): number | null {
+  const latest = fulls.findLast(({ isWhole }) => isWhole);
+  const since = [...finalIncrements(logs), ...findUnmerged(logs)]
+    .filter(({ last }) => last > (latest?.index ?? 0))
+    .sort((a, b) => a.storedMs - b.storedMs);
+  const [first] = since;
+  if (first === undefined) {
+    // Stored objects can be damaged while the cluster is idle, too.
+    return latest ? Math.max(latest.storedMs, verifiedMs ?? 0) + limits.backupFullMs : null;
+  }
+  const bytesMax = Math.max(limits.backupFullBytesMin, latest?.bytes ?? 0);
+  let bytes = 0;
+  const beyond = since.find((log) => {
+    bytes += log.bytes;
+    return bytes > bytesMax;
+  });
+  const byAge = (latest ?? first).storedMs + limits.backupFullMs;
+  return Math.min(byAge, beyond?.storedMs ?? byAge);
+}
+
+/** Returns the latest full copy that was created by a test restore. */
+export async function findVerifiedFullCopy(
+  backupStore: BackupStore,
+  fulls: readonly StoredFullCopy[],
+): Promise<StoredFullCopy | null> {
+  for (const full of fulls.toReversed()) {
+    if (full.isWhole && (await isVerified(backupStore, full))) return full;
+  }
+  return null;
+}
+
+async function isVerified(backupStore: BackupStore, { full }: StoredFullCopy): Promise<boolean> {
+  try {
+    return (await readFullCopy(backupStore, full)).isRestored;
+  } catch (error) {
+    if (isCorrupt(error)) return false;
+    throw error;
+  }
+}
+
+/** The records of test restores that made no full copy. */
+export async function listVerifications(
+  { store }: BackupStore,
+  lineage: Lineage,
+): Promise<StoredObject[]> {
+  const records: StoredObject[] = [];
+  for await (const record of store.list(`${verifiedPrefix(lineage)}/`)) records.push(record);
+  return records;
+}
+
+/**
+ * Restores the latest state and stores it as a full copy. If an intact copy of it exists, only records the success.
+ *
+ * @throws ERR_BACKUP_CORRUPT if it cannot be restored.
+ */
+export async function verifyBackup(
+  deps: RestoreDeps,
+  lineage: Lineage,
+): Promise<{ readonly index: number; readonly damage: readonly string[] }> {
+  const restored = await restore(deps, lineage, { kind: 'newest' });
+  const { state, wallMs, place, damage } = restored;
+  const { store, key } = deps;
+  if (damage.length === 0 && (await listFullCopies(store, lineage)).at(-1)?.index === place.index) {
+    const name = verifiedName(lineage, Math.floor(await store.nowMs()));
+    await store.create(name, seal(name, noBytes, key));
+  } else {
+    await storeFullCopy(deps, lineage, state, { wallMs, entryHash: place.hash, isRestored: true });
+  }
+  return { index: place.index, damage };
+}
+
+/**
+ * Stores a full copy of the node's current state, as a new base when the stored log cannot be
+ * restored to its end.
+ */
+export async function storeNodeState(
+  backupStore: BackupStore,
+  node: NodeView,
+  nowMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const nodeState = await node.status(signal);
+  if (nodeState === null) return;
+  let state = await node.state(signal);
+  let entryHash: Uint8Array = noHash;
+  // Replay the log too, because the snapshot may predate the damage.
+  while (state.appliedIndex < nodeState.committed.index) {
+    const { appliedIndex: index, appliedTerm: term } = state;
+    const { entries = [] } = (await node.after({ index, term }, 0, signal)) ?? {};
+    const last = entries.at(-1);
+    if (last === undefined) throw compactedError();
+    state = entries.reduce(applyEntry, state);
+    entryHash = hashEntry(last);
+  }
+  const wallMs = node.wallMsAt(state.clusterTime) ?? nowMs;
+  await storeFullCopy(backupStore, nodeState.lineage, state, {
+    wallMs,
+    entryHash,
+    isRestored: false,
+  });
+}
+
+const applyEntry = (state: TreeState, entry: Uint8Array): TreeState =>
+  apply(state, toChange(decodeEntry(entry))).state;
+
+const compactedError = (): ClusterError =>
+  new ClusterError(
+    'ERR_COMPACTED',
+    'the log was compacted past the snapshot that was being copied',
+  );

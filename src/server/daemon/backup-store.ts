@@ -1,0 +1,72 @@
+import { readFileSync } from 'node:fs';
+import { ClusterError } from '../../base/index.ts';
+import { openStore } from '../../io/object-store/index.ts';
+import { systemClock, systemErrorCode } from '../../io/system/index.ts';
+import {
+  type BackupKey,
+  type BackupStore,
+  parseBackupKey,
+  type RestoredState,
+  type RestoreTarget,
+  restoreCluster,
+  type StoredCluster,
+} from '../backup/index.ts';
+
+type Env = Parameters<typeof openStore>[1];
+
+/** Selects a backup store, a cluster in it, and a state of that cluster. */
+export type StateRequest = {
+  readonly url: string;
+  readonly keyFile: string | null;
+  /**
+   * The cluster's name, or its id if the name is ambiguous. `null` selects the only cluster in the
+   * store.
+   */
+  readonly cluster: string | null;
+  readonly wanted: RestoreTarget;
+  readonly progress: (step: string) => void;
+};
+
+/**
+ * Reads a state from a backup into memory. @throws the errors of `openBackupStore` and
+ * `restoreCluster`.
+ */
+export async function readBackupState(
+  { url, keyFile, cluster, wanted, progress }: StateRequest,
+  env: Env,
+): Promise<{
+  readonly backupStore: BackupStore;
+  readonly cluster: StoredCluster;
+  readonly restored: RestoredState;
+}> {
+  const backupStore = await openBackupStore(url, keyFile, env);
+  const deps = { ...backupStore, clock: systemClock(), progress };
+  return { backupStore, ...(await restoreCluster(deps, cluster, wanted)) };
+}
+
+/**
+ * Opens the backup store at `url` with its encryption key. Credentials are read from `env`.
+ *
+ * @throws ERR_BAD_ARGUMENT if the URL or the key file is invalid.
+ */
+export async function openBackupStore(
+  url: string,
+  keyFile: string | null,
+  env: Env,
+): Promise<BackupStore> {
+  const key = keyFile === null ? null : readKey(keyFile);
+  return { store: await openStore(url, env), key };
+}
+
+function readKey(file: string): BackupKey {
+  let bytes: Uint8Array;
+  try {
+    bytes = readFileSync(file);
+  } catch (error) {
+    const reason =
+      systemErrorCode(error) === 'ENOENT' ? 'it does not exist' : systemErrorCode(error);
+    const message = `Cannot read the key file "${file}": ${reason}; correct -backup-key, or restore the file from your saved copy`;
+    throw new ClusterError('ERR_BAD_ARGUMENT', message, { cause: error });
+  }
+  return parseBackupKey(bytes, file);
+}

@@ -1,0 +1,62 @@
+import { parseLogLevel } from '../../base/index.ts';
+import { connect } from '../../client/connect/index.ts';
+import type { Client } from '../../client/index.ts';
+import type { Clock, Logger, TlsTexts } from '../../io/interfaces/index.ts';
+import { bareHost, hostOf, pinoLogger, systemClock } from '../../io/system/index.ts';
+import type { BackupStore, NodeLog } from '../backup/index.ts';
+import { openBackupStore } from './backup-store.ts';
+import type { CopierConfig } from './copier-process.ts';
+
+export type CopierEnvironment = BackupStore & {
+  readonly node: NodeLog;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly wallMs: () => number;
+};
+
+/** Creates the dependencies shared by the copier and maintenance processes. */
+export async function createCopierEnvironment(
+  orders: CopierConfig,
+  tls: () => TlsTexts | null,
+): Promise<CopierEnvironment> {
+  const { backup, logLevel } = orders;
+  return {
+    ...(await openBackupStore(backup.url, backup.keyFile, process.env)),
+    node: createNodeLog(orders, tls),
+    clock: systemClock(),
+    logger: pinoLogger(parseLogLevel(logLevel) ?? 'info', { copier: true }),
+    wallMs: Date.now,
+  };
+}
+
+/**
+ * Connects lazily, because the node may not be listening yet and stops listening between instances.
+ */
+function createNodeLog(
+  { address, listen, clusterName, secret }: CopierConfig,
+  tls: () => TlsTexts | null,
+): NodeLog {
+  // The certificate names the advertised host, but the copier connects to the listening address.
+  const certifiedHost = bareHost(hostOf(address));
+  let client: Promise<Client> | null = null;
+  const open = (): Promise<Client> => {
+    const texts = tls();
+    client ??= connect({
+      addresses: [listen],
+      onlyThese: true,
+      clusterName,
+      secret,
+      sessionLengthMs: null,
+      client: 'doozerd copier',
+      tls: texts === null ? false : () => ({ ...(tls() ?? texts), certifiedHost }),
+    }).catch((error: unknown) => {
+      client = null;
+      throw error;
+    });
+    return client;
+  };
+  return {
+    entries: async (after, options) => (await open()).admin.entries(after, options),
+    state: async (options) => (await open()).admin.state(options),
+  };
+}

@@ -1,0 +1,185 @@
+import {
+  assert,
+  ClusterError,
+  clusterId,
+  encodeBase32,
+  firstMembership,
+  limits,
+  logIndex,
+  type Membership,
+  type NodeId,
+  noTime,
+  soleMembership,
+  term,
+  utf8,
+} from '../../base/index.ts';
+import { clusterNameFile, nameServiceFile, nodeFile, slotPath } from '../../core/paths/index.ts';
+import { type Command, defaultTreeLimits, newestVersion } from '../../core/tree/index.ts';
+import { pause } from '../../io/async/index.ts';
+import type { Recovered } from '../../io/interfaces/index.ts';
+import type { NodeHandle } from '../node/index.ts';
+import { BackupSearch, restoreCluster } from './auto-restore.ts';
+import { type BootstrapPermission, throwIfAborted } from './discovery.ts';
+import type { NodeStore } from './node-store.ts';
+import { configuredAddresses, type InstanceDeps, type RestorableCluster } from './types.ts';
+import { WaitLogger } from './wait-logger.ts';
+
+/** The behaviour version of clusters that this release bootstraps. */
+const behaviourVersion = newestVersion;
+const idBytes = 10;
+const bootstrapRetryMs = 50;
+
+/** Returns true if the log has never had an entry. */
+export const isLogEmpty = ({ snapshot, entries }: Recovered): boolean =>
+  snapshot.index === 0 && entries.length === 0;
+
+/**
+ * Bootstraps a cluster immediately if the log is empty and no other nodes are configured. Returns
+ * the resulting log contents.
+ */
+export async function bootstrapIfAlone(deps: InstanceDeps, store: NodeStore): Promise<Recovered> {
+  const { options, mustAttach, through } = deps;
+  const { recovered, note } = store;
+  if (!isLogEmpty(recovered)) return recovered;
+  const { founders } = options;
+  if (founders !== undefined) return saveFirstEntry(firstMembership(founders), store);
+  const knowsOtherNodes = configuredAddresses(options).length > 0 || options.bootUri !== null;
+  if (mustAttach || note !== null || knowsOtherNodes || through.length > 0) return recovered;
+  if (store.lineage !== null) {
+    throw new ClusterError(
+      'ERR_BAD_ARGUMENT',
+      `Cannot start from "${options.dataDirectory}": the node started to join cluster "${options.clusterName}" but has no data yet; start it with -a and the address of a member`,
+    );
+  }
+  for (;;) {
+    const back = await waitForBackup(deps, store);
+    if (back === null) return saveFirstEntry(soleMembership(store.nodeId, deps.address), store);
+    const restored = await restoreCluster(back, deps, store);
+    if (restored !== null) return restored;
+  }
+}
+
+/**
+ * Polls the backup store when there are no other nodes to query. Returns `null` if the store has no
+ * record of this cluster.
+ */
+async function waitForBackup(
+  deps: InstanceDeps,
+  { nodeId }: NodeStore,
+): Promise<RestorableCluster | null> {
+  const { clock } = deps.env;
+  const waitLogger = new WaitLogger(clock, deps.logger);
+  const backup = new BackupSearch({ deps, nodeId }, deps.stopping);
+  for (;;) {
+    const back = await backup.poll();
+    if (back === null || 'restored' in back) return back;
+    throwIfAborted(deps.stopping);
+    if (back.kind === 'wait') waitLogger.report(back.why, back.isWrong);
+    else
+      waitLogger.report(
+        `to be started with -a ${back.through[0]}, where its cluster is running`,
+        true,
+      );
+    await pause(clock, limits.backupLookMs, deps.stopping);
+  }
+}
+
+/**
+ * Writes the first log entry of a new cluster: the membership with its initial voters. The entry
+ * counts as committed because every voter stores it durably. An earlier crash leaves an empty log,
+ * and the bootstrap is repeated.
+ *
+ * @throws ERR_DISK_FAILED
+ */
+export async function saveFirstEntry(
+  membership: Membership,
+  { log, recovered }: NodeStore,
+): Promise<Recovered> {
+  assert(isLogEmpty(recovered), 'E1: a cluster is bootstrapped only on an empty log');
+  const through = { index: logIndex(1), term: term(1) };
+  const hardState = { term: through.term, votedFor: membership.voters[0] ?? null };
+  const entries = [{ ...through, time: noTime, kind: 'membership' as const, membership }];
+  await log.save({ snapshot: null, hardState, truncateFrom: null, entries, through });
+  return { ...recovered, hardState, entries };
+}
+
+/**
+ * Restores the cluster from its backup, or bootstraps a new one if the permission is still valid.
+ */
+export async function bootstrapOrRestore(
+  { isGood, back }: BootstrapPermission,
+  deps: InstanceDeps,
+  store: NodeStore,
+): Promise<Recovered | null> {
+  // The backup store decides which node restores, because a restore may outlast the permission.
+  if (back !== undefined) return restoreCluster(back, deps, store);
+  const membership = soleMembership(store.nodeId, deps.address);
+  return isGood() ? saveFirstEntry(membership, store) : null;
+}
+
+/** Proposes the command that initialises the tree, and retries until it is applied. */
+export function proposeBootstrap(
+  node: NodeHandle,
+  deps: InstanceDeps,
+  isOver: () => boolean,
+): void {
+  const command = createBootstrapCommand(node.id, deps);
+  const propose = (): void => {
+    if (isOver() || node.view().lineage !== null) return;
+    // Retry after a delay. A failed node rejects proposals synchronously, so an immediate retry
+    // would loop forever.
+    const failed = () => deps.env.clock.after(bootstrapRetryMs, propose);
+    node.propose(command, { applied: () => {}, failed });
+  };
+  propose();
+}
+
+/**
+ * Builds the tree's first command: revisions 1 to 6 as the legacy doozerd wrote them, plus any
+ * additional voter slots.
+ */
+function createBootstrapCommand(
+  id: NodeId,
+  { env: world, options, address }: InstanceDeps,
+): Command {
+  const { clusterName: name, founders, seeds = [], bootUri, version } = options;
+  const files = [
+    { path: clusterNameFile, body: utf8(name) },
+    { path: nodeFile(id, 'addr'), body: utf8(address) },
+    { path: nodeFile(id, 'hostname'), body: utf8(world.hostname) },
+    { path: nodeFile(id, 'version'), body: utf8(version) },
+    { path: slotPath('0'), body: utf8(id) },
+  ];
+  const holders = founders === undefined ? seeds.map(() => '') : [...founders.keys()];
+  for (const [slot, holder] of holders.entries()) {
+    if (slot > 0) files.push({ path: slotPath(String(slot)), body: utf8(holder) });
+  }
+  // With a separate boot cluster, the cluster is not announced in its own tree.
+  if (bootUri === null) files.push({ path: nameServiceFile(name, id), body: utf8(address) });
+  return {
+    kind: 'found',
+    lineage: {
+      clusterId: clusterId(encodeBase32(world.random.bytes(idBytes))),
+      epoch: 1,
+      epochId: '',
+    },
+    name,
+    behaviourVersion,
+    limits: { ...defaultTreeLimits, valueBytesMax: limits.valueBytesMax },
+    files,
+  };
+}
+
+/**
+ * Verifies that the bootstrap permission is still valid. Without a data directory it expires with
+ * its lease in the boot cluster, and another node may then have bootstrapped.
+ *
+ * @throws ERR_NO_LEASE if it has expired.
+ */
+export function checkPermissionValid(permission: BootstrapPermission | null): void {
+  if (permission?.boot === undefined || permission.isGood()) return;
+  throw new ClusterError(
+    'ERR_NO_LEASE',
+    'Cannot bootstrap the cluster: this process was paused for so long that another node may have done so; restart it',
+  );
+}

@@ -1,0 +1,65 @@
+import { pause } from '../../io/async/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
+import type { Node } from '../node/index.ts';
+import { queryCluster } from './query.ts';
+import { configuredAddresses, type InstanceDeps } from './types.ts';
+
+const stepTimeoutMs = 2000;
+const pollIntervalMs = 10;
+
+/**
+ * Prepares a node for shutdown. It transfers leadership to another voter, and an in-memory node
+ * leaves the cluster permanently. Each step is limited to `stepTimeoutMs`, and a failure does not
+ * prevent the shutdown. If a backup is configured, the last writes are copied to it.
+ */
+export async function handOver(node: Node, deps: InstanceDeps): Promise<void> {
+  const lastCopy = deps.env.backup?.lastCopy;
+  node.drain(lastCopy === undefined);
+  await Promise.all([giveUpLeadership(node, deps), lastCopy && flushBackup(node, deps, lastCopy)]);
+}
+
+/**
+ * Waits for pending proposals and then flushes the backup. The node accepts no new writes by now,
+ * so every acknowledged write is committed locally.
+ */
+async function flushBackup(
+  node: Node,
+  { env: { clock } }: InstanceDeps,
+  lastCopy: () => Promise<void>,
+): Promise<void> {
+  const untilMs = clock.now() + stepTimeoutMs;
+  const never = new AbortController().signal;
+  while (node.counts().proposalsWaiting > 0 && clock.now() < untilMs) {
+    await pause(clock, pollIntervalMs, never);
+  }
+  await lastCopy();
+}
+
+async function giveUpLeadership(node: Node, deps: InstanceDeps): Promise<void> {
+  const { options, env: world } = deps;
+  const { id } = node;
+  const { raft } = node.status();
+  const members = node.otherAddresses();
+  // A node that has just attached may not know the members yet.
+  const addresses = members.length > 0 ? members : configuredAddresses(options);
+  if (addresses.length === 0) return;
+  if (raft.role === 'leader')
+    await runWithTimeout(world.clock, () => node.transferLeadership(null));
+  if (options.dataDirectory !== null) return;
+  await runWithTimeout(world.clock, (signal) =>
+    queryCluster(deps, id, { addresses, signal }, (client) =>
+      client.changeMembership({ kind: 'remove', id }, null, { signal }),
+    ),
+  );
+}
+
+/** Runs `action` and aborts it after `stepTimeoutMs`. */
+async function runWithTimeout(
+  clock: Clock,
+  action: (signal: AbortSignal) => Promise<unknown>,
+): Promise<void> {
+  const controller = new AbortController();
+  const done = action(controller.signal).catch(() => {});
+  await Promise.race([done, pause(clock, stepTimeoutMs, controller.signal)]);
+  controller.abort();
+}

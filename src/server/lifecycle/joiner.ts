@@ -1,0 +1,156 @@
+import { isVoter, type Lineage } from '../../base/index.ts';
+import type { Node } from '../node/index.ts';
+import { attach } from './attach.ts';
+import { BackupSearch } from './auto-restore.ts';
+import { discoverByBootCluster, parseBootCluster } from './boot-cluster.ts';
+import { type BootstrapPermission, tryAttach } from './discovery.ts';
+import type { NodeStore } from './node-store.ts';
+import { discoverBySeeds } from './seeds.ts';
+import { configuredAddresses, type InstanceDeps } from './types.ts';
+
+/** How long an attached node waits to hear from a leader before it attaches again. */
+const reattachIntervalMs = 5000;
+const attachTimeoutMs = 10_000;
+/** Timeout for one attach attempt during discovery, which then polls again. */
+const attachAttemptMs = 4000;
+
+export type JoinerDeps = {
+  readonly deps: InstanceDeps;
+  readonly store: NodeStore;
+  readonly node: Node;
+  /**
+   * Returns true if the node belongs to a cluster, even if it has only recorded the lineage or
+   * received the first entries.
+   */
+  readonly belongs: () => boolean;
+  /** Checks whether the cluster has removed this node and, if so, makes it rejoin. */
+  readonly checkIfRemoved: () => void;
+  /**
+   * Called once the cluster has added the node. Resolves when the data directory records that.
+   * `lineage` is `null` if the response did not identify the cluster.
+   */
+  readonly attached: (lineage: Lineage | null) => Promise<void>;
+  /** Aborted when the node instance stops. */
+  readonly over: AbortSignal;
+};
+
+/**
+ * Attaches a node to its cluster: initially when the node is empty, and again whenever no leader
+ * contacts it.
+ */
+export class Joiner {
+  readonly #deps: JoinerDeps;
+  #isAttaching = false;
+
+  constructor(deps: JoinerDeps) {
+    this.#deps = deps;
+  }
+
+  get isAttaching(): boolean {
+    return this.#isAttaching;
+  }
+
+  /**
+   * Joins an empty node to its cluster according to the options. Returns `null` once joined, or a
+   * permission to bootstrap.
+   *
+   * @throws ERR_UNREACHABLE if only attach addresses were given and none responded;
+   * ERR_WRONG_CLUSTER; ERR_ACCESS_DENIED; ERR_CANCELLED if the signal aborts.
+   */
+  async join(): Promise<BootstrapPermission | null> {
+    const { deps, store, node, belongs, over } = this.#deps;
+    const { options, mustAttach } = deps;
+    const hasSeeds = (options.seeds ?? []).length > 0;
+    const isKnown = store.lineage !== null;
+    const boot = parseBootCluster(options);
+    const backup = new BackupSearch({ deps, nodeId: node.id }, over);
+    const newcomer = {
+      deps,
+      nodeId: node.id,
+      attach: (through: readonly string[]) => this.#attach(attachAttemptMs, through),
+      belongs,
+      // A non-zero term means that another node treats this one as a member and will replicate to
+      // it.
+      mayBootstrap: () => node.status().raft.term === 0,
+      findBackup: () => backup.poll(),
+    };
+    if (mustAttach || store.note !== null || (hasSeeds && isKnown)) {
+      await this.#attach(Number.POSITIVE_INFINITY);
+      return null;
+    }
+    if (hasSeeds) return discoverBySeeds(newcomer, over);
+    if (boot === null) {
+      await this.#attach(attachTimeoutMs);
+      return null;
+    }
+    const isAttached =
+      options.attach.length > 0 &&
+      (await tryAttach(() => this.#attach(attachTimeoutMs), over)) === null;
+    return isAttached ? null : discoverByBootCluster(newcomer, boot, isKnown, over);
+  }
+
+  /**
+   * Schedules a periodic check for a missing leader.
+   *
+   * A spare without a leader attaches again. It may have been dropped before it received anything,
+   * or added by an entry that was never committed, so that no other node knows about it. A voter
+   * checks whether it was removed, because all the nodes that it asks for votes may have left too.
+   */
+  scheduleLeaderCheck(wasLeaderless = false): void {
+    const { deps, node, over } = this.#deps;
+    deps.env.clock.after(reattachIntervalMs, () => {
+      if (over.aborted) return;
+      const { raft } = node.status();
+      const isLeaderless = raft.leader === null;
+      const hasVote = isVoter(raft.membership, node.id);
+      if (isLeaderless && wasLeaderless && hasVote) this.#deps.checkIfRemoved();
+      if (!isLeaderless || !wasLeaderless || hasVote || this.#attachAddresses().length === 0) {
+        this.scheduleLeaderCheck(isLeaderless);
+        return;
+      }
+      this.#attach(this.#reattachTimeoutMs()).then(
+        () => this.scheduleLeaderCheck(),
+        (error: unknown) => {
+          deps.logger.debug({ error: String(error) }, 'failed to reattach, will retry');
+          this.scheduleLeaderCheck(true);
+        },
+      );
+    });
+  }
+
+  /** Returns how long a node that lost contact with its cluster keeps trying to attach. */
+  #reattachTimeoutMs(): number {
+    const { deps, store } = this.#deps;
+    const { seeds = [], bootUri } = deps.options;
+    const usesDiscovery = seeds.length > 0 || bootUri !== null;
+    const retriesForever = deps.mustAttach || store.note !== null || usesDiscovery;
+    return retriesForever ? Number.POSITIVE_INFINITY : attachTimeoutMs;
+  }
+
+  #attachAddresses(): string[] {
+    const { deps, node, store } = this.#deps;
+    const { options, address, through } = deps;
+    const noted = store.note?.addresses ?? [];
+    const all = [...configuredAddresses(options), ...through, ...noted, ...node.otherAddresses()];
+    return [...new Set(all)].filter((other) => other !== address);
+  }
+
+  async #attach(
+    withinMs: number,
+    through: readonly string[] = this.#attachAddresses(),
+  ): Promise<void> {
+    const { deps, node, store, attached, over } = this.#deps;
+    const known = store.lineage ?? store.note?.lineage ?? null;
+    this.#isAttaching = true;
+    try {
+      const isOlderCopy = () => node.status().isOlderCopy;
+      const plan = { nodeId: node.id, lineage: known, through, withinMs, isOlderCopy };
+      const { lineage, membership } = await attach(deps, plan, over);
+      await attached(lineage);
+      if (over.aborted) return;
+      deps.logger.info({ members: [...membership.addresses.values()] }, 'attached');
+    } finally {
+      this.#isAttaching = false;
+    }
+  }
+}

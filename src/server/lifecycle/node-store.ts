@@ -1,0 +1,204 @@
+import {
+  anyIndex,
+  assert,
+  ClusterError,
+  encodeBase32,
+  type Lineage,
+  type NodeId,
+  sameLineage,
+  type Term,
+} from '../../base/index.ts';
+import type {
+  LogStore,
+  Random,
+  Recovered,
+  SnapshotStore,
+  StartsStore,
+} from '../../io/interfaces/index.ts';
+import type { KnownStarts } from '../../protocol/index.ts';
+import { startsInMemory } from '../node/index.ts';
+import { createMemoryLog, isLost, openWal, type RejoinNote, type Wal } from '../wal/index.ts';
+import { prepareRejoinAfterLoss } from './data-loss.ts';
+import { generateNodeId } from './removal.ts';
+import type { InstanceDeps } from './types.ts';
+
+/** The storage of one node instance: a data directory, or memory. */
+export type NodeStore = {
+  readonly nodeId: NodeId;
+  /** The cluster that the data directory belongs to, if that has been recorded. */
+  readonly lineage: Lineage | null;
+  readonly recovered: Recovered;
+  readonly log: LogStore;
+  readonly snapshots: SnapshotStore;
+  readonly starts: StartsStore;
+  /** While a rejoin note exists, the node may attach only to the cluster that it names. */
+  readonly note: RejoinNote | null;
+  readonly belongsTo: (lineage: Lineage, behaviourVersion: number) => Promise<void>;
+  readonly attached: () => Promise<void>;
+  /** Writes the rejoin note of a removed node and sets its old data aside. Call `stop` next. */
+  readonly retire: (note: RejoinNote) => Promise<void>;
+  /**
+   * Lets the next instance continue with a directory that is an older copy. Call `stop` next. See
+   * `Wal.resumeAfter`.
+   */
+  readonly resumeAfter: (term: Term, known: KnownStarts) => Promise<void>;
+  readonly stop: () => Promise<void>;
+};
+
+/** @throws ERR_LOCKED, ERR_DISK_CORRUPT or ERR_DISK_FAILED, naming the directory or file. */
+export async function openStore(deps: InstanceDeps): Promise<NodeStore> {
+  const { dataDirectory } = deps.options;
+  return dataDirectory === null ? createMemoryStore(deps) : openDirectoryStore(dataDirectory, deps);
+}
+
+const nonceBytes = 10;
+const generateNonce = (random: Random): string => encodeBase32(random.bytes(nonceBytes));
+
+function createMemoryStore({
+  address,
+  options: { founders = new Map() },
+  env: { random },
+}: InstanceDeps): NodeStore {
+  const { recovered, log, snapshots } = createMemoryLog();
+  const noop = async () => {};
+  return {
+    nodeId:
+      [...founders.keys()].find((id) => founders.get(id) === address) ?? generateNodeId(random),
+    lineage: null,
+    recovered,
+    log,
+    snapshots,
+    starts: startsInMemory(recovered.boot, generateNonce(random)),
+    note: null,
+    belongsTo: noop,
+    attached: noop,
+    retire: noop,
+    resumeAfter: noop,
+    stop: () => log.stop(),
+  };
+}
+
+async function openDirectoryStore(directory: string, deps: InstanceDeps): Promise<NodeStore> {
+  const { env: world, options, logger } = deps;
+  const { wal: sizes } = options;
+  const disk = await world.disk(directory);
+  let wal: Wal | null = null;
+  try {
+    wal = await openWal({ disk, logger, clock: world.clock, ...(sizes && { options: sizes }) });
+    await checkRole(wal, options.isReplica === true);
+    return await recoverOrReset(wal, deps);
+  } catch (error) {
+    await wal?.stop();
+    throw error instanceof ClusterError ? withDirectoryName(directory, disk.name, error) : error;
+  }
+}
+
+/** Adds the data directory to an error from the log, which uses relative file names. */
+const withDirectoryName = (
+  directory: string,
+  diskName: string,
+  cause: ClusterError,
+): ClusterError =>
+  cause.message.includes(diskName)
+    ? cause
+    : new ClusterError(cause.code, `Data directory "${directory}": ${cause.message}`, { cause });
+
+/** Checks the directory's role. Its first start fixes it as a member's or a replica's. */
+async function checkRole(wal: Wal, isReplica: boolean): Promise<void> {
+  if (wal.identity === null) return wal.setReplica(isReplica);
+  if (isReplica === (await wal.isReplica())) return;
+  const reason = isReplica
+    ? 'it belongs to a member: give the replica its own directory with -data'
+    : 'it belongs to a replica: start with -replica, or choose another directory with -data';
+  throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot start: ${reason}`);
+}
+
+function checkClusterName(stored: string, requested: string): void {
+  if (stored === requested) return;
+  throw new ClusterError(
+    'ERR_WRONG_CLUSTER',
+    `Cannot start as cluster "${requested}": this data directory belongs to cluster "${stored}"; start with -c ${stored}, or with another directory`,
+  );
+}
+
+/**
+ * Rejects a sole voter with a suspect log. No other node could restore the missing entries, and
+ * serving without them could lose acknowledged writes.
+ */
+function checkSoleVoterIntact(id: NodeId, { suspect, snapshot, entries }: Recovered): void {
+  // This marker comes from resuming an older copy. Other nodes reported that loss, so this node is
+  // not alone.
+  if (suspect === null || suspect.index === anyIndex) return;
+  const newest = entries.findLast(({ kind }) => kind === 'membership');
+  const { voters, outgoing } =
+    newest?.kind === 'membership' ? newest.membership : snapshot.membership;
+  if (outgoing !== null || voters.length !== 1 || voters[0] !== id) return;
+  const last = entries.at(-1) ?? snapshot;
+  throw new ClusterError(
+    'ERR_DISK_CORRUPT',
+    `Cannot start: this node is the only voter, and it acknowledged entries up to index ${suspect.index} of term ${suspect.term} but its log ends at index ${last.index} of term ${last.term}; restore the data directory from a copy, or discard the missing entries permanently with "doozerd new-epoch DIR" (see "doozerd check DIR" for details)`,
+  );
+}
+
+/** Recovers the data directory. If its data is permanently lost, starts empty as a new node. */
+async function recoverOrReset(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
+  const { clusterName } = deps.options;
+  const { random } = deps.env;
+  try {
+    return await recovered(wal, clusterName, random);
+  } catch (error) {
+    if (!(error instanceof ClusterError) || !isLost(error)) throw error;
+    await wal.writeRejoinNote(await prepareRejoinAfterLoss(deps, wal, error));
+    return recovered(wal, clusterName, random);
+  }
+}
+
+async function recovered(wal: Wal, clusterName: string, random: Random): Promise<NodeStore> {
+  let note = await wal.readRejoinNote();
+  // The lost identity may have used the id in the note. Its boot count is unknown, so that id must
+  // not be reused.
+  if (note !== null && (await wal.wasUsedByUnknown())) {
+    note = { ...note, nodeId: generateNodeId(random) };
+  }
+  // A crash may have occurred between writing the note and setting the data aside.
+  if (note !== null && wal.identity?.nodeId !== note.nodeId) {
+    // The note may be only in the page cache. It prevents a bootstrap, so make it durable before
+    // the other files are moved.
+    await wal.writeRejoinNote(note);
+    await wal.setAside();
+  }
+  checkClusterName(wal.identity?.clusterName ?? note?.clusterName ?? clusterName, clusterName);
+  if (wal.identity === null) {
+    const nodeId = note?.nodeId ?? generateNodeId(random);
+    await wal.createIdentity({ nodeId, lineage: null, clusterName, behaviourVersion: 0 });
+  }
+  const identity = wal.identity;
+  if (identity === null)
+    throw new TypeError('the data directory has no identity after one was created');
+  const found = await wal.recover();
+  checkSoleVoterIntact(identity.nodeId, found);
+  return {
+    nodeId: identity.nodeId,
+    lineage: identity.lineage,
+    recovered: found,
+    log: wal.log,
+    snapshots: wal.snapshots,
+    starts: await wal.begin(found.boot, generateNonce(random)),
+    note,
+    belongsTo: async (lineage, behaviourVersion) => {
+      const { identity: stored } = wal;
+      const known = stored?.lineage ?? null;
+      const isSame = known !== null && sameLineage(known, lineage);
+      if (isSame && stored?.behaviourVersion === behaviourVersion) return;
+      await wal.updateIdentity({ lineage, behaviourVersion });
+    },
+    attached: () => wal.clearRejoinNote(),
+    retire: async (rejoin) => {
+      assert(rejoin.nodeId !== identity.nodeId, 'E2: a removed node rejoins under a new id');
+      await wal.writeRejoinNote(rejoin);
+      await wal.setAside();
+    },
+    resumeAfter: (term, known) => wal.resumeAfter(term, known),
+    stop: () => wal.stop(),
+  };
+}

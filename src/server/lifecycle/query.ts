@@ -1,0 +1,129 @@
+// Helpers for querying other nodes as an ordinary client. Each query opens a connection and always
+// closes it afterwards.
+import { ClusterError, type NodeId } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import type { InstanceDeps, NodeClientOptions } from './types.ts';
+
+/** The addresses to query, and the timeouts. */
+export type QueryTarget = Omit<NodeClientOptions, 'clusterName' | 'secret' | 'client'>;
+type QueryDeps = Pick<InstanceDeps, 'env' | 'options'>;
+
+/** Timeout for a node to report whether it knows a leader. */
+const leaderProbeTimeoutMs = 1500;
+
+const connect = (deps: QueryDeps, self: NodeId, target: QueryTarget): Promise<Client> =>
+  connectAs(`doozerd ${self}`, deps, target);
+
+/**
+ * Connects with the current secret and falls back to the old one. During a secret rotation, nodes
+ * that have not been restarted know only the old secret.
+ */
+export async function connectAs(
+  client: string,
+  { env: world, options }: QueryDeps,
+  target: QueryTarget,
+): Promise<Client> {
+  const { clusterName, secrets } = options;
+  const { rw, oldRw = '' } = secrets;
+  try {
+    return await world.connect({ clusterName, secret: rw, client, ...target });
+  } catch (error) {
+    const isRefused = error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED';
+    if (!isRefused || oldRw === '') throw error;
+    return world.connect({ clusterName, secret: oldRw, client, ...target });
+  }
+}
+
+async function queryAndClose<T>(client: Client, query: (client: Client) => Promise<T>): Promise<T> {
+  try {
+    return await query(client);
+  } finally {
+    await client.close();
+  }
+}
+
+/** Runs `query` against any reachable node in `target.addresses`. */
+export async function queryCluster<T>(
+  deps: QueryDeps,
+  self: NodeId,
+  target: QueryTarget,
+  query: (client: Client) => Promise<T>,
+): Promise<T> {
+  return queryAndClose(await connect(deps, self, target), query);
+}
+
+/** Runs `query` against the node at `address` only, without failing over to other members. */
+export function queryNode<T>(
+  deps: QueryDeps,
+  self: NodeId,
+  address: string,
+  timeoutMs: number,
+  signal: AbortSignal,
+  query: (client: Client) => Promise<T>,
+): Promise<T> {
+  const timeouts = { openTimeoutMs: timeoutMs, connectTimeoutMs: timeoutMs, signal };
+  const only = { addresses: [address], onlyThese: true, sessionLengthMs: null };
+  return queryCluster(deps, self, { ...only, ...timeouts }, query);
+}
+
+/**
+ * Runs `query` against a node that knows a leader. A partitioned node accepts connections too but
+ * would stall the request, so all of `target.addresses` are probed in parallel and the first node
+ * that reports a leader is used.
+ *
+ * @throws ERR_NO_LEADER if nodes responded but none knows a leader; otherwise ERR_WRONG_CLUSTER,
+ * ERR_ACCESS_DENIED, or ERR_UNREACHABLE if no node responded.
+ */
+export async function queryWithLeader<T>(
+  deps: QueryDeps,
+  self: NodeId,
+  target: QueryTarget,
+  query: (client: Client) => Promise<T>,
+): Promise<T> {
+  const probes = target.addresses.map((address) =>
+    connectIfLeaderKnown(deps, self, { ...target, addresses: [address] }),
+  );
+  const first = await Promise.any(probes).catch(throwMostInformative);
+  for (const each of probes) {
+    each.then(
+      (client) => (client === first ? undefined : client.close()),
+      () => {},
+    );
+  }
+  return queryAndClose(first, query);
+}
+
+async function connectIfLeaderKnown(
+  deps: QueryDeps,
+  self: NodeId,
+  target: QueryTarget,
+): Promise<Client> {
+  const { signal, openTimeoutMs = leaderProbeTimeoutMs } = target;
+  const timeoutMs = Math.min(leaderProbeTimeoutMs, openTimeoutMs);
+  const timeouts = { openTimeoutMs: timeoutMs, connectTimeoutMs: timeoutMs };
+  const client = await connect(deps, self, { ...target, ...timeouts });
+  try {
+    const { leader } = await client.status({ timeoutMs, ...(signal && { signal }) });
+    if (leader !== null) return client;
+    throw new ClusterError('ERR_NO_LEADER', `${target.addresses.join()} knows no leader`);
+  } catch (error) {
+    await client.close();
+    throw error;
+  }
+}
+
+/**
+ * Error codes, most informative first. Any of them is reported in preference to an unreachable
+ * node.
+ */
+const errorPriority = ['ERR_NO_LEADER', 'ERR_WRONG_CLUSTER', 'ERR_ACCESS_DENIED'] as const;
+
+function throwMostInformative(error: unknown): never {
+  if (!(error instanceof AggregateError)) throw error;
+  const errors: unknown[] = error.errors;
+  const matches = errorPriority.map((code) =>
+    errors.find((each) => each instanceof ClusterError && each.code === code),
+  );
+  const noAddressError = new ClusterError('ERR_UNREACHABLE', 'no address to connect to');
+  throw matches.find((each) => each !== undefined) ?? errors[0] ?? noAddressError;
+}

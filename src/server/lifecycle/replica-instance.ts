@@ -1,0 +1,238 @@
+import { createPrng, type Lineage, previousIndex } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import type { TreeState } from '../../core/tree/index.ts';
+import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
+import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
+import { defaultNodeOptions, Replica } from '../node/index.ts';
+import { createServer } from './create-server.ts';
+import { type NodeStore, openStore } from './node-store.ts';
+import { connectAs, type QueryTarget } from './query.ts';
+import { loadState } from './recovery.ts';
+import { createRejoinNote } from './removal.ts';
+import { ReplicaFeed } from './replica-feed.ts';
+import { ReplicaUpstream } from './replica-upstream.ts';
+import { SourceSelector } from './source-selector.ts';
+import type { InstanceDeps, InstanceEnd, Listener } from './types.ts';
+
+const connectTimeoutMs = 2000;
+
+/**
+ * A replica, from opening its data directory to shutdown. It starts listening once it has applied
+ * its log and has a state of its cluster. If its data no longer matches the cluster, the data is
+ * set aside and the next instance starts empty.
+ */
+export class ReplicaInstance {
+  readonly #deps: InstanceDeps;
+  readonly #store: NodeStore;
+  readonly #feed: ReplicaFeed;
+  readonly #listener: Listener;
+  readonly #alarmWatch: AlarmMonitor | null;
+  readonly #upstream: ReplicaUpstream;
+  readonly node: Replica;
+  readonly server: Server;
+  #lineage: Lineage | null;
+  #saved: Promise<void> = Promise.resolve();
+  #stopping: Promise<void> | null = null;
+  readonly #lifetime = new AbortController();
+  #onStateLoaded!: () => void;
+  readonly #stateLoaded: Promise<void>;
+  #end!: (end: InstanceEnd) => void;
+  #fail!: (error: unknown) => void;
+  /** See `NodeInstance.ended`. */
+  readonly ended: Promise<InstanceEnd>;
+
+  private constructor(deps: InstanceDeps, store: NodeStore, state: TreeState) {
+    this.#deps = deps;
+    this.#store = store;
+    this.#lineage = state.lineage ?? store.lineage ?? store.note?.lineage ?? null;
+    this.ended = new Promise((resolve, reject) => {
+      this.#end = resolve;
+      this.#fail = reject;
+    });
+    this.ended.catch(() => {});
+    this.#stateLoaded = new Promise((resolve) => {
+      this.#onStateLoaded = resolve;
+    });
+    forwardAbort(this.#lifetime, deps.stopping);
+    const { address, logger, options, env: world } = deps;
+    const { clock, random } = world;
+    const replicaPrng = createPrng(random.seed());
+    const sources = new SourceSelector(options.attach, address, replicaPrng);
+    sources.setMembers(store.note?.addresses ?? []);
+    this.#feed = new ReplicaFeed({
+      clock,
+      prng: replicaPrng,
+      logger,
+      address,
+      sources,
+      node: () => this.node,
+      cluster: () => this.#lineage,
+      connect: (at, signal) =>
+        this.#connect({
+          addresses: [at],
+          onlyThese: true,
+          openTimeoutMs: connectTimeoutMs,
+          signal,
+        }),
+      requestReload: (reason) => this.#reload(reason),
+      refused: (reason) => this.#fail(reason),
+      failed: (error) => this.#fatal(error),
+    });
+    this.#upstream = new ReplicaUpstream({
+      source: () => this.node.status().replica?.source ?? null,
+      connect: (source) => this.#connectUpstream(source),
+    });
+    const { log, nodeId: id, recovered, snapshots } = store;
+    this.node = new Replica(
+      { ...defaultNodeOptions, ...options, id },
+      {
+        clock,
+        random,
+        logger,
+        log,
+        snapshots,
+        links: this.#feed,
+        ...(world.host && { wallMs: world.host.clockMs }),
+        recovered,
+        state,
+        events: {
+          fatal: (error) => this.#fatal(error),
+          onRemovalNotice: () => {},
+          olderCopy: () => {},
+          lineageKnown: (lineage) => this.#lineageKnown(lineage),
+        },
+      },
+      this.#upstream,
+    );
+    this.node.onDiverged(() => this.#reload("its state differs from the majority's"));
+    this.server = createServer(deps, this.node, () => ({ belongs: true, seeds: [] }));
+    this.#listener = world.entrance({ server: this.server, logger });
+    this.#alarmWatch = world.host
+      ? new AlarmMonitor({ node: this.node, clock, host: world.host })
+      : null;
+  }
+
+  /**
+   * @throws if the data directory or the address is unusable, or all configured sources reject the
+   * replica. Nothing is left running.
+   */
+  static async start(deps: InstanceDeps): Promise<ReplicaInstance> {
+    const store = await openStore(deps);
+    let instance: ReplicaInstance | null = null;
+    try {
+      const state = await loadState(store);
+      const logger = deps.logger.child({ replica: store.nodeId });
+      instance = new ReplicaInstance({ ...deps, logger }, store, state);
+      await instance.#start();
+      return instance;
+    } catch (error) {
+      if (instance !== null) await instance.#closeAllButStore();
+      await store.stop();
+      throw error;
+    }
+  }
+
+  /** Idempotent. */
+  stop(): Promise<void> {
+    this.#stopping ??= this.#stop({ kind: 'stopped' });
+    return this.#stopping;
+  }
+
+  async #start(): Promise<void> {
+    const { address, logger, options } = this.#deps;
+    const { signal } = this.#lifetime;
+    onAbort(signal, this.#onStateLoaded);
+    const replayed = this.#replayed();
+    this.node.start();
+    await Promise.race([Promise.all([this.#stateLoaded, replayed]), this.ended]);
+    offAbort(signal, this.#onStateLoaded);
+    if (this.#stopping !== null || signal.aborted) return;
+    await this.#listener.start();
+    const data = options.dataDirectory ?? 'none';
+    logger.info({ address, cluster: options.clusterName, data }, 'listening');
+    this.#alarmWatch?.start();
+  }
+
+  /** Resolves when the recovered log is applied. Until then a client could miss files that this replica has served. */
+  #replayed(): Promise<void> {
+    const { signal } = this.#lifetime;
+    const { feed } = this.node;
+    const { index } = this.node.status().raft.last;
+    if (feed.committed.index >= index) return Promise.resolve();
+    return new Promise((resolve) => {
+      onAbort(signal, resolve);
+      feed.whenAfter(previousIndex(index), resolve);
+    });
+  }
+
+  #connect(target: QueryTarget): Promise<Client> {
+    const { address } = this.#deps;
+    const withoutSession = { ...target, sessionLengthMs: null };
+    return connectAs(`doozerd replica ${address}`, this.#deps, withoutSession);
+  }
+
+  #connectUpstream(source: string | null): Promise<Client> {
+    const members = [...this.node.status().members.addresses.values()];
+    const prefer = source === null ? [] : [source];
+    const addresses = [...new Set([...prefer, ...members])];
+    // Pass the lineage, because members of a superseded epoch may still respond.
+    return this.#connect({
+      addresses,
+      prefer,
+      lineage: this.#lineage,
+      signal: this.#lifetime.signal,
+    });
+  }
+
+  #lineageKnown(lineage: Lineage): void {
+    this.#lineage = lineage;
+    this.#onStateLoaded();
+    this.#saved = this.#saved
+      .then(async () => {
+        if (this.#stopping !== null) return;
+        await this.#store.belongsTo(lineage, this.node.view().behaviourVersion);
+        if (this.#store.note !== null) await this.#store.attached();
+      })
+      .catch((error: unknown) => this.#fatal(error));
+  }
+
+  #reload(reason: string): void {
+    if (this.#stopping !== null) return;
+    this.#deps.logger.error({ why: reason }, "setting this replica's data aside and reloading it");
+    const lineage = this.#lineage;
+    this.#stopping = this.#stop({ kind: 'again' }, async () => {
+      if (lineage === null) return;
+      const addresses = [...this.node.status().members.addresses.values()];
+      await this.#store.retire(createRejoinNote(this.#deps, lineage, addresses));
+    });
+  }
+
+  /** `prepareNext` updates the data directory for the next instance. */
+  async #stop(end: InstanceEnd, prepareNext: () => Promise<void> = async () => {}): Promise<void> {
+    try {
+      await this.#closeAllButStore();
+      await prepareNext();
+      await this.#store.stop();
+      this.#end(end);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  async #closeAllButStore(): Promise<void> {
+    this.#alarmWatch?.stop();
+    await this.#listener.stop();
+    this.#lifetime.abort();
+    await this.node.stop();
+    await this.#feed.stop();
+    await this.#upstream.close();
+    await this.#saved;
+  }
+
+  /** Halts after a disk failure or a broken invariant. */
+  #fatal(error: unknown): void {
+    this.#alarmWatch?.stop();
+    this.#fail(error);
+    this.#lifetime.abort(error);
+  }
+}

@@ -1,0 +1,36 @@
+// Creates a data directory from a state restored from a backup.
+import type { NodeId } from '../../base/index.ts';
+import type { TreeState } from '../../core/tree/index.ts';
+import type { Random } from '../../io/interfaces/index.ts';
+import { openWal, type WalDeps } from '../wal/index.ts';
+import { saveState } from './epoch.ts';
+import { generateNodeId } from './removal.ts';
+
+/**
+ * Initialises an empty directory for a new node that is the sole member of its cluster.
+ * `createState` receives the node's id and returns its first state. After a crash, no node can
+ * start from the directory, and the call can be repeated.
+ *
+ * @throws ERR_BAD_ARGUMENT unless the directory is empty; ERR_LOCKED, ERR_DISK_FAILED; any error
+ * from `createState`.
+ */
+export async function restoreDataDirectory<T extends { readonly state: TreeState }>(
+  deps: WalDeps & { readonly random: Random },
+  createState: (nodeId: NodeId) => Promise<T>,
+): Promise<T> {
+  const wal = await openWal({ ...deps, isRestore: true });
+  try {
+    const nodeId = generateNodeId(deps.random);
+    const result = await createState(nodeId);
+    const { behaviourVersion, lineage, name } = result.state;
+    const identity = { nodeId, clusterName: name, lineage, behaviourVersion };
+    await wal.createIdentity({ ...identity, isUnfinished: true });
+    await wal.recover();
+    const { log, snapshots } = wal;
+    const belongsTo = () => wal.updateIdentity({ isUnfinished: false });
+    await saveState({ log, snapshots, belongsTo }, result.state);
+    return result;
+  } finally {
+    await wal.stop();
+  }
+}

@@ -1,0 +1,97 @@
+import { limits, type NodeId, type Prng } from '../../base/index.ts';
+
+type SourceState = { failedAtMs: number | null; leads: boolean };
+
+/** Lower is better: a configured address, any other member, the leader, a recently failed node. */
+const ranks = { given: 0, member: 1, leader: 2, failed: 3 } as const;
+
+/**
+ * Chooses the node that a replica reads from: a configured address if it responds and is not the
+ * leader, otherwise any member. The leader is a last resort because it is already the busiest node.
+ */
+export class SourceSelector {
+  readonly #configured: readonly string[];
+  readonly #own: string;
+  readonly #prng: Prng;
+  readonly #states = new Map<string, SourceState>();
+  #members: readonly string[] = [];
+  #leader: NodeId | null = null;
+  #checkedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(given: readonly string[], own: string, prng: Prng) {
+    this.#configured = given;
+    this.#own = own;
+    this.#prng = prng;
+  }
+
+  get all(): readonly string[] {
+    return [...new Set([...this.#configured, ...this.#members])].filter((at) => at !== this.#own);
+  }
+
+  /** Sets the members' addresses, as recorded in the log. */
+  setMembers(addresses: readonly string[]): void {
+    // The log lists no members before the first state is loaded.
+    if (addresses.length === 0) return;
+    this.#members = addresses;
+    const { all } = this;
+    for (const at of this.#states.keys()) if (!all.includes(at)) this.#states.delete(at);
+  }
+
+  /** Returns the best source, or `null` if the replica knows no address but its own. */
+  next(nowMs: number): string | null {
+    this.#checkedMs = nowMs;
+    const order = new Map(this.all.map((at) => [at, this.#prng.below(2 ** 30)]));
+    const compare = (a: string, b: string): number =>
+      this.#rank(a, nowMs) - this.#rank(b, nowMs) ||
+      (this.#states.get(a)?.failedAtMs ?? 0) - (this.#states.get(b)?.failedAtMs ?? 0) ||
+      (order.get(a) ?? 0) - (order.get(b) ?? 0);
+    return [...order.keys()].sort(compare)[0] ?? null;
+  }
+
+  /** Returns a better source than `address`, or `null` if there is none. */
+  findBetter(address: string, nowMs: number): string | null {
+    const best = this.next(nowMs);
+    return best !== null && this.#rank(best, nowMs) < this.#rank(address, nowMs) ? best : null;
+  }
+
+  recordFailure(address: string, nowMs: number): void {
+    this.#getState(address).failedAtMs = nowMs;
+  }
+
+  /**
+   * Records a successful response from `address`. Periodically returns `look` if a better source
+   * may be available.
+   */
+  recordSuccess(
+    address: string,
+    { leader, leads }: { readonly leader: NodeId | null; readonly leads: boolean },
+    nowMs: number,
+  ): 'stay' | 'look' {
+    if (leader !== null && leader !== this.#leader) {
+      // The previous leader is an ordinary member again.
+      for (const each of this.#states.values()) each.leads = false;
+      this.#leader = leader;
+    }
+    const known = this.#getState(address);
+    const becameLeader = leads && !known.leads;
+    known.leads = leads;
+    known.failedAtMs = null;
+    if (!becameLeader && nowMs - this.#checkedMs < limits.replicaLookMs) return 'stay';
+    this.#checkedMs = nowMs;
+    const rank = this.#rank(address, nowMs);
+    return this.all.some((at) => this.#rank(at, nowMs) < rank) ? 'look' : 'stay';
+  }
+
+  #rank(address: string, nowMs: number): number {
+    const { failedAtMs, leads } = this.#getState(address);
+    if (failedAtMs !== null && nowMs - failedAtMs < limits.replicaLookMs) return ranks.failed;
+    if (leads) return ranks.leader;
+    return this.#configured.includes(address) ? ranks.given : ranks.member;
+  }
+
+  #getState(address: string): SourceState {
+    const known = this.#states.get(address) ?? { failedAtMs: null, leads: false };
+    this.#states.set(address, known);
+    return known;
+  }
+}

@@ -1,0 +1,37 @@
+// Rate-limited logging for long waits.
+import type { Clock, Logger } from '../../io/interfaces/index.ts';
+
+/**
+ * The interval between log lines doubles each time, so that changing reasons cannot flood the log.
+ */
+const logIntervalMsMin = 1000;
+const logIntervalMsMax = 60_000;
+
+/**
+ * Logs what the node is waiting for: immediately at first, whenever the wait starts to need an
+ * operator, and otherwise with backoff.
+ */
+export class WaitLogger {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  #neededOperator = false;
+  #loggedAtMs = Number.NEGATIVE_INFINITY;
+  #intervalMs = logIntervalMsMin;
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** `needsOperator` is true if the wait cannot end without operator action. */
+  report(reason: string, needsOperator: boolean): void {
+    const nowMs = this.#clock.now();
+    const isEscalated = needsOperator && !this.#neededOperator;
+    if (!isEscalated && nowMs - this.#loggedAtMs < this.#intervalMs) return;
+    if (this.#loggedAtMs >= 0) this.#intervalMs = Math.min(2 * this.#intervalMs, logIntervalMsMax);
+    this.#loggedAtMs = nowMs;
+    this.#neededOperator = needsOperator;
+    if (needsOperator) this.#logger.error({ why: reason }, 'waiting; operator action required');
+    else this.#logger.info({ why: reason }, 'waiting');
+  }
+}

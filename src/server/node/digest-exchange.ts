@@ -1,0 +1,152 @@
+import { isMember, limits, listVoters, type NodeId } from '../../base/index.ts';
+import type { TreeState } from '../../core/tree/index.ts';
+import type { DigestClaim, DigestPoint, NodeMessage } from '../../protocol/index.ts';
+import type { CommonDeps } from './common.ts';
+import { compareDigests, type DigestComparison, findAgreedDigests } from './digest-comparison.ts';
+import { DigestPoints } from './digest-points.ts';
+
+type DigestMessage = Extract<NodeMessage, { kind: 'digest' }>;
+
+const allAgree: DigestComparison = { diverged: null, outvoted: [], dispute: null };
+
+/** Reports arrive one at a time, so a dispute counts only after it has lasted this many rounds. */
+const disputeRoundsMin = 3;
+
+/** The number of agreed points that are sent to readers of the log feed. */
+const agreedMax = 8;
+
+/**
+ * Compares this node's tree with those of the other nodes. Once per round, each node attaches its
+ * digests to a frame that it sends anyway. Followers talk only to the leader, so the leader relays
+ * the voters' digests. Every node therefore has all the evidence and decides for itself: the leader
+ * cannot declare a node diverged, and detects its own divergence like any other node.
+ */
+export class DigestExchange {
+  readonly #deps: CommonDeps;
+  readonly #points = new DigestPoints();
+  /**
+   * The latest claim of each other member. Claims of former members are dropped in the next round.
+   */
+  readonly #claims = new Map<NodeId, DigestClaim>();
+  /** Peers that have not been sent this round's digests yet. */
+  readonly #due = new Set<NodeId>();
+  /** The number of claims that this node has made since it started. */
+  #claimCount = 0;
+  #nextRoundAtMs = 0;
+  #comparison: DigestComparison = allAgree;
+  #agreed: readonly DigestPoint[] = [];
+  #disputeRounds = 0;
+  #logged = '';
+
+  constructor(deps: CommonDeps) {
+    this.#deps = deps;
+  }
+
+  /** The latest comparison. It includes a dispute only after the dispute has persisted. */
+  get judgement(): DigestComparison {
+    const { dispute } = this.#comparison;
+    return dispute === null || this.#disputeRounds >= disputeRoundsMin
+      ? this.#comparison
+      : { ...this.#comparison, dispute: null };
+  }
+
+  /** The latest few points on which a majority of voters agrees. */
+  get agreed(): readonly DigestPoint[] {
+    return this.#agreed;
+  }
+
+  /**
+   * Records a checkpoint. Call when the tree reaches an index at which all nodes compare digests.
+   */
+  passed(state: TreeState): void {
+    this.#points.passed(state);
+  }
+
+  /** Discards the digests of the old tree. Call when it is replaced with another node's tree. */
+  replaced(): void {
+    this.#points.clear();
+    this.#comparison = allAgree;
+    this.#disputeRounds = 0;
+  }
+
+  arrived(message: DigestMessage): void {
+    const { membership } = this.#deps.core;
+    for (const claim of message.claims) {
+      const { node } = claim;
+      if (node === this.#deps.id || !isMember(membership, node)) continue;
+      const known = this.#claims.get(node);
+      if (known === undefined || isLater(claim, known)) this.#claims.set(node, claim);
+    }
+  }
+
+  /**
+   * Returns the digest message to attach to a frame for `to`, or `null` if it was already sent in
+   * this round.
+   */
+  messageFor(to: NodeId): NodeMessage | null {
+    if (!this.#due.delete(to)) return null;
+    const { term, role, membership } = this.#deps.core;
+    const claims = [this.#ownClaim()];
+    if (role === 'leader') {
+      const voters = listVoters(membership);
+      for (const claim of this.#claims.values()) {
+        if (voters.includes(claim.node) && claim.node !== to) claims.push(claim);
+      }
+    }
+    return { kind: 'digest', term, claims };
+  }
+
+  /**
+   * Samples the tree and compares digests, at most once per `limits.digestEveryMs`. Returns true if
+   * a round ran.
+   */
+  beat(nowMs: number, state: TreeState): boolean {
+    if (nowMs < this.#nextRoundAtMs) return false;
+    this.#nextRoundAtMs = nowMs + limits.digestEveryMs;
+    const { membership } = this.#deps.core;
+    for (const id of this.#claims.keys()) if (!isMember(membership, id)) this.#claims.delete(id);
+    this.#points.sample(state);
+    this.#claimCount++;
+    this.#due.clear();
+    for (const id of membership.addresses.keys()) if (id !== this.#deps.id) this.#due.add(id);
+    const own = this.#ownClaim();
+    const claims = [own, ...this.#claims.values()];
+    this.#comparison = compareDigests(this.#deps.id, membership, claims);
+    this.#agreed = findAgreedDigests(membership, claims).slice(0, agreedMax);
+    this.#disputeRounds = this.#comparison.dispute === null ? 0 : this.#disputeRounds + 1;
+    this.#log();
+    return true;
+  }
+
+  #ownClaim(): DigestClaim {
+    const { id, boot } = this.#deps;
+    return { node: id, boot, n: this.#claimCount, points: this.#points.all() };
+  }
+
+  /**
+   * Logs disputes and diverged peers whenever they change. `Quarantine` logs this node's own
+   * divergence.
+   */
+  #log(): void {
+    const { outvoted, dispute } = this.judgement;
+    const groups = dispute === null ? [] : [...dispute.groups.values()].map(String).sort();
+    const summary = `${outvoted.join()}/${groups.join('|')}`;
+    if (summary === this.#logged || (this.#logged === '' && summary === '/')) return;
+    this.#logged = summary;
+    const { logger } = this.#deps;
+    if (dispute !== null) {
+      const held = [...dispute.groups].map(([digest, holders]) => `${holders.join()}: ${digest}`);
+      logger.error(
+        { index: dispute.index, held },
+        'voters have different states and no majority agrees',
+      );
+    } else if (outvoted.length > 0) {
+      logger.error({ nodes: outvoted }, 'the state of these nodes differs from that of a majority');
+    } else {
+      logger.info({}, 'all nodes have the same state again');
+    }
+  }
+}
+
+const isLater = (a: DigestClaim, b: DigestClaim): boolean =>
+  a.boot > b.boot || (a.boot === b.boot && a.n > b.n);

@@ -1,0 +1,69 @@
+import type { BootNumber, Lineage, NodeId } from '../../base/index.ts';
+import { formatEpoch, noBytes, sameLineage } from '../../base/index.ts';
+import type { PeerHello } from '../../protocol/index.ts';
+import { peerProtocol, peerVersionFor } from '../../protocol/index.ts';
+
+/** The node that a hello describes. */
+export type HelloSource = {
+  readonly nodeId: NodeId;
+  readonly boot: BootNumber;
+  readonly address: string;
+  readonly clusterName: string;
+  readonly lineage: () => Lineage | null;
+  /** Returns the cluster's behaviour version, as far as this node has applied the log. */
+  readonly behaviourVersion: () => number;
+};
+
+/** Creates this node's current hello. The lineage may have become known since the previous one. */
+export const createHello = (source: HelloSource, nonce: Uint8Array): PeerHello => ({
+  version: peerProtocol.newest,
+  oldestVersion: peerVersionFor(source.behaviourVersion()),
+  lineage: source.lineage(),
+  clusterName: source.clusterName,
+  nodeId: source.nodeId,
+  boot: source.boot,
+  address: source.address,
+  secretHash: noBytes,
+  nonce,
+});
+
+/**
+ * Returns why two nodes cannot be peers, or `null` if they can. The reason names both values, so
+ * that an operator can find the mistake. A joining node does not know its lineage yet, so only its
+ * cluster name is checked.
+ */
+export function checkHellos(mine: PeerHello, theirs: PeerHello): string | null {
+  if (theirs.oldestVersion > mine.version || theirs.version < mine.oldestVersion) {
+    const theirRange = `${theirs.oldestVersion} to ${theirs.version}`;
+    const versions = `version: peer speaks ${theirRange}, this node ${mine.oldestVersion} to ${mine.version}`;
+    return `${versions}; upgrade the older node to the release of the newer one`;
+  }
+  if (theirs.clusterName !== mine.clusterName) {
+    return `cluster name: peer has "${theirs.clusterName}", this node "${mine.clusterName}"`;
+  }
+  const lineage = checkLineages(mine, theirs);
+  if (lineage !== null) return lineage;
+  if (hasSecret(mine) !== hasSecret(theirs)) {
+    const [they, we] = [theirs, mine].map((hello) => (hasSecret(hello) ? 'has one' : 'has none'));
+    return `secret: peer ${they}, this node ${we}`;
+  }
+  return null;
+}
+
+function checkLineages(mine: PeerHello, theirs: PeerHello): string | null {
+  const [ours, other] = [mine.lineage, theirs.lineage];
+  if (ours === null || other === null || sameLineage(ours, other)) return null;
+  if (ours.clusterId !== other.clusterId) {
+    return `cluster id: peer has ${other.clusterId}, this node ${ours.clusterId}`;
+  }
+  if (other.epoch === ours.epoch) {
+    return `epoch: peer has ${formatEpoch(other)}, this node ${formatEpoch(ours)}`;
+  }
+  const [old, current] = other.epoch < ours.epoch ? [theirs, mine] : [mine, theirs];
+  const epochs = `${old.nodeId} has ${old.lineage?.epoch}, ${current.nodeId} has ${current.lineage?.epoch}`;
+  // Name the node explicitly: both ends log this, and emptying the wrong data directory would lose
+  // the cluster. A close reason is limited to 123 bytes.
+  return `epoch: ${epochs}; start ${old.nodeId} with an empty data directory`;
+}
+
+const hasSecret = (hello: PeerHello): boolean => hello.nonce.length > 0;

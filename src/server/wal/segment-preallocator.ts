@@ -1,0 +1,235 @@
+// Preallocates the next segment, and falls back to the reserve when the disk is full.
+import { assert, isDiskFull } from '../../base/index.ts';
+import type { Disk, DiskFile, Logger } from '../../io/interfaces/index.ts';
+import { createFile, parentDirectory } from './files.ts';
+import { headerBytes, names, preparedPath } from './layout.ts';
+
+export type PreparedSegment = { readonly file: DiskFile; readonly size: number };
+
+/**
+ * Linux caches each write in the largest folio it can, and scans the whole folio whenever part of
+ * it is synced. The log syncs a few KB at a time, so these writes are kept small.
+ */
+const chunkBytes = 128 * 1024;
+/** Sync at this interval while filling, because one large burst would delay the log's own syncs. */
+const syncIntervalBytes = 1024 * 1024;
+const zeros = new Uint8Array(chunkBytes);
+/** The smallest segment to try when space is short. */
+const fallbackBytesMin = 1024 * 1024;
+
+/**
+ * Creates a durable, zero-filled file at `path` and returns it open, or returns `null` if stopped.
+ * If the disk is full, the partial file is removed, which is safe because it contains no data.
+ *
+ * @throws ERR_DISK_FAILED, including when the disk is full (`isDiskFull`).
+ */
+export async function createZeroFilled(
+  disk: Disk,
+  path: string,
+  size: number,
+  isStopped: () => boolean,
+): Promise<DiskFile | null> {
+  const part = `${path}.part`;
+  await disk.remove(part);
+  const file = await createFile(disk, part);
+  try {
+    for (let at = 0; at < size && !isStopped(); at += chunkBytes) {
+      const end = Math.min(at + chunkBytes, size);
+      await file.write(at, [zeros.subarray(0, end - at)]);
+      if (end === size || end % syncIntervalBytes === 0) await file.sync();
+    }
+  } catch (error) {
+    await file.close().catch(() => undefined);
+    if (isDiskFull(error)) await disk.remove(part);
+    throw error;
+  }
+  if (isStopped()) {
+    await file.close();
+    return null;
+  }
+  await disk.rename(part, path);
+  // Make this rename durable before the next one, so that an earlier file of the same name cannot
+  // take its place after a crash.
+  await disk.syncDirectory(parentDirectory(path));
+  return file;
+}
+
+/**
+ * Clears a stale header. After a crash between writing a header and renaming the file, the log may
+ * have continued in the previous segment. If the next header write were then lost, the stale header
+ * would be mistaken for it.
+ */
+async function clearHeader(file: DiskFile): Promise<void> {
+  const block = await file.read(0, headerBytes);
+  if (block.every((byte) => byte === 0)) return;
+  await file.write(0, [zeros.subarray(0, headerBytes)]);
+  await file.sync();
+}
+
+/** Fills the next segment with zeros while the log writes to the current one. */
+export class SegmentPreallocator {
+  readonly #disk: Disk;
+  readonly #logger: Logger;
+  /** Frees space by removing expendable files. Returns false if there was nothing to remove. */
+  readonly #freeSpace: () => Promise<boolean>;
+  #next: Promise<PreparedSegment | null> | null = null;
+  /**
+   * An error from background preparation, thrown when the segment is needed. It is never retried.
+   */
+  #failure: unknown = null;
+  /** The size of the allocation that failed for lack of space, or 0. */
+  #lackingBytes = 0;
+  #taking = false;
+  #isPreparing = false;
+  #stopped = false;
+
+  constructor(disk: Disk, logger: Logger, freeSpace = async (): Promise<boolean> => false) {
+    this.#disk = disk;
+    this.#logger = logger;
+    this.#freeSpace = freeSpace;
+  }
+
+  /** The background error, if any, so that callers can fail early. */
+  get failure(): unknown {
+    return this.#failure;
+  }
+
+  /** The size of the last allocation if it failed for lack of space, otherwise 0. */
+  get lackingBytes(): number {
+    return this.#lackingBytes;
+  }
+
+  start(size: number): void {
+    if (this.#next !== null || this.#failure !== null || this.#stopped) return;
+    this.#next = this.#prepareOrFail(size, null);
+  }
+
+  /** Retries a preparation that failed for lack of space. */
+  retry(size: number): void {
+    if (this.#lackingBytes === 0 || this.#taking || this.#failure !== null || this.#stopped) return;
+    // On a slow disk, preparation may take longer than the interval between two checks.
+    if (this.#isPreparing) return;
+    this.#next = this.#prepareOrFail(size, this.#next);
+  }
+
+  async #prepareOrFail(
+    size: number,
+    before: Promise<PreparedSegment | null> | null,
+  ): Promise<PreparedSegment | null> {
+    this.#isPreparing = true;
+    try {
+      await (await before)?.file.close();
+      return await this.#prepareLargestFitting(size);
+    } catch (error) {
+      this.#handleFailure(error, size);
+      return null;
+    } finally {
+      this.#isPreparing = false;
+    }
+  }
+
+  /** Prepares a segment, halving its size until it fits on the disk. */
+  async #prepareLargestFitting(size: number): Promise<PreparedSegment | null> {
+    for (let bytes = size; ; ) {
+      try {
+        const prepared = await this.#prepare(bytes);
+        this.#lackingBytes = 0;
+        return prepared;
+      } catch (error) {
+        if (!isDiskFull(error)) throw error;
+        if (await this.#freeSpace()) continue;
+        this.#recordNoSpace(size);
+        bytes = Math.floor(bytes / 2);
+        if (bytes < fallbackBytesMin) throw error;
+      }
+    }
+  }
+
+  #recordNoSpace(size: number): void {
+    if (this.#lackingBytes === 0) {
+      this.#logger.info({ bytes: size }, 'not enough disk space for the next segment');
+    }
+    this.#lackingBytes = size;
+  }
+
+  #handleFailure(error: unknown, size: number): void {
+    if (isDiskFull(error)) {
+      this.#recordNoSpace(size);
+      this.#next = null;
+    } else {
+      this.#failure = error;
+      this.#logger.error({ error: String(error) }, 'next segment could not be prepared');
+    }
+  }
+
+  /**
+   * Returns the next segment, waiting for it if necessary. Uses the reserve if the disk is full.
+   *
+   * @throws ERR_DISK_FAILED, including when there is neither free space nor a reserve.
+   */
+  async take(size: number): Promise<PreparedSegment> {
+    this.#taking = true;
+    try {
+      const prepared = (await this.#awaitPrepared(size)) ?? (await this.#fromReserve());
+      if (prepared !== null) return prepared;
+      // This is the last attempt. If it fails, the log cannot continue and the process exits.
+      const last = await this.#prepareLargestFitting(size);
+      assert(last !== null, 'a stopped log must not request a segment');
+      return last;
+    } finally {
+      this.#taking = false;
+    }
+  }
+
+  /** Stops all further I/O after a disk error elsewhere in the log. */
+  halt(): void {
+    this.#stopped = true;
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    const prepared = await this.#next;
+    this.#next = null;
+    await prepared?.file.close();
+  }
+
+  async #awaitPrepared(size: number): Promise<PreparedSegment | null> {
+    // Retry a failed allocation only if space was freed, because the log is blocked meanwhile.
+    if (this.#lackingBytes === 0 || (await this.#freeSpace())) this.start(size);
+    const prepared = await this.#next;
+    this.#next = null;
+    if (this.#failure !== null) throw this.#failure;
+    return prepared;
+  }
+
+  async #fromReserve(): Promise<PreparedSegment | null> {
+    const reserve = await this.#disk.open(names.reserve, 'write');
+    if (reserve === null) return null;
+    const size = await reserve.size();
+    await this.#disk.remove(preparedPath);
+    await this.#disk.rename(names.reserve, preparedPath);
+    await this.#disk.syncDirectory('');
+    await this.#disk.syncDirectory(names.log);
+    this.#logger.error(
+      { disk: this.#disk.name, bytes: size },
+      'disk is full: the log is using its reserve; free up disk space',
+    );
+    return { file: reserve, size };
+  }
+
+  async #prepare(size: number): Promise<PreparedSegment | null> {
+    const leftover = await this.#disk.open(preparedPath, 'write');
+    if (leftover !== null) {
+      // A leftover file is complete and all zeros, except perhaps for a header, because it only
+      // gets this name once it is durable.
+      if ((await leftover.size()) === size) {
+        await clearHeader(leftover);
+        return { file: leftover, size };
+      }
+      await leftover.close();
+      await this.#disk.remove(preparedPath);
+    }
+    const file = await createZeroFilled(this.#disk, preparedPath, size, () => this.#stopped);
+    return file === null ? null : { file, size };
+  }
+}

@@ -1,0 +1,204 @@
+// A reference model of sessions and leases, written from the data model page. It predicts the reply
+// to each command.
+import {
+  type ErrorCode,
+  fileLeaseWindow,
+  type Revision,
+  unreachable,
+} from '../../../base/index.ts';
+import type { Command, CommandEnvelope, Reply } from '../../../core/tree/index.ts';
+import { recordRejection, transact, write } from './commands.ts';
+import { takeKeys } from './keys.ts';
+import { NaiveTree } from './tree.ts';
+
+export type NaiveLease = {
+  readonly id: number;
+  readonly lengthMs: number;
+  /** The name of the client that created the lease. */
+  readonly owner: string;
+  /** 0 for a lease that is not a session and caches no replies. */
+  readonly window: number;
+  ackedBelow: number;
+  /** Cached replies, by request number. */
+  readonly answers: Map<number, Reply>;
+};
+
+/**
+ * How the session classifies a request: new, already answered, session lost, or invalid request
+ * number.
+ */
+export type RequestStatus = 'new' | 'answered' | 'lost' | 'number';
+
+export type ExpectedOutcome = {
+  readonly standing: RequestStatus;
+  readonly reply: Reply;
+};
+
+/**
+ * Rejections that the model accepts without checking their cause: sizes, slots and cluster limits.
+ */
+const uncheckedCodes: readonly ErrorCode[] = [
+  'ERR_TOO_LARGE',
+  'ERR_BAD_SLOT',
+  'ERR_UNKNOWN_VERB',
+  'ERR_OVERLOADED',
+];
+/** Returns true for commands whose rejection is not recorded in `/ctl/err`. */
+const isQuiet = ({ kind }: Command): boolean =>
+  kind === 'grant' || kind === 'revoke' || kind === 'expire' || kind === 'checkpoint';
+
+type EntryPosition = { readonly index: number; readonly term: number };
+
+/** The reference model of a cluster: its leases and its tree. */
+export class ReferenceModel {
+  readonly tree = new NaiveTree();
+  readonly leases = new Map<number, NaiveLease>();
+  /** The name of the requesting client, or `null` for the cluster itself. */
+  #name: string | null = null;
+  readonly #hasLease = (id: number): boolean => this.#lease(id) !== null;
+
+  /**
+   * Applies the command to the model and returns the expected reply.
+   *
+   * @param actual the reply of the code under test, which is trusted for cases that the model does
+   * not cover.
+   */
+  take(at: EntryPosition, envelope: CommandEnvelope, actual: Reply): ExpectedOutcome {
+    this.tree.begin(envelope);
+    this.#name = envelope.by?.name ?? null;
+    const { session: id, seq, ackedBelow } = envelope;
+    const session = id === 0 ? null : this.#session(id);
+    if (id !== 0 && session === null) return this.#rejectInSession('lost', 'ERR_SESSION_LOST');
+    const answer = session?.answers.get(seq);
+    if (answer !== undefined) return { standing: 'answered', reply: answer };
+    if (session !== null && !isInWindow(session, seq, ackedBelow)) {
+      return this.#rejectInSession('number', 'ERR_REQUEST_NUMBER');
+    }
+    const forOneFile = [...this.leases.values()].filter(isForOneFile);
+    const reply = this.#run(at, envelope.command, actual);
+    for (const { id } of forOneFile) if (this.tree.hasLostLastFile(id)) this.leases.delete(id);
+    if (session !== null && this.leases.has(session.id)) {
+      session.ackedBelow = Math.max(session.ackedBelow, ackedBelow);
+      for (const known of session.answers.keys()) {
+        if (known < session.ackedBelow) session.answers.delete(known);
+      }
+      session.answers.set(seq, reply);
+    }
+    return { standing: 'new', reply };
+  }
+
+  #session(id: number): NaiveLease | null {
+    const lease = this.#lease(id);
+    return lease === null || lease.window === 0 ? null : lease;
+  }
+
+  /**
+   * Returns the lease if the requester may use it: its owner, an operator, the cluster, or a client
+   * that needs no secret.
+   */
+  #lease(id: number): NaiveLease | null {
+    const lease = this.leases.get(id);
+    const isAllowed = [null, '', 'operator', lease?.owner].includes(this.#name);
+    return lease !== undefined && isAllowed ? lease : null;
+  }
+
+  #rejectInSession(standing: RequestStatus, code: ErrorCode): ExpectedOutcome {
+    return { standing, reply: this.#refused(code) };
+  }
+
+  #refused(code: ErrorCode): Reply {
+    // The detail is omitted because its wording may differ.
+    return { kind: 'refused', code, revision: this.#revision } as Reply;
+  }
+
+  get #revision(): Revision {
+    return this.tree.revision as Revision;
+  }
+
+  #applied(): Reply {
+    return { kind: 'applied', revision: this.#revision };
+  }
+
+  #run(at: EntryPosition, command: Command, actual: Reply): Reply {
+    if (actual.kind === 'refused' && uncheckedCodes.includes(actual.code)) {
+      if (!isQuiet(command)) recordRejection(this.tree, actual.code);
+      return this.#refused(actual.code);
+    }
+    switch (command.kind) {
+      case 'set':
+      case 'delete':
+      case 'create':
+      case 'count': {
+        const outcome = write(this.tree, this.#hasLease, command);
+        if (outcome.code !== null) return this.#refuse(outcome.code);
+        const { value } = outcome;
+        return value === null
+          ? this.#applied()
+          : { kind: 'counted', revision: this.#revision, value };
+      }
+      case 'nop':
+        this.tree.nop();
+        return this.#applied();
+      case 'transaction': {
+        const outcome = transact(this.tree, this.#hasLease, command);
+        if (outcome.code !== null) return this.#refuse(outcome.code);
+        const { succeeded, results } = outcome;
+        return { kind: 'decided', revision: this.#revision, succeeded, results };
+      }
+      case 'grant':
+        return this.#grant(at, command, actual);
+      case 'revoke':
+        if (!this.#hasLease(command.lease)) return this.#refused('ERR_NO_LEASE');
+        this.#end(command.lease);
+        return this.#applied();
+      case 'expire':
+        if (command.term !== at.term) return this.#refused('ERR_BAD_ARGUMENT');
+        for (const id of command.leases) if (this.leases.has(id)) this.#end(id);
+        return this.#applied();
+      case 'checkpoint':
+        // `LeaseChecker` checks deadlines by their effect.
+        return command.term === at.term ? this.#applied() : this.#refused('ERR_BAD_ARGUMENT');
+      case 'takeKeys':
+        return takeKeys(this.tree, command);
+      case 'found':
+      case 'publish':
+      case 'raiseVersion':
+      case 'unreadable':
+        // The model does not cover the commands that nodes issue themselves.
+        return actual;
+      default:
+        return unreachable(command);
+    }
+  }
+
+  #refuse(code: ErrorCode): Reply {
+    this.tree.rollBack();
+    recordRejection(this.tree, code);
+    return this.#refused(code);
+  }
+
+  #grant(
+    { index }: EntryPosition,
+    { lengthMs, window }: Extract<Command, { kind: 'grant' }>,
+    actual: Reply,
+  ): Reply {
+    if (actual.kind === 'refused') return this.#refused(actual.code);
+    const answers = new Map();
+    const owner = this.#name ?? '';
+    this.leases.set(index, { id: index, lengthMs, owner, window, ackedBelow: 1, answers });
+    return { kind: 'granted', revision: this.#revision, lease: index } as Reply;
+  }
+
+  #end(id: number): void {
+    for (const path of this.tree.filesOf(id)) this.tree.delete(path);
+    this.leases.delete(id);
+  }
+}
+
+const isForOneFile = ({ window, ackedBelow, answers }: NaiveLease): boolean =>
+  window === fileLeaseWindow && ackedBelow === 1 && answers.size === 0;
+
+function isInWindow(session: NaiveLease, seq: number, ackedBelow: number): boolean {
+  const { window, ackedBelow: known } = session;
+  return seq >= known && seq >= ackedBelow && seq < Math.max(known, ackedBelow) + window;
+}

@@ -1,0 +1,161 @@
+import { type Lineage, must } from '../../base/index.ts';
+import type { Event, TreeState } from '../../core/tree/index.ts';
+import type { NodeStatus } from '../../server/node/index.ts';
+import { type InstanceId, Violation, type Witness } from '../witness.ts';
+import type { ReplayedLog } from './checkers.ts';
+import { NodeLog } from './node-log.ts';
+import { root } from './seen-entries.ts';
+import { StateChecker } from './states.ts';
+
+const noop = (): void => {};
+
+/** Maps the path of each client file to the revision of its last change. */
+type FileRevisions = ReadonlyMap<string, number>;
+
+/** The recorded history of a lost cluster. */
+export type LostCluster = {
+  readonly lineage: Lineage;
+  /** The highest revision that any client may have seen. */
+  readonly revision: number;
+  readonly revisionAt: (index: number) => number;
+  /**
+   * Returns the last revision at which the tree contained exactly these files, or `null` if it
+   * never did.
+   */
+  readonly revisionOf: (files: FileRevisions) => number | null;
+};
+
+/** Excludes `/ctl`, which members write themselves. The former members no longer exist. */
+const isClientPath = (path: string): boolean => !path.startsWith('/ctl/');
+
+const getClientFiles = (
+  files: Iterable<readonly [string, { readonly changed: number }]>,
+): FileRevisions =>
+  new Map(
+    [...files].flatMap(([path, { changed }]) => (isClientPath(path) ? [[path, changed]] : [])),
+  );
+
+/** Builds the history of a cluster from its replayed log. */
+export const toLostCluster = (
+  { tree, endOfRange, revisionAt }: ReplayedLog,
+  lineage: Lineage,
+): LostCluster => ({
+  lineage,
+  revision: tree.revision,
+  revisionAt,
+  revisionOf: (files) => {
+    for (let revision = tree.revision; revision >= 0; revision--) {
+      if (endOfRange(revision) !== revision) continue;
+      const earlier = getClientFiles(tree.walk('/**', revision));
+      if (
+        earlier.size === files.size &&
+        [...earlier].every(([path, at]) => files.get(path) === at)
+      ) {
+        return revision;
+      }
+    }
+    return null;
+  },
+});
+
+/**
+ * Checks the rule `return`: a lost cluster is restored from backup exactly once, with the same
+ * cluster id and a state that it really had, and its counters resume far beyond any value that a
+ * client saw. The rules of `StateChecker` also apply to the restored nodes.
+ */
+export class RestoreChecker implements Witness {
+  readonly #states = new StateChecker();
+  readonly #nodes = new Map<string, NodeLog>();
+  readonly #events = new Map<number, Event>();
+  /** The revision at each applied index. */
+  readonly #revisions = new Map<number, number>();
+  /** The initial state of the first restored node, or `null` if none has started. */
+  first: TreeState | null = null;
+
+  readonly started = ({ node }: InstanceId, _: NodeStatus, view: TreeState): void => {
+    const log = new NodeLog(node, 0, root);
+    this.#nodes.set(node, log);
+    this.#states.started(log, view);
+    this.#recordView(view);
+  };
+
+  readonly applied = ({ node }: InstanceId, view: TreeState): void => {
+    const log = this.#nodes.get(node);
+    if (log !== undefined) this.#states.applied(log, view);
+    this.#recordView(view);
+  };
+
+  readonly event = (_: InstanceId, event: Event): void => {
+    this.#events.set(event.revision, event);
+  };
+
+  readonly ended = noop;
+  readonly saving = noop;
+  readonly saved = noop;
+  readonly sent = noop;
+  readonly met = noop;
+  readonly onReceive = noop;
+  readonly jumped = noop;
+  readonly status = noop;
+  readonly setsAside = noop;
+
+  #recordView(view: TreeState): void {
+    if (view.lineage === null) return;
+    this.first ??= view;
+    this.#revisions.set(view.appliedIndex, view.revision);
+  }
+
+  /** Returns the revision of the lost cluster that was restored. */
+  check(past: LostCluster): number {
+    const { first } = this;
+    const next = first?.lineage ?? null;
+    if (first === null || next === null) throw new Violation('return', 'no node was restored');
+    const { lineage } = past;
+    if (next.clusterId !== lineage.clusterId || next.epoch <= lineage.epoch) {
+      throw new Violation(
+        'return',
+        `cluster ${next.clusterId} in epoch ${next.epoch} replaces ${lineage.clusterId} in epoch ${lineage.epoch}`,
+      );
+    }
+    if (first.revision <= past.revision) {
+      throw new Violation(
+        'return',
+        `the restored cluster resumes at revision ${first.revision}, but clients saw ${past.revision}`,
+      );
+    }
+    const files = getClientFiles(first.files.entries());
+    const revision = past.revisionOf(files);
+    if (revision !== null) return revision;
+    throw new Violation(
+      'return',
+      `the ${files.size} restored files match no state of the lost cluster`,
+    );
+  }
+
+  /** The history of the restored cluster, for when it is lost in turn. */
+  get past(): LostCluster {
+    const first = must(this.first, 'the cluster was restored');
+    return {
+      lineage: must(first.lineage, 'the restored cluster has a lineage'),
+      revision: Math.max(first.revision, ...this.#events.keys()),
+      revisionAt: (index) =>
+        Math.max(0, ...[...this.#revisions].flatMap(([at, is]) => (at <= index ? is : []))),
+      revisionOf: (files) => this.#findRevision(files, first),
+    };
+  }
+
+  #findRevision(files: FileRevisions, first: TreeState): number | null {
+    const earlier = new Map(getClientFiles(first.files.entries()));
+    const differs = (path: string): boolean => earlier.get(path) !== files.get(path);
+    const differing = new Set([...earlier.keys(), ...files.keys()].filter(differs));
+    let found: number | null = differing.size === 0 ? first.revision : null;
+    for (const [revision, { kind, path }] of [...this.#events].sort(([a], [b]) => a - b)) {
+      if (kind === 'set' && isClientPath(path)) earlier.set(path, revision);
+      else if (kind === 'delete') earlier.delete(path);
+      if (differs(path)) differing.add(path);
+      else differing.delete(path);
+      if (differing.size === 0) found = revision;
+    }
+    return found;
+  }
+}

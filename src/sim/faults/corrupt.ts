@@ -1,0 +1,61 @@
+// Faults that destroy durable data. They are restricted so that recovery stays possible; otherwise
+// the simulator would report false bugs.
+//
+// They affect only one machine, chosen before the run. An acknowledged entry is stored on a
+// majority of the voters. While the bad disk is in a minority, an intact voter holds the entry, and
+// the intact voters can elect it. If the victim changed, each step would need proof that the
+// previous victim had fully recovered.
+//
+// Two more restrictions apply:
+// - Lost voters count until they are removed. A machine that lost its data and returned under a new
+//   id accounts for two voters, one of them dead. Intact voters must therefore stay a majority of
+//   the membership in force (of both halves, if it is joint).
+// - Two faults in one data directory between recoveries may mask each other: a misdirected write
+//   leaves one vote slot stale, and a flipped bit in the other slot makes the stale one count. A
+//   machine is therefore not damaged again until its node has recovered, which rewrites both slots.
+import type { NodeId } from '../../base/index.ts';
+import type { SimCluster } from '../cluster.ts';
+import { type Damage, flipTailBit } from '../disk/damage.ts';
+import type { Machine } from '../machine.ts';
+
+/** Damages the run's bad disk if other nodes hold all acknowledged data. Returns whether it did. */
+export function corrupt(cluster: SimCluster, damage: (machine: Machine) => string | null): boolean {
+  const { bad, machines, happened, touched } = cluster;
+  if (bad === null || !mayLose(cluster, bad)) return false;
+  cluster.troubled.add(bad);
+  for (const each of machines) touched.add(each);
+  if (damage(bad) === null) return false;
+  happened.rots++;
+  cluster.hit(bad);
+  return true;
+}
+
+export const corruptDisk = (cluster: SimCluster, damage: Damage): boolean =>
+  corrupt(cluster, ({ disk }) => damage(disk));
+
+/** Corrupts the tail of the log on the bad disk. */
+export const corruptTail = (cluster: SimCluster): boolean => corruptDisk(cluster, flipTailBit);
+
+function mayLose({ checkers, hits, machines }: SimCluster, victim: Machine): boolean {
+  for (const [machine, { starts, committed }] of hits) {
+    const applied = machine.node?.view().appliedIndex ?? -1;
+    if (machine.starts > starts && applied >= committed && !machine.isInDoubt) hits.delete(machine);
+  }
+  if (hits.get(victim)?.starts === victim.starts) return false;
+  // An id that its machine has abandoned never returns.
+  const isIntact = (id: NodeId): boolean =>
+    machines.some(
+      (candidate) =>
+        candidate !== victim &&
+        candidate.folderOf === id &&
+        !hits.has(candidate) &&
+        !candidate.isInDoubt,
+    );
+  return checkers.cluster
+    .votersInForce()
+    .every(
+      (voters) =>
+        !voters.some((id) => victim.ids.has(id)) ||
+        voters.filter(isIntact).length * 2 > voters.length,
+    );
+}

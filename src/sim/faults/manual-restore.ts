@@ -1,0 +1,65 @@
+// Simulates an operator who restores an older state of a lost cluster, as `doozerd restore -replace
+// -at` does.
+
+import { ClusterError, encodeBase32, soleMembership } from '../../base/index.ts';
+import type { Logger } from '../../io/interfaces/index.ts';
+import { restoreCluster, startNextEpoch } from '../../server/backup/index.ts';
+import { nextEpoch, restoreDataDirectory } from '../../server/lifecycle/index.ts';
+import type { SimCluster } from '../cluster.ts';
+import { MountedDisk } from '../disk/mounted.ts';
+import type { Machine } from '../machine.ts';
+import { SimProcess } from '../process.ts';
+import type { SimStore } from '../store.ts';
+
+const noop = (): void => {};
+const silentLogger: Logger = { error: noop, info: noop, debug: noop, child: () => silentLogger };
+
+/**
+ * Restores the state at `percent` of the cluster's history to the empty `machine`, and starts it.
+ * Leaves the machine empty if the store has no backup or does not respond.
+ */
+export async function restoreManually(
+  { happened, world }: SimCluster,
+  store: SimStore,
+  machine: Machine,
+  percent: number,
+): Promise<void> {
+  const prng = world.prng(`operator at ${machine.name}`);
+  const process = new SimProcess(world);
+  const deps = { store: store.of(process, machine.name), key: null, clock: process };
+  const random = {
+    bytes: (count: number) => Uint8Array.from({ length: count }, () => prng.below(256)),
+    seed: () => prng.below(2 ** 32),
+  };
+  const { address, disk } = machine;
+  try {
+    const { restored } = await restoreCluster(deps, 'sim', { kind: 'newest' });
+    const revision = Math.max(1, Math.floor((restored.state.revision * percent) / 100));
+    const found = await restoreCluster(deps, 'sim', { kind: 'revision', revision });
+    const { state } = found.restored;
+    const folder = { disk: new MountedDisk(disk, process), random, logger: silentLogger };
+    const heir = { epochId: encodeBase32(random.bytes(10)), address, isForced: true };
+    await restoreDataDirectory(folder, async (nodeId) => ({
+      state: await startNextEpoch(deps, found.cluster, found.restored, heir, ({ claim, keys }) =>
+        nextEpoch(state, {
+          term: state.appliedTerm,
+          membership: soleMembership(nodeId, address),
+          lineage: claim.lineage,
+          after: claim,
+          keys,
+        }),
+      ),
+    }));
+    world.say(() => `-- revision ${revision} of ${restored.state.revision} was restored`);
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    world.say(() => `-- the manual restore failed: ${error.message}`);
+    machine.loseFolder();
+    return;
+  } finally {
+    process.end();
+    disk.processEnded();
+  }
+  happened.oldRestores++;
+  machine.start([]);
+}

@@ -1,0 +1,31 @@
+// Records every key issued in a run, by any cluster.
+import type { KeyForm } from '../base/index.ts';
+import { Violation } from './witness.ts';
+
+/** Each key space is named after its form, and keys of different forms never collide. */
+export class IssuedKeys {
+  readonly #issued = new Set<string | number>();
+  #firstDuplicate: string | null = null;
+  sets = 0;
+
+  /** @throws if a UUID is issued twice, which no data loss can excuse. */
+  take(form: KeyForm, keys: readonly (string | number)[], by: string): void {
+    this.sets++;
+    for (const key of keys) {
+      if (this.#issued.has(key)) {
+        const message = `${by} received the key ${key}, which was already issued`;
+        if (form === 'uuid') throw new Violation('keys', message);
+        this.#firstDuplicate ??= message;
+      }
+      this.#issued.add(key);
+    }
+  }
+
+  /**
+   * Checks the rule `keys`: no key is issued twice (K1). Do not call it after an undetectable loss
+   * of acknowledged writes.
+   */
+  check(): void {
+    if (this.#firstDuplicate !== null) throw new Violation('keys', this.#firstDuplicate);
+  }
+}

@@ -1,0 +1,123 @@
+import { ClusterError, limits } from '../../base/index.ts';
+import type { Logger } from '../../io/interfaces/index.ts';
+import {
+  type Connection,
+  drainAndClose,
+  LegacyConnection,
+  NativeConnection,
+  PartialFrameBudget,
+  type Server,
+  UnsentBudget,
+} from '../../server/api/rpc/index.ts';
+import type { Listener } from '../../server/lifecycle/index.ts';
+import type { SimProcess } from '../process.ts';
+import type { Endpoint } from './connection.ts';
+import type { SimNet } from './net.ts';
+import type { NativeTap } from './network.ts';
+
+export type SimListenerDeps = {
+  readonly net: SimNet;
+  readonly server: Server;
+  /** The host:port to listen on. */
+  readonly address: string;
+  readonly process: SimProcess;
+  readonly logger: Logger;
+  /**
+   * Accepts an inbound peer connection. If it returns false, the connection is closed immediately.
+   */
+  readonly peer: (end: Endpoint) => boolean;
+  /** Called when it starts to accept connections. */
+  readonly listening?: () => void;
+};
+
+/** Serves all protocols on a simulated node's address. */
+export class SimListener implements Listener {
+  readonly #deps: SimListenerDeps;
+  readonly #connections = new Map<Connection, Endpoint>();
+  readonly #unsent = new UnsentBudget();
+  readonly #unfinished: PartialFrameBudget;
+  #stopped: Promise<void> | null = null;
+
+  constructor(deps: SimListenerDeps) {
+    this.#deps = deps;
+    this.#unfinished = new PartialFrameBudget({ clock: deps.process });
+  }
+
+  get process(): SimProcess {
+    return this.#deps.process;
+  }
+
+  async start(): Promise<void> {
+    const { address, net, process } = this.#deps;
+    if (process.state === 'ended') return;
+    if (net.listen(address, this)) return this.#deps.listening?.();
+    const message = `Cannot listen on "${address}": the address is in use`;
+    throw new ClusterError('ERR_ADDRESS_IN_USE', message);
+  }
+
+  /**
+   * Stops like the real listener: rejects new connections and requests, drains within
+   * `limits.drainMs`, then closes.
+   */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop();
+    return this.#stopped;
+  }
+
+  async #stop(): Promise<void> {
+    const { address, net, process } = this.#deps;
+    net.unlisten(address, this);
+    const isDrained = () => this.#connections.size === 0;
+    await drainAndClose(() => this.#connections.keys(), process, isDrained);
+    for (const end of this.#connections.values()) end.cut('the node stops');
+  }
+
+  accept(end: Endpoint): boolean {
+    const { logger, net, peer, process, server } = this.#deps;
+    if (end.kind === 'peer') return peer(end);
+    if (this.#stopped !== null || this.#connections.size >= limits.connectionsMax) return false;
+    const deps = { logger, clock: process, unsent: this.#unsent };
+    const connection =
+      end.kind === 'native'
+        ? new NativeConnection({ ...deps, server: tapped(server, net.tap) }, end)
+        : new LegacyConnection({ ...deps, server, unfinished: this.#unfinished }, end);
+    this.#connections.set(connection, end);
+    end.events = {
+      message: (bytes) => connection.received(bytes),
+      closed: () => {
+        this.#connections.delete(connection);
+        connection.closed();
+      },
+      drained: () => connection.drained(),
+    };
+    return true;
+  }
+}
+
+/** Wraps the server so that `tap` sees every native request and reply. */
+function tapped(server: Server, tap: NativeTap | null): Pick<Server, 'openNative' | 'errors'> {
+  if (tap === null) return server;
+  return {
+    errors: server.errors,
+    openNative: (hello, sink, room, address) => {
+      const answer: typeof sink.answer = (reply, pinBytes) => {
+        tap.reply(sink, reply);
+        sink.answer(reply, pinBytes);
+      };
+      const opened = server.openNative(hello, { ...sink, answer }, room, address);
+      const { session } = opened;
+      if (session === null) return opened;
+      const handle = session.handle.bind(session);
+      session.handle = (request) => {
+        tap.request(sink, request);
+        handle(request);
+      };
+      const close = session.close.bind(session);
+      session.close = () => {
+        tap.closed(sink);
+        close();
+      };
+      return opened;
+    },
+  };
+}

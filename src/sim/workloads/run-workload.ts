@@ -1,0 +1,56 @@
+// Runs one client's workload from start to finish.
+import type { Client } from '../../client/index.ts';
+import type { SimCluster } from '../cluster.ts';
+import type { SimProcess } from '../process.ts';
+import { runCallerTasks } from './caller.ts';
+import { copyLog } from './copier.ts';
+import { followByWait, runDoozerTasks } from './doozer.ts';
+import { runTasks } from './library.ts';
+import { runLocker } from './locker.ts';
+import { Requester } from './requester.ts';
+import type { Task, WorkloadPlan } from './tasks.ts';
+import { runWatcher } from './watcher.ts';
+
+/** Resolves when the client has all its responses. For a watcher it resolves immediately. */
+export async function runWorkload(
+  cluster: SimCluster,
+  { name, kind, sessionLengthMs, waitMaxMs }: WorkloadPlan,
+  process: SimProcess,
+  tasks: Iterable<Task>,
+): Promise<void> {
+  const { history, machines, world } = cluster;
+  const prng = world.prng(`client ${name}`);
+  const workload = { cluster, process, requester: new Requester(name, history), prng };
+  const client = (): Client =>
+    cluster.client(process, name, { sessionLengthMs, requestTimeoutMs: waitMaxMs });
+  switch (kind) {
+    case 'library': {
+      const libraryClient = client();
+      await runTasks(workload, libraryClient, tasks);
+      history.leaves(name);
+      if (prng.below(2) === 0) await libraryClient.close();
+      return endWorkload(cluster, process);
+    }
+    case 'caller':
+      await runCallerTasks(workload, sessionLengthMs ?? 2000, tasks);
+      return endWorkload(cluster, process);
+    case 'doozer':
+      return runDoozerTasks(workload, machines, tasks);
+    case 'watcher':
+      runWatcher(workload, cluster.client(process, name)).catch(cluster.failed);
+      copyLog(workload, cluster.client(process, name)).catch(cluster.failed);
+      return;
+    case 'locker':
+      await runLocker(workload, client());
+      history.leaves(name);
+      return endWorkload(cluster, process);
+    case 'follower':
+      return followByWait(workload);
+  }
+}
+
+/** Kills a client without releasing its leases or locks. */
+export function endWorkload({ net }: SimCluster, process: SimProcess): void {
+  process.end();
+  net.processEnded(process, 'reset');
+}

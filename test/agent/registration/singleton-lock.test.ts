@@ -1,0 +1,82 @@
+import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { SingletonLock, type SingletonLockOptions } from '../../../src/agent/registration/index.ts';
+import type { ClusterError } from '../../../src/base/index.ts';
+import { FakeCluster } from '../../client/fake-cluster.ts';
+import { connected, serve } from '../../client/fake-server.ts';
+
+const lock = '/run/shop/lock';
+
+/** Creates a fake cluster, and a function that starts competing for the lock. */
+async function machine(service: SingletonLockOptions['service'] = null) {
+  const cluster = new FakeCluster();
+  const server = await serve(cluster);
+  const lines: string[] = [];
+  const start = () => {
+    const one = new SingletonLock({
+      cluster: { addresses: [server.address] },
+      lock,
+      lengthMs: 15_000,
+      body: '',
+      service,
+      notes: { read: () => null, write: () => undefined },
+      note: (line) => lines.push(line),
+    });
+    onTestFinished(one.close);
+    return one;
+  };
+  return { cluster, node: server.node, address: server.address, said: lines, start };
+}
+
+/** Advances the machine's uptime by a minute. */
+function aMinuteLater(): void {
+  const { uptime } = os;
+  os.uptime = () => uptime() + 60;
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    os.uptime = uptime;
+    syncBuiltinESMExports();
+  });
+}
+
+it('fails immediately with a wrong secret', async () => {
+  const { cluster, start } = await machine();
+  cluster.secret = 'another';
+  const { signal } = new AbortController();
+  await expect(start().next(signal)).rejects.toMatchObject({ code: 'ERR_ACCESS_DENIED' });
+});
+
+it('stays on standby while the cluster temporarily rejects it', async () => {
+  const { address, cluster, node, said: lines, start } = await machine();
+  const held = await (await connected({ addresses: [address] })).lock(lock);
+  const turn = start().next(new AbortController().signal);
+  turn.catch((error: ClusterError) => lines.push(`gone: ${error.message}`));
+  await vi.waitUntil(() => node.count('create') === 2, 20_000);
+  aMinuteLater();
+  cluster.secret = 'another';
+  node.cut();
+  await vi.waitUntil(() => lines.some((line) => line.includes('permission denied')), 20_000);
+  cluster.secret = '';
+  // All leases have expired meanwhile.
+  for (const { path } of [...cluster.events]) cluster.delete(path);
+  expect((await turn)?.token).toBeGreaterThan(held.token);
+});
+
+it('logs why the service is not registered, and still hands the lock over', async () => {
+  const service = { name: 'shop', advertised: '127.0.0.1:8080', instance: {} };
+  const { address, node, said: lines, start } = await machine(service);
+  node.refuse = (request) =>
+    JSON.stringify(request).includes('/service/') ? 'ERR_ACCESS_DENIED' : null;
+  const one = start();
+  const turn = await one.next(new AbortController().signal);
+  one.tell('failing');
+  await vi.waitUntil(() => lines.length > 0, 20_000);
+  const other = (await connected({ addresses: [address] })).lock(lock);
+  await vi.waitUntil(() => node.count('create') === 2, 20_000);
+  one.offer();
+  await vi.waitUntil(() => turn?.ending.aborted, 20_000);
+  void one.next(new AbortController().signal);
+  await other;
+  expect(lines).toEqual([expect.stringContaining('shop is not registered')]);
+});

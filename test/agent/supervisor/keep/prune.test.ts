@@ -1,0 +1,61 @@
+// Pruning of old saves in a kept directory's store.
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
+import { describeTree, machines, never } from './machines.ts';
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }));
+afterEach(() => void vi.useRealTimers());
+
+/** A machine that runs the program, while others may take over. */
+async function running() {
+  const { folder, store } = machines();
+  const here = folder('here');
+  await here.start();
+  const save = async () => {
+    appendFileSync(join(here.root, 'file'), 'line\n');
+    return (await here.kept.save(null)).name;
+  };
+  /** Keeps saving until everything that can be pruned has been. */
+  const saveForLong = async () => {
+    for (let i = 0; i < 3; i++) {
+      vi.advanceTimersByTime(limits.keptTidyMs + 1);
+      await save();
+    }
+    return save();
+  };
+  return { here, folder, store, save, saveForLong };
+}
+
+it('prunes old saves even after failed takeovers', async () => {
+  const { folder, store, save, saveForLong } = await running();
+  const old: string[] = [];
+  let there = folder('there');
+  for (let i = 0; i < 4; i++) {
+    old.push(await save());
+    store.fault = (_, name) => (name.startsWith('packs/') ? 'unreachable' : null);
+    await expect(there.start()).rejects.toThrow('store is unreachable');
+    store.fault = () => null;
+    // Start a new tenure in the same process.
+    if (i === 1) there = folder('there', 'shop', there.kept);
+  }
+  const newest = await saveForLong();
+  // The other machine may still start from the last save that it claimed.
+  const left = [...old, newest].filter((name) => store.objects.has(name));
+  expect(left).toEqual([old.at(-1), newest]);
+});
+
+it('retains the base save of a slow takeover for it and for the next machine', async () => {
+  const { here, folder, store, save, saveForLong } = await running();
+  const there = folder('there');
+  await save();
+  const wanted = describeTree(here.root);
+  await there.kept.prepare(never, false);
+  await saveForLong();
+  await there.kept.start(null);
+  expect(describeTree(there.root)).toEqual(wanted);
+  const next = machines(store).folder('next');
+  await next.start();
+  expect(describeTree(next.root)).toEqual(wanted);
+});

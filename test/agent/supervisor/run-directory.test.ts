@@ -1,0 +1,68 @@
+import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { RunDirectory, supervise } from '../../../src/agent/supervisor/index.ts';
+import { createTestRun, until } from './runs.ts';
+
+it('preallocates all state files', () => {
+  const { folder } = createTestRun();
+  folder.make();
+  const sizes = readdirSync(folder.path).map((file) => [
+    file,
+    statSync(join(folder.path, file)).size,
+  ]);
+  expect(new Map(sizes as [string, number][])).toEqual(
+    new Map([
+      ...['data', 'keeper', 'kept', 'lock', 'order', 'run.json', 'second', 'signal', 'status'].map(
+        (name) => [name, 8192] as const,
+      ),
+      ['output', 0],
+    ]),
+  );
+});
+
+it('starts an existing run even if a state file cannot be preallocated', async () => {
+  const run = createTestRun();
+  run.folder.make();
+  run.folder.write('keeper', '1 0 end');
+  // Make the file unwritable.
+  rmSync(join(run.folder.path, 'lock'));
+  mkdirSync(join(run.folder.path, 'lock'));
+  run.start(['sleep', '600']);
+  await until(() => run.pid() > 0, 'the program');
+});
+
+it('stops on a signal even if the order cannot be written', async () => {
+  class Full extends RunDirectory {
+    override write(file: string, line: string): boolean {
+      return file !== 'order' && super.write(file, line);
+    }
+  }
+  const run = createTestRun();
+  const folder = new Full(run.state, 'web');
+  folder.make();
+  let stop = (): void => undefined;
+  const plan = {
+    folder,
+    program: ['sleep', '600'],
+    begunBy: { line: [], unit: null },
+    cwd: run.state,
+    env: {},
+    graceMs: 1000,
+    again: null,
+    print: async (bytes: Uint8Array) => bytes.length,
+    watchHealth: null,
+    port: null,
+    hangSigns: { ask: null, watchdogMs: null, startMs: 0 },
+    join: null,
+    unwellMs: 60_000,
+    kept: null,
+  };
+  const ended = supervise(plan, (it) => {
+    stop = it;
+  });
+  await until(() => run.pid() > 0, 'the program');
+  stop();
+  expect(await ended).toBe(0);
+  expect(run.pid()).toBe(0);
+});

@@ -1,0 +1,130 @@
+import { expect, test } from 'vitest';
+import { clusterAlarmNames, evaluateCluster } from '../../../src/core/health/index.ts';
+
+const member = (n: number, changes = {}) => ({
+  id: `N${n}`,
+  address: `10.0.0.${n}:8046`,
+  part: 'voter',
+  silentMs: 50,
+  behindMs: 50,
+  flow: 'replicate',
+  ...changes,
+});
+const silent = { silentMs: 60_000, behindMs: 60_000 };
+const behind = { behindMs: 60_000 };
+
+const evaluate = (members, changes = {}) => {
+  const view = {
+    clusterName: 'prod',
+    leaderAddress: '10.0.0.1:8046',
+    members,
+    emptySlots: [],
+    uncommittedMs: 100,
+    alarms: [],
+    ...changes,
+  };
+  const { writes, failureTolerance, alarms } = evaluateCluster(view);
+  for (const { name } of alarms) expect(clusterAlarmNames).toContain(name);
+  return [writes, failureTolerance, alarms.map(({ name }) => name).join()];
+};
+
+test.each([
+  ['three voters', [member(1), member(2), member(3)], {}, [true, 1, '']],
+  ['five', [1, 2, 3, 4, 5].map((n) => member(n)), {}, [true, 2, '']],
+  ['a single node', [member(1)], {}, [true, 0, '']],
+  ['two voters', [member(1), member(2)], {}, [true, 0, 'few-voters']],
+  [
+    'one voter and two spares',
+    [member(1), member(2, { part: 'spare' }), member(3, { part: 'parked' })],
+    {},
+    [true, 0, 'few-voters'],
+  ],
+  [
+    'an unresponsive voter',
+    [member(1), member(2), member(3, silent)],
+    {},
+    [true, 0, 'voter-silent'],
+  ],
+  [
+    'a voter that stays behind',
+    [member(1), member(2), member(3, behind)],
+    {},
+    [true, 0, 'voter-behind'],
+  ],
+  [
+    'a reachable leader that cannot commit',
+    [member(1), member(2, silent), member(3, behind)],
+    { uncommittedMs: 12_000 },
+    [false, 0, 'no-commit'],
+  ],
+  [
+    'no leader',
+    [member(1), member(2, { silentMs: null })],
+    { leaderAddress: null },
+    [false, 0, 'no-leader'],
+  ],
+  ['an empty slot', [member(1), member(2)], { emptySlots: ['2'] }, [true, 0, 'slot-empty']],
+  [
+    'a leader with a full disk',
+    [member(1), member(2), member(3)],
+    { alarms: [{ name: 'disk-full', cause: '', next: '' }] },
+    [false, 0, ''],
+  ],
+  [
+    'a cluster at its memory quota',
+    [member(1), member(2), member(3)],
+    { alarms: [{ name: 'memory-full', cause: '', next: '' }] },
+    [false, 1, ''],
+  ],
+  [
+    'a superseded cluster whose voter has joined the successor',
+    [member(1), member(2), member(3, silent)],
+    { alarms: [{ name: 'superseded', cause: '', next: '' }] },
+    [false, 0, ''],
+  ],
+  [
+    'an older release that reports fewer fields',
+    [1, 2, 3].map((n) => member(n, { behindMs: null, flow: null })),
+    { uncommittedMs: null },
+    [true, 1, ''],
+  ],
+])('%s', (_name, members, changes, expected) => {
+  expect(evaluate(members, changes)).toEqual(expected);
+});
+
+test('the advice contains copyable commands in backquotes', () => {
+  const next = (members, changes = {}) =>
+    evaluateCluster({
+      clusterName: '~prod',
+      leaderAddress: '10.0.0.1:8046',
+      members,
+      emptySlots: [],
+      uncommittedMs: 0,
+      alarms: [],
+      ...changes,
+    }).alarms[0].next;
+  expect(next([member(1), member(2, { part: 'spare' }), member(3, { part: 'spare' })])).toBe(
+    '`doozer promote 10.0.0.2:8046`; `doozer promote 10.0.0.3:8046`',
+  );
+  expect(next([member(1), member(2), member(3, silent)])).toBe(
+    "at 10.0.0.3:8046: `systemctl restart doozerd`; if that does not help, check its log: `journalctl -u doozerd -n 20`; if a machine is permanently lost, on a new machine with the same secrets and TLS options: `doozerd -c '~prod' -l HOST:8046 -a 10.0.0.1:8046`",
+  );
+  // After losing all data directories, the nodes may be waiting for their backup, so do not advise
+  // a forced recovery.
+  expect(next([], { leaderAddress: null })).toMatch(/^check each node's log/);
+  const starting = [member(1), member(2, { part: 'spare' })];
+  expect(next(starting, { emptySlots: ['1'] })).toMatch(/^wait: a spare takes/);
+  expect(next(starting, { emptySlots: ['1', '2'] })).toMatch(/^on a new machine/);
+  const backup = { store: '/mnt/our backup', keyFingerprint: 'ab12' };
+  expect(next([member(1), member(2)], { backup })).toContain(
+    "`doozerd -c '~prod' -l HOST:8046 -a 10.0.0.1:8046 -backup '/mnt/our backup' -backup-key FILE`",
+  );
+});
+
+test('a spare that reaches no voter is first advised to attach at their new address', () => {
+  const members = [member(1, { silentMs: null }), member(2, { part: 'spare' })];
+  const view = { clusterName: 'prod', leaderAddress: null, members, emptySlots: [], alarms: [] };
+  expect(evaluateCluster({ ...view, uncommittedMs: null }).alarms[0].next).toMatch(
+    /^if the voters have moved, restart 10\.0\.0\.2:8046 with the new address of one: `-a /,
+  );
+});

@@ -1,0 +1,145 @@
+import { EventEmitter } from 'node:events';
+import type { Socket } from 'node:net';
+import { expect, test, vi } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
+import { Alarms } from '../../../../src/core/health/index.ts';
+import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
+import { ConnectionLimiter } from '../../../../src/server/api/listeners/index.ts';
+import { request } from '../rpc/support/doozer.ts';
+import { realClock, ServedNode } from './support/served.ts';
+
+let nextPort = 1024;
+
+function createSocket(remoteAddress: string): Socket {
+  const socket = Object.assign(new EventEmitter(), {
+    remoteAddress,
+    remotePort: nextPort++,
+    localAddress: '10.0.0.1',
+    destroyed: false,
+    destroy: () => {
+      socket.destroyed = true;
+      socket.emit('close');
+    },
+  });
+  return socket as unknown as Socket;
+}
+
+/** Opens a connection from each address in turn, and returns each rejection reason. */
+const enter = (limiter: ConnectionLimiter, ...addresses: string[]) =>
+  addresses.map((address) => {
+    const socket = createSocket(address);
+    return limiter.register(socket) ? limiter.admitClient(socket) : 'closed';
+  });
+
+test('limits each address separately, whatever its notation', () => {
+  const limiter = new ConnectionLimiter({ perAddressMax: 2 });
+  const reason = 'This node has 2 connections from 10.0.0.7 and takes no more from there';
+  expect(enter(limiter, '10.0.0.7', '::ffff:10.0.0.7', '10.0.0.7', '10.0.0.8')).toEqual([
+    null,
+    null,
+    reason,
+    null,
+  ]);
+  expect(limiter.refused).toEqual({ node: 0, address: 1 });
+});
+
+test('does not count peers or closed connections', () => {
+  const limiter = new ConnectionLimiter({ perAddressMax: 1 });
+  const [peer, client] = [createSocket('10.0.0.7'), createSocket('10.0.0.7')];
+  limiter.register(peer);
+  limiter.release(peer);
+  limiter.register(client);
+  expect(limiter.admitClient(client)).toBeNull();
+  client.emit('close');
+  peer.emit('close');
+  expect(enter(limiter, '10.0.0.7', '10.0.0.7')).toEqual([null, expect.any(String)]);
+});
+
+test('admits exactly the limit from a burst of connections', () => {
+  const limiter = new ConnectionLimiter({ perAddressMax: 2 });
+  const sockets = Array.from({ length: 5 }, () => createSocket('10.0.0.7'));
+  for (const socket of sockets) limiter.register(socket);
+  const staying = sockets.filter((socket) => limiter.admitClient(socket) === null);
+  expect(staying).toEqual(sockets.slice(3));
+});
+
+test('a full reserve evicts its oldest idle connection, but no client or peer', () => {
+  const limiter = new ConnectionLimiter({ connectionsMax: 1 });
+  const sockets = Array.from({ length: limiter.allMax }, () => createSocket('10.0.0.7'));
+  for (const socket of sockets) limiter.register(socket);
+  limiter.release(sockets[1]);
+  expect(enter(limiter, '10.0.0.8')).toEqual(['This node has 1 connections and takes no more']);
+  expect(sockets.filter(({ destroyed }) => destroyed)).toEqual([sockets[2]]);
+  expect(limiter.refused.node).toBe(2);
+});
+
+test('rejects connections when the reserve is full of peers', () => {
+  const limiter = new ConnectionLimiter({ connectionsMax: 1 });
+  for (let i = 0; i < limiter.allMax; i++) {
+    const socket = createSocket('10.0.0.7');
+    limiter.register(socket);
+    if (i > 0) limiter.release(socket);
+  }
+  expect(enter(limiter, '10.0.0.8')).toEqual(['closed']);
+});
+
+test('a client gets the reason while idle connections fill the reserve', async () => {
+  const limiter = new ConnectionLimiter({ openFilesMax: 16 });
+  const served = await ServedNode.open({ limiter });
+  for (let i = 0; i < limiter.allMax + 3; i++) await served.dial('127.0.0.2');
+  const client = await served.dial('127.0.0.3');
+  client.write(encodeDoozerRequest(request('SELF', { tag: 1 })));
+  await client.until(() => client.closed);
+  expect(client.bytes.toString()).toContain('takes no more');
+});
+
+test('evicts the rejected connections of an address when its reserve is full', () => {
+  const limiter = new ConnectionLimiter({ perAddressMax: 1 });
+  const all = enter(limiter, ...Array<string>(limits.connectionsReserve + 2).fill('10.0.0.7'));
+  expect(all.at(-1)).toContain('from 10.0.0.7');
+  expect(limiter.refused.address).toBe(limits.connectionsReserve + 1);
+  expect(enter(limiter, '10.0.0.8')).toEqual([null]);
+});
+
+test('raises the alarm once, and clears it after a minute without rejections', () => {
+  vi.useFakeTimers();
+  try {
+    const transitions: string[] = [];
+    const alarms = new Alarms(({ name }, state) => transitions.push(`${name} ${state}`));
+    const limiter = new ConnectionLimiter({ perAddressMax: 1, alarms });
+    enter(limiter, '10.0.0.7', '10.0.0.7', '10.0.0.8', '10.0.0.8');
+    vi.advanceTimersByTime(limits.addressFullMs - 1);
+    enter(limiter, '10.0.0.7');
+    vi.advanceTimersByTime(limits.addressFullMs - 1);
+    expect(transitions).toEqual(['address-full raised']);
+    vi.advanceTimersByTime(1);
+    expect(transitions).toEqual(['address-full raised', 'address-full cleared']);
+  } finally {
+    vi.useRealTimers();
+  }
+});
+
+test('closes an idle connection above the limit after a timeout', async () => {
+  let later = () => {};
+  const clock = {
+    ...realClock,
+    after: (ms: number, then: () => void) => {
+      if (ms !== limits.requestTimeoutMs) return realClock.after(ms, then);
+      later = then;
+      return { cancel: () => {} };
+    },
+  };
+  const served = await ServedNode.open({
+    clock,
+    limiter: new ConnectionLimiter({ perAddressMax: 1 }),
+  });
+  const self = encodeDoozerRequest(request('SELF', { tag: 1 }));
+  const first = await served.dial('127.0.0.2');
+  first.write(self);
+  await first.got(1);
+  const second = await served.dial('127.0.0.2');
+  await vi.waitFor(() => expect(served.listener.connections).toBe(2));
+  later();
+  await second.until(() => second.closed);
+  expect(first.closed).toBe(false);
+});

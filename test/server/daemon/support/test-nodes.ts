@@ -1,0 +1,133 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { ClusterError } from '../../../../src/base/index.ts';
+import { doozerd } from '../../../../src/cli/doozerd/main.ts';
+import { type Client, type ConnectOptions, connect } from '../../../../src/client/connect/index.ts';
+import {
+  type Daemon,
+  type DaemonOptions,
+  startDaemon,
+} from '../../../../src/server/daemon/index.ts';
+import { FakeTerminal } from '../../../cli/fake-terminal.ts';
+import { until } from '../../../support/until.ts';
+
+/**
+ * Runs real nodes in this process on free ports. Their data directories are in a temporary
+ * directory that `end` removes.
+ */
+export class TestNodes {
+  #folder: string | null = null;
+  readonly #daemons = new Set<Daemon>();
+  readonly #clients = new Set<Client>();
+
+  /** Starts a node on a free port, with its data in the directory `name`. */
+  async start(name: string, options: Partial<DaemonOptions> = {}): Promise<Daemon> {
+    const daemon = await startWithRetry({
+      clusterName: 'test',
+      listen: '127.0.0.1:0',
+      attach: [],
+      bootUri: null,
+      web: null,
+      webExplicit: false,
+      pulseMs: 1000,
+      silenceMs: 60_000,
+      promoteAfterMs: 50,
+      historyRevisions: 2000,
+      dataDirectory: this.data(name),
+      minVoters: 2,
+      secrets: { rw: '', ro: '' },
+      version: '1.2.3',
+      tls: null,
+      logLevel: 'error',
+      ...options,
+    });
+    this.#daemons.add(daemon);
+    return daemon;
+  }
+
+  /** Starts a cluster of `count` voters. The first one returned is the one that bootstrapped it. */
+  async voters(count: number, options: Partial<DaemonOptions> = {}): Promise<Daemon[]> {
+    const first = await this.start('0', options);
+    const all = [first];
+    const secret = options.secrets?.rw ?? '';
+    const client = await this.clientWith({ addresses: [first.address], secret });
+    for (let i = 1; i < count; i++) {
+      all.push(await this.start(String(i), { ...options, attach: [first.address] }));
+      await client.set(`/ctl/cal/${i}`, '', 0);
+    }
+    await until(async () => (await slots(client)).every((id) => id !== ''), 'all slots are held');
+    return all;
+  }
+
+  get folder(): string {
+    this.#folder ??= mkdtempSync(join(tmpdir(), 'doozer-daemon-'));
+    return this.#folder;
+  }
+
+  data(name: string): string {
+    return join(this.folder, name);
+  }
+
+  /** Connects a client to these nodes. */
+  client(...daemons: readonly Daemon[]): Promise<Client> {
+    return this.clientWith({ addresses: daemons.map(({ address }) => address) });
+  }
+
+  async clientWith(options: ConnectOptions): Promise<Client> {
+    const client = await connect(options);
+    this.#clients.add(client);
+    return client;
+  }
+
+  /** Closes all clients, stops all nodes and deletes their data. The object can then be reused. */
+  async end(): Promise<void> {
+    await Promise.all([...this.#clients].map((client) => client.close()));
+    await Promise.all([...this.#daemons].map((daemon) => daemon.stop()));
+    this.#clients.clear();
+    this.#daemons.clear();
+    if (this.#folder !== null) rmSync(this.#folder, { recursive: true, force: true });
+    this.#folder = null;
+  }
+}
+
+/**
+ * Starts a daemon, and retries if another process takes the free port before the node listens on
+ * it.
+ */
+async function startWithRetry(options: DaemonOptions, tries = 3): Promise<Daemon> {
+  try {
+    return await startDaemon(options);
+  } catch (error) {
+    const isTaken = error instanceof ClusterError && error.code === 'ERR_ADDRESS_IN_USE';
+    if (!isTaken || tries === 1 || !options.listen.endsWith(':0')) throw error;
+    return startWithRetry(options, tries - 1);
+  }
+}
+
+/**
+ * Runs an offline `doozerd` command, such as `check` or `new-epoch`, and returns its status and
+ * output.
+ */
+export async function runOfflineCommand(...args: string[]) {
+  const terminal = new FakeTerminal('', {});
+  const status = await doozerd(args, terminal, async () => {
+    throw new Error('this command must not start a node');
+  });
+  return { status, output: terminal.output, errors: terminal.errors };
+}
+
+/** Returns the id in each voter slot, in order. An empty slot gives an empty string. */
+export async function slots(client: Client): Promise<string[]> {
+  const holders: string[] = [];
+  for await (const file of client.walk('/ctl/cal/*')) holders.push(textOf(file.body));
+  return holders;
+}
+
+export const textOf = (bytes: Uint8Array | undefined): string =>
+  Buffer.from(bytes ?? []).toString();
+
+export async function read(client: Client, path: string): Promise<string | null> {
+  const file = await client.get(path);
+  return file === null ? null : textOf(file.body);
+}

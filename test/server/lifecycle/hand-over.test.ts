@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest';
+import { handOver } from '../../../src/server/lifecycle/hand-over.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+
+test('an in-memory node gives up its removal request after two seconds', async () => {
+  const clock = new FakeClock();
+  let signal: AbortSignal | undefined;
+  const connect = (wanted: { signal?: AbortSignal }) => {
+    signal = wanted.signal;
+    return new Promise((_, reject) => signal?.addEventListener('abort', reject));
+  };
+  const status = () => ({ raft: { role: 'follower' } });
+  const node = { id: 'A', status, drain: () => {}, otherAddresses: () => ['b:1'] };
+  const options = { dataDirectory: null, clusterName: 'test', secrets: { rw: '' } };
+  const left = handOver(node as never, { options, world: { clock, connect } } as never);
+  await clock.advance(1999);
+  expect(signal?.aborted).toBe(false);
+  await clock.advance(1);
+  await left;
+  expect(signal?.aborted).toBe(true);
+});

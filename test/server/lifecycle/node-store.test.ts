@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import { systemRandom } from '../../../src/io/system/index.ts';
+import { openStore } from '../../../src/server/lifecycle/node-store.ts';
+import { idOf } from '../../support/cluster.ts';
+import { memoryDisk } from '../../support/memory-disk.ts';
+
+/** Opens the store and closes it again. */
+async function start(disk, retire = null) {
+  const logger = { debug() {}, info() {}, warn() {}, error() {} };
+  const world = { disk: async () => disk, random: systemRandom(), clock: undefined };
+  const options = { clusterName: 'c', dataDirectory: 'data' };
+  const store = await openStore({ world, options, logger } as never);
+  if (retire !== null) await store.retire(retire);
+  await store.stop();
+  return { id: store.nodeId, boot: store.recovered.boot };
+}
+
+test('a removed node that then loses its identity takes another new id instead of reusing the last one', async () => {
+  const lineage = { clusterId: idOf('C'), epoch: 0, epochId: '' };
+  const note = { lineage, clusterName: 'c', addresses: ['a:1'], nodeId: idOf('N') };
+  const disk = memoryDisk();
+  await start(disk, note);
+  expect(await start(disk)).toEqual({ id: note.nodeId, boot: 1 });
+  expect(await start(disk)).toEqual({ id: note.nodeId, boot: 2 });
+  await disk.remove('node');
+  const { id } = await start(disk);
+  expect(id).not.toBe(note.nodeId);
+  expect(await start(disk)).toEqual({ id, boot: 2 });
+});

@@ -1,0 +1,352 @@
+// Tests the node's small bookkeeping components.
+import { expect, test } from 'vitest';
+import {
+  bootNumber,
+  ClusterError,
+  clusterTime,
+  emptyMembership,
+  logIndex,
+  type NodeId,
+  revision,
+  soleMembership,
+  term,
+  toFinalMembership,
+} from '../../../src/base/index.ts';
+import { emptyTree, type View } from '../../../src/core/tree/index.ts';
+import type { PeerLinks } from '../../../src/io/interfaces/index.ts';
+import { ForwardTracker } from '../../../src/server/node/forward-tracker.ts';
+import { LeaderClock } from '../../../src/server/node/leader-clock.ts';
+import { Liveness } from '../../../src/server/node/liveness.ts';
+import { MembershipChanges } from '../../../src/server/node/membership-changes.ts';
+import { Peers } from '../../../src/server/node/peers.ts';
+import { RevisionWaiters } from '../../../src/server/node/revision-waiters.ts';
+import { CommitTracker, StateAge, unheardMajorityMs } from '../../../src/server/node/state-age.ts';
+import { idOf } from '../../support/cluster.ts';
+
+const a = idOf('A');
+const b = idOf('B');
+
+test('a local stall is subtracted only from the intervals that contain it', () => {
+  const liveness = new Liveness(0, 10);
+  liveness.track([a, b], 0);
+  liveness.leading(true, 0);
+  for (let ms = 10; ms <= 1000; ms += 10) liveness.ticked(ms);
+  liveness.heard(a, 900);
+  expect(liveness.silentMs(a, 1000)).toBe(100);
+  expect(liveness.silentMs(b, 1000)).toBe(1000);
+  // The process stalls for five seconds. The stall counts immediately, before the ticker fires.
+  expect(liveness.silentMs(b, 6010)).toBe(1010);
+  liveness.heard(a, 6010);
+  liveness.ticked(6010);
+  expect(liveness.silentMs(a, 6110)).toBe(100);
+  expect(liveness.awakeMs(6010)).toBe(1010);
+  expect(liveness.silentMs(b, 6010)).toBe(1010);
+  expect(liveness.leadingForMs(6010)).toBe(1010);
+  expect(liveness.sinceChangeMs(6010)).toBe(1010);
+  for (let ms = 6020; ms <= 6500; ms += 10) liveness.ticked(ms);
+  expect(liveness.silentMs(b, 6510)).toBe(1510);
+});
+
+test('a state ages during a stall, and messages queued meanwhile do not refresh it', () => {
+  const age = new StateAge();
+  const applied = { index: logIndex(5), term: term(2) };
+  const message = { kind: 'appendRequest', term: term(2), commit: applied.index } as never;
+  expect(age.followerAgeMs(applied.term, applied, 900)).toBe(null);
+  age.heard(a, message, 900, 890);
+  expect(age.followerAgeMs(applied.term, applied, 1000)).toBe(110);
+  expect(age.followerAgeMs(applied.term, applied, 6010)).toBe(5120);
+  age.heard(a, message, 6010, 1000);
+  expect(age.followerAgeMs(applied.term, applied, 6110)).toBe(5110);
+});
+
+test('a heartbeat from a new leader does not refresh the state until the node has caught up with that leader', () => {
+  const age = new StateAge();
+  const at = (index: number, of: number) => ({ index: logIndex(index), term: term(of) });
+  const append = (of: number, commit: number) =>
+    ({ kind: 'appendRequest', term: term(of), commit }) as never;
+  age.heard(a, append(2, 5), 100, 100);
+  expect(age.followerAgeMs(term(2), at(5, 2), 200)).toBe(100);
+  // The node waits for its disk and is still in term 2, whose leader may have committed index 6.
+  age.heard(b, { kind: 'heartbeat', term: term(3), newest: 5 } as never, 300, 300);
+  expect(age.followerAgeMs(term(2), at(5, 2), 310)).toBe(null);
+  expect(age.followerAgeMs(term(3), at(7, 3), 310)).toBe(null);
+  age.heard(b, append(3, 7), 400, 400);
+  expect(age.followerAgeMs(term(3), at(7, 3), 410)).toBe(10);
+});
+
+test('the age of a leader’s state is the time since its last majority contact, in both voter sets if joint', () => {
+  const [c, d, e] = ['C', 'D', 'E'].map(idOf) as [typeof a, typeof a, typeof a];
+  const unheardOf = new Map([
+    [b, 100],
+    [c, 4000],
+    [d, 300],
+  ]);
+  const unheardMs = (peer: typeof a): number | null => unheardOf.get(peer) ?? null;
+  const age = (voters: (typeof a)[], outgoing: (typeof a)[] | null = null) =>
+    unheardMajorityMs({ voters, outgoing }, a, unheardMs);
+  expect(age([a])).toBe(0);
+  expect(age([a, b])).toBe(100);
+  expect(age([c, a, b])).toBe(100);
+  expect(age([a, b, c, d])).toBe(300);
+  expect(age([a, b, c], [a, c])).toBe(4000);
+  // The leader is not a voter: it was removed, but not all other nodes know that yet.
+  expect(age([b, c, d])).toBe(300);
+  expect(age([a, e])).toBe(null);
+});
+
+test('a state is fresh as of the last report that nothing newer was committed', () => {
+  const caughtUp = new CommitTracker();
+  const applied = (index: number) => ({ index: logIndex(index), term: term(1) });
+  const told = (newest: number, nowMs: number, of = 1) =>
+    caughtUp.heard(
+      {
+        kind: 'heartbeat',
+        term: term(of),
+        commit: logIndex(0),
+        newest: logIndex(newest),
+        round: 0,
+      },
+      nowMs,
+    );
+  expect(caughtUp.freshAtMs(applied(5))).toBe(null);
+  for (let n = 1; n <= 10; n++) told(n, n * 100);
+  expect(caughtUp.freshAtMs(applied(0))).toBe(null);
+  expect(caughtUp.freshAtMs(applied(3))).toBe(300);
+  // Ten seconds without reports, then new commits: the state is that much older.
+  told(10, 1100);
+  expect(caughtUp.freshAtMs(applied(10))).toBe(1100);
+  told(12, 11_000);
+  told(12, 11_100);
+  expect(caughtUp.freshAtMs(applied(11))).toBe(1100);
+  expect(caughtUp.freshAtMs(applied(12))).toBe(11_100);
+  // With continuous reports, some recent report is always applied.
+  for (let n = 0; n < 5000; n++) {
+    told(100 + n, 12_000 + n);
+    if (n > 100) expect(caughtUp.freshAtMs(applied(n))).toBeGreaterThanOrEqual(11_850 + n - 100);
+  }
+  // Far behind, reports are thinned out, but the state never looks fresher than it is.
+  for (let n = 0; n < 5000; n++) told(10_000 + n, 20_000 + n * 100);
+  for (const n of [0, 1, 2500, 4998]) {
+    expect(caughtUp.freshAtMs(applied(10_000 + n)) ?? 0).toBeLessThanOrEqual(20_000 + n * 100);
+  }
+});
+
+test('event loop jitter does not count as a stall', () => {
+  const liveness = new Liveness(0, 10);
+  liveness.track([a], 0);
+  for (let ms = 90; ms <= 900; ms += 90) liveness.ticked(ms);
+  expect(liveness.silentMs(a, 900)).toBe(900);
+});
+
+test('the silence of a peer that never sent a message counts from when it was added', () => {
+  const liveness = new Liveness(0, 10);
+  expect(liveness.silentMs(a, 0)).toBe(null);
+  liveness.track([a], 0);
+  for (let ms = 10; ms <= 1000; ms += 10) liveness.ticked(ms);
+  liveness.track([a], 500);
+  expect(liveness.silentMs(a, 1000)).toBe(1000);
+  liveness.heard(b, 1000);
+  expect(liveness.silentMs(b, 1000)).toBe(null);
+  liveness.retain((id) => id !== a);
+  expect(liveness.silentMs(a, 1000)).toBe(null);
+});
+
+test('time as leader counts from the start of the current leadership', () => {
+  const liveness = new Liveness(0, 10);
+  expect(liveness.leadingForMs(100)).toBe(null);
+  const at = (ms: number) => {
+    liveness.ticked(ms);
+    return ms;
+  };
+  liveness.leading(true, at(100));
+  liveness.leading(true, at(150));
+  expect(liveness.leadingForMs(at(200))).toBe(100);
+  liveness.leading(false, at(250));
+  liveness.leading(true, at(300));
+  expect(liveness.leadingForMs(at(350))).toBe(50);
+});
+
+test('cluster time continues from the last stamp, advances only on the leader, and never decreases', () => {
+  const clock = new LeaderClock();
+  expect(clock.now(5000)).toBe(0);
+  clock.lead(clusterTime(70), 5000);
+  expect(clock.now(5000)).toBe(70);
+  expect(clock.now(5100.7)).toBe(170);
+  // A stall that is detected late moves `awakeMs` back behind stamps that were already issued.
+  expect(clock.now(5050)).toBe(170);
+  expect(clock.now(5200)).toBe(270);
+  // The leader has applied its no-op, so it now knows the last stamp in the log.
+  clock.lead(clusterTime(100), 5200);
+  expect(clock.now(5200)).toBe(270);
+  clock.lead(clusterTime(1000), 5200);
+  expect(clock.now(5300)).toBe(1100);
+  clock.follow();
+  expect(clock.now(9000)).toBe(1100);
+  clock.lead(clusterTime(1500), 20_000);
+  expect(clock.now(20_010)).toBe(1510);
+});
+
+test('accepts a forward once per sender, boot, term and batch, in any order', () => {
+  const forwards = new ForwardTracker();
+  const look = (from: NodeId, boot: number, batch: number, inTerm = 3) =>
+    forwards.classify(from, bootNumber(boot), {
+      kind: 'forward',
+      term: term(inTerm),
+      batch,
+      commands: [],
+    });
+  expect(look(a, 1, 1)).toBe('new');
+  expect(look(a, 1, 1)).toBe('repeat');
+  // The second batch was lost with its link, and arrives after the third.
+  expect(look(a, 1, 3)).toBe('new');
+  expect(look(a, 1, 2)).toBe('new');
+  expect(look(a, 1, 2)).toBe('repeat');
+  expect(look(b, 1, 2)).toBe('new');
+  expect(look(a, 1, 9, 4)).toBe('new');
+  expect(look(a, 1, 4, 3)).toBe('repeat');
+  expect(look(a, 2, 1, 4)).toBe('new');
+  expect(look(a, 1, 10, 4)).toBe('repeat');
+  // A batch that is too old to be tracked counts as a duplicate.
+  expect(look(a, 2, 20_000, 4)).toBe('new');
+  expect(look(a, 2, 11_000, 4)).toBe('repeat');
+  expect(look(a, 2, 19_000, 4)).toBe('new');
+});
+
+test('remembers recent forwards with their rejections, and never accepts an old one again', () => {
+  const forwards = new ForwardTracker();
+  const look = (batch: number) =>
+    forwards.classify(a, bootNumber(1), { kind: 'forward', term: term(3), batch, commands: [] });
+  const seen = new Set();
+  for (let batch = 1; batch <= 50_000; batch++) {
+    look(batch);
+    forwards.refused({ from: a, term: term(3), batch }, 'overloaded');
+    if (batch > 8192) seen.add(JSON.stringify([look(batch - 8191), look(batch - 8192)]));
+  }
+  expect([...seen]).toEqual([JSON.stringify([{ refused: 'overloaded' }, 'repeat'])]);
+});
+
+const joint = {
+  ...soleMembership(a, 'a:1'),
+  voters: [a, b],
+  outgoing: [a],
+  addresses: new Map([
+    [a, 'a:1'],
+    [b, 'b:1'],
+  ]),
+};
+const at = (index: number, inTerm: number) => ({ index: logIndex(index), term: term(inTerm) });
+const noLeader = { leader: null, membership: emptyMembership };
+const outcome = (done: Promise<void>) =>
+  done.then(
+    () => 'made',
+    (error: ClusterError) => error.code,
+  );
+const asked = (ref: number) => ({ kind: 'transfer', ref, to: null }) as const;
+const appended = (ref: number) =>
+  ({ ref, kind: 'appended', first: logIndex(5), count: 1, term: term(2) }) as const;
+
+test('a change succeeds when the final membership is applied in the term that started it', async () => {
+  const changes = new MembershipChanges(8);
+  const first = changes.open('change', 1000, asked);
+  changes.take();
+  changes.receipt(appended(first.ref), noLeader);
+  changes.applied(toFinalMembership(joint), at(4, 2));
+  changes.applied(joint, at(5, 2));
+  changes.expire(999);
+  changes.applied(toFinalMembership(joint), at(6, 2));
+  expect(await outcome(first.done)).toBe('made');
+
+  const second = changes.open('change', 1000, asked);
+  changes.take();
+  changes.receipt(appended(second.ref), noLeader);
+  changes.applied(toFinalMembership(joint), at(6, 3));
+  expect(await outcome(second.done)).toBe('ERR_OUTCOME_UNKNOWN');
+});
+
+test('a change can be rejected, be complete already, or time out', async () => {
+  const changes = new MembershipChanges(8);
+  const refused = changes.open('change', 1000, asked);
+  const done = changes.open('change', 1000, asked);
+  const begun = changes.open('change', 1000, asked);
+  expect(changes.take().length).toBe(3);
+  const unbegun = changes.open('change', 1000, asked);
+  changes.receipt({ ref: refused.ref, kind: 'refused', reason: 'stale', detail: '' }, noLeader);
+  changes.receipt({ ref: done.ref, kind: 'done' }, noLeader);
+  changes.receipt(appended(begun.ref), noLeader);
+  changes.expire(1000);
+  expect(await outcome(refused.done)).toBe('ERR_MEMBERSHIP_REFUSED');
+  expect(await outcome(done.done)).toBe('made');
+  expect(await outcome(begun.done)).toBe('ERR_OUTCOME_UNKNOWN');
+  expect(await outcome(unbegun.done)).toBe('ERR_TIMEOUT');
+  expect(changes.take()).toEqual([]);
+});
+
+test('a change that times out after reaching the core has an unknown outcome', async () => {
+  const changes = new MembershipChanges(8);
+  const one = changes.open('change', 1000, asked);
+  expect(changes.take()).toEqual([asked(one.ref)]);
+  changes.expire(1000);
+  expect(await outcome(one.done)).toBe('ERR_OUTCOME_UNKNOWN');
+});
+
+test('N3: the number of pending changes is bounded', () => {
+  const changes = new MembershipChanges(1);
+  expect(changes.full).toBe(false);
+  changes.open('change', 1000, asked).done.catch(() => {});
+  expect(changes.full).toBe(true);
+  changes.failAll(new ClusterError('ERR_STOPPED', 'stopping'));
+  expect(changes.full).toBe(false);
+});
+
+test('notifies a revision waiter when the revision is reached or skipped', () => {
+  let now = 5;
+  let oldest = 1;
+  const view = emptyTree();
+  const viewAt = (r: number): View | 'compacted' | 'future' =>
+    r > now ? 'future' : r < oldest ? 'compacted' : view;
+  const waiters = new RevisionWaiters(viewAt);
+  const told: string[] = [];
+  const add = (r: number) =>
+    waiters.add(revision(r), {
+      ready: () => told.push(`${r}`),
+      failed: ({ code }) => told.push(`${r} ${code}`),
+    });
+  add(5);
+  expect(told.splice(0)).toEqual(['5']);
+  add(7);
+  add(8)();
+  add(9);
+  add(20);
+  now = 6;
+  waiters.reached(revision(6));
+  expect(told.splice(0)).toEqual([]);
+  now = 7;
+  waiters.reached(revision(7));
+  expect(told.splice(0)).toEqual(['7']);
+  now = 15;
+  oldest = 15;
+  waiters.reached(revision(15));
+  expect(told.splice(0)).toEqual(['9 ERR_COMPACTED']);
+  waiters.failAll(new ClusterError('ERR_STOPPED', 'stopping'));
+  expect(told).toEqual(['20 ERR_STOPPED']);
+});
+
+test('keeps dialling a removed member briefly, so that it learns of its removal', () => {
+  let dialled: string[] = [];
+  const links = {
+    setPeers: (peers: ReadonlyMap<string, string>) => {
+      // The links also receive this node's own address, but never dial it.
+      dialled = [...peers.values()].filter((address) => address !== 'a:1');
+    },
+  } as unknown as PeerLinks;
+  const peers = new Peers(a, links, 1000);
+  peers.set(joint.addresses, 0);
+  expect(dialled).toEqual(['b:1']);
+  peers.set(new Map([[a, 'a:1']]), 100);
+  expect(dialled).toEqual(['b:1']);
+  expect(peers.isPeer(b)).toBe(false);
+  peers.expire(1000);
+  expect(dialled).toEqual(['b:1']);
+  peers.expire(1100);
+  expect(dialled).toEqual([]);
+});

@@ -1,0 +1,262 @@
+import { expect, test } from 'vitest';
+import {
+  bootNumber,
+  ClusterError,
+  emptyMembership,
+  nodeId,
+  soleMembership,
+} from '../../../src/base/index.ts';
+import { decodeStartsReport, encodeStartsReport } from '../../../src/protocol/index.ts';
+import { RollbackDetector } from '../../../src/server/node/rollback-detector.ts';
+import { componentsWith } from './support.ts';
+
+const peer = nodeId('B'.repeat(16));
+/** Waits for pending saves and their callbacks. */
+const saved = () => new Promise((resolve) => setImmediate(resolve));
+
+/** Creates the detector of a started node, with a disk that can be made full. */
+function started(
+  olderCopy = () => expect.unreachable(),
+  membership = emptyMembership,
+  now = () => 0,
+  term = 1,
+  offer = () => {},
+) {
+  const disk = { isFull: false, saves: 0 };
+  const own = [{ boot: bootNumber(1), nonce: 'N'.repeat(16), beats: 0 }];
+  const save = async () => {
+    disk.saves++;
+    const cause = Object.assign(new Error('no room'), { code: 'ENOSPC' });
+    if (disk.isFull) throw new ClusterError('ERR_DISK_FAILED', 'no room', { cause });
+  };
+  const at = { index: 0, term: 0 };
+  const view = { term, suspect: null, membership, membershipAt: at };
+  const outbox = { add: () => {} };
+  const core = { ...view, last: at, view: () => view };
+  const parts = componentsWith({ core, outbox, owner: { olderCopy, offer }, awakeMs: now });
+  const store = { found: { own, peers: new Map() }, save };
+  const starts = new RollbackDetector(parts, store, membership !== emptyMembership);
+  return { disk, starts };
+}
+
+const start = (letter) => ({ boot: bootNumber(1), nonce: letter.repeat(16), beats: 0 });
+
+/** Delivers a report from a peer whose data directory records only one start. */
+function greet(starts, from, letter, more = {}) {
+  const own = [start(letter)];
+  const report = { ...decodeStartsReport(starts.report(peer, false)), own, yours: null, ...more };
+  return starts.heard(from, 'a:1', false, encodeStartsReport(report));
+}
+
+test('tells an older copy whether the original node is still running, even at the same address', () => {
+  const { starts } = started();
+  const isElsewhere = () => decodeStartsReport(starts.report(peer, false)).isElsewhere;
+  expect(greet(starts, peer, 'M')).toBe(null);
+  starts.acceptsFrames(peer);
+  expect(greet(starts, peer, 'N')).toContain('older copy');
+  expect(isElsewhere()).toBe(false);
+  starts.acceptsFrames(peer);
+  expect(isElsewhere()).toBe(true);
+});
+
+test('an older copy suspects a running original as soon as it is detected', () => {
+  const plans = [];
+  const { starts } = started(() => plans.push(starts.plan()));
+  const yours = { boot: bootNumber(1), nonce: 'L'.repeat(16), beats: 0 };
+  greet(starts, peer, 'M', { yours, isElsewhere: true });
+  expect(plans).toEqual([{ kind: 'wait', for: [] }]);
+});
+
+test('a sole voter stays inactive while a spare is connected to a duplicate of it', () => {
+  const sole = soleMembership(nodeId('A'.repeat(16)), 'a:1');
+  const addresses = new Map([...sole.addresses, [peer, 'b:1']]);
+  const membership = { ...sole, learners: [peer], addresses };
+  const { starts } = started(undefined, membership);
+  greet(starts, peer, 'M', { isElsewhere: true });
+  starts.tick(1);
+  starts.tick(3000);
+  expect(starts.takesPart).toBe(false);
+  greet(starts, peer, 'M');
+  starts.tick(3001);
+  expect(starts.takesPart).toBe(true);
+});
+
+test('a confirmation counts only while the peer stays connected', () => {
+  const self = nodeId('A'.repeat(16));
+  const voters = [self, peer, nodeId('C'.repeat(16))];
+  const addresses = new Map(voters.map((id) => [id, `${id[0]}:1`]));
+  const { starts } = started(undefined, { ...emptyMembership, voters, addresses });
+  greet(starts, peer, 'M');
+  starts.tick(1);
+  starts.unlinked(peer);
+  starts.tick(60_000);
+  expect(starts.takesPart).toBe(false);
+  expect(starts.waitsFor).toContain(peer);
+  greet(starts, peer, 'M');
+  starts.tick(60_001);
+  starts.tick(120_000);
+  expect(starts.takesPart).toBe(true);
+});
+
+test('asks connected peers for new reports, since new voters may complete a quorum', () => {
+  const ids = [...'ABCDE'].map((letter) => nodeId(letter.repeat(16)));
+  const [self, , c, d, e] = ids;
+  const among = (voters) => {
+    const addresses = new Map(ids.map((id) => [id, `${id[0]}:1`]));
+    const learners = ids.filter((id) => !voters.includes(id));
+    return { ...emptyMembership, voters, learners, addresses };
+  };
+  const { starts } = started(undefined, among([self, peer, c, d]));
+  greet(starts, peer, 'M');
+  greet(starts, e, 'M');
+  starts.tick(1);
+  expect([1, 60_000, 60_001].map((nowMs) => starts.shouldAskAgain(nowMs))).toEqual([
+    false,
+    true,
+    false,
+  ]);
+  expect(starts.takesPart).toBe(false);
+  const membershipAt = { index: 9, term: 1 };
+  greet(starts, peer, 'M', { membership: among([self, peer, d, e]), membershipAt });
+  starts.tick(60_002);
+  expect(starts.shouldAskAgain(120_000)).toBe(false);
+  starts.tick(120_000);
+  expect(starts.takesPart).toBe(true);
+});
+
+test('exactly one of two unconfirmed copies yields', () => {
+  const yields = (other) => {
+    const clock = { ms: 0 };
+    let gaveWay = false;
+    const { starts } = started(
+      () => {
+        gaveWay = starts.plan().kind === 'yield';
+      },
+      soleMembership(peer, 'b:1'),
+      () => clock.ms,
+    );
+    const waitingElsewhere = other === null ? null : start(other);
+    for (; clock.ms < 60_000; clock.ms += 1000) {
+      greet(starts, peer, 'M', { isElsewhere: true, waitingElsewhere });
+      starts.tick(clock.ms + 1);
+    }
+    return gaveWay;
+  };
+  expect(yields('Z')).toBe(true);
+  expect(yields('A')).toBe(false);
+  expect(yields(null)).toBe(true);
+});
+
+test('a new node yields to the node that it was copied from, but an established node does not', () => {
+  const givesWay = (term) => {
+    const clock = { ms: 0 };
+    let plan = null;
+    const olderCopy = () => {
+      plan = starts.plan().kind;
+    };
+    const { starts } = started(olderCopy, emptyMembership, () => clock.ms, term);
+    for (; clock.ms < 20_000; clock.ms += 1000) {
+      greet(starts, peer, 'M', { isElsewhere: true });
+      starts.tick(clock.ms + 1);
+    }
+    return plan;
+  };
+  expect(givesWay(0)).toBe('yield');
+  expect(givesWay(1)).toBe(null);
+});
+
+test('reports to the core a later membership from a peer that could be leader', () => {
+  const own = soleMembership(nodeId('A'.repeat(16)), 'a:1');
+  const addresses = new Map([...own.addresses, [peer, 'b:1']]);
+  const theirs = { ...own, voters: [...own.voters, peer], addresses };
+  const membershipAt = { index: 5, term: 1 };
+  const toldOf = (report) => {
+    const inputs = [];
+    const { starts } = started(
+      () => {},
+      own,
+      undefined,
+      1,
+      (input) => inputs.push(input),
+    );
+    greet(starts, peer, 'M', { membership: theirs, membershipAt, ...report });
+    return inputs;
+  };
+  expect(toldOf({})).toEqual([{ kind: 'toldOfMembership', at: membershipAt }]);
+  const without = { ...theirs, voters: [peer], addresses: new Map([[peer, 'b:1']]) };
+  expect(toldOf({ membership: without })).toEqual([{ kind: 'toldOfMembership', at: membershipAt }]);
+  expect(toldOf({ membership: own })).toEqual([{ kind: 'toldOfMembership', at: null }]);
+  expect(toldOf({ isOlderCopy: true })).toEqual([{ kind: 'toldOfMembership', at: null }]);
+});
+
+test('a sole voter detects an older copy if other voters were added after its log ends', () => {
+  const own = soleMembership(nodeId('A'.repeat(16)), 'a:1');
+  const addresses = new Map([...own.addresses, [peer, 'b:1']]);
+  const two = { ...own, voters: [...own.voters, peer], addresses };
+  const isOlder = (membership, index) => {
+    const { starts } = started(() => {}, own);
+    greet(starts, peer, 'M', { membership, membershipAt: { index, term: 0 } });
+    return starts.isOlderCopy;
+  };
+  expect(isOlder(two, 5)).toBe(true);
+  expect(isOlder(two, 0)).toBe(false);
+  expect(isOlder(own, 5)).toBe(false);
+  // The node may have crashed before it saved that change.
+  expect(isOlder({ ...two, outgoing: own.voters }, 5)).toBe(false);
+});
+
+test('counts a peer with a suspect log as unreliable, so that terms are skipped', () => {
+  const own = soleMembership(nodeId('A'.repeat(16)), 'a:1');
+  const two = {
+    ...own,
+    voters: [...own.voters, peer],
+    addresses: new Map([...own.addresses, [peer, 'b:1']]),
+  };
+  const unsure = (isInDoubt) => {
+    const { starts } = started(undefined, two, () => 0);
+    greet(starts, peer, 'M', { membership: two, isInDoubt });
+    return starts.tick(1);
+  };
+  expect(unsure(false)).toBe(0);
+  expect(unsure(true)).toBe(1);
+});
+
+test('reports only durable heartbeats, since others would be missing after a restart', async () => {
+  const { disk, starts } = started();
+  const reportedBeats = () => decodeStartsReport(starts.report(peer, false)).own.at(-1)?.beats;
+  starts.tick(1);
+  starts.tick(20_000);
+  expect(reportedBeats()).toBe(0);
+  await saved();
+  expect(reportedBeats()).toBe(1);
+  disk.isFull = true;
+  starts.tick(40_000);
+  await saved();
+  expect(reportedBeats()).toBe(1);
+});
+
+test('does not record the start of a copy that connected but never participated', () => {
+  const { starts } = started();
+  const known = () => decodeStartsReport(starts.report(peer, false)).yours?.nonce[0];
+  greet(starts, peer, 'M');
+  greet(starts, peer, 'L', { own: [start('M'), start('L')], isWaiting: true });
+  expect(known()).toBe('M');
+  starts.acceptsFrames(peer);
+  expect(known()).toBe('L');
+});
+
+test('saves nothing after stop, since the data directory may have been replaced', async () => {
+  const { disk, starts } = started();
+  greet(starts, peer, 'M');
+  const stopped = starts.stop();
+  greet(starts, peer, 'N');
+  await stopped;
+  await saved();
+  expect(disk.saves).toBe(1);
+});
+
+test('addresses include those from which peers have reported', () => {
+  const { starts } = started();
+  greet(starts, peer, 'M');
+  expect(starts.addresses()).toContain('a:1');
+});
