@@ -28,7 +28,7 @@ export const laterMutants = [
     id: 'digest-any-index',
     bug: 'digests taken at different indexes are compared',
     file: 'src/server/node/digest-comparison.js',
-    edits: [['const key = `\x24{index} \x24{version}`', 'const key = `']],
+    edits: [['const key = `\x24{index} \x24{version}`', 'const key = `\x24{version}`']],
     needs: 'a liveness check or a new checker that notices healthy nodes being marked as diverged',
   },
   {
