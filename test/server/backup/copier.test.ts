@@ -86,18 +86,18 @@ test("rejects a restored state that differs from the majority's digest", async (
 
 test('reports an unreachable store and catches up afterwards', async () => {
   const { clock, living: cluster, store, copier, restored, busy } = await createBackupFixture();
-  const { told } = copier();
+  const { reports } = copier();
   await busy(5);
   store.fault = (call) => (call === 'create' ? 'lost' : 'unreachable');
   await busy(30);
-  expect(told.at(-1)).toMatchObject({
+  expect(reports.at(-1)).toMatchObject({
     state: 'failing',
     trouble: expect.stringContaining('reach'),
   });
-  expect(told.at(-1).behindMs).toBeGreaterThan(10_000);
+  expect(reports.at(-1).behindMs).toBeGreaterThan(10_000);
   store.fault = () => null;
   await clock.advance(31_000);
-  expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null, behindMs: 0 });
+  expect(reports.at(-1)).toMatchObject({ state: 'copying', trouble: null, behindMs: 0 });
   expect((await restored()).place.index).toBe(cluster.index);
 });
 
@@ -121,13 +121,13 @@ test("a follower's copier takes over while no other is active, and then returns 
   const follower = copier({ ...cluster.node({ leads: false }) });
   const leading = copier();
   await busy(30);
-  expect(follower.told.at(-1).state).toBe('standby');
+  expect(follower.reports.at(-1).state).toBe('standby');
   await leading.one.stop();
   await busy(30);
-  expect(follower.told.at(-1)).toMatchObject({ state: 'copying', behindMs: 0 });
+  expect(follower.reports.at(-1)).toMatchObject({ state: 'copying', behindMs: 0 });
   copier();
   await busy(40);
-  expect(follower.told.at(-1).state).toBe('standby');
+  expect(follower.reports.at(-1).state).toBe('standby');
   await clock.advance(1000);
   expect((await restored()).place.index).toBe(cluster.index);
 });
@@ -149,9 +149,9 @@ test('copies the entries of damaged trailing objects again', async () => {
   await first.one.stop();
   for (const name of incrementNames(store).slice(-2))
     store.objects.get(name).bytes = new Uint8Array(9);
-  const { told } = copier();
+  const { reports } = copier();
   await busy(2);
-  expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null });
+  expect(reports.at(-1)).toMatchObject({ state: 'copying', trouble: null });
   expect((await restored()).place.index).toBe(cluster.index);
 });
 
@@ -165,9 +165,9 @@ test('stops at a forked history and explains how to recover', async () => {
   cluster.entries.length -= 3;
   cluster.states.length -= 3;
   for (let i = 0; i < 5; i++) cluster.set('/other', String(i));
-  const { told } = copier();
+  const { reports } = copier();
   await clock.advance(1000);
-  expect(told.at(-1).trouble).toMatch(
+  expect(reports.at(-1).trouble).toMatch(
     /have diverged.*`doozerd new-epoch DIR`.*`doozerd restore DIR -from memory -c prod -replace`/,
   );
 });
@@ -179,13 +179,13 @@ test('detects a fork while the cluster is still behind the store', async () => {
   await first.one.stop();
   cluster.entries.length -= 20;
   cluster.states.length -= 20;
-  const { told } = copier();
+  const { reports } = copier();
   await clock.advance(2000);
   // So far the node may only be lagging.
-  expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null });
+  expect(reports.at(-1)).toMatchObject({ state: 'copying', trouble: null });
   for (let i = 0; i < 5; i++) cluster.set('/other', String(i));
   await clock.advance(2000);
-  expect(told.at(-1).trouble).toContain('have diverged');
+  expect(reports.at(-1).trouble).toContain('have diverged');
 });
 
 test('fills a replaced store and registers the cluster in it', async () => {
@@ -198,13 +198,13 @@ test('fills a replaced store and registers the cluster in it', async () => {
     busy,
     restored,
   } = await createBackupFixture();
-  const { told } = copier();
+  const { reports } = copier();
   await busy(5);
   store.objects.clear();
   await initStore(backupStore, true);
   await busy(5);
   await clock.advance(2000);
-  expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null });
+  expect(reports.at(-1)).toMatchObject({ state: 'copying', trouble: null });
   expect(await listClusters(backupStore)).toMatchObject([{ epochs: [{ state: 'begun' }] }]);
   expect((await restored()).place.index).toBe(cluster.index);
 });
@@ -263,7 +263,7 @@ test('copies writes made right after startup within the usual interval', async (
 test('stores only a full copy if the whole log was compacted', async () => {
   const { clock, living: cluster, copier } = await createBackupFixture();
   cluster.compacted = cluster.index;
-  const { told } = copier(cluster.node({ leads: false }));
+  const { reports } = copier(cluster.node({ leads: false }));
   await clock.advance(60_000);
-  expect(told.at(-1)).toMatchObject({ state: 'copying', index: cluster.index, behindMs: 0 });
+  expect(reports.at(-1)).toMatchObject({ state: 'copying', index: cluster.index, behindMs: 0 });
 });

@@ -13,7 +13,7 @@ import {
 
 test('a running cluster rejects an unforced claim but yields to a forced one', async () => {
   const { clock, backupStore, copier, beginEpoch, busy } = await createBackupFixture();
-  const { one, told } = copier();
+  const { one, reports } = copier();
   await busy(3);
   const cluster = await findCluster(backupStore, 'prod');
   const replace = async (isForced, epochId) => {
@@ -23,13 +23,13 @@ test('a running cluster rejects an unforced claim but yields to a forced one', a
   };
   await expect(replace(false, 'E2')).rejects.toThrow('it is still running');
   await busy(2);
-  expect(told.at(-1)).toMatchObject({ state: 'copying', successor: null });
+  expect(reports.at(-1)).toMatchObject({ state: 'copying', successor: null });
   const [{ epochs }] = await listClusters(backupStore);
   expect(epochs.map(({ state }) => state)).toEqual(['begun', 'given up']);
   cluster.epochs.push(...epochs.slice(1));
   await replace(true, 'E3');
   await clock.advance(1000);
-  expect(told.at(-1)).toMatchObject({ successor: { epoch: 3, address: 'b:1' } });
+  expect(reports.at(-1)).toMatchObject({ successor: { epoch: 3, address: 'b:1' } });
   // The node can stop at once, because there is nothing more to copy.
   const flushed = one.flush();
   await clock.advance(0);
@@ -49,7 +49,7 @@ async function giveUpEpochs(backupStore, { clusterId }, count) {
 test('rejects a claim in time regardless of how many were abandoned before', async () => {
   const { clock, living, store, backupStore, copier, beginEpoch, busy } =
     await createBackupFixture();
-  const { told } = copier();
+  const { reports } = copier();
   await busy(1);
   await giveUpEpochs(backupStore, living.lineage, 300);
   const cluster = await findCluster(backupStore, 'prod');
@@ -61,7 +61,7 @@ test('rejects a claim in time regardless of how many were abandoned before', asy
   const done = beginEpoch(cluster, { epochId: 'F' });
   await clock.advance(20_000);
   await expect(done).rejects.toThrow('it is still running');
-  expect(told.at(-1)).toMatchObject({ successor: null });
+  expect(reports.at(-1)).toMatchObject({ successor: null });
   expect(fullCopyNames(store)).toEqual([]);
 });
 

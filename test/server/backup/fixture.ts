@@ -25,7 +25,7 @@ export async function createBackupFixture({ key = null } = {}) {
   const backupStore = { store, key };
   await initStore(backupStore, true);
   const copier = (node = living.node(), more = {}) => {
-    const told = [];
+    const reports = [];
     const one = new Copier({
       ...backupStore,
       node,
@@ -34,11 +34,11 @@ export async function createBackupFixture({ key = null } = {}) {
       wallMs: () => living.wallFrom + clock.now(),
       everyMs: 1000,
       address: 'a:1',
-      onReport: (report) => told.push(report),
+      onReport: (report) => reports.push(report),
       ...more,
     });
     one.start();
-    return { one, told };
+    return { one, reports };
   };
   /**
    * Starts a maintenance scheduler without a copier. `isKilled` selects the runs that end early.

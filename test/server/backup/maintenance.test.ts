@@ -180,11 +180,11 @@ test('keeps a working backup without permission to delete', async () => {
 test('stopping cancels the current maintenance run and schedules no other', async () => {
   const { clock, upkeep } = await createBackupFixture();
   let runs = 0;
-  const turn = (_, signal) => {
+  const runMaintenance = (_, signal) => {
     runs++;
     return new Promise((resolve) => signal.addEventListener('abort', () => resolve(null)));
   };
-  const scheduler = upkeep({ turn });
+  const scheduler = upkeep({ runMaintenance });
   await clock.advance(3 * hourMs);
   scheduler.stop();
   await clock.advance(dayMs);

@@ -26,12 +26,12 @@ async function threeCopiers({ everyMs = 1000, storeOf = (_i, shared) => shared }
     }
     const node = living.node();
     const entries = async (...args) => ({ ...(await node.entries(...args)), leads: member.leads });
-    const told = ({ progress }) => {
+    const onReport = ({ progress }) => {
       for (const other of members) {
         if (other !== member && progress !== null) other.one.peerReported(progress);
       }
     };
-    const parts = { store: metered, everyMs, address: `n${i}:1`, told };
+    const parts = { store: metered, everyMs, address: `n${i}:1`, onReport };
     member.one = copier({ ...node, entries }, parts).one;
     return member;
   });
@@ -135,12 +135,12 @@ test.each([[['create']], [['read', 'create']]])(
 
 test('reports keep coming while an upload hangs', async () => {
   const { clock, living, store, copier, busy } = await createBackupFixture();
-  const { told } = copier();
+  const { onReport } = copier();
   await busy(2);
   store.fault = () => new Promise(() => {});
   living.set('/a');
   await clock.advance(20_000);
-  expect(told.at(-1).behindMs).toBeGreaterThanOrEqual(19_000);
+  expect(onReport.at(-1).behindMs).toBeGreaterThanOrEqual(19_000);
 });
 
 test('an idle cluster copies again what was deleted from the end of the store', async () => {

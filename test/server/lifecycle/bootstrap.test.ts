@@ -17,9 +17,9 @@ test('retries a synchronously rejected bootstrap after a delay, until the instan
       failed(new ClusterError('ERR_STOPPED', 'its disk failed'));
     },
   };
-  const world = { clock, random: systemRandom(), hostname: 'a' };
+  const env = { clock, random: systemRandom(), hostname: 'a' };
   const options = { clusterName: 'test', version: 'test', bootUri: null };
-  proposeBootstrap(node as never, { world, options, address: 'a:1' } as never, () => isOver);
+  proposeBootstrap(node as never, { env, options, address: 'a:1' } as never, () => isOver);
   expect(proposals).toBe(1);
   await clock.advance(1000);
   expect(proposals).toBeGreaterThan(5);

@@ -7,9 +7,9 @@ import { memoryDisk } from '../../support/memory-disk.ts';
 /** Opens the store and closes it again. */
 async function start(disk, retire = null) {
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
-  const world = { disk: async () => disk, random: systemRandom(), clock: undefined };
+  const env = { disk: async () => disk, random: systemRandom(), clock: undefined };
   const options = { clusterName: 'c', dataDirectory: 'data' };
-  const store = await openStore({ world, options, logger } as never);
+  const store = await openStore({ env, options, logger } as never);
   if (retire !== null) await store.retire(retire);
   await store.stop();
   return { id: store.nodeId, boot: store.recovered.boot };

@@ -45,7 +45,7 @@ const start = (letter) => ({ boot: bootNumber(1), nonce: letter.repeat(16), beat
 function greet(starts, from, letter, more = {}) {
   const own = [start(letter)];
   const report = { ...decodeStartsReport(starts.report(peer, false)), own, yours: null, ...more };
-  return starts.heard(from, 'a:1', false, encodeStartsReport(report));
+  return starts.onReport(from, 'a:1', false, encodeStartsReport(report));
 }
 
 test('tells an older copy whether the original node is still running, even at the same address', () => {

@@ -188,12 +188,12 @@ class WalScenario {
     const survivals: Record<string, Survival> = {
       none: allLost,
       all: allKept,
-      prng: randomSurvival(createPrng(Number(d.args.get('seed') ?? 1))),
+      random: randomSurvival(createPrng(Number(d.args.get('seed') ?? 1))),
       ring: (what) => (what === 'sector' && this.#dirtySeen++ === 0 ? 'lost' : 'kept'),
     };
     this.#dirtySeen = 0;
     this.#disk.crash(
-      must(survivals[d.args.get('keep') ?? 'none'], 'keep=none, all, chance or ring'),
+      must(survivals[d.args.get('keep') ?? 'none'], 'keep=none, all, random or ring'),
     );
     this.#cutAfter = Number.POSITIVE_INFINITY;
     this.#wal = null;

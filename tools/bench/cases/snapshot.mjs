@@ -71,7 +71,7 @@ async function putsAndSnapshots({ options, tools }, cluster) {
     longestBetweenMs: longestMs((endMs) => endMs <= seen.untilMs && !seen.isDuring(endMs)),
     snapshots: seen.windows.length,
     ...{ during, without, windows: seen.windows, loadCores: taken.loadCores },
-    memory: cluster.pids().map(readMemory),
+    memory: cluster.pids().map((pid) => readMemory(pid)),
   };
 }
 

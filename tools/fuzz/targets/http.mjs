@@ -48,15 +48,15 @@ function readTarget(url) {
   }
   const numbers = [
     parameters.revision('rev'),
-    parameters.whole('limit'),
+    parameters.integer('limit'),
     parameters.duration('length', 1, 1e9),
   ];
   ensure(
     numbers.every((n) => n === null || Number.isSafeInteger(n)),
     'numbers are safe integers',
   );
-  parameters.isOn('list');
-  parameters.word('form', ['text', 'json']);
+  parameters.flag('list');
+  parameters.choice('form', ['text', 'json']);
   return true;
 }
 
@@ -76,7 +76,7 @@ export const parsers = [
       if (conditions === null) return false;
       const { expectedRevision: likely } = conditions;
       if (likely !== null)
-        ensureEqual(conditions.judge(likely), 'holds', 'the likely revision passes');
+        ensureEqual(conditions.evaluate(likely), 'holds', 'the likely revision passes');
       return true;
     },
   },

@@ -33,7 +33,7 @@ export const wal = [
     bug: 'recovery ranks a log end that a later leader overwrote above its replacement, and reports it as lost',
     source: 'Raft 5.3',
     file: 'src/server/wal/recovery.js',
-    edits: [['suspect: { index: nextIndex(last.index), term: last.term }', 'suspect: evidence']],
+    edits: [['suspect: { index: nextIndex(last.index), term: last.term }', 'suspect']],
   },
   {
     id: 'one-slot-of-hard-state',

@@ -18,7 +18,7 @@ const meters = { links: () => null, saveSeconds: new Histogram(secondsBounds), o
 
 test('a route that throws before proposing its write responds with 500 and counts the error', async () => {
   const served = await ServedNode.open({ rethrows: false, meters });
-  vi.spyOn(Preconditions.prototype, 'judge').mockImplementationOnce(boom);
+  vi.spyOn(Preconditions.prototype, 'evaluate').mockImplementationOnce(boom);
   const { json } = await sendRequest(served, 'PUT /v1/tree/a', {
     headers: { 'if-none-match': '*' },
   });
@@ -34,7 +34,7 @@ test('a route that throws after proposing its write reports an unknown outcome',
   const served = await ServedNode.open({ rethrows: false });
   served.node.found(authorsVersion);
   // The second call follows the grant of the lease.
-  vi.spyOn(Preconditions.prototype, 'judge')
+  vi.spyOn(Preconditions.prototype, 'evaluate')
     .mockReturnValueOnce('holds')
     .mockImplementationOnce(boom);
   const headers = { 'if-none-match': '*' };

@@ -21,7 +21,7 @@ test('survives a client that resets its connection during the delay after a wron
   const { recordSuccess: served, web } = await openWeb({ secrets: { rw: 'secret', ro: '' } });
   const judged = new Promise<void>((resolve) => {
     const judge = served.server.authenticate.bind(served.server);
-    vi.spyOn(served.server, 'judge').mockImplementation((...secret) => {
+    vi.spyOn(served.server, 'authenticate').mockImplementation((...secret) => {
       resolve();
       return judge(...secret);
     });
