@@ -6,6 +6,6 @@
  * mentions `void`, which `& void` does without admitting any other value. This works for functions and objects only.
  */
 export type Added<Members> = {
-  // biome-ignore lint/suspicious/noConfusingVoidType: `undefined` would defeat the purpose.
+  // biome-ignore lint/suspicious/noConfusingVoidType: with `undefined` instead of `void`, callers would have to check each member.
   readonly [Name in keyof Partial<Members>]: Members[Name] | (Members[Name] & void);
 };

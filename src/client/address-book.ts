@@ -11,7 +11,10 @@ export class AddressBook {
   readonly near: readonly string[];
   readonly #prng: Prng;
   #members: readonly string[] = [];
-  /** The members listed by the last node. They may be outdated if that node lags. */
+  /**
+   * The member addresses from the hello message of the most recently connected node. They may be
+   * outdated if that node lags.
+   */
   #hints: readonly string[] = [];
   /**
    * The leader's address, as reported by a node. It is tried first until the attempt succeeds or

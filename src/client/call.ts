@@ -51,11 +51,11 @@ export type CallPlan<Kind extends RequestKind> = {
    */
   readonly isPatient?: boolean;
   readonly signal?: AbortSignal | undefined;
-  /** Called with the revision of a rejection. */
+  /** Called with the revision that an error response reports. */
   readonly seen?: (revision: number) => unknown;
 };
 
-/** When the last and the first attempt were sent, on the client's clock. */
+/** The times at which the latest and the first attempt were sent, on the client's clock. */
 type SentAt = { readonly lastMs: number; readonly firstMs: number };
 
 export type CallDeps = {
@@ -97,7 +97,7 @@ const slowMs = 250;
 /** How often a call whose timeout was extended checks that the reason still holds. */
 const recheckMs = 250;
 
-/** Codes that explain by themselves why the effect is unknown. */
+/** Error codes that already imply an unknown effect, so their messages need no extra note. */
 const selfExplanatoryCodes: ReadonlySet<ErrorCode> = new Set([
   'ERR_OUTCOME_UNKNOWN',
   'ERR_CANCELLED',
@@ -269,7 +269,8 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     if (decision === 'fail') return this.#fail(failure);
     if (!this.#mayHaveRun && this.#isTooLate) {
       this.#fail(this.#lastRefusal);
-      // Otherwise every later request would wait just as long at a partitioned node.
+      // Switch to another node. If this one is partitioned, every later request would wait just as
+      // long.
       if (nodeLocalCodes.has(failure.code)) connection?.avoid();
       return;
     }
@@ -312,7 +313,10 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     this.#deadline = deadline(clock, Math.min(leftMs, recheckMs), () => this.#checkDeadline());
   }
 
-  /** The timeout restarts with each progress of a slow message, up to `limits.transferMsMax`. */
+  /**
+   * Returns the extended deadline. The timeout restarts whenever a slow transfer makes progress, up
+   * to `limits.transferMsMax`.
+   */
   #extendedDeadlineMs(): number {
     const { timeoutMs } = this.#plan;
     const { progressAtMs } = this.#inFlight?.connection ?? this.#deps.connections;
@@ -321,8 +325,9 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
   }
 
   /**
-   * Extra time for a large write. A live node answers within `limits.requestTimeoutMs` unless the
-   * write is still crossing a slow link between nodes, so its silence beyond that means progress.
+   * The extra time allowed for a large write. A healthy node responds within
+   * `limits.requestTimeoutMs` unless the write is still being replicated over a slow link, so a
+   * longer silence is treated as progress.
    */
   get #replicationMs(): number {
     const isLarge = this.#isWrite && this.size >= limits.progressBytesMin;

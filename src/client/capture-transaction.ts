@@ -23,7 +23,10 @@ const lists = ['compares', 'ifTrue', 'ifFalse'] as const;
 const isCompare = (part: unknown): boolean =>
   isRecord(part) && compareKinds.includes(part['kind']) && 'path' in part;
 
-/** Events also have the kinds `set` and `delete`, but they have a revision. */
+/**
+ * Returns true for a transaction operation. Watch events also have the kinds `set` and `delete`,
+ * but unlike operations they have a revision.
+ */
 const isOperation = (part: unknown): boolean =>
   isRecord(part) &&
   operationKinds.includes(part['kind']) &&
@@ -57,7 +60,10 @@ export function captureTransaction(
   return { branches, size, bounds: options };
 }
 
-/** Conditions and leases belong in the transaction. A `ttl` is harmless if every new file has a lease. */
+/**
+ * Returns the rules for the options of `transact`. Conditions and leases must be part of the
+ * transaction, not options. A `ttl` option is tolerated if every new file has a lease.
+ */
 const optionRulesFor = (parts: readonly Part[]): OptionRules<keyof CallOptions> => ({
   ...callRules,
   unsupported: (name, value) => {
@@ -78,7 +84,10 @@ const optionRulesFor = (parts: readonly Part[]): OptionRules<keyof CallOptions> 
 const ignoredParts = (values: readonly unknown[], parts: readonly unknown[]): unknown[] =>
   values.filter((part) => !parts.includes(part));
 
-/** Finds compares and operations under any other name, and options that belong in the second argument. */
+/**
+ * Throws if the transaction has an unknown property that holds compares or operations, or an option
+ * that belongs in the second argument.
+ */
 function checkNothingIsIgnored(
   transaction: Transaction,
   parts: readonly Part[],

@@ -102,7 +102,8 @@ class ConsistentScan {
   async #replayToLatest(): Promise<void> {
     const latest = await this.#client.rev(this.#options).catch((error: unknown) => {
       if (!isRetryable(error)) throw error;
-      // The walk handles the outage, and a later replay covers these events.
+      // Ignore the temporary error: the walk handles outages, and a later replay fetches these
+      // events.
       return 0;
     });
     await this.#replay(latest);

@@ -249,7 +249,8 @@ export class Client {
     terms?: SetOptions | number,
     options?: LeaseOptions,
   ): Promise<number>;
-  // Both overloads accept a guard, so that a method with only this signature implements `set`.
+  // This overload also accepts a numeric guard, so that a user's implementation with only this
+  // signature still satisfies the type of `set`.
   set(
     path: string,
     body: Uint8Array | string,
@@ -791,7 +792,10 @@ export class Client {
   }
 }
 
-/** The body is copied too, because it is written only after the lease was granted. */
+/**
+ * Validates and copies the options of a lock. The body is copied too, because it is written only
+ * after the lease is granted.
+ */
 function captureLockOptions(
   options: LockOptions,
   rules: OptionRules<keyof LockOptions>,

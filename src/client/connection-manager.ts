@@ -38,7 +38,7 @@ type ConnectionManagerOptions = {
   /** Disables the discovery of other members. */
   readonly onlyThese: boolean;
   readonly clusterName: string | null;
-  /** The expected lineage, or `null` to accept that of the first node reached. */
+  /** The expected cluster id and epoch, or `null` to accept those of the first node reached. */
   readonly lineage: Lineage | null;
   readonly secret: string;
   /** The program's name and version, for display. */
@@ -302,7 +302,8 @@ export class ConnectionManager {
   #refreshLater(connection: Connection): void {
     this.#deps.clock.after(refreshMs, () => {
       if (this.#connection !== connection) return;
-      // The request is not prompt, because no caller waits for the response.
+      // No caller waits for this response, so a delay is not treated as a sign of a dead
+      // connection.
       const question = pendingOnce({ kind: 'members', tag: 0 }, false, (reply) => {
         if (reply?.kind === 'members') this.learn([...reply.membership.addresses.values()]);
       });

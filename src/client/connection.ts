@@ -199,7 +199,10 @@ export class Connection {
     return this.#progressAtMs;
   }
 
-  /** A slow message made progress. Pings and replies may be queued behind it. */
+  /**
+   * Records that a slow transfer made progress. That counts as a sign of life, because pings and
+   * replies may be queued behind it.
+   */
   progressed(): void {
     this.#liveness.recordActivity();
     this.#progressAtMs = this.#clock.now();

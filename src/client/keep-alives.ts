@@ -43,7 +43,7 @@ class Renewal extends Call<'keepAlive'> {
 
 /** The minimum time to wait for a response. */
 const overdueMsMin = 100;
-/** A shorter delay does not show that the node is slow. */
+/** A response delay below this value does not count as evidence that the node is slow. */
 const slowMs = 250;
 
 /**
@@ -96,7 +96,10 @@ export class KeepAlives {
     this.#timer = null;
   }
 
-  /** Ensures a round at `atMs` or earlier. A round that comes too early only sets the timer again. */
+  /**
+   * Schedules a renewal round for `atMs`, unless one is scheduled earlier. A round that finds
+   * nothing due just resets the timer.
+   */
   #wakeAt(atMs: number): void {
     if (this.#states.size === 0 || atMs >= (this.#timer?.atMs ?? Number.POSITIVE_INFINITY)) return;
     const { clock } = this.#deps;
@@ -109,7 +112,8 @@ export class KeepAlives {
   #renewDue(): void {
     this.#timer = null;
     const nowMs = this.#deps.clock.now();
-    // The response for long leases waits for a commit, which short ones must not wait for.
+    // Renew short and long leases in separate requests. Renewing a long lease waits for a commit,
+    // which could delay short leases too much.
     const short: RenewalState[] = [];
     const long: RenewalState[] = [];
     let nextMs = Number.POSITIVE_INFINITY;

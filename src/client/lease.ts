@@ -91,7 +91,8 @@ export class HeldLease implements Lease, RenewableLease {
   }
 
   async release(options: CallOptions = {}): Promise<void> {
-    // As an event listener or in `then`, it receives a value that is not meant as options.
+    // When `release` is used as an event listener or a `then` callback, its argument is not an
+    // options object, so ignore it.
     const bounds = isRecord(options) ? captureOptions(options, callRules) : {};
     this.end('released');
     await this.#deps.release(this.id, bounds);

@@ -14,21 +14,27 @@ export function isCondition(name: string, value: unknown): boolean {
   );
 }
 
-/** `lease` itself is exempt: programs share one options object with the methods that take it. */
+/**
+ * Returns true if the option name asks for expiry, such as `ttl`. `lease` is exempt, because
+ * programs share one options object with the methods that accept it.
+ */
 export const asksForExpiry = (name: string): boolean =>
   name !== 'lease' && intendedOption(name, ['lease']) !== null;
 
 const compareAdvice = 'a compare in a transaction, such as when.changed() or when.absent()';
 export const useCompare = `use ${compareAdvice}`;
 
-/** For an operation that takes a guard. */
+/** Returns advice for an unsupported condition option on an operation that accepts `guard`. */
 export const otherConditions = (name: string, value: unknown): string | undefined =>
   isCondition(name, value) ? `use "guard", or ${compareAdvice}` : undefined;
 
 export const counterAdvice = (name: string, value: unknown): string | undefined =>
   asksForExpiry(name) ? 'a counter cannot be given a lease' : otherConditions(name, value);
 
-/** A numbered file is always new, so `ifAbsent` holds. */
+/**
+ * Returns advice for an unsupported option of `createNumbered`. `ifAbsent` is tolerated, because a
+ * numbered file is always new.
+ */
 export const creationAdvice = (name: string, value: unknown): string | undefined =>
   name !== 'ifAbsent' && isCondition(name, value) ? useCompare : undefined;
 
@@ -82,7 +88,7 @@ export const campaignRules = {
 
 export const lockRules = { names: [...campaignRules.names, 'body'] } as const satisfies OptionRules;
 
-/** `tryLock` does not wait, whatever these say. */
+/** `tryLock` never waits, so a `wait` property is ignored. */
 export const tryLockRules = { ...lockRules, unrelated: ['wait'] } as const satisfies OptionRules;
 
 export const keysRules = {

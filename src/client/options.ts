@@ -4,7 +4,7 @@ import { intendedOption, isAbortSignal, optionHint, truncateForMessage } from '.
 /** The options of one kind of method. */
 export type OptionRules<Name extends string = string> = {
   readonly names: readonly Name[];
-  /** Reject every other property, as these methods did in all releases. */
+  /** Rejects every unknown property. Set for methods that have done so in every release. */
   readonly isStrict?: true;
   /** The method has no default timeout, so a number in place of the options must not be ignored. */
   readonly waitsForever?: true;
@@ -84,8 +84,9 @@ const bareOptions: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * Whether `given` is neither options nor the value of one. Programs write `isUrgent && { timeoutMs }`, and pass methods
- * as callbacks, as in `process.on('SIGTERM', lease.revoke)`.
+ * Returns true if `given` is neither an options object nor a plausible option value, and can be
+ * ignored. Programs write `isUrgent && { timeoutMs }`, and pass methods as callbacks, as in
+ * `process.on('SIGTERM', lease.revoke)`.
  */
 function isStrayArgument(given: unknown, rules: OptionRules): boolean {
   if (!given) return true;
@@ -116,7 +117,10 @@ function checkSignal(value: unknown): void {
   throw new TypeError(`The signal must be an AbortSignal, not ${actual}`);
 }
 
-/** Accepts what can only mean true or false. A string such as "false" is truthy, and would do the opposite. */
+/**
+ * Converts an option to a boolean, accepting only unambiguous values. A string such as "false" is
+ * rejected, because it is truthy.
+ */
 function toFlag(name: string, value: unknown): boolean | null {
   if (value === null) return null;
   if (!value) return false;

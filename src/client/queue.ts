@@ -262,7 +262,8 @@ export class QueueEntry implements Lock {
     const predecessor = last === undefined ? null : { path: last.path, at };
     const next = files[earlier.length];
     if (next?.path === this.path && next.created === this.token) return predecessor;
-    // Only the read above may find this entry first (L4), so an empty search falls back to what that read showed.
+    // Only the linearizable read above may conclude that this entry is first (invariant L4). If the
+    // search finds no predecessor, use the one from that read.
     if (next === undefined && more && predecessor !== null) {
       return (await findPredecessor(this.#client, this.path, options)) ?? predecessor;
     }
@@ -303,9 +304,9 @@ export class QueueEntry implements Lock {
     const text = `The lock or leadership "${this.path}" is lost: ${reason}`;
     this.#lost.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
     this.#stopWatching.abort();
-    // Release the lease, or it would keep the files attached to it alive. If that fails, it
-    // expires. But if the file may still exist, keep it: it blocks the next waiter until the
-    // program has noticed the loss.
+    // Release the lease, or it would keep its other files alive; if the release fails, the lease
+    // expires. Keep the lease if the lock's file may still exist, because the file blocks the next
+    // waiter until the program notices that it lost the lock.
     const isGone = cause === undefined;
     if (isGone) forgetEntry(this.lease, this.path);
     if (isGone && this.#ownsLease && !this.lease.isLost)

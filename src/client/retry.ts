@@ -106,7 +106,8 @@ export function decideRetry(
 ): RetryDecision {
   const { code, effect, retry } = why;
   if (neverRetriedCodes.has(code)) return 'fail';
-  // A replica relays without a number. Its own client retries, and then knows the reason if it times out.
+  // A replica forwards writes without a request number. Fail at once, so that the replica's client
+  // retries and can report this error if it times out.
   if (!numbered && code === 'ERR_STORE_UNREACHABLE') return 'fail';
   const isTemporary = retry === 'same' || retry === 'leader';
   if (!numbered) return effect === 'none' && isTemporary ? 'repeat' : 'fail';

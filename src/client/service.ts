@@ -43,7 +43,8 @@ export type Service = {
  */
 export type ServiceOptions = WaitOptions & {
   /**
-   * Includes only instances with this tag. Failing instances are used if no other instance has it.
+   * Includes only instances with this tag. Failing instances are used if no healthy instance has
+   * the tag.
    */
   readonly tag?: string;
 };

@@ -36,9 +36,12 @@ export class SessionManager implements RequestNumbering {
   readonly #deps: CallDeps;
   readonly #options: SessionManagerOptions;
   readonly #keepAlives: KeepAlives;
-  /** In order of arrival, each with the id of the last hold that started before it. */
+  /**
+   * The writes waiting for a request number, in arrival order, each mapped to the id of the last
+   * `holdLaterWrites` call before it.
+   */
   readonly #waiting = new Map<NumberWaiter, number>();
-  /** The ids of the active holds, in ascending order. */
+  /** The ids of the `holdLaterWrites` calls that are still in effect, in ascending order. */
   readonly #holds = new Set<number>();
   #lastHold = 0;
   #session: Session | null = null;

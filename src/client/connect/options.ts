@@ -51,10 +51,11 @@ const fileRules = { names: ['caFile', 'certFile', 'keyFile'] } as const satisfie
 /** Validates and copies the options of `connect`. @throws TypeError. */
 export function captureConnectOptions(given: ConnectOptions): ConnectOptions {
   const { addresses, uri } = given;
-  // An application's own settings often have such names. Without any address, they explain what is missing.
+  // Objects with application settings often have properties such as `host`. These are reported as
+  // mistakes only if no address was given.
   const hasAddress = uri !== undefined || addresses !== undefined;
   const unrelated = ['timeoutMs', 'secrets', 'clients', ...(hasAddress ? ['url', 'address'] : [])];
-  // The URI turns TLS on as well, and `tls: false` must not hide a request for it.
+  // A `doozers:` URI also enables TLS, even if the `tls` option is `false`.
   const tls = given.tls || (typeof uri === 'string' && uri.startsWith('doozers:')) || undefined;
   checkOptionNames({ ...given, uri, addresses, tls }, { names, unrelated });
   const options = captureOptions(given, { names, unrelated: Object.keys(given) });
