@@ -5,13 +5,15 @@ import type { NodeStatus } from '../server/node/index.ts';
 import type { Machine } from './machine.ts';
 
 /**
- * Returns true if a core node has an uncommitted joint membership in its log and no core node can
- * win an election. The nodes with that entry need the vote of a node with a newer log, that node is
- * not a voter according to its own log and does not campaign, and the other logs are older. Raft
- * can only recover when the absent nodes return (see the limits on the invariants page).
+ * Returns true if an unfinished membership change prevents any election among the `core` machines
+ * (those that stay up).
  *
- * @param wereRolledBack true if voters were rolled back to older copies. They may have lost a whole
- * membership change, and request votes from former members.
+ * This happens when some nodes have an uncommitted joint membership in their logs and need the vote
+ * of a node with a newer log. That node does not campaign, because its own log says that it is not
+ * a voter, and all other logs are older. Raft can only recover when the absent nodes return (see
+ * the limits on the invariants page).
+ * @param wereRolledBack true if voters were restarted on outdated copies of their data directories.
+ * They may have lost a whole membership change, and request votes from former members.
  */
 export function isBlockedByChange(core: readonly Machine[], wereRolledBack = false): boolean {
   const views: { readonly id: NodeId; readonly raft: RaftView; readonly members: Membership }[] =
@@ -81,8 +83,8 @@ export function areOnlyCopies(core: readonly Machine[]): boolean {
 }
 
 /**
- * Returns true if the only voter runs on two machines. No peer exists that could tell it from its
- * copy.
+ * Returns true if the cluster's only voter runs on two machines, one of them with a copy of its
+ * data directory. No peer exists that could detect the duplicate.
  */
 export function isSoleVoterDuplicated(core: readonly Machine[]): boolean {
   const known = getStatuses(core);
@@ -102,8 +104,9 @@ const getVoters = ({ raft: { membership } }: NodeStatus): readonly NodeId[] => [
 ];
 
 /**
- * Returns true if no peer is left at any address that the machine knows, because the peers are
- * connected to a copy of it instead. An operator must give it their addresses.
+ * Returns true if the machine knows no current address of any peer, because the peers have been
+ * talking to a duplicate of its node that runs on a copied data directory. An operator must give it
+ * their addresses.
  */
 export const isOutOfReach = (machine: Machine, core: readonly Machine[]): boolean => {
   const members = machine.node?.status().raft.membership.addresses.values() ?? [];
@@ -112,8 +115,8 @@ export const isOutOfReach = (machine: Machine, core: readonly Machine[]): boolea
 };
 
 /**
- * Returns true if a lost member published a quota that is exceeded. The quota applies until an
- * operator removes that member.
+ * Returns true if the data exceeds a storage quota that was published by a member that is now lost.
+ * The quota applies until an operator removes that member.
  */
 export function isPermanentlyFull(core: readonly Machine[]): boolean {
   return core.some(({ node }) => {

@@ -33,7 +33,7 @@ type DataLoss = {
   readonly committed: number;
 };
 
-/** A copier's report that the backup is complete through this index. */
+/** A report from a node's backup copier that the backup is complete through this log index. */
 export type BackupProgress = { readonly atMs: number; readonly index: number };
 
 /** A point-in-time copy of a data directory. */
@@ -57,7 +57,7 @@ export class SimCluster {
   readonly machines: Machine[] = [];
   /** The backup store, or `null` if the run has no backup. */
   readonly store: SimStore | null;
-  /** The reports from the copiers of the original machines. */
+  /** The progress reports from the backup copiers of the original machines. */
   readonly stored: BackupProgress[] = [];
   /** The replicas, which serve reads and are not members. */
   readonly readers: Machine[] = [];
@@ -97,11 +97,17 @@ export class SimCluster {
     'oldRestores',
     /** Acknowledged writes that were too recent to be in the backup. */
     'writesLost',
-    /** Watches that were notified of a gap caused by a restore. */
+    /** Watches that were notified that they missed events because of a restore from backup. */
     'gapsTold',
-    /** Locks that were held at a total loss and then passed to the next holder. */
+    /**
+     * Locks that were held when the whole cluster was lost, and that another client acquired after
+     * the restore.
+     */
     'locksPassed',
-    /** Runs with permanent data loss because no peer could detect a rollback. */
+    /**
+     * Runs with permanent data loss because no peer could detect that a data directory was an
+     * outdated copy.
+     */
     'givenUp',
     /**
      * Runs that lost too many data directories to continue, because operators had left too few
@@ -304,8 +310,8 @@ export class SimCluster {
         clock: process,
         prng: this.world.prng(`client ${name}`),
       },
-      // Includes future addresses, because a client learns the members only when it connects and
-      // may outlive them all.
+      // Includes addresses that machines will move to later, because a client learns the members
+      // only when it connects, and all of those may be gone by the time it reconnects.
       {
         addresses: this.plan.replicas ? [...everyAddress, ...replicaAddresses] : everyAddress,
         clusterName: 'sim',

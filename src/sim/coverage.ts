@@ -81,7 +81,10 @@ export const addCounts = (sum: Record<string, number>, counts: CoverageCounts): 
   for (const [name, count] of Object.entries(counts)) sum[name] = (sum[name] ?? 0) + count;
 };
 
-/** Runs with old copies inject no other data loss. */
+/**
+ * Counters that stay at zero in runs that restore outdated data directories, because those runs
+ * inject no other data loss.
+ */
 const notWithOldCopies: readonly string[] = ['rots', 'foldersLost'];
 
 /** Lists the thresholds that a batch of runs missed. */

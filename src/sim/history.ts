@@ -22,7 +22,10 @@ export type ClientRequest =
       readonly lengthMs: number;
       /** Whether the client keeps the lease alive. Defaults to false. */
       readonly keep?: boolean;
-      /** A single-file lease, which the HTTP API requests and the library does not. */
+      /**
+       * Whether the lease is for one file only. The HTTP API requests such leases, and the client
+       * library does not.
+       */
       readonly isForOneFile?: boolean;
     }
   | { readonly kind: 'revoke'; readonly lease: number }

@@ -16,7 +16,7 @@ export type AgeSample = {
   readonly leader: NodeId | null;
   readonly membership: Membership;
   readonly localMs: number;
-  /** How far the clock of a slow machine may be ahead. */
+  /** How far the clock of a machine with simulated CPU delays may run ahead of simulated time. */
   readonly aheadMs: number;
   readonly nowMs: number;
   /**

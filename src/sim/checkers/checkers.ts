@@ -44,13 +44,13 @@ export type CheckersDeps = {
   /** Whether this node was reachable by its peers throughout the run. */
   readonly isAlwaysReachable: (node: NodeId) => boolean;
   /**
-   * Whether a disk fault may have made this node lose durable data without noticing. Losses that
-   * the node suspects appear in its status instead.
+   * Whether a disk fault may have made this node lose durable data without noticing. A data loss
+   * that the node does suspect is reported in its status instead.
    */
   readonly lostByFault: (node: NodeId) => boolean;
   /**
-   * Whether a node may have answered REV without a quorum, because the request lasted as long as
-   * the quorum timeout.
+   * Whether a node may have answered the legacy REV request without a quorum, because the request
+   * lasted as long as the quorum timeout.
    */
   readonly mayBeStale: (operation: HistoryOperation) => boolean;
   /**
@@ -203,8 +203,8 @@ export class Checkers implements Omit<Witness, 'met'> {
   }
 
   /**
-   * Forgets the leaders of terms that no present node remembers. Called when a rollback to an older
-   * copy causes or follows a permanent loss.
+   * Forgets the leaders of terms that no remaining node remembers. Called when restoring an
+   * outdated data directory causes or follows permanent data loss.
    */
   forgetTerms(present: ReadonlySet<NodeId>): void {
     const terms = [...present].map((id) => this.cluster.node(id).durableTerm);

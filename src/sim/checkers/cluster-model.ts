@@ -18,7 +18,7 @@ const bitsMax = 30;
 export class ClusterModel {
   readonly seenEntries = new SeenEntries();
   readonly nodes = new Map<NodeId, NodeLog>();
-  /** The committed log, starting with the root. */
+  /** The committed log, starting with the sentinel entry that precedes every log. */
   readonly committed: SeenEntry[] = [this.seenEntries.root];
   /** Maps a term to the highest index known to have been committed in that term or earlier. */
   readonly #committedBy = new Map<number, number>();

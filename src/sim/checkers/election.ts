@@ -145,8 +145,8 @@ export class ElectionChecker {
     const membership = config?.membership ?? null;
     if (config === null || membership === null || membership.outgoing !== null) return;
     if (node.applied < config.index || membership.voters.includes(node.id)) return;
-    // A learner may lead until it has committed an entry of its own term, which brings a voter up
-    // to date.
+    // A leader that is no longer a voter may stay leader until it has committed an entry of its own
+    // term, which brings a voter up to date.
     if ((this.#cluster.committed[node.applied]?.term ?? 0) < term) return;
     // The node may be a voter in a membership that is in force but not yet committed.
     const own = findMembershipEntry(node.tip)?.membership ?? null;

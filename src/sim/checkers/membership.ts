@@ -39,8 +39,8 @@ export class MembershipChecker {
   readonly #counts: Counts;
   readonly #rules: MembershipRules;
   /**
-   * Nodes that set their data aside after being removed. A node that is still attaching may be
-   * dropped and join again.
+   * Nodes that were removed and then moved their old data out of the way. Nodes that were still
+   * attaching are not included, because they may be dropped and join again.
    */
   readonly #left = new Set<NodeId>();
   /** The last committed membership that was not joint. */
@@ -111,7 +111,7 @@ export class MembershipChecker {
     );
   }
 
-  /** Called when the node's data directory is rolled back to an earlier state. */
+  /** Called when the node's data directory is replaced by an earlier copy. */
   putBack(id: NodeId): void {
     this.#left.delete(id);
   }
@@ -151,8 +151,8 @@ export class MembershipChecker {
   }
 
   /**
-   * Checks that a reachable voter is not demoted. A leader must not blame its peers for silence
-   * during its own stall.
+   * Checks that a reachable voter is not demoted. A leader that was itself stalled must not treat
+   * its peers as unresponsive.
    */
   #checkDemotion(made: SeenEntry, id: NodeId): void {
     const { operatorShrinks, isAlwaysReachable } = this.#rules;
@@ -163,7 +163,10 @@ export class MembershipChecker {
     );
   }
 
-  /** Checks that every new voter has received data. A node that never has may be dead. */
+  /**
+   * Checks that every new voter has stored at least one entry. A node that has stored nothing may
+   * be dead.
+   */
   #checkAdmitted(made: SeenEntry, { voters }: Membership, before: Membership): void {
     for (const id of voters) {
       if (before.voters.includes(id)) continue;

@@ -55,8 +55,8 @@ export class NodeLog {
   /** The highest index covered by an installed snapshot. */
   installed = 0;
   /**
-   * True if the data directory was rolled back to an older copy, so the node may have forgotten
-   * later promises.
+   * True if the data directory was replaced by an outdated copy, so the node may have forgotten
+   * votes and acknowledgements that it sent later.
    */
   forgot = false;
   #pending: Persist | null = null;
@@ -140,7 +140,10 @@ export class NodeLog {
     return { boot, durable, durableTerm, durableVote, pending: this.#pending };
   }
 
-  /** Returns true if the node may have made a promise since the copy was taken. */
+  /**
+   * Returns true if the node may have voted or acknowledged entries since its data directory was
+   * copied.
+   */
   hasAdvancedSince({ durable, durableTerm, durableVote }: LogCopy): boolean {
     return (
       durable !== this.durable ||

@@ -48,7 +48,7 @@ export class RollbackChecker implements Witness {
   /** Nodes that have ever run on an older copy. */
   readonly #copied = new Set<NodeId>();
   readonly #instances = new Set<InstanceId>();
-  /** When each node last reported suspect log entries. */
+  /** When each node last reported that its log may have lost entries. */
   readonly #doubtedMs = new Map<NodeId, number>();
   /**
    * The machine on which each node first ran. An instance with the same id on another machine runs
@@ -61,8 +61,8 @@ export class RollbackChecker implements Witness {
    */
   readonly #duplicates = new Map<InstanceId['on'], DuplicateNode>();
   /**
-   * The node whose data directory each machine holds. Promises in a directory that was set aside or
-   * overwritten by a copy no longer count.
+   * The node whose data directory each machine holds. Votes and acknowledgements in a directory
+   * that was set aside or overwritten by a copy no longer count.
    */
   readonly #present = new Map<InstanceId['on'], NodeId>();
   /** The copy placed on each machine, until a node starts there. */
@@ -118,8 +118,9 @@ export class RollbackChecker implements Witness {
   }
 
   /**
-   * Called before any action that other nodes may rely on. `isVisible` is true if they observe it
-   * now. Until then, a copy on another machine affects no other node.
+   * Checks that an instance on an outdated data directory is allowed to participate. Called before
+   * any action that other nodes may rely on. `isVisible` is true if they observe the action now.
+   * Until they do, a copy on another machine affects no other node.
    */
   #checkParticipation(instanceId: InstanceId, isVisible = false): void {
     if (this.loss !== null || !this.#starts.isOlder(instanceId)) return;
@@ -133,7 +134,8 @@ export class RollbackChecker implements Witness {
     const isHome = !isDuplicate || this.#movesTo(instanceId);
     if (isHome && !log.forgot) return;
     log.forgot = false;
-    // A copy that is not a voter does not wait for confirmation from its peers.
+    // A non-voter on a copied data directory does not wait for its peers to confirm that its data
+    // is current.
     const hasVote = this.#checkers.cluster.votersInForce().flat().includes(node);
     const isNeeded =
       (isDuplicate && !hasVote) ||
@@ -155,8 +157,8 @@ export class RollbackChecker implements Witness {
   }
 
   /**
-   * Returns the nodes that a copy cannot count on: other copies, and nodes that were suspect
-   * recently enough to have said so in their last handshake.
+   * Returns the nodes that cannot confirm that a data directory is current: nodes that run on
+   * copies themselves, and nodes that may have reported possible data loss in their last handshake.
    */
   #getUnreliableNodes(): ReadonlySet<NodeId> {
     const sinceMs = this.#now() - handshakeWithinMs;
@@ -174,7 +176,10 @@ export class RollbackChecker implements Witness {
     return duplicate !== undefined && !log.hasAdvancedSince(duplicate.log) && (!log.alive || isNew);
   }
 
-  /** Makes this machine the node's home if the node may move, and returns whether it did. */
+  /**
+   * Treats this machine as the node's original machine from now on, if the node has done nothing
+   * since it was copied here. Returns whether it did so.
+   */
   #movesTo(instanceId: InstanceId): boolean {
     const { node, on } = instanceId;
     const duplicate = this.#getDuplicate(on, node);
@@ -291,7 +296,8 @@ export class RollbackChecker implements Witness {
   };
 
   readonly setsAside = (instanceId: InstanceId): void => {
-    // The instance is yielding to another one with the same id, on another copy.
+    // The instance is giving way to another instance with the same node id, which runs on a
+    // different copy of the data directory.
     for (const other of this.#instances)
       if (other !== instanceId && other.node === instanceId.node) return;
     if (this.isChecked(instanceId)) this.#checkers.setsAside(instanceId);

@@ -132,7 +132,7 @@ export class RestoreChecker implements Witness {
     );
   }
 
-  /** The history of the restored cluster, for when it is lost in turn. */
+  /** The history of the restored cluster, used as the reference if that cluster is lost too. */
   get past(): LostCluster {
     const first = must(this.first, 'the cluster was restored');
     return {

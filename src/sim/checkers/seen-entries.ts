@@ -9,11 +9,13 @@ import { Violation } from '../witness.ts';
 export type SeenEntry = {
   readonly index: number;
   readonly term: number;
-  /** `null` only for the root, which precedes every log. */
+  /** `null` only for the sentinel entry that precedes every log. */
   readonly previous: SeenEntry | null;
   /** The first entry of this term in this log. */
   readonly termStart: SeenEntry;
-  /** `null` if the entry already existed when its first node was first observed. */
+  /**
+   * `null` if the entry was written before the checkers started to observe the node that holds it.
+   */
   payload: EntryPayload | null;
   /** The membership that the entry sets, if any. */
   membership: Membership | null;

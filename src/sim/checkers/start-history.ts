@@ -24,16 +24,17 @@ type OlderCopy = {
 const progressKnownWithinMs = 25_000;
 
 /**
- * A peer that stays connected to the original this long after a copy started knows that both are
- * alive. A connection that closes sooner may already have been dead.
+ * If a peer is still connected to the original node this long after a duplicate started, it knows
+ * that both are running. A connection that closes sooner may already have been dead.
  */
 const staleLinkMs =
   (limits.peerQuietTimesMax + 1) * limits.peerQuietMs + 2 * limits.peerRedialMsMax;
 
 /**
- * Determines which peers can detect that a node's data directory is an older copy: those that heard
- * from a later instance, or from the same instance long enough after the copy was taken. While all
- * of them are absent, the rollback is undetectable and the node's later promises are lost.
+ * Determines which peers can detect that a node's data directory is an outdated copy: those that
+ * heard from a later instance, or from the same instance long enough after the copy was taken.
+ * While all of them are absent, the rollback is undetectable, and the votes and acknowledgements
+ * that the node sent after the copy are lost.
  */
 export class StartHistory {
   readonly #now: () => number;
@@ -67,14 +68,17 @@ export class StartHistory {
     this.#older.set(machine, { id, copiedMs, start: null, met: new Set() });
   }
 
-  /** Records that the node has continued on a copy on another machine since its last start. */
+  /**
+   * Records that, since its last start on this machine, the node has moved to another machine with
+   * a copy of its data directory.
+   */
   movedFrom(machine: Machine, id: NodeId): void {
     this.recordCopy(machine, id, this.#last.get(id)?.openedMs ?? this.#now());
   }
 
   /**
-   * An instance on an older copy sends no frames until it participates, so it does not yet count as
-   * the latest.
+   * Records that an instance started. An instance on an outdated data directory sends no frames
+   * until it participates, so it does not yet count as the node's latest instance.
    */
   started(instanceId: InstanceId): void {
     const older = this.#older.get(instanceId.on);
@@ -97,7 +101,7 @@ export class StartHistory {
     else known.set(from, { start, sinceMs: this.#now(), untilMs: this.#now() });
   }
 
-  /** Records that this instance has received the start records of `peer`. */
+  /** Records that this instance has learned which node starts `peer` knows of. */
   met(instanceId: InstanceId, peer: NodeId): void {
     const older = this.#older.get(instanceId.on);
     if (older?.start?.life === instanceId) older.met.add(peer);

@@ -28,8 +28,8 @@ export type WritesDeps = {
 };
 
 /**
- * A request that has no unique mark, or that left only a record of its rejection. It took effect
- * after `floor`.
+ * A request that cannot be identified in the log by a unique value, or that left only a record of
+ * its rejection. It took effect after revision `floor`.
  */
 type UnmarkedRequest = { readonly operation: HistoryOperation; readonly floor: number };
 

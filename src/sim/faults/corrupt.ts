@@ -18,7 +18,10 @@ import type { SimCluster } from '../cluster.ts';
 import { type Damage, flipTailBit } from '../disk/damage.ts';
 import type { Machine } from '../machine.ts';
 
-/** Damages the run's bad disk if other nodes hold all acknowledged data. Returns whether it did. */
+/**
+ * Damages the disk chosen for corruption in this run, but only if other nodes hold all acknowledged
+ * data. Returns whether it did.
+ */
 export function corrupt(cluster: SimCluster, damage: (machine: Machine) => string | null): boolean {
   const { bad, machines, happened, touched } = cluster;
   if (bad === null || !mayLose(cluster, bad)) return false;
@@ -33,7 +36,7 @@ export function corrupt(cluster: SimCluster, damage: (machine: Machine) => strin
 export const corruptDisk = (cluster: SimCluster, damage: Damage): boolean =>
   corrupt(cluster, ({ disk }) => damage(disk));
 
-/** Corrupts the tail of the log on the bad disk. */
+/** Corrupts the tail of the log on the disk chosen for corruption in this run. */
 export const corruptTail = (cluster: SimCluster): boolean => corruptDisk(cluster, flipTailBit);
 
 function mayLose({ checkers, hits, machines }: SimCluster, victim: Machine): boolean {
@@ -42,7 +45,7 @@ function mayLose({ checkers, hits, machines }: SimCluster, victim: Machine): boo
     if (machine.starts > starts && applied >= committed && !machine.isInDoubt) hits.delete(machine);
   }
   if (hits.get(victim)?.starts === victim.starts) return false;
-  // An id that its machine has abandoned never returns.
+  // A node never returns once its machine has switched to a new node id.
   const isIntact = (id: NodeId): boolean =>
     machines.some(
       (candidate) =>

@@ -1,4 +1,4 @@
-// A fault step that leaves one node as the only reachable holder of acknowledged writes.
+// A fault step that leaves one node as the only reachable node that has some acknowledged writes.
 import type { SimCluster } from '../cluster.ts';
 import type { Machine } from '../machine.ts';
 import { split } from '../net/shapes.ts';
@@ -31,15 +31,15 @@ export function lastHolder(cluster: SimCluster, _: Machine, step: PlanStep): voi
     ...others.slice(choice % others.length),
     ...others.slice(0, choice % others.length),
   ];
-  // Keep the machine with the bad disk among the holders.
+  // Keep the machine whose disk may be corrupted among those that receive the writes.
   const behind = rotated.filter((machine) => machine !== bad).slice(0, awayCount);
   const holders = available.filter((machine) => !behind.includes(machine));
   const survivor =
     bad !== null && holders.includes(bad)
       ? bad
       : (holders[(choice >> 4) % holders.length] as Machine);
-  // With an even number of voters two holders stay, because one holder and the lagging voters are
-  // not a majority.
+  // With an even number of voters, two up-to-date nodes stay reachable, because one of them and the
+  // lagging voters would not be a majority.
   const staying = Math.floor(voters.length / 2) + 1 - behind.length;
   const rest = holders.filter((machine) => machine !== survivor).slice(staying - 1);
   const cut = (side: readonly Machine[], forMs: number): void => {
@@ -48,7 +48,7 @@ export function lastHolder(cluster: SimCluster, _: Machine, step: PlanStep): voi
   };
   const { electionTimeoutTicks, tickMs } = plan.shape.timing;
   const electionMs = electionTimeoutTicks * tickMs;
-  // This may be shorter or longer than the time until they start an election.
+  // This may be shorter or longer than the time until the lagging voters start an election.
   const aloneMs = 20 + ((choice >> 6) % electionMs);
   cut(behind, aloneMs);
   write(cluster, leader, 1 + ((choice >> 16) % 6));

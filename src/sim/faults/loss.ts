@@ -33,7 +33,10 @@ export type LossPlan = {
   readonly who: number;
   /** When to kill and immediately restart a new machine, and which one. */
   readonly crashes: readonly { readonly atMs: number; readonly who: number }[];
-  /** Backup store faults before the loss. `after` lists those once the new machines start. */
+  /**
+   * The backup store faults to inject before the cluster is lost. `after` lists the faults to
+   * inject once the new machines start.
+   */
   readonly before: readonly ScheduledStoreFault[];
   readonly after: readonly ScheduledStoreFault[];
 };

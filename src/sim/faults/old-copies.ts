@@ -41,7 +41,7 @@ function rollBack(cluster: SimCluster, machine: Machine, copy: OldCopy, choice: 
 }
 
 function startClone(cluster: SimCluster, copy: OldCopy): void {
-  // A sole member has no peer that could tell it from its copy.
+  // In a single-member cluster, no peer could detect that the node runs twice.
   const members = cluster.machines.map(
     ({ node }) => node?.status().raft.membership.addresses.size ?? 0,
   );

@@ -9,8 +9,8 @@ import { clientsAddress } from '../net/network.ts';
 export function partitionPartly(cluster: SimCluster, machine: Machine): void {
   const { net, machines, world } = cluster;
   cluster.netTouched = true;
-  // Use the same mode for all machines: in the last mode two of them may see different peers, only
-  // one of which can be leader.
+  // Use the same mode for all machines. In the single-peer mode, two machines may be connected to
+  // different peers, only one of which can be leader.
   const mode = world.prng('half cut').below(3);
   const prng = world.prng(`half cut ${machine.name}`);
   const others = machines.filter((other) => other !== machine);

@@ -19,7 +19,10 @@ export function throttle(cluster: SimCluster, machine: Machine, { choice, forMs 
   if (writer !== null) write(cluster, writer, 1 + ((choice >> 3) % 3), 24 * kib);
 }
 
-/** One value takes five seconds, longer than any timeout between nodes. */
+/**
+ * At this rate one large value takes five seconds to send, which is longer than any timeout between
+ * nodes.
+ */
 const checkBytesPerSecond = 32 * kib;
 const checkValueBytes = 160 * kib;
 const checkValues = 2;

@@ -165,7 +165,8 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     happened.quotas++;
     machine.memory.quotaBytes = 1;
     world.after(forMs, () => {
-      // Finite, so that the node publishes it in place of the small one.
+      // Use a huge but finite quota, so that the node publishes it in place of its earlier small
+      // quota.
       machine.memory.quotaBytes = 2 ** 40;
     });
   },
@@ -244,7 +245,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   promote: membershipStep((id) => ({ kind: 'promote', id })),
   demote: membershipStep((id, { choice }) => ({ kind: 'demote', id, park: choice % 2 === 0 })),
   remove: (cluster, machine, step) => {
-    // Crash it while it sets its data aside and returns under a new id.
+    // Sometimes crash the removed node while it moves its old data away and rejoins under a new id.
     if (step.choice % 3 === 0) killSoon(cluster, machine, (step.choice >> 4) % 400);
     remove(cluster, machine, step);
   },

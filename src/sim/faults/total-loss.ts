@@ -25,7 +25,10 @@ const stoppedWithinMs = 20_000;
 const backWithinMs = 60_000;
 const equalWithinMs = 60_000;
 const refusedWithinMs = 60_000;
-/** Under the same directory as the other locks, and with an odd lease length like theirs. */
+/**
+ * The directory of the lock that is held while the cluster is lost. Like the workloads' locks, it
+ * is under `/turns` and has an odd lease length.
+ */
 const lockFolder = '/turns/kept';
 const lockMs = 3333;
 /** The old lease runs for its full length again once there is a leader, and clocks may be slow. */
@@ -49,16 +52,16 @@ export class TotalLoss {
   #restoreChecker = new RestoreChecker();
   #acknowledged: Acknowledged[] = [];
   #lineage: Lineage | null = null;
-  /** A lock that a surviving client holds during the loss. */
+  /** A lock that a surviving client holds while the cluster is lost. */
   #lock: Lock | null = null;
-  /** True during the second loss, which always uses SIGKILL. */
+  /** True while the restored cluster is being lost in turn, which always happens by SIGKILL. */
   #isSecondLoss = false;
   /** The revision that was restored. */
   #revision = 0;
   /** True if an operator chose to restore an older state. */
   #isOlderRestore = false;
   #troubledUntilMs = 0;
-  /** The copier reports of the cluster that will be lost next. */
+  /** The backup progress reports of the cluster that will be lost next. */
   #stored: BackupProgress[];
 
   constructor(cluster: SimCluster, loss: LossPlan, store: SimStore) {
@@ -131,7 +134,9 @@ export class TotalLoss {
     this.#cluster.history.keys.check();
   }
 
-  /** Checks that a lock holder learns of its loss before another client acquires the lock. */
+  /**
+   * Checks that a client learns that it has lost its lock before another client acquires the lock.
+   */
   async #checkLockPassesOn(net: SimNet): Promise<void> {
     const before = this.#lock;
     // A lock acquired too late to be in the backup is protected only by its fencing token.
@@ -177,11 +182,12 @@ export class TotalLoss {
     this.#crash();
     await this.#awaitRestore(net);
     this.#cluster.observe();
-    // An older state may date from the original cluster, so it cannot be checked here.
+    // A state that an operator chose to restore may date from the original cluster, so it cannot be
+    // checked here.
     if (!this.#isOlderRestore) this.#check(before.past, { lostMs, storedIndex, isSure: true });
   }
 
-  // The loss
+  // Losing the cluster
 
   async #awaitBackup(): Promise<void> {
     const { checkers, stored, world } = this.#cluster;
@@ -209,7 +215,8 @@ export class TotalLoss {
   }
 
   /**
-   * Runs a watch that survives the loss, and checks that it is notified of the gap in its events.
+   * Runs a watch that stays open while the cluster is lost and restored, and checks that it is
+   * notified of the events that it missed.
    */
   async #watch(net: SimNet): Promise<void> {
     const { client, process } = createVisitor(this.#cluster, net);
@@ -285,7 +292,7 @@ export class TotalLoss {
     return Math.max(0, ...listed.map(({ index }) => index));
   }
 
-  // The restore
+  // Restoring the cluster
 
   async #replace(lost: readonly Machine[], net: SimNet, mayBeOld: boolean): Promise<void> {
     const { world } = this.#cluster;
@@ -302,8 +309,8 @@ export class TotalLoss {
     );
     const [first] = heirs;
     if (mayBeOld && oldPercent !== null && first !== undefined) {
-      // If the last response is lost, the cluster restores itself automatically, but to that older
-      // state.
+      // If the store's last response to the manual restore is lost, the cluster restores itself
+      // automatically, but to the older state that the operator chose.
       this.#isOlderRestore = true;
       await restoreManually(this.#cluster, this.#store, first, oldPercent);
     }

@@ -1,4 +1,5 @@
-// The expected effect of a request for keys and its reply, in the first epoch of a cluster.
+// Models how a request for unique keys changes the tree and what it returns, for a cluster that was
+// never restored from backup.
 import { decodeUtf8, utf8 } from '../../../base/index.ts';
 import { path } from '../../../core/paths/index.ts';
 import type { Command, Reply } from '../../../core/tree/index.ts';
