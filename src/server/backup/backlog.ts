@@ -1,6 +1,9 @@
 import type { Clock } from '../../io/interfaces/index.ts';
 
-/** Beyond this limit the latest sample is extended, which overstates the age of its entries. */
+/**
+ * The maximum number of samples. Beyond it, new entries are added to the latest sample, which
+ * overstates their age.
+ */
 const samplesMax = 1024;
 
 /** Tracks for how long committed entries have been missing from the store. */
@@ -31,13 +34,16 @@ export class Backlog {
     else this.#samples.push({ index, seenMs: this.#clock.now() });
   }
 
-  /** The store contains at least the entries through `index`. */
+  /** Records that the store contains at least the entries through `index`. */
   stored(index: number): void {
     this.#storedIndex = Math.max(this.#storedIndex, index);
     this.#samples = this.#samples.filter((sample) => sample.index > index);
   }
 
-  /** The store contains exactly the entries through `index`, which may be fewer than before. */
+  /**
+   * Records that the store contains exactly the entries through `index`, which may be fewer than
+   * before.
+   */
   endsAt(index: number): void {
     this.#storedIndex = 0;
     this.stored(index);

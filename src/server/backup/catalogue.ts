@@ -80,7 +80,10 @@ export async function listDataLineages(store: ObjectStore, cluster: ClusterId): 
   }
 }
 
-/** Returns the clusters that have increments or full copies here, whatever became of their claims. */
+/**
+ * Returns the clusters that have increments or full copies in the store, regardless of the state of
+ * their epoch claims.
+ */
 export async function clustersWithData(store: ObjectStore): Promise<ClusterId[]> {
   const clusters: ClusterId[] = [];
   for (const cluster of await listClusterIds(store)) {

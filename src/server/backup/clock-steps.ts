@@ -1,6 +1,10 @@
-// After the wall clock is set back, a time selects two states: one by the clock before the step, one by the clock after it.
+// After the wall clock is set back, the same time occurs twice. A restore to that time then has two
+// candidate states: one from before the clock change and one from after it.
 
-/** Smaller differences come from commit delays and from the clocks of different machines. */
+/**
+ * The smallest difference that counts as a clock change. Smaller ones come from commit delays and
+ * from the clocks of different machines.
+ */
 const stepMsMin = 1000;
 
 type Candidate = { readonly state: { readonly revision: number } };
@@ -9,13 +13,19 @@ type Step<State> = {
   /** Wall time minus cluster time before the step. */
   readonly offsetMs: number;
   readonly sizeMs: number;
-  /** It undid the preceding step forward, so the clock after it is probably the right one. */
+  /**
+   * True if this step back undid the preceding step forward, so that the clock is probably correct
+   * afterwards.
+   */
   readonly isCorrection: boolean;
-  /** The state at the wanted time by the clock before the step. */
+  /** The state at the requested time, according to the clock before the step. */
   earlier: State | null;
 };
 
-/** Follows the log during a restore by time. Cluster time never steps back, which makes such steps visible. */
+/**
+ * Detects backward steps of the wall clock while a point-in-time restore replays the log. It
+ * compares the wall time with cluster time, which never goes back.
+ */
 export class ClockSteps<State extends Candidate> {
   readonly #wantedMs: number;
   #offsetMs: number | null;
@@ -39,7 +49,10 @@ export class ClockSteps<State extends Candidate> {
     if (step !== null && clusterMs + step.offsetMs > this.#wantedMs) step.earlier ??= current();
   }
 
-  /** Chooses between `shown`, the state by the recorded times, and the other candidate, and explains any doubt. */
+  /**
+   * Chooses between `shown`, the state that the recorded times select, and the other candidate.
+   * Returns a warning if the choice is ambiguous.
+   */
   choose(shown: State): { readonly chosen: State; readonly warning: string | null } {
     const step = this.#step;
     const earlier = step?.earlier ?? shown;
@@ -64,7 +77,8 @@ export class ClockSteps<State extends Candidate> {
     const isCorrection = Math.abs(toMs - this.#offsetBeforeRiseMs) < stepMsMin;
     this.#offsetBeforeRiseMs = Number.NaN;
     if (this.#step?.isCorrection === false) return;
-    // After a correction, only the times that the clock showed twice are in doubt.
+    // If the step corrected an earlier step forward, only the times that the clock showed twice are
+    // ambiguous.
     if (isCorrection && this.#wantedMs >= clusterMs + fromMs) return;
     this.#step = { offsetMs: fromMs, sizeMs: fromMs - toMs, isCorrection, earlier: null };
   }

@@ -24,7 +24,7 @@ import { listEpochs } from './stored-epochs.ts';
 import { nameInData } from './stored-name.ts';
 
 export type StoredCluster = {
-  /** Empty if its claims are gone and no readable data contains the name. */
+  /** Empty if the cluster's epoch claims were deleted and no readable data contains its name. */
   readonly clusterName: string;
   readonly clusterId: string;
   /** In order, including epochs that were claimed but never started. */
@@ -95,9 +95,10 @@ export async function findCluster(
 }
 
 /**
- * Verifies that a new cluster called `name` hides no backup. For callers that found nothing to restore.
- *
- * @throws ERR_BACKUP_CORRUPT if the store has data of a cluster with that name, or with an unreadable one.
+ * Verifies that creating a cluster called `name` would not hide an existing backup. Call it after
+ * finding nothing to restore.
+ * @throws ERR_BACKUP_CORRUPT if the store has data of a cluster with that name, or with an
+ * unreadable name.
  */
 export async function checkNoData(
   backupStore: BackupStore,
@@ -207,7 +208,7 @@ async function readFirstRevision(
   backupStore: BackupStore,
   { claim }: StoredEpoch,
 ): Promise<number> {
-  // An epoch starts one jump beyond the highest revision in its claim.
+  // An epoch's first revision is the highest revision in its claim plus `limits.epochJump`.
   if (claim.revision > 0) return claim.revision + limits.epochJump;
   // The epoch was not started from this store, so its data begins with a full copy.
   return readFullCopyRevision(

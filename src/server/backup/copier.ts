@@ -33,8 +33,8 @@ export type CopierDeps = BackupStore & {
   /** Returns the wall time in ms since 1970. */
   readonly wallMs: () => number;
   /**
-   * The most data that a total loss of the cluster can cost, provided that an upload takes less
-   * than half this time.
+   * The longest period of writes that can be lost if the whole cluster is lost, provided that an
+   * upload takes less than half this time.
    */
   readonly everyMs: number;
   /** The node's address, for display. */
@@ -77,7 +77,7 @@ export class Copier {
   #storeCheckDueMs = 0;
   #listedAtIndex = -1;
   #leads = false;
-  /** The store is verified to contain every entry through this one that a restore needs. */
+  /** The store is verified to contain every entry up to this index that a restore needs. */
   #storedIndex = 0;
   #uploadedAtMs = 0;
   #digestIndex = 0;
@@ -203,7 +203,9 @@ export class Copier {
     }
   }
 
-  /** Reports independently of the rounds, which block while the store hangs. */
+  /**
+   * Reports the copier's status independently of the copy loop, which blocks while the store hangs.
+   */
   async #monitor(): Promise<void> {
     const { clock, node, onReport: told } = this.#deps;
     const { signal } = this.#lifetime;
@@ -214,14 +216,14 @@ export class Copier {
         const response = await view.status(signal);
         if (response !== null) this.#backlog.committed(response.committed.index);
       } catch (error) {
-        // The rounds report an unreachable node.
+        // The copy loop reports an unreachable node, so ignore that error here.
         if (!(error instanceof ClusterError)) throw error;
       }
       if (!this.#isStopped) told(this.report());
     }
   }
 
-  /** Runs one round. @returns the delay until the next one, in ms. */
+  /** Runs one round of the copy loop. @returns the delay until the next round, in ms. */
   async #round(): Promise<number> {
     try {
       const pauseMs = await (this.#isCopying ? this.#copy() : this.#standBy());
@@ -282,7 +284,10 @@ export class Copier {
     this.#backlog.stored(latest.last);
   }
 
-  /** Takes over the progress of active peers. Returns false if there are none. */
+  /**
+   * Adopts the progress that other nodes' active copiers have reported. Returns false if there are
+   * none.
+   */
   #followPeers(): boolean {
     const { active } = this.#peers;
     for (const { storedIndex } of active) this.#backlog.stored(storedIndex);
@@ -290,8 +295,8 @@ export class Copier {
   }
 
   /**
-   * Returns true if this copier should stay active. On a follower that is so only while no other
-   * copier is making progress.
+   * Returns true if this copier should stay active. A follower's copier stays active only while no
+   * other copier is making progress.
    */
   async #isNeeded({ lineage, leads }: NodeResponse): Promise<boolean> {
     const { clock, everyMs, store } = this.#deps;
@@ -324,7 +329,8 @@ export class Copier {
   async #checkTakeover(): Promise<boolean> {
     const lineage = this.#lineage;
     if (lineage === null || this.#successor !== null) return false;
-    // `#enterEpoch` reports the successor.
+    // If another cluster has replaced this one, the next check of the store reports it in
+    // `#enterEpoch`.
     if ((await findSuccessor(this.#deps, lineage, this.#past)) !== null) this.#checkStoreNow();
     return true;
   }
@@ -401,8 +407,8 @@ export class Copier {
       await this.#storeSnapshot(response.lineage);
       return 0;
     }
-    // The node is behind, or all data directories were rolled back. It cannot check entries that it
-    // does not have, so compare them here.
+    // The node is behind the store, or all data directories were rolled back. The node cannot check
+    // stored entries that it does not have, so check for a forked history here.
     if (response.committed.index < end.place.index) await this.#checkNoFork(response, end);
     this.#backlog.committed(response.committed.index);
     const mayDefer = !isFlushing && fetchedMs - this.#uploadedAtMs < limits.backupCheckpointsMs;

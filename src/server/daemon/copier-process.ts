@@ -92,7 +92,7 @@ export class CopierProcess {
     keyFingerprint: null,
   };
   #watchdog: Timer | null = null;
-  /** The copier has not read an earlier message yet. */
+  /** True while the copier has not yet read an earlier message. */
   #isSending = false;
 
   constructor(deps: CopierProcessDeps) {
@@ -141,7 +141,10 @@ export class CopierProcess {
     this.#sendHint({ kind: 'expedite' });
   }
 
-  /** Hints are repeated, so they are dropped instead of queued while the copier hangs. */
+  /**
+   * Sends a message that will be repeated later anyway. It is dropped instead of queued if the
+   * copier is not reading.
+   */
   #sendHint(message: MessageToCopier): void {
     if (this.#isSending || this.#child === null) return;
     const hasCapacity = this.#child.send(message, () => {
@@ -182,7 +185,10 @@ export class CopierProcess {
     this.#publish(message);
   }
 
-  /** The last report of a copier that hangs or keeps crashing must not pass for the current state. */
+  /**
+   * Sets a deadline for the next report, so that the last report of a hung or crashing copier is
+   * not mistaken for the current state.
+   */
   #expectReport(silentMs: number = limits.backupSilentMs, delayMs = silentMs): void {
     this.#watchdog?.cancel();
     if (this.#isStopped) return;

@@ -81,7 +81,7 @@ export async function restoreInto(
       const lineage = { clusterId: clusterId(id), epoch: 1, epochId: '' };
       return { restored, state: nextEpoch(restored.state, { ...next, lineage, keys: null }) };
     }
-    // The new epoch's nodes need the marker, which may have expired.
+    // The nodes of the new epoch need the store's marker object, which may have expired.
     if (!(await hasMarker(backupStore)))
       await initStore(backupStore, await supportsExclusiveClaims(backupStore.store));
     const { address, isForced } = request;

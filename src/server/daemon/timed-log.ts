@@ -4,14 +4,17 @@ import type { Clock, LogStore } from '../../io/interfaces/index.ts';
 /** The recent mean covers the current window of this length and the previous one. */
 const windowMs = 10_000;
 
-/** The disk's speed is judged by the third slowest of its last eight saves, if those are recent. */
+/**
+ * The disk's speed is estimated from the third slowest of the last eight log writes, if those are
+ * recent.
+ */
 const sampleCount = 8;
 const slowCount = 3;
 const sampleAgeMsMax = 60_000;
 
-/** Measures how long log saves take. */
+/** Measures how long writes to the Raft log take. */
 export class SaveTimes {
-  /** All saves since the start. */
+  /** The durations of all log writes since startup. */
   readonly seconds = new Histogram(secondsBounds);
   readonly #clock: Clock;
   readonly #samples: { readonly endedMs: number; readonly ms: number }[] = [];
@@ -43,8 +46,8 @@ export class SaveTimes {
   }
 
   /**
-   * Returns the recent mean, or the duration of the save in progress if that is longer. Returns
-   * `null` if there were no recent saves.
+   * Returns the mean duration of recent log writes, or the duration of the write in progress if
+   * that is longer. Returns `null` if there were no recent writes.
    */
   recentMs(): number | null {
     this.#rotateWindow();
@@ -55,8 +58,9 @@ export class SaveTimes {
   }
 
   /**
-   * A duration that several recent saves reached, or that the save in progress has. Unlike a mean, it is neither
-   * raised by one slow save on an idle node nor hidden by thousands of fast saves before the disk slowed down.
+   * Returns a duration that several recent log writes reached, or that the write in progress has
+   * reached. Unlike a mean, it is neither raised by one slow write on an idle node nor hidden by
+   * thousands of fast writes before the disk slowed down.
    */
   sustainedMs(): number {
     const nowMs = this.#clock.now();
@@ -75,7 +79,7 @@ export class SaveTimes {
   }
 }
 
-/** Wraps `log` to record the duration of each save. */
+/** Wraps `log` to record the duration of each call to `save`. */
 export function timedLog(log: LogStore, times: SaveTimes): LogStore {
   const { upkeep } = log;
   const read = log.read?.bind(log);

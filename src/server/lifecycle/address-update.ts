@@ -34,8 +34,8 @@ export async function keepAddressCurrent(
 }
 
 /**
- * Returns false while this data directory may be a copy, because the original node may still be
- * running at the recorded address.
+ * Returns false while this data directory may have been copied from another node, because that node
+ * may still be running at the recorded address.
  */
 function mayUpdateAddress(node: Node): boolean {
   const { waitsFor, isOlderCopy } = node.status();

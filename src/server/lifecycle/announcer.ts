@@ -31,8 +31,8 @@ export type AnnouncerDeps = {
   /** Returns `null` until the node has something to announce. */
   readonly own: () => Announcement | null;
   /**
-   * Receives the addresses that the boot cluster lists for this cluster, so the node can find moved
-   * peers.
+   * Receives the addresses that the boot cluster lists for this cluster, so that the node can find
+   * peers whose address has changed.
    */
   readonly found: (addresses: readonly string[]) => void;
 };
@@ -40,7 +40,10 @@ export type AnnouncerDeps = {
 const pollMs = 500;
 /** The interval for verifying the published files, which an operator may have deleted. */
 const compareMs = 10_000;
-/** The shorter interval without a leader, when the node is searching for its peers. */
+/**
+ * The shorter polling interval that applies while the node has no leader and is searching for its
+ * peers.
+ */
 const searchMs = 1000;
 const releaseMs = 1000;
 /** After this many consecutive failures, the announcer opens a new client. */
@@ -112,8 +115,8 @@ export class Announcer {
   }
 
   /**
-   * Drops the client. The boot cluster may have been recreated, and this client would reject it
-   * forever.
+   * Discards the client. The boot cluster may have been recreated, and this client would then keep
+   * rejecting it as the wrong cluster.
    */
   async #resetClient(): Promise<void> {
     const client = this.#client;

@@ -45,7 +45,7 @@ export class BackupSearch {
   readonly #context: Pick<DiscoveryContext, 'deps' | 'nodeId'>;
   readonly #signal: AbortSignal;
   readonly #names: NameCache = new Map();
-  /** The last restored state, reused as long as the backup has not grown. */
+  /** The state last read from the backup. It is reused until more data is added to the backup. */
   #cached: { readonly lineage: Lineage; readonly back: RestorableCluster } | null = null;
 
   constructor(newcomer: Pick<DiscoveryContext, 'deps' | 'nodeId'>, signal: AbortSignal) {
@@ -150,8 +150,9 @@ const withCommand =
   };
 
 /**
- * Returns true if a claim was recently abandoned, which is how a running member objects. The delay
- * grows with each abandoned claim, because claims stay in the store.
+ * Returns true if a claim to the next epoch was recently abandoned, which is how a running member
+ * objects to a restore. The delay before the next attempt grows with each abandoned claim, because
+ * claims stay in the store.
  */
 async function wasRecentlyRejected({
   backupStore,

@@ -104,14 +104,16 @@ export async function saveFirstEntry(
 }
 
 /**
- * Restores the cluster from its backup, or bootstraps a new one if the permission is still valid.
+ * Restores the cluster from its backup, or bootstraps a new one if this node's permission to
+ * bootstrap is still valid.
  */
 export async function bootstrapOrRestore(
   { isGood, back }: BootstrapPermission,
   deps: InstanceDeps,
   store: NodeStore,
 ): Promise<Recovered | null> {
-  // The backup store decides which node restores, because a restore may outlast the permission.
+  // The backup store decides which node restores, because the permission to bootstrap may expire
+  // during a long restore.
   if (back !== undefined) return restoreCluster(back, deps, store);
   const membership = soleMembership(store.nodeId, deps.address);
   return isGood() ? saveFirstEntry(membership, store) : null;

@@ -5,9 +5,12 @@ import type { CallOptions, Lease } from '../../client/index.ts';
 import { del, put, when } from '../../client/index.ts';
 import { bootFile, dataHolderFile } from '../../core/paths/index.ts';
 
-/** How long a node's entries outlive its last keep-alive. */
+/** The lease duration of a node's entries in the boot cluster, counted from its last keep-alive. */
 export const nameLeaseMs = 10_000;
-/** The number of entries that one transaction deletes, each with its own guard. */
+/**
+ * The number of boot cluster entries to delete per transaction. Each deletion has its own
+ * precondition.
+ */
 const deleteBatchSize = 32;
 
 export type Candidate = {
@@ -80,8 +83,8 @@ async function claimUnder(
   const [made] = won.results;
   if (!won.succeeded || made === undefined) return false;
   const ownsBootFile = when.created(boot, '=', made.revision);
-  // An earlier winner's entry is visible by now, because it was written while that node's boot file
-  // existed.
+  // If another node won the claim earlier, its entry is visible by now, because it was written
+  // while that node's boot file existed.
   const { announced, kept } = await readBootRecords(client, name, options);
   const isGone = (entry: BootRecord) =>
     gone.some(({ path, created }) => path === entry.path && created === entry.created);

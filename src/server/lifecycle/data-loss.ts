@@ -17,9 +17,9 @@ const attemptTimeoutMs = 3000;
 const retryDelayMs = 500;
 
 /**
- * Creates the rejoin note, but only after a majority without this node has responded and identified
- * its cluster. Until then the data directory may be the only remaining copy and is left untouched.
- *
+ * Creates the note that tells this node where to rejoin, but only after a majority without this
+ * node has responded and identified its cluster. Until then the data directory may be the only
+ * remaining copy and is left untouched.
  * @throws `cause`, extended with the command to run, if no member is known or none responded.
  */
 export async function prepareRejoinAfterLoss(

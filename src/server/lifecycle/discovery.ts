@@ -152,7 +152,7 @@ export function throwIfAborted(signal: AbortSignal): void {
   });
 }
 
-/** Asks the nodes at all `addresses` at once to which cluster they belong, as they say themselves. */
+/** Asks the nodes at all `addresses`, in parallel, which cluster they belong to. */
 export async function queryHomes(
   { deps: life, nodeId }: Pick<DiscoveryContext, 'deps' | 'nodeId'>,
   addresses: Iterable<string>,

@@ -89,8 +89,8 @@ export type EpochPlan = {
   /** The other members recorded in the data directory. None of them may still be running. */
   readonly others: readonly { readonly nodeId: NodeId; readonly address: string }[];
   /**
-   * True if this directory has every acknowledged write: the node was part of every majority and
-   * lost no entries. False means unknown.
+   * True if this directory is known to contain every acknowledged write, because the node was part
+   * of every majority and lost no entries.
    */
   readonly holdsAll: boolean;
   /**
@@ -306,7 +306,7 @@ export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState 
   };
 }
 
-/** The storage that receives the state with which a log starts. */
+/** The storage to which the initial state of a log is written. */
 export type StateStorage = Pick<NodeStore, 'log' | 'snapshots' | 'belongsTo'>;
 
 /**

@@ -19,8 +19,8 @@ export type JoinerDeps = {
   readonly store: NodeStore;
   readonly node: Node;
   /**
-   * Returns true if the node belongs to a cluster, even if it has only recorded the lineage or
-   * received the first entries.
+   * Returns true if the node belongs to a cluster, even if it has only recorded the cluster's id
+   * and epoch or received the first log entries.
    */
   readonly belongs: () => boolean;
   /** Checks whether the cluster has removed this node and, if so, makes it rejoin. */

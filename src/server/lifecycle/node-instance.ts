@@ -43,10 +43,9 @@ type OwnDeps = InstanceDeps & { readonly permission: BootstrapPermission | null 
 /**
  * One node under one id, from recovery to shutdown. A removed node starts a new instance under a
  * new id in the same process.
- *
  * `start` opens the data directory, then bootstraps, joins or resumes a cluster. The instance ends
- * when `stop` is called, when the node is removed, when its data directory turns out to be an older
- * copy, or on a fatal error.
+ * when `stop` is called, when the node is removed, when its data directory turns out to be an
+ * outdated copy, or on a fatal error.
  */
 export class NodeInstance {
   readonly #deps: OwnDeps;
@@ -121,7 +120,8 @@ export class NodeInstance {
       store: this.#store,
       node,
       belongs: () => this.#belongs(),
-      // Without a known lineage, the node could not tell whether it is querying its own cluster.
+      // A node that does not know its cluster's id and epoch cannot tell whether it is querying its
+      // own cluster.
       checkIfRemoved: () => void (this.#lineage !== null && this.#checkRemoved()),
       attached: (lineage) => this.#attached(lineage),
       over: this.#lifetime.signal,
@@ -225,7 +225,7 @@ export class NodeInstance {
         logger,
         log,
         snapshots,
-        // An in-memory node has no earlier boots in which it could have acknowledged anything.
+        // An in-memory node has no previous runs in which it could have acknowledged entries.
         ...(options.dataDirectory !== null && { starts }),
         links: this.#links,
         ...(world.host && { wallMs: world.host.clockMs }),
@@ -302,8 +302,8 @@ export class NodeInstance {
   }
 
   /**
-   * Returns true if the node belongs to a cluster, even if it has only recorded the lineage or
-   * received the first entries.
+   * Returns true if the node belongs to a cluster, even if it has only recorded the cluster's id
+   * and epoch or received the first log entries.
    */
   #belongs(): boolean {
     const { last, membership } = this.#node.status().raft;
@@ -312,7 +312,8 @@ export class NodeInstance {
   }
 
   /**
-   * Only a bootstrapping node is the sole member of a cluster whose lineage it does not know yet.
+   * A node is bootstrapping if it is the sole member of a cluster whose id and epoch it does not
+   * know yet.
    */
   #isBootstrapping(): boolean {
     const { membership } = this.#node.status().raft;
@@ -410,8 +411,8 @@ export class NodeInstance {
   }
 
   /**
-   * Handles a data directory that is an older copy. The node has stopped participating and consults
-   * the other members on how to continue.
+   * Handles a data directory that is an outdated copy, such as a restored volume. The node has
+   * stopped participating and consults the other members on how to continue.
    */
   async #handleOlderCopy(): Promise<void> {
     const end = await resolveOlderCopy(
@@ -440,7 +441,7 @@ export class NodeInstance {
    * under a new id.
    */
   #rejoin(through: readonly string[], cluster: Lineage | null): Promise<void> {
-    // Set the data aside even if the directory never recorded its lineage.
+    // Set the data aside even if the directory never recorded which cluster it belongs to.
     this.#lineage ??= cluster;
     return this.#stop({ kind: 'removed', through }, async () => {
       if (this.#lineage === null) return;

@@ -31,15 +31,18 @@ export type NodeStore = {
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
   readonly starts: StartsStore;
-  /** While a rejoin note exists, the node may attach only to the cluster that it names. */
+  /**
+   * The note that a removed node writes before it rejoins. While it exists, the node may attach
+   * only to the cluster that it names.
+   */
   readonly note: RejoinNote | null;
   readonly belongsTo: (lineage: Lineage, behaviourVersion: number) => Promise<void>;
   readonly attached: () => Promise<void>;
   /** Writes the rejoin note of a removed node and sets its old data aside. Call `stop` next. */
   readonly retire: (note: RejoinNote) => Promise<void>;
   /**
-   * Lets the next instance continue with a directory that is an older copy. Call `stop` next. See
-   * `Wal.resumeAfter`.
+   * Lets the next instance continue with an outdated copy of the data directory. Call `stop` next.
+   * See `Wal.resumeAfter`.
    */
   readonly resumeAfter: (term: Term, known: KnownStarts) => Promise<void>;
   readonly stop: () => Promise<void>;
@@ -103,7 +106,7 @@ const withDirectoryName = (
     ? cause
     : new ClusterError(cause.code, `Data directory "${directory}": ${cause.message}`, { cause });
 
-/** Checks the directory's role. Its first start fixes it as a member's or a replica's. */
+/** Checks that the directory is used in the same role, member or replica, as on its first start. */
 async function checkRole(wal: Wal, isReplica: boolean): Promise<void> {
   if (wal.identity === null) return wal.setReplica(isReplica);
   if (isReplica === (await wal.isReplica())) return;
@@ -122,12 +125,12 @@ function checkClusterName(stored: string, requested: string): void {
 }
 
 /**
- * Rejects a sole voter with a suspect log. No other node could restore the missing entries, and
- * serving without them could lose acknowledged writes.
+ * Refuses to start a sole voter whose log may lack acknowledged entries. No other node could
+ * restore them, and serving without them could lose acknowledged writes.
  */
 function checkSoleVoterIntact(id: NodeId, { suspect, snapshot, entries }: Recovered): void {
-  // This marker comes from resuming an older copy. Other nodes reported that loss, so this node is
-  // not alone.
+  // `anyIndex` means that the node resumed from an outdated copy of its data directory. Other nodes
+  // detected that, so this node is not alone.
   if (suspect === null || suspect.index === anyIndex) return;
   const newest = entries.findLast(({ kind }) => kind === 'membership');
   const { voters, outgoing } =
@@ -155,15 +158,15 @@ async function recoverOrReset(wal: Wal, deps: InstanceDeps): Promise<NodeStore> 
 
 async function recovered(wal: Wal, clusterName: string, random: Random): Promise<NodeStore> {
   let note = await wal.readRejoinNote();
-  // The lost identity may have used the id in the note. Its boot count is unknown, so that id must
-  // not be reused.
+  // The directory's identity file was lost, and that node may have run under the id in the rejoin
+  // note. Its boot count is unknown, so the id must not be reused.
   if (note !== null && (await wal.wasUsedByUnknown())) {
     note = { ...note, nodeId: generateNodeId(random) };
   }
   // A crash may have occurred between writing the note and setting the data aside.
   if (note !== null && wal.identity?.nodeId !== note.nodeId) {
-    // The note may be only in the page cache. It prevents a bootstrap, so make it durable before
-    // the other files are moved.
+    // The rejoin note may be only in the page cache. It prevents a bootstrap, so make it durable
+    // before the other files are moved.
     await wal.writeRejoinNote(note);
     await wal.setAside();
   }

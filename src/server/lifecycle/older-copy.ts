@@ -1,6 +1,6 @@
-// Handles a data directory that is an older copy, such as a restored volume or a VM snapshot. The
-// node stays passive until it has left the cluster under its old id. If the others need it for a
-// quorum, it continues instead and treats its log as suspect.
+// Handles a data directory that is an outdated copy, such as a restored volume or a VM snapshot.
+// The node stays passive until it has left the cluster under its old id. If the others need it for
+// a quorum, it continues instead and assumes that its log may lack acknowledged entries.
 import { type Lineage, limits } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Node, OlderCopyPlan } from '../node/index.ts';

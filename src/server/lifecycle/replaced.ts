@@ -5,8 +5,8 @@ import type { InstanceDeps } from './types.ts';
 
 /**
  * Checks the backup store at startup for a cluster that replaced this one while the node was down.
- * The members then know before they elect a leader, and accept no write that would be lost. The
- * copier repeats the check later.
+ * The members then find out before they elect a leader, and do not accept writes that would be
+ * lost. The backup copier repeats the check later.
  */
 export async function checkForSuccessor(
   { logger, options, env: world }: InstanceDeps,

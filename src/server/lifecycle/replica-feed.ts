@@ -50,7 +50,7 @@ const unusableSource = (reason: string): UnusableSourceError =>
 const anyBoot = bootNumber(1);
 const backoffMsMin = 50;
 const queryTimeoutMs = 3000;
-/** Interval for resending a chunk that the receiver had no capacity for. */
+/** Interval for resending a snapshot chunk that the receiver had no capacity for. */
 const resendIntervalMs = 1000;
 
 const noSourceMessage = 'the only known source is this replica itself: name another node with -a';
@@ -78,7 +78,10 @@ export class ReplicaFeed implements PeerLinks {
   #onProgress: () => void = () => {};
   #term: Term = term(0);
   #claims = 0;
-  /** Consecutive sources that reported a diverged history. */
+  /**
+   * The sources that have reported, one after another, that their history differs from this
+   * replica's.
+   */
   readonly #divergedSources = new Set<string>();
   /**
    * How long a source may be without a leader before the feed switches. Grows each time, because
@@ -271,7 +274,7 @@ export class ReplicaFeed implements PeerLinks {
       );
       if (isReplicaFull(this.#deps.node())) throw tooLargeFor(this.#deps.node());
       // The source responds within `replicaAskMs`. A later response was delayed, for example by a
-      // system suspend, and is not fresh.
+      // system suspend, so its data may be older than its arrival time suggests.
       const freshAtMs = Math.min(atMs, requestedMs + limits.replicaAskMs);
       from = this.#deliver(response, from, address, freshAtMs);
       if (sources.recordSuccess(address, response, clock.now()) === 'look') {

@@ -59,8 +59,8 @@ export class SourceSelector {
   }
 
   /**
-   * Records a successful response from `address`. Periodically returns `look` if a better source
-   * may be available.
+   * Records a successful response from `address`. Periodically returns `'look'` to tell the caller
+   * to check for a better source.
    */
   recordSuccess(
     address: string,

@@ -138,7 +138,10 @@ export type Environment = {
    * supported.
    */
   readonly sha256?: (text: string) => string;
-  /** An exception while serving a request is not contained, so that it fails a simulator run. */
+  /**
+   * If true, an exception thrown while serving a request is rethrown, so that it fails the
+   * simulator run.
+   */
   readonly rethrows?: boolean;
   /** Opens the data directory. Called once per instance. @throws ERR_DISK_FAILED */
   readonly disk: (folder: string) => Promise<Disk>;

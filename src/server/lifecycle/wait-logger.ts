@@ -2,7 +2,8 @@
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
 
 /**
- * The interval between log lines doubles each time, so that changing reasons cannot flood the log.
+ * The initial interval between log lines. It doubles each time, so that frequently changing reasons
+ * cannot flood the log.
  */
 const logIntervalMsMin = 1000;
 const logIntervalMsMax = 60_000;

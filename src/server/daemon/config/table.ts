@@ -104,7 +104,8 @@ export const nodeOptions = {
     conflicts: { attach: 'a node with seeds finds its cluster through them' },
   },
   attach: { type: 'list', flag: 'a', format: address(parseAddress) },
-  // Has no format, because the error for a format would print the secret that a URI can contain.
+  // This option has no `format`, because a format error prints the value, and a URI can contain a
+  // secret.
   bootUri: { type: 'string', flag: 'b', variable: 'DOOZER_BOOT_URI' },
   clusterName: {
     type: 'string',
