@@ -2,7 +2,7 @@ const promises = new WeakMap<AbortSignal, Promise<void>>();
 
 /**
  * Resolves once `signal` is aborted. All callers share one listener, because Node warns of a leak
- * at the eleventh.
+ * when a signal has more than ten.
  */
 export function aborted(signal: AbortSignal): Promise<void> {
   const cached = promises.get(signal);

@@ -8,10 +8,9 @@ const callbacksBySignal = new WeakMap<AbortSignal, AbortCallbacks>();
 
 /**
  * Calls `call` when `signal` is aborted, or immediately if it already is. `offAbort` unregisters
- * it. Does nothing without a signal, for which programs also pass `null`.
- *
- * All callbacks share one listener: a program may cancel a hundred calls with one signal, and Node
- * warns of a leak at the eleventh listener.
+ * it. Does nothing if `signal` is `undefined` or `null`.
+ * All callbacks share one listener, because a program may cancel a hundred calls with one signal,
+ * and Node warns of a leak when a signal has more than ten listeners.
  */
 export function onAbort(signal: AbortSignal | undefined, call: () => void): void {
   if (!signal) return;

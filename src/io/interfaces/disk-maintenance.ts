@@ -2,7 +2,10 @@ import type { LogIndex } from '../../base/index.ts';
 
 /** The space available for a node's data. */
 export type DiskSpace = {
-  /** If true, the node may only accept writes that reduce its data. Has hysteresis. */
+  /**
+   * If true, the node may only accept writes that reduce its data. The thresholds for setting and
+   * clearing it differ, to avoid flapping.
+   */
   readonly isFull: boolean;
   /** The free space in bytes, or `null` if it is unknown. */
   readonly freeBytes: number | null;
@@ -16,15 +19,15 @@ export type DiskMaintenance = {
    */
   readonly isFull: () => boolean;
   /**
-   * Checks the free space, retries allocations that failed for lack of space, and refills the
-   * reserve. Call it periodically, and before relying on the result.
-   *
-   * @throws ERR_DISK_FAILED as for a save. The node must stop.
+   * Checks the free space, retries allocations that failed for lack of space, and refills the disk
+   * space that is reserved for emergencies. Call it periodically, and before relying on the result.
+   * @throws ERR_DISK_FAILED on an I/O error. The node must stop.
    */
   readonly checkSpace: () => Promise<DiskSpace>;
   /**
-   * Frees space for a snapshot, so that the log can be compacted. Removes the segments retained for
-   * readers or, if there are none, the reserve. Returns false if there is nothing to free.
+   * Frees space for a snapshot, so that the log can be compacted. Removes the old log segments
+   * retained for readers or, if there are none, releases the disk space reserved for emergencies.
+   * Returns false if there is nothing to free.
    */
   readonly spendReserve: () => Promise<boolean>;
   /**

@@ -14,8 +14,8 @@ export type Host = {
   /** Returns the mean duration of recent log syncs, or `null` if nothing has been saved. */
   readonly syncMs: () => number | null;
   /**
-   * Returns a duration reached by several recent log saves or by the save in progress, or 0 if
-   * there is none.
+   * Returns a duration that several recent log writes, or the write in progress, have reached.
+   * Returns 0 if there is none.
    */
   readonly sustainedSyncMs: () => number;
   /** Returns the wall-clock time in Unix milliseconds. For display only. */

@@ -12,13 +12,13 @@ export type PeerEvents = {
   /** A link to `peer` closed or could not be opened. Another link to it may still be up. */
   readonly closed: (peer: NodeId) => void;
   /**
-   * Returns the report to send to `peer` on a new link, before any frame. `isElsewhere` is true if
-   * a link to that peer already exists at another address.
+   * Returns the handshake report to send to `peer` on a new link, before any frame. `isElsewhere`
+   * is true if a link to that peer already exists at another address.
    */
   readonly report: (peer: NodeId, isElsewhere: boolean) => Uint8Array;
   /**
-   * Handles the report from `peer` at `address`. `report` is `null` if the peer's version does not
-   * send one. Returns a reason to reject the link, or `null` to accept it.
+   * Handles the handshake report from `peer` at `address`. `report` is `null` if the peer's version
+   * does not send one. Returns a reason to reject the link, or `null` to accept it.
    */
   readonly reported: (
     peer: NodeId,

@@ -25,7 +25,8 @@ export async function createFetch(env: Env): Promise<Fetch> {
   return async (url, init) => {
     const proxy = proxyFor(new URL(url), env);
     if (proxy === null && ca === null) return fetch(url, init);
-    // Node's own `fetch` has no options for either, and may not accept a dispatcher of another undici version.
+    // Use undici's `fetch`. Node's own has no options for a proxy or a CA bundle, and may not
+    // accept a dispatcher of another undici version.
     const undici = await import('undici');
     const uri = proxy?.href ?? '';
     const dispatcher =

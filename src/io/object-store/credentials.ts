@@ -91,7 +91,8 @@ export async function findCredentials(
   };
   const given = fromEnvironment(env);
   const [tokenFile, role] = [env['AWS_WEB_IDENTITY_TOKEN_FILE'], env['AWS_ROLE_ARN']];
-  // Keys in the environment take precedence, unless the profile wants them for assuming its role.
+  // Keys in the environment take precedence, unless the profile uses them as the source credentials
+  // for assuming its role.
   const isSource =
     profile.settings?.has('role_arn') &&
     profile.settings.get('credential_source') === 'Environment';

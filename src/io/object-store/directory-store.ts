@@ -273,7 +273,8 @@ class CallLimiter {
       };
       const timer = setTimeout(() => {
         const at = this.#waiting.indexOf(begin);
-        // Waiting behind a slow transfer is not a hang.
+        // Restart the timeout of a queued call while other calls are still within theirs, because
+        // it is only waiting behind slow transfers.
         if (at !== -1 && this.#live > 0) return void timer.refresh();
         if (at !== -1) this.#waiting.splice(at, 1);
         endLive();

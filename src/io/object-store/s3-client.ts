@@ -82,7 +82,8 @@ export class S3Client {
       const outcome = await this.#try(call, corrections, transfer).finally(() =>
         transfer.watchdog.stop(),
       );
-      // Only time and attempts without progress count towards the limits.
+      // Time and attempts during which the transfer made progress do not count towards the retry
+      // limits.
       until += transfer.watchdog.activeMs;
       if (download.furthestBytes > furthestBytes) {
         tries = 1;

@@ -18,7 +18,10 @@ export type S3Failure = {
   readonly code: ErrorCode;
   readonly message: string;
   readonly cause?: unknown;
-  /** Other objects of the bucket may be usable, so the error names this one. */
+  /**
+   * True if the failure concerns only this object and not the whole bucket. The error then names
+   * the object.
+   */
   readonly isAboutObject?: boolean;
   /** The failure may be transient, so a retry is worthwhile. */
   readonly isPassing: boolean;
@@ -33,7 +36,10 @@ export type S3Failure = {
 const transientCodes =
   /^(?:SlowDown|Throttling|RequestTimeout|InternalError|ServiceUnavailable|OperationAborted|ConditionalRequestConflict|BadDigest|IncompleteBody|XAmzContentSHA256Mismatch|RequestLimitExceeded|TooManyRequests|BandwidthLimitExceeded)/;
 const transientStatuses: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
-/** A CDN in front of the server, such as Cloudflare's for R2, reports trouble with its origin by these. */
+/**
+ * A CDN in front of the server, such as Cloudflare's for R2, uses these status codes to report a
+ * problem with the origin server.
+ */
 const isOriginStatus = (status: number): boolean => status >= 520 && status <= 530;
 
 export const unencryptedFailure: S3Failure = {

@@ -76,14 +76,19 @@ type Head = {
   readonly range: { readonly first: number; readonly last: number } | null;
 };
 
-/** Collects an object across the attempts of one request, so that a retry resumes where the last one broke off. */
+/**
+ * Accumulates an object's bytes across the attempts of one request, so that a retry resumes where
+ * the last attempt was interrupted.
+ */
 export class Download {
   #head: Head | null = null;
   #chunks: Uint8Array[] = [];
   #bytes = 0;
   #furthestBytes = 0;
 
-  /** The most bytes that were ever collected. It grows only if an attempt got further than all before it. */
+  /**
+   * The most bytes received so far. It grows only if an attempt got further than all earlier ones.
+   */
   get furthestBytes(): number {
     return this.#furthestBytes;
   }

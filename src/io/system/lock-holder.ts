@@ -1,5 +1,5 @@
-// The contents of a lock file, which describe the process that holds a directory. Older releases
-// identify the holder only by `pid`, `started` and `boot`, and do not renew the file.
+// The contents of a lock file, which describe the process that holds the lock on a directory. Older
+// releases identify that process only by `pid`, `started` and `boot`, and do not renew the file.
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';

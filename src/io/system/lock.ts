@@ -43,7 +43,10 @@ const defaultTimes: LockTimes = {
   settleMs: limits.lockSettleMs,
 };
 
-/** A lock that changes holders this many times in a row is treated as held. */
+/**
+ * If the lock passes to another process this many times in a row during acquisition, it is treated
+ * as held.
+ */
 const attemptsMax = 10;
 
 export type DirectoryLock = DiskLock & {
@@ -86,7 +89,8 @@ async function acquire(
     if (!(await writeLockFile(path, mine, existing !== null))) continue;
     const { ino } = await stat(path);
     const lock = new HeldDirectoryLock(path, { text: mine, ino }, name, times);
-    // No other contender can have taken over from the dead holder in less than `settleMs`.
+    // The wait can be skipped only if the lock file was read less than `settleMs` ago. No other
+    // process can have taken over the dead process's lock that quickly.
     const canSkipWait = diedHere && performance.now() - readAtMs < times.settleMs;
     if (existing !== null && !canSkipWait) await pause(times.settleMs);
     try {

@@ -25,8 +25,9 @@ export function memoryLimits(): MemoryLimits {
 }
 
 /**
- * V8 reports only the sum of both generations, and the young one cannot hold data. By default it is
- * at most a sixteenth of the sum, but it does not shrink with an explicit limit of the old one.
+ * Returns the size limit of V8's old generation. V8 reports only the sum of the old and young
+ * generations, and the young one cannot hold long-lived data. By default the young one is at most a
+ * sixteenth of the sum, but it does not shrink when the old one has an explicit limit.
  */
 export function oldSpaceBytes(options: string, heapLimit: number): number {
   const given = (name: string): number => {

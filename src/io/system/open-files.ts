@@ -19,7 +19,7 @@ export function openFilesMax(): number | null {
 const alarmName = 'open-files';
 const retryMs = 50;
 
-/** Process-wide, because file descriptors are. */
+/** A module-level variable, because the limit on file descriptors applies to the whole process. */
 let alarms: Pick<Alarms, 'raise' | 'clear'> | null = null;
 
 /** Sets the alarms to raise while a disk operation waits for a file descriptor. */

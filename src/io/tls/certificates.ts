@@ -37,7 +37,10 @@ export class Certificates {
   readonly #requirements: CertificateRequirements;
   readonly #listeners = new Set<() => void>();
   #material: TlsMaterial;
-  /** The file signature at the last check, whether or not those files were accepted. */
+  /**
+   * The files' signature (metadata that changes whenever they are modified) at the last check,
+   * whether or not they were accepted.
+   */
   #signature: string;
   #lastWasBad = false;
   /**

@@ -83,15 +83,15 @@ const keyOption = (key: BackupStore['key']): string[] =>
   key === null ? [] : ['-backup-key', 'FILE'];
 
 /**
- * Epochs up to this one are settled and are not read again, so that a new claim can be answered in
- * time.
+ * Epochs up to this one are already decided and are not read again, so that a running member can
+ * object to a new claim in time.
  */
 export type SettledEpochs = { epoch: number };
 
 /**
  * Returns the claim of the latest started epoch after `past`, or `null` if there is none. The
- * caller is a running member, so this also abandons undecided, unforced claims: their authors
- * wrongly assumed that the cluster was dead.
+ * caller is a running member, so this also abandons undecided claims that were not forced: the
+ * nodes that made them wrongly assumed that the cluster was dead.
  */
 export async function findSuccessor(
   backupStore: BackupStore,
@@ -108,7 +108,7 @@ export async function findSuccessor(
     )) {
       if (found === null) return successor;
       const { claim } = found;
-      // Claims after a successor are for that successor to decide.
+      // Once a successor cluster is found, any later claims are left for that cluster to decide.
       const isOpen = successor === null && found.state === 'claimed' && !claim.isForced;
       const state = isOpen ? await settleEpoch(backupStore, claim.lineage, false) : found.state;
       if (state === 'begun') successor = claim;

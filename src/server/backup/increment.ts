@@ -8,7 +8,10 @@ import type { NodeResponse } from './node-view.ts';
 import { seal } from './seal.ts';
 import type { StoredEnd } from './stored-end.ts';
 
-/** A long lease makes an idle cluster write a checkpoint every few seconds. Those alone are not worth an upload each. */
+/**
+ * Returns true if the new entries are all lease checkpoints. An idle cluster with a long lease
+ * writes one every few seconds, and they do not justify an upload each.
+ */
 export function hasOnlyCheckpoints({ committed, entries }: NodeResponse): boolean {
   const last = entries.at(-1);
   const isComplete = last !== undefined && decodeEntry(last).index === committed.index;

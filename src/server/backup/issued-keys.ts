@@ -10,10 +10,9 @@ import { isCorrupt } from './seal.ts';
 import { isStoredEnd } from './stored-end.ts';
 
 /**
- * Returns the keys that each epoch had issued by its end. Returns `null` if that cannot be
+ * Returns the unique keys that each epoch had issued by its end. Returns `null` if that cannot be
  * determined, because the store cannot prevent two nodes from starting the same epoch or because
  * part of it is damaged.
- *
  * @param known an already restored state, which is reused if it is the latest of its epoch.
  */
 export async function readIssuedKeys(
@@ -32,7 +31,8 @@ export async function readIssuedKeys(
       const latest = isLast
         ? { state: known }
         : await unlessArchived(restore(deps, lineage, { kind: 'newest' }));
-      // A later epoch started beyond the keys of an archived one, or with its key spaces held.
+      // Only the latest epoch must be readable. An epoch that follows an archived one either
+      // started beyond that one's keys or started with key issuing suspended.
       isLatestArchived = latest === 'archived';
       if (latest !== 'archived') issued.push(extractKeySpaces(latest.state));
     }

@@ -7,7 +7,7 @@ import type { VerificationReport } from './types.ts';
 
 export type MaintenanceSchedulerDeps = {
   readonly clock: Clock;
-  /** The node's address, which determines its time slot. */
+  /** The node's address, from which its offset within the maintenance interval is derived. */
   readonly address: string;
   /**
    * Returns true if this node's copier is the active one. It then leaves maintenance to other

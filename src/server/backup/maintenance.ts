@@ -28,7 +28,10 @@ import {
 export type MaintenanceRequest = {
   /** False to only read the verification status. */
   readonly mayWork: boolean;
-  /** If true, this node waits an extra hour so that another node does the work. */
+  /**
+   * True if this node's copier is the active one. The node then waits an extra hour so that another
+   * node does the maintenance.
+   */
   readonly isCopying: boolean;
   /** The previous verification report. */
   readonly proof: VerificationReport;
@@ -198,7 +201,7 @@ class MaintenanceRun {
     let isVerified = false;
     let removed = 0;
     for (const { claim, state, storedMs } of epochs.toReversed()) {
-      // Its objects were pruned long ago.
+      // Skip an epoch that was abandoned long ago, because its objects have already been pruned.
       if (state === 'given up' && nowMs - storedMs > 2 * limits.backupGraceMs) continue;
       const isNewest = sameLineage(claim.lineage, lineage);
       const objects = isNewest ? held : await this.#listObjects(claim.lineage);

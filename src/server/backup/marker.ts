@@ -1,6 +1,6 @@
-// The marker that `doozer backup init` writes. Without it, nodes neither copy nor bootstrap a
-// cluster, because an unmounted directory or a mistyped name also looks like an empty store. Data
-// can be read without the marker, since it may have expired.
+// The marker object that `doozer backup init` writes to identify a backup store. Without it, nodes
+// neither upload nor bootstrap a cluster, because an unmounted directory or a mistyped name also
+// looks like an empty store. Data can be read without the marker, since it may have expired.
 import { ClusterError, decodeUtf8, lineForShell, parseRecord, utf8 } from '../../base/index.ts';
 import { type BackupStore, clustersWithData } from './catalogue.ts';
 import { markerName } from './names.ts';
@@ -20,7 +20,10 @@ export type StoreMarker = {
 
 const format = 1;
 
-/** Writes the marker unless one exists. @returns the store's marker. */
+/**
+ * Initialises the store by writing its marker object, unless one exists. @returns the store's
+ * marker.
+ */
 export async function initStore(
   backupStore: BackupStore,
   holdsClaims: boolean,
@@ -30,7 +33,8 @@ export async function initStore(
   const marker: StoreMarker = { format, keyFingerprint: key?.fingerprint ?? null, holdsClaims };
   const text = `${JSON.stringify({ about, ...marker }, null, 2)}\n`;
   if (!(await hasMarker(backupStore))) {
-    // A marker with the wrong fingerprint would lock the right key out.
+    // Check the key against existing data first. A marker object with the wrong key fingerprint
+    // would cause the correct key to be rejected.
     if ((await detectEncryption(backupStore, await clustersWithData(store))) === 'locked')
       throw wrongKeyError(backupStore);
     await store.claim(markerName, utf8(text));
@@ -61,7 +65,7 @@ const wrongKeyError = ({ store, key }: BackupStore): ClusterError =>
       : `key ${key.fingerprint} does not decrypt the backups in ${store.name}: pass the correct key file with -backup-key`,
   );
 
-/** Explains a missing marker in a store that has data. */
+/** Returns the message for a store that has data but has lost its marker object. */
 export const lostMarkerText = (backupStore: BackupStore): string =>
   `${backupStore.store.name} contains backups but no "${markerName}", which an expiry rule may have deleted; remove such rules, then run \`${initCommand(backupStore)}\``;
 
@@ -75,8 +79,8 @@ const initCommand = ({ store, key }: BackupStore): string =>
   ]);
 
 /**
- * Reads and validates the marker. @throws ERR_STORE_REFUSED if it is missing, names another key, or
- * was written by a later release.
+ * Reads and validates the store's marker object. @throws ERR_STORE_REFUSED if it is missing, names
+ * another key, or was written by a later release.
  */
 export async function checkStore(backupStore: BackupStore): Promise<StoreMarker> {
   const { store, key } = backupStore;

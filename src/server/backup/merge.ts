@@ -22,8 +22,8 @@ import { formatIncrementName } from './names.ts';
 import { isCorrupt, seal } from './seal.ts';
 
 /**
- * Returns the increments in `logs` that `finals` cover completely. Both lists are ordered by first
- * index.
+ * Returns the increments in `logs` whose entries are all contained in the merged increments in
+ * `finals`. Both lists are ordered by first index.
  */
 export function coveredBy(
   finals: readonly StoredIncrement[],
@@ -43,7 +43,7 @@ export function coveredBy(
   });
 }
 
-/** Returns the increments that no final increment covers yet. */
+/** Returns the increments whose entries are not yet contained in a final (merged) increment. */
 export function findUnmerged(logs: readonly StoredIncrement[]): StoredIncrement[] {
   const held = new Set(
     coveredBy(
@@ -157,8 +157,8 @@ class MergedIncrement {
   }
 
   /**
-   * Adds a clock pair only if the earlier pairs give a different wall time, so that each entry
-   * keeps its timestamp.
+   * Adds a (cluster time, wall time) pair only if the earlier pairs give a different wall time, so
+   * that each entry keeps its timestamp.
    */
   #recordClock(time: number, clocks: readonly ClockPair[]): void {
     const wallMs = wallMsAt(clocks, time);

@@ -12,7 +12,10 @@ export type NodeResponse = LogResponse & { readonly lineage: Lineage };
 /** A position beyond every log. Reading from it returns the node's status and no entries. */
 const beyondLog: Position = { index: anyIndex, term: noTerm };
 
-/** A copier's view of its node. Remembers the node's epoch and recent clock pairs. */
+/**
+ * A copier's view of its node. Caches the node's epoch and its recent clock pairs, which map
+ * cluster time to wall time.
+ */
 export class NodeView {
   readonly #node: NodeLog;
   #lineage: Lineage | null = null;
@@ -74,7 +77,10 @@ export class NodeView {
     return wallMs === null ? null : Math.round(wallMs);
   }
 
-  /** Returns the clock pairs needed to date entries from `time` on, and discards earlier ones. */
+  /**
+   * Returns the clock pairs needed to compute the wall time of entries from `time` on, and discards
+   * earlier pairs.
+   */
   clocksFrom(time: number): readonly ClockPair[] {
     const from = this.#clocks.findLastIndex(({ clusterMs }) => clusterMs <= time);
     if (from > 0) this.#clocks.splice(0, from);

@@ -6,9 +6,15 @@ type Peer = {
   leads: boolean;
   storedIndex: number;
   lastObject: string;
-  /** When its latest successful check for a takeover started. */
+  /**
+   * When the peer last started a successful check for another node's attempt to restore the
+   * cluster.
+   */
   checkedAtMs: number;
-  /** Its last object was found in this node's store. The same path can be a different directory on each machine. */
+  /**
+   * True if the peer's last uploaded object was found in this node's store. The same path can be a
+   * different directory on each machine.
+   */
   sharesStore: boolean;
   verifiedAtMs: number;
 };
@@ -30,7 +36,9 @@ export class PeerCopiers {
     );
   }
 
-  /** When an active peer last checked for a takeover. */
+  /**
+   * When an active peer last checked the store for another node's attempt to restore the cluster.
+   */
   get checkedAtMs(): number {
     return Math.max(...this.active.map(({ checkedAtMs }) => checkedAtMs));
   }

@@ -58,7 +58,8 @@ export async function prune(
       await remove(names);
       return { ...end, removed: deleted.size };
     }
-    // The base copy is unreadable. Delete it, so that the previous one becomes the base.
+    // The full copy from which the retained log starts is unreadable. Delete it, so that the
+    // previous full copy takes its place.
     await remove(first.names);
   }
 }

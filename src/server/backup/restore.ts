@@ -79,7 +79,8 @@ export async function restore(
   const isFullCopy = fulls.some((full) => full.index === index && full.wallMs <= target.wallMs);
   if (!isFullCopy || !logs.some(({ first, last }) => first <= index && index <= last))
     return result;
-  // The time of a full copy may come from a clock that was set back. Only the log before it shows that.
+  // The timestamp of a full copy may come from a clock that was set back. That can only be detected
+  // by replaying the log from an earlier full copy.
   const earlierFulls = fulls.filter((full) => full.index < index);
   try {
     const replayed = await restoreFrom(deps, lineage, earlierFulls, logs, target);
@@ -180,7 +181,7 @@ class LogReplay {
   readonly #deps: RestoreDeps;
   readonly #lineage: Lineage;
   #logs: readonly StoredIncrement[];
-  /** The entry for which the increments were last listed again. */
+  /** The index of the entry whose absence last caused the increments to be listed again. */
   #listedFor = 0;
   readonly #damage: string[];
   readonly #lastIndex: number;

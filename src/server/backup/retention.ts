@@ -90,7 +90,8 @@ export function findPrunable(
 }
 
 /**
- * Returns the final increments that were stored by `thenMs`, whose parts can therefore be deleted.
+ * Returns the merged increments that were stored by `thenMs`. The small increments that they
+ * replace can be deleted.
  */
 export const mergedBefore = (logs: readonly StoredIncrement[], thenMs: number): StoredIncrement[] =>
   finalIncrements(logs).filter(({ storedMs }) => storedMs <= thenMs);

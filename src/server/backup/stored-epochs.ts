@@ -1,5 +1,6 @@
-// Finds the epochs of a cluster. Claims and outcomes are the oldest objects of an epoch, so a bucket's lifecycle rule
-// deletes or archives them first. Whatever they no longer say is inferred from the data.
+// Finds the epochs of a cluster. Claims and outcomes are the oldest objects of an epoch, so a
+// bucket's lifecycle rule deletes or archives them first. The missing information is then inferred
+// from the epoch's data.
 import { type ClusterId, type Lineage, noIndex } from '../../base/index.ts';
 import { decodeEpochClaim, type EpochClaim } from '../../protocol/index.ts';
 import { isArchived, unlessArchived } from './archived.ts';
@@ -81,7 +82,10 @@ async function readEpochRecords(
   return records;
 }
 
-/** Index and revision are 0, as in the claim of a running cluster: the data shows how far the epoch got. */
+/**
+ * Creates a placeholder for a claim that no longer exists. Index and revision are 0, as in the
+ * claim of a running cluster, because the epoch's data shows how far it got.
+ */
 const lostClaim = (lineage: Lineage): EpochClaim => ({
   clusterName: '',
   lineage,
@@ -113,7 +117,10 @@ async function epochWithData(
   return { claim, state: hasRun ? 'begun' : 'claimed', storedMs };
 }
 
-/** An unreadable copy counts too, so that a restore reports it instead of silently using an earlier epoch. */
+/**
+ * Returns true if the full copy may have been written by a restore. An unreadable copy counts too,
+ * so that a restore reports it instead of silently using an earlier epoch.
+ */
 async function mayBeRestoredCopy(backupStore: BackupStore, full: string): Promise<boolean> {
   try {
     return (await readFullCopy(backupStore, full)).isRestored;

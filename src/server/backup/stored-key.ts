@@ -1,11 +1,15 @@
-// Checks a key against the data of a store that has lost its marker, and with it the key's fingerprint.
+// Checks an encryption key against the data of a store that has lost its marker object, which
+// recorded the key's fingerprint.
 import type { ClusterId } from '../../base/index.ts';
 import { unlessArchived } from './archived.ts';
 import { type BackupStore, listDataLineages, listFullCopies, listIncrements } from './catalogue.ts';
 import { endName } from './names.ts';
 import { isCorrupt, isEncrypted, isUnencrypted, unseal } from './seal.ts';
 
-/** More than one of each kind, so that a damaged object does not make the right key look wrong. */
+/**
+ * The number of objects to sample of each kind. It is more than one, so that a damaged object does
+ * not make the correct key look wrong.
+ */
 const samplesPerKind = 2;
 
 /**

@@ -43,7 +43,10 @@ async function nameInFull(backupStore: BackupStore, full: string): Promise<strin
   return decoder.clusterName() ?? '';
 }
 
-/** One of the first entries of the log creates the cluster. */
+/**
+ * Reads the cluster's name from the command that created the cluster, which is among the first log
+ * entries.
+ */
 async function nameInLog(backupStore: BackupStore, lineage: Lineage): Promise<string> {
   let state = emptyTree();
   for (const { name, first } of await listIncrements(backupStore.store, lineage)) {

@@ -68,15 +68,16 @@ async function claimNextEpoch(
 }
 
 /**
- * Returns the highest index and revision of any epoch in the store. The next epoch starts one jump
- * beyond them, whichever state it restores.
+ * Returns the highest index and revision of any epoch in the store. The next epoch starts
+ * `limits.epochJump` beyond them, whichever state it restores.
  */
 export async function readHighWaterMark(
   backupStore: BackupStore,
   epochs: readonly StoredEpoch[],
 ): Promise<{ readonly index: number; readonly revision: number }> {
   let [index, revision] = [0, 0];
-  // An epoch starts beyond all before it, so once a later one is known, archived earlier ones are not needed.
+  // Each epoch starts at a higher index and revision than all earlier ones, so archived epochs can
+  // be skipped once a later one is known.
   let hasLater = false;
   for (const epoch of epochs.toReversed()) {
     const { claim, state } = epoch;
@@ -87,7 +88,8 @@ export async function readHighWaterMark(
       continue;
     }
     index = Math.max(index, claim.index, (await readExtent(backupStore, epoch))?.lastIndex ?? 0);
-    // The revisions written since the latest full copy amount to less than one jump.
+    // The latest full copy is precise enough, because fewer than `limits.epochJump` revisions were
+    // written after it.
     const fulls = (await listFullCopies(backupStore.store, claim.lineage)).toReversed();
     const stored = await readFullCopyRevision(backupStore, fulls, hasLater);
     revision = Math.max(revision, claim.revision, stored);

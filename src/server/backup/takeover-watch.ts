@@ -4,7 +4,10 @@ import type { Clock } from '../../io/interfaces/index.ts';
 
 export type TakeoverWatchDeps = {
   readonly clock: Clock;
-  /** Objects to an open claim of the next epoch. Returns false if there is no epoch to defend. */
+  /**
+   * Checks the store for an undecided claim to the next epoch, and objects to it. Returns false if
+   * this node has no epoch yet.
+   */
   readonly check: () => Promise<boolean>;
   /** When the latest check by another member started, if this copier may rely on it. */
   readonly peerCheckedAtMs: () => number;
@@ -16,9 +19,10 @@ export type TakeoverWatchDeps = {
 const peerSlackMs = 400;
 
 /**
- * A node that believes the cluster is dead claims its next epoch and waits `backupWordMs` for an
- * objection, so the store is checked every `backupCheckMs`. One member is enough for that. The
- * others check as soon as its report is overdue.
+ * Watches the store for attempts to restore this cluster while it is running. A node that believes
+ * the cluster is dead claims its next epoch and waits `backupWordMs` for an objection, so the store
+ * is checked every `backupCheckMs`. It is enough for one member to check. The others start checking
+ * as soon as that member's report is overdue.
  */
 export class TakeoverWatch {
   readonly #deps: TakeoverWatchDeps;

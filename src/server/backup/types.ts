@@ -49,7 +49,10 @@ export type CopyReport = {
     readonly address: string;
     readonly why: string;
   } | null;
-  /** For the node's key guard and for the other members; `null` before the first contact with the store. */
+  /**
+   * The upload progress, which is passed to the node's `KeyGuard` and to the other members. `null`
+   * before the first contact with the store.
+   */
   readonly progress: BackupProgress | null;
 };
 

@@ -25,7 +25,8 @@ export function verificationDueMs(
     .sort((a, b) => a.storedMs - b.storedMs);
   const [first] = since;
   if (first === undefined) {
-    // Stored objects can be damaged while the cluster is idle, too.
+    // Verify periodically even without new data, because stored objects can be damaged while the
+    // cluster is idle.
     return latest ? Math.max(latest.storedMs, verifiedMs ?? 0) + limits.backupFullMs : null;
   }
   const bytesMax = Math.max(limits.backupFullBytesMin, latest?.bytes ?? 0);
@@ -58,7 +59,7 @@ async function isVerified(backupStore: BackupStore, { full }: StoredFullCopy): P
   }
 }
 
-/** The records of test restores that made no full copy. */
+/** Lists the records of successful test restores that did not store a new full copy. */
 export async function listVerifications(
   { store }: BackupStore,
   lineage: Lineage,

@@ -16,8 +16,8 @@ export async function connectTo(
   { clusterName, secrets, tls }: EmbeddedNodeConfig,
   options: ClientOfNode,
 ): Promise<Client> {
-  // The default would hide a misspelled `secret` from `connect`, and give the client write
-  // permission.
+  // Detects a misspelt `secret` option. Adding the nodes' secret as a default would hide the
+  // mistake from `connect` and give the client write permission.
   const namesSecret = (name: string): boolean =>
     name !== 'secrets' && intendedOption(name, ['secret']) !== null;
   const hasOwnSecret = Object.keys(options ?? {}).some(namesSecret);

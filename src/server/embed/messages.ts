@@ -27,7 +27,10 @@ export type MessageFromNode =
   | { readonly kind: 'log'; readonly line: LogLine }
   | { readonly kind: 'ended'; readonly error: SerialisedError | null };
 
-/** An error that is sent between threads, which loses its class. */
+/**
+ * An error in a form that can be sent between threads. Cloning drops the error's class, so its code
+ * is sent separately.
+ */
 export type SerialisedError = { readonly code: ErrorCode | null; readonly error: Error };
 
 export function packError(thrown: unknown): SerialisedError {

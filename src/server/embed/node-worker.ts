@@ -62,7 +62,7 @@ async function runNode(
   }
 }
 
-/** Gives up after `limits.stopMs`. Abandoning a shutdown is safe. */
+/** Stops the daemon, but waits at most `limits.stopMs`. Abandoning a shutdown is safe. */
 function stop(daemon: Daemon, withAll: boolean): Promise<void> {
   return new Promise((resolve) => {
     setTimeout(resolve, limits.stopMs).unref();

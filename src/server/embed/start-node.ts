@@ -47,8 +47,8 @@ export async function startNodesInThread(
   const all = [first, ...more];
   const defaultLogTo = logLevel === undefined ? 'nowhere' : 'standard error';
   const logTo = log === undefined ? defaultLogTo : 'program';
-  // Read here, since the thread does not see the program's options. Its nodes share one heap, and leave half of
-  // the process's memory to the program.
+  // Read the memory limits here, because the worker thread does not see the program's Node options.
+  // The nodes share one heap, and leave half of the process's memory to the program.
   const { heapBytes, processBytes } = memoryLimits();
   const share = { heapBytes: heapBytes / count, processBytes: processBytes / 2 / count };
   thread.run({

@@ -94,7 +94,8 @@ export class ThreadNode implements RunningNode {
       };
       const cancel = () => giveUp('ERR_CANCELLED', ': cancelled');
       const within = ` within ${timeoutMs / 1000} s`;
-      // After a blocked event loop, the thread's "ready" may be waiting to be read.
+      // If the event loop was blocked, the thread's "ready" message may already be queued, so read
+      // pending messages before timing out.
       const timer = setTimeout(() => setImmediate(giveUp, 'ERR_TIMEOUT', within), timeoutMs);
       signal?.addEventListener('abort', cancel);
       if (signal?.aborted === true) cancel();
