@@ -163,7 +163,7 @@ export class SessionManager implements RequestNumbering {
   #onOpenFailed(error: ClusterError): void {
     if (this.#closed) return;
     if (error.retry === 'never') return this.#rejectAll(error);
-    // The queued requests have their own timeouts.
+    // Only record the error: each queued request fails on its own timeout.
     this.#lastRefusal = error.cause instanceof ClusterError ? error.cause : error;
     const { clock, prng } = this.#deps;
     this.#retryTimer = clock.after(retryDelayMs(this.#retries++, prng), () => {

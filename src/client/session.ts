@@ -5,17 +5,22 @@ import type { InSession } from '../protocol/native/index.ts';
 export const sessionless: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
 
 /**
- * The request numbers of one session.
+ * The request numbers of one session. A number is open from when it is issued until its request
+ * completes or is abandoned.
  *
- * S3: each number is used once. The open numbers span less than the window, so the cluster accepts
- * all of them, and only numbers below every open one are acknowledged. An abandoned number is
- * acknowledged before a new one is issued, so a delayed attempt never runs after a later request.
+ * Invariant S3: each number is used once. The open numbers always fit in the session's window, so
+ * the cluster accepts all of them, and only numbers below the lowest open one are acknowledged. An
+ * abandoned number is acknowledged before a new one is issued, so a delayed attempt never runs
+ * after a later request.
  */
 export class Session {
   /** The lease that represents the session. */
   readonly lease: LeaseId;
   readonly #window: number;
-  /** In ascending order, because a set keeps insertion order. */
+  /**
+   * The numbers of unfinished requests. They are in ascending order, because a set keeps insertion
+   * order.
+   */
   readonly #open = new Set<number>();
   #next = 1;
   /** The highest abandoned number for which an attempt may still be in flight. */

@@ -27,7 +27,7 @@ type LeaseEntries = {
   readonly creating: Set<Promise<unknown>>;
 };
 
-/** By lease and not by client, because the clients of a process can share a lease. */
+/** Keyed by lease rather than by client, because several clients in a process can share a lease. */
 const entriesByLease = new WeakMap<Lease, LeaseEntries>();
 
 /** Creates an entry in a queue. It counts as in use until `forgetEntry`. */
@@ -38,7 +38,8 @@ export async function createEntry(
   lease: Lease,
 ): Promise<Created> {
   const prefix = childPath(directory, '');
-  // JavaScript callers can pass an id, under which other processes may have entries too.
+  // JavaScript callers can pass a plain lease id. Other processes may have entries on that lease
+  // too, so orphaned entries cannot be identified.
   if (typeof lease !== 'object') return client.create(prefix, body, { lease });
   const entries = entriesByLease.get(lease) ?? { inUse: new Set(), creating: new Set() };
   entriesByLease.set(lease, entries);
@@ -53,7 +54,8 @@ export async function createEntry(
   } catch (error) {
     if (error instanceof ClusterError && error.effect === 'unknown') {
       const sweep = () => deleteOrphans(client, directory, { lease, entries, floor });
-      // The key is unique, because a sweep that is under way may have missed this entry.
+      // Use a unique cleanup key, because a cleanup that is already running may have missed this
+      // entry.
       client.cleanups.run(Symbol(directory), sweep).catch(() => undefined);
     }
     throw error;

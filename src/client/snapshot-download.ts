@@ -18,7 +18,10 @@ type StateReaderDeps = {
   readonly signal: AbortSignal | undefined;
 };
 
-/** The maximum number of buffered chunks, enforced by the node's credit. */
+/**
+ * The maximum number of buffered chunks. The node sends only as many chunks as the client has
+ * granted credits for.
+ */
 const bufferedChunksMax = 8;
 const action = 'Cannot read a snapshot';
 

@@ -268,6 +268,6 @@ export type Members = {
   /** `null` if the node has never joined a cluster. */
   readonly lineage: Lineage | null;
   readonly membership: Membership;
-  /** The log position of that membership. */
+  /** The log position of the entry that set this membership. */
   readonly membershipAt: LogPosition;
 };

@@ -9,7 +9,10 @@ import type { ConnectionManager } from './connection-manager.ts';
 import { toClusterError } from './reply-errors.ts';
 import { retryDelayMs } from './retry-delay.ts';
 
-/** The maximum number of events that a watch buffers, enforced by the node's credit. */
+/**
+ * The maximum number of events that a watch buffers. The node sends only as many events as the
+ * client has granted credits for.
+ */
 export const watchCapacity = 256;
 /** Credits are returned to the node in batches of at least this size. */
 const creditBatchMin = 64;

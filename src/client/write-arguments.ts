@@ -65,7 +65,10 @@ export function parseWriteArguments(
   return revision === 0 ? guarded(0) : { guard: -1, ifRevision: revision, options: rest };
 }
 
-/** A second condition would be ignored, unless it only repeats the guard. */
+/**
+ * Validates the options that follow a numeric guard. Rejects a condition among them, which would be
+ * ignored, unless it repeats the guard.
+ */
 function optionsAfterGuard(guard: number, options: LeaseOptions): LeaseOptions {
   return captureOptions(options, {
     names: createRules.names,

@@ -39,7 +39,8 @@ export class AdminPort {
   async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     request.resume();
     const { headers, method = '', url = '' } = request;
-    // Any client that may register an instance can register this port. Every release of the gateway sets this header.
+    // Reject requests that came through a gateway, because any client with permission to register
+    // instances could register this port as a service. Every gateway release sets this header.
     if (headers['cdn-loop']?.includes(hopName)) {
       return sendText(
         response,

@@ -131,7 +131,10 @@ export class DnsServer {
     return answer;
   }
 
-  /** Responds with SERVFAIL after an exception, or not at all if the query itself is the cause. */
+  /**
+   * Returns the response to a query. After an exception, returns SERVFAIL, or `null` (no response)
+   * if the query itself caused the exception.
+   */
   #resolve(message: Uint8Array, isDatagram: boolean): Uint8Array | null {
     try {
       return this.#zone.answer(message, isDatagram);

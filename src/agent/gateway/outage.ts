@@ -15,9 +15,10 @@ type OutageDeps = {
 };
 
 /**
- * Maintains the table during cluster outages, until `signal` aborts. Falls back to the saved table
- * if the cluster does not respond at startup, logs when the table becomes stale or current, and
- * probes addresses that have long been unconfirmed.
+ * Maintains the service table during cluster outages, until `signal` aborts. Falls back to the
+ * table cached on disk if the cluster does not respond at startup, and logs when the table becomes
+ * stale or current. After a long outage, probes the instances' addresses to find those that still
+ * accept connections.
  */
 export async function handleOutages(deps: OutageDeps, signal: AbortSignal): Promise<void> {
   const { clock, table } = deps;

@@ -17,8 +17,9 @@ export type ServiceDirectory = {
   /** Returns the IP:PORT of an instance in any state, or `null` if the instance does not exist. */
   readonly address: (service: string, instance: string) => string | null;
   /**
-   * Returns the route for a host (from `routeHost`) and path (from `routePath`), or `null`. `allowsImplicit` is called
-   * only for an implicit service name. If it returns false, there is no route: the default route might lead to
+   * Returns the route for a host (from `routeHost`) and path (from `routePath`), or `null`.
+   * `allowsImplicit` is called only if the host names a service directly, as in NAME.localhost. If
+   * it returns false, the result is `null` rather than the default route, which might lead to
    * another gateway that would serve the name.
    */
   readonly route: (host: string, path: string, allowsImplicit: () => boolean) => Route | null;

@@ -22,12 +22,15 @@ export type GatewayOptions = {
   /** The addresses and certificates for HTTPS. */
   readonly tls: {
     readonly places: readonly string[];
-    /** The first is the default. */
+    /** The first certificate is the default. */
     readonly certificates: readonly [CertificateFiles, ...CertificateFiles[]];
   } | null;
   /** The addresses or networks of proxies whose forwarding headers are trusted. */
   readonly trusted: readonly string[];
-  /** Clients that may use implicit service names: the values of `-implicit`. Default: private addresses. */
+  /**
+   * The values of `-implicit`: the clients that may reach a service by name without a route.
+   * Default: private addresses.
+   */
   readonly implicit?: readonly string[];
   /** The HOST:PORT addresses for DNS. */
   readonly dns: readonly string[];

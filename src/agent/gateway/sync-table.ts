@@ -66,8 +66,9 @@ async function watchTable(
 }
 
 /**
- * Confirms the table periodically. A watch on a partitioned node just receives nothing, but this
- * read fails there and makes the client switch nodes.
+ * Periodically reads from the cluster to confirm that the table is current. A watch on a
+ * partitioned node would just receive nothing, whereas this read fails there and makes the client
+ * switch nodes.
  */
 async function confirmPeriodically(
   table: GatewayTable,
@@ -81,7 +82,7 @@ async function confirmPeriodically(
       await client.stat(probePath, { signal, timeoutMs: confirmTimeoutMs });
       table.confirm(sentAtMs);
     } catch (error) {
-      // The table's growing age reports the failure.
+      // Ignore cluster errors: the failure shows up as an increasing table age.
       if (!(error instanceof ClusterError)) throw error;
     }
     await pause(clock, confirmIntervalMs, signal);

@@ -43,7 +43,10 @@ export class GatewayTable implements ServiceDirectory {
   #pendingSections: ReadonlySet<TableSection> = new Set(['services', 'routes']);
   #isKnown = false;
   #cluster: TableCluster | null = null;
-  /** On the local clock, or `null` if the table was never confirmed. */
+  /**
+   * When the cluster last confirmed that the table is current, on the local clock, or `null` if it
+   * never has.
+   */
   #confirmedAtMs: number | null = null;
   /**
    * The addresses that responded to the last probe. `null` if no probe applies, so all addresses
@@ -91,7 +94,10 @@ export class GatewayTable implements ServiceDirectory {
     return address !== null && this.#isReachable(address) ? address : null;
   }
 
-  /** Uses the host's own routes, else the service that the host names, else the default routes. */
+  /**
+   * Finds the route for a request. Tries the routes configured for the host, then a service named
+   * by the host (such as NAME.localhost), then the default routes.
+   */
   route(host: string, path: string, allowsImplicit: () => boolean): Route | null {
     const own = this.#hosts.get(host);
     if (own !== undefined) return matchRoute(own.routes, path);
@@ -154,7 +160,8 @@ export class GatewayTable implements ServiceDirectory {
   }
 
   /**
-   * True if the table has been unconfirmed for so long that its addresses may have been reassigned.
+   * True if the cluster has been unreachable for so long that the addresses in the table may have
+   * been reassigned.
    */
   get isStale(): boolean {
     return (this.ageMs ?? 0) > limits.tableTrustMs;

@@ -95,7 +95,8 @@ export class Zone {
       ? inner.split('.').reverse().slice(1)
       : [];
     if (service === null) return unweighted(this.#resolveFixedName(query, inner));
-    // Resolvers would cache an NXDOMAIN.
+    // No service table is loaded yet. Respond with SERVFAIL, because resolvers would cache an
+    // NXDOMAIN.
     if (!directory.isKnown) return unweighted(bareAnswer(dnsCodes.SERVFAIL));
     const endpoints = directory.endpoints(service);
     if (endpoints === null) return unweighted(this.#negativeAnswer(query, dnsCodes.NXDOMAIN));

@@ -1,8 +1,8 @@
 // Represents a program in the cluster, for `doozer register` and `doozer run`. `keepRegistered`
 // registers one instance of a service and reports its health. `SingletonLock` holds the lock that
-// lets only one machine run a program, and ends the program's tenure before the lock's lease can
-// expire. Both reconnect through `stayConnected`, so they survive outages and the replacement of
-// the cluster.
+// lets only one machine run a program, and stops the program before the lock's lease can expire.
+// Both reconnect through `stayConnected`, so they survive outages and the replacement of the
+// cluster.
 
 export { parseAdvertisedAddress, parseServiceAddress } from './address.ts';
 export type { HealthCheck } from './check.ts';

@@ -25,7 +25,7 @@ export type RegisterPlan = {
   readonly watch?: (report: Registration['report']) => void;
   /** Called after each registration. The signal aborts when that registration ends. */
   readonly beside?: (client: Client, id: string, connectionSignal: AbortSignal) => void;
-  /** Receives one line for each change. */
+  /** Logs a message for each state change. */
   readonly note: (line: string) => void;
 };
 

@@ -30,14 +30,14 @@ export type SingletonLockOptions = {
     readonly advertised: string;
     readonly instance: Omit<InstanceOptions, 'address' | 'state' | 'reason'>;
   } | null;
-  /** Stores one line on this machine, so that a successor process can resume the lock. */
+  /** Persists one line of text on this machine, so that a restarted process can resume the lock. */
   readonly notes: { readonly read: () => string | null; readonly write: (line: string) => unknown };
   /**
    * Called each time the lock is acquired or resumed. The signal aborts when the lock or the client
    * is lost.
    */
   readonly beside?: (client: Client, id: string, over: AbortSignal) => void;
-  /** Receives one line for each change. */
+  /** Logs a message for each state change. */
   readonly note: (line: string) => void;
 };
 
@@ -203,7 +203,8 @@ export class SingletonLock {
 
   #storeLock({ lease, path, token }: Lock): void {
     const endMs = Math.floor(nowMs() + lease.leftMs());
-    // Ignore jitter. A renewal moves the end by much more.
+    // Skip the write if the expiry time differs only by clock jitter. A renewal changes it by much
+    // more.
     if (this.#stored?.token === token && Math.abs(endMs - this.#stored.endMs) < pollIntervalMs)
       return;
     const { id, lengthMs } = lease;
@@ -250,8 +251,8 @@ export class SingletonLock {
       this.#storeLock(lock);
       this.#plan.beside?.(client, singletonId, AbortSignal.any([over, lock.lost]));
       await this.#serve(client, lock, over);
-      // Keep the record if the lock may still exist: after a change of client, or after an outage
-      // longer than the lease.
+      // Keep the stored lock record if the lock may still exist in the cluster: after the client
+      // was replaced, or after an outage longer than the lease.
       if (over.aborted || this.#leftMs() <= 2 * pollIntervalMs) this.#lock = null;
       else if (this.#lock === lock) this.#clearLock();
     }
@@ -269,8 +270,8 @@ export class SingletonLock {
   }
 
   /**
-   * While the lock is held, publishes the program's health and hands the lock over if it was
-   * offered.
+   * While the lock is held, publishes the program's health. If the program does not become healthy,
+   * releases the lock to a waiting machine.
    */
   async #serve(client: Client, lock: Lock, over: AbortSignal): Promise<void> {
     const { note, service } = this.#plan;

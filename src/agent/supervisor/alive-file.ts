@@ -5,7 +5,10 @@ import type { RunDirectory } from './run-directory.ts';
 
 /** Directories that every user can enter, in order of preference. */
 const sharedParents = ['/var/run', '/tmp'];
-/** The file in the run directory that stores the path of a shared alive file. */
+/**
+ * The name of the file in the run directory that stores the path of `$DOOZER_ALIVE`, when that is
+ * in a shared directory.
+ */
 const pointer = 'alive-path';
 
 /** Returns the value of `$DOOZER_ALIVE` for the latest start. */
@@ -28,7 +31,7 @@ export function createAliveFile(folder: RunDirectory): string {
       if (folder.write(pointer, file)) return file;
       remove(file);
     } catch {
-      // Missing or read-only: try the next one.
+      // The directory is missing or read-only, so try the next one.
     }
   }
   folder.write('alive', '');
@@ -47,6 +50,6 @@ function remove(file: string): void {
     rmSync(file);
     rmdirSync(dirname(file));
   } catch {
-    // A reboot has removed it.
+    // The file no longer exists, for example after a reboot.
   }
 }

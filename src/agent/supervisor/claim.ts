@@ -14,7 +14,10 @@ export type NameClaim = {
   readonly release: () => void;
 };
 
-/** The names that ensure that a run has at most one supervisor and one program. */
+/**
+ * The machine-wide exclusive names that ensure that at most one supervisor and one copy of the
+ * program are running.
+ */
 export const supervisorClaimName = (mark: string): string => claimName('keeper', mark);
 export const programClaimName = (mark: string): string => claimName('program', mark);
 
@@ -47,8 +50,9 @@ export async function claim(name: string): Promise<NameClaim | null> {
 }
 
 /**
- * Mutual exclusion for systems without abstract sockets. Each candidate creates a file in `directory` and then looks for the
- * file of another running process, so of two candidates at least one sees the other. Returns `null` then: retry later.
+ * Mutual exclusion for systems without abstract sockets. Each process creates a file in `directory`
+ * and then checks for the file of another running process, so of two competitors at least one sees
+ * the other. In that case it returns `null`, and the caller should retry later.
  */
 export function claimByFile(directory: string): NameClaim | null {
   const own = `claim.${process.pid}.${readProcess(process.pid)?.start}`;

@@ -1,7 +1,10 @@
 import { aborted } from '../../io/async/index.ts';
 import type { HealthState } from './record.ts';
 
-/** The supervisor's connection to the cluster, through which other machines see the run. */
+/**
+ * The supervisor's connection to the cluster, through which other machines see the state of the
+ * supervised program.
+ */
 export type RunCluster = {
   /** Reports the program's health. `draining` means that it accepts no new requests. */
   readonly tell: (state: Exclude<HealthState, 'unknown'> | 'draining', reason?: string) => void;
@@ -14,8 +17,8 @@ export type RunCluster = {
 /** Decides which of several machines runs the program. */
 export type TenureSource = {
   /**
-   * Returns the tenure under which the running program was started, renewed if the cluster
-   * responds, or `null` if it has ended.
+   * Returns the tenure (the period of holding the lock) in which the running program was started,
+   * or `null` if it has ended. Renews it if the cluster responds.
    */
   readonly resumed: () => Promise<Tenure | null>;
   /**
@@ -24,7 +27,8 @@ export type TenureSource = {
    */
   readonly next: (signal: AbortSignal) => Promise<Tenure | null>;
   /**
-   * Ends the tenure if other machines are waiting. Called when the program does not become healthy.
+   * Releases the lock if other machines are waiting for it. Called when the program does not become
+   * healthy.
    */
   readonly offer: () => void;
 };
@@ -41,7 +45,10 @@ export type Tenure = {
   readonly over: AbortSignal;
 };
 
-/** Resolves with the reason why the tenure is ending. Never resolves without a tenure. */
+/**
+ * Resolves with the reason once this machine has to stop the program and give up the lock. Never
+ * resolves if `tenure` is `null`.
+ */
 export async function untilEnding(tenure: Tenure | null): Promise<string> {
   if (tenure === null) return new Promise(() => {});
   await aborted(tenure.ending);

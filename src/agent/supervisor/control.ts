@@ -26,10 +26,10 @@ import { type RunRecord, readRecord, writeRecord } from './record.ts';
 import type { RunDirectory } from './run-directory.ts';
 import { type RunOrder, type RunPlan, Supervisor } from './supervisor.ts';
 
-/** The current status of a run. */
+/** The current status of a run (a named program supervised by `doozer run`). */
 export type RunView = {
   readonly name: string;
-  /** `null` if the run has no readable record. */
+  /** The state that the supervisor last wrote to disk, or `null` if it cannot be read. */
   readonly record: RunRecord | null;
   /** The program's main process and its age, or `null` if it is not running. */
   readonly program: { readonly pid: number; readonly ageMs: number } | null;
@@ -39,7 +39,7 @@ export type RunView = {
   readonly stopped: readonly number[];
   /** If true, state and output can no longer be recorded. */
   readonly isDiskFull: boolean;
-  /** The state of its kept directories. */
+  /** The state of the program's `-keep` directories. */
   readonly kept: readonly KeptView[];
 };
 
@@ -113,8 +113,8 @@ export async function supervise(
 }
 
 /**
- * Returns `null` if another supervisor holds the claim. Retries, because one that was just killed
- * may still be exiting.
+ * Claims the exclusive right to supervise this program. Returns `null` if another supervisor has
+ * it. Retries first, because a supervisor that was just killed may still be exiting.
  */
 async function claimSupervisor(runDirectory: RunDirectory): Promise<NameClaim | null> {
   for (let attempt = 0; attempt < 20; attempt++) {
@@ -159,7 +159,8 @@ export async function sendOrder(
   const mark = runDirectory.mark();
   const before = findWrapperShell(mark);
   runDirectory.write('order', requested);
-  // A suspended supervisor would not read the order.
+  // Resume the supervisor in case it is suspended, or it would never read the stop or restart
+  // command.
   for (const one of findSupervisors(runDirectory)) signalIfAlive(one, 'SIGCONT');
   const endMs = performance.now() + stopMs;
   let reason = 'it has not exited yet';
@@ -196,8 +197,8 @@ export async function sendOrder(
 }
 
 /**
- * Returns why the program died after the supervisor carried out a restart order, or `null` if it
- * did not die.
+ * Returns why the program died after the supervisor restarted it on request, or `null` if it did
+ * not die.
  */
 function deathSinceOrder(runDirectory: RunDirectory): string | null {
   const death = readRecord(runDirectory)?.lastDeath ?? null;

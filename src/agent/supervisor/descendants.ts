@@ -22,7 +22,8 @@ export class Descendants {
   /** Returns the ids of the running members. */
   running(): readonly number[] {
     let found = this.#scan();
-    // A scan misses a child that is forked during it by a parent that exits at once.
+    // Scan again before concluding that none is left: a scan can miss a child whose parent forks
+    // and exits during the scan.
     if (found?.length === 0) found = this.#scan();
     if (found !== null) return found.map(({ pid }) => pid);
     return sendSignal(-this.#leader, 0) ? [this.#leader] : [];
@@ -40,8 +41,9 @@ export class Descendants {
   }
 
   /**
-   * Returns the members that run under a nested `doozer lock` or `elect`, which appends its own mark to ours and forwards
-   * signals itself. Many programs abort their clean shutdown at a second signal.
+   * Returns the processes that run under a nested `doozer lock` or `elect`, recognised by a second
+   * marker in their environment. Those commands forward signals themselves, and many programs abort
+   * a clean shutdown on a second signal.
    */
   #nested(members: readonly ProcessInfo[]): ReadonlySet<number> {
     let marked: readonly ProcessInfo[];

@@ -23,7 +23,8 @@ export function forwardSignals(forward: (signal: NodeJS.Signals) => void): () =>
     hasTerminal = false;
     hungUpAtMs = performance.now();
   };
-  // A terminal can also disappear without SIGHUP. A later SIGHUP is then an operator's.
+  // Poll, because a terminal can also disappear without sending SIGHUP. A later SIGHUP must then be
+  // treated as coming from an operator.
   const poll = setInterval(checkTerminal, terminalPollMs).unref();
   const onHangUp = (): void => {
     const decide = (): void => {

@@ -46,7 +46,8 @@ export class Health {
     onChange(health, null);
     const report = (result: CheckResult, reason = ''): void => {
       if (signal.aborted) return;
-      // A program may need time to pass its first check, but time does not free its port.
+      // A failing check is normal while the program starts, unless another process has its port,
+      // which waiting does not fix.
       const isStarting = result === 'failing' && health.state === 'unknown' && !isPortTaken;
       const state = isStarting ? 'unknown' : result;
       const since = health.state === state ? health.since : new Date().toISOString();

@@ -54,8 +54,8 @@ export async function execInitShell(restartCommand: readonly string[]): Promise<
     DOOZER_RUN_AGAIN: toShellLine(restartCommand),
     DOOZER_RUN_ALONE: '1',
   };
-  // Node queues signals for the event loop, and execve would discard them. The second iteration
-  // follows a poll.
+  // Node queues signals for the event loop, and execve would discard them. Wait two loop
+  // iterations, so that at least one poll phase has run.
   await nextTurn();
   await nextTurn();
   return execve('/bin/sh', ['sh', '-c', script, 'doozer run: process 1'], env);

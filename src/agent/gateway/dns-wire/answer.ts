@@ -32,8 +32,8 @@ export type DnsAnswer = {
 const headerBytes = 12;
 const optionBytes = 11;
 /**
- * The size that every client accepts, and the maximum UDP size that avoids fragmentation (RFC
- * 9715).
+ * The UDP response size that every client accepts, and the largest one that avoids fragmentation
+ * (RFC 9715).
  */
 const plainBytes = 512;
 const datagramBytesMax = 1232;
@@ -112,7 +112,7 @@ function fitRecords({ bytes, ends }: DnsRecords, first: number, capacity: number
   return { from, to, before: endOf(before), count: last - first + before };
 }
 
-/** Creating a view costs as much as copying this many bytes in a loop. */
+/** Up to this many bytes, copying in a loop is faster than creating a subarray. */
 const viewBytes = 200;
 
 /** @returns the offset after the copied bytes. */

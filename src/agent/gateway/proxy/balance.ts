@@ -4,11 +4,17 @@ type Candidate = Pick<ProxiedInstance, 'endpoint' | 'open' | 'errorRate'>;
 
 /** Error rates that differ by at most this much count as equal. */
 export const errorRateTolerance = 0.1;
-/** An instance is overloaded above this many open requests, if it also has this multiple of another's load per weight. */
+/**
+ * An instance counts as overloaded if it has more than this many open requests and its load,
+ * relative to its weight, exceeds another instance's by the factor below.
+ */
 const overloadOpenMin = 8;
 const overloadFactor = 4;
 
-/** Draws an instance by weight, then lets a second one take the request if that one is less busy. */
+/**
+ * Picks a random instance by weight, then picks a second one and uses it instead if it is less
+ * busy.
+ */
 export function chooseInstance<T extends Candidate>(
   candidates: readonly T[],
   random: () => number,
@@ -20,7 +26,7 @@ export function chooseInstance<T extends Candidate>(
 }
 
 function shouldDivert(from: Candidate, to: Candidate): boolean {
-  // An instance that fails quickly always looks idle.
+  // Never divert to an instance with more errors: one that fails quickly always looks idle.
   if (to.errorRate > from.errorRate + errorRateTolerance) return false;
   if (from.endpoint.weight === to.endpoint.weight) return to.open < from.open;
   // An instance with a low weight is idle most of the time, so a plain comparison would give it far more than its share.

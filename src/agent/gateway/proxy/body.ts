@@ -43,7 +43,8 @@ export class RequestBody {
     for (const chunk of this.#buffered ?? []) to.write(chunk);
     if (this.#isComplete) return this.#end(to);
     if (!this.#isReading) this.#startReading();
-    // Adding a listener does not undo a pause, which a failed connection attempt may have left.
+    // Resume explicitly: a failed connection attempt may have left the stream paused, and adding a
+    // listener does not resume it.
     this.#request.resume();
   }
 

@@ -143,7 +143,8 @@ export class Exchange {
     let isSent = false;
     const send = this.#guarded((): void => {
       clearTimeout(this.#timer);
-      // The instance may have left while connecting, and another program may own its address now.
+      // The instance may have deregistered while the gateway was connecting, and another program
+      // may own its address now.
       if (instance.isGone) return void upstream.destroy();
       isSent = true;
       // Start the response timeout only after the upload, which may take longer.

@@ -33,9 +33,9 @@ const addressHeaders = [
 const proxyHeader = /^(?:x-forwarded-.*|forwarded|via|cdn-loop)$/;
 
 /**
- * Creates the policy for the values of `-implicit`. A forwarded request is allowed only if its headers name the
- * client and every address on its way is allowed. The headers can only deny, so they count from untrusted peers too.
- *
+ * Creates the policy for the values of `-implicit`. A forwarded request is allowed only if its
+ * forwarding headers name the client and every address in them is allowed. The headers can only
+ * restrict access, so they are honoured even from untrusted peers.
  * @throws ERR_BAD_ARGUMENT
  */
 export function implicitPolicy(values: readonly string[] = []): ImplicitPolicy {

@@ -7,7 +7,7 @@ import type { ProxyTimes } from './times.ts';
 
 /** The number of consecutive unanswered probes after which a host is considered dead. */
 const missedProbesMax = 3;
-/** The share of the latest response in `errorRate`. */
+/** The weight of the latest response in the moving average `errorRate`. */
 const errorRateGain = 1 / 8;
 
 /**
@@ -23,7 +23,7 @@ export class ProxiedInstance {
   readonly connections: InstancePool;
   /** The number of requests in flight. */
   open = 0;
-  /** The instance has left its service and only finishes its open requests. */
+  /** The instance has been removed from its service, and only finishes the requests in flight. */
   isGone = false;
   /** The total number of failures. */
   failures = 0;

@@ -34,7 +34,10 @@ export type ProxyDeps = {
   readonly errors?: InternalErrors;
   /** Returns true for the address of a proxy whose forwarding headers are trusted. */
   readonly isTrusted?: (address: string) => boolean;
-  /** Which requests may use implicit service names. Default: those from private addresses. */
+  /**
+   * Which requests may reach a service by name (NAME.localhost or NAME.service.DOMAIN) without a
+   * route. Default: those from private addresses.
+   */
   readonly allowsImplicit?: ImplicitPolicy;
   /** Overrides for tests. */
   readonly times?: Partial<ProxyTimes>;
@@ -59,7 +62,7 @@ export class HttpProxy {
   readonly #servers = new Set<Server>();
   /** Client sockets that were upgraded to another protocol. */
   readonly #upgraded = new Set<Duplex>();
-  /** Requests waiting for the first table. */
+  /** Requests waiting for the service table to be loaded. */
   readonly #awaitingTable = new WaitSet();
   readonly #pipeline = new PipelineQueue();
   readonly #counts = new RequestCounts();
@@ -196,7 +199,10 @@ export class HttpProxy {
     this.#guard(response, () => this.#route(request, response, upgrade));
   }
 
-  /** For work before an instance is chosen. From then on `Exchange` contains its own exceptions. */
+  /**
+   * Runs `task` and fails only this request if it throws. Used until an instance is chosen; after
+   * that, `Exchange` catches its own exceptions.
+   */
   #guard(response: ServerResponse, task: () => void): void {
     this.#errors.guard('proxy', 'routing', task, () => {
       response.shouldKeepAlive = false;
@@ -268,14 +274,15 @@ export class HttpProxy {
   }
 
   /**
-   * Handles an upgrade request. Node has detached the socket, so a hand-made response serves it
-   * until an instance accepts.
+   * Handles an upgrade request. Node has detached the socket from its HTTP parser, so the gateway
+   * creates a response object itself and uses it until an instance accepts the upgrade.
    */
   #upgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const protocol = requestedUpgrade(request);
     if (protocol === null) return declineUpgrade(server, request, socket, head);
     socket.on('error', () => socket.destroy());
-    // The response would overtake that of an earlier request.
+    // An earlier pipelined request is unfinished, and the upgrade response would be sent ahead of
+    // its response.
     if (this.#pipeline.current(socket) !== undefined) return void socket.destroy();
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;

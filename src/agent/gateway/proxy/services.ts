@@ -72,8 +72,8 @@ export class ProxiedService {
       const { address, state } = endpoint;
       const isSpare = isServed && state === 'failing';
       const known = before.get(address);
-      // An instance that starts failing may be dead with requests in flight, so treat it as if it
-      // had left.
+      // An instance that starts failing its checks may have died with requests in flight, so treat
+      // it as if it had been removed.
       const isSame = known?.isSpare === isSpare;
       const instance = isSame ? known : new ProxiedInstance(endpoint, isSpare, this.#deps.times);
       instance.endpoint = endpoint;
@@ -86,7 +86,8 @@ export class ProxiedService {
 
   /**
    * Chooses an instance that is not in `tried`. Ejected instances are used only if no other
-   * remains, and instances that fail their checks only when all others are lost.
+   * remains. Instances that fail their health checks are used only if all others have failed again
+   * after an ejection.
    */
   pick(tried: ReadonlySet<ProxiedInstance>): ProxiedInstance | null {
     this.refresh();
@@ -177,7 +178,8 @@ export class ProxiedServices {
   }
 
   /**
-   * Applies a table change: closes connections to instances that left, and wakes waiting requests.
+   * Applies a change of the service table: closes connections to removed instances, and wakes
+   * waiting requests.
    */
   refresh(): void {
     for (const [key, service] of this.#services) {

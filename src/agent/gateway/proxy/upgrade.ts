@@ -32,7 +32,8 @@ export function declineUpgrade(
     const [name = '', value] = rawHeaders.slice(i, i + 2);
     if (!/^(?:upgrade|connection)$/i.test(name)) lines.push(`${name}: ${value}`);
   }
-  // Paused, or the bytes put back would flow before the server listens for them.
+  // Pause the socket, or the unshifted bytes would be emitted before the server has attached its
+  // listener.
   socket.pause();
   socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), head]));
   server.emit('encrypted' in socket ? 'secureConnection' : 'connection', socket);

@@ -1,7 +1,10 @@
 import type { RunDirectory } from '../run-directory.ts';
 import type { KeptData } from './kept-data.ts';
 
-/** The file that stores the cluster's last-start record from when the program last started here. */
+/**
+ * The local file with a copy of the cluster's record of which machine last started the program. It
+ * is written each time the program starts here.
+ */
 const lastStartFile = 'data';
 
 type Transfer = (signal: AbortSignal) => Promise<void>;

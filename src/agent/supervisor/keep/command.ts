@@ -33,7 +33,8 @@ export async function runCommand(
   over: AbortSignal,
 ): Promise<void> {
   over.throwIfAborted();
-  // Use a different mark than the program's, so that killing the command does not kill the program.
+  // Give the command a different environment marker from the program's, so that killing the
+  // command's processes does not kill the program.
   const mark = run.mark().replace('run', 'command');
   const kill = (leader: number | undefined) =>
     terminateRun(

@@ -25,8 +25,8 @@ const badArgument = (message: string): ClusterError =>
 const isCopy = (root: string): boolean => ['copy', 'copying'].includes(readMark(root)?.state ?? '');
 
 /**
- * A copy of another run's kept directory (`-from`). It is loaded from the latest save and is never
- * saved.
+ * A copy of a directory that another program saves with `-keep`, requested with `-from`. It is
+ * loaded from the latest save in the backup store and is never saved back.
  */
 export class CopiedDirectory implements KeptData {
   readonly #place: KeptLocation;
@@ -68,7 +68,7 @@ export class CopiedDirectory implements KeptData {
   }
 
   async start(): Promise<void> {
-    // A copy is not recorded in the store.
+    // Nothing to do: the backup store does not track copies.
   }
 
   /** Reuses the local copy. Returns false if there is no complete one. */

@@ -33,7 +33,10 @@ export type DataSyncOptions = {
   /** The working directory of `commands`, and the environment of all commands. */
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
-  /** `null` for a run that is local to this machine. */
+  /**
+   * Gives access to the cluster's record of which machine last started the program. `null` if the
+   * program runs without a cluster lock.
+   */
   readonly lastStart: ((tenure: Tenure) => LastStart) | null;
 };
 
@@ -64,7 +67,10 @@ export class DataSync {
   readonly #items: readonly SyncItem[];
   /** Aborting this stops the saves. `null` while the data is not ready. */
   #saving: AbortController | null = null;
-  /** The tenure for which the data was prepared, or `null` for a local run. */
+  /**
+   * The period of holding the cluster lock for which the data was prepared, or `null` if the
+   * program runs without a lock.
+   */
   #tenure: Tenure | null = null;
   /** The current operation. Operations run one at a time. */
   #work: Promise<unknown> = Promise.resolve();
@@ -167,7 +173,8 @@ export class DataSync {
   }
 
   /**
-   * Sets the tenure. Saving is aborted when it is over, because a command must not save after that.
+   * Sets the current tenure (period of holding the lock). Saving is aborted when it ends, because a
+   * `-save` command must not run without the lock.
    */
   #setTenure(tenure: Tenure | null): void {
     this.#tenure = tenure;
@@ -176,9 +183,9 @@ export class DataSync {
   }
 
   /**
-   * The start is recorded in the cluster only after all data is here, and before any store records
-   * it. A machine whose record is still current therefore has the latest data, whatever state the
-   * stores are in.
+   * Loads the data and records that this machine starts the program. The cluster is updated only
+   * after all data is here, and before any backup store is. The machine named in the cluster
+   * therefore has the latest data, whatever state the stores are in.
    */
   async #makeReady(signal: AbortSignal): Promise<void> {
     const cluster = this.#tenure && (this.#plan.lastStart?.(this.#tenure) ?? null);
@@ -273,7 +280,8 @@ export class DataSync {
     this.#saving = last;
     const timer = setTimeout(() => last.abort(), limits.keptLeaveMs);
     void aborted(hurry).then(() => last.abort());
-    // Published first, so that `-stop` reports the loss if this process is killed during the save.
+    // Record the problem before saving, so that `-stop` reports the unsaved changes if this process
+    // is killed during the save.
     const markUnfinished = () => {
       for (const item of this.#items) {
         const { isCopy, problem } = item.view;
@@ -283,7 +291,8 @@ export class DataSync {
     };
     markUnfinished();
     this.#work = this.#work.then(() => {
-      // A periodic save that was still running may have cleared it.
+      // Record it again, because a periodic save that was still running may have cleared the
+      // problem.
       markUnfinished();
       return this.#saveAll(false, last.signal);
     });
@@ -343,7 +352,8 @@ export class DataSync {
       if (kept instanceof KeptDirectory && item.view.problem === null)
         await this.#verify(item, kept, signal);
     }
-    // A save that failed for another reason still needs its answer for the retry.
+    // Clear the operator's `-choose` answers only if every save succeeded, because a retry needs
+    // them.
     if (this.#items.every(({ view }) => view.problem === null)) clearAnswers(this.#run);
   }
 
@@ -359,8 +369,8 @@ export class DataSync {
   }
 
   /**
-   * Checks the lock first, because only doozer's own store can fence off the saves of a former
-   * holder.
+   * Runs the `-save` command. Checks the lock first, because unlike doozer's own backup store, a
+   * command cannot reject saves from a machine that has lost the lock.
    */
   async #saveByCommand(kept: CommandSyncedData, signal: AbortSignal) {
     if (this.#tenure?.over.aborted === true) throw new Error('not saved: the lock was lost');
@@ -375,8 +385,8 @@ export class DataSync {
       try {
         await this.#command('-before-save', beforeSave, view.folder, limits.keptCommandMs, signal);
       } catch (error) {
-        // After a stop the command may have no server to talk to, and the files at rest are good
-        // enough, unless they are excluded.
+        // Once the program has stopped, the command may fail because it has no server to connect
+        // to. The program's own files can be saved instead, unless `-exclude` omits some.
         if (isRunning || (place?.excluded?.length ?? 0) > 0) throw error;
         this.#log(`${describeError(error)}; "${view.folder}" is saved as the program left it`);
       }
@@ -387,7 +397,10 @@ export class DataSync {
     return () => findProgramProcesses(mark, shell);
   }
 
-  /** Without the command's copy, the first save would lack the excluded data. */
+  /**
+   * Runs `-before-save` ahead of the first save, which would otherwise lack the command's dump of
+   * the excluded files.
+   */
   async #beforeFirstSave(item: SyncItem, signal: AbortSignal): Promise<void> {
     if (!item.place?.excluded?.length) return;
     // The command may need the program, so its failure must not prevent the start.
@@ -418,6 +431,9 @@ const toFailureView = (error: unknown): Partial<KeptView> => ({
   question: error instanceof ChoiceNeeded ? error.question : null,
 });
 
-/** Returns false if the store is reachable and its data conflicts with the folder's. */
+/**
+ * Returns true if the error may be an outage of the backup store, and false if the store is
+ * reachable but its data conflicts with the local directory.
+ */
 const mayBeUnavailable = (error: unknown): boolean =>
   !(error instanceof ChoiceNeeded) || error instanceof StoreEmpty;

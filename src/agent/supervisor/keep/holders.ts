@@ -1,3 +1,5 @@
+// A holder is a machine that owns a kept directory for a period. Each new holder claims the next
+// number in the backup store, and then records that it has started.
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { decodeUtf8, parseRecord, utf8 } from '../../../base/index.ts';
@@ -16,8 +18,8 @@ import {
 import { exists } from './verify.ts';
 
 /**
- * Returns the holder that started last and the save to continue from, which is `null` if there is
- * none yet.
+ * Returns the number of the directory's latest holder (owning machine) and the save to continue
+ * from, which is `null` if there is none yet.
  */
 export async function readLatestState(
   store: ObjectStore,
@@ -29,8 +31,8 @@ export async function readLatestState(
 }
 
 /**
- * Returns the save that a claim starts from, or `null` if it starts from local data or does not
- * exist.
+ * Returns the name of the save that the machine with this claim loads, or `null` if it uses its
+ * local data or the claim does not exist.
  */
 export async function readBaseSave(store: ObjectStore, claim: string): Promise<string | null> {
   const bytes = await store.read(claim);
@@ -43,11 +45,15 @@ export async function readBaseSave(store: ObjectStore, claim: string): Promise<s
 const encodeClaim = (from: string | null): Uint8Array =>
   utf8(JSON.stringify({ from, host: hostname(), at: new Date().toISOString(), id: randomUUID() }));
 
-/** Claims the next holder number, recording that it starts from the save `from`. */
+/**
+ * Claims the next holder number in the backup store for this machine, and records that it continues
+ * from the save `from`.
+ */
 export async function claimHolder(store: ObjectStore, from: string | null): Promise<number> {
   const claim = encodeClaim(from);
   const started = await lastStarted(store);
-  // Once a new claim exists, `lastStarted` can no longer infer an expired holder from its saves.
+  // If the bucket's expiry rule deleted the previous holder's `started` object, restore it now.
+  // Once a new claim exists, `lastStarted` can no longer infer that holder from its saves.
   if (started > 0 && !(await exists(store, startedName(started))))
     await recordStarted(store, started);
   const claimed = parseHolder((await lastName(store, holdersPrefix)) ?? holderName(0));
@@ -56,7 +62,10 @@ export async function claimHolder(store: ObjectStore, from: string | null): Prom
   }
 }
 
-/** Recreates the current holder's objects if the store has lost them. */
+/**
+ * Recreates the `holders/` and `started/` objects of the directory's current holder if the backup
+ * store has lost them.
+ */
 export async function restoreHolder(
   store: ObjectStore,
   holder: number,
@@ -73,14 +82,18 @@ async function lastStarted(store: ObjectStore): Promise<number> {
   const started = await lastName(store, startedPrefix);
   if (started !== null) return parseHolder(started);
   if ((await lastName(store, holdersPrefix)) !== null) return 0;
-  // An expiry rule deletes a holder's objects before its saves.
+  // Fall back to the name of the latest save, because a bucket's expiry rule deletes the older
+  // `holders/` and `started/` objects first.
   return parseHolder((await lastName(store, savesPrefix)) ?? holderName(0));
 }
 
 export const recordStarted = (store: ObjectStore, holder: number): Promise<void> =>
   store.create(startedName(holder), utf8(hostname()));
 
-/** Returns true if a later holder has started, which invalidates the saves of `holder`. */
+/**
+ * Returns true if another machine has taken over the directory since `holder`, which invalidates
+ * the saves of `holder`.
+ */
 export const isReplaced = (store: ObjectStore, holder: number): Promise<boolean> =>
   hasMore(store, startedPrefix, startedName(holder));
 

@@ -2,7 +2,10 @@ import type { Answers } from './choices.ts';
 
 /** Data that follows a program from machine to machine. */
 export type KeptData = {
-  /** Returns true if the local data belongs to this last-start record of the cluster. */
+  /**
+   * Returns true if the local data is from the program start that `note` identifies. `note` is the
+   * cluster's record of the most recent start.
+   */
   readonly bears: (note: string) => boolean;
   /**
    * Fetches the latest data, and resolves with a line for the log or `null`. Safe to retry.
@@ -18,8 +21,8 @@ export type KeptData = {
     beforeSave: () => Promise<void>,
   ) => Promise<string | null>;
   /**
-   * Records that this machine has the latest data from now on. `note` is the cluster's last-start
-   * record, if any. Safe to retry.
+   * Records that this machine has the latest data from now on. `note` is the cluster's record of
+   * the program's most recent start, if any. Safe to retry.
    */
   readonly start: (note: string | null) => Promise<void>;
   /**
@@ -30,12 +33,12 @@ export type KeptData = {
 };
 
 /**
- * Access, during one tenure, to the cluster's record of the machine that started last and therefore
- * has the latest data.
+ * Reads and writes the cluster's record of which machine last started the program, and therefore
+ * has the latest data. Valid while this machine holds the lock.
  */
 export type LastStart = {
   /** Returns a string that identifies the current record, or `null` if there is none. */
   readonly read: () => Promise<string | null>;
-  /** Records this machine. @throws if its tenure has ended. */
+  /** Records this machine as the last to start. @throws if it no longer holds the lock. */
   readonly write: () => Promise<string>;
 };

@@ -36,16 +36,25 @@ export class KeptDirectory implements KeptData {
   readonly #place: KeptLocation;
   readonly #run: string;
   readonly #verifier: Verifier;
-  /** `null` until the directory is ready. */
+  /**
+   * Identifies this machine as the directory's holder (current owner) in the backup store. `null`
+   * until the directory is ready.
+   */
   #holder: Holder | null = null;
   #saved: SaveRecord | null = null;
-  /** The number of saves by this holder, or `null` if it must be read from the store. */
+  /**
+   * The number of saves since this machine took over the directory, or `null` if it must be read
+   * from the store.
+   */
   #count: number | null = null;
-  /** A holder number that was claimed but has not started yet. */
+  /**
+   * A holder number that this machine has claimed in the backup store, but not yet marked as
+   * started.
+   */
   #claim: { readonly holder: number; readonly from: string | null } | null = null;
-  /** A claimed holder number that will never start. */
+  /** A holder number that this machine claimed and then abandoned. Its claim is deleted later. */
   #unused: number | null;
-  /** The holder that `start` will record. */
+  /** The holder number and store that `start` will record as owning the directory. */
   #next: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
   #isConfirmed = false;
   #unreferenced: ReadonlySet<string> = new Set();
@@ -84,8 +93,8 @@ export class KeptDirectory implements KeptData {
     }
     if (isNewest || from === null) {
       if (!isNewest && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
-      // Take a new number: a machine that claimed one in between may still start, which would
-      // invalidate saves under the old one.
+      // Claim a new holder number. Another machine may have claimed one since the old number and
+      // may still start, which would invalidate saves made under the old number.
       const next = { store: id, holder: await this.#claimHolder(from, started) };
       if (isNewest) this.#saved ??= readSaveRecord(root);
       await beforeSave?.();
@@ -169,7 +178,8 @@ export class KeptDirectory implements KeptData {
     if (this.#claim === null || this.#claim.from !== from || this.#claim.holder <= started) {
       const unused = this.#claim?.holder ?? this.#unused;
       this.#claim = { holder: await claimHolder(store, from), from };
-      // Remove the unused claim, or pruning would retain the save that it names.
+      // Delete the abandoned claim from the store, or pruning would keep the save that it refers
+      // to.
       if (unused !== null && unused !== this.#claim.holder) {
         await store.remove([holderName(unused)]).catch(() => undefined);
       }
@@ -188,7 +198,8 @@ export class KeptDirectory implements KeptData {
       damaged: this.#verifier.damaged,
       checkStore: () => assertIdentity(this.#place, this.#run, id),
       nextName: async () => {
-        // A killed process may have saved more often than it recorded locally.
+        // Read the count from the store, because a killed process may have made more saves than it
+        // recorded locally.
         this.#count ??= await readSaveCount(this.#place.store, holder);
         this.#count += 1;
         return saveName(holder, this.#count);

@@ -55,11 +55,13 @@ export type DirectoryMark = {
     | 'copying'
     | 'copy';
   /**
-   * The cluster's last-start record from when a program last started with this directory, if there
-   * was one.
+   * The cluster's record of the program's most recent start with this directory, if there was one.
    */
   readonly note?: string | null;
-  /** Applied at the end of `entering`. */
+  /**
+   * The modes and owners to apply once the loaded contents are in place, at the end of the
+   * `entering` state.
+   */
   readonly permissions?: readonly PathPermissions[];
 };
 

@@ -3,7 +3,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { limits } from '../../../base/index.ts';
 import { hasProc, type ProcessInfo, signalIfAlive } from '../processes.ts';
 
-/** Resumes the processes even if this one dies. Its delay is longer than `runStillMs`. */
+/**
+ * A helper script that resumes the paused processes even if this process dies. Its delay is longer
+ * than the pause limit, `runStillMs`.
+ */
 const resumeScript = 'sleep 0.4 2>/dev/null || sleep 1; kill -CONT "$@"';
 
 /**
@@ -46,7 +49,7 @@ export function whilePaused<T>(
     return performance.now() < endMs ? done : null;
   } finally {
     for (const one of stopped.values()) signalIfAlive(one, 'SIGCONT');
-    // Otherwise they would resume the processes during the next pause.
+    // Kill the helper scripts, or they would resume the processes during the next pause.
     for (const one of resumers) one.kill('SIGKILL');
   }
 }

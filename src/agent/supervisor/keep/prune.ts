@@ -23,10 +23,12 @@ export async function pruneSaves(
 ): Promise<ReadonlySet<string>> {
   const { store } = source;
   const needed = referencedObjects(saved);
-  // A machine with a later claim may still start, from the save that the claim names.
+  // Another machine that has claimed a later holder number may still load the save that its claim
+  // refers to, so keep that save.
   for await (const { name } of store.list(holdersPrefix, holderName(holder))) {
     const from = await readBaseSave(store, name);
-    // That machine may be uploading packs that no save references yet.
+    // That machine starts from its local data, and may be uploading objects that no save references
+    // yet, so delete nothing.
     if (from === null) return new Set();
     if (needed.has(from)) continue;
     needed.add(from);

@@ -20,7 +20,7 @@ export type LocalSaveEntry = SaveEntry & {
 
 export type ConsistentSave = {
   readonly name: string;
-  /** The last time at which the directory was known to match that save. */
+  /** The last time at which the directory was known to match this save. */
   readonly asOf: string;
 };
 
@@ -30,7 +30,9 @@ export type SaveList = {
   readonly savedAt: string;
   /** True if all files are from one point in time, or were prepared by a command. */
   readonly isConsistent: boolean;
-  /** In an inconsistent save: the latest consistent one. */
+  /**
+   * If this save's files are not from one point in time, the latest earlier save whose files are.
+   */
   readonly lastConsistent?: ConsistentSave | undefined;
   /** The mode and owner of the directory itself. */
   readonly root?: FilePermissions | undefined;
@@ -50,7 +52,7 @@ const entryBytesMax = 130;
 const partBytesMax = 40;
 
 /**
- * Rejects a directory before anything is uploaded if its list would be too large. @throws
+ * Rejects a directory before anything is uploaded if its file list would be too large. @throws
  * ERR_TOO_LARGE
  */
 export function checkListSize(root: string, found: readonly ScannedFile[]): void {

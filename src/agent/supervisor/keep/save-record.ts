@@ -6,13 +6,15 @@ import type { ConsistentSave, LocalSaveEntry, SaveEntry } from './save-list.ts';
 import type { FilePermissions } from './scan.ts';
 import { encodeInSlices } from './slices.ts';
 
-/** A consistent save that is retained while newer saves are inconsistent. */
+/**
+ * The latest point-in-time (consistent) save. It is retained while newer saves are inconsistent.
+ */
 export type FallbackSave = ConsistentSave & { readonly packs: readonly string[] };
 
 export type SaveRecord = {
   readonly name: string;
   readonly isConsistent: boolean;
-  /** The directory matched this save at that time. */
+  /** The last time at which the directory was known to match this save. */
   readonly asOf: string;
   readonly root?: FilePermissions | undefined;
   readonly known: readonly LocalSaveEntry[];

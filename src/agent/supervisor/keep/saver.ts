@@ -25,7 +25,10 @@ export type KeptLocation = {
   /** Paths below `root` that are not saved, in the encoding of `ScannedFile.path`. */
   readonly excluded?: readonly string[];
   readonly store: ObjectStore;
-  /** An empty bucket has lost its data, whereas an empty directory may only be unmounted. */
+  /**
+   * True if the store is an object storage bucket. An empty bucket has lost its data, whereas an
+   * empty store directory may only be unmounted.
+   */
   readonly isBucket?: boolean;
   readonly sealing: Sealing;
 };
@@ -36,9 +39,9 @@ export type SaveRequest = {
    * Finds the program's processes; `null` if none runs, or a command has prepared the directory.
    */
   readonly processes: (() => readonly ProcessInfo[]) | null;
-  /** Write a new list even if nothing has changed. */
+  /** Writes a new save even if no file has changed. */
   readonly isForced?: boolean;
-  /** Objects that exist but must not be referenced. */
+  /** Objects in the store that failed verification, and that the new save must not reference. */
   readonly damaged: ReadonlySet<string>;
   /** Throws if the store is no longer the expected one. */
   readonly checkStore: () => Promise<void>;
@@ -54,8 +57,8 @@ type KnownFiles = ReadonlyMap<string, LocalSaveEntry>;
  */
 const pauseAttemptsMax = 3;
 /**
- * The cost of a file in addition to its size, and the total cost above which changes are uploaded
- * before pausing the program.
+ * Heuristic costs in bytes: the overhead of copying one file, and the total above which changes are
+ * uploaded before the program is paused.
  */
 const fileCost = 65_536;
 const preUploadCostMin = 16 * 1_048_576;
@@ -113,7 +116,10 @@ async function findLosses(store: ObjectStore, { damaged, last }: SaveRequest) {
   return { lost, lostObjects, fallback: isLost ? undefined : latest };
 }
 
-/** Writes the list, which makes the save visible, and verifies that the right store has all of it. */
+/**
+ * Writes the file list, which makes the save visible. Then verifies that the store is still the
+ * expected one and has all objects of the save.
+ */
 async function publish(
   { root, sealing, store }: KeptLocation,
   { checkStore, nextName }: SaveRequest,
@@ -146,7 +152,7 @@ async function publish(
 type UploadInput = {
   readonly found: readonly ScannedFile[];
   readonly known: KnownFiles;
-  /** Packs that the store no longer has. */
+  /** The packs (objects with file contents) that are missing from the store. */
   readonly lost: ReadonlySet<string>;
 };
 
