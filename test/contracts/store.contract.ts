@@ -64,7 +64,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     expect(await store.claim('epoch/2', utf8('late'))).toBe(true);
   });
 
-  test('passes the holdsClaims probe, which leaves no objects behind', async () => {
+  test('passes the check that it supports exclusive claims, which leaves no objects behind', async () => {
     const store = await open();
     expect(await supportsExclusiveClaims(store)).toBe(true);
     expect(await listObjects(store)).toEqual([]);
@@ -97,7 +97,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     expect(await store.folders()).toEqual(['B', 'b', 'c']);
   });
 
-  test('lists random names after any name', async () => {
+  test('lists the names that follow a given name, for random sets of names', async () => {
     const random = createPrng(7);
     const store = await open();
     const word = () =>

@@ -44,7 +44,7 @@ import { Switchboard } from './switchboard.ts';
 
 export type ClusterOptions = {
   readonly node?: Partial<NodeOptions>;
-  /** The backup copiers, keyed by node letter. */
+  /** The objects that write each node's backup, keyed by node letter. */
   readonly copiers?: Readonly<Record<string, LocalCopier>>;
   /** `null` disables the membership controller, so that only the test changes the membership. */
   readonly controller?: Partial<ControllerOptions> | null;

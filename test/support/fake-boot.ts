@@ -95,7 +95,7 @@ export class FakeBootClient {
     for (const [id, lengthMs] of this.#held) {
       if (ms < lengthMs) continue;
       this.#ended.add(id);
-      // A lease expires later on the cluster than on its holder.
+      // The cluster expires a lease later than the client that owns it does.
       this.#clock.after(lengthMs + 500, () => this.#boot.endLease(id));
     }
   }

@@ -159,8 +159,8 @@ export class FakeNodeStore {
   }
 
   /**
-   * A complete snapshot is used even if the log was not yet restarted from it. Conflicting entries
-   * are dropped.
+   * Returns the log entries after a snapshot. A complete snapshot is used even if the log was not
+   * yet reset to start from it, and entries that conflict with it are dropped.
    */
   #entriesAfter(meta: SnapshotMeta): Entry[] {
     const agrees =

@@ -33,7 +33,9 @@ export type MemoryDisk = Disk & {
   readonly paths: () => readonly string[];
 };
 
-/** Grows with spare capacity, because a segment is written in many small steps. */
+/**
+ * Resizes a buffer. It allocates spare capacity, because a log segment grows in many small writes.
+ */
 function resized(bytes: Uint8Array<ArrayBuffer>, size: number): Uint8Array<ArrayBuffer> {
   if (size === bytes.length) return bytes;
   if (size > bytes.buffer.byteLength) {

@@ -10,7 +10,7 @@ import {
 } from '../../src/protocol/index.ts';
 
 type Endpoint = { readonly boot: BootNumber; readonly events: PeerEvents };
-/** How many copies of a frame are delivered, and after how many rounds. */
+/** How many copies of a frame are delivered, and after how many simulated event loop iterations. */
 export type FrameDelivery = { readonly copies: number; readonly delayRounds: number };
 export type Rule = (from: NodeId, to: NodeId, frame: PeerFrame) => FrameDelivery | null;
 

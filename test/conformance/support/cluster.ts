@@ -81,7 +81,7 @@ export class ConformanceCluster {
     }
   }
 
-  /** Consumes `count` revisions, so that a short history is compacted. */
+  /** Consumes `count` revisions, so that a node with a short history discards the earlier ones. */
   async pass(count: number): Promise<void> {
     await Promise.all(Array.from({ length: count }, () => this.#client.nop()));
   }

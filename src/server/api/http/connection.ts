@@ -12,10 +12,10 @@ import { type HttpSession, type HttpSessionDeps, openSession } from './session.t
 import type { EventTextCache } from './watch-formats.ts';
 
 export type ConnectionDeps = HttpSessionDeps & {
-  /** Shared with all other client connections. */
+  /** The budget for unsent response bytes, shared with all other client connections. */
   readonly unsent: UnsentBudget;
   readonly unfinished: PartialFrameBudget;
-  /** Shared by all watches. */
+  /** The cache of formatted events, shared by all watches. */
   readonly texts: EventTextCache;
   readonly errors: InternalErrors;
 };
@@ -161,7 +161,7 @@ export class HttpConnection {
     if (end !== null) this.#socket.setTimeout(0);
   }
 
-  // Shutdown: the same interface as the other client connections.
+  // The members below are used during shutdown, and match those of native and legacy connections.
 
   get idle(): boolean {
     const isBusy = this.#queue.length > 0 && this.#endWatch === null;

@@ -158,7 +158,8 @@ export class HttpApi {
     } catch (thrown) {
       const error = this.#toProblem(request, thrown, session.writes > writes ? 'unknown' : 'none');
       if (error.code === 'ERR_ACCESS_DENIED') {
-        // The secret may have new permissions or belong to another client by now.
+        // Authenticate the next request again, because the secret may by now have different
+        // permissions or belong to another client.
         connection.closeSession();
         if (secret === '') {
           throw new Problem(error.code, error.message, { status: 401, headers: challenge });

@@ -88,7 +88,8 @@ async function list(exchange: Exchange, path: string, freshness: Freshness): Pro
   };
   let { at, more, names } = await ask(null, freshness);
   const next = (after: string | null) => ask(after, { rev: at, least: null });
-  // Until the first name is found, the directory may turn out not to exist for this client.
+  // Do not start the response until a name is found, because a directory without readable names
+  // must be reported as missing.
   while (more && names.length === 0) ({ more, names } = await next(null));
   const parts = new StreamedResponse(response, mediaTypes.json, {
     'doozer-id': session.resumeId(at),

@@ -71,7 +71,8 @@ export async function openSession(
   const { afterMs = 0, hello: refused } = opened as Extract<typeof opened, { session: null }>;
   if (afterMs > 0) await new Promise<void>((resolve) => void clock.after(afterMs, resolve));
   const { code, detail } = refused;
-  // Too many failed attempts. After other errors, the request may succeed on another node.
+  // ERR_OVERLOADED means too many failed authentication attempts. After any other error, the
+  // request may succeed on another node.
   if (code === 'ERR_OVERLOADED') throw new Problem(code, detail, { status: 429 });
   if (code !== 'ERR_ACCESS_DENIED') throw new Problem(code, detail);
   throw new Problem(code, detail, { status: 401, headers: challenge });
@@ -86,7 +87,10 @@ export class HttpSession {
   readonly #node: Server['node'];
   #cluster = '';
   #tag = 0;
-  /** Writes sent so far. After one, an exception leaves the outcome of an HTTP request unknown. */
+  /**
+   * The number of writes sent so far. If an exception occurs after a write was sent, the outcome of
+   * the HTTP request is unknown.
+   */
   writes = 0;
 
   constructor(

@@ -4,7 +4,7 @@ import { Problem } from './problem.ts';
 
 /** The parsed target of a request. */
 export type RequestTarget = {
-  /** Still percent-encoded. */
+  /** The path, which is still percent-encoded. */
   readonly path: string;
   readonly query: string;
   /** The requested host, possibly with a port. Empty if the request names none. */

@@ -23,8 +23,8 @@ export type WatchFormat = {
   readonly type: string;
   readonly change: (event: NativeEvent, id: string) => string;
   /**
-   * Formats a file of the initial listing. It has no id, because a client cannot resume in
-   * mid-listing.
+   * Formats a file of the initial listing. It has no id, because a client cannot resume in the
+   * middle of the listing.
    */
   readonly file: (file: NativeFile) => string;
   readonly mark: (mark: ControlEvent, id?: string) => string;

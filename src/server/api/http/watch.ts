@@ -14,7 +14,10 @@ import {
 } from './watch-formats.ts';
 
 const noop = () => {};
-/** Effectively unlimited, because socket backpressure limits the watch instead. */
+/**
+ * The flow-control credits of a watch. They are effectively unlimited, because socket backpressure
+ * throttles the watch instead.
+ */
 const credits = Number.MAX_SAFE_INTEGER;
 /** A client that reads nothing for this many heartbeats is disconnected. */
 const missedHeartbeatsMax = 3;
@@ -123,7 +126,8 @@ class HttpWatch {
       const { revision } = await session.request({ kind: 'rev', tag: session.nextTag() });
       // A client that is disconnected during the listing must start again.
       this.#sentRevision = 0;
-      // Sent with the first files, so that an invalid glob can still get an error status.
+      // This event is sent together with the first files, so that an invalid glob can still produce
+      // an HTTP error status.
       let next = this.#format.mark({ event: 'forgotten', revision }, this.#id);
       const writeFiles = (files: string) => {
         const text = next + files;

@@ -16,7 +16,10 @@ import { preconditionFailed } from './read.ts';
 import { mediaTypes, send } from './response.ts';
 import type { HttpSession } from './session.ts';
 
-/** Writes without a tree session, so a repeated request is not deduplicated. */
+/**
+ * The request fields for a write that is not part of a session. Such a write is not deduplicated if
+ * it is repeated.
+ */
 export const withoutSession = { session: noSession, seq: 0, ackedBelow: 0 } as const;
 const anyRevision = -1;
 /** The maximum number of attempts when the file changes between the read and the write. */
@@ -115,8 +118,9 @@ async function revoke(session: HttpSession, lease: LeaseId): Promise<void> {
 }
 
 /**
- * Renews the lease if it holds only this file and has this length, and returns whether it now lasts
- * the full length. A lease from an earlier epoch expires despite keep-alives.
+ * Renews the lease if only this file is attached to it and its duration is `lengthMs`. Returns true
+ * if the lease now has its full duration left, which is not the case for a lease from an earlier
+ * epoch: it expires despite keep-alives.
  */
 async function tryRenewLease(
   session: HttpSession,

@@ -39,7 +39,7 @@ export type ClientConnectionsDeps = {
 export class ClientConnections {
   readonly #deps: ClientConnectionsDeps;
   readonly connections = new Map<Duplex, Connection>();
-  /** Shared with the HTTP connections. */
+  /** The budget for unsent response bytes, shared with the HTTP connections. */
   readonly unsent: UnsentBudget;
   readonly unfinished: PartialFrameBudget;
   readonly #webSockets = new WebSocketServer({
@@ -93,14 +93,18 @@ export class ClientConnections {
     connection.received(first);
   }
 
-  /** Reports the progress of a slow request to its client, and bounds incomplete messages. */
+  /**
+   * Tells the client how much of a slowly arriving request has been received, and limits the memory
+   * and time that incomplete messages may use.
+   */
   #observeSlowMessages(connection: NativeConnection, webSocket: WebSocket, socket: Duplex): void {
     const partialFrame = new PartialFrame(this.unfinished, {
       paused: () => webSocket.isPaused,
       drop: (reason) => {
         partialFrame.close();
         connection.drop(closeCodes.refused, reason);
-        // The client's close frame would be queued behind the rest of its message.
+        // Skip the closing handshake, because the client's close frame would be queued behind the
+        // rest of its message.
         webSocket.terminate();
       },
     });

@@ -107,8 +107,8 @@ export class ClientListener {
 
   /**
    * Stops accepting connections and requests, gives pending requests up to `limits.drainMs` to
-   * finish, and closes. Waits end with their connection and do not delay the shutdown. Peer
-   * connections stay open, because the transport owns them. Idempotent.
+   * finish, and closes. Open waits and watches end with their connection and do not delay the
+   * shutdown. Peer connections stay open, because the peer transport owns them. Idempotent.
    */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();

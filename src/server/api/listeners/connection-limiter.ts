@@ -8,7 +8,10 @@ export type ConnectionLimiterDeps = {
   readonly alarms?: Pick<Alarms, 'raise' | 'clear'>;
   /** Defaults to `limits.connectionsMax`. */
   readonly connectionsMax?: number;
-  /** The maximum number of client connections per address. Defaults to the limit of the node. */
+  /**
+   * The maximum number of client connections per IP address. Defaults to the limit for the whole
+   * node.
+   */
   readonly perAddressMax?: number | undefined;
 };
 
@@ -16,15 +19,15 @@ export type ConnectionLimiterDeps = {
 export type LimitScope = 'node' | 'address';
 
 /**
- * Counts open connections. `others` do not count as clients: peers, connections in the reserve, and
- * rejected connections that are closing.
+ * Counts open connections. `others` counts those that are not clients: peers, unidentified
+ * connections above the client limit, and rejected connections that are closing.
  */
 type ConnectionTally = {
   all: number;
   others: number;
   /**
-   * Connections in the reserve that are neither admitted clients nor peers, oldest first, keyed by
-   * `connectionKey`.
+   * The connections above the client limit that are neither admitted clients nor peers, oldest
+   * first, keyed by `connectionKey`.
    */
   readonly evictable: Map<string, Evictable>;
 };
@@ -92,8 +95,8 @@ export class ConnectionLimiter {
 
   /**
    * Counts a new connection until it closes, or returns false if there is no capacity for any kind
-   * of connection. If the reserve is full, its oldest idle connection is evicted instead, so that
-   * peers can still connect and clients get an error message.
+   * of connection. If the spare capacity above the client limit is used up, the oldest idle
+   * connection there is evicted, so that peers can still connect and clients get an error message.
    */
   register(socket: Socket): boolean {
     const address = getRemoteAddress(socket);
@@ -103,7 +106,8 @@ export class ConnectionLimiter {
       this.recordRejection(socket, 'node');
       return false;
     }
-    // An address also gets a reserve, for its peers and for rejected connections that are closing.
+    // Each address may also exceed its limit by a margin, for peers and for rejected connections
+    // that are closing.
     if (
       addressTally.all >= this.perAddressMax + reserve &&
       !this.#evictOldest(addressTally, 'address')
@@ -172,7 +176,8 @@ export class ConnectionLimiter {
       this.#protect(socket);
       return null;
     }
-    // Stop counting it now, or a burst of connections would all be rejected.
+    // Stop counting the rejected connection as a client now. Otherwise every connection in a burst
+    // would be rejected.
     this.#countAsOther(socket);
     const isLocal = socket.remoteAddress === socket.localAddress;
     if (isLocal && this.#operators < limits.connectionsOperators) {

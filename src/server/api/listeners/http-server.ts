@@ -79,7 +79,7 @@ export function createHttpServer(deps: HttpServerDeps): Server {
   const upgrade: UpgradeHandler = (request, socket, head) => {
     if (pending.at(socket) !== undefined) return void socket.destroy();
     if (!isWebSocketUpgrade(request)) return replayWithoutUpgrade(server, request, socket, head);
-    // Node has removed its own timeout listener.
+    // Node removes its own timeout listener on an upgrade, so add one.
     socket.on('timeout', () => socket.destroy());
     const path = getRequestPath(request);
     const forPages = deps.pageUpgrades?.(path);
@@ -134,9 +134,9 @@ function statusFor({ code, rawPacket }: NodeJS.ErrnoException & { rawPacket?: Bu
 }
 
 /**
- * Serves a request over HTTP/1 although it offers another protocol, as `curl --http2` does (RFC
- * 9110, 7.8). Node's parser has already released the socket, possibly in mid-body, so the request
- * is replayed without its upgrade headers.
+ * Serves a request over HTTP/1 although it offers an upgrade to another protocol, as `curl --http2`
+ * does (RFC 9110, 7.8). Node's parser has already released the socket, possibly in the middle of
+ * the body, so the request is replayed without its upgrade headers.
  */
 function replayWithoutUpgrade(
   server: Server,
@@ -194,7 +194,10 @@ function routeRequest(
   }
 }
 
-/** Responds after an unexpected exception. Nothing here writes to the tree, so the effect is none. */
+/**
+ * Sends an error response after an unexpected exception. These routes never write to the tree, so
+ * the response reports that the request had no effect.
+ */
 function fail({ errors, page }: HttpServerDeps, response: ServerResponse, error: unknown): void {
   errors.report(page === null ? 'http' : 'web', error, response.req.method ?? '');
   if (response.headersSent) response.destroy();

@@ -53,8 +53,8 @@ const handshakeKey = ({ localAddress, remoteAddress, remotePort }: Socket): stri
   `${localAddress} ${remoteAddress} ${remotePort}`;
 
 /**
- * `bytesWritten` includes queued bytes until the connection closes. They are subtracted, because a
- * counter must never decrease.
+ * Returns the number of bytes actually sent. `bytesWritten` also includes queued bytes, but only
+ * until the connection closes, so they are subtracted to keep the counter from decreasing.
  */
 const getSentBytes = (socket: Socket): number => socket.bytesWritten - socket.writableLength;
 
@@ -242,7 +242,8 @@ export class ListenerPort {
     this.#unowned.add(socket);
     // A client may stay idle for days, so TCP keep-alive detects dead machines.
     socket.setKeepAlive(true, limits.keepAliveMs);
-    // Legacy clients may stay idle indefinitely, so only connections in the reserve have a timeout.
+    // Legacy clients may stay idle indefinitely, so only connections above the client limit have a
+    // timeout.
     const full = places.exceededLimit(socket);
     const timeout =
       full &&

@@ -6,7 +6,7 @@ import { readSlots, type Server } from '../rpc/index.ts';
 import type { LimitScope } from './connection-limiter.ts';
 import { ScrapedHistogram } from './scraped-histogram.ts';
 
-/** The byte counts include closed connections. */
+/** Statistics of the client connections. The byte counts include closed connections. */
 export type ConnectionCounts = {
   readonly connections: number;
   readonly receivedBytes: number;

@@ -35,7 +35,7 @@ export type WebListenerDeps = {
   readonly saveSeconds?: HistogramView | null;
   /** The names given with `-host`, under which a node without secrets may also be accessed. */
   readonly hosts?: readonly string[];
-  /** Shared with the node's main port. */
+  /** The connection limiter, shared with the node's main port. */
   readonly limiter?: ConnectionLimiter;
   /** Defaults to plain TCP. */
   readonly tls?: ListenerTls | null;
@@ -130,7 +130,10 @@ export class WebListener {
     this.#port.destroyAll();
   }
 
-  /** A page on a rebound host name does not know the secret, so only a node without one needs the check. */
+  /**
+   * Returns why the request's host name is not allowed, or `null`. Only a node without a secret
+   * needs this check against DNS rebinding, because an attacker's page does not know the secret.
+   */
   #hostRefusal(request: IncomingMessage): string | null {
     const { hosts = [], server } = this.#deps;
     return server.guarded ? null : hostRefusal(parseTarget(request).host, hosts);
@@ -179,7 +182,10 @@ export class WebListener {
     sendText(response, 200, text, 'application/json');
   }
 
-  /** Served even if the state is condemned, because the page then shows a warning. */
+  /**
+   * Sends the HTML of the live page. It is served even if this node's state has diverged, because
+   * the page then shows a warning.
+   */
   #sendShell(request: IncomingMessage, response: ServerResponse, path: string): void {
     const { clusterName } = this.#deps.server.node.status();
     const subject = /^\/\$(cluster|services)/.exec(path)?.[1] ?? decodeOrKeep(path);

@@ -70,10 +70,16 @@ export class Server {
   readonly #deps: ServerDeps;
   readonly #limits: ServerLimits;
   readonly #authenticator: Authenticator;
-  /** Shared with the web view, so that all reads together have one budget. */
+  /**
+   * The scheduler for long reads. It is shared with the web view, so that all reads have one time
+   * budget.
+   */
   readonly scheduler: Scheduler;
   readonly requests = new RequestCounts();
-  /** Shared with the listeners, so that one metric counts them all. */
+  /**
+   * Reports unexpected exceptions. It is shared with the listeners, so that one metric counts them
+   * all.
+   */
   readonly errors: InternalErrors;
   readonly waiting: WaitCounter = { waits: 0 };
   readonly #replicas: Replicas = new Map();
@@ -132,7 +138,7 @@ export class Server {
     return this.#authenticator.authenticate(utf8(secret), address, program);
   }
 
-  /** See `Authenticator.subscribe`. */
+  /** Subscribes to permission changes. See `Authenticator.follow`. */
   subscribe(...args: Parameters<Authenticator['follow']>): Cancel {
     return this.#authenticator.follow(...args);
   }

@@ -18,7 +18,10 @@ import { createFileCard, createFileHistory } from './file-card.ts';
 import { type LiveList, OpenLists } from './open-lists.ts';
 import { encodeWebMessage, type Viewer } from './viewer.ts';
 
-/** The cost of one file card, in steps of a scan. */
+/**
+ * The cost of building the details of one file, in scan steps (one step is about one examined
+ * file).
+ */
 const cardSteps = 16;
 
 /** The pages that have the same read permissions. They share lists and encoded messages. */
@@ -32,7 +35,7 @@ export class Audience {
   readonly #lane: Lane;
   #cancelWatch: Cancel | null = null;
   #cancelPass: Cancel | null = null;
-  /** The start time of the running pass, or `null` if none is running. */
+  /** The start time of the running update pass, or `null` if none is running. */
   #passSinceMs: number | null = null;
   #pausedUntilMs = 0;
 
@@ -52,11 +55,13 @@ export class Audience {
   }
 
   /**
-   * Starts a pass that reads the changed entries and queues messages for the pages that show them.
+   * Starts an update pass, which reads the changed entries and queues messages for the pages that
+   * show them.
    */
   startPass(nowMs: number): void {
     if (this.#passSinceMs !== null) {
-      // A pass that spans several calls is followed by a pause proportional to its duration.
+      // If the update pass did not finish in one call, pause afterwards in proportion to its
+      // duration.
       this.#pausedUntilMs = nowMs + (nowMs - this.#passSinceMs) * (limits.webTickShare - 1);
       return;
     }

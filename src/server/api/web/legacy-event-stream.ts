@@ -62,7 +62,8 @@ export class LegacyEventStream {
     node.pin(revision, 'begin');
     const sendFiles = () => {
       if (this.#stopped) return;
-      // The pin also bounds what the view retains for a dashboard that reads slowly.
+      // The node may release the pinned revision, which bounds the memory retained for a dashboard
+      // that reads slowly.
       if (revision > 0 && node.viewAt(revision) === 'compacted')
         return this.#end('the client reads too slowly');
       const slice = new Slice(this.#deps.clock, limits.webScanFiles);

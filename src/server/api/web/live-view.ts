@@ -41,7 +41,7 @@ export type WebStream = {
 /** The intervals between status messages and between updates of the cluster view. */
 const statusIntervalMs = 250;
 const clusterIntervalMs = 500;
-/** The interval between chart samples, and between passes while no page is open. */
+/** The interval between chart samples, and between update passes while no page is open. */
 const sampleIntervalMs = 1000;
 
 /**
@@ -63,7 +63,7 @@ export class LiveView {
   #statusAtMs = 0;
   #clusterAtMs = 0;
   #sampleAtMs = 0;
-  /** The earliest time for the next pass, after a pass that sent messages. */
+  /** The earliest time for the next update pass, after one that sent messages. */
   #pausedUntilMs = 0;
   #isPassImminent = false;
   #stopped = false;
@@ -117,7 +117,7 @@ export class LiveView {
     };
   }
 
-  /** Removes an audience whose last page has closed. */
+  /** Removes a group of pages with the same permissions once its last page has closed. */
   #removeAudience(node: ClientNode): void {
     this.#audiences.get(node)?.unwatch();
     this.#audiences.delete(node);
@@ -201,7 +201,10 @@ export class LiveView {
     if (!this.#stopped) this.#timer = this.#deps.clock.after(afterMs, () => this.#pass());
   }
 
-  /** An exception outside any one audience skips this pass; pages warn when their data gets old. */
+  /**
+   * Runs one update pass. An exception that is not specific to one group of pages skips this pass;
+   * pages show a warning when their data gets old.
+   */
   #pass(): void {
     this.#deps.errors.guard(
       'web',
@@ -219,7 +222,7 @@ export class LiveView {
     for (const viewer of this.#viewers) viewer.checkStalled(startMs);
     const status = node.status();
     this.#sendStatus(toLiveStatus(node, status), startMs);
-    // A condemned state is never shown.
+    // A state that has diverged from the majority's is never shown.
     if (node.serves()) {
       this.#deps.errors.guard(
         'web',
@@ -237,7 +240,7 @@ export class LiveView {
     this.#schedulePass(this.#viewers.size === 0 ? sampleIntervalMs : restMs - tookMs);
   }
 
-  /** Runs a pass immediately for the first change after an idle period. */
+  /** Runs an update pass immediately for the first change after an idle period. */
   #requestPass(): void {
     if (this.#isPassImminent || this.#deps.clock.now() < this.#pausedUntilMs) return;
     this.#isPassImminent = true;

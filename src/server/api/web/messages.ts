@@ -119,7 +119,10 @@ export type LiveStatus = {
   readonly life: string;
   /** `null` if this node knows no leader. */
   readonly leader: string | null;
-  /** False if a majority has condemned this node's state, which is then not shown. */
+  /**
+   * False if this node's state has diverged from the majority's. The page then does not show the
+   * tree.
+   */
   readonly serves: boolean;
   /** See `NodeHandle.ageMs`. */
   readonly ageMs: number | null;
@@ -147,7 +150,7 @@ export type ListChanges = {
   readonly set: readonly ListRow[];
   /** Names that were deleted. */
   readonly gone: readonly string[];
-  /** Names that still exist, but are now out of range. */
+  /** Names that still exist, but are no longer among the rows that the page requested. */
   readonly left: readonly string[];
   readonly more: RemainingRows;
 };
@@ -242,8 +245,8 @@ export type MemberFacts = {
    */
   readonly silentMs: number | null;
   /**
-   * The time since the member last wrote `applied`, and (below) how overdue its next write is.
-   * `null` if unknown.
+   * The time since the member last wrote `/ctl/node/ID/applied`, or `null` if unknown.
+   * `pulseLateMs` is how overdue its next write is.
    */
   readonly pulseMs: number | null;
   readonly pulseLateMs: number | null;

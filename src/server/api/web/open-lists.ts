@@ -24,7 +24,7 @@ export class OpenLists {
   #services: ServiceCache | null = null;
   /** Changed files that have not been matched against the globs yet. */
   #changed = new Set<Path>();
-  /** The number of open lists across all audiences. */
+  /** The number of open lists across all pages, whatever their permissions. */
   readonly #open: { count: number };
   readonly #errors: InternalErrors;
 

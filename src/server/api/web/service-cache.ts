@@ -15,12 +15,12 @@ import type { ListRow } from './messages.ts';
 
 /** The maximum displayed length of an instance's self-reported text. */
 const instanceTextCharactersMax = 200;
-/** The cost of parsing one file, in steps of a scan. */
+/** The cost of parsing one file, in scan steps (one step is about one examined file). */
 const fileSteps = 4;
 
 /**
- * The services that one audience may read. They are loaded in slices when a page first opens them,
- * and then kept up to date.
+ * The services that a group of pages with the same permissions may read. They are loaded in time
+ * slices when a page first opens them, and then kept up to date.
  */
 export class ServiceCache {
   readonly #errors: InternalErrors;

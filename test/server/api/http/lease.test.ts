@@ -27,7 +27,7 @@ test('?length gives the file its own lease, and repeating the request only renew
   expect(lease()).toBe(first);
   expect(await put('busy', '20s')).toEqual([200, 3]);
   expect(lease()).not.toBe(first);
-  // Used as a lock: only the client that has the ETag can renew it.
+  // The file can be used as a lock: only the client that has the ETag can renew its lease.
   expect(await put('busy', '20s', { 'if-none-match': '*' })).toEqual([412, 3]);
   expect(await put('busy', '20s', { 'if-match': '"3"' })).toEqual([200, 3]);
   const count = node.state.leases.size;
@@ -111,6 +111,6 @@ test.each([
   const { json, status } = await sendRequest(served, `PUT /v1/tree/${path}?length=10s`, { body });
   expect(status).toBe(why === null ? 201 : 400);
   if (why !== null) expect(json.detail).toContain(why);
-  // Without a length, the file is not validated.
+  // Without `?length`, the file is not validated as a service instance.
   expect((await sendRequest(served, `PUT /v1/tree/${path}`, { body })).status).toBeLessThan(300);
 });

@@ -90,7 +90,7 @@ test('sends "forgotten" and all files if the id is compacted or from another clu
   expect((await sendRequest(served, 'GET /v1/watch?from=nonsense')).status).toBe(400);
 });
 
-test('with "wait", responds once: with missed changes, with the next change, or on timeout', async () => {
+test('a long poll with "wait" responds once: with missed changes, with the next change, or on timeout', async () => {
   const served = await ServedNode.open();
   served.node.set('/a', 'one');
   const values = async (query: string) =>

@@ -63,7 +63,7 @@ test('admits exactly the limit from a burst of connections', () => {
   expect(staying).toEqual(sockets.slice(3));
 });
 
-test('a full reserve evicts its oldest idle connection, but no client or peer', () => {
+test('evicts the oldest idle connection when the spare capacity is used up, but never a client or peer', () => {
   const limiter = new ConnectionLimiter({ connectionsMax: 1 });
   const sockets = Array.from({ length: limiter.allMax }, () => createSocket('10.0.0.7'));
   for (const socket of sockets) limiter.register(socket);
@@ -73,7 +73,7 @@ test('a full reserve evicts its oldest idle connection, but no client or peer', 
   expect(limiter.refused.node).toBe(2);
 });
 
-test('rejects connections when the reserve is full of peers', () => {
+test('rejects connections when peers use all the spare capacity above the client limit', () => {
   const limiter = new ConnectionLimiter({ connectionsMax: 1 });
   for (let i = 0; i < limiter.allMax; i++) {
     const socket = createSocket('10.0.0.7');
@@ -83,7 +83,7 @@ test('rejects connections when the reserve is full of peers', () => {
   expect(enter(limiter, '10.0.0.8')).toEqual(['closed']);
 });
 
-test('a client gets the reason while idle connections fill the reserve', async () => {
+test('tells a rejected client the reason even when idle connections use all the spare capacity', async () => {
   const limiter = new ConnectionLimiter({ openFilesMax: 16 });
   const served = await ServedNode.open({ limiter });
   for (let i = 0; i < limiter.allMax + 3; i++) await served.dial('127.0.0.2');
@@ -93,7 +93,7 @@ test('a client gets the reason while idle connections fill the reserve', async (
   expect(client.bytes.toString()).toContain('takes no more');
 });
 
-test('evicts the rejected connections of an address when its reserve is full', () => {
+test('evicts the rejected connections of an address when its spare capacity is used up', () => {
   const limiter = new ConnectionLimiter({ perAddressMax: 1 });
   const all = enter(limiter, ...Array<string>(limits.connectionsReserve + 2).fill('10.0.0.7'));
   expect(all.at(-1)).toContain('from 10.0.0.7');

@@ -233,7 +233,7 @@ test("sends a legacy dashboard the files and then each change, in doozerd's fram
   await until(() => served.node.watches.size === 0);
 });
 
-test('sends NOPs to a legacy dashboard of the root, and rejects an invalid directory', async () => {
+test('sends no-op events to a legacy dashboard of the root directory, and rejects an invalid directory', async () => {
   const { recordSuccess: served, at } = await openWeb();
   const dashboard = new StreamClient(`${at}/$events/`);
   await dashboard.outcome();

@@ -15,7 +15,7 @@ test('responds to REV, SELF, ACCESS and invalid arguments in order behind a pend
   conversation.ask('REV', { tag: 4 });
   conversation.ask('ACCESS', { tag: 5 });
   conversation.ask(null, { tag: 6 });
-  // Other requests do not wait for them.
+  // Other requests do not wait for the queued responses.
   conversation.ask('SET', { tag: 7, path: '/a', rev: 0 });
   expect(conversation.answers).toEqual(['tag=7 rev=1']);
   conversation.node.releaseReads();

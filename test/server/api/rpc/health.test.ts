@@ -96,7 +96,7 @@ test('includes peer connection errors in the no-leader alarm', () => {
   monitor.stop();
 });
 
-test('raises slot-empty on the leader after a spare has had time to fill the slot', () => {
+test('raises the slot-empty alarm on the leader once a spare has had time to fill the voter slot', () => {
   const host = new FakeHost();
   const { node, clock } = new NativeConversation();
   const monitor = new AlarmMonitor({ node, clock, host });
@@ -133,17 +133,20 @@ test('raises disk-slow only after syncs have been slow for a while', () => {
 test.each([
   ['connect ECONNREFUSED', true],
   [null, false],
-])('without a leader and with peer error %s, advises -a: %s', (trouble, advises) => {
-  const host = new FakeHost();
-  const { node, clock } = new NativeConversation();
-  node.leader = null;
-  const status = node.status();
-  const peers = [{ id: nodeId('NODEBBBBBBBBBBBB'), address: 'b:1', silentMs: 9000, trouble }];
-  node.status = () => ({ ...status, peers });
-  const monitor = new AlarmMonitor({ node, clock, host });
-  monitor.start();
-  clock.pass(7000);
-  const { next } = host.alarms.active.find(({ name }) => name === 'no-leader');
-  expect(next.includes('-a HOST:PORT')).toBe(advises);
-  monitor.stop();
-});
+])(
+  'without a leader and with peer error %s, the alarm advises restarting with -a: %s',
+  (trouble, advises) => {
+    const host = new FakeHost();
+    const { node, clock } = new NativeConversation();
+    node.leader = null;
+    const status = node.status();
+    const peers = [{ id: nodeId('NODEBBBBBBBBBBBB'), address: 'b:1', silentMs: 9000, trouble }];
+    node.status = () => ({ ...status, peers });
+    const monitor = new AlarmMonitor({ node, clock, host });
+    monitor.start();
+    clock.pass(7000);
+    const { next } = host.alarms.active.find(({ name }) => name === 'no-leader');
+    expect(next.includes('-a HOST:PORT')).toBe(advises);
+    monitor.stop();
+  },
+);

@@ -109,7 +109,7 @@ describe('the apply loop of a real node', () => {
     return { cluster, replies };
   }
 
-  it('continues when responders throw, and the applied write is reported as unknown', async () => {
+  it('continues when a response callback throws, and reports the outcome of the applied write as unknown', async () => {
     const { cluster, replies } = await withBrokenResponder(new TypeError('boom'));
     await cluster.until(() => replies.length === 3, 'three replies');
     expect(replies.sort()).toEqual([
@@ -122,7 +122,7 @@ describe('the apply loop of a real node', () => {
     });
   });
 
-  it('stops when a responder finds the replicated state broken', async () => {
+  it('stops when a response callback detects that the replicated state is corrupt', async () => {
     const { cluster } = await withBrokenResponder(new AssertionError('T3: a directory is counted'));
     await expect(cluster.run(1000)).rejects.toThrow('T3: a directory is counted');
   });

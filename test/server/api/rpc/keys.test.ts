@@ -49,7 +49,7 @@ test('rejects an invalid keys request without consuming a revision', () => {
   expect(conversation.node.state.revision).toBe(revision);
 });
 
-test("write permission on a space's file allows taking its keys, but no other change", () => {
+test("write permission on a key space's file allows taking its keys, but no other change", () => {
   const conversation = connectAsApp();
   expect(conversation.ask(keys('orders'))).toMatch(/^1 keys uuid 1 from/);
   expect(conversation.ask(get('/ctl/keys/orders'))).toMatch(/"sets\\":1/);
@@ -71,7 +71,7 @@ test('rejects a keys request from a read-only client and names the missing permi
   expect(conversation.detail).toContain('this needs permission to write "/ctl/keys/orders"');
 });
 
-test('audits setting the counter of a space, but not taking keys', () => {
+test('audits setting the counter of a key space, but not taking keys', () => {
   const lines: string[] = [];
   const conversation = new NativeConversation({ logger: lineLogger(lines) });
   conversation.node.found(3);

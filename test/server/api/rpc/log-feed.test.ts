@@ -112,7 +112,7 @@ test('returns only digests that a majority of voters agree on', async () => {
   expect(digests[0]?.index).toBe(committed.index);
   expect(ageMs).toBeLessThan(1000);
   cluster.isolate('B');
-  // A digest that only B has computed is unconfirmed.
+  // A state digest that only B has computed is not yet confirmed by a majority.
   await cluster.write(await cluster.newLeader('B'), '/more', 'x');
   const alone = await node.settle(node.client().admin.entries(beginning));
   expect(alone.digests).toEqual(digests);
@@ -197,7 +197,7 @@ test('streams the complete latest snapshot, after which the log continues', asyn
   expect(indexes(entries)).toEqual([meta.index + 1]);
 });
 
-test('times out a stalled snapshot reader and frees its slot', async () => {
+test('times out a stalled snapshot reader, so that it no longer counts towards the limit on readers', async () => {
   const { cluster, node } = await startCluster();
   const body = 'x'.repeat(500_000);
   for (let i = 0; i < 6; i++) await cluster.write('A', `/large/${i}`, body);

@@ -36,7 +36,7 @@ test('scans a long history in slices even if nothing matches', () => {
   expect(conversation.node.watches.size).toBe(1);
 });
 
-test('limits the slices per iteration when a hundred watches catch up, and delivers all events', () => {
+test('limits the work per event loop iteration when a hundred watches catch up, and delivers all events', () => {
   const conversation = new NativeConversation();
   const events = catchUpEvents * 2;
   for (let i = 0; i < events; i++) conversation.node.set('/a', 'x');
@@ -62,7 +62,7 @@ test('limits the slices per iteration when a hundred watches catch up, and deliv
     expect(receivedRevisions(conversation).get(tag)).toEqual(upTo(events));
 });
 
-test('does not resume all paused watches in the iteration in which the buffer drains', () => {
+test('does not resume all paused watches in the event loop iteration in which the send buffer drains', () => {
   const conversation = new NativeConversation();
   for (const tag of upTo(50)) conversation.ask(watch(tag, '/a'));
   conversation.clock.runAll();
@@ -81,7 +81,7 @@ test('does not resume all paused watches in the iteration in which the buffer dr
   expect(conversation.node.watches.size).toBe(50);
 });
 
-test('reads no more history for a watch that is cancelled while it waits for its slice', () => {
+test('reads no more history for a watch that is cancelled while it waits for its time slice', () => {
   const conversation = new NativeConversation();
   for (let i = 0; i < 10; i++) conversation.node.set('/a', 'x');
   for (const tag of upTo(catchUpSlices + 2)) conversation.session.handle(watch(tag, '/a'));
@@ -109,7 +109,7 @@ test('schedules sessions fairly, so that a client with many watches does not sta
   );
   for (const tag of upTo(40)) conversation.session.handle(watch(tag, '/a'));
   opened.session?.handle(watch(1, '/a'));
-  // Its first slice runs before any watch gets a second one.
+  // The other client's first time slice runs before any watch gets a second one.
   let iterations = 0;
   for (; other.length === 0; iterations++) conversation.clock.turn();
   expect(iterations).toBeLessThanOrEqual(40 / catchUpSlices + 1);

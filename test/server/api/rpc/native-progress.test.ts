@@ -34,7 +34,7 @@ describe('a progress notification', () => {
     expect(conversation.news()).toEqual([`1 events set /quiet@${next} progress=${next}`]);
   });
 
-  test('is withheld while the node may still owe the watch events', () => {
+  test('is not sent while the node may still have undelivered events for the watch', () => {
     const conversation = new NativeConversation();
     conversation.ask(watch(1, '/quiet', 1));
     const state = { isDelayed: true };
@@ -152,7 +152,7 @@ describe('the previous value', () => {
     expect(conversation.ask(request('wait', { glob: '/a', rev: 2 }))).toBe('1 event set /a@2');
   });
 
-  test('counts towards the byte limit of a slice', () => {
+  test('counts towards the byte limit of a batch of events', () => {
     const conversation = new NativeConversation();
     for (let i = 0; i < 4; i++) conversation.node.set('/a', 'x'.repeat(100_000));
     conversation.session.handle({ ...watch(1, '/a', 1), previous: true });

@@ -45,7 +45,7 @@ const withSession = (
 ): NativeRequest => ({ ...request, ...inSession(session, seq, acked) });
 
 describe('a request in a session', () => {
-  test('passes its numbers to the node unchanged, and zeros without a session', () => {
+  test('passes its session and request numbers to the node unchanged, and zeros if there is no session', () => {
     const conversation = connect();
     conversation.node.holdsWrites = true;
     conversation.ask(withSession(set(1, '/a', 'x'), 77, 5, 3));

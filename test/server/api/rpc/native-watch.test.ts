@@ -112,7 +112,7 @@ test('reads a long history in slices and yields between them', () => {
   expect(revisions).toEqual(Array.from({ length: 1001 }, (_, i) => i + 1));
 });
 
-test('limits a slice of large events by bytes, so that it fits a message', () => {
+test('limits a batch of large events by bytes, so that it fits in one message', () => {
   const conversation = new NativeConversation();
   for (let i = 1; i <= 6; i++) conversation.node.set('/a', 'x'.repeat(100_000));
   conversation.ask(watch(1, '/a', 1, 100));
@@ -134,7 +134,7 @@ test('responds to a wait with only the first matching event, past or future', ()
   for (const body of ['4', '5', '6']) conversation.node.set('/a', body);
   expect(conversation.news()).toEqual(['2 event set /a@5']);
   expect([conversation.session.client.waits, conversation.node.watches.size]).toEqual([0, 0]);
-  // As in the legacy protocol, a wait reaches only as far back as a read.
+  // As in the legacy protocol, a wait cannot start before the oldest readable revision.
   conversation.node.forget(3);
   expect(wait(3, 2)).toContain('ERR_COMPACTED');
 });

@@ -58,7 +58,7 @@ function slowQueue(unsentBytesMax: number, all = new UnsentBudget()) {
   return { queue, socket, writes, seen, turn: nextIteration, take };
 }
 
-test('sends the responses of each iteration in one write', async () => {
+test('sends the responses of each event loop iteration in one write', async () => {
   const { queue, writes, turn: nextIteration, take } = slowQueue(1000);
   queue.put('a', 0);
   queue.put('b', 0);
@@ -87,7 +87,7 @@ test('encodes responses only as buffer space allows, and sends all of them in or
   expect(seen.overrun).toBe(0);
 });
 
-test("overruns on events that pin memory, but never on responses that share the tree's data", async () => {
+test("reports an overrun when queued events retain too much memory, but never for responses that share the tree's data", async () => {
   const reads = slowQueue(40);
   for (let i = 0; i < 10_000; i++) reads.queue.put('r', 0);
   await reads.turn();
@@ -106,7 +106,7 @@ test("overruns on events that pin memory, but never on responses that share the 
   expect(events.seen.overrun).toBe(1);
 });
 
-test('writes as many events of an iteration as fit before it checks for an overrun', async () => {
+test('writes as many events of one event loop iteration as fit, before it checks the backlog against the limit', async () => {
   const { queue, seen, turn: nextIteration } = slowQueue(40);
   for (let i = 0; i < 9; i++) queue.put('e', 10);
   await nextIteration();
@@ -129,7 +129,7 @@ test('respects the shared budget while each connection progresses by at least on
   expect([greedy.seen.encoded, greedy.seen.overrun, all.bytes]).toEqual([20, 0, 0]);
 });
 
-test('closes clients that are not reading once the shared budget is exceeded twice over', async () => {
+test('closes clients that are not reading once unsent bytes exceed twice the shared budget', async () => {
   const all = new UnsentBudget(50);
   const crowd = Array.from({ length: 9 }, () => slowQueue(1000, all));
   for (const { queue } of crowd) for (let i = 0; i < 3; i++) queue.put('x', 10);
@@ -228,7 +228,7 @@ test('a batch of slow requests is handled in slices, in order, while the connect
   expect(tasks).toEqual([]);
 });
 
-test('reports no room before the events of one iteration can overrun the client', async () => {
+test("reports that it is full before the events of one event loop iteration can exceed the client's backlog limit", async () => {
   const { queue, seen } = slowQueue(100);
   let count = 0;
   for (; queue.hasCapacity && count < 100; count++) queue.put('e', 50);

@@ -31,7 +31,7 @@ describe('a relayed command', () => {
     expect(relayed(command)).toEqual({ answer: expect.stringContaining('BAD_PATH'), revisions: 0 });
   });
 
-  test('is rejected if an append with it might not fit a peer frame', () => {
+  test('is rejected if a Raft append message containing it might not fit in a peer frame', () => {
     const command = set('/a', new Uint8Array(limits.frameBytesMax - 100));
     expect(relayed(command)).toEqual({
       answer: expect.stringContaining('TOO_LARGE'),

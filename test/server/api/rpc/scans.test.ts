@@ -64,7 +64,7 @@ describe('a long scan', () => {
     expect(replies.map(text)).toEqual([expect.stringMatching(expected)]);
   });
 
-  test('skips the files created after its revision in slices', () => {
+  test('yields to the event loop while it skips files created after its revision', () => {
     const { clock, connect } = serve();
     const { replies, send } = connect();
     send('walk', { glob: '/app/**', rev: 2 });
@@ -105,7 +105,7 @@ describe('a long scan', () => {
     expect(busy.replies.map(({ tag }) => tag)).toEqual([2, 3]);
   });
 
-  test('of one connection gets as much time as a hundred of another', () => {
+  test('gets as much time as a hundred scans of another connection together', () => {
     const { clock, connect } = serve();
     const [greedy, modest] = [connect(), connect()];
     for (let tag = 1; tag <= 100; tag++) greedy.send('walk', { tag, glob: `/**/none${tag}` });
@@ -137,7 +137,7 @@ describe('a long scan', () => {
     expect(replies[0].files.map(({ path }) => path)).toEqual(['/z/public/a']);
   });
 
-  test('that throws after a pause fails only its own request', () => {
+  test('fails only its own request if it throws after a pause', () => {
     const conversation = new NativeConversation({ limits: tiny, rethrows: false });
     fill(conversation.node);
     conversation.session.handle(request('walk', { glob: '/**/none' }));
@@ -164,7 +164,7 @@ describe('a page that takes too long', () => {
     expect(paths).toEqual(['/app/1000/x', '/app/1100/x', '/app/1200/x', '/app/1300/x']);
   });
 
-  test('is short but never empty for a released client, which would treat that as the end', () => {
+  test('is short but never empty for a client of an earlier release, which would treat an empty page as the end', () => {
     const { ask } = serve({ pageMs: 0 }).connect('w', 10);
     const pages = [0, 1, 2, 3, 4].map((offset) => ask('walk', { glob: '/**/1?00/x', offset }));
     expect(pages.map(({ files }) => files.length)).toEqual([1, 1, 1, 1, 0]);
@@ -192,7 +192,7 @@ test('a listing after a name does not reveal that a hidden directory exists', ()
   expect(ask('list', { path: '/z', after: 'public' })).toMatchObject({ names: [], more: false });
 });
 
-test('a listing that moves to this node keeps its revision between slow pages', () => {
+test('a listing that was started on another node keeps its revision readable between slow page requests', () => {
   const { connect, node } = serve({ pageEntriesMax: 150 });
   const at = node.state.revision;
   const pins = new Pins(1e9);
@@ -239,7 +239,7 @@ describe('in the legacy protocol', () => {
     ]);
   });
 
-  test('a listing at a fixed revision pins it until RANGE', () => {
+  test('a listing at a fixed revision keeps that revision readable until it ends with a RANGE error', () => {
     const conversation = new LegacyConversation();
     for (const name of 'ab') conversation.node.set(`/${name}`, '');
     const steps = [];

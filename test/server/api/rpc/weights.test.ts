@@ -23,7 +23,7 @@ async function clientThatWrites(glob) {
 }
 
 it.each(['/service/web', '/service/web/*', '/service/web/a*', '/service/w*/**'])(
-  'a permission for %s does not include weights',
+  'write permission for %s does not allow changing instance weights',
   async (glob) => {
     await operator.set(weight, '0');
     const { client, secret } = await clientThatWrites(glob);
@@ -53,7 +53,7 @@ it.each(['/service/web', '/service/web/*', '/service/web/a*', '/service/w*/**'])
 );
 
 it.each(['/**', '/service', '/service/*/*', '/service/web/*.weight', weight])(
-  'a permission for %s includes weights',
+  'write permission for %s allows changing instance weights',
   async (glob) => {
     const { client } = await clientThatWrites(glob);
     await client.set(weight, '10');

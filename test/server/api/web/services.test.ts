@@ -73,7 +73,7 @@ test('lists services and instances with their health, and tracks their changes',
   expect(page.all('changes').map(({ list }) => list)).toEqual([all]);
 });
 
-test('shows a vanished instance as gone for as long as it remains a fallback endpoint', async () => {
+test('shows a deleted instance as "gone" for as long as clients may still use it as a fallback endpoint', async () => {
   const served = new LiveViewFixture();
   const { node } = served;
   node.set('/service/web/a', instance(1, { lengthMs: 2000 }));

@@ -13,7 +13,7 @@ import type { ProposalWaiter } from '../../../node/index.ts';
 
 const controlPrefix = `${controlDirectory}/`;
 const accountPrefixes = [`${accessDirectory}/`, `${seenDirectory}/`];
-/** Keeps an audit line short enough to read. */
+/** The maximum number of changes listed in one audit log line, which keeps the line readable. */
 const changesMax = 8;
 
 type Change = Command | Operation;

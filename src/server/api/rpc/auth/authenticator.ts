@@ -19,7 +19,10 @@ import { OldSecretUsers } from './old-secret-users.ts';
 import type { ClientPermissions } from './permissions.ts';
 import { emptyScope, permissionDenied, Scope } from './scope.ts';
 
-/** An empty secret counts as unset. The daemon refuses to start with only a read-only secret. */
+/**
+ * The secrets that a node is configured with. An empty secret counts as unset. The daemon refuses
+ * to start with only a read-only secret.
+ */
 export type Secrets = {
   readonly rw: string;
   readonly ro: string;
@@ -181,8 +184,8 @@ export class Authenticator {
 
   /**
    * Calls the listener when these permissions change, passing the reason if they were revoked.
-   * Changes are polled every `limits.accessLookMs`. Until the next poll, open requests continue
-   * within the new scope.
+   * Changes are detected by polling. Until the next poll, open requests continue, but are already
+   * restricted to the new permissions.
    */
   follow(
     permissions: ClientPermissions,
@@ -242,7 +245,8 @@ export class Authenticator {
   };
 
   /**
-   * The read-write secret takes precedence over the read-only secret, as in the original doozerd.
+   * Returns the permissions for a secret. The read-write secret takes precedence over the read-only
+   * secret, as in the original doozerd.
    */
   #findPermissions(given: Uint8Array): ClientPermissions | ClusterError | null {
     // Always run every comparison, so that timing does not reveal which secret matched.
@@ -260,7 +264,10 @@ const clientCommandKinds: ReadonlySet<Command['kind']> = new Set([
   ...(['grant', 'revoke', 'takeKeys'] as const),
 ]);
 
-/** All other commands are internal to the members. */
+/**
+ * Returns true for the commands that clients may send. All other commands are internal to the
+ * cluster.
+ */
 const isClientCommand = ({ kind }: Command): boolean => clientCommandKinds.has(kind);
 
 const noOperatorMessage =

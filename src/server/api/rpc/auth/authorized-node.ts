@@ -132,7 +132,7 @@ export class AuthorizedNode implements ClientNode {
     this.#node.propose(command, redactingWaiter, inSession, author);
   }
 
-  /** Other clients' leases are reported as expired. */
+  /** Renews the client's own leases. Leases of other clients are reported as expired. */
   keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter & ErrorBoundary): void {
     const { leases: known } = this.#node.view();
     if (leases.every((id) => known.has(leaseKey(id)))) {

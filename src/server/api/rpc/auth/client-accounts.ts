@@ -111,7 +111,8 @@ export class ClientAccounts {
 
 /** Returns the unmet prerequisite for managing client accounts, or `null` if there is none. */
 export function getMissingAccountPrerequisite(node: NodeHandle, { name }: Author): string | null {
-  // The first account revokes anonymous access, so only an operator with the secret could undo it.
+  // Creating the first account revokes anonymous access, after which only an operator with the
+  // read-write secret could remove the account again.
   if (name === '') return 'DOOZER_RWSECRET, set on all nodes';
   return node.view().behaviourVersion < authorsVersion ? '`doozer finish-upgrade` first' : null;
 }
@@ -186,7 +187,10 @@ class AccountPermissions implements ClientPermissions {
   }
 }
 
-/** Returns `null` for a file that cannot be read: its name has no permissions. */
+/**
+ * Parses an account file. Returns `null` if the file is invalid, in which case the account has no
+ * permissions.
+ */
 const readAccessEntry = (
   name: string,
   { body }: File,

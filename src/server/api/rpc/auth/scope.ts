@@ -78,8 +78,8 @@ export class Scope {
   }
 
   /**
-   * Returns true if every name in `directory` is visible. The exception is `/ctl` in the root,
-   * which is invisible if it contains only hidden directories.
+   * Returns true if the client may see every name in `directory`. One exception is not detected: in
+   * the root, `/ctl` is invisible if it contains only hidden directories.
    */
   readsAllIn(directory: Path): boolean {
     if (directory === controlDirectory) return false;
@@ -119,7 +119,8 @@ export class Scope {
     }
     const path = parsePath(text);
     if (path === null) return null;
-    // That the path is a directory reveals no more than the readable files in it do.
+    // Revealing that the path is a directory is safe, because the readable files below it already
+    // show that.
     return this.mayReadBelow(path) ? null : this.checkRead(path);
   }
 

@@ -86,7 +86,10 @@ class FilesInScope implements VisibleFiles {
   }
 
   *#scanRange(head: string, from: Path, isAfter: boolean, within: string): Generator<Path | null> {
-    /** A directory, with its slash, that may contain readable files and so cannot be skipped. */
+    /**
+     * The path, with a trailing slash, of a directory that may contain readable files and so cannot
+     * be skipped.
+     */
     let mixed = '';
     for (let next: Path | null = from; next !== null; ) {
       const paths: Iterable<Path | null> = this.#files.scan(next, isAfter || next !== from, within);

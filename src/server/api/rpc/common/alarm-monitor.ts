@@ -159,7 +159,10 @@ function formatPeerErrors({ peers }: NodeStatus): string {
   return troubles.slice(0, peerErrorsShownMax).join('');
 }
 
-/** Members that move notify only current members, so a node that was removed meanwhile cannot find them. */
+/**
+ * Advises on a cluster whose nodes have changed address. They announce their new addresses only to
+ * current members, so a node that was removed in the meantime cannot find them.
+ */
 function movedAdvice({ peers }: NodeStatus): string {
   const reachesNoPeer = peers.length > 0 && peers.every(({ trouble }) => trouble !== null);
   return reachesNoPeer

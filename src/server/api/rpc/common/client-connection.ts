@@ -53,7 +53,10 @@ export type Responder<R> = {
   readonly onRead: (request: R, view: View) => void;
   readonly onEvent: (request: R, event: Event) => void;
   readonly onError: (request: R, error: ClusterError) => void;
-  /** A wait found nothing in the history. It is no longer in flight, although it has no response. */
+  /**
+   * Called when a wait finds no match in the history and starts waiting for future events. It then
+   * no longer counts as a request in flight, although it has no response yet.
+   */
   readonly waiting?: () => void;
   /**
    * Fails the request after an unexpected exception. Every callback that runs on behalf of a request
@@ -78,7 +81,7 @@ export type ClientConnectionDeps = {
   readonly errors: InternalErrors;
   /** Changes to files that match these globs are audited, in addition to those below `/ctl`. */
   readonly audited: readonly Glob[];
-  /** See `Authenticator.subscribe`. */
+  /** Subscribes to permission changes. See `Authenticator.follow`. */
   readonly follow: (
     permissions: ClientPermissions,
     address: string,
@@ -127,7 +130,7 @@ export class ClientConnection {
     return this.#author;
   }
 
-  /** Runs this connection's reads. */
+  /** The scheduler's task queue for this connection, in which its reads run. */
   get lane(): Lane {
     return this.#deps.lane;
   }
@@ -159,8 +162,8 @@ export class ClientConnection {
   }
 
   /**
-   * True while the connection must not be read. Waits do not count, because they have a separate
-   * limit.
+   * True while the server must not read more requests from this connection. Open waits do not count
+   * towards this, because they have a separate limit.
    */
   get full(): boolean {
     return this.#stalled || this.#requests >= this.limits.requestsPerConnectionMax;

@@ -127,8 +127,9 @@ async function finishUpgrade(node: NodeHandle): Promise<void> {
 }
 
 /**
- * The address goes into a log entry. Its length must fit the entry's format, and it must decode to the same string on
- * every member: decoders drop a leading byte order mark, which `\s` includes.
+ * Validates a member address before it is written to a log entry. Its length must fit the entry's
+ * format, and it must decode to the same string on every member: decoders drop a leading byte order
+ * mark, so that character is rejected along with whitespace.
  */
 function checkAddress(address: string): void {
   if (address.length <= limits.addressLengthMax && !/[\s\p{Cc}]/u.test(address)) return;
@@ -139,8 +140,8 @@ function checkAddress(address: string): void {
 }
 
 /**
- * Compares the cluster name, then the lineage if both sides have one. Names can be reused, but
- * lineages are unique.
+ * Checks that the joining node belongs to this cluster. Compares the cluster name, and then the
+ * lineage (cluster id and epoch) if both sides have one, because names can be reused.
  */
 function checkCluster(status: NodeStatus, request: Join): void {
   if (request.clusterName !== status.clusterName) {

@@ -4,13 +4,19 @@ import type { NodeStatus } from '../../../node/index.ts';
 
 export const memoryAlarmNames = ['memory-full', 'memory-low', 'memory-too-small'] as const;
 
-/** At the quota, usage moves slightly as sessions come and go. The alarm must not flap with it. */
+/**
+ * The share of the quota from which memory counts as full. It is below 100 so that the alarm does
+ * not flap when usage varies slightly as sessions open and close.
+ */
 const fullPercent = 99;
 
 const enlarge =
   'restart this node with more memory (`NODE_OPTIONS=--max-old-space-size=MIB`) or a larger -quota';
 
-/** Causes omit the current usage, because every change of a cause is logged. */
+/**
+ * Returns the memory alarms. Their `cause` texts omit the current usage, because every change of
+ * that text is logged.
+ */
 export function memoryAlarms({
   isSnapshotTooLarge,
   members,

@@ -8,7 +8,8 @@ export type OpenConnection = {
   /** `null` until the client has identified itself. */
   readonly client: ClientConnection | null;
   /**
-   * Closes immediately without a reason, which a client that is not reading would never receive.
+   * Closes the connection immediately. No reason is sent, because a client that is not reading
+   * would never receive it.
    */
   readonly cut: () => void;
 };

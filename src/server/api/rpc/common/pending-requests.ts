@@ -41,7 +41,10 @@ export const compactedError = (requested: number, oldest: Revision): ClusterErro
 export const isLatest = (node: ClientNode, rev: number | null): boolean =>
   rev === null || rev === node.view().revision;
 
-/** The cost, in steps of a scan, of examining a past revision and of sending an event. */
+/**
+ * The cost of examining a past revision and of sending an event, in scan steps (one step is about
+ * one examined file).
+ */
 export const revisionSteps = 2;
 export const eventSteps = 16;
 

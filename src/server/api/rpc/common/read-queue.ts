@@ -41,9 +41,9 @@ export type ReadQueueDeps<R, A> = {
 };
 
 /**
- * The reads of one connection that have passed their barrier. They run in the connection's lane and
- * count as requests in flight, which bounds their number. The connection is still read meanwhile,
- * so pings get a response.
+ * Runs the reads of one connection after their read barriers have passed. They run in time slices
+ * under the scheduler and count as requests in flight, which bounds their number. The server
+ * continues to read from the connection meanwhile, so pings get a response.
  */
 export class ReadQueue<R, A> {
   readonly #deps: ReadQueueDeps<R, A>;
@@ -89,7 +89,8 @@ export class ReadQueue<R, A> {
     if (next === undefined) return;
     this.#waiting.delete(next);
     this.#running.add(next);
-    // Enqueue rather than start, because its response must follow that of `read`.
+    // Enqueue the next read instead of starting it, because its response must be sent after the
+    // response to `read`.
     lane.enqueue(next);
   }
 }
@@ -123,7 +124,10 @@ class QueuedRead<R, A> implements Task {
     deps.answerer.client.beginRequest();
   }
 
-  /** Keeps the revision readable while this read waits. The pin also accounts for what its view retains. */
+  /**
+   * Pins the revision, so that it stays readable while this read waits. The node also accounts for
+   * the memory that a pinned revision retains.
+   */
   pin(): void {
     if (this.#isDone || this.#revision === null) return;
     this.#deps.answerer.client.node.pin(this.#revision, this.#isPinned ? 'continue' : 'begin');
@@ -164,7 +168,10 @@ class QueuedRead<R, A> implements Task {
     }
   }
 
-  /** The node's state and the client's permissions may have changed since the last slice. */
+  /**
+   * Returns the scan to continue, or an error. The node's state and the client's permissions may
+   * have changed since the previous time slice.
+   */
   #resume(): Scan<A> | ClusterError {
     const { answerer, cursors, handler } = this.#deps;
     const { node, scope } = answerer.client;
@@ -172,7 +179,8 @@ class QueuedRead<R, A> implements Task {
     if (error !== null) return error;
     const view = this.#revision === null ? node.view() : node.viewAt(this.#revision);
     if (typeof view === 'string' && this.#wantsLatest) {
-      // A snapshot or the memory limit dropped the pin. Any later state also satisfies this read.
+      // The pinned revision was released because of a snapshot or the memory limit. Any later state
+      // also satisfies this read, so restart the scan.
       this.#stopScan();
       this.#revision = null;
       this.#isPinned = false;
@@ -195,13 +203,13 @@ class QueuedRead<R, A> implements Task {
     const page = handler.pageOf(this.request, outcome);
     if (page?.isFirst === true && !page.isLast) node.pin(page.revision, 'begin');
     this.end();
-    // This must follow `end`; otherwise releasing this read's pin would also release a listing that
-    // started on another node.
+    // This must come after `end`, which releases this read's pin on the revision. Otherwise, for a
+    // listing that started on another node, `end` would release the listing's pin too.
     if (page?.isFirst === false) node.pin(page.revision, page.isLast ? 'end' : 'continue');
     handler.respond(this.request, outcome);
   }
 
-  /** Lets the scan save its position. */
+  /** Stops the scan in a way that lets it save its position. */
   #stopScan(): void {
     this.#scan?.return(undefined as A);
     this.#scan = null;

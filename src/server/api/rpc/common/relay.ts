@@ -54,7 +54,10 @@ export function relay(
   }
 }
 
-/** Well above the largest valid command, and small enough that an append with it fits a peer frame. */
+/**
+ * The size limit of a relayed command. It is well above the largest valid command, and small enough
+ * for a Raft append message with the command to fit in a peer frame.
+ */
 const commandBytesMax = limits.frameBytesMax / 2;
 
 /**

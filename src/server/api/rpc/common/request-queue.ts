@@ -9,7 +9,7 @@ export type RequestQueueDeps<R> = {
    * responses.
    */
   readonly mayTake: () => boolean;
-  /** Pause and resume reading from the connection. Calls to the two alternate. */
+  /** Pauses reading from the connection. Calls to `pause` and `resume` alternate. */
   readonly pause: () => void;
   readonly resume: () => void;
 };

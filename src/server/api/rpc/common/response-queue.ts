@@ -17,8 +17,8 @@ const settled = Promise.resolve();
 export type ResponseQueueDeps<A> = {
   readonly wire: Wire;
   /**
-   * Writes whole responses from index `first` on, in as few writes as possible, until `room` bytes
-   * are exceeded or none are left. Returns how many it wrote, which must be at least one.
+   * Writes whole responses from index `first` on, in as few writes as possible, until `bytesMax` is
+   * exceeded or none are left. Returns how many it wrote, which must be at least one.
    */
   readonly write: (answers: readonly A[], first: number, bytesMax: number) => number;
   /**

@@ -74,8 +74,9 @@ const pathTooLong = (text: string, bounds: ServerLimits): ClusterError =>
   );
 
 /**
- * A file from before `/ctl/keys` was reserved may have a negative counter. `apply` cannot record the
- * reply with such a key, and cannot reject it either without a new behaviour version.
+ * Rejects a key space whose counter is negative, which is possible if its file was written before
+ * `/ctl/keys` was reserved. The check runs before the proposal because `apply` cannot record a
+ * reply with a negative key, and could reject it only in a new behaviour version.
  */
 export function checkKeySpace(
   { begin, space: name }: Extract<Command, { readonly kind: 'takeKeys' }>,

@@ -20,7 +20,10 @@ export type LegacyConnectionDeps = {
   readonly logger: Logger;
   /** Overrides the default limit in tests. */
   readonly unsentBytesMax?: number | undefined;
-  /** Both budgets are shared by all connections. */
+  /**
+   * The budget for unsent response bytes. Like the budget for partial frames, it is shared by all
+   * connections.
+   */
   readonly unsent: UnsentBudget;
   readonly unfinished: PartialFrameBudget;
 };
@@ -157,7 +160,10 @@ export class LegacyConnection implements Connection {
     if (this.#isHalfClosed) this.#endSoon();
   }
 
-  /** No tag is known to respond to, so the connection is closed. */
+  /**
+   * Closes the connection after an exception, because there is no request tag to send an error
+   * response to.
+   */
   #onException(error: unknown): void {
     this.#errors.report('doozer', error, 'connection');
     this.#drop('internal error');

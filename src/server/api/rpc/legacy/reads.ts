@@ -66,7 +66,10 @@ export function* scanLegacyRead(request: DoozerRequest, read: ReadContext): Scan
   }
 }
 
-/** Every GETDIR or WALK at a fixed revision is a page of one item. The listing ends with an error. */
+/**
+ * Treats each GETDIR or WALK at a fixed revision as a one-item page of a listing. An error response
+ * marks the end of the listing.
+ */
 export function getLegacyPage(
   { offset, rev, verb }: DoozerRequest,
   { errCode }: DoozerResponse,

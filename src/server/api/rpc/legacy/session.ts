@@ -84,7 +84,8 @@ export class LegacySession implements Responder<DoozerRequest> {
       answerer: this,
       cursors: deps.cursors,
       clock: deps.clock,
-      // Clients pipeline consecutive offsets, and each continues the scan of the one before.
+      // Run one read at a time, because clients pipeline reads of consecutive offsets, and each
+      // read continues the scan of the previous one.
       concurrency: 1,
       handler: {
         check: (request) =>
@@ -107,7 +108,8 @@ export class LegacySession implements Responder<DoozerRequest> {
     try {
       this.#dispatch(request);
     } catch (error) {
-      // No effect yet: once a write is proposed, it reports its own exceptions.
+      // The request has had no effect at this point, because a write that was already proposed
+      // reports its own exceptions.
       this.threw(request, error, 'none');
     }
   }
@@ -153,8 +155,8 @@ export class LegacySession implements Responder<DoozerRequest> {
   }
 
   /**
-   * A legacy client treats any error as final, whereas a closed connection makes it try another
-   * node.
+   * Closes the connection instead of sending an error. A legacy client treats any error as final,
+   * whereas a closed connection makes it try another node.
    */
   #drop(): void {
     if (!this.client.closed) this.#sink.drop('the state of this node is condemned');
@@ -298,7 +300,7 @@ export class LegacySession implements Responder<DoozerRequest> {
 
   onRead(request: DoozerRequest, view: View): void {
     const { rev, tag, verb } = request;
-    // The common case needs no scan: a file in the latest state, with no read to overtake.
+    // The common case needs no scan: a GET of the latest state while no earlier read is queued.
     if (verb === doozerVerbs.GET && this.#reads.isEmpty && isLatest(this.client.node, rev)) {
       const path = parsePath(request.path ?? '');
       const file = path === null ? undefined : view.files.get(path);

@@ -24,7 +24,7 @@ export type NativeConnectionDeps = {
   readonly logger: Logger;
   /** Overrides the default limit in tests. */
   readonly unsentBytesMax?: number | undefined;
-  /** Shared with all other connections. */
+  /** The budget for unsent response bytes, shared with all other connections. */
   readonly unsent: UnsentBudget;
 };
 
@@ -146,7 +146,10 @@ export class NativeConnection implements Connection {
     else this.#onException(error);
   }
 
-  /** No tag is known to respond to, so the connection is closed. */
+  /**
+   * Closes the connection after an exception, because there is no request tag to send an error
+   * reply to.
+   */
   #onException(error: unknown): void {
     this.#deps.server.errors.report('native', error, 'connection');
     this.drop(closeCodes.internalError, 'internal error');

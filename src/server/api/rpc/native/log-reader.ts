@@ -31,7 +31,9 @@ export type LogReaderDeps = {
 export class LogReader implements Abandonable, Task {
   readonly #deps: LogReaderDeps;
   #timer: Timer | null = null;
-  /** What the reader is blocked on, other than its lane: buffer space or new entries. */
+  /**
+   * What the reader is waiting for: buffer space or new entries. `null` if it waits for neither.
+   */
   #waitsFor: 'capacity' | 'entries' | null = null;
   #cancelEntryWait: Cancel | null = null;
   #isTimedOut = false;
@@ -66,7 +68,7 @@ export class LogReader implements Abandonable, Task {
     this.#deps.ended();
   }
 
-  /** Called only by the lane. One read of the log counts as a whole slice. */
+  /** Called only by the scheduler. One read of the log uses up a whole time slice. */
   slice(slice: Slice): boolean {
     this.#guard(() => this.#read());
     slice.spend(limits.scanSliceSteps);
@@ -113,7 +115,8 @@ export class LogReader implements Abandonable, Task {
     if (this.#isDone) return;
     const { node, request, answer, refuse, version } = this.#deps;
     this.abandon();
-    // Checked this late because the upgrade may have been finished while the request waited.
+    // Check the reader's version only now, because `finish-upgrade` may have raised the behaviour
+    // version while the request was waiting.
     if (
       request.replica !== null &&
       !supportsBehaviourVersion(version, node.view().behaviourVersion)
@@ -133,8 +136,8 @@ export class LogReader implements Abandonable, Task {
 }
 
 /**
- * An outdated replica would compute a different state and not notice, because digests are not
- * compared across behaviour versions.
+ * The error for a replica whose release is too old. Such a replica would compute a different state
+ * and not notice, because state digests are not compared across behaviour versions.
  */
 const replicaTooOld = (): ClusterError =>
   new ClusterError(

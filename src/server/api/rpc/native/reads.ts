@@ -50,7 +50,10 @@ export type NativeReadContext = ReadContext & {
 
 /** Encoding this many bytes of a response costs about one scan step. */
 const bytesPerStep = 256;
-/** A client that asks for fewer entries usually wants only those, so its first page pins nothing. */
+/**
+ * The smallest page size for which a listing pins its revision. A client that requests fewer
+ * entries usually does not request a second page.
+ */
 const pagedEntriesMin = 100;
 
 /** Returns the error if `scope` does not allow this read, otherwise `null`. */

@@ -124,8 +124,8 @@ export class NativeSession implements Responder<NativeRequest> {
     } catch (error) {
       // A decoder found a payload malformed: that is the client's error.
       if (error instanceof ClusterError) return this.onError(request, error);
-      // Once a write is proposed, it reports its own exceptions. Only these two requests take
-      // effect synchronously.
+      // Only these two requests can have taken effect at this point. A write that was already
+      // proposed reports its own exceptions.
       const hasEffect = request.kind === 'disconnect' || request.kind === 'logLevel';
       this.threw(request, error, hasEffect ? 'unknown' : 'none');
     }
@@ -418,8 +418,8 @@ export class NativeSession implements Responder<NativeRequest> {
 
   onRead(request: NativeRequest, view: View): void {
     this.#unregisterWait(request);
-    // The member list also waits for the read barrier, because this node may be about to set its
-    // data aside.
+    // A request for the member list also waits for the read barrier, because this node may be about
+    // to discard its data directory.
     if (request.kind === 'members') {
       return this.#respond(membersReply(request.tag, this.client.node.status()));
     }
@@ -447,7 +447,8 @@ export class NativeSession implements Responder<NativeRequest> {
   threw(request: NativeRequest, error: unknown, effect: Effect): void {
     this.client.errors.report('native', error, request.kind);
     this.#guard(request.kind, () => {
-      // A credit carries the tag of the watch that it resumes.
+      // A `credit` request carries the tag of the watch that it resumes, so its failure must not
+      // unregister that watch.
       const isOwn = this.#waits.get(request.tag)?.request === request;
       if (isOwn || request.kind === 'credit') this.abandon(request.tag);
       if (!this.client.closed) this.onError(request, internalError(effect));
@@ -463,7 +464,9 @@ export class NativeSession implements Responder<NativeRequest> {
     open.wait.abandon();
   }
 
-  /** For work that has no request left to fail. */
+  /**
+   * Runs a task and reports any exception. Use it for work that does not belong to an open request.
+   */
   #guard(what: string, task: () => void): void {
     this.client.errors.guard('native', what, task, () => {});
   }

@@ -102,8 +102,8 @@ export class WatchStream implements Abandonable, Task {
   }
 
   /**
-   * Called only by the lane. Reads one slice of history, and then continues later, goes live, or
-   * pauses.
+   * Called only by the scheduler. Reads history for one time slice, and then continues later,
+   * switches to live events, or pauses.
    */
   slice(slice: Slice): boolean {
     const [from, credits] = [this.#next, this.#credits];
@@ -218,7 +218,7 @@ class LiveSubscription implements EventWatcher {
     else this.#cancel = cancel;
   }
 
-  /** True while the node may still owe this watch events that it has applied. */
+  /** True while the node may have applied events that it has not yet delivered to this watch. */
   get isDelayed(): boolean {
     return this.#state.isDelayed;
   }

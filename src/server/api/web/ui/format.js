@@ -61,7 +61,7 @@ export function bytesOf(characters) {
  */
 export function textOf(bytes, cut) {
   try {
-    // A truncated body may end in mid-character.
+    // A truncated body may end in the middle of a character.
     const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: cut });
     return /[\u0000-\u0008\u000e-\u001f\u007f]/.test(text) ? null : text;
   } catch {

@@ -28,7 +28,10 @@ import { fileCells, Tree } from './tree.js';
 import { render } from './vendor/preact.js';
 import { bannerOf } from './warnings.js';
 
-/** The minimum interval between draws, then the redraw intervals for fading rows and for ages. */
+/**
+ * The minimum interval between redraws. The next two constants are the redraw intervals for fading
+ * rows and for displayed ages.
+ */
 const drawMs = 50;
 const fadeMs = 120;
 const ageMs = 500;
