@@ -55,7 +55,8 @@ const concurrency = 2;
 /** The longest drill of `all`, which starts first. */
 const longest = 'node-failure';
 /**
- * These measure tenths of a second or need the CPUs, so they run after the others have finished.
+ * These drills measure short intervals or need the CPUs, so they run after the others have
+ * finished.
  */
 const exclusive = ['certificates', 'leader-failure'];
 const rows: SummaryRow[] = [];

@@ -5,7 +5,7 @@ import { verifyAcknowledged } from '../support/read-back.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs } from '../support/wait.ts';
 
-/** In total, enough log for more than two snapshots. */
+/** The number of values to write, which produces enough log for more than two snapshots. */
 const bodies = 640;
 /** Files are overwritten repeatedly, so a snapshot is smaller than the log. */
 const files = 128;

@@ -36,9 +36,10 @@ export function corruptSegment(directory: string, random: Prng): BitFlip | null 
 }
 
 /**
- * Returns the records of all syncs listed in the ring, without their padding, which has no
- * checksum. A process killed between its two writes leaves a last sync without a slot. That sync
- * was never acknowledged, so recovery correctly treats corruption in it as a torn tail.
+ * Returns the records of a log segment whose sync is listed in the segment's ring of sync slots,
+ * without their padding, which has no checksum. A process that is killed after writing the records
+ * but before writing the slot leaves its last sync unlisted. That sync was never acknowledged, so
+ * recovery correctly treats corruption in it as a torn tail.
  */
 export function completeRecords(bytes: Buffer): { from: number; bytes: number }[] {
   const last = lastSync(bytes);
@@ -56,7 +57,7 @@ export function completeRecords(bytes: Buffer): { from: number; bytes: number }[
   return records.slice(0, complete);
 }
 
-/** Returns the number of the last sync in the ring, or 0 if there is none. */
+/** Returns the highest sync number in the segment's ring of sync slots, or 0 if there is none. */
 function lastSync(bytes: Buffer): bigint {
   let last = 0n;
   for (let at = ringFrom; at < ringEnds; at += ringSlotBytes) {
@@ -78,7 +79,7 @@ export function corruptSnapshot(directory: string, random: Prng): BitFlip | null
   return flip(file, random.below(readFileSync(file).length), random);
 }
 
-/** Flips one bit in one of the two slots that store the term, vote and boot. */
+/** Flips one bit in the state file, in one of the two copies of the term, vote and boot count. */
 export function corruptVote(directory: string, slot: number, random: Prng): BitFlip {
   const file = join(directory, 'state');
   const from = slot * stateSlotBytes;

@@ -16,7 +16,7 @@ const voters = 3;
  * sooner.
  */
 const timeoutArgs = ['-timeout', '4'];
-/** In total, slightly more than the 64 MiB of log that triggers a snapshot. */
+/** The number of values to write: slightly more than the 64 MiB of log that triggers a snapshot. */
 const bodies = 270;
 const bodyBytes = 256 * 1024;
 /** Matches the log lines with which a node reports corruption. */

@@ -7,7 +7,10 @@ import type { FromProgram, ToProgram } from './messages.ts';
 
 const [data = '', listen = '', ...others] = process.argv.slice(2);
 const concurrency = 4;
-/** Three times the longest block, as docs/guides/embedding.md advises. */
+/**
+ * The lease length: three times the longest time that the event loop is blocked, as
+ * docs/guides/embedding.md advises.
+ */
 const leaseMs = 15_000;
 
 const send = (message: FromProgram): void => {

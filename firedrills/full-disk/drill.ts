@@ -18,7 +18,7 @@ import type { Reporter } from '../support/reporter.ts';
 import { hasExited, requireRoot, run } from '../support/root.ts';
 import { nowMs, pause, until } from '../support/wait.ts';
 
-/** Just enough for a few segments and a snapshot. */
+/** The size of each disk, just enough for a few log segments and a snapshot. */
 const diskMib = 256;
 const mib = 1024 * 1024;
 /** The maximum size and duration of one round of large writes. */

@@ -9,8 +9,8 @@ import { ShopDeployment } from './shop-deployment.ts';
 const insideVariable = 'DOOZER_DRILL_NETWORK';
 
 /**
- * Kills the program, its supervisor and watchdog, and whole machines. Exactly one shop must soon
- * run again, with its orders.
+ * Supervises a sample web shop, then kills it, its supervisor and watchdog, and whole machines.
+ * Each time, exactly one instance must soon run again, with its saved orders.
  */
 export async function drill(
   scratch: Scratch,

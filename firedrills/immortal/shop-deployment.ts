@@ -39,13 +39,16 @@ export class ShopDeployment {
   readonly #cluster: DrillCluster;
   readonly #hasNetwork: boolean;
   readonly #port: string;
-  /** The log and the store both outlive the machines. */
+  /**
+   * The log file that all shop processes append to. Like the store, it survives the loss of a
+   * machine.
+   */
   readonly #log: string;
   readonly #store: string;
   readonly #servers: Server[] = [];
   readonly #supervisors: ChildProcess[] = [];
   #customers: Customers | null = null;
-  /** Orders that were lost with a machine before they were saved. */
+  /** The customers' orders that were lost with a machine before its data was saved. */
   readonly #lost = new Set<string>();
   /** The downtimes of the shop, grouped by how its machine was lost. */
   readonly #downtimesMs = { cut: [] as number[], stopped: [] as number[] };
@@ -310,7 +313,10 @@ export class ShopDeployment {
     return gone.length;
   }
 
-  /** Verifies that tokens never decrease, and that no shop wrote after its successor started. */
+  /**
+   * Verifies that fencing tokens never decrease, and that no shop process wrote after its successor
+   * started.
+   */
   #verifySingleWriter(): void {
     const writers: string[] = [];
     for (const writer of readFileSync(this.#log, 'utf8').trim().split('\n')) {

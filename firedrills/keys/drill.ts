@@ -10,7 +10,7 @@ import { KeyRanges } from './ranges.ts';
 import { type KeyTally, takeSets } from './taker.ts';
 
 const clients = 8;
-/** These clients stay with the old cluster after its successor starts. */
+/** The number of clients that stay with the old cluster after the restored one starts. */
 const clientsLeft = 2;
 const [oldNodes, newNodes] = [[0, 1, 2] as const, [3, 4, 5] as const];
 
@@ -149,7 +149,7 @@ async function restore(
   expect(status === 0, `the restore succeeds (${readFileSync(command.logFile, 'utf8')})`);
 }
 
-/** Returns the number of sets that the cluster of these nodes has issued. */
+/** Returns the number of sets of keys that the cluster of these nodes has issued. */
 async function countSets(cluster: DrillCluster, nodeIndexes: readonly number[]): Promise<number> {
   const spaces = [...(await cluster.files(nodeIndexes, '/ctl/keys')).values()];
   return spaces.reduce((sum, space) => sum + Number(JSON.parse(space).sets), 0);

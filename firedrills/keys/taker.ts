@@ -7,7 +7,8 @@ import type { KeyRanges } from './ranges.ts';
 const forms: readonly KeyForm[] = ['uuid', 'number', 'short'];
 const setMax = 1000;
 /**
- * The old cluster keeps running unnoticed, and issues fewer keys than this before the drill ends.
+ * How many keys a restore skips. The old cluster keeps running, but issues fewer keys than this
+ * before the drill ends.
  */
 const skip = 1e12;
 const requestTimeoutMs = 8000;
@@ -30,8 +31,8 @@ export type KeyTally = {
 type Take = (form: KeyForm, count: number) => Promise<readonly (string | number)[]>;
 
 /**
- * Takes sets of every form until `signal` is aborted. With `isHttp` it uses the HTTP API, one
- * request per set.
+ * Takes sets of keys in every format until `signal` is aborted. With `isHttp` it uses the HTTP API,
+ * one request per set.
  */
 export async function takeSets(
   addresses: readonly string[],

@@ -13,11 +13,13 @@ import type { Acquisition, FromClients, ToClients } from './messages.ts';
 const processes = 5;
 const clientsEach = 10;
 /**
- * Shorter than the interval between kills, because each new leader resets every lease to its full
- * length.
+ * The lease length. It is shorter than the interval between kills, because each new leader resets
+ * every lease to its full length.
  */
 const lengthMs = 1000;
-/** How long a holder is paused. It must outlast the lease even across a leader change. */
+/**
+ * How long a lock holder is paused. The pause must outlast the lease even across a leader change.
+ */
 const pauseMsMin = 3000;
 const pauseMsMax = 4000;
 /** On average, one acquisition in this many is paused. */

@@ -47,7 +47,10 @@ async function faults(campaign: Campaign): Promise<void> {
   }
 }
 
-/** Copies a node's data directory, lets the node run on, and then restarts it from the copy. */
+/**
+ * Copies a node's data directory, lets the node continue, and then restarts it from the now
+ * outdated copy.
+ */
 async function rollBack(campaign: Campaign, client: Client, nodeIndex: number): Promise<void> {
   const { cluster, scratch, story: reporter } = campaign;
   const directory = dataDirectory(scratch, nodeIndex);

@@ -7,7 +7,7 @@ import { exitWithParent, runInside } from '../support/run-inside.ts';
 import { pause } from '../support/wait.ts';
 import { Network, type Reachability } from './network.ts';
 
-/** Holds the name of the network in which this process was started. */
+/** The environment variable that names the network namespace in which this process was started. */
 const insideVariable = 'DOOZER_DRILL_NETWORK';
 const shortestMs = 200;
 const longestMs = 5000;

@@ -6,7 +6,10 @@ import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, until } from '../support/wait.ts';
 import { SharedDiskHost } from './shared-disk-host.ts';
 
-/** The minimum wait of a node that cannot see whether the previous lock holder is alive. */
+/**
+ * How long a node waits at least before it takes over a data directory whose previous owner may
+ * still be alive.
+ */
 const takeOverMs = limits.lockSilentMs + limits.lockSettleMs;
 /** On a busy machine, merely starting a process can take seconds. */
 const timeoutMs = 30_000;

@@ -42,7 +42,7 @@ export class Campaign {
   readonly addresses: string[] = [];
   /** The number of faults of each kind. */
   readonly faults: Record<string, number> = {};
-  /** Processes that a drill expects to end by themselves. */
+  /** Processes that the drill expects to exit on their own. */
   readonly mayEnd = new Set<Doozerd>();
   #deadlineMs = Number.POSITIVE_INFINITY;
   #baseline = 0;

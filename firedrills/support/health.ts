@@ -41,7 +41,10 @@ export function residentBytes(node: Doozerd): number {
 
 export const formatMib = (bytes: number): string => `${Math.round(bytes / mib)} MiB`;
 
-/** Reads a large file repeatedly. The responses become garbage, which makes the node collect. */
+/**
+ * Reads a large file repeatedly. The responses become garbage, which triggers garbage collection in
+ * the node.
+ */
 async function generateGarbage(address: string): Promise<void> {
   const client = await DoozerClient.connect(address, 10_000);
   const value = Buffer.alloc(256 * 1024, 1);

@@ -158,7 +158,8 @@ export class Scratch {
 }
 
 /**
- * Stays below the ephemeral ports, which an outgoing connection could take while a node is down.
+ * The lowest port to use. The range lies below the ephemeral ports, which an outgoing connection
+ * could take while a node is down.
  */
 const lowestPort = 10_000;
 /**

@@ -41,7 +41,8 @@ export async function startChild(
   const [program = '', ...args] = words;
   const { Descendants } = await import('../agent/supervisor/index.ts');
   const id = randomUUID();
-  // A program under nested locks belongs to all of them.
+  // Append to the inherited value, so that a program under nested locks is found as a descendant of
+  // each.
   const marks = [env['DOOZER_HOLD_ID'], holdMark(id)].filter(Boolean).join(' ');
   return new Promise((started, failed) => {
     const options = { env: { ...env, DOOZER_HOLD_ID: marks }, stdio, detached: true };

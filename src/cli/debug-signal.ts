@@ -3,7 +3,8 @@ const startedWithinMs = 100;
 
 /**
  * Ignores SIGUSR1. By default Node responds by opening a debugger port, through which any local
- * user can run code in this process. Only for our own programs, never for a host of `startNode`.
+ * user can run code in this process. Call this only in `doozer` and `doozerd`, never in an
+ * application that embeds a node.
  */
 export function ignoreDebugSignal(): void {
   process.on('SIGUSR1', () => {});

@@ -84,8 +84,8 @@ const advice: Partial<Record<ErrorCode, string>> = {
 
 /**
  * Formats an error. On a terminal, the description and advice come first, followed by the legacy
- * name, and by our code if that name is `OTHER` or missing. In a file or pipe the name comes first,
- * because scripts match the start of the line.
+ * protocol's error name, and by the error code if that name is `OTHER` or missing. In a file or
+ * pipe the name comes first, because scripts match the start of the line.
  */
 export function errorText(error: ClusterError, isTerminal: boolean): string {
   const { code } = error;
@@ -103,8 +103,8 @@ const extractDenial = (message: string): string =>
   /permission denied.*/s.exec(message)?.[0] ?? 'permission denied';
 
 /**
- * Errors in the caller's path, which get a description in the legacy form `NAME: detail`. The other names stay bare,
- * because scripts branch on them and may compare the whole line.
+ * The path errors, which are printed to a pipe as `NAME: detail`. Other errors are printed as the
+ * name alone, because scripts may compare the whole line.
  */
 const explainedNames: ReadonlySet<LegacyErrorName> = new Set(['BAD_PATH', 'ISDIR', 'NOTDIR']);
 

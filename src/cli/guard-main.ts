@@ -1,5 +1,6 @@
-// Started by the guard shell (guard.ts) after doozer was killed, to end the program and its descendants.
-// Arguments: the program's process group, the id of the hold, and the time until SIGKILL in tenths of a second.
+// Terminates a program that ran under a lock, and its descendants. The guard shell (guard.ts)
+// starts this script if doozer is killed. Arguments: the program's process group, the id in its
+// `DOOZER_HOLD_ID`, and the time until SIGKILL in tenths of a second.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Descendants } from '../agent/supervisor/index.ts';
 import { holdMark } from './child.ts';

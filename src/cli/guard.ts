@@ -48,7 +48,8 @@ export function startGuard({ group, id }: NonNullable<Child['identity']>, graceM
   shell.unref();
   return {
     hurry: () => void shell.stdin.write('\n'),
-    // Kill the guard before its input closes, which would trigger it.
+    // Kill the guard before its input closes, because it would then terminate the program's
+    // processes.
     end: () => void shell.kill('SIGKILL'),
   };
 }

@@ -1,8 +1,8 @@
 const namesMax = 5;
 
 /**
- * Returns the line that tells the operator how to resume the held key spaces, or no line if there
- * are none.
+ * Returns a report line that explains how to resume the key spaces that are suspended ("held")
+ * after a restore, or no line if there are none.
  */
 export function describeHeldSpaces(spaces: readonly string[]): string[] {
   if (spaces.length === 0) return [];

@@ -18,7 +18,7 @@ const pollMsMax = 100;
 /** The properties of a lock or leadership that are needed to run a program under it. */
 export type Hold = Pick<Lock, 'path' | 'token' | 'lease' | 'lost' | 'isLost'>;
 
-/** A program that runs under a hold. */
+/** A program that runs while a lock or leadership is held. */
 type HeldProgram = {
   readonly child: Child;
   /** The program's name, for messages. */
@@ -35,7 +35,7 @@ type ReceivedSignals = {
   readonly stop: AbortSignal;
 };
 
-/** Resolves with the exit status once the hold may be released. */
+/** Resolves with the program's exit status once the lock or leadership can safely be released. */
 export async function untilEnd(
   running: HeldProgram,
   received: ReceivedSignals,
@@ -52,7 +52,10 @@ export async function untilEnd(
   return status.lost;
 }
 
-/** Resolves with the program's status. After a signal it first waits for all descendants, and kills them after the grace. */
+/**
+ * Resolves with the program's exit status. After a signal it first waits for all descendants, and
+ * kills them after the grace period.
+ */
 async function untilFinished(
   running: HeldProgram,
   received: ReceivedSignals,
@@ -70,7 +73,10 @@ async function untilFinished(
   return child.ended;
 }
 
-/** Sends SIGTERM, and SIGKILL before the lease expires. If the hold is already lost, SIGKILL follows at once. */
+/**
+ * Sends SIGTERM, and SIGKILL before the lease expires. If the lock or leadership is already lost,
+ * SIGKILL follows at once.
+ */
 async function endBeforeLease(running: HeldProgram, held: Hold): Promise<void> {
   const { child, graceMs, note, program } = running;
   const leftMs = held.isLost ? 0 : Math.min(graceMs, held.lease.leftMs());
@@ -102,8 +108,8 @@ const getLossReason = ({ lost }: Hold): string =>
   lost.reason instanceof Error ? lost.reason.message : 'it was released';
 
 /**
- * Resolves with `null` when the hold is lost or less than `graceMs` of its lease remains. Never
- * settles once `over` has aborted.
+ * Resolves with `null` when the lock or leadership is lost, or less than `graceMs` of its lease
+ * remains. Never settles once `over` has aborted.
  */
 async function untilLeaseAtRisk(held: Hold, graceMs: number, over: AbortSignal): Promise<null> {
   const signal = AbortSignal.any([held.lost, over]);

@@ -84,8 +84,8 @@ function parseProgram(verb: string, [separator, ...command]: readonly string[]):
 }
 
 /**
- * Acquires the hold, runs the program while forwarding signals to it, and releases the hold.
- * Resolves with the exit status.
+ * Acquires the lock or leadership, runs the program while forwarding signals to it, and then
+ * releases it. Resolves with the exit status.
  */
 export async function runWithHold<H extends Hold>(
   context: CommandContext,
@@ -134,7 +134,7 @@ export async function runWithHold<H extends Hold>(
   }
 }
 
-/** Acquires the hold, giving up after `-t`. */
+/** Acquires the lock or leadership, giving up after `-t`. */
 async function acquire<H extends Hold>(
   { connect, timeoutMs }: CommandContext,
   { name, take }: HoldPlan<H>,
@@ -153,7 +153,9 @@ async function acquire<H extends Hold>(
   }
 }
 
-/** Releases the hold. If the cluster does not respond, the hold ends when its lease expires. */
+/**
+ * Releases the lock or leadership. If the cluster does not respond, it ends when its lease expires.
+ */
 async function release<H extends Hold>(
   { note }: CommandContext,
   plan: HoldPlan<H>,

@@ -19,7 +19,7 @@ export type Signals = {
   readonly take: (handler: (signal: TerminatingSignal) => void) => () => void;
 };
 
-/** For a program that handles signals itself. */
+/** A no-op implementation, for a program that handles signals itself. */
 export const noSignals: Signals = {
   interrupted: new AbortController().signal,
   take: () => () => undefined,

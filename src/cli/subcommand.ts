@@ -41,9 +41,9 @@ export type CommandContext = {
   /** `-length` and `-grace`, or `null` if not given. */
   readonly lengthMs: number | null;
   readonly graceMs: number | null;
-  /** `-force`. */
+  /** True if `-force` was given. */
   readonly isForced: boolean;
-  /** `-json`. */
+  /** True if `-json` was given. */
   readonly isJson: boolean;
   /** Prints `plain` unchanged or, with -json, `value` on one line. Throws like `Terminal.write`. */
   readonly print: (plain: string | Uint8Array, value: Json) => Promise<void>;

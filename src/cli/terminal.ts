@@ -154,7 +154,8 @@ const toWriteError = (error: NodeJS.ErrnoException): Error =>
 /** Settles with `work`, or resolves with `null` as soon as the user presses Ctrl-C. */
 export async function orInterrupted<T>(terminal: Terminal, work: Promise<T>): Promise<T | null> {
   if (terminal.interrupted.aborted) {
-    // Its outcome is ignored, but an unhandled rejection would end the process.
+    // The result of `work` is ignored after Ctrl-C, but an unhandled rejection would end the
+    // process.
     work.catch(() => undefined);
     return null;
   }

@@ -258,7 +258,7 @@ web     /config/**  /services/web     2h5m ago   10.0.0.7
   });
 });
 
-it('a real node enforces added permissions until removal, and rejects "add" without a read-write secret', async () => {
+it('a real node enforces a client\'s permissions until it is removed, and rejects "access add" without a read-write secret', async () => {
   const town = new TestNodes();
   try {
     const [node, open] = await Promise.all([

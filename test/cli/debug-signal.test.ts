@@ -6,7 +6,7 @@ import { FakeCluster } from '../client/fake-cluster.ts';
 import { serve } from '../client/fake-server.ts';
 import { startProgram } from './program.ts';
 
-// A debugger that opens by mistake takes a free port.
+// If a debugger opens by mistake, it listens on a free port instead of the default one.
 const NODE_OPTIONS = '--debug-port=0';
 const until = (check: () => void) => vi.waitFor(check, 20_000);
 
@@ -44,7 +44,7 @@ test.runIf(process.platform === 'linux')(
     };
     await until(() => {
       const children = spawnSync('ps', ['-o', 'pid=', '--ppid', `${child.pid}`]).stdout.toString();
-      // The guard ignores it; the user's program keeps the default.
+      // The guard shell ignores SIGUSR1, while the user's program keeps the default action.
       expect(children.trim().split(/\s+/).map(ignoresUsr1).sort()).toEqual([false, true]);
     });
     child.kill('SIGUSR1');

@@ -47,7 +47,7 @@ describe('doozer del -recursive', () => {
     expect(await run(['/d/'], answer('y\n'))).toEqual(yes);
     expect(questions).toEqual(new Array(2).fill('Delete 20 files at /d? [y/N] '));
     expect(deletions()).toBe(20);
-    // One entry deletes the files, and two open and close the session.
+    // One log entry deletes the files, and two more open and close the session.
     expect(cluster.state.appliedIndex - entries).toBe(3);
     expect(cluster.textAt('/e')).toBe('');
   });

@@ -18,7 +18,7 @@ it.each([
   ['-tlscert a -tlscert b -tlscert c -tlskey a -tlskey b', 'got 3 -tlscert and 2 -tlskey'],
   ['-tlscert a -tlskey a -tlskey b', 'got 1 -tlscert and 2 -tlskey'],
   ['-tlscert a', 'must be given together'],
-  // The first pair is read too.
+  // Every certificate is read, so a missing first one is reported even if the last one is valid.
   [
     `-tlscert missing.pem -tlscert ${pemFile('node')} -tlskey ${pemFile('node-key')}`,
     'missing.pem',

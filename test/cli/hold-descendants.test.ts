@@ -20,7 +20,10 @@ beforeEach(async () => {
 
 const loop = 'echo "pid $$"; while :; do sleep 0.05; done 2>/dev/null';
 const stubborn = `trap 'echo TERM' TERM; ${loop}`;
-/** One child in the program's group, one in another session without the environment, and an orphan in another session. */
+/**
+ * A script that starts three descendants: one in the program's process group, one in another
+ * session with an empty environment, and an orphan in another session.
+ */
 const family = 'sh -c "$0" & env -i setsid sh -c "$0" & (setsid sh -c "$0" &); wait';
 
 const systems = [

@@ -309,7 +309,7 @@ describe('doozer lease', () => {
     for (const act of ['show', 'revoke', 'keep']) {
       const { errors, status } = await said('lease', act, id);
       expect(status).toBe(1);
-      // Only `revoke` reports the state machine's own text.
+      // Only `lease revoke` prints the error text that comes from the state machine.
       const reason =
         act === 'revoke'
           ? 'is not there: it ended, or never was'

@@ -30,7 +30,7 @@ describe('doozer keys', () => {
     expect([many.length, many.at(-2)]).toEqual([25_001, '1000000025003']);
   });
 
-  it('prints the status of one space or of all spaces', async () => {
+  it('prints the status of one key space or of all key spaces', async () => {
     expect((await run('keys')).errors).toContain('there are no key spaces');
     await run('keys orders');
     await run('keys -form short -n 5 invoices');
@@ -48,7 +48,7 @@ orders    uuid   1     -     no end
     expect(none.errors).toContain('there is no key space order; existing spaces: invoices, orders');
   });
 
-  it('shows a held space, and resumes it with -begin', async () => {
+  it('shows that a key space is suspended ("held"), and resumes it with -begin', async () => {
     await run('keys -form short -n 5 invoices');
     cluster.state = keysInNextEpoch(cluster.state, 2, null);
     expect(await output('keys')).toMatch(/^invoices +short +1 +held/m);

@@ -248,7 +248,7 @@ test('status is degraded if two clusters have the same name', () => {
   expect(found.problems[0]?.cause).toContain('another one called "t" responds at n1:1');
 });
 
-test('status is unhealthy for a superseded cluster', () => {
+test('status is unhealthy for a cluster that a newer epoch has superseded', () => {
   const superseded = { name: 'superseded', cause: 'c', next: 'n' };
   const found = summariseCluster(
     createSurvey(health(0, { alarms: [superseded] }), health(1), health(2)),
@@ -280,7 +280,7 @@ describe('finding a member', () => {
     expect(findMember('DB1.example', [...three, usual]).id).toBe(idD);
   });
 
-  test('prefers the likely member if two share an address', () => {
+  test('prefers the member that fits the command if two members share an address', () => {
     const gone = member(idC, 1, { part: 'spare', silentMs: 7000 });
     const both = [gone, ...three.slice(0, 2)];
     expect(findMember('n1:1', both, (one) => !isUnresponsive(one)).id).toBe(idB);
@@ -397,7 +397,7 @@ describe('on a real cluster', () => {
       status: 2,
       errors: `Error: ${led.leader} is not a voter, so it cannot become the leader\n`,
     });
-    // Promote into an occupied slot.
+    // Promote the node into a slot that another voter occupies.
     const [instead] = await json('promote', led.leader, '2');
     expect(instead).toMatchObject({ slot: '2', voters: 2 });
     expect(instead.instead).not.toBeNull();

@@ -9,12 +9,12 @@ import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 import { doozerdLines, doozerLines, traces } from './random-lines.ts';
 
-/** `npm run test:random-lines` raises this to ten thousand. */
+/** The number of command lines to try. `npm run test:random-lines` raises it to ten thousand. */
 const numRuns = Number(process.env['RANDOM_LINES'] ?? 200);
 const timeoutMs = 60_000 + numRuns * 400;
 /** A command that is still running after this long is assumed to be blocking, and gets Ctrl-C. */
 const waitMs = 60;
-/** Longer than connecting plus one request timeout. */
+/** The time within which a command must exit: longer than connecting plus one request timeout. */
 const endMs = 15_000;
 
 let town: TestNodes;

@@ -81,7 +81,7 @@ describe('the history checker of the drills', () => {
     expect(foreign.violatedRule()).toBe('exactlyOnce');
   });
 
-  it('matches each delete to a revision, although its response names none', () => {
+  it('matches each delete to a revision, although a delete response contains no revision', () => {
     const builder = new HistoryBuilder();
     for (const told of [wrote(null), unknown]) {
       builder.addChange('delete');
@@ -99,7 +99,7 @@ describe('the history checker of the drills', () => {
     expect(extra.violatedRule()).toBe('exactlyOnce');
   });
 
-  it('requires each rejection to have its own revision, from before the response', () => {
+  it('requires each rejected write to consume its own revision before its response arrives', () => {
     const late = new HistoryBuilder();
     late.record(set('c', 2), mismatch);
     late.record(set('d'), wrote(late.addChange('set', 'd')));

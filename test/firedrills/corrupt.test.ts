@@ -39,7 +39,7 @@ async function logAfterFlip(disk: MemoryDisk, byte: number): Promise<string[]> {
   return logger.told.map(({ message }) => message);
 }
 
-test('corruption is detected in every record of a sync that the ring lists', async () => {
+test('the log detects corruption in every record that the drill may choose to corrupt', async () => {
   const { length } = completeRecords(readSegment(await threeSyncs()));
   expect(length).toBe(6);
   for (let i = 0; i < length; i++) {
@@ -53,7 +53,7 @@ test('corruption is detected in every record of a sync that the ring lists', asy
   }
 });
 
-test('a last sync without a slot is excluded, because it counts as a torn tail', async () => {
+test('the drill skips records whose sync was never completed, because recovery treats them as a torn tail', async () => {
   const disk = await threeSyncs();
   const whole = completeRecords(readSegment(disk));
   const bytes = readSegment(disk);

@@ -1,4 +1,5 @@
-// Everything that a release stored opens completely. All tests that need the recorded ports are in this file.
+// The current build reads all the data that earlier releases stored. All tests that need the ports
+// recorded in that data are in this file.
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
@@ -23,7 +24,9 @@ function open(cluster, port, folder, flags = '') {
   return sandbox.client(`127.0.0.1:${port}`);
 }
 
-/** Excludes the files that nodes rewrite when they start, and the one of a session that was left to expire. */
+/**
+ * Excludes the files that nodes rewrite when they start, and the file of a session that expires.
+ */
 const isStable = (path) => !/^\/(ctl\/(node|cal|seen|ns)|session)\//.test(path);
 
 /** Every file with its metadata, in the format of `expected-*-files.txt`. */
@@ -132,7 +135,7 @@ describe('the formats that 0.2.0 added', () => {
     }
   });
 
-  it('a replica serves its own copy, and then follows the cluster', async () => {
+  it('a replica serves reads from its stored state, and then follows the cluster', async () => {
     const address = '127.0.0.1:15151';
     sandbox.start(
       'current',
@@ -150,7 +153,7 @@ describe('the formats that 0.2.0 added', () => {
     expect((await replica.get('/new')).text()).toBe('x');
   });
 
-  it('a gateway routes by its table file while the cluster is down', async () => {
+  it('a gateway routes requests from its cached service table while the cluster is down', async () => {
     const instance = createServer((request, response) => response.end(request.url));
     await once(instance.listen(15160, '127.0.0.1'), 'listening');
     onTestFinished(() => instance.close());
@@ -170,7 +173,7 @@ describe('the formats that 0.2.0 added', () => {
     }
   });
 
-  it('the node of a second epoch has its files and keys', async () => {
+  it('a node whose cluster has started a second epoch has its files and keys', async () => {
     const client = await open('full', 15154, 'successor');
     await expectFiles(client, 'successor');
     await expectHigherKeys(client, 'successor');
@@ -196,7 +199,7 @@ describe('the formats that 0.2.0 added', () => {
   it.each([
     ['store-plain', ''],
     ['store-encrypted', ` ${key}`],
-  ])('%s has an earlier revision of a file', async (store, flags) => {
+  ])('an earlier revision of a file can be read from %s', async (store, flags) => {
     const early = sandbox.read(`expected-${store}-early.rev`).trim();
     const read = async (at) =>
       (await sandbox.run('current', `doozer backup get${flags}${at} ${store} /${store}/moment`))
@@ -204,7 +207,7 @@ describe('the formats that 0.2.0 added', () => {
     expect([await read(` -at ${early}`), await read('')]).toEqual(['early', 'late']);
   });
 
-  it('a node continues its encrypted backup', async () => {
+  it('a node continues to write to an encrypted backup that 0.2.0 created', async () => {
     const client = await open('full', 15150, 'full', `-backup store-encrypted ${key}`);
     await client.set('/new', 'continued');
     await eventually(async () => {
@@ -216,21 +219,24 @@ describe('the formats that 0.2.0 added', () => {
   it.each([
     ['keep-plain', ''],
     ['keep-encrypted', ` ${key}`],
-  ])('%s is loaded with modes, times and links', async (store, flags) => {
-    const line = `doozer run -local -state state -keep kept=${store}${flags} shop --`.split(' ');
-    const program = 'console.log("program started"); setInterval(() => {}, 1000)';
-    const run = sandbox.start('current', [...line, process.execPath, '-e', program]);
-    await eventually(() => expect(run.output).toMatch(/^program started/m));
-    const found = readdirSync(sandbox.path('kept'), { recursive: true }).flatMap((name) => {
-      if (name.startsWith('.doozer')) return [];
-      const path = join(sandbox.path('kept'), name);
-      const stat = lstatSync(path);
-      const entry = `${(stat.mode & 0o777).toString(8)} ./${name}`;
-      if (stat.isDirectory()) return [`d ${entry} `];
-      if (stat.isSymbolicLink()) return [`l ${entry} ${readlinkSync(path)}`];
-      const time = Math.floor(stat.mtimeMs / 1000);
-      return [`f ${entry} `, `${time} ${sha256(readFileSync(path))}  ./${name}`];
-    });
-    expect(found.sort()).toEqual(sandbox.lines(`expected-${store}.txt`).sort());
-  });
+  ])(
+    'the saved directory in %s is loaded with its file modes, times and links',
+    async (store, flags) => {
+      const line = `doozer run -local -state state -keep kept=${store}${flags} shop --`.split(' ');
+      const program = 'console.log("program started"); setInterval(() => {}, 1000)';
+      const run = sandbox.start('current', [...line, process.execPath, '-e', program]);
+      await eventually(() => expect(run.output).toMatch(/^program started/m));
+      const found = readdirSync(sandbox.path('kept'), { recursive: true }).flatMap((name) => {
+        if (name.startsWith('.doozer')) return [];
+        const path = join(sandbox.path('kept'), name);
+        const stat = lstatSync(path);
+        const entry = `${(stat.mode & 0o777).toString(8)} ./${name}`;
+        if (stat.isDirectory()) return [`d ${entry} `];
+        if (stat.isSymbolicLink()) return [`l ${entry} ${readlinkSync(path)}`];
+        const time = Math.floor(stat.mtimeMs / 1000);
+        return [`f ${entry} `, `${time} ${sha256(readFileSync(path))}  ./${name}`];
+      });
+      expect(found.sort()).toEqual(sandbox.lines(`expected-${store}.txt`).sort());
+    },
+  );
 });

@@ -21,7 +21,7 @@ async function migrate(store) {
   expect(await encrypt(`${key} ${store}`)).toMatchObject({ code: 0, out: '' });
 }
 
-it('a backup that got its key later is readable only after `backup encrypt`', async () => {
+it('a backup that was started without encryption and given a key later is readable only after `backup encrypt`', async () => {
   const refused = (reason) => ({ code: 2, out: '', err: expect.stringMatching(reason) });
   expect(await encrypt(`${key} -yes store-plain`)).toMatchObject(refused(/is not encrypted/));
   rmSync(sandbox.path('store-plain/doozer-backup'));
@@ -41,7 +41,7 @@ it('a backup that got its key later is readable only after `backup encrypt`', as
   }
 });
 
-it('a kept directory that got its key later is loaded only after `backup encrypt`', async () => {
+it('a -keep directory that was saved without encryption and given a key later is loaded only after `backup encrypt`', async () => {
   writeFileSync(sandbox.path('keep-plain/doozer-run'), sandbox.read('keep-encrypted/doozer-run'));
   const line = `doozer run -local -state state -keep kept=keep-plain ${key} shop --`.split(' ');
   const program = 'console.log("program started"); setInterval(() => {}, 1000)';

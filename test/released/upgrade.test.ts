@@ -67,13 +67,14 @@ describe.concurrent.each(releases)('a cluster of $version', ({ version, behaviou
     const program = await startProgram(await releasedLibrary(sandbox.install(version)), addresses);
     onTestFinished(program.close);
     const progress = async () => {
-      // More than the 64 entries after which the nodes compare the digests of their states.
+      // Write more than 64 entries, the interval at which the nodes compare the digests of their
+      // states.
       await Promise.all(Array.from({ length: 70 }, (_, i) => client.set(`/files/${i}`, 'x')));
       const count = program.written.length;
       await eventually(() => expect(program.written.length).toBeGreaterThan(count));
     };
 
-    // The leader is last, and one node is rolled back in between.
+    // The leader is upgraded last, and one node is rolled back in between.
     const current = (await sandbox.run('current', 'doozer -v')).out.match(/\d\S+/)[0];
     for (const step of ['1 current', '2 current', `1 ${version}`, '1 current', '0 current']) {
       const [i, to] = step.split(' ');

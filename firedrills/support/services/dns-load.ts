@@ -68,7 +68,8 @@ export class DnsLoad {
     const answers = answer.readUInt16BE(6);
     const question = this.#pending.get(answer.readUInt16BE(0));
     if (code === 3 || (code === 0 && answers === 0)) this.negative++;
-    // Any other code means that this gateway does not know, and a resolver would try the next one.
+    // Any other response code means that this gateway has no answer, so a resolver would try the
+    // next one.
     else if (code === 0 && question !== undefined) question.isAnswered = true;
   }
 }

@@ -91,7 +91,6 @@ export function closestName(text: string, names: readonly string[]): string | nu
   return first?.name ?? null;
 }
 
-/** Returns the Levenshtein distance between two strings. */
 function levenshteinDistance(a: string, b: string): number {
   let previousRow = Array.from({ length: b.length + 1 }, (_, i) => i);
   for (let i = 1; i <= a.length; i++) {

@@ -20,7 +20,7 @@ import type { CommandContext } from '../subcommand.ts';
 import { parseClientName } from './arguments.ts';
 import { closestName, listNamedClients } from './clients.ts';
 
-/** The random part of a secret, which is written in hex after the name. */
+/** The size of the random part of a secret, which follows the client's name in hex. */
 const secretBytes = 16;
 
 /**
@@ -56,7 +56,8 @@ export async function renew(context: CommandContext, text: string): Promise<void
     );
   }
   const { secret, hash } = generateSecret(name);
-  // The last recorded connection used a secret that now becomes the old one.
+  // Record the last connection as a use of the old secret, because the secret that it used is being
+  // replaced.
   const before = seen && { ...seen, old: { at: seen.at, address: seen.address } };
   await writeSecrets(client, stored, [...entry.secrets, hash], before);
   await context.print(`${secret}\n`, { name, secret });

@@ -136,8 +136,8 @@ function parseExportedFile(line: string): ExportedFile | null {
 }
 
 /**
- * The outcome is `kept` if a file already exists at the path, and `left` if the file is in /ctl or
- * had a lease.
+ * The result of writing one file. The outcome is `kept` if it was skipped because the path exists,
+ * and `left` if it was skipped because it is in /ctl or had a lease.
  */
 type PutResult = {
   readonly path: string;

@@ -1,4 +1,4 @@
-// Shared by `doozerd restore` and `doozer backup get`.
+// The `-at` parser and the progress reporter that `doozerd restore` and `doozer backup get` share.
 import type { RestoreTarget } from '../../server/backup/index.ts';
 import type { CliError } from '../cli-error.ts';
 import { parseTimestamp } from './timestamp.ts';

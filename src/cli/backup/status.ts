@@ -76,7 +76,7 @@ export function summariseBackup({ best, answers: rows }: Survey): BackupStatus {
     behindMs: known?.behindMs ?? null,
     copiedBy: working?.address ?? null,
     proved: toIsoTime(proofs[0]?.provedMs ?? null),
-    // Only the copier that ran the restore knows its duration.
+    // Only the node that ran the test restore knows how long it took.
     restoreMs: proofs.find(({ restoreMs }) => restoreMs !== null)?.restoreMs ?? null,
     keyFingerprint: known?.keyFingerprint ?? null,
     problems,

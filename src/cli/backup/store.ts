@@ -13,7 +13,8 @@ export const init: BackupAction = {
     const { store } = backupStore;
     const { clustersWithData, initStore } = await import('../../server/backup/index.ts');
     const { supportsExclusiveClaims, verifyStore } = await import('../../io/object-store/index.ts');
-    // Read first, because an unreachable store gives a clearer error on a read than on a claim.
+    // Read first, because an unreachable store gives a clearer error on a read than on a
+    // conditional write.
     await store.read('doozer-backup');
     await verifyStore(store);
     const marker = await initStore(backupStore, await supportsExclusiveClaims(store));

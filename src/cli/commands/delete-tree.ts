@@ -12,13 +12,14 @@ type ListedFile = { readonly path: string; readonly revision: number };
 /** The maximum number of concurrently changed files that the error message lists. */
 const reportedPathsMax = 10;
 /**
- * The maximum number of consecutive listings that may lose their revision without returning a file.
+ * How many times in a row a listing may fail because its revision was compacted before it returned
+ * a file.
  */
 const attemptsMax = 5;
 
 /**
- * Deletes the files at and below `given`, each only if it is unchanged since the listing. No file
- * may be newer than `guard`.
+ * Deletes the files at and below the path `given`, each only if it is unchanged since it was
+ * listed. Deletes nothing if a file is newer than the revision `guard`.
  */
 export async function deleteTree(
   context: CommandContext,
@@ -72,8 +73,9 @@ export async function deleteTree(
 const formatFileCount = (count: number): string => `${count} file${count === 1 ? '' : 's'}`;
 
 /**
- * Lists the files at and below `path`, except the cluster's own. If the listing loses its revision, it
- * resumes at a later one: each file is deleted under its own guard, so they need no common revision.
+ * Lists the files at and below `path`, except the cluster's own. If the listing's revision is
+ * compacted, it resumes at a later one. That is safe because each delete checks the revision of its
+ * own file.
  */
 async function listFiles(
   client: Client,

@@ -22,7 +22,8 @@ export async function printPastFiles(
 ): Promise<number> {
   const { isJson, note, terminal } = context;
   const client = await context.connect();
-  // The first page pins the revision, which a busy cluster would otherwise compact before the walk.
+  // Fetch the first page now to pin the revision, which a busy cluster could otherwise compact
+  // before the listing starts.
   const listing = client.walk(path);
   const first = await listing.next();
   const to = listing.at ?? 0;

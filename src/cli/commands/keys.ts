@@ -111,7 +111,7 @@ type KeySpaceStatus = {
   readonly space: string;
   readonly form: string;
   readonly sets: number;
-  /** `null` for a space that has no counter and no limit. */
+  /** The next key, or `null` if the key space has no counter and no limit. */
   readonly next: number | null;
   readonly left: number | null;
   readonly held: boolean;

@@ -8,7 +8,10 @@ import { parseLease } from '../numbers.ts';
 import type { TerminatingSignal } from '../signals.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
-/** Keep-alives per lease length, so that the lease survives two late ones in a row. */
+/**
+ * The number of keep-alives sent per lease length, so that the lease survives two late ones in a
+ * row.
+ */
 const keepAlivesPerLength = 3;
 /** The delay before retrying a keep-alive that failed. */
 const retryDelayMs = 200;

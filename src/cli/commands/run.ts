@@ -287,8 +287,8 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
   }
   const restartCommand = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   createStateDirectory(folder);
-  // Write the order first, so that a successor still finds it if this supervisor is killed while
-  // starting.
+  // Write the "run" request to the state directory first, so that a replacement supervisor still
+  // finds it if this one is killed while starting.
   if (!isSuccessor() && !isSupervised(folder)) folder.write('order', 'run');
   if (!(await execInitShell(restartCommand))) {
     const hint = 'start the container with --init, or use Node 22.15 or later';
@@ -320,7 +320,8 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
     },
   )
     .catch((error: unknown) => {
-      // For example, the store belongs to another run.
+      // Report a rejected configuration, such as a store that belongs to another run, as a
+      // command-line error.
       if (!(error instanceof ClusterError)) throw error;
       throw new CliError(`Error: ${error.message}`);
     })

@@ -75,7 +75,10 @@ async function checkEmptyBody(client: Client, path: string, guard: number): Prom
   return `doozer: warning: standard input was empty, so ${path} is now empty; "doozer history -at ${file.revision} ${path}" prints its previous value`;
 }
 
-/** A client may have permission to write a file but not to read it. */
+/**
+ * Returns the file's metadata if the client may read it. A client may have permission to write a
+ * file but not to read it.
+ */
 const statIfAllowed = (client: Client, path: string) =>
   client.stat(path).catch((error: unknown) => {
     if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return null;

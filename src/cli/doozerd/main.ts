@@ -46,7 +46,7 @@ export async function doozerd(
 ): Promise<number> {
   const terminal = escaping(raw);
   try {
-    // An internal command that only a node starts.
+    // `doozerd copier` is an internal command: a node starts it to write the backup.
     if (argv[0] === 'copier') {
       const { runCopier } = await import('../../server/daemon/index.ts');
       runCopier();

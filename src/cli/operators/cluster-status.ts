@@ -158,8 +158,8 @@ export function summariseCluster({ best, answers }: Survey): ClusterStatus {
 }
 
 /**
- * Returns true if the node shares no member with `best`. Two clusters were then bootstrapped, and
- * clients may reach either.
+ * Returns true if the node shares no member with the node `best`. That means that two separate
+ * clusters were bootstrapped, and clients may reach either.
  */
 const belongsToOtherCluster = (best: Health, { members }: Health): boolean =>
   members.length > 0 && !members.some(({ id }) => best.members.some((one) => one.id === id));
@@ -250,7 +250,8 @@ function adviceForAlarm(
   const named = votersNamedBy(name, view);
   const silent = members.filter(({ node, reason }) => reason !== null && named.includes(node));
   const replaced = silent.filter((one) => isReplaced(one, members));
-  // `replaced` is also empty if the voter responds to us and only the leader cannot reach it.
+  // Keep the alarm's own advice unless all unresponsive voters were replaced. Both lists are empty
+  // if the voter responds to this command and only the leader cannot reach it.
   const others = replaced.length === 0 || replaced.length < silent.length ? [next] : [];
   return [...replaced.map(kickAdvice), ...others].join('; ');
 }

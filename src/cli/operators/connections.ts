@@ -75,7 +75,7 @@ export async function sampleConnections(
 const connectionKey = ({ address, port }: ConnectionReport): string => `${address} ${port}`;
 
 function requestRate(now: ConnectionReport, earlier: ConnectionReport | null): number {
-  // A younger connection on the same port is a different one.
+  // If the earlier sample shows a longer open time, the port has been reused by a new connection.
   const since = earlier !== null && earlier.openMs <= now.openMs ? earlier : null;
   const ms = Math.max(sampleMs, now.openMs - (since?.openMs ?? 0));
   return ((now.requests - (since?.requests ?? 0)) * 1000) / ms;

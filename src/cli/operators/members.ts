@@ -22,7 +22,7 @@ const defaultChangeTimeoutMs = 15_000;
 const pollIntervalMs = 100;
 /** A progress message is printed after this long. */
 const noteAfterMs = 2000;
-/** Longer than an election takes. */
+/** How long to wait for a leader. This is longer than an election takes. */
 const leaderWithinMs = 5000;
 
 /**

@@ -40,7 +40,10 @@ export async function withNodeClient<T>(
   }
 }
 
-/** Limits discovery. Each round queries the members and replicas that the previous round named. */
+/**
+ * The maximum number of discovery rounds. Each round queries the members and replicas that the
+ * previous round named.
+ */
 const roundsMax = 8;
 
 /**

@@ -4,7 +4,10 @@ import { CliError, status } from '../cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { runUsageError } from './usage-error.ts';
 
-/** `-choose`: answers the supervisor's open question about a kept directory. */
+/**
+ * Implements `-choose`: tells a waiting supervisor which version of the data to use for its `-keep`
+ * directory.
+ */
 export async function choose(
   context: CommandContext,
   folder: RunDirectory,

@@ -18,7 +18,7 @@ export type ClusterRunState = {
   }[];
 };
 
-/** Short, because a user is waiting for the status. */
+/** The connection timeout. It is short, because a user is waiting for the status. */
 const openTimeoutMs = 1500;
 
 /** Runs `work` with a short-lived client. @throws ClusterError */

@@ -81,7 +81,10 @@ export async function createDataSync(
   return new Keeping(folder, { ...plan, places });
 }
 
-/** Returns the path in the form that saves use: relative, with one character per byte. */
+/**
+ * Converts an `-exclude` path to the form that is stored in a saved directory: relative, with one
+ * character per byte.
+ */
 function parseExcluded(text: string): string {
   const path = normalize(text).replace(/\/+$/, '');
   if (isAbsolute(text) || ['.', '..'].includes(path.split('/')[0] ?? '') || /[*?]/.test(path)) {
@@ -109,8 +112,8 @@ function parseSaveCommands(flags: CommandContext['flags'], isStored: boolean) {
 }
 
 /**
- * Checks that no kept directory contains another one, its own store or the run's state, and that
- * stores are not shared.
+ * Checks that no `-keep` directory contains another one, its own store or the run's state, and that
+ * no two share a store.
  */
 function checkKeptDirectories(places: readonly KeptDirectorySpec[], folder: RunDirectory): void {
   const stateDirectory = resolveExisting(folder.path);
