@@ -2,7 +2,10 @@
 import type { KeyForm } from '../base/index.ts';
 import { Violation } from './witness.ts';
 
-/** Each key space is named after its form, and keys of different forms never collide. */
+/**
+ * The keys issued so far. A run uses one key space for each key format (`KeyForm`), named after the
+ * format, so keys of different formats never collide.
+ */
 export class IssuedKeys {
   readonly #issued = new Set<string | number>();
   #firstDuplicate: string | null = null;

@@ -1,5 +1,5 @@
-// Short-lived clients that take keys of every form. A cluster restored from backup must never issue
-// one of these keys again.
+// Short-lived clients that request unique keys in every format. A cluster restored from backup must
+// never issue one of these keys again.
 import { ClusterError, type KeyForm, keyForms } from '../base/index.ts';
 import { path } from '../core/paths/index.ts';
 import type { TreeState } from '../core/tree/index.ts';
@@ -40,8 +40,8 @@ export async function checkIssuesKeys(
   first: TreeState,
   isAnother: boolean,
 ): Promise<void> {
-  // Skip the forms whose counters start again: a key space too recent to be in the backup, and the
-  // counters of a new cluster.
+  // Skip the key formats whose counters restart: those whose key space is too recent to be in the
+  // backup, and all counters of a new cluster.
   const isKnown = (form: KeyForm): boolean =>
     form === 'uuid' ||
     (!isAnother && (form === 'number' || first.files.has(path('/ctl/keys/short'))));

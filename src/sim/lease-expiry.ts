@@ -8,11 +8,14 @@ import { Violation } from './witness.ts';
 const slowestRate = 0.8;
 /** The time allowed to commit the expiry. */
 const endedWithinMs = 1000;
-/** How long each leader stays while leases with deadlines remain: less than the shortest lease. */
+/**
+ * How long each node stays leader while leases with replicated deadlines remain. It is less than
+ * the shortest lease.
+ */
 const tenureMs = 700;
 /**
- * The minimum time that one leader's tenure takes off a deadline, allowing for a slow clock and for
- * losing the time since the last entry.
+ * The minimum amount by which each leader's tenure brings a lease closer to expiry. It allows for a
+ * slow clock, and for the time since the last log entry being lost at a leader change.
  */
 const progressMs = 250;
 
@@ -37,7 +40,7 @@ export async function checkLeasesExpire(
     return all.filter(({ session }) => session === null);
   };
   const lengthMs = Math.max(0, ...remaining().map((lease) => lease.lengthMs));
-  // A follower may still repeat a keep-alive.
+  // A follower may still retry a keep-alive request, which would extend the lease.
   const repeatedMs = Math.min(lengthMs, limits.requestTimeoutMs);
   const longestMs = (lengthMs + repeatedMs) / slowestRate + endedWithinMs;
 

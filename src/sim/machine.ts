@@ -48,7 +48,7 @@ export type MachineDeps = {
   readonly failed: (violation: unknown) => void;
   /** The backup store, or `null` if the run has no backup. */
   readonly store: SimStore | null;
-  /** Receives the copier's status reports. */
+  /** Receives the status reports of the node's backup copier. */
   readonly copied: (report: CopyReport) => void;
 };
 
@@ -78,7 +78,7 @@ export class Machine {
   #watched: ObservedInstance | null = null;
   /** The number of process starts. */
   starts = 0;
-  /** The attach addresses of its last start. */
+  /** The addresses of other nodes (the `-a` flag) that the last process was started with. */
   attach: readonly string[] = [];
   #retired = false;
   #instanceCount = 0;
@@ -105,7 +105,7 @@ export class Machine {
     return this.#watched?.name.node ?? null;
   }
 
-  /** The identity of the current node instance, as the witness knows it. */
+  /** The identity of the current node instance, as reported to the checkers. */
   get life(): InstanceId | null {
     return this.#watched?.name ?? null;
   }
@@ -127,8 +127,8 @@ export class Machine {
   }
 
   /**
-   * The furthest that any of its processes was ahead of simulated time. A slow process reads a
-   * later clock.
+   * The furthest that the clock of any of its processes ran ahead of simulated time. Clocks run
+   * ahead because each clock reading costs time on a slow machine.
    */
   get aheadMs(): number {
     this.#aheadMs = Math.max(this.#aheadMs, this.#process?.aheadMs ?? 0);
@@ -227,7 +227,7 @@ export class Machine {
     this.#process?.jump(ms);
   }
 
-  /** Reports state changes to the witness. Called between actions. */
+  /** Reports the node's state changes to the checkers. Called between simulator actions. */
   observe(): void {
     const watched = this.#watched;
     if (watched === null) return;

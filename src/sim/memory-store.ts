@@ -16,7 +16,10 @@ export type MemoryStore = ObjectStore & {
   fault: (call: StoreCall, name: string) => StoreFault | Promise<StoreFault>;
   /** The total capacity in bytes. */
   roomBytes: number;
-  /** If true, a claim overwrites an existing object, as it does on some servers. */
+  /**
+   * If true, `claim` (create only if absent) overwrites an existing object, as it does on some
+   * servers.
+   */
   overwrites: boolean;
 };
 

@@ -2,7 +2,10 @@ import type { PeerLinks } from '../io/interfaces/index.ts';
 import type { SimProcess } from './process.ts';
 import type { InstanceId, Witness } from './witness.ts';
 
-/** Wraps a node's links so that the witness sees every frame that it sends or receives. */
+/**
+ * Wraps a node's peer links so that the checkers observe every frame that the node sends or
+ * receives.
+ */
 export function observedLinks(
   links: PeerLinks,
   name: InstanceId,

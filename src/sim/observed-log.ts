@@ -1,7 +1,7 @@
 import type { LogStore } from '../io/interfaces/index.ts';
 import type { InstanceId, Witness } from './witness.ts';
 
-/** Wraps a log so that the witness sees every save. */
+/** Wraps a node's log store so that the checkers observe every write to it. */
 export const observedLog = (log: LogStore, name: InstanceId, witness: Witness): LogStore => ({
   save: async (batch) => {
     witness.saving(name, batch);

@@ -16,8 +16,8 @@ const smallSegments = {
 const largeSegments = { ...smallSegments, segmentBytes: 2 ** 21, firstSegmentBytes: 2 ** 21 };
 
 /**
- * Chosen by seed. With tiny slices and pages, even the small trees of a run make reads pause and
- * pin their revisions.
+ * The server's read limits, one set of which is chosen by seed. Tiny scan slices and pages make
+ * reads yield and pin their revisions even on the small trees of a run.
  */
 const readLimits = [
   {},
@@ -43,7 +43,8 @@ export function getNodeOptions({ seed, shape, steps, loss }: Plan): InstanceOpti
     minVoters: shape.minVoters,
     secrets: { rw: '', ro: '' },
     version: 'sim',
-    // Runs last seconds, so in half of them every lease counts as long.
+    // A run lasts only seconds, so half of the runs lower the threshold for long leases until it
+    // covers every lease.
     timing: seed % 2 === 0 ? shape.timing : { ...shape.timing, longLeaseMsMin: 1000 },
     promoteAfterMs: 200,
     wal: steps.some(({ kind }) => kind === 'overrule') ? largeSegments : smallSegments,

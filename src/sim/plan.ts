@@ -75,9 +75,9 @@ export type RunShape = {
   /** The index of the machine whose disk may lose durable data, if any. */
   readonly bad: number | null;
   readonly lengthMs: number;
-  /** If true, only a bare majority recovers after the faults. */
+  /** If true, only a bare majority of the machines is healed when the fault phase ends. */
   readonly bareCore: boolean;
-  /** If true, the machines outside that majority keep running for a while, partly partitioned. */
+  /** If true, the machines that are not healed keep running for a while, partly partitioned. */
   readonly halfCut: boolean;
 };
 
@@ -257,8 +257,8 @@ function drawThrottles(seed: number, { lengthMs }: RunShape): PlanStep[] {
 }
 
 /**
- * Adds an `overrule` step to some runs that have a bad disk and time for three elections. Uses a
- * separate PRNG.
+ * Adds an `overrule` step, in which a leader replaces another node's log tail, to some runs that
+ * have a corruptible disk and time for three elections. Uses a separate PRNG.
  */
 function drawOverrule(seed: number, { voters, bad, lengthMs }: RunShape): PlanStep[] {
   const prng = createPrng(seed ^ 0x0f416e8);
@@ -349,8 +349,8 @@ function drawLockers(seed: number, shape: RunShape): WorkloadPlan[] {
 }
 
 /**
- * Adds clients that take keys to some runs, through the library or with hand-made sessions. Uses a
- * separate PRNG.
+ * Adds clients that request unique keys to some runs. They use the library or manage their own
+ * sessions. Uses a separate PRNG.
  */
 function drawKeyTakers(seed: number, shape: RunShape): WorkloadPlan[] {
   const prng = createPrng(seed ^ 0x6e7e51);
@@ -370,7 +370,10 @@ function drawKeyTakers(seed: number, shape: RunShape): WorkloadPlan[] {
   });
 }
 
-/** Nothing else goes for good: every machine comes back, where it was. */
+/**
+ * Adds the loss of all machines to a plan. Disables other lasting faults, so that until then every
+ * machine restarts with its data and at its old address.
+ */
 function withLoss({ seed, shape, steps, workloads }: Plan): Plan {
   return {
     seed,

@@ -43,14 +43,15 @@ export type RunOptions = {
 
 /** A run that exceeds this simulated time is considered stuck. */
 const runMsMax = 300_000;
-/** So is a run that exceeds this number of actions. */
+/** A run that exceeds this number of actions is considered stuck. */
 const actionsMax = 3_000_000;
 const drainWithinMs = 30_000;
 const agesEveryMs = 53;
 const slowLinkEveryRuns = 13;
 /**
- * The time allowed to resolve two instances with the same id. One yields only when the other's
- * connection can no longer be a stale one, and the other participates only after the same wait.
+ * The time allowed for two running instances with the same node id to decide which one stays. One
+ * gives way only after the other's connection has lasted too long to be a stale one, and the other
+ * waits equally long before it participates.
  */
 const duplicateResolvedMs = 16_000;
 /**
@@ -235,7 +236,8 @@ export class Run {
   }
 
   /**
-   * Removes all faults and returns the core. Machines that the quorum does not need may stay down.
+   * Removes all faults and returns the core: the machines that must now make progress. Machines
+   * that the quorum does not need may stay down.
    */
   #heal(): readonly Machine[] {
     const cluster = this.#cluster;
@@ -265,7 +267,8 @@ export class Run {
     }
     this.#replicas?.heal();
     this.#recoveredMs = world.nowMs;
-    // A membership change that started before the core was chosen may need the excluded machines.
+    // A membership change that started before the healed machines were chosen may need the machines
+    // that were left down.
     const { tickMs, electionTimeoutTicks } = shape.timing;
     world.after(2.5 * electionTimeoutTicks * tickMs, () => {
       this.#coreLacksQuorum = !this.#coreSuffices(core);
@@ -428,8 +431,9 @@ export class Run {
     };
     await this.#until(haveSameIndex, 'all nodes have the same applied index', drainWithinMs);
     if (!this.#hasNoLoss) {
-      // Some nodes may have applied entries that are no longer committed, until digests are
-      // compared. Without a majority that agrees, no node can know which state is correct.
+      // After a data loss, some nodes may have applied entries that are no longer committed, which
+      // they only detect by comparing state digests. If no majority agrees, no node can know which
+      // state is correct.
       const nodes = () => core.flatMap(({ node }) => node ?? []);
       const isSame = (): boolean =>
         haveSameState(nodes()) || nodes().some((node) => node.status().digests.dispute !== null);

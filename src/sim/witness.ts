@@ -11,7 +11,8 @@ export type InstanceId = {
   /** The machine it runs on. */
   readonly on?: string;
   /**
-   * When it started to open its data directory. A later copy may contain a record of this start.
+   * When the instance started to open its data directory. A copy of the directory taken after this
+   * time may record that the instance started.
    */
   readonly openedMs: number;
 };
@@ -33,7 +34,10 @@ export type Witness = {
   readonly saved: (instance: InstanceId) => void;
   /** The node sent a frame to a connected peer. */
   readonly sent: (instance: InstanceId, to: NodeId, frame: PeerFrame) => void;
-  /** The node received a peer's records of node starts. */
+  /**
+   * The node received a peer's list of the node starts that the peer knows of, which is used to
+   * detect outdated data directories.
+   */
   readonly met: (instance: InstanceId, peer: NodeId) => void;
   /** The node received a frame from a peer, at `localMs` on its own clock. */
   readonly onReceive: (instance: InstanceId, from: NodeId, localMs: number) => void;
@@ -48,7 +52,10 @@ export type Witness = {
   readonly jumped: (instance: InstanceId, oldest: number) => void;
   /** The node's role, term or membership changed. Also called once at startup. */
   readonly status: (instance: InstanceId, status: NodeStatus) => void;
-  /** The node is about to set its data aside, because it believes that it was removed. */
+  /**
+   * The node is about to move its old data out of the way, because it believes that it was removed
+   * from the cluster.
+   */
   readonly setsAside: (instance: InstanceId) => void;
 };
 

@@ -52,7 +52,7 @@ export class World {
     return this.at(this.#nowMs + ms, act);
   }
 
-  /** Runs the next action. False when none is left. */
+  /** Runs the next action. Returns false if none is left. */
   step(): boolean {
     for (;;) {
       const next = this.#pop();

@@ -4,20 +4,23 @@ import { describe, expect, test } from 'vitest';
 import { fuzz, targetNames, targetUrl } from '../../tools/fuzz/supervisor.mjs';
 
 const seed = Number(process.env['RANDOM_SEED'] ?? 1);
-/** About a second of CPU time each. */
+/** The number of cases for each target, chosen to take about a second of CPU time. */
 const casesOf = { native: 1500, commands: 1500, log: 150, snapshot: 400, backup: 300 };
 
 describe('the fuzz target', () => {
-  test.each(targetNames)('%s has no finding, and gets past its first checks', async (name) => {
-    const cases = casesOf[name] ?? 3000;
-    const { counts, findings, inputs } = await fuzz({ name, url: targetUrl(name), seed, cases });
-    expect(findings).toEqual([]);
-    expect(inputs).toBe(cases);
-    // A target whose seeds or checksums are outdated rejects everything.
-    const accepted = Object.values(counts).reduce((sum, it) => sum + it.accepted, 0);
-    expect(accepted).toBeGreaterThan(cases / 20);
-    expect(accepted).toBeLessThan(cases);
-  });
+  test.each(targetNames)(
+    '%s finds no bug, and its parsers accept some of the inputs',
+    async (name) => {
+      const cases = casesOf[name] ?? 3000;
+      const { counts, findings, inputs } = await fuzz({ name, url: targetUrl(name), seed, cases });
+      expect(findings).toEqual([]);
+      expect(inputs).toBe(cases);
+      // A target whose seeds or checksums are outdated rejects everything.
+      const accepted = Object.values(counts).reduce((sum, it) => sum + it.accepted, 0);
+      expect(accepted).toBeGreaterThan(cases / 20);
+      expect(accepted).toBeLessThan(cases);
+    },
+  );
 });
 
 describe('the fuzzer', () => {

@@ -25,7 +25,7 @@ const machine = (
 const before = members('ABE', { learners: 'C' });
 const joint = members('ABEC', { outgoing: 'ABE' });
 
-test('reports a block when a node with a newer log does not know of its uncommitted promotion', () => {
+test('reports that elections are blocked when a node with a newer log does not know of its uncommitted promotion', () => {
   const core = [
     machine('A', [40, 3], before),
     machine('E', [55, 3], joint),
@@ -34,7 +34,7 @@ test('reports a block when a node with a newer log does not know of its uncommit
   expect(isBlockedByChange(core)).toBe(true);
 });
 
-test('reports no block if a node can win with the joint membership or with a newer log', () => {
+test('reports that elections are not blocked if a node can win with the joint membership or with a newer log', () => {
   const behind = machine('C', [50, 3], before);
   const promoted = machine('E', [55, 3], joint);
   expect(isBlockedByChange([machine('A', [40, 3], before), promoted, behind])).toBe(false);
@@ -52,11 +52,11 @@ test('lets a voter of the last committed membership campaign although a later on
   expect(isBlockedByChange(core)).toBe(false);
 });
 
-test('reports no block without a membership change, even if voters are missing', () => {
+test('reports that elections are not blocked when no membership change is in progress, even if voters are missing', () => {
   expect(isBlockedByChange([machine('A', [40, 3], before)])).toBe(false);
 });
 
-test('reports rolled-back voters that forgot a replacement as blocked only if one of them is suspect', () => {
+test('after a rollback made voters forget a membership change, reports that elections are blocked only if one of them suspects data loss', () => {
   const intact = machine('B', [77, 3], before);
   const suspectVoter = machine('E', [77, 3], before, before, { index: 130, term: 3 });
   const newer = machine('F', [130, 3], members('BEC', { learners: 'F' }));

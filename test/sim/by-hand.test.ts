@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { ScriptedCluster } from './by-hand.ts';
 
-test('a sole voter continues from an older copy, and the checkers record an undetectable loss', async () => {
+test('a sole voter continues from an outdated copy of its data directory, and the checkers record an undetectable data loss', async () => {
   const hand = await ScriptedCluster.of(1);
   await hand.write('before');
   const copy = hand.copy('A');

@@ -187,7 +187,7 @@ test('counter: detects a wrong sum', () => {
   expectViolation('counter', () => counted(6));
 });
 
-test('oldCopy: does not expect a peer to detect a rollback before it has persisted the later start', () => {
+test('oldCopy: does not expect a peer to detect an outdated data directory before the peer has persisted that the node restarted', () => {
   const findDetector = (...heardMs: number[]) => {
     let nowMs = 0;
     const starts = new StartHistory(

@@ -31,7 +31,7 @@ test('damages a machine only if intact voters remain a majority, counting dead m
   expect(tryCorrupt(script)).toBe(false);
 });
 
-test('damages nothing in a run without a bad disk', async () => {
+test('damages nothing in a run whose plan selects no disk for corruption', async () => {
   expect(tryCorrupt(await ScriptedCluster.of(3))).toBe(false);
 });
 

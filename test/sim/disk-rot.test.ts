@@ -49,14 +49,14 @@ async function forAll(
 }
 
 describe('D4: a damaged log', () => {
-  test(`is intact, suspect or rejected after one flipped bit, for ${seeds} seeds`, async () => {
+  test(`recovers fully, reports possible data loss or refuses to open after one flipped bit, for ${seeds} seeds`, async () => {
     const outcomes = await forAll((model) => flipBit(model.disk));
     expect(outcomes.whole).toBeGreaterThan(0);
     expect(outcomes.suspect).toBeGreaterThan(0);
     expect(outcomes.refused).toBeGreaterThan(0);
   }, 600_000);
 
-  test('is intact or rejected when a page is unreadable', async () => {
+  test('recovers fully or refuses to open when a disk page is unreadable', async () => {
     const models: WalModel[] = [];
     const outcomes = await forAll((model) => {
       models.push(model);
@@ -112,7 +112,7 @@ describe('D4: a damaged log', () => {
 });
 
 describe('D1: a log whose sync failed', () => {
-  test('keeps what it then recovered across a later power cut', async () => {
+  test('keeps the entries that it recovered after the failure across a later power cut', async () => {
     const failed: string[] = [];
     for (let seed = firstSeed; seed <= lastSeed; seed++) {
       try {

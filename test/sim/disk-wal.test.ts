@@ -53,7 +53,7 @@ describe('D1, D2: a log on the simulated disk', () => {
     600_000,
   );
   test(
-    "keeps a sole voter's acknowledged data across power cuts, and is never suspect",
+    "keeps a sole voter's acknowledged data across power cuts, and never reports possible data loss",
     () => runAll(true, 'power cut'),
     600_000,
   );

@@ -91,7 +91,7 @@ describe('a power cut', () => {
       expect(outcomes.get(version) ?? 0, version).toBeGreaterThan(0);
   });
 
-  test('keeps, loses or partly keeps an unsynced size, and the rest reads as zeros', async () => {
+  test('keeps, loses or partly keeps an unsynced file size, and unwritten bytes read as zeros', async () => {
     const sizes = await countOutcomes(200, async (bench) => {
       const file = await bench.durable('a', filled(sector, 1));
       await bench.done(file.write(sector, [filled(4 * sector, 2)]));
@@ -271,7 +271,7 @@ describe('an injected failure', () => {
     expect([...written.keys()].sort()).toEqual(['0', '1', '2']);
   });
 
-  test('of a sync drops data that no later sync writes, although it may still be readable', async () => {
+  test('makes a sync drop data that no later sync writes, although the data may still be readable', async () => {
     const outcomes = await countOutcomes(100, async (bench) => {
       const file = await bench.durable('a', filled(2 * sector, 1));
       await bench.done(file.write(0, [filled(sector, 2)]));
@@ -288,7 +288,7 @@ describe('an injected failure', () => {
     expect([...outcomes.keys()].sort()).toEqual(['1', '2']);
   });
 
-  test('of a sync may show up at a power cut even if the sector was written again', async () => {
+  test('in a sync may cause data loss at a later power cut, even if the sector was written again', async () => {
     const outcomes = await countOutcomes(100, async (bench) => {
       const file = await bench.durable('a', filled(sector, 1));
       await bench.done(file.write(0, [filled(sector, 2)]));
@@ -302,7 +302,7 @@ describe('an injected failure', () => {
     expect([...outcomes.keys()]).toEqual(expect.arrayContaining(['1 1', '2 1', '2 2']));
   });
 
-  test('of a sync is repaired by writing the data again', async () => {
+  test('in a sync is repaired by writing the data again', async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const bench = new DiskBench(seed);
       const file = await bench.durable('a', filled(sector, 1));

@@ -49,7 +49,7 @@ class Host {
   readonly stage: Hosts;
   readonly process: SimProcess;
   readonly links: SimLinks;
-  /** The numbers received, followed by counters of closed and opened links. */
+  /** The numbers that this host has received from its peers. */
   readonly numbers: number[] = [];
   closed = 0;
   ups = 0;
@@ -116,7 +116,7 @@ class Host {
 }
 
 describe('members that moved', () => {
-  test('find each other at the alternative addresses, whichever member listens there', async () => {
+  test('find each other by dialling a list of alternative addresses, whichever member listens at each', async () => {
     const stage = new Hosts();
     const elsewhere = ['x:1', 'y:1', 'z:1'];
     const hosts = ['a', 'b', 'c'].map((letter, i) =>

@@ -5,8 +5,8 @@ import type { OldCopy } from '../../src/sim/cluster.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
 /**
- * Stops a node, copies its data directory and restarts it, so that the running peers record a later
- * start.
+ * Stops a node, copies its data directory and restarts it, so that the running peers know of a
+ * start that the copy does not record.
  */
 async function copyAndRestart(script: ScriptedCluster, name: string) {
   script.stop(name);
@@ -16,7 +16,7 @@ async function copyAndRestart(script: ScriptedCluster, name: string) {
   return copy;
 }
 
-/** Stops a node and restarts it on the copy. */
+/** Stops a node and restarts it on an earlier copy of its data directory. */
 function restartOnCopy(script: ScriptedCluster, name: string, copy: OldCopy) {
   script.stop(name);
   script.putBack(name, copy);
@@ -92,7 +92,7 @@ describe('a voter on an older copy of its data directory', () => {
     expect(await script.read('next')).toBe('next');
   });
 
-  test('is detected even after its boot number has overtaken the one that its peers know', async () => {
+  test('is detected as outdated even after it has restarted so often that its boot number exceeds the one that its peers know', async () => {
     const script = await ScriptedCluster.of(5);
     script.stop('B');
     const copy = await copyAndRestart(script, 'C');
@@ -110,7 +110,7 @@ describe('a voter on an older copy of its data directory', () => {
     expect(script.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('is detected from the disks of its peers even if it did not restart after the copy', async () => {
+  test('is detected as outdated from what its peers have persisted, even if it did not restart after the copy was taken', async () => {
     const script = await ScriptedCluster.of(3);
     const copy = script.copy('C');
     const id = script.id('C');
@@ -126,7 +126,7 @@ describe('a voter on an older copy of its data directory', () => {
     expect(script.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('continues as suspect if the only other voter needs it for a quorum', async () => {
+  test('keeps its vote but reports possible data loss if the only other voter needs it for a quorum', async () => {
     const script = await ScriptedCluster.of(2);
     const copy = await copyAndRestart(script, 'B');
     const id = script.id('B');
@@ -167,7 +167,7 @@ describe('a voter on an older copy of its data directory', () => {
     expect(await script.read('w')).toBe(null);
   });
 
-  test('is detected in a cluster of five by a single peer, even one that it meets late', async () => {
+  test('is detected as outdated by a single peer in a cluster of five, even a peer that it connects to late', async () => {
     const script = await ScriptedCluster.of(5);
     script.stop('B', 'E');
     const copy = await copyAndRestart(script, 'C');
@@ -186,7 +186,7 @@ describe('a voter on an older copy of its data directory', () => {
     expect(await script.read('w')).toBe('w');
   });
 
-  test('checks with its attach addresses if the copy dates from when it was the sole member', async () => {
+  test('first contacts its attach addresses if the copy dates from when it was the sole member', async () => {
     const script = await ScriptedCluster.of(1);
     await script.pass(100);
     const copy = await copyAndRestart(script, 'A');
@@ -310,7 +310,7 @@ describe('a voter on an older copy of its data directory', () => {
     expect(script.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('does not block the cluster if it starts on another machine before the original', async () => {
+  test('does not block the cluster if the copy starts on another machine before the original node starts', async () => {
     const script = await ScriptedCluster.of(3);
     script.stop('A', 'B', 'C');
     script.cluster.addMachine();
@@ -323,7 +323,7 @@ describe('a voter on an older copy of its data directory', () => {
   });
 });
 
-test('the witness sees no frames from a node that has no links', async () => {
+test('the checkers observe no frames from a node that has no peer links', async () => {
   const script = await ScriptedCluster.of(2);
   const sent = vi.spyOn(script.cluster.oldCopies, 'sent');
   await script.write('w');

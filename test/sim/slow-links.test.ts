@@ -7,7 +7,7 @@ import { calmSettings, clientsAddress } from '../../src/sim/net/network.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
 const rate = 32 * 1024;
-/** Eight seconds at that rate. */
+/** A value of this size takes eight seconds to send at `rate`. */
 const size = 256 * 1024;
 const large = new Uint8Array(size);
 
@@ -17,17 +17,20 @@ const getRoute = (script: ScriptedCluster, from: string, to: string) =>
 const throttle = (script: ScriptedCluster, name: string, bytesPerSecond = rate) =>
   script.cluster.net.throttle(script.machine(name).address, bytesPerSecond);
 
-test.each([2, 3])('a slow voter of %i catches up and is not removed', async (voters) => {
-  const script = await ScriptedCluster.of(voters, { silenceMs: 1500 });
-  await script.done(checkSlowLink(script.cluster, script.cluster.machines));
-  expect(script.cluster.happened.slowLinkChecks).toBe(1);
-  expect(script.votes('B')).toBe(true);
-});
+test.each([2, 3])(
+  'in a cluster of %i voters, a voter behind a slow link catches up and is not removed',
+  async (voters) => {
+    const script = await ScriptedCluster.of(voters, { silenceMs: 1500 });
+    await script.done(checkSlowLink(script.cluster, script.cluster.machines));
+    expect(script.cluster.happened.slowLinkChecks).toBe(1);
+    expect(script.votes('B')).toBe(true);
+  },
+);
 
 test.each([
   ['the log', false],
   ['a snapshot', true],
-])('a voter that restarts is sent %s once', async (_, smallLogs) => {
+])('a voter that restarts behind a slow link is sent %s only once', async (_, smallLogs) => {
   const script = await ScriptedCluster.of(3, { smallLogs });
   const term = getTerm(script);
   script.stop('C');

@@ -118,7 +118,10 @@ export class WalModel {
   state: LogState = emptyState;
   /** The states that the operation in flight may lead to. */
   #inFlight: LogState[] = [];
-  /** The log ends of saves that were started. Recovery may report any of them as suspect. */
+  /**
+   * The last log position of each save that was started. Recovery may report possible data loss up
+   * to any of them.
+   */
   #doubtful: Position[] = [];
   #installed: Position[] = [];
   #count = 0;
@@ -130,7 +133,9 @@ export class WalModel {
   /** The number of entries served to readers. */
   recordSuccess = 0;
   readonly #sizes: typeof small;
-  /** True for a sole voter, which has no peer to clear a suspicion. */
+  /**
+   * True for a sole voter, which has no peer from which to recover entries that it may have lost.
+   */
   readonly #alone: boolean;
 
   constructor(seed: number, alone: boolean) {
@@ -243,7 +248,8 @@ export class WalModel {
       new Error(`${what}: recovered ${got}, suspect ${suspect?.index}/${suspect?.term}, of ${was}`);
     if (hardState.term !== state.hardState.term || hardState.votedFor !== state.hardState.votedFor)
       throw wrong('lost its hard state');
-    // An older tail may reappear, provided that the log suspects a newer one.
+    // An older log tail may reappear, provided that the log reports that it may have lost a newer
+    // one.
     for (const one of entries)
       if (!this.#everSaved.has(keyOf(one))) throw wrong(`returned the unsaved entry ${one.index}`);
     const last = entries.at(-1) ?? snapshot;
@@ -397,7 +403,8 @@ export class WalModel {
     const through = entries.at(-1) ?? before;
     this.#inFlight = getSaveSteps(this.state, batch);
     this.#doubtful.push(...this.#inFlight.map(getLastPosition));
-    // A truncation may also make the position just after the old tail suspect.
+    // After a truncation, recovery may also report possible data loss at the position just after
+    // the old tail.
     if (truncate) this.#doubtful.push(at(end.index + 1, end.term));
     const alone = this.#alone;
     await wal.log.save({ ...batch, through: at(through.index, through.term), alone });

@@ -8,7 +8,10 @@ const { recordBytes, recordHeaderBytes } = await load('server/wal/record');
 const envelopeBytes = 24;
 const bufferOf = (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
-/** Lists the regions of an intact file, in an order in which checksums can be computed. */
+/**
+ * Lists the checksummed regions of an intact file, in an order in which their checksums can be
+ * computed.
+ */
 export function regionsOf(path, bytes) {
   const file = bufferOf(bytes);
   const isSegment = path.endsWith('.seg');

@@ -1,4 +1,5 @@
-// A short, valid log that uses every kind of state, and the trees it produces.
+// A short, valid Raft log whose commands create every kind of state, and the trees that result from
+// applying it.
 import { ensureEqual } from './check.mjs';
 import { load } from './load.mjs';
 import { concat, encodeText } from './mutate.mjs';

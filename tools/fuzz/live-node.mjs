@@ -60,7 +60,10 @@ function recordingWire() {
   return wire;
 }
 
-/** The leader applies an entry as it holds it, and followers as they decode it. */
+/**
+ * Checks that encoding preserves an entry's member addresses, because the leader applies the
+ * original entry and followers apply the decoded one.
+ */
 function checkEntry(entry) {
   const { membership } = decodeEntry(encodeEntry(entry));
   ensureEqual(

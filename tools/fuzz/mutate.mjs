@@ -15,7 +15,10 @@ const commonWords = [
 
 export const encodeText = (text) => new TextEncoder().encode(text);
 
-/** Returns a plain Uint8Array: deep equality tells a Buffer from one. */
+/**
+ * Concatenates into a plain Uint8Array, because deep equality treats a Buffer as different from a
+ * Uint8Array.
+ */
 export function concat(parts) {
   const joined = Buffer.concat(parts);
   return new Uint8Array(joined.buffer, joined.byteOffset, joined.length);

@@ -32,7 +32,10 @@ const describe = ({ directories: _, filesDigest: __, leasesDigest: ___, ...state
 const descriptions = states.map(describe);
 const mutateValue = valueMutator(descriptions);
 
-/** Encodes a description with the correct digest, whatever it says. */
+/**
+ * Encodes a state from `describe` as a snapshot with a matching digest, even if the state is
+ * invalid.
+ */
 function encode({ files, leases, ...header }) {
   const [filesDigest, leasesDigest] = [new DigestSum(zeroDigest), new DigestSum(zeroDigest)];
   for (const file of files) filesDigest.add(file.path, file);

@@ -21,7 +21,7 @@ export const targetNames = [
 export const targetUrl = (name) => new URL(`./targets/${name}.mjs`, import.meta.url).href;
 
 const heapMbMax = 512;
-/** As on the main thread, where the parsers run. */
+/** The same stack size as on the main thread, where the parsers run in production. */
 const stackSizeMb = 1;
 const pollMs = 100;
 

@@ -14,7 +14,8 @@ import { cpuMs } from './supervisor.mjs';
 
 const { url, seed, first, cases = Infinity, seconds = Infinity, progress } = workerData;
 
-// Linear budgets. Inputs reach 80 KiB, where quadratic work takes seconds.
+// The CPU and memory budgets grow linearly with the input. Inputs reach 80 KiB, so quadratic work
+// takes seconds and exceeds them.
 const cpuBudgetMs = (size) => 100 + size / 200;
 const memoryBudget = (size) => 64 * 1024 * 1024 + size * 1000;
 /** Compilation and garbage collection can exceed a budget once, but not in every attempt. */
@@ -31,7 +32,7 @@ function memoryInUse() {
   return external_memory + used_heap_size;
 }
 
-/** Returns a finding, or null. */
+/** Runs the parser on one input. Returns a description of the bug that it exposes, or null. */
 async function check(parser, input, number) {
   const size = input.size ?? input.length;
   for (let attempt = 1; ; attempt++) {

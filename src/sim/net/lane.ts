@@ -7,7 +7,7 @@ export type Parcel =
   | { readonly kind: 'opened' }
   | { readonly kind: 'bye'; readonly code: number; readonly reason: string };
 
-/** The receiving side of a lane. */
+/** The receiving side of one direction of a connection. */
 export type Receiver = {
   /** Called when data reaches the machine. Returns false if the endpoint is gone. */
   readonly arrived: (take: () => void) => boolean;
@@ -16,37 +16,38 @@ export type Receiver = {
    */
   readonly reads: () => boolean;
   readonly take: (parcel: Parcel) => void;
-  /** Called when part of the next parcel arrives on a route with limited bandwidth. */
+  /** Called when part of the next message arrives on a route with limited bandwidth. */
   readonly takeChunk: (bytes: number) => void;
 };
 
-/** `parcel` is `null` if it was lost or evicted. */
+/** A position in the queue. `parcel` is `null` if the message was lost or evicted. */
 type Slot = { parcel: Parcel | null };
 
-/** With limited bandwidth a parcel arrives in chunks of this size. */
+/** On a route with limited bandwidth, a message arrives in chunks of this size. */
 const chunkBytes = 4096;
 
 const sizeOf = (parcel: Parcel): number => ('bytes' in parcel ? parcel.bytes.length : 0);
 
 /**
- * One direction of a connection, as a queue. Each parcel schedules one action, and each action
- * delivers the head of the queue. Parcels therefore stay in order, however they are delayed.
+ * One direction of a connection, as a queue of messages (parcels). Each message schedules one
+ * simulator action, and each action delivers the head of the queue. Messages therefore stay in
+ * order, however they are delayed.
  */
 export class Lane {
   readonly #network: Network;
   readonly #way: NetworkRoute;
   readonly #to: Receiver;
-  /** Called after a parcel is delivered. */
+  /** Called after a message is delivered. */
   readonly #onDelivered: () => void;
   readonly #inTransit: Slot[] = [];
-  /** Parcels that reached the machine, but that the process has not read. */
+  /** Messages that reached the machine, but that the process has not read. */
   readonly #arrived: Slot[] = [];
   #lastAtMs = 0;
-  /** When the last byte of the last parcel leaves the sender. */
+  /** When the last byte of the last message leaves the sender. */
   #sentAtMs = 0;
   /** The number of deliveries deferred while the receiver was paused. */
   #deferred = 0;
-  /** The size of all undelivered parcels. */
+  /** The total size of all undelivered messages. */
   bytes = 0;
 
   constructor(network: Network, way: NetworkRoute, to: Receiver, onDelivered: () => void) {
@@ -75,19 +76,19 @@ export class Lane {
     world.at(this.#lastAtMs, this.#arrive);
   }
 
-  /** A ping or pong that is sent now would wait behind more than a chunk of data. */
+  /** True if a ping or pong sent now would wait behind more than one chunk of data. */
   get isBacklogged(): boolean {
     const chunkMs = (1000 * chunkBytes) / this.#way.bytesPerSecond;
     return this.#sentAtMs > this.#network.world.nowMs + chunkMs;
   }
 
-  /** True if the lane is empty or holds only frames, which may be overtaken. */
+  /** True if the queue is empty or holds only peer frames, which later frames may overtake. */
   get holdsFramesOnly(): boolean {
     const isFrame = ({ parcel }: Slot): boolean => parcel === null || parcel.kind === 'frame';
     return this.#inTransit.every(isFrame) && this.#arrived.every(isFrame);
   }
 
-  /** Delivers the deferred parcels when the receiver resumes reading. */
+  /** Delivers the deferred messages when the receiver resumes reading. */
   resumeDelivery(): void {
     while (this.#deferred > 0 && this.#to.reads()) {
       this.#deferred--;

@@ -74,7 +74,7 @@ export class NetworkRoute {
     this.to = to;
   }
 
-  /** True if the route is neither blocked nor clogged. */
+  /** True if the route is neither blocked nor temporarily stalled by `clog`. */
   get open(): boolean {
     return !this.blocked && this.clogUntilMs <= this.#network.world.nowMs;
   }
@@ -143,7 +143,7 @@ export class Network {
     'evicted',
     /** Arrivals that a blocked route dropped or held back. */
     'blocked',
-    /** Arrivals delayed by a clog. */
+    /** Arrivals delayed because `clog` had stalled their route. */
     'clogged',
     /** Connection resets, each counted once. */
     'resets',
@@ -218,7 +218,10 @@ export class Network {
     return this.#bandwidths.get(address) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Unblocks every route and lifts bandwidth limits. Clogs still run their course. */
+  /**
+   * Unblocks every route and lifts bandwidth limits. Routes stalled by `clog` stay stalled until
+   * their delay ends.
+   */
   healAll(): void {
     this.#bandwidths.clear();
     for (const way of this.#routes.values()) way.unblock();

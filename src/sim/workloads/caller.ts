@@ -89,8 +89,8 @@ class Caller {
   }
 
   /**
-   * Sends a request number beyond the session's window. It must have no effect, unless the window
-   * has advanced by the time it arrives.
+   * Sends a request whose sequence number is beyond the window that the session accepts. It must
+   * have no effect, unless the window has advanced by the time it arrives.
    */
   sendBeyondWindow(): void {
     const { requester, prng } = this.#workload;

@@ -1,5 +1,5 @@
 // The paths and lease lengths of the library's locks. The library's own writes for a lock are not
-// in the request history, so they are recognised by these.
+// in the request history, so the checkers recognise them by path and lease length.
 import type { Command } from '../../core/tree/index.ts';
 
 export const lockDirectories = ['/turns/a', '/turns/b'] as const;

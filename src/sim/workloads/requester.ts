@@ -15,7 +15,10 @@ const locks = ['/lock/a', '/lock/b'] as const;
 /** Client numbers are below this limit. */
 const workloadsMax = 16;
 
-/** Adds the requests that the legacy protocol lacks. Each carries a unique mark. */
+/**
+ * Extends `PlainRequester` with the requests that the legacy protocol lacks. Each request contains
+ * a unique value that identifies it in the log.
+ */
 export class Requester extends PlainRequester {
   /** This client's number. */
   readonly #clientNumber = Number(this.name.slice(1)) % workloadsMax;
@@ -44,8 +47,8 @@ export class Requester extends PlainRequester {
       }
       case 'keys': {
         const form = keyForms[choice % 3] as KeyForm;
-        // 49 bits, of which the lowest are unique to this request. For library clients, the node
-        // draws them.
+        // Build a 49-bit random value whose lowest bits are unique to this request. For library
+        // clients, the node draws the value instead.
         const isCaller = this.name.startsWith('c');
         const random = isCaller ? (choice % 2 ** 29) * 2 ** 20 + this.#mark() : 0;
         return { kind: 'keys', form, count: 1 + ((choice >>> 4) % 300), random };

@@ -198,7 +198,10 @@ async function measureVisibilityMs(cluster, replica) {
   );
 }
 
-/** Measures the cost with and without, alternating the order between rounds. */
+/**
+ * Runs the measurements `without` and `withThem` (without and with the extra load), alternating
+ * their order between rounds.
+ */
 async function measureBoth(n, without, withThem) {
   if (n % 2 === 0) return { without: await without(), withThem: await withThem() };
   const first = await withThem();

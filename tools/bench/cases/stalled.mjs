@@ -16,7 +16,8 @@ const metrics = (target) => [
 ];
 
 export const stalledCases = [
-  // The client never reads the next event, so the node runs out of credits.
+  // The client never reads the next event, so the node runs out of flow-control credits for the
+  // watch.
   stalledCase('put-stalled', 'puts with 1,000 stalled watchers, relative to none', {
     ...{ watches: 1000, mode: 'all', keys: 1000, target: { least: 0.95 } },
   }),

@@ -70,7 +70,10 @@ async function startWebNode(stage) {
 
 const startPuts = (address) => startHelper('paced-puts', [putsPerS, changing, 100, address]);
 
-/** Measures without and with pages back to back, so that other work on the machine affects both. */
+/**
+ * Measures CPU time without and with open web pages back to back, so that other work on the machine
+ * affects both measurements.
+ */
 async function costOfPages({ address, web, pid }, seconds) {
   const sample = async () => {
     await pause(settleMs);

@@ -10,7 +10,10 @@ import { getLaunchOptions } from '../systems/start.mjs';
 const inside = new URL('../programs/inside.mjs', import.meta.url).href;
 /** inside.mjs reports in bins of 100 ms. */
 const settleMs = 250;
-/** The newest version of 0.2.0, so that the case runs against that release too. */
+/**
+ * The newest protocol version that release 0.2.0 supports, so that the benchmark runs against that
+ * release too.
+ */
 const protocolVersion = 10;
 const patienceMs = 120_000;
 

@@ -1,4 +1,4 @@
-// Scans of large trees, expensive globs and permissions.
+// Event loop stall scenarios: scans of large trees, expensive globs and permission checks.
 import { range, transaction } from './probe.mjs';
 
 const longName = 'a'.repeat(4000);

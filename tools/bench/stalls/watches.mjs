@@ -1,10 +1,11 @@
-// Ten thousand watches on one connection: what they add to a write, fan-out, opening and closing.
+// Event loop stall scenarios with ten thousand watches on one connection: their cost per write,
+// event fan-out, and opening and closing them.
 import { pause, until } from '../nodes.mjs';
 import { range, transaction } from './probe.mjs';
 
 const count = 10_000;
 
-/** Resolves once every watch has read the past and is live. */
+/** Opens the watches, and resolves once each has caught up on past events. */
 function watchAll(raw, globOf, from) {
   return raw.run(
     range(count, (i) => ({ kind: 'watch', glob: globOf(i), from, credits: 1000 })),
@@ -26,7 +27,8 @@ export const watchScenarios = [
     figures: Object.keys(shapes),
     run: async (probe) => {
       const writer = await probe.connectRaw();
-      // In batches, so that the fixed cost of an iteration does not drown the difference.
+      // Write in batches, so that the fixed cost of an event loop iteration does not hide the cost
+      // of the watches.
       const puts = range(100, (i) => ({ kind: 'set', path: `/jobs/job-x/other-${i}/state` }));
       const putUs = async () => (await probe.costUs(5, () => writer.run(puts))) / puts.length;
       for (let i = 0; i < 10; i++) await putUs();
@@ -73,7 +75,8 @@ export const watchScenarios = [
   {
     name: 'expensive-watches',
     figures: ['openExpensiveWatchesMs', 'expensiveWatchesPutMs', 'expensiveWatchesTransactionMs'],
-    // No literal tells these globs apart, and each takes its longest to match these paths.
+    // These globs have no literal part that distinguishes them, and these paths are the worst case
+    // for matching them.
     run: async (probe) => {
       const [writer, raw] = [await probe.connectRaw(), await probe.connectRaw()];
       const [{ revision }] = await writer.run([{ kind: 'nop' }]);

@@ -1,4 +1,4 @@
-// Writes at the limits of depth, size and number.
+// Event loop stall scenarios: writes at the limits on path depth, value size and operation count.
 import { inParallel, range, transaction } from './probe.mjs';
 
 const depth = '/a'.repeat(2000);

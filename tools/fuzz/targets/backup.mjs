@@ -108,7 +108,7 @@ async function restore({ stored, vaultKey }, random) {
   await unlessRejected(errors, () => backup.listClusters(parts));
   await unlessRejected(errors, () => backup.readStoredEnd(parts, lineage));
   const restored = await unlessRejected(errors, () => backup.restore(parts, lineage, wanted));
-  // The commands print this time.
+  // The backup commands print this timestamp, so formatting it must not throw.
   if (restored !== null) backup.formatWallTime(restored.wallMs);
   return restored !== null;
 }

@@ -13,7 +13,7 @@ const states = [];
 for (let version = tree.sessionsVersion; version <= tree.newestVersion; version++) {
   states.push(applyAll(entriesOf(version)));
 }
-/** Only members propose these. */
+/** The kinds of command that only cluster members propose, never clients. */
 const internalKinds = ['found', 'publish', 'expire', 'raiseVersion', 'unreadable'];
 
 /** The encoder omits a lease of 0, and the sequence numbers of a command without a session. */

@@ -13,7 +13,7 @@ const services = new Map([
     'web',
     [endpoint('a', '10.0.0.5:80'), endpoint('b', '10.0.0.5:81', 7), endpoint('c', '[fd00::1]:80')],
   ],
-  // Too many for one datagram.
+  // This service has too many instances for one UDP response.
   ['big', Array.from({ length: 90 }, (_, i) => endpoint(`i${i}`, `10.0.1.${i}:80`))],
   ['off', []],
 ]);

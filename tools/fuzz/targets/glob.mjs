@@ -1,4 +1,4 @@
-// Globs and paths, against a grammar and a matcher that are written for clarity.
+// Fuzzes globs and paths, comparing the results with a simple reference grammar and matcher.
 import { ensure, ensureEqual } from '../check.mjs';
 import { load } from '../load.mjs';
 import { textGenerator } from '../mutate.mjs';

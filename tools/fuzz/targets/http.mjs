@@ -27,7 +27,7 @@ const generateHost = textGenerator(
   [...'.:[]@-_', ':80', 'a.'],
 );
 
-/** Node hands over request lines and headers as Latin-1. */
+/** Node passes request lines and headers to the application as Latin-1. */
 const latin1 = (text) => Buffer.from(text).toString('latin1');
 
 function readTarget(url) {
@@ -41,7 +41,8 @@ function readTarget(url) {
     'no dot segments',
   );
   const parameters = new QueryParameters(query, names);
-  // URLSearchParams follows forms, where a plus is a space, and it drops a leading question mark.
+  // URLSearchParams uses form encoding, where a plus means a space, and it drops a leading question
+  // mark.
   const reference = new URLSearchParams(`?${query.replaceAll('+', '%2B')}`);
   for (const key of /^[ -~]*$/.test(query) ? names : []) {
     ensureEqual(parameters.text(key), reference.get(key), 'parameters match URLSearchParams');

@@ -1,4 +1,5 @@
-// A data directory: identity, term and vote, segments, snapshot files and notes, as `doozerd check` and a start read them.
+// Fuzzes the files of a data directory (identity, term and vote, log segments, snapshots and small
+// metadata files), as `doozerd check` and a starting node read them.
 import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { regionsOf, reseal } from '../data-directory.mjs';
 import {
@@ -71,7 +72,7 @@ async function writeSeeds() {
   await save([filler(31, 2)]);
   await wal.stop();
   seeds.push(disk.contents());
-  // An interrupted start leaves a copy of the end of the log.
+  // Simulate an interrupted startup, which leaves a copy of the end of the log in `log/again`.
   const remove = async (path) => (path === 'log/again' ? undefined : disk.remove(path));
   const restarted = await open({ ...disk, remove });
   await restarted.recover();
@@ -95,7 +96,7 @@ function generate(random) {
   for (let left = random.size(3); left > 0; left--) {
     const path = random.pick(paths);
     const { at, kind, length } = random.pick(regions.get(path));
-    // Fields come first in a region, and the rest is opaque.
+    // Mutate near the start of the region, where its header fields are. The rest is opaque payload.
     const from = random.below(Math.min(length, 160));
     const window = files.get(path).subarray(at + from, at + Math.min(length, from + 8));
     window.set(mutateBytes(window, random).subarray(0, window.length));

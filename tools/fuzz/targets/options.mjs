@@ -1,4 +1,4 @@
-// What users type: URIs, addresses, durations and flags.
+// Fuzzes the parsers for user input: URIs, addresses, durations and flags.
 import { isIP } from 'node:net';
 import { ensure, ensureEqual } from '../check.mjs';
 import { load } from '../load.mjs';
@@ -64,7 +64,7 @@ export const parsers = [
     ),
     run(text) {
       const bytes = parseIp(text);
-      // Node also accepts a zone.
+      // Unlike `parseIp`, `net.isIP` also accepts an IPv6 zone id (`%eth0`).
       ensureEqual(bytes !== null, isIP(text) > 0 && !text.includes('%'), 'net.isIP agrees');
       if (bytes === null) return false;
       ensureEqual(parseIp(formatIp(bytes)), bytes, 'round trip');
@@ -95,7 +95,7 @@ export const parsers = [
       [' ', '-', '--', '=', ' -a ', ' -json', ' x', ' -timeot'],
     ),
     run(line) {
-      // Shells limit the size of a command line, and users the number of its words.
+      // Limit the number of arguments, because real command lines are short.
       const words = line.split(' ', 2000);
       flags.parseInterspersedFlags(words, kinds);
       flags.parseFlagsBeforeProgram(words, kinds);

@@ -1,4 +1,4 @@
-// The peer protocol. Decoded Raft messages are also stepped into a follower.
+// Fuzzes the peer protocol. Decoded Raft messages are also passed to a follower.
 import { unlessRejected } from '../check.mjs';
 import { codec, golden } from '../codec.mjs';
 import { load } from '../load.mjs';
@@ -24,7 +24,10 @@ const recovered = {
   suspect: null,
 };
 
-/** Members trust each other (SECURITY.md): an impossible message may violate an invariant, but nothing else. */
+/**
+ * Passes the messages to a follower. Members trust each other (SECURITY.md), so an impossible
+ * message may fail an invariant assertion, but must cause no other error.
+ */
 function step({ messages }, random) {
   const raft = new Raft(createRaftOptions({ id: self }, createPrng(1), recovered, defaultTiming));
   unlessRejected(['AssertionError'], () => {

@@ -1,4 +1,4 @@
-// The body of a snapshot.
+// Fuzzes the decoder for snapshot bodies.
 import { ensureEqual, unlessRejected } from '../check.mjs';
 import { applyAll, decodeSnapshot, entriesOf, snapshotOf } from '../history.mjs';
 import { load } from '../load.mjs';

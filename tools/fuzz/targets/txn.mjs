@@ -1,4 +1,4 @@
-// The input of `doozer txn`.
+// Fuzzes the parser for the input of `doozer txn`.
 import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
 import { concat, encodeText, mutateBytes, textGenerator } from '../mutate.mjs';

@@ -1,4 +1,4 @@
-// XML responses of S3 and STS.
+// Fuzzes the parser for the XML responses of S3 and STS.
 import { ensureEqual } from '../check.mjs';
 import { load } from '../load.mjs';
 import { textGenerator } from '../mutate.mjs';
@@ -36,7 +36,8 @@ export const parsers = [
   {
     name: 'document',
     generate(random) {
-      // Mutations alone never balance thousands of tags.
+      // Sometimes generate deep nesting directly, because mutations alone never produce thousands
+      // of balanced tags.
       const depth = random.oneIn(500) ? random.size(9000) : 0;
       return `${'<a>'.repeat(depth)}${generateFlat(random)}${'</a>'.repeat(depth)}`;
     },
