@@ -34,7 +34,7 @@ describe('the retry decision for a rejected attempt', () => {
     ['ERR_REQUEST_NUMBER', 'unknown', true, false, 'fail'],
   ])('with a request number: %s, effect %s, decided %s, in doubt %s: %s', (...row) => {
     const [code, effect, decided, mayHaveRun, decision] = row;
-    const refusal = { why: createError(code, effect), decided, mayHaveRun };
+    const refusal = { error: createError(code, effect), decided, mayHaveRun };
     expect(decideRetry(refusal, true)).toBe(decision);
   });
 
@@ -44,7 +44,7 @@ describe('the retry decision for a rejected attempt', () => {
     ['ERR_MEMBERSHIP_REFUSED', 'none', 'fail'],
     ['ERR_REV_MISMATCH', 'none', 'fail'],
   ])('without a request number: %s, effect %s: %s', (code, effect, decision) => {
-    const refusal = { why: createError(code, effect), decided: false, mayHaveRun: false };
+    const refusal = { error: createError(code, effect), decided: false, mayHaveRun: false };
     expect(decideRetry(refusal, false)).toBe(decision);
   });
 });

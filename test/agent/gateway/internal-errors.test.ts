@@ -30,7 +30,7 @@ test('the proxy responds 500, and says whether the service may have had the requ
     status: 500,
     body: expect.stringContaining('not forwarded'),
   });
-  vi.spyOn(ProxiedInstance.prototype, 'recordSuccess').mockImplementationOnce(boom);
+  vi.spyOn(ProxiedInstance.prototype, 'worked').mockImplementationOnce(boom);
   expect(await sendRequest(port, 'web.localhost')).toMatchObject({
     status: 500,
     body: expect.stringContaining('may have processed'),

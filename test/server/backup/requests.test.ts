@@ -135,12 +135,12 @@ test.each([[['create']], [['read', 'create']]])(
 
 test('reports keep coming while an upload hangs', async () => {
   const { clock, living, store, copier, busy } = await createBackupFixture();
-  const { onReport } = copier();
+  const { reports } = copier();
   await busy(2);
   store.fault = () => new Promise(() => {});
   living.set('/a');
   await clock.advance(20_000);
-  expect(onReport.at(-1).behindMs).toBeGreaterThanOrEqual(19_000);
+  expect(reports.at(-1).behindMs).toBeGreaterThanOrEqual(19_000);
 });
 
 test('an idle cluster copies again what was deleted from the end of the store', async () => {

@@ -7,12 +7,12 @@ import { createBackupFixture, incrementNames } from '../backup/fixture.ts';
 
 /** Returns a function that searches the backup as an empty node would. */
 function createSearch({ clock, backupStore }, { address = 'a:1', connect = null } = {}) {
-  const life = {
+  const deps = {
     address,
     options: { clusterName: 'prod', secrets: { rw: '' } },
-    world: { clock, connect, backup: { backupStore: async () => backupStore } },
+    env: { clock, connect, backup: { backupStore: async () => backupStore } },
   };
-  const search = new BackupSearch({ deps: life, nodeId: idOf('B') }, new AbortController().signal);
+  const search = new BackupSearch({ deps, nodeId: idOf('B') }, new AbortController().signal);
   return async () => {
     const looked = search.poll();
     await clock.quiet();

@@ -12,7 +12,7 @@ test('an in-memory node gives up its removal request after two seconds', async (
   const status = () => ({ raft: { role: 'follower' } });
   const node = { id: 'A', status, drain: () => {}, otherAddresses: () => ['b:1'] };
   const options = { dataDirectory: null, clusterName: 'test', secrets: { rw: '' } };
-  const left = handOver(node as never, { options, world: { clock, connect } } as never);
+  const left = handOver(node as never, { options, env: { clock, connect } } as never);
   await clock.advance(1999);
   expect(signal?.aborted).toBe(false);
   await clock.advance(1);

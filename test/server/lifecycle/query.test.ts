@@ -33,7 +33,7 @@ class Nodes {
   /** Runs a query and checks that only one connection stays open during it. */
   ask(): Promise<void> {
     const { connect } = this;
-    const asker = { world: { connect }, options: { clusterName: 'test', secrets: { rw: '' } } };
+    const asker = { env: { connect }, options: { clusterName: 'test', secrets: { rw: '' } } };
     const addresses = Object.keys(this.#kinds);
     return queryWithLeader(asker as never, idOf('A'), { addresses }, async () => {
       await expect.poll(() => this.open.size).toBe(1);

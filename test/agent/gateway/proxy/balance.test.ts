@@ -38,7 +38,7 @@ function shares(clients: number, backends: Backend[]): number[] {
     const { instance, status, endsAt } = open.sort((a, b) => a.endsAt - b.endsAt).shift();
     now = endsAt;
     service.recordResponse(instance, status);
-    instance.end();
+    instance.endRequest();
     open.push(send());
   }
   return counts.map((count) => (100 * count) / total);

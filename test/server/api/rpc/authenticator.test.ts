@@ -49,12 +49,15 @@ test('delays the response to a wrong secret with exponential backoff and stalls 
   for (const waitMs of [100, 200, 400, 800, 1600, 2000, 2000]) {
     expect(conversation.ask('ACCESS', { value: 'guess' })).toBe('nothing');
     expect(conversation.session.client.full).toBe(true);
-    const rooms = conversation.room;
+    const before = conversation.capacityEvents;
     conversation.clock.pass(waitMs - 1);
     expect(conversation.session.client.full).toBe(true);
     conversation.clock.pass(1);
     expect(conversation.answers.at(-1)).toBe(denied);
-    expect([conversation.session.client.full, conversation.room]).toEqual([false, rooms + 1]);
+    expect([conversation.session.client.full, conversation.capacityEvents]).toEqual([
+      false,
+      before + 1,
+    ]);
   }
   conversation.clock.pass(limits.wrongSecretForgottenMs + 1);
   conversation.ask('ACCESS', { value: 'guess' });
