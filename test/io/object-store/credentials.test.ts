@@ -203,7 +203,7 @@ describe('a profile with a role', () => {
       body: `<R><AccessKeyId>ROLE</AccessKeyId><SecretAccessKey>S</SecretAccessKey><SessionToken>TO</SessionToken><Expiration>${ends}</Expiration></R>`,
     });
   });
-  /** Each call to STS as the key that signed it and the role. */
+  /** Returns the signing key and the role of each call to STS. */
   const calls = () =>
     server.asked.map(({ headers, body }) => {
       const key = /Credential=(\w+)\/\d+\/eu-west-3\/sts\//.exec(headers.authorization)?.[1];
@@ -224,7 +224,7 @@ describe('a profile with a role', () => {
       `source_profile = mid\n[profile mid]\nrole_arn = m\nsource_profile = base\n${base}`,
       ['BASE m', 'ROLE r'],
     ],
-  ])('assumes it with %s', async (_, text, expected) => {
+  ])('assumes the role with %s', async (_, text, expected) => {
     write('.aws/config', `[default]\nrole_arn = r\n${text}`);
     expect(await find()).toMatchObject({
       accessKeyId: 'ROLE',
@@ -234,7 +234,7 @@ describe('a profile with a role', () => {
     expect(calls()).toEqual(expected);
   });
 
-  test('yields to keys in the environment, unless they are its source', async () => {
+  test('is ignored if the environment has keys, unless the profile uses those keys to assume its role', async () => {
     const given = { AWS_ACCESS_KEY_ID: 'ENV', AWS_SECRET_ACCESS_KEY: 'S' };
     write('.aws/config', `[default]\nrole_arn = r\n${own}`);
     expect(await find(given)).toMatchObject({ accessKeyId: 'ENV' });
@@ -243,7 +243,7 @@ describe('a profile with a role', () => {
     expect(calls()).toEqual(['ENV r']);
   });
 
-  test('passes its options to STS, and does not fall back to its keys on a refusal', async () => {
+  test('passes its options to STS, and does not fall back to its own keys if STS rejects the request', async () => {
     write(
       '.aws/config',
       `[default]\nrole_arn = r\n${own}external_id = a&b\nduration_seconds = 900\nrole_session_name = me`,

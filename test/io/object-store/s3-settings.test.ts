@@ -111,7 +111,7 @@ describe('proxy', () => {
   });
 
   test.each(['https://127.0.0.1', 'http://s3.test'])(
-    'reports a refused login for %s without the password',
+    'reports a rejected proxy login for %s without revealing the password',
     async (origin) => {
       const endpoint = `${origin}:${new URL(server.endpoint).port}`;
       const { address } = await forwardProxy('me:right');
@@ -263,7 +263,7 @@ describe('redirects and retries', () => {
 describe('verifying a store', () => {
   const emptyPage = '<ListBucketResult></ListBucketResult>';
 
-  test('waits for a listing that lags, and leaves nothing behind', async () => {
+  test('waits for a new object to appear in listings, and removes it afterwards', async () => {
     server.fault = () => {
       server.page = server.asked.length < 5 ? emptyPage : '';
       return undefined;

@@ -24,7 +24,7 @@ async function storeServedBy(
   return openBucket('s3://backups', s3Env(`http://127.0.0.1:${port}`), idleMs);
 }
 
-/** Writes the head of the response to a GET, and returns the body that belongs to it. */
+/** Writes the status and headers of the response to a GET, and returns the matching body. */
 function writeHead(range: string | undefined, response: ServerResponse, all: Buffer, etag = '"1"') {
   const [, from, to] = /^bytes=(\d+)-(\d+)$/.exec(range ?? '') ?? [];
   if (Number(from) >= all.length) {

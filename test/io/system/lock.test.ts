@@ -30,7 +30,7 @@ afterEach(() => {
 });
 
 const fastTimes = { renewMs: 10, validMs: 20, silentMs: 60, settleMs: 40 };
-/** With these timeouts, waiting for an unresponsive holder would outlast the test. */
+/** With these timeouts, waiting for an unresponsive lock holder would outlast the test. */
 const slowTimes = { renewMs: 10, validMs: 20, silentMs: 60_000, settleMs: 60_000 };
 
 const bootId = () => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
@@ -38,7 +38,10 @@ const startOfSelf = () => {
   const stat = readFileSync('/proc/self/stat', 'utf8');
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
 };
-/** A holder in another namespace or on another machine that has the same pid as this process. */
+/**
+ * Returns the lock file of a process in another namespace or on another machine that has the same
+ * pid as this process.
+ */
 const remoteHolder = (lock = 'a') =>
   `pid ${process.pid}\nstarted 1\nboot b\nlock ${lock}\nhost db-2\nsince 2026-01-02T03:04:05.000Z\nplace b net:[1] x\n`;
 
@@ -46,7 +49,7 @@ const held = { code: 'ERR_LOCKED' };
 
 describe('a locked directory', () => {
   test.runIf(process.platform === 'linux')(
-    'is rejected before its holder has written the lock file',
+    'cannot be locked again, even before the first process has written the lock file',
     async () => {
       const lock = await lockFile(path);
       rmSync(path);
@@ -55,7 +58,7 @@ describe('a locked directory', () => {
     },
   );
 
-  test('is rejected with the name of its holder, and is free after release', async () => {
+  test('cannot be locked again until it is released, and the error names the process that holds the lock', async () => {
     const lock = await lockFile(path);
     await expect(lockFile(path)).rejects.toThrow(`process ${process.pid} holds it, on host`);
     expect(readdirSync(folder)).toEqual(['lock']);
@@ -63,7 +66,7 @@ describe('a locked directory', () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  test('is rejected without modification if a remote holder renews the lock', async () => {
+  test('cannot be locked, and is not modified, while a process on another machine renews the lock', async () => {
     writeFileSync(path, remoteHolder());
     const before = statSync(folder, { bigint: true }).mtimeNs;
     const touching = setInterval(() => utimesSync(path, new Date(), new Date()), 10);
@@ -83,7 +86,7 @@ describe('a locked directory', () => {
     await (await lockFile(path, slowTimes)).release();
   });
 
-  test('is taken over if a remote holder is unresponsive or the lock file is torn', async () => {
+  test('is taken over if the remote process that locked it is unresponsive, or if the lock file is incomplete', async () => {
     for (const text of [remoteHolder(), '']) {
       writeFileSync(path, text);
       const lock = await lockFile(path, fastTimes);

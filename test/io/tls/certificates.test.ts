@@ -81,7 +81,7 @@ it('keeps the old certificate and raises an alarm with the reason while a file s
   expect([changes.count, standing()]).toEqual([1, []]);
 });
 
-it('checks and reports immediately on reload', () => {
+it('reload() checks the files and reports errors without waiting for the next poll', () => {
   const { certificates, log, changes } = open();
   installPem('node-b', at('cert'));
   certificates.reload();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { createBackupFixture, fullCopyNames, hourMs } from './fixture.ts';
 
-/** Writes once a second, and records a true time shortly after each write. */
+/** Writes once a second, and records the correct time shortly after each write. */
 async function clockStage() {
   const staged = await createBackupFixture();
   const { clock, living, copier } = staged;
@@ -29,7 +29,7 @@ async function clockStage() {
 }
 
 test.each([3000, 3_600_000])(
-  'a clock that was set back by %i ms for 8 s never selects a later state',
+  'a restore by time never selects a later state than requested after the clock was set back by %i ms for 8 s',
   async (backMs) => {
     const { write, stepClock, at } = await clockStage();
     const before = await write(5);
@@ -48,7 +48,7 @@ test.each([3000, 3_600_000])(
   },
 );
 
-test('a full copy of a state with a wrong time does not hide the step', async () => {
+test('a restore by time detects that the clock was set back, even if a full copy was stored while the clock was wrong', async () => {
   const { clock, store, one, upkeep, write, stepClock, at } = await clockStage();
   const before = await write(3);
   await stepClock(-60_000);
@@ -64,7 +64,7 @@ test('a full copy of a state with a wrong time does not hide the step', async ()
   });
 });
 
-test('after a clock that ran ahead is corrected, only the repeated times cause a warning', async () => {
+test('after a clock that ran ahead is corrected, a restore warns only for times that the clock showed twice', async () => {
   const { write, stepClock, at } = await clockStage();
   await write(2);
   await stepClock(5000);

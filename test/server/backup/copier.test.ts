@@ -188,7 +188,7 @@ test('detects a fork while the cluster is still behind the store', async () => {
   expect(reports.at(-1).trouble).toContain('have diverged');
 });
 
-test('fills a replaced store and registers the cluster in it', async () => {
+test('uploads the data and registers the cluster again after the store is replaced by an empty one', async () => {
   const {
     clock,
     living: cluster,
@@ -209,7 +209,7 @@ test('fills a replaced store and registers the cluster in it', async () => {
   expect((await restored()).place.index).toBe(cluster.index);
 });
 
-test('fills the gap in a store that was rolled back', async () => {
+test('uploads the missing entries again after the store is rolled back', async () => {
   const { clock, living: cluster, store, copier, busy, restored } = await createBackupFixture();
   copier();
   await busy(5);

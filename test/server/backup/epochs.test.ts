@@ -11,7 +11,7 @@ import {
   incrementNames,
 } from './fixture.ts';
 
-test('a running cluster rejects an unforced claim but yields to a forced one', async () => {
+test("a running cluster rejects another node's claim to the next epoch, unless the claim is forced", async () => {
   const { clock, backupStore, copier, beginEpoch, busy } = await createBackupFixture();
   const { one, reports } = copier();
   await busy(3);
@@ -46,7 +46,7 @@ async function giveUpEpochs(backupStore, { clusterId }, count) {
   }
 }
 
-test('rejects a claim in time regardless of how many were abandoned before', async () => {
+test('a running cluster rejects a claim to the next epoch in time, however many claims were abandoned before', async () => {
   const { clock, living, store, backupStore, copier, beginEpoch, busy } =
     await createBackupFixture();
   const { reports } = copier();
@@ -65,7 +65,7 @@ test('rejects a claim in time regardless of how many were abandoned before', asy
   expect(fullCopyNames(store)).toEqual([]);
 });
 
-test('rejects a claim in time right after a start with many abandoned epochs, and with a long interval', async () => {
+test('a copier rejects a claim to the next epoch in time right after it starts with many abandoned epochs, and with a long backup interval', async () => {
   const { clock, living, store, backupStore, copier, copied, beginEpoch } =
     await createBackupFixture();
   await copied(1);
@@ -86,7 +86,7 @@ test('rejects a claim in time right after a start with many abandoned epochs, an
   }
 });
 
-test('only a node at the same address can immediately take over the claim of a killed restore', async () => {
+test('only a node at the same address can immediately take over the epoch claim of a restore that was killed', async () => {
   const { clock, backupStore, copied, beginEpoch } = await createBackupFixture();
   await copied(3);
   const begin = async (epochId, address) =>
@@ -122,7 +122,7 @@ test('a new epoch starts beyond all earlier ones, whichever state it restores', 
   expect(claims[1]).toMatchObject({ revision: 5_000_000_000, index: living.index });
 });
 
-test('states after the rollback point can still be restored', async () => {
+test('after a cluster is rolled back, the states that followed the rollback point can still be restored', async () => {
   const { clock, living, backupStore, copied, beginEpoch, restored } = await createBackupFixture();
   await copied(10);
   const early = await restored({ kind: 'revision', revision: 9 });

@@ -8,7 +8,8 @@ import { findPrunable } from '../../../src/server/backup/retention.ts';
 const dayMs = 86_400_000;
 
 test('B1: retention does not select the full copy that the retained log starts from', () => {
-  // No object name parses to NaN. It makes the comparison of indexes fail, as a bug there would.
+  // NaN cannot come from a real object name. It breaks the comparison of indexes here, to simulate
+  // a bug.
   const full = { full: 'a', names: ['a'], index: NaN, isWhole: true, wallMs: 0, storedMs: 0 };
   const keep = { everyMs: dayMs, dailyMs: 0 };
   const when = { nowMs: 9 * dayMs, endMs: null };
@@ -17,10 +18,13 @@ test('B1: retention does not select the full copy that the retained log starts f
   );
 });
 
-test.each([5, 7])('B2: entry %i is not uploaded after entry 5', async (index) => {
-  const membership = soleMembership(nodeId('A'.repeat(16)), 'a:1');
-  const entry = encodeEntry({ index, term: 1, time: 0, kind: 'membership', membership } as never);
-  const end = { place: { index: 5, term: 1, hash: noHash } };
-  const upload = storeIncrement({} as never, end as never, { entries: [entry] } as never, []);
-  await expect(upload).rejects.toThrow('B2: ');
-});
+test.each([5, 7])(
+  'B2: an increment that starts at entry %i is rejected when the stored log ends at entry 5',
+  async (index) => {
+    const membership = soleMembership(nodeId('A'.repeat(16)), 'a:1');
+    const entry = encodeEntry({ index, term: 1, time: 0, kind: 'membership', membership } as never);
+    const end = { place: { index: 5, term: 1, hash: noHash } };
+    const upload = storeIncrement({} as never, end as never, { entries: [entry] } as never, []);
+    await expect(upload).rejects.toThrow('B2: ');
+  },
+);

@@ -13,7 +13,10 @@ const take = (space, form, asked = {}) => ({
   ...{ start: null, skip: null, begin: null, ...asked },
 });
 
-/** Sets up a lost cluster that issued keys. `early` is its state after the first few. */
+/**
+ * Sets up a lost cluster that issued unique keys. `early` is its state after it issued the first
+ * few.
+ */
 async function keyStage() {
   const { clock, living, store, backupStore, copier, beginEpoch, busy } =
     await createBackupFixture();
@@ -62,7 +65,7 @@ test('each key space continues after all keys in the store, even when an older s
   expect(spaces(await begin(early))).toEqual([4, 321, 32]);
 });
 
-test('counts later keys even if one merged increment contains the whole log', async () => {
+test('a new epoch does not reissue keys from after the restored state, even if one merged increment contains the whole log', async () => {
   const { begin, early, living, store, backupStore } = await keyStage();
   const small = await listIncrements(store, living.lineage);
   await mergeIncrements(backupStore, living.lineage, small);
@@ -70,14 +73,14 @@ test('counts later keys even if one merged increment contains the whole log', as
   expect(spaces(await begin(early))).toEqual([2, 121, 18]);
 });
 
-test('holds the key spaces if damage makes the issued keys unknown', async () => {
+test('a new epoch suspends issuing keys if the backup is too damaged to tell which keys were issued', async () => {
   const { begin, early, store } = await keyStage();
   const { bytes } = store.objects.get(incrementNames(store).at(-1));
   bytes[40] ^= 1;
   expect(heldSpaces(await begin(early))).toEqual(['invoices', 'tickets']);
 });
 
-test('uses a skip that was raised after the restored state', async () => {
+test('a new epoch uses the latest `skip` setting of a key space, even if it was raised after the restored state', async () => {
   const { clock, living, backupStore, copier, beginEpoch, busy } = await createBackupFixture();
   living.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
   living.write(take('invoices', 'short', { skip: 100 }));

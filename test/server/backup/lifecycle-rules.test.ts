@@ -1,4 +1,5 @@
-// A bucket's lifecycle rules delete or archive the oldest objects: the marker, the claims and earlier epochs.
+// A bucket's lifecycle rules delete or archive the oldest objects: the store's marker object, the
+// epoch claims and earlier epochs.
 import { describe, expect, test } from 'vitest';
 import { ClusterError, limits, utf8 } from '../../../src/base/index.ts';
 import { formatStateDigest } from '../../../src/core/tree/index.ts';
@@ -83,7 +84,7 @@ describe('after objects expired', () => {
     expect((await replace('E2')).state.lineage.epoch).toBe(2);
   });
 
-  test('an empty node waits for the marker, and says that the store has backups', async () => {
+  test("an empty node waits while the store's marker object is missing, and reports that the store has backups", async () => {
     const { expire, look } = await backedUp();
     expire(/^doozer-backup$/);
     expect(await look()).toMatchObject({
@@ -92,7 +93,7 @@ describe('after objects expired', () => {
     });
   });
 
-  test('data that cannot be restored still prevents an empty cluster', async () => {
+  test('an empty node does not bootstrap a new cluster while the store has data that cannot be restored', async () => {
     const { store, backupStore, expire, look } = await backedUp();
     store.objects.delete(incrementNames(store)[0]);
     expect(await look()).toMatchObject({ kind: 'wait' });
@@ -130,7 +131,7 @@ describe('after objects expired', () => {
     expect(formatStateDigest((await newest()).state)).toBe(formatStateDigest(living.state));
   });
 
-  test("only the data's own key can read the store and write a new marker", async () => {
+  test('only the key that encrypted the data can read the store and initialise it again', async () => {
     const { store, backupStore, expire, newest } = await backedUp({ key: keyWith('A') });
     expire(/^doozer-backup$|\/epochs\//);
     for (const [key, message] of [
@@ -150,7 +151,7 @@ describe('in cold storage', () => {
   test.each([
     ['its data', /00000001-first/],
     ['its data and all claims', /00000001-first|\/epochs\/0000000[12]/],
-  ])('an earlier epoch with %s does not block a replacement', async (_, pattern) => {
+  ])('a restore can replace the cluster although an earlier epoch has %s', async (_, pattern) => {
     const { archive, replace, addFull } = await backedUp();
     await addFull();
     const second = (await replace('E2')).state;
@@ -162,7 +163,7 @@ describe('in cold storage', () => {
     expect(keys).toHaveLength(1);
   });
 
-  test('an archived latest epoch blocks a replacement, because revisions could repeat', async () => {
+  test('a restore cannot replace the cluster if its latest epoch is archived, because revisions could repeat', async () => {
     const { archive, newest, replace, look } = await backedUp();
     const first = await newest();
     await replace('E2');

@@ -45,7 +45,7 @@ test('merges the increments around a damaged one, but not that one', async () =>
   await expect(restored()).rejects.toThrow('checksum');
 });
 
-test('creates a full copy by test restore every day if there were writes', async () => {
+test('runs a test restore every day, and stores the result as a full copy if there were writes', async () => {
   const { clock, living, store, copied, upkeep } = await createBackupFixture();
   await copied(3);
   const scheduler = upkeep();
@@ -60,7 +60,7 @@ test('creates a full copy by test restore every day if there were writes', async
   expect(fullCopyNames(store)).toHaveLength(1);
 });
 
-test('an idle cluster is verified every day, and a restarted node knows when', async () => {
+test('the backup of an idle cluster is verified every day, and a restarted node reports the time of the last verification', async () => {
   const { clock, living, store, copied, upkeep } = await createBackupFixture();
   await copied(3);
   const scheduler = upkeep();
@@ -141,7 +141,7 @@ test('reports unreadable store metadata', async () => {
   expect(scheduler.proof.trouble).toContain('/claim');
 });
 
-test("the active copier's node leaves maintenance to others, but does it if none does", async () => {
+test('the node that uploads the backup leaves maintenance to other nodes, and runs it only if none of them does', async () => {
   const { clock, store, copied, upkeep } = await createBackupFixture();
   await copied(3);
   upkeep({ isCopying: () => true });
@@ -191,7 +191,7 @@ test('stopping cancels the current maintenance run and schedules no other', asyn
   expect([runs, clock.timers]).toEqual([1, 0]);
 });
 
-test('a superseded cluster does not modify the store', async () => {
+test('maintenance does not modify the store after the cluster has been replaced by a restored one', async () => {
   const { clock, living, store, backupStore, copied, upkeep } = await createBackupFixture();
   await copied(5);
   const lineage = { ...living.lineage, epoch: 2, epochId: 'E' };

@@ -7,7 +7,7 @@ test.each([
   '{"format":1,"holdsClaims":"false"}',
   '{"format":"1"}',
   '[',
-])('rejects the malformed marker %s', async (text) => {
+])('rejects a backup store whose marker object has the malformed content %s', async (text) => {
   const store = { name: 'store', read: async () => utf8(text) };
   await expect(checkStore({ store, key: null })).rejects.toMatchObject({
     code: 'ERR_STORE_REFUSED',

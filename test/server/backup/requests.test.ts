@@ -50,7 +50,7 @@ async function threeCopiers({ everyMs = 1000, storeOf = (_i, shared) => shared }
 
 const checkpoint = (living) => living.write({ kind: 'checkpoint', term: 1, leases: [] });
 
-test('three idle members cost less than $2 a month, also after a change of leader', async () => {
+test('the S3 requests of three idle members cost less than $2 a month, also after a change of leader', async () => {
   const { clock, members, dollarsPerMonth, states } = await threeCopiers();
   expect(await dollarsPerMonth()).toBeLessThan(2);
   members[0].leads = false;
@@ -60,7 +60,7 @@ test('three idle members cost less than $2 a month, also after a change of leade
   expect(await dollarsPerMonth()).toBeLessThan(2);
 });
 
-test('the checkpoints of a long lease add little, and do not delay a write', async () => {
+test('the periodic checkpoints of a long lease add little to the S3 cost, and do not delay the upload of a write', async () => {
   const { clock, living, members, dollarsPerMonth, restored, states } = await threeCopiers();
   expect(await dollarsPerMonth(() => checkpoint(living))).toBeLessThan(2);
   expect(states()).toEqual(['copying', 'standby', 'standby']);
@@ -89,7 +89,7 @@ test('with a long interval, followers stay on standby and an expedited upload ha
 });
 
 test.each([0, 50, 500, 950])(
-  "a follower objects to a takeover in time if the leader's store hangs (phase %i ms)",
+  "a follower objects in time to another node's restore if the leader's store requests hang (phase %i ms)",
   async (phaseMs) => {
     const { clock, backupStore, members, beginEpoch } = await threeCopiers();
     const cluster = await findCluster(backupStore, 'prod');
@@ -103,14 +103,14 @@ test.each([0, 50, 500, 950])(
   },
 );
 
-test('every member learns of a forced successor', async () => {
+test('every member finds out when a forced restore has replaced the cluster', async () => {
   const { clock, backupStore, beginEpoch, states } = await threeCopiers();
   beginEpoch(await findCluster(backupStore, 'prod'), { epochId: 'E', isForced: true });
   await clock.advance(2500);
   expect(states()).toEqual(['stopped', 'stopped', 'stopped']);
 });
 
-test('a follower with a separate store does not rely on the leader', async () => {
+test("a follower's copier does not rely on the leader's if they write to different stores", async () => {
   const own = memoryStore(() => 0);
   await initStore({ store: own, key: null }, true);
   const { busy } = await threeCopiers({ storeOf: (i, shared) => (i === 2 ? own : shared) });
@@ -119,7 +119,7 @@ test('a follower with a separate store does not rely on the leader', async () =>
 });
 
 test.each([[['create']], [['read', 'create']]])(
-  'a write is reported as missing while the store hangs on %j',
+  'a write is reported as not yet backed up while the store hangs on %j',
   async (calls) => {
     const { clock, living, members } = await threeCopiers();
     for (const member of members) member.hangs = calls;
@@ -133,7 +133,7 @@ test.each([[['create']], [['read', 'create']]])(
   },
 );
 
-test('reports keep coming while an upload hangs', async () => {
+test('a copier keeps reporting its status while an upload hangs', async () => {
   const { clock, living, store, copier, busy } = await createBackupFixture();
   const { reports } = copier();
   await busy(2);
@@ -143,7 +143,7 @@ test('reports keep coming while an upload hangs', async () => {
   expect(reports.at(-1).behindMs).toBeGreaterThanOrEqual(19_000);
 });
 
-test('an idle cluster copies again what was deleted from the end of the store', async () => {
+test('an idle cluster uploads its last entries again if they were deleted from the store', async () => {
   const { clock, living, store, restored } = await threeCopiers();
   for (const name of incrementNames(store)) store.objects.delete(name);
   await clock.advance(32_000);

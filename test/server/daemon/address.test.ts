@@ -40,7 +40,7 @@ describe('publishedAddress() on a machine with several addresses', () => {
   });
 });
 
-describe('whyUnreachable()', () => {
+describe('explainUnreachable()', () => {
   const own = ['10.0.0.1'];
 
   it.each([

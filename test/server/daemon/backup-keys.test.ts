@@ -43,7 +43,7 @@ test('K2: keys issued through a follower and a replica while the store is unreac
     expect([refused.status, (await refused.json()).code]).toEqual([503, 'ERR_STORE_UNREACHABLE']);
   }
 
-  // Under its new name the store stays out of the old nodes' reach.
+  // The store has been renamed, so the old nodes still cannot reach it.
   await restoreInto(nodes.data('restored'), {
     ...{ url: `${url}.away`, keyFile: null, cluster: 'test', wanted: { kind: 'newest' } },
     ...{ address: '127.0.0.1:1', replaces: true, isForced: true, secret: '', tls: null },
@@ -51,11 +51,11 @@ test('K2: keys issued through a follower and a replica while the store is unreac
   });
   const restored = await nodes.client(await nodes.start('restored', { minVoters: 1 }));
   expect(await restored.keys('invoices').next()).toBe(12);
-  // Lets the leader stop without waiting for the store.
+  // Move the store back, so that the leader can stop without waiting for it.
   renameSync(`${url}.away`, url);
 });
 
-test('a copier process that stops reporting counts as failing', async () => {
+test('the backup is reported as failing if the copier process stops sending reports', async () => {
   const program = join(nodes.folder, 'copier.mjs');
   writeFileSync(
     program,

@@ -191,7 +191,7 @@ test('a failed verification raises an alarm until one succeeds', async () => {
   copier.stop();
 });
 
-test('a replaced cluster stays superseded while its copier cannot reach the store', async () => {
+test('a node still knows that its cluster was replaced while its copier cannot reach the store', async () => {
   const successor = { epoch: 2, address: 'b:1', why: 'it has a successor' };
   const { copier, alarms, next } = startFakeCopier([
     { successor, trouble: successor.why },

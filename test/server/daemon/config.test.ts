@@ -8,7 +8,10 @@ import { resolveNodeConfig } from '../../../src/server/embed/options.ts';
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
-/** Parses `flag=value` and `VARIABLE=value` words, with the three defaults that differ set as in `startNode`. */
+/**
+ * Parses a command line of `flag=value` and `VARIABLE=value` words. The three options whose
+ * defaults differ between `doozerd` and `startNode` get the defaults of `startNode`.
+ */
 function fromCommandLine(line: string) {
   const pairs = `l=127.0.0.1:0 data=none w=false ${line}`
     .trim()
@@ -73,7 +76,7 @@ test.each(accepted)(
   },
 );
 
-test('the comparison covers every option', () => {
+test('the cases that compare doozerd with startNode cover every option', () => {
   const covered = accepted.flatMap(([, options]) =>
     Object.entries(options).flatMap(([name, value]) =>
       value.constructor === Object ? Object.keys(value).map((key) => `${name}.${key}`) : name,
@@ -108,7 +111,7 @@ test.each([
   expect(() => fromLibrary(options)).toThrow(errorClass);
 });
 
-test('doozerd and startNode keep their released differences', () => {
+test('doozerd and startNode still differ in the ways that they did in earlier releases', () => {
   expect(fromCommandLine('backup=/b backup-keep=2d').backup.keep.dailyMs).toBe(2 * dayMs);
   const backup = { store: '/b', keepMs: 2 * dayMs };
   expect(fromLibrary({ backup }).backup.keep.dailyMs).toBe(30 * dayMs);
@@ -118,7 +121,7 @@ test('doozerd and startNode keep their released differences', () => {
   expect(() => fromLibrary({ silenceMs: 365 * dayMs })).toThrow(RangeError);
 });
 
-test('the table refers only to existing options, and has the flags that the help lists', () => {
+test('the option table refers only to existing options, and has the same flags as the help text', () => {
   for (const [, { conflicts, requires }] of optionEntries) {
     for (const name of Object.keys({ ...conflicts, ...requires })) {
       expect(Object.keys(nodeOptions)).toContain(name);

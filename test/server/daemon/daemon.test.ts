@@ -123,7 +123,7 @@ describe('a node that attaches', () => {
     ['', 'no secret'],
     ['wrong', 'a wrong secret'],
     ['to read', 'the read-only secret'],
-  ])('with the secret "%s" is told that the secrets must match', async (rw) => {
+  ])('fails with a message that the secrets must match if its secret is "%s"', async (rw) => {
     const first = await nodes.start('a', { secrets: { rw: 'to write', ro: 'to read' } });
     const attach = [first.address];
     const secrets = { rw, ro: '' };

@@ -74,7 +74,7 @@ describe('a node that lost its vote and term', () => {
     expect(existsSync(join(nodes.data('0'), 'rejoin'))).toBe(false);
   });
 
-  test('does not set its data aside for a different cluster', async () => {
+  test('does not set its data aside if the nodes that respond belong to a different cluster', async () => {
     await (await nodes.start('0')).stop();
     const other = await nodes.start('other');
     flip(join(nodes.data('0'), 'state'), ...stateSlots);
@@ -85,7 +85,7 @@ describe('a node that lost its vote and term', () => {
     expect(existsSync(join(nodes.data('0'), 'aside'))).toBe(false);
   });
 
-  test('does not set its data aside for an earlier epoch', async () => {
+  test('does not set its data aside if the nodes that respond are in an earlier epoch', async () => {
     await (await nodes.start('0')).stop();
     cpSync(nodes.data('0'), nodes.data('earlier'), { recursive: true });
     expect((await runOfflineCommand('new-epoch', '--yes', nodes.data('0'))).status).toBe(0);

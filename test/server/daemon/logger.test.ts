@@ -21,7 +21,7 @@ test('an unwritable log raises an alarm, is retried, and records where lines are
   logger.info({}, 'two');
   expect(host.alarms.active).toMatchObject([{ name: 'log-lost' }]);
   logger.info({}, 'three');
-  // The second line, the alarm, the third line.
+  // Three lines are lost: "two", the line that reports the alarm, and "three".
   expect(host.lostLogLines()).toBe(3);
   room = 1000;
   logger.info({}, 'four');

@@ -69,7 +69,7 @@ test('reports that the survivor of two voters has every acknowledged write', asy
   );
 });
 
-test('never reuses a revision, and no watch resumes across the gap', async () => {
+test('a new epoch never reuses a revision, and a watch from the old epoch cannot resume in it', async () => {
   const daemons = await nodes.voters(3);
   const client = await nodes.client(...daemons);
   const seen = await client.set('/lock', 'a', 0);
@@ -87,7 +87,7 @@ test('never reuses a revision, and no watch resumes across the gap', async () =>
   expect(await read(await nodes.client(await nodes.start('2')), '/lock')).toBe('c');
 });
 
-test('a replica follows its cluster into the new epoch, and not back', async () => {
+test('a replica follows its cluster into the new epoch and never returns to the old one', async () => {
   const daemons = await nodes.voters(2);
   const [first, second] = daemons;
   const attach = daemons.map(({ address }) => address);

@@ -81,7 +81,7 @@ test('a replica stops reading when the data outgrows it, and reloads once the da
   expect(await read(local, '/after')).toBe('deleted');
 });
 
-test('the watches of all connections together are bounded', async () => {
+test('the total number of watches across all connections is limited', async () => {
   const node = await town.start('small', small);
   const [first, second] = [await only(node), await only(node)];
   for (let i = 0; i < 2048; i++)

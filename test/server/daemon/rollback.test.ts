@@ -11,7 +11,7 @@ import { runOfflineCommand, TestNodes } from './support/test-nodes.ts';
 const town = new TestNodes();
 afterEach(() => town.end());
 
-test('a cluster is rolled back, and the rollback is undone after the marker and claims expired', async () => {
+test("a cluster can be rolled back from its backup, and the rollback can be undone even after the store's marker object and epoch claims have expired", async () => {
   const [url, keyFile] = [town.data('store'), town.data('backup.key')];
   mkdirSync(url);
   writeFileSync(keyFile, randomBytes(32).toString('base64'));

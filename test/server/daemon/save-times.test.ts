@@ -15,13 +15,13 @@ function disk() {
   return { clock, times, save, isSlow: () => times.sustainedMs() >= limits.slowSyncMs };
 }
 
-test('one slow sync on an idle node is not a slow disk', async () => {
+test('the disk is not reported as slow after a single slow sync on an idle node', async () => {
   const { save, isSlow } = disk();
   await save(3000);
   expect(isSlow()).toBe(false);
 });
 
-test('syncs of 0.4 s are a slow disk, however many fast ones came before', async () => {
+test('the disk is reported as slow after several syncs of 0.4 s, however many fast syncs came before', async () => {
   const { save, isSlow } = disk();
   await save(0.1, 5000);
   await save(400, 3);
@@ -30,7 +30,7 @@ test('syncs of 0.4 s are a slow disk, however many fast ones came before', async
   expect(isSlow()).toBe(false);
 });
 
-test('slow syncs are forgotten after a minute', async () => {
+test("slow syncs no longer count towards the disk's speed after a minute", async () => {
   const { clock, save, isSlow } = disk();
   await save(400, 3);
   clock.nowMs += 60_000;

@@ -61,7 +61,7 @@ describe('nodes started with the same seed list', () => {
     await expectAllVoters(all);
   });
 
-  test('add the lowest address as a new member after it loses its data directory', async () => {
+  test('add the node with the lowest address as a new member after it loses its data directory', async () => {
     const all = await Promise.all([0, 1, 2].map((position) => startAt(position)));
     const cluster = await expectAllVoters(all);
     const [lowest] = all;

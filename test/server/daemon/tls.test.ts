@@ -128,13 +128,13 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
   it.each([
     ['ca2', 'its certificate is not signed by a trusted CA: check the CA file'],
     [null, 'its certificate is not signed by a trusted CA: check the CA file'],
-  ])('a client with the CA %s', async (ca, why) => {
+  ])('when a client trusts the CA %s', async (ca, why) => {
     const [node] = nodes as [Daemon];
     const file = ca === null ? '' : `&tlsca=${pemFile(ca)}`;
     expect(await connectError({ uri: `doozers:?ca=${node.address}${file}` })).toContain(why);
   });
 
-  it('a client that connects by a name that the certificate does not list', async () => {
+  it('when a client connects by a name that the certificate does not list', async () => {
     const files = {
       cert: readFileSync(pemFile('elsewhere')),
       key: readFileSync(pemFile('elsewhere-key')),
@@ -156,7 +156,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     expect(await named.self()).not.toBe('');
   });
 
-  it('a client without TLS at a node that has it', async () => {
+  it('when a client without TLS connects to a node with TLS', async () => {
     const [node] = nodes as [Daemon];
     expect(await connectError({ uri: `doozer:?ca=${node.address}` })).toContain(
       'This node accepts only TLS: use https: or doozers:, or start the connecting node with -tlscert',
@@ -166,7 +166,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     await once(socket.resume(), 'close');
   });
 
-  it('a client with TLS at a node that has none', async () => {
+  it('when a client with TLS connects to a node without TLS', async () => {
     const plain = await town.start('plain');
     expect(
       await connectError({ uri: `doozers:?ca=${plain.address}&tlsca=${pemFile('ca')}` }),
@@ -184,7 +184,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     ],
     ['an expired certificate', pemFiles('expired'), 'expired at 2021-01-01'],
     ["a certificate from the node's CA", pemFiles('client'), 'it is connected'],
-  ])('a client with %s at a node with -tlsclients', async (_, files, why) => {
+  ])('when a client with %s connects to a node started with -tlsclients', async (_, files, why) => {
     demanding ??= town.start('demanding', { tls: nodeTls('node', 'ca', true) });
     const { address } = await demanding;
     const where = { addresses: [address], tls: { caFile: pemFile('ca'), ...files } };
@@ -193,7 +193,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
   });
   let demanding: Promise<Daemon> | null = null;
 
-  it('an attaching node with another CA or without TLS', async () => {
+  it('when an attaching node uses another CA or no TLS', async () => {
     const [node] = nodes as [Daemon];
     const strangers = [
       ['another CA', { tls: nodeTls('node2', 'ca2') }, 'not signed by a trusted CA'],
@@ -224,7 +224,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
       'ca',
       /no CA in ".*ca\.pem" has signed its certificate \(issuer CN=doozer test ca2\)/,
     ],
-  ])('a node with the certificate "%s" does not start', async (name, ca, why) => {
+  ])('when a node fails to start with the certificate "%s"', async (name, ca, why) => {
     await expect(town.start('never', { tls: nodeTls(name, ca) })).rejects.toMatchObject({
       code: 'ERR_BAD_ARGUMENT',
       message: expect.stringMatching(why),

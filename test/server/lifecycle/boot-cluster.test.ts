@@ -77,7 +77,7 @@ describe('an empty node that consults the boot cluster', () => {
     });
   });
 
-  test('bootstraps if it already holds the right, as after a crash', () => {
+  test('bootstraps if it already holds the right to bootstrap, as it does after a crash', () => {
     expect(evaluate({ kept: [entry(self, 's:1')] })).toEqual({ kind: 'found' });
   });
 
@@ -97,7 +97,7 @@ describe('an empty node that consults the boot cluster', () => {
   });
 });
 
-test('logs a wait immediately and then with backoff, but an error at once', async () => {
+test('logs that it is waiting once and then with backoff, but logs an error without delay', async () => {
   const clock = new FakeClock();
   const lines: string[] = [];
   const logger = {

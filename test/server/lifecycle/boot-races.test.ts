@@ -8,7 +8,7 @@ import { FakeBoot, FakeBootClient } from '../../support/fake-boot.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
 
-/** A dead process awaits this promise. */
+/** A promise that never settles. A simulated process awaits it once it has crashed. */
 const never = new Promise<never>(() => {});
 
 /** A machine with one address. Its data directory survives its process unless it is wiped. */
@@ -187,13 +187,16 @@ async function runScenario(world: World): Promise<void> {
 test.each([
   ['with data directories', true],
   ['in memory', false],
-])('%s: two nodes never both bootstrap, and one cluster results', async (_, keepsData) => {
-  for (let seed = 1; seed <= 150; seed++) {
-    const world = new World(seed, keepsData);
-    await runScenario(world);
-    expect({ seed, wrongs: world.violations }).toEqual({ seed, wrongs: [] });
-    if (!keepsData) continue;
-    const clusters = new Set(world.machines.map(({ data }) => data));
-    expect({ seed, clusters: [...clusters] }).toEqual({ seed, clusters: [expect.any(String)] });
-  }
-});
+])(
+  '%s: nodes that race through the boot cluster under random faults bootstrap exactly one cluster',
+  async (_, keepsData) => {
+    for (let seed = 1; seed <= 150; seed++) {
+      const world = new World(seed, keepsData);
+      await runScenario(world);
+      expect({ seed, wrongs: world.violations }).toEqual({ seed, wrongs: [] });
+      if (!keepsData) continue;
+      const clusters = new Set(world.machines.map(({ data }) => data));
+      expect({ seed, clusters: [...clusters] }).toEqual({ seed, clusters: [expect.any(String)] });
+    }
+  },
+);

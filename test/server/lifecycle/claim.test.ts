@@ -38,7 +38,7 @@ describe('claimBootstrap()', () => {
     expect(claim?.isGood()).toBe(true);
   });
 
-  test('leaves nothing behind without a data directory, and expires with the lease', async () => {
+  test('writes no permanent entry for a node without a data directory, whose claim expires with the lease', async () => {
     const claim = await claimBootstrap(client, { ...self, keepsData: false }, []);
     expect(claim?.isGood()).toBe(true);
     fake.stillFor(60_000);
@@ -54,7 +54,7 @@ describe('claimBootstrap()', () => {
   });
 
   test.each(['/ctl/kept/x/OTHER', '/ctl/ns/x/OTHER'])(
-    'fails and deletes its boot file if %s appeared after the last check',
+    'fails and deletes its boot file if %s was created after the node last read the boot cluster',
     async (path) => {
       write(path, 'o:1');
       expect(await claimBootstrap(client, self, [])).toBe(null);

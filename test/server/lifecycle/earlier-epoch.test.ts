@@ -23,7 +23,8 @@ test('a new epoch keeps files and leases, ends sessions, and does not renew old 
   });
   checkTree(after);
   expect(fileAt(after, pathOf('/lock'))).not.toBe(null);
-  // A later keep-alive may be lost with the old epoch.
+  // The lease's deadline is reset, because a later keep-alive may have been lost with the old
+  // epoch.
   expect(after.leases.get(leaseKey(lease))).toMatchObject({
     deadline: null,
     session: null,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { handOver } from '../../../src/server/lifecycle/hand-over.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-test('an in-memory node gives up its removal request after two seconds', async () => {
+test('a stopping in-memory node abandons its request to leave the cluster after two seconds', async () => {
   const clock = new FakeClock();
   let signal: AbortSignal | undefined;
   const connect = (wanted: { signal?: AbortSignal }) => {

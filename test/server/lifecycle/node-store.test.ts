@@ -15,7 +15,7 @@ async function start(disk, retire = null) {
   return { id: store.nodeId, boot: store.recovered.boot };
 }
 
-test('a removed node that then loses its identity takes another new id instead of reusing the last one', async () => {
+test('a removed node that then loses its identity file generates a fresh id instead of reusing the id in its rejoin note', async () => {
   const lineage = { clusterId: idOf('C'), epoch: 0, epochId: '' };
   const note = { lineage, clusterName: 'c', addresses: ['a:1'], nodeId: idOf('N') };
   const disk = memoryDisk();

@@ -7,8 +7,8 @@ const lineage = (letter, epoch = 0) => ({ clusterId: letter.repeat(16), epoch, e
 const self = nodeId('N'.repeat(16));
 
 /**
- * Queries an address of cluster B, which lacks this node, on behalf of a node whose lineage is
- * `known`.
+ * Asks a node of cluster B, of which this node is not a member, to confirm the removal. `known` is
+ * the cluster that this node believes it belongs to.
  */
 function ask(known) {
   const client = {

@@ -94,7 +94,7 @@ describe('a replica', () => {
     expect(hand.world.nowMs - beganMs).toBeLessThan(45_000);
   });
 
-  test('leaves a source that is partitioned from the other members', async () => {
+  test('switches to another source if its source is partitioned from the other members', async () => {
     const { hand, replica } = await withReplica();
     await hand.until(() => sourceOf(replica) === 'b:1');
     hand.cut('B', 'AC');
@@ -164,7 +164,7 @@ describe('a replica', () => {
     expect(ageMs()).toBeGreaterThan(10_000);
   });
 
-  test('feeds other replicas, whose reported age includes its own', async () => {
+  test('can be the source of another replica, whose reported staleness includes its own', async () => {
     const { hand, replica } = await withReplica();
     const next = createReplica(hand.cluster, 'Y');
     next.start(['x:1']);
@@ -176,7 +176,8 @@ describe('a replica', () => {
     hand.cluster.net.block('a:1', 'x:1');
     hand.cluster.net.block('c:1', 'x:1');
     await hand.pass(5000);
-    // Y keeps hearing from its source, but the source has lost contact with the cluster.
+    // The second replica still receives responses from its source, but the source has lost contact
+    // with the cluster.
     expect(next.node?.ageMs()).toBeGreaterThan(4000);
   });
 
@@ -233,7 +234,7 @@ describe('a replica', () => {
   });
 
   test.each(['kill', 'cutPower'] as const)(
-    'serves its whole log after %s while the cluster is down',
+    'serves all the data in its log after %s, even while the cluster is down',
     async (end) => {
       const { hand, replica } = await withReplica();
       await hand.write('w', 20);

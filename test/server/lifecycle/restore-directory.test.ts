@@ -72,7 +72,7 @@ test('a restore ignores hidden files, such as those that file systems create', a
   expect(await disk.exists('.snapshot')).toBe(true);
 });
 
-test('a restore into the directory of a node that has not joined yet advises emptying it', async () => {
+test('a restore into the data directory of a node that has not joined a cluster yet fails with advice to empty the directory', async () => {
   const disk = memoryDisk();
   const wal = await openWal({ disk, logger, options: small });
   await wal.createIdentity(identity);

@@ -32,16 +32,19 @@ describe('an empty node with a seed list', () => {
     expect(evaluate('a:1', {}, ['a:1'])).toEqual({ kind: 'found' });
   });
 
-  test.each(['b:1', 'c:1'])('waits for the lowest address if its own is %s', (address) => {
-    const responses = Object.fromEntries(
-      list.filter((each) => each !== address).map((each) => [each, empty(each)]),
-    );
-    expect(evaluate(address, responses)).toEqual({
-      kind: 'wait',
-      why: 'for a:1 to bootstrap the cluster',
-      isWrong: false,
-    });
-  });
+  test.each(['b:1', 'c:1'])(
+    'waits for the node with the lowest address to bootstrap if its own address is %s',
+    (address) => {
+      const responses = Object.fromEntries(
+        list.filter((each) => each !== address).map((each) => [each, empty(each)]),
+      );
+      expect(evaluate(address, responses)).toEqual({
+        kind: 'wait',
+        why: 'for a:1 to bootstrap the cluster',
+        isWrong: false,
+      });
+    },
+  );
 
   test('attaches through any seed that belongs to the cluster, regardless of the other responses', () => {
     const responses = { 'b:1': member('b:1'), 'c:1': failed('ERR_ACCESS_DENIED', 'no') };
@@ -84,7 +87,7 @@ describe('an empty node with a seed list', () => {
     });
   });
 
-  test('recognises its entry in the list when it reaches itself there', () => {
+  test('recognises a seed address as its own if connecting to that address reaches the node itself', () => {
     const met = { 'a:1': empty('x:9'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
     expect(evaluate('x:9', met)).toEqual({ kind: 'found' });
     const taken = { 'a:1': member('x:9'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };

@@ -5,7 +5,7 @@ import { idOf } from '../../support/cluster.ts';
 
 const [a, b, c] = ['A', 'B', 'C'].map(idOf) as [never, never, never];
 
-test('leaves a configured source while it is the leader and returns to it afterwards', () => {
+test('a replica stops reading from its configured source while that node is the leader, and returns to it afterwards', () => {
   const sources = new SourceSelector(['a:1'], 'x:1', createPrng(1));
   sources.setMembers(['a:1', 'b:1', 'c:1']);
   expect(sources.next(0)).toBe('a:1');

@@ -1,4 +1,5 @@
-// A TLS front and a forward proxy on loopback, to put between the client and an S3 server.
+// A TLS-terminating proxy and a forward proxy on loopback, to put between the client and an S3
+// server.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
