@@ -52,7 +52,6 @@ export class AuthThrottle {
     return delayMs;
   }
 
-  /** The number of tracked addresses. */
   get size(): number {
     return this.#records.size;
   }

@@ -82,8 +82,8 @@ export const noTime = 0 as ClusterTime;
 export const noLease = 0 as LeaseId;
 export const noSession = 0 as SessionId;
 /**
- * The session window of a lease that is granted for a single file. Such a session never carries
- * requests.
+ * The session window size that marks a lease as granted for just one file. No requests are ever
+ * sent in such a session.
  */
 export const fileLeaseWindow = 1;
 

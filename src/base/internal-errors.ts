@@ -92,7 +92,10 @@ export function passTo(boundary: ErrorBoundary, error: unknown): void {
   boundary.threw(error);
 }
 
-/** Never converts the value: converting an arbitrary object to a string can throw too. */
+/**
+ * Describes a thrown value without calling `String` on it, because converting an arbitrary object
+ * can throw too.
+ */
 function describe(error: unknown): string {
   if (error instanceof Error) return (error.stack ?? error.message).slice(0, limits.stackCharsMax);
   return typeof error === 'string' ? error.slice(0, limits.stackCharsMax) : `a ${typeof error}`;

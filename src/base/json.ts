@@ -4,7 +4,7 @@ import { limits } from './limits.ts';
 export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** The reason to give when `isTooDeep` holds. */
+/** The error message for JSON that `isTooDeep` rejects. */
 export const tooDeep = `it is nested more than ${limits.jsonDepthMax} levels deep`;
 
 /**

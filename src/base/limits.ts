@@ -17,7 +17,9 @@ export const limits = {
   /** Native requests or replies batched into one message. Any excess starts a new message. */
   batchBytesMax: 256 * kib,
   batchRepliesMax: 65_536,
-  /** The total entries in one append request. At least one entry is always sent. */
+  /**
+   * The total size and number of entries in one append request. At least one entry is always sent.
+   */
   appendBytesMax: mib,
   appendEntriesMax: 4096,
   /** The number of applied in-memory log entries that share one buffer. */
@@ -32,8 +34,8 @@ export const limits = {
   /** The total size of pending proposals. Further ones are rejected as overloaded. */
   proposalBytesMax: 256 * mib,
   /**
-   * Writes forwarded by peers that wait for the next loop iteration. Further ones are dropped and
-   * resent.
+   * The total size of the writes that peers have forwarded and that wait for the next loop
+   * iteration. Further writes are dropped and resent.
    */
   arrivedBytesMax: 64 * mib,
   /** Reads waiting for a read barrier on one node. Further ones are rejected as overloaded. */
@@ -89,8 +91,8 @@ export const limits = {
   peerQuietMs: 1000,
   peerQuietTimesMax: 3,
   /**
-   * A message that arrives slowly counts as progress once per `progressBytesMin`, at most once per `progressEveryMs`.
-   * A slower trickle counts as silence.
+   * A slowly arriving message counts as progress each time `progressBytesMin` more bytes arrive,
+   * but at most once per `progressEveryMs`. A link that is slower than this is treated as idle.
    */
   progressBytesMin: 4 * kib,
   progressEveryMs: 25,
@@ -104,9 +106,10 @@ export const limits = {
   peerRedialMsMin: 50,
   peerRedialMsMax: 2000,
   /**
-   * The timeout for receiving one client frame, message or body, plus its transfer time on the
-   * slowest link, and the total size of all incomplete ones. Exceeding either closes the
-   * connection. Idle time between messages is not limited.
+   * The timeout for receiving one client frame, message or body. It is extended by the time that
+   * the transfer would take on the slowest supported link. The second value limits the total size
+   * of all incomplete messages. Exceeding either limit closes the connection. Idle time between
+   * messages is not limited.
    */
   unfinishedMs: 60_000,
   unfinishedBytesMax: 256 * mib,
@@ -114,7 +117,10 @@ export const limits = {
    * Pending WAIT requests and watches on one connection. Further ones are rejected as overloaded.
    */
   watchersPerConnectionMax: 10_000,
-  /** The same for all connections of a node, reduced if memory is small. */
+  /**
+   * Pending WAIT requests and watches on all connections of a node. The limit is lower on a node
+   * with little memory.
+   */
   watchersMax: 1_000_000,
   /** The share of the memory quota at which the alarm `memory-low` is raised, in percent. */
   quotaAlarmPercent: 80,
@@ -122,9 +128,9 @@ export const limits = {
   quotaBytesMin: mib,
   quotaBytesMax: 1024 * 1024 * mib,
   /**
-   * An idle watch is checked every `progressMarkMs`. It gets a progress notification once
-   * `progressMarkRevisions` revisions have passed since its last message, or every
-   * `progressMarkLooks` checks if any have.
+   * An idle watch is checked every `progressMarkMs`. It gets a progress notification once the
+   * revision has advanced by `progressMarkRevisions` since its last message. If the revision has
+   * advanced by less, it gets one every `progressMarkLooks` checks.
    */
   progressMarkMs: 1000,
   progressMarkRevisions: 500,
@@ -133,8 +139,9 @@ export const limits = {
   catchUpRevisions: 1024,
   catchUpEvents: 128,
   /**
-   * A read pauses after this time, or after this many steps of about one examined file each. Per iteration of the
-   * event loop, new reads get `scanSlices` slices and paused reads as many, all clients together.
+   * Long reads run in slices. A slice ends after `scanSliceMs`, or after `scanSliceSteps` steps of
+   * about one file each. In each iteration of the event loop, new reads share `scanSlices` slices
+   * and paused reads share the same number, across all clients.
    */
   scanSliceMs: 1,
   scanSliceSteps: 2048,
@@ -142,8 +149,8 @@ export const limits = {
   /** Concurrent scans on one native connection. Further ones wait. */
   scansPerConnectionMax: 8,
   /**
-   * Paths examined to tell a restricted client that a directory blocks its write. Past the limit,
-   * it gets ERR_ACCESS_DENIED.
+   * Paths examined to find out whether a client with restricted permissions may see the directory
+   * that blocks its write. Past the limit, the client gets ERR_ACCESS_DENIED.
    */
   refusalScanSteps: 256,
   /**
@@ -174,11 +181,17 @@ export const limits = {
    * Further ones are closed immediately.
    */
   connectionsReserve: 256,
-  /** The part of that reserve for clients on the node's own machine. Further ones are rejected. */
+  /**
+   * The part of `connectionsReserve` for clients on the node's own machine. Further ones are
+   * rejected.
+   */
   connectionsOperators: 16,
   /** The length of a client's program name. A longer one is truncated in connection listings. */
   programNameMax: 64,
-  /** Minimum time between log lines about internal errors of one source. Sooner ones are only counted. */
+  /**
+   * The minimum interval between log lines about internal errors from one source. Errors within the
+   * interval are only counted.
+   */
   internalErrorLogMs: 10_000,
   /** The length of a logged stack trace. A longer one is truncated. */
   stackCharsMax: 4000,
@@ -198,11 +211,11 @@ export const limits = {
   /** Time spent on one page. The page then ends early, so that the request does not time out. */
   pageMs: 250,
   /**
-   * A listing pins its revision for this long after each page. It then gets ERR_COMPACTED once the
-   * history has moved on.
+   * A paged listing keeps its revision readable (pins it) for this long after each page. After
+   * that, the next page fails with ERR_COMPACTED if the revision has been evicted from the history.
    */
   pinIdleSeconds: 60,
-  /** How long the pin remains after the last page. */
+  /** How long a listing's revision stays pinned after the last page. */
   pinLingerSeconds: 3,
   /** Revisions that listings can pin at once. At the limit, the least recently used is released. */
   pinnedRevisionsMax: 64,
@@ -232,7 +245,7 @@ export const limits = {
    * Addresses tracked for wrong secrets. At the limit, the one with the oldest failure is evicted.
    */
   wrongSecretAddressesMax: 4096,
-  /** How often the node rechecks connections whose permissions can end. */
+  /** How often the node rechecks connections whose permissions may have been revoked. */
   accessLookMs: 500,
   /**
    * After this long without a leader, a node cannot know which clients' secrets are still valid,
@@ -241,7 +254,10 @@ export const limits = {
   accessQuietMs: 10_000,
   /** The minimum interval between updates of a named client's last-seen time. */
   accessSeenMs: 600_000,
-  /** The same interval for a client that still uses its old secret after a rotation. */
+  /**
+   * The minimum interval between those updates for a client that still uses its old secret after a
+   * rotation.
+   */
   accessOldSeenMs: 60_000,
   /** Globs in `-audit`, each of which is tested on every write. More are rejected. */
   auditGlobsMax: 64,
@@ -290,8 +306,8 @@ export const limits = {
   /** The JSON values in a transaction, counted before parsing. More are rejected. */
   httpJsonValuesMax: 16_384,
   /**
-   * How long a client has to close its connection after a rejection or a shutdown notice, before
-   * the node does.
+   * How long a client has to close its connection after a rejection or a shutdown notice. The node
+   * then closes the connection itself.
    */
   farewellMs: 1000,
   /** How long a closing listener waits for pending responses before it drops its connections. */
@@ -301,8 +317,8 @@ export const limits = {
   /** Legacy dashboard streams, each of which receives everything. Further ones get 503. */
   webOldViewsMax: 32,
   /**
-   * Open lists (directories and filters) per page, filters per page, and lists across all pages.
-   * Further ones get an error message.
+   * In the web view: open lists (directories and filters) per page, filters per page, and lists
+   * across all pages. Further ones get an error message.
    */
   webListsMax: 64,
   webFiltersMax: 4,
@@ -334,14 +350,14 @@ export const limits = {
   webPastEvents: 20,
   webPastRevisions: 2000,
   /**
-   * Unsent bytes to one page. At the limit, updates pause, and the page gets the current state once
-   * it reads again. If it does not read for `webUnreadMs`, its stream is closed.
+   * Unsent bytes to one web view page. At the limit, updates pause, and the page gets the current
+   * state once it resumes reading. If it does not read for `webUnreadMs`, its stream is closed.
    */
   webUnsentBytesMax: mib,
   webUnreadMs: 30_000,
   /** Files sent to one legacy dashboard before yielding. */
   webOldFiles: 256,
-  /** Requests per second from one page. More close its stream. */
+  /** Requests per second from one web view page. Exceeding the limit closes the page's stream. */
   webRequestsMax: 200,
   /** The cluster events, and the seconds of chart data, that a node retains. */
   webTimelineMax: 100,
@@ -360,7 +376,10 @@ export const limits = {
    */
   addressLengthMax: 512,
   votersMax: 15,
-  /** Files in /ctl/cal. While there are more, the membership does not follow the slots. */
+  /**
+   * Voter slots, which are the files in /ctl/cal. While there are more, changes to the slots do not
+   * affect the membership.
+   */
   slotsMax: 256,
   /** Snapshots that a leader sends concurrently. Further followers wait. */
   snapshotStreamsMax: 4,
@@ -378,8 +397,8 @@ export const limits = {
   /** Snapshots that are open for log feed readers. Further ones are rejected as overloaded. */
   feedStatesMax: 4,
   /**
-   * The timeout for creating a snapshot for a feed reader, and the timeout for a reader that stops
-   * reading it.
+   * The timeout for creating a snapshot for a log feed reader, and the timeout for a reader that
+   * stops reading the snapshot.
    */
   feedStateMs: 60_000,
   feedQuietMs: 30_000,
@@ -390,8 +409,8 @@ export const limits = {
   replicaAskMs: 500,
   replicaPauseMs: 5,
   /**
-   * A replica's maximum backoff before it tries another source, and how often it checks for a
-   * better one.
+   * A replica's maximum backoff before it tries another source node, and how often it checks for a
+   * better source.
    */
   replicaAgainMsMax: 5000,
   replicaLookMs: 60_000,
@@ -419,8 +438,9 @@ export const limits = {
    */
   uncommittedMs: 2000,
   /**
-   * Syncs of the log that repeatedly take this long raise an alarm. A leader sends no heartbeat during a sync, and two
-   * of these in a row, with the heartbeat interval, use up the shortest election timeout.
+   * An alarm is raised if syncs of the log repeatedly take this long. A leader sends no heartbeat
+   * during a sync, so two such syncs plus the heartbeat interval add up to the shortest election
+   * timeout.
    */
   slowSyncMs: 200,
   /**
@@ -526,8 +546,8 @@ export const limits = {
    */
   diskReserveBytes: 8 * mib,
   /**
-   * A leader rejects sets when free space falls below the first value, and accepts them again from
-   * the second.
+   * A leader rejects `set` requests when its free disk space falls below `diskLowBytes`, and
+   * accepts them again once the space reaches `diskClearBytes`.
    */
   diskLowBytes: 4 * mib,
   diskClearBytes: 12 * mib,
@@ -544,18 +564,19 @@ export const limits = {
   scrubPauseMs: 20,
   /** The delay between scrub passes. */
   scrubRestMs: 600_000,
-  /** The number of its own starts that a node records. Older ones are dropped. */
+  /** How many of its most recent starts a node records in its data directory. */
   startsKept: 32,
   /** How often a running node persists a heartbeat and then announces it to its peers. */
   startBeatMs: 10_000,
   /**
-   * Once a majority is reachable, a starting node waits this long for the other members to report
-   * what they know about it.
+   * Once a majority is reachable, a starting node waits this long for the remaining members to
+   * report what they know about its previous starts.
    */
   startConfirmMs: 1000,
   /**
-   * The time without progress after which a request to a backup store is no longer retried and the
-   * store counts as unreachable, and after which a single attempt is aborted.
+   * Two timeouts for a backup store that makes no progress. After the first, the request is no
+   * longer retried and the store counts as unreachable. After the second, a single attempt is
+   * aborted.
    */
   storeCallMs: 30_000,
   storeTryMs: 10_000,
@@ -618,8 +639,8 @@ export const limits = {
   /** The uncompressed size of one backup object. Larger data is split into several objects. */
   backupObjectBytesMax: 64 * mib,
   /**
-   * The entries in one increment. This bounds a copier's memory and how much a restore reads at
-   * once.
+   * The total size of the entries in one incremental backup. This bounds the memory of the backup
+   * copier and how much a restore reads at once.
    */
   backupIncrementBytesMax: 16 * mib,
   /** Pairs of cluster time and wall-clock time that a copier retains. Older ones are dropped. */
@@ -641,11 +662,14 @@ export const limits = {
    */
   backupPutBytesMax: 256 * mib,
   /**
-   * How often copiers maintain the store, and the age at which increments are merged. The active
-   * copier waits this long again, so that a standby can do the work.
+   * How often backup copiers maintain the store, and the age at which incremental backups are
+   * merged. The active copier waits twice as long, so that a standby copier can do the work.
    */
   backupUpkeepMs: 3_600_000,
-  /** The delay before a newly started copier's first check. */
+  /**
+   * The delay before a newly started backup copier first checks whether the store needs
+   * maintenance.
+   */
   backupFirstLookMs: 60_000,
   /**
    * A full copy is made when the last one reaches this age, or when the increments after it exceed
@@ -668,25 +692,30 @@ export const limits = {
    */
   backupPartsMs: 7_200_000,
   /**
-   * How often copiers check for another cluster that claims to be theirs, and how long a claimant
-   * waits for them to object.
+   * How often a backup copier checks whether another node has claimed the cluster's next epoch, and
+   * how long the claiming node waits for the running cluster to object.
    */
   backupCheckMs: 1000,
   backupWordMs: 2500,
-  /** How often a copier verifies the store's marker, its epoch and the last object while nothing fails. */
+  /**
+   * How often a backup copier verifies the store's marker object, the epoch and the last uploaded
+   * object, as long as no request fails.
+   */
   backupStoreCheckMs: 30_000,
   /** How long entries that only record lease deadlines may wait for an upload. */
   backupCheckpointsMs: 60_000,
   /** A copier process that has not reported for this long counts as failing. */
   backupSilentMs: 5000,
   /**
-   * A member without a backup store guards `short` keys for this long after a report from another
-   * member's copier.
+   * After a report from another member's backup copier, a member without a backup store assumes for
+   * this long that the cluster is backed up. During that time, its replies with keys of the form
+   * `short` also wait for the backup.
    */
   backupPeerMs: 60_000,
   /**
-   * How long a reply with `short` keys waits for the backup before the request is rejected. An
-   * alarm is raised earlier.
+   * A reply with unique keys of the form `short` is delayed until the allocation is backed up.
+   * After `backupKeysWaitMs` the request is rejected, and after `backupKeysAlarmMs` an alarm is
+   * raised.
    */
   backupKeysWaitMs: 3000,
   backupKeysAlarmMs: 2000,
@@ -718,19 +747,22 @@ export const limits = {
    */
   tableWaitMs: 2000,
   /**
-   * The minimum and maximum interval between writes of the table. It is rewritten even when
-   * unchanged, to record when it was last confirmed.
+   * The minimum and maximum interval between writes of the service table to disk. The table is
+   * rewritten even when unchanged, to record when the cluster last confirmed it.
    */
   tableWriteMs: 1000,
   tableSignMs: 60_000,
-  /** A table that has not been confirmed for this long is reported as stale. */
+  /** A service table that the cluster has not confirmed for this long is reported as stale. */
   tableOldMs: 10_000,
   /**
-   * After this long without confirmation, addresses may have been reassigned, so only those that
-   * accept a connection are used.
+   * If the cluster has not confirmed the service table for this long, its addresses may have been
+   * reassigned, so only those that accept a connection are used.
    */
   tableTrustMs: 86_400_000,
-  /** The interval, concurrency and timeout of those connection probes. */
+  /**
+   * The interval, concurrency and timeout of the probes that test whether those addresses accept a
+   * connection.
+   */
   tableProbeMs: 30_000,
   tableProbesMax: 200,
   tableProbeAnswerMs: 1000,
@@ -857,31 +889,38 @@ export const limits = {
   /** The output lines recorded when a program dies, and the length at which each is truncated. */
   runLinesKept: 10,
   runLineCharactersMax: 300,
-  /** Files in a kept directory. A directory with more is not saved. */
+  /**
+   * Files in a kept directory (a program's directory that the supervisor backs up). A directory
+   * with more files is not backed up.
+   */
   keptFilesMax: 200_000,
   /**
-   * The uncompressed list of those files, which is held in memory. A directory with a larger list
-   * is not saved.
+   * The uncompressed size of a kept directory's file list, which is held in memory. A directory
+   * with a larger list is not backed up.
    */
   keptListBytesMax: 128 * mib,
   /**
-   * How many milliseconds of changes may be discarded to load a consistent save instead of the
-   * latest. For more, the operator must choose.
+   * How many milliseconds of changes the supervisor may discard in order to restore a consistent
+   * backup of a kept directory instead of the latest backup. If more would be lost, the operator
+   * must choose.
    */
   keptRollbackMsMax: 300_000,
-  /** How long the operator's choice applies before the supervisor asks again. */
+  /** How long the operator's choice of backup stays valid before the supervisor asks again. */
   keptChoiceMs: 600_000,
-  /** A save is read back and verified this often, in steps of the shorter time after each save. */
+  /**
+   * A kept directory's backup is read back and verified every `keptVerifyMs`. The work is done in
+   * steps of `keptVerifyStepMs`, one after each backup.
+   */
   keptVerifyMs: 86_400_000,
   keptVerifyStepMs: 5000,
   /**
-   * Saved files are split into chunks of the first size, which are packed into objects of the
-   * second.
+   * The files of a kept directory are split into chunks of `keptPartBytes`, which are packed into
+   * objects of `keptPackBytes`.
    */
   keptPartBytes: mib,
   keptPackBytes: 4 * mib,
   /**
-   * Older objects that a save may reference besides those that it writes. With more, the contents
+   * Existing objects that a new backup of a kept directory may reference. With more, the contents
    * of small objects are uploaded again.
    */
   keptPacksMax: 100,
@@ -893,21 +932,21 @@ export const limits = {
    */
   runStillMs: 250,
   /**
-   * The intervals between saves and between prunes. An obsolete save is deleted after one to two
-   * prune intervals.
+   * The intervals between backups of a kept directory, and between prunes. An obsolete backup is
+   * deleted after one to two prune intervals.
    */
   keptEveryMs: 60_000,
   keptTidyMs: 1_800_000,
   /** The maximum backoff before retrying an unreachable store. */
   keptPauseMsMax: 30_000,
   /**
-   * The timeout for the final save after a program exits. If it expires, the next instance starts
-   * from the previous save.
+   * The timeout for the final backup of a kept directory after its program exits. If it expires,
+   * the next instance starts from the previous backup.
    */
   keptLeaveMs: 60_000,
   /**
-   * The timeout for the command that runs before a save. If it expires, the command is killed and
-   * nothing is saved.
+   * The timeout for the command that runs before each backup of a kept directory. If it expires,
+   * the command is killed and the backup is skipped.
    */
   keptCommandMs: 600_000,
   /**

@@ -22,8 +22,8 @@ export type Membership = {
    */
   readonly learnersNext: readonly NodeId[];
   /**
-   * Current or future learners that an operator demoted. They are promoted again only if a slot
-   * names them.
+   * Current or future learners that an operator demoted. They are promoted again only if their id
+   * is written to a voter slot in /ctl/cal.
    */
   readonly parked: readonly NodeId[];
   /** The host:port of exactly the members listed above. */

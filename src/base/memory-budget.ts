@@ -17,13 +17,16 @@ export type MemoryBudget = {
   readonly quotaBytes: number;
   /** A replica stops reading the log once its tree is this large. */
   readonly replicaBytes: number;
-  /** The current tree and a snapshot that is being received, together. */
+  /** The limit for the combined size of the current tree and a snapshot that is being received. */
   readonly twoTreesBytes: number;
   readonly historyBytes: number;
   readonly historyEventBytes: number;
   readonly snapshotEveryBytes: number;
   readonly logKeptBytes: number;
-  /** The log since the last snapshot, beyond which large writes wait for the snapshot that is being written. */
+  /**
+   * Once the log has grown by this much since the last snapshot, large writes wait until the
+   * snapshot in progress is complete.
+   */
   readonly logBytes: number;
   /** Limits pending writes and, separately, reads that wait for the leader. */
   readonly pendingRequests: number;
@@ -43,7 +46,10 @@ export type BudgetOptions = {
   readonly isDiskless?: boolean;
 };
 
-/** An idle node's heap; and its resident size plus the garbage that V8 accumulates before it collects buffers. */
+/**
+ * The heap size of an idle node. The next constant is its resident size, plus the garbage that V8
+ * accumulates before it collects buffers.
+ */
 const idleHeapBytes = 24 * mib;
 const idleProcessBytes = 192 * mib;
 
@@ -60,7 +66,8 @@ export function memoryBudget(
   const heap = Math.max(heapBytes - idleHeapBytes, 8 * mib);
   const buffers = Math.max(processBytes - idleProcessBytes, 16 * mib);
   const both = Math.min(heap, buffers);
-  // A node holds two trees while it receives a snapshot. At most three quarters of a tree's estimate is heap.
+  // A node holds two trees while it receives a snapshot. At most three quarters of a tree's
+  // estimated size is on the heap.
   const defaultQuota = roundDown(Math.min(0.4 * heap, buffers / (isDiskless ? 6 : 4)));
   const quota = quotaBytes ?? defaultQuota;
   const share = (bytes: number, max: number, min = 0): number =>

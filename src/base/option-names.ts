@@ -33,7 +33,7 @@ function misspelledOption(name: string, options: readonly string[]): string | nu
   return best;
 }
 
-/** Other libraries' names for our options, as stems. */
+/** The names that other libraries use for our options, normalised by `optionStem`. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
   signal: ['abort', 'abortsignal', 'abortcontroller'],
   timeoutMs: ['deadline', 'wait', 'maxwait', 'waittimeout', 'acquiretimeout'],

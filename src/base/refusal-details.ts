@@ -1,5 +1,6 @@
-// Refusals whose only machine-readable form on the wire is their text. Released clients match these texts, and the
-// revision mismatch is part of the state digest, so the wording is fixed. All other code uses the parsed fields.
+// Formats and parses the errors whose details are sent only as text. Released clients match these
+// texts, and the revision mismatch text is part of the state digest, so the wording must not
+// change. All other code uses the parsed fields.
 
 export type RevisionMismatch = {
   readonly path: string;

@@ -1,10 +1,11 @@
 import { limits } from './limits.ts';
 
 /**
- * Detects progress in a message that arrives slowly, from the chunks read off its connection.
+ * Detects progress in a message that arrives slowly, based on the chunks read from its connection.
  *
- * A message that arrives within `limits.progressEveryMs` needs no report. A slower one is reported
- * at most that often, and only for each `limits.progressBytesMin`, so a trickle is not progress.
+ * No progress is reported for a message that arrives within `limits.progressEveryMs`. For a slower
+ * message, progress is reported at most that often, and only after each `limits.progressBytesMin`
+ * bytes, so a connection that sends almost nothing does not count as active.
  */
 export class TransferMeter {
   readonly #now: () => number;

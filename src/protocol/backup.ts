@@ -52,7 +52,9 @@ export const decodeIncrement = (bytes: Uint8Array): Increment =>
     return value;
   });
 
-/** The manifest of a full copy. It is stored last, and completes the chunks stored before it. */
+/**
+ * The manifest of a full backup. It is stored after all chunks, and marks the backup as complete.
+ */
 const fullCopy = fields({
   meta: nested(encodeSnapshotMeta, decodeSnapshotMeta),
   /** The hash of the entry at `meta.index`, or empty if unknown. */
@@ -86,8 +88,8 @@ const epochClaim = fields({
   /** The address of the node that starts the epoch, for display. */
   address: text,
   /**
-   * True if an operator forced the epoch, even if old members are still running. Those members do
-   * not object.
+   * True if an operator forced the new epoch. Members of the old epoch that are still running then
+   * do not object to the claim.
    */
   isForced: flag,
 });

@@ -5,7 +5,7 @@ const mib = 1024 * 1024;
 const quotaMib = (heap, process, options) =>
   memoryBudget({ heapBytes: heap * mib, processBytes: process * mib }, options).quotaBytes / mib;
 
-test('the default quota follows the tighter of heap and process memory', () => {
+test('the default quota is based on the heap limit or the process memory limit, whichever is tighter', () => {
   expect([quotaMib(64, 16_000), quotaMib(4096, 600), quotaMib(4096, 16_000)]).toEqual([
     16, 96, 1536,
   ]);

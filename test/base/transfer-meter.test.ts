@@ -14,11 +14,11 @@ function reports(count, bytes, everyMs, endsMessage = false) {
   }).filter(Boolean).length;
 }
 
-test('a slow message is reported as it arrives', () => {
+test('reports progress while a slow message arrives', () => {
   expect(reports(10, 16_384, 100)).toBe(9);
 });
 
-test('whole messages, fast messages and a trickle are not reported', () => {
+test('reports no progress for complete messages, fast messages or very small chunks', () => {
   expect(reports(10, 16_384, 100, true)).toBe(0);
   expect(reports(16, 65_536, 1)).toBe(0);
   expect(reports(limits.progressBytesMin - 1, 1, 100)).toBe(0);

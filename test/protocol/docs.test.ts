@@ -12,7 +12,7 @@ const kindsIn = (name: string) => [
 ];
 
 test.each(['native-replies', 'peer', 'entries', 'commands'])(
-  'docs/reference/protocol.md has a row for every kind in the golden bytes of %s',
+  'docs/reference/protocol.md has a row for every message kind in the golden file %s',
   (name) => {
     // Changes and events are named in the rows of the messages that carry them.
     const carried = ['set', 'delete', 'nop', 'file', 'written', 'read'];
@@ -22,8 +22,8 @@ test.each(['native-replies', 'peer', 'entries', 'commands'])(
   },
 );
 
-test('docs/reference/protocol.md numbers every request as the golden bytes do', () => {
-  // [[verb, ...: a list of one list, then the verb in one byte.
+test('docs/reference/protocol.md gives every request the same number as the golden files', () => {
+  // A request message starts with two list headers, followed by the verb in one byte.
   const seen = readScenario('native-requests').matchAll(
     /^\[\{"kind":"(\w+)".*\}\]\n----\n91\w\w(\w\w)/gm,
   );
@@ -33,7 +33,7 @@ test('docs/reference/protocol.md numbers every request as the golden bytes do', 
   for (const row of rows) expect(page).toContain(row);
 });
 
-test("docs/reference/protocol.md has doozer's verbs and errors with their numbers", () => {
+test("docs/reference/protocol.md lists the legacy protocol's verbs and errors with their numbers", () => {
   for (const [verb, number] of Object.entries(doozerVerbs)) {
     expect(page).toContain(`| ${verb} ${number} |`);
   }

@@ -7,7 +7,10 @@ import type { Alarm } from './alarms.ts';
 export type MemberHealth = {
   readonly id: string;
   readonly address: string;
-  /** A `parked` spare becomes a voter again only if a slot names it. */
+  /**
+   * `parked` is a spare that an operator demoted. It becomes a voter again only if its id is
+   * written to a slot in /ctl/cal.
+   */
   readonly part: 'voter' | 'spare' | 'parked';
   /** Time since the last contact, or `null` if there has been none. */
   readonly silentMs: number | null;
@@ -67,7 +70,8 @@ const recommendedVoters = 3;
  * function.
  */
 export function evaluateCluster(view: ClusterView): ClusterEvaluation {
-  // In a superseded cluster, a missing member may be healthy and belong to the successor.
+  // If a successor cluster has replaced this one, a missing member may be healthy and belong to the
+  // successor.
   if (view.alarms.some(({ name }) => name === 'superseded')) {
     return { writes: false, failureTolerance: 0, alarms: [] };
   }
@@ -82,7 +86,8 @@ export function evaluateCluster(view: ClusterView): ClusterEvaluation {
   }
   return {
     writes,
-    // At the memory quota the cluster still commits, and tolerates failures as before.
+    // A cluster that has reached its memory quota can still commit, so its failure tolerance is
+    // unchanged.
     failureTolerance: has('disk-full') ? 0 : Math.max(0, healthy.length - needed),
     alarms: [
       ...checkUnresponsiveVoters(view, voters),

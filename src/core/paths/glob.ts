@@ -50,8 +50,8 @@ export class Glob {
   }
 
   /**
-   * An upper bound on the work of `matches(path)`, for callers that share out the event loop. One
-   * unit is a few nanoseconds.
+   * Returns an upper bound on the cost of `matches(path)`, so that callers can limit their work per
+   * event loop iteration. One unit is a few nanoseconds.
    */
   cost(path: Path): number {
     if (this.exact !== null) return callCost;
@@ -69,7 +69,7 @@ const callCost = 16;
 export const compileGlob = (text: string): Glob | null =>
   isGlobText(text) ? new Glob(text) : null;
 
-/** Returns the deepest directory that `head` spells out completely. */
+/** Returns the deepest directory whose complete path is contained in `head`. */
 function getLiteralDirectory(head: string): Path {
   const at = head.lastIndexOf('/');
   return at <= 0 ? rootPath : (head.slice(0, at) as Path);

@@ -31,12 +31,12 @@ const dataHoldersRoot: Path = path('/ctl/kept');
 /** Leases granted before the current epoch are not renewed. */
 export const epochFile: Path = path('/ctl/epoch');
 export const errorFile: Path = path('/ctl/err');
-/** Only operators can read this directory and the next. */
+/** Only operators can read /ctl/access and /ctl/seen. */
 export const accessDirectory: Path = path('/ctl/access');
 export const seenDirectory: Path = path('/ctl/seen');
-/** Only key requests can write here. */
+/** Only requests for unique keys can write to this directory. */
 export const keysDirectory: Path = path('/ctl/keys');
-/** Cannot collide with a key space, because their names are lower case. */
+/** This name cannot collide with a key space, because key space names are lower case. */
 export const heldKeysFile: Path = path('/ctl/keys/HELD');
 
 export const isInKeys = (file: Path): boolean =>

@@ -68,7 +68,10 @@ class Positions {
     return low <= high;
   }
 
-  /** Consumes `*`. Adding a position to a run of one bits carries it to the end of that name. */
+  /**
+   * Consumes `*`. The carry of a binary addition extends each reachable position to the end of its
+   * path segment.
+   */
   takeStar(last: number): void {
     const rows = this.#rows;
     const reached = this.#reached;

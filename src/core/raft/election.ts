@@ -81,8 +81,8 @@ export function onCampaign(raft: RaftState): void {
 }
 
 /**
- * Reports, once, that a suspect sole voter is stuck: no election can succeed until an unknown peer
- * makes contact or an operator intervenes.
+ * Reports, once, that this node is the only voter and may have lost entries. No election can
+ * succeed until an unknown peer makes contact or an operator intervenes.
  */
 function reportIfSoleSuspectVoter(raft: RaftState): void {
   const { suspect } = raft;
@@ -207,9 +207,10 @@ function recordPreVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void 
 type VoteAnswers = Extract<RaftState['role'], { kind: 'candidate' }>['answers'];
 
 /**
- * Tallies the votes. A unanimous vote of suspect voters does not win if this node knows of a newer
- * membership than its log contains, because voters of that membership may still have the lost
- * entries. This node then needs a regular quorum, or one of those voters becomes leader.
+ * Tallies the votes. Votes with a doubt (from voters that may have lost entries) normally suffice
+ * if they are unanimous. They do not if this node knows of a newer membership than its log
+ * contains, because voters of that membership may still have the lost entries. This node then needs
+ * a regular quorum, or one of those voters becomes leader.
  */
 function tallyVotes(raft: RaftState, answers: VoteAnswers): VoteOutcome {
   const { reportedMembershipAt: toldAt, log } = raft;
@@ -220,7 +221,8 @@ function tallyVotes(raft: RaftState, answers: VoteAnswers): VoteOutcome {
 
 /**
  * Records the most favourable reply from each voter. A rejection that arrives after a grant is
- * stale, and so is a doubt that the voter has already cleared.
+ * stale. So is a grant with a `doubt` (possibly lost entries) that arrives after a grant without
+ * one.
  */
 function recordBestAnswer(
   answers: VoteAnswers,
@@ -315,9 +317,10 @@ function recordVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void {
 }
 
 /**
- * Clears the suspect mark after an election has shown that no entry beyond this log counts. This is
- * not persisted: if the node restarts before this term's no-op is durable, it is suspect again and
- * only needs another election.
+ * Clears `raft.suspect`, the record that this node may have lost entries, after an election has
+ * shown that no entries beyond this log need to be recovered. This is not persisted: if the node
+ * restarts before this term's no-op is durable, `suspect` is set again and another election clears
+ * it.
  */
 function clearSuspectAfterElection(
   raft: RaftState,

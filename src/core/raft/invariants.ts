@@ -88,7 +88,7 @@ function checkMemberships(raft: RaftState): void {
   if (at.index > raft.log.base.index) {
     assert(raft.log.holds(at), 'R10: the effective membership must be in the log');
   }
-  // Only a leader is sure to know that the joint entry before a final entry is committed.
+  // Only a leader reliably knows that the joint membership before a final membership is committed.
   if (!isEstablishedLeader(raft)) return;
   const before = raft.memberships.at(-2);
   if (before !== undefined) {

@@ -17,7 +17,7 @@ export function queueReply(raft: RaftState, to: NodeId, message: Message): void 
   raft.outbox.replies.push({ to, message });
 }
 
-/** Queues a message that may be sent only after this iteration's save is durable (R8). */
+/** Queues a message that may be sent only after this iteration's state changes are durable (R8). */
 export function queueAfterPersist(raft: RaftState, to: NodeId, message: Message): void {
   raft.outbox.promises.push({ to, message });
 }
@@ -87,8 +87,8 @@ export function reportRole(raft: RaftState): void {
 }
 
 /**
- * Reports that any entries a voter once had between the end of this log and `through` are
- * abandoned.
+ * Reports that the entries between the end of this log and `through`, which a voter may have had
+ * and lost, will not be recovered.
  */
 export function reportAbandonedEntries(
   raft: RaftState,
@@ -99,13 +99,13 @@ export function reportAbandonedEntries(
 }
 
 /**
- * Records that the pending save is durable.
+ * Records that the pending disk write is durable.
  *
- * A truncation since the save started may have removed entries that it covered, and the same
- * entries may even have been appended again and await another save. Only entries untouched since
- * the save count as durable.
+ * The log may have been truncated since the write started, and the removed entries may even have
+ * been appended again and await another write. Only entries that have not changed since the write
+ * started count as durable.
  *
- * @returns true if `through` identifies the pending save.
+ * @returns true if `through` identifies the pending write.
  */
 export function recordPersisted(raft: RaftState, through: Position): boolean {
   const { outbox, log } = raft;

@@ -5,8 +5,8 @@ import { minIndex } from './log.ts';
 import type { VoteAnswer } from './types.ts';
 
 /**
- * `wonByAll` means that too many votes carry a doubt for a regular win, but every voter granted its
- * vote, so none has a longer log.
+ * `wonByAll` means that too many voters may have lost entries for a regular win, but every voter
+ * granted its vote, so none has a longer log.
  */
 export type VoteOutcome = 'won' | 'wonByAll' | 'lost' | 'open';
 

@@ -177,8 +177,8 @@ export function sendAppends(raft: RaftState, leader: Leader): void {
 }
 
 /**
- * A probe with more than this is sent without entries. Every heartbeat reply repeats the probe, and
- * on a slow link the copies would delay the entries that the follower needs.
+ * A probe whose entries would exceed this size is sent without them. Every heartbeat reply repeats
+ * the probe, and on a slow link the copies would delay the entries that the follower needs.
  */
 const probeBytesMax = 16 * 1024;
 
@@ -447,9 +447,9 @@ function appendOrKeep(raft: RaftState, entry: Entry): void {
 }
 
 export function onHeartbeat(raft: RaftState, from: NodeId, m: MessageOf<'heartbeat'>): void {
-  // `m.commit` is based on what this node acknowledged, possibly before a restart. A suspect node
-  // may have lost those entries and have older ones in their place, so it waits for an append,
-  // which checks consistency.
+  // `m.commit` is based on what this node acknowledged, possibly before a restart. If `suspect` is
+  // set, the node may have lost those entries and have older ones in their place, so it waits for
+  // an append, which checks consistency.
   if (raft.suspect === null) commitThrough(raft, minIndex(m.commit, raft.log.lastIndex));
   queueReply(raft, from, { kind: 'heartbeatReply', term: raft.term, round: m.round });
 }

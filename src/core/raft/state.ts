@@ -36,19 +36,19 @@ export type Outbox = {
   /** The first entry that has not been passed to the driver for saving. */
   unsavedFrom: LogIndex;
   /**
-   * The last position of the pending save, if any. `take` must not be called until that save
-   * completes.
+   * The last log position in the pending disk write, if any. `take` must not be called until that
+   * write completes.
    */
   saving: Position | null;
   /** Can be sent immediately. */
   requests: Envelope[];
   /** Can be sent immediately, unless the term or vote is being saved. */
   replies: Envelope[];
-  /** Must be sent only after the save (R8). */
+  /** Messages that must be sent only after the state is persisted (R8). */
   promises: Envelope[];
   /**
    * A single acknowledgement that covers all appends of this loop iteration. It is sent after the
-   * save.
+   * entries are persisted.
    */
   acknowledgement: Acknowledgement | null;
   /** The last acknowledgement passed to the driver. */
@@ -147,16 +147,22 @@ export type RaftState = {
   readonly reads: ReadState;
   /** This node may have acknowledged entries up to this position and then lost them. */
   suspect: Position | null;
-  /** See the `skipTerms` input. */
+  /** The number of terms to skip before the next vote. See the `skipTerms` input. */
   termsToSkip: number;
-  /** Whether the `aloneInDoubt` notice has been emitted. */
+  /**
+   * Whether this node has already reported that it is the only voter and may have lost entries (the
+   * `aloneInDoubt` notice).
+   */
   hasReportedAlone: boolean;
   /**
    * The number of pre-vote requests from voters with a less up-to-date log since the last contact
    * with a leader.
    */
   timesSought: number;
-  /** See the `toldOfMembership` input. */
+  /**
+   * The position of the latest membership that a peer has reported. See the `toldOfMembership`
+   * input.
+   */
   reportedMembershipAt: Position | null;
   /** This node's tree has diverged. Its log, term and vote are still valid. */
   isDiverged: boolean;
@@ -289,7 +295,10 @@ export function getLeader(raft: RaftState): NodeId | null {
   return raft.role.kind === 'follower' ? raft.role.leader : null;
 }
 
-/** High enough that another voter usually wins an election before a non-voter campaigns. */
+/**
+ * A non-voter campaigns after this many pre-vote requests from voters with older logs. The number
+ * is high enough that a voter usually wins an election first.
+ */
 const timesSoughtMin = 3;
 
 /**
@@ -322,7 +331,8 @@ export const isSoleVoter = (raft: RaftState): boolean =>
 
 /**
  * Returns true if this node would be the only voter after losing its non-durable entries. No peer
- * could then clear a suspect mark, so a power failure must not be able to cause one.
+ * could then help it recover lost entries, so a power failure must not leave it marked as
+ * `suspect`.
  */
 export const isSoleVoterAfterCrash = (raft: RaftState): boolean =>
   isSoleVoterIn(membershipAtIndex(raft, raft.durableIndex).membership, raft.id);

@@ -182,8 +182,8 @@ function onPersisted(raft: RaftState, input: InputOf<'persisted'>): void {
 }
 
 /**
- * Clears the suspect mark once the lost entries are durable again or superseded by a later leader's
- * log.
+ * Clears `raft.suspect` once the entries that this node may have lost are durable again or
+ * superseded by a later leader's log.
  */
 function clearSuspectIfRecovered(raft: RaftState): void {
   const { suspect, log, durableIndex } = raft;

@@ -161,14 +161,15 @@ export type MembershipChange =
   | { readonly kind: 'add'; readonly id: NodeId; readonly address: string }
   | { readonly kind: 'promote'; readonly id: NodeId }
   /**
-   * Turns a voter into a learner. A parked learner is promoted again only by an explicit request.
+   * Turns a voter into a learner. With `park`, the learner is promoted again only by an explicit
+   * request.
    */
   | { readonly kind: 'demote'; readonly id: NodeId; readonly park: boolean }
   /** Removes a voter or a learner. */
   | { readonly kind: 'remove'; readonly id: NodeId }
   /**
    * Replaces voter `out` with learner `in` in one joint change. With `keep`, `out` remains as a
-   * parked learner.
+   * learner that is not promoted automatically.
    */
   | { readonly kind: 'replace'; readonly out: NodeId; readonly in: NodeId; readonly keep: boolean }
   | { readonly kind: 'setAddress'; readonly id: NodeId; readonly address: string };
@@ -245,7 +246,10 @@ export type Input =
    * the terms that peers know of, plus a margin if some peers could not be queried.
    */
   | { readonly kind: 'skipTerms'; readonly count: number }
-  /** The position of the latest membership in which a peer says it votes, or `null` if none. */
+  /**
+   * Reports the position of the latest membership in which a peer claims to be a voter, or `null`
+   * if there is none.
+   */
   | { readonly kind: 'toldOfMembership'; readonly at: Position | null }
   /** Reports that this node's tree has diverged or recovered. A diverged node does not campaign. */
   | { readonly kind: 'diverged'; readonly on: boolean };
@@ -260,7 +264,10 @@ export type Persist = {
   readonly entries: readonly Entry[];
   /** The current end of the log. Pass it back in the `persisted` input. */
   readonly through: Position;
-  /** True if no other node could clear a suspect mark on this log. Default: false. */
+  /**
+   * True if this node would be the only voter after a crash, so no peer could help it recover from
+   * a torn write. Default: false.
+   */
   readonly alone?: boolean;
 };
 
@@ -343,8 +350,8 @@ export type Notice =
    */
   | { readonly kind: 'overruled'; readonly by: NodeId }
   /**
-   * This node is the only voter and is suspect. No peer can tell what it lost, so it does not
-   * become leader. Emitted once.
+   * This node is the only voter and may have lost entries. No peer can tell what was lost, so the
+   * node does not become leader. Emitted once.
    */
   | { readonly kind: 'aloneInDoubt'; readonly suspect: Position };
 
@@ -460,7 +467,8 @@ export type RaftOptions = {
   readonly isLogCommitted?: boolean;
   /**
    * The highest position that this node may have acknowledged and then lost, or `null`. Until its
-   * log reaches that position, its votes for shorter logs, including its own, carry a doubt.
+   * log reaches that position again, its votes for candidates with shorter logs, including itself,
+   * have `doubt` set (see `VoteAnswer`).
    */
   readonly suspect: Position | null;
 };

@@ -40,9 +40,9 @@ export function listedFromJson(json: ReturnType<typeof listedToJson>): ListedIns
 }
 
 /**
- * The display state of an instance. `out`: an operator set its weight to 0. `ignored`: its file is
- * invalid. `gone`: its file disappeared without draining, and it is used only while there are no
- * other instances.
+ * The display state of an instance. `out` means that an operator set its weight to 0, and `ignored`
+ * that its file is invalid. `gone` means that its file was deleted without draining, so it is used
+ * only while there are no other instances.
  */
 export type ListedState = InstanceState | 'out' | 'ignored' | 'gone';
 

@@ -47,7 +47,10 @@ export const weightFile = (service: string, id: string): Path =>
 export const isWeightPath = (file: Path): boolean =>
   /^\/service\/[^/]+\/[^/]*\.weight(?:\/|$)/.test(file);
 
-/** The weight of a service that cannot exist. Only a pattern for the weights of all services matches it. */
+/**
+ * The path of a weight file for a service that cannot exist. Only a glob that covers the weights of
+ * all services matches it.
+ */
 const anyWeight = path(`/service/_/_${weightSuffix}`);
 
 /**

@@ -164,7 +164,7 @@ export class ServiceTable {
     }
   }
 
-  /** Deletes a file. Returns the same as `set`. */
+  /** Deletes a file. Returns the service whose endpoints may have changed, or `null`. */
   delete(file: string, nowMs: number): string | null {
     const path = parsePath(file);
     const parsed = path === null ? null : parseServicePath(path);

@@ -194,8 +194,8 @@ function finish(
 }
 
 /**
- * Writes the refusal's note to /ctl/err. If that is impossible (/ctl is a file, or /ctl/err is a
- * directory), a nop consumes the revision instead.
+ * Writes the reason for a rejected command to /ctl/err. If that is impossible (/ctl is a file, or
+ * /ctl/err is a directory), a nop consumes the revision instead.
  */
 function noteRefusal(draft: Draft, { note }: Refusal): void {
   if (canHoldFile(draft, errorFile)) draft.set(errorFile, utf8(note));
@@ -258,8 +258,8 @@ function applyCommand(
 const applied = ({ revision }: Draft): Reply => ({ kind: 'applied', revision });
 
 /**
- * Builds a refusal that writes no note, because commands that affect only leases never take a
- * revision. `detail` is hashed into the digest, so its wording is frozen (see `Refusal`).
+ * Builds an error reply without writing to /ctl/err, because commands that affect only leases never
+ * consume a revision. `detail` is hashed into the digest, so its wording is frozen (see `Refusal`).
  */
 const refuseWithoutNote = ({ revision }: TreeState, code: ErrorCode, detail: string): Reply => ({
   kind: 'refused',
@@ -368,8 +368,8 @@ const withBootstrapSettings = (
 /**
  * Writes a member's status files. Ignores nodes that are no longer members: their last update may
  * commit after their removal, and the files would never be deleted. A file whose path is blocked by
- * a client's file is skipped silently, because a heartbeat that wrote /ctl/err would overwrite
- * every other note.
+ * a client's file is skipped silently, because otherwise every heartbeat would overwrite the last
+ * error in /ctl/err.
  */
 function publish(draft: Draft, state: TreeState, { node, files }: Publish): void {
   if (!isMember(state.membership, node) && !isMember(state.membershipInForce, node)) return;

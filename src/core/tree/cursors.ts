@@ -7,10 +7,15 @@ const checkpointsMax = 4096;
 const firstStride = 32;
 /** Maximum number of cached page ends. Each reader that pages through the listing uses one. */
 const recentMax = 64;
-/** This many characters of a listing's key count as one cached position. */
+/**
+ * For the cache size limit, this many characters of a listing's key count as one cached position.
+ */
 const keyCharactersPerPosition = 32;
 
-/** A scan has examined every path up to and including `after`, and found `offset` items there. */
+/**
+ * The state of a scan that has examined every path up to and including `after`, and has found
+ * `offset` items so far.
+ */
 export type ScanPosition = { readonly offset: number; readonly after: Path | null };
 
 /** A position, and the number of readers that are expected to continue from it. */
@@ -23,9 +28,12 @@ export class Cursor {
   /** The positions of the offsets 0, stride, 2 * stride, and so on. */
   #checkpoints: (Path | null)[] = [null];
   #stride = firstStride;
-  /** By offset, oldest first. */
+  /** The positions where recent pages ended, by offset, oldest first. */
   readonly #recent = new Map<number, Mark>();
-  /** For readers that page by path: no item lies after the key and up to the value. Oldest first. */
+  /**
+   * Ranges that are known to contain no items, for readers that page by path. Each range starts
+   * after its map key and ends at its value, inclusive. Oldest first.
+   */
   readonly #gaps = new Map<Path, Mark>();
   /** The number of items, once a scan has reached the end. */
   count: number | null = null;
@@ -76,7 +84,10 @@ export class Cursor {
     return this.#gaps.get(path)?.after ?? path;
   }
 
-  /** Records that no item lies after `last` and up to `end`. `from`: where that page started. */
+  /**
+   * Records that there are no items after `last` and up to `end`. `from` is the path where that
+   * page started.
+   */
   noteGap(from: Path | null, last: Path, end: Path): void {
     if (from !== null && from !== last) releaseMark(this.#gaps, from);
     if (comparePaths(end, last) > 0) addMark(this.#gaps, last, end);
@@ -112,11 +123,11 @@ function releaseMark<K>(marks: Map<K, Mark>, key: K): void {
 export class CursorCache {
   readonly #positionsMax: number;
   /**
-   * Keyed by a view's files, because an entry that changes no file creates a new view of the same
-   * files.
+   * Keyed by the view's file map rather than by the view, because a log entry that changes no file
+   * creates a new view with the same file map.
    */
   readonly #views = new WeakMap<object, Map<string, Cursor>>();
-  /** The size with which each cursor is counted, least recently used first. */
+  /** The accounted size of each cursor, least recently used first. */
   readonly #sizes = new Map<Cursor, number>();
   #size = 0;
 

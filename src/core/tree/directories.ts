@@ -95,7 +95,8 @@ export class Directories {
     const parent = must(parentPath(path), 'a path other than the root must have a parent');
     if (this.#entry(parent) !== undefined) return parent;
     if (isDeep(parent)) {
-      // Every deep directory has an entry at or below it, so one of the two neighbours leads to it.
+      // Every deep directory has an entry for itself or for a descendant, so the ancestor can be
+      // derived from the entry just before or just after `path`.
       const neighbours = [
         this.deep.lastBefore(path),
         this.deep.has(path) ? path : this.deep.nextAfter(path),
@@ -152,7 +153,7 @@ export class Directories {
     return new Directories(this.shallow, this.deep.later(0) ?? this.deep);
   }
 
-  /** Prepares an old instance for `get`, and yields after each bounded step. */
+  /** Builds the indexes that `get` needs in an old version, and yields after each bounded step. */
   *index(): Generator<void, void> {
     yield* this.shallow.index();
     while (this.deep.size > 0 && this.deep.lag > indexStepWrites) {

@@ -37,7 +37,9 @@ export class Draft {
   /** `null` until a lease or a saved reply changes. */
   #leasesSum: DigestSum | null = null;
   readonly #leasesBefore: Digest;
-  /** Single-file leases that lost their file, or `null` if there are none. */
+  /**
+   * Leases that were granted for just one file and no longer have it, or `null` if there are none.
+   */
   #unused: LeaseId[] | null = null;
   readonly #authorship: Authorship;
 
@@ -167,7 +169,10 @@ export class Draft {
     this.leaseBytes -= leaseUsage(lease);
   }
 
-  /** Ends single-file leases whose file was deleted or moved to another lease. */
+  /**
+   * Ends each lease that was granted for just one file, if that file was deleted or moved to
+   * another lease.
+   */
   endUnusedLeases(): void {
     if (this.#unused === null) return;
     for (const id of this.#unused) if (this.lease(id)?.files.size === 0) this.endLease(id);

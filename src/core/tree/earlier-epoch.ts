@@ -58,8 +58,8 @@ function firstIndex({ files }: Pick<View, 'files'>): LogIndex {
 }
 
 /**
- * Returns true if the lease was granted in an earlier epoch. Its holder may have revoked it since,
- * and would then keep it alive unknowingly.
+ * Returns true if the lease was granted in an earlier epoch. The client may have revoked the lease
+ * in entries that were lost, and would then keep it alive unknowingly.
  */
 export const isFromEarlierEpoch = (view: Pick<View, 'files'>, lease: LeaseId): boolean =>
   lease < firstIndex(view);

@@ -147,17 +147,18 @@ export function advanceKeySpaces(
     } else if (changedAt(path) < heldAt) draft.set(path, encodeKeySpace(space));
     else active.set(path, space);
   }
-  // The marker holds exactly the spaces that were written before it.
+  // The order of the writes matters: a key space is on hold exactly if its file is older than
+  // /ctl/keys/HELD.
   if (heldAt > 0) holdKeySpaces(draft);
   for (const [path, space] of active) draft.set(path, encodeKeySpace(inEpoch(epoch, space)));
 }
 
 /**
- * Puts all counter-based spaces on hold until an operator sets their start. The marker's text is
- * part of the digest and must not change.
+ * Puts all counter-based key spaces on hold until an operator sets their start, by writing
+ * /ctl/keys/HELD. That file's text is part of the digest and must not change.
  */
 export const holdKeySpaces = (draft: Draft): void =>
-  // This text is replicated state, so it keeps the page's path of release 0.2.0.
+  // This text is replicated state, so it must keep the documentation path that release 0.2.0 wrote.
   draft.set(heldKeysFile, utf8('docs/keys.md tells what this is\n'));
 
 function furthest(known: KeySpace, other: KeySpace): KeySpace {
@@ -165,7 +166,8 @@ function furthest(known: KeySpace, other: KeySpace): KeySpace {
     return other.epoch > known.epoch ? other : known;
   }
   if (known.form !== 'short' || other.form !== 'short') return known;
-  // An operator can raise the skip without moving `next`, and keys were then issued up to the new skip.
+  // An operator can raise `skip` without changing `next`, so if `next` is equal, the larger `skip`
+  // covers more keys that may have been issued.
   return (other.next - known.next || other.skip - known.skip) > 0 ? other : known;
 }
 

@@ -40,7 +40,10 @@ export type Session = {
   readonly replyBytes: number;
 };
 
-/** An old version of a session retains the values that its responses have read. */
+/**
+ * Returns the bytes that an old version of a lease retains: the file values in its session's cached
+ * replies.
+ */
 export const weighLease: Weigh<Lease> = (lease) => lease?.session?.replyBytes ?? 0;
 
 /** Each of up to 100,000 leases has its own map of files, so each map retains only its last few changes. */

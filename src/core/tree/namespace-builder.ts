@@ -24,7 +24,10 @@ type OpenDirectory = { readonly path: Path; count: number };
 export class NamespaceBuilder {
   readonly #files = new PackedFilesBuilder();
   readonly #shallow = new PathMapBuilder<number>();
-  /** Not built in order: a deep directory may turn out to need an entry after those below it. */
+  /**
+   * Cannot use a `PathMapBuilder`, which needs sorted input: a deep directory may turn out to need
+   * an entry only after its descendants were added.
+   */
   #deep = PathMap.empty<number>();
   /** The directories with an entry, from the root to the parent of the last file. */
   readonly #open: OpenDirectory[] = [];
@@ -81,7 +84,7 @@ export class NamespaceBuilder {
   #enterAbove(path: Path, last: Path): void {
     const shared = directoryAt(path, path.lastIndexOf('/', commonPrefixLength(last, path) - 1));
     while (this.#top().path.length > shared.length) this.#leave();
-    // So far its only name was the directory that leads to `last`.
+    // Until now, this directory's only child was the subdirectory that contains `last`.
     if (this.#top().path.length < shared.length) this.#enter(shared).count = 1;
     for (const directory of newEntries(shared, path)) {
       this.#top().count++;

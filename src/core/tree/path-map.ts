@@ -293,7 +293,7 @@ export class PathMap<V> {
     }
   }
 
-  /** The number of later writes that this map retains through the log. */
+  /** The number of later writes that this version keeps in memory through the undo log. */
   get lag(): number {
     return this.#latest.writes - this.#writes - (this.#differences?.writes ?? 0);
   }
@@ -303,7 +303,10 @@ export class PathMap<V> {
     return this.#differences?.bytes ?? 0;
   }
 
-  /** Copies this map's own values out of the next `writesMax` writes of the log, and releases those. */
+  /**
+   * Copies the values that this version needs from the next `writesMax` writes of the undo log, so
+   * that those writes can be garbage collected.
+   */
   detach(writesMax: number): void {
     if (this.lag > 0) this.#collectDifferences(writesMax);
   }

@@ -10,7 +10,10 @@ export type SavedReply = {
   readonly bytes: number;
 };
 
-/** Estimated memory of one result of a transaction, and of the file that a read found, without its value. */
+/**
+ * Estimated memory of one transaction result. The next constant is for the file that a read
+ * returns, excluding its value.
+ */
 export const resultBytes = 64;
 const readFileBytes = 256;
 
@@ -46,7 +49,9 @@ export class SavedReplies {
   readonly #shared: SavedReply[];
   readonly #from: number;
   readonly #to: number;
-  /** Estimated memory of their results and error messages, for the quota. */
+  /**
+   * Estimated memory of the replies' results and error messages, which counts towards the quota.
+   */
   readonly detailBytes: number;
 
   private constructor(shared: SavedReply[], from: number, to: number, detailBytes: number) {

@@ -17,7 +17,10 @@ import type { FileMatch, Stat } from './views.ts';
 /** Yields the cost of the work since the last yield, where 1 is about one examined file, and returns the result. */
 export type Scan<T> = Generator<number, T, undefined>;
 
-/** Every path up to and including `after` was examined. `null`: work that did not move the position. */
+/**
+ * One step of a scan, which has now examined every path up to and including `after`. A `null` step
+ * did work without advancing the position.
+ */
 type Step<T> = { readonly after: Path; readonly item: T | null } | null;
 
 /** The items of a listing, in walk order. */
@@ -133,7 +136,7 @@ export function* scanPage<T>(
     cursor.count = passed;
     return false;
   } finally {
-    // Also when the scan is cancelled: a retry then continues from here.
+    // Record the position even if the scan is cancelled, so that a retry continues from here.
     cursor.stop(from, { offset: passed, after: position });
     if (last !== null && position !== null) cursor.noteGap(null, source.positionOf(last), position);
     cursors.close(cursor);
@@ -198,7 +201,10 @@ export function* scanEach<T>(
 /** The cost of indexing one chunk of an undo log. */
 const indexSteps = 256;
 
-/** Prepares an old view for lookups. Otherwise the first lookup would index every write since. */
+/**
+ * Builds the indexes of an old view in steps. Otherwise the first lookup would index all later
+ * writes at once.
+ */
 export function* scanIndex({ files, directories }: View): Scan<void> {
   for (const _ of files.index()) yield indexSteps;
   for (const _ of directories.index()) yield indexSteps;
@@ -216,7 +222,7 @@ export function* scanIsDirectory(view: View, path: Path): Scan<boolean> {
   return hasName;
 }
 
-/** @param cursors  caches the count of a partly visible directory. */
+/** @param cursors  caches the child count of a directory that the client may see only in part. */
 export function* scanStat(view: View, path: Path, cursors: CursorCache | null): Scan<Stat> {
   const file = view.files.get(path);
   if (file !== undefined) return { kind: 'file', length: bodyLength(file), revision: file.changed };

@@ -13,7 +13,10 @@ import type { PathMap } from './path-map.ts';
 import type { TreeState } from './state.ts';
 import type { File } from './types.ts';
 
-/** A voter position, /ctl/cal/NAME. `holder` is the file's body; an empty slot requests a voter. */
+/**
+ * A voter slot, /ctl/cal/NAME. `holder` is the file's body: a member's id, or empty to request
+ * another voter.
+ */
 export type Slot = { readonly path: Path; readonly holder: string };
 
 /** Returns all slots, in walk order. */

@@ -77,16 +77,17 @@ export type View = {
 
 export type VisibleFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
   /**
-   * See `PathMap.scan`. It may end at the first path that does not start with `within`. It also yields
-   * hidden paths, as positions: show a path only if `get` or `has` finds it.
+   * See `PathMap.scan`. The scan may end at the first path that does not start with `within`. It
+   * also yields paths that the reader may not see, to report its position, so the caller must check
+   * each path with `get` or `has`.
    */
   readonly scan: (place: Path, isAfter: boolean, within: string) => Iterable<Path | null>;
 };
 
 export type VisibleDirectories = Pick<Directories, 'index'> & {
   /**
-   * Returns the number of names in a directory. `unknown`: the reader may see only part of it, perhaps
-   * nothing, which takes a scan to find out (`scanStat`, `scanIsDirectory`).
+   * Returns the number of names in a directory. Returns `unknown` if the reader may see only some
+   * or none of them, in which case a scan is needed (`scanStat`, `scanIsDirectory`).
    */
   readonly get: (path: Path) => number | 'unknown' | undefined;
 };

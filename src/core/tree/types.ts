@@ -280,8 +280,9 @@ export type Reply =
       readonly results: readonly OperationResult[];
     }
   /**
-   * The command was committed but changed only /ctl/err, at `revision`. Refusals that concern only
-   * leases or the session write no note and take no revision.
+   * The command was committed but rejected, and only wrote the reason to /ctl/err at `revision`.
+   * Rejections that concern only leases or the session do not write that file and consume no
+   * revision.
    */
   | {
       readonly kind: 'refused';

@@ -38,9 +38,10 @@ export const treeUsage = ({ fileBytes, leaseBytes, directories }: TreeState): nu
 const smallValueBytes = 128;
 
 /**
- * Returns an upper bound of the usage that `command` adds to `state`; 0 if it only deletes, shrinks or overwrites.
- * Deletes earn no credit, because concurrent commands could all claim the same file. Sessions, slots and the
- * members' own files count as 0: operators need them to recover from a full cluster.
+ * Returns an upper bound on the memory usage that `command` adds to `state`, or 0 if it only
+ * deletes, shrinks or overwrites files. Deletes are not subtracted, because concurrent commands
+ * could all delete the same file. Sessions, slots and the members' status files count as 0, because
+ * operators need them to recover a cluster that has reached its quota.
  */
 export function commandGrowth(state: TreeState, command: Command | Operation): number {
   switch (command.kind) {
@@ -67,7 +68,10 @@ export function commandGrowth(state: TreeState, command: Command | Operation): n
   }
 }
 
-/** A response with this many results is as small as any other, so that a full cluster accepts small transactions. */
+/**
+ * A response with up to this many results does not count as growth, so that a cluster at its quota
+ * still accepts small transactions.
+ */
 const smallResults = 4;
 
 /** Estimates the values and results that the response to `command` retains if it is sent in a session. */
@@ -92,7 +96,11 @@ function branchGrowth(state: TreeState, operations: readonly Operation[]): numbe
   return bytes;
 }
 
-/** Assumes that the file has a lease and that all its directories are new. A deep file may also add the entry where it branches off. */
+/**
+ * Estimates a new file's memory, assuming that it has a lease and that all its directories are new.
+ * A deeply nested file may also add an entry for the directory where its path diverges from
+ * existing paths.
+ */
 function newFileBytes(path: string): number {
   const entries = newEntries(rootPath, path as Path).length + (isDeep(path as Path) ? 1 : 0);
   return (

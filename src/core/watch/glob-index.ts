@@ -5,7 +5,10 @@ const gramLengths = [8, 4, 2, 1] as const;
 
 type Bucket<T> = {
   readonly items: Set<T>;
-  /** The last look-up that collected this bucket: a path may contain a key many times. */
+  /**
+   * The number of the last look-up that returned this bucket. It avoids duplicates when a path
+   * contains the same key several times.
+   */
   visit: number;
 };
 
@@ -52,7 +55,7 @@ export class GlobIndex<T> {
     let key = 0;
     for (let i = 0; i < glob.head.length; i++) key = extendHash(key, glob.head.charCodeAt(i));
     let best = { table: this.#heads, key, length: glob.head.length, load: this.#heads.load(key) };
-    // The last literal first: it tends to be the most specific.
+    // Try the last literal first, because it tends to be the most specific.
     for (const literal of glob.text.split(/[*?]+/).reverse()) {
       if (best.load === 0) break;
       const length = gramLengths.find((each) => each <= literal.length) ?? 1;
@@ -97,7 +100,8 @@ const extendHash = (hash: number, code: number): number =>
 /** Calls `visit` with the key of every substring of `text` that has `length` characters. */
 function forEachGram(text: string, length: number, visit: (key: number) => void): void {
   const mask = length >= 4 ? 0xfffffff : (1 << (7 * length)) - 1;
-  // The last four characters and the four before them, seven bits each.
+  // Pack the last four characters into one number and the four before them into another, at seven
+  // bits per character.
   let last = 0;
   let before = 0;
   for (let i = 0; i < text.length; i++) {

@@ -154,10 +154,7 @@ export class History {
     return this.#events.at(requested) ?? 'compacted';
   }
 
-  /**
-   * Returns the revision of the last retained event that left no file at `path`, or 0 if there is
-   * none.
-   */
+  /** Returns the revision of the last retained event that deleted `path`, or 0 if there is none. */
   goneAt(path: Path): number {
     return this.#events.goneAt(path);
   }

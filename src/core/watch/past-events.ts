@@ -20,7 +20,7 @@ export class PastEvents {
   readonly #before: Ring<File>;
   /** Caches each event's size, which is cheaper than reading an old event again. */
   readonly #sizes: Ring<number>;
-  /** By path, the revision of the last event that left no file there. */
+  /** For each deleted path, the revision of its last delete event. */
   readonly #gone = new Map<Path, number>();
 
   constructor(first: number) {
@@ -48,10 +48,7 @@ export class PastEvents {
     return trace === null ? null : expandEvent(trace, this.#before.at(revision));
   }
 
-  /**
-   * Returns the revision of the last retained event that left no file at `path`, or 0 if there is
-   * none.
-   */
+  /** Returns the revision of the last retained event that deleted `path`, or 0 if there is none. */
   goneAt(path: Path): number {
     return this.#gone.get(path) ?? 0;
   }
@@ -65,7 +62,7 @@ export class PastEvents {
   shift(): void {
     const { first } = this;
     const trace = this.#traces.at(first);
-    // Most traces are written files, which need no lookup in `#gone`.
+    // Most events are stored as written files, which need no lookup in `#gone`.
     const left = trace !== null && 'kind' in trace ? trace.path : null;
     if (left !== null && this.#gone.get(left) === first) this.#gone.delete(left);
     this.#traces.shift();

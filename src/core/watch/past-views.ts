@@ -3,7 +3,7 @@ import type { UnfilteredView, View } from '../tree/index.ts';
 
 export type PastView = UnfilteredView & Pick<View, 'leases'>;
 
-/** The number of requested views to cache. Each may retain every write since its revision. */
+/** The number of requested views to cache. Each may keep all later writes in memory. */
 const cachedViewsMax = 64;
 
 /** A stored view serves as the base for at most this many later revisions. */
@@ -64,7 +64,10 @@ export class PastViews {
     return cached;
   }
 
-  /** Returns the newest view as one that stays valid. It has the same maps, so cursors still apply. */
+  /**
+   * Converts the newest view to a `PastView`, which stays valid after later writes. It shares the
+   * same maps, so cached cursors still apply.
+   */
   of({ revision, files, directories }: UnfilteredView): PastView {
     return { revision, files, directories, leases: this.#leases };
   }
@@ -78,7 +81,10 @@ export class PastViews {
     }
   }
 
-  /** No pushed view will be read again. The last one would retain every value that was replaced after it. */
+  /**
+   * Releases all views once they will not be read again. Otherwise the last view would retain every
+   * value that was replaced after it.
+   */
   clear(): void {
     while (this.#stored.first < this.#stored.end) this.#stored.shift();
   }

@@ -8,11 +8,15 @@ import type { PastView } from './past-views.ts';
 export type PinStep = 'begin' | 'continue' | 'end';
 
 /**
- * While the history still retains the writes, a pinned view absorbs them in batches of this size.
+ * While the history still retains the later writes, a pinned view is detached from the undo log in
+ * batches of this many writes.
  */
 const lagMax = 512;
 
-/** The oldest revision that is readable without a pin, and the bytes of the history from there on. */
+/**
+ * The oldest revision that is readable without a pin, and the size of the history from that
+ * revision onwards.
+ */
 type RetainedHistory = { readonly oldest: number; readonly bytes: number };
 
 type Pin = {
@@ -39,7 +43,7 @@ type Pin = {
  * changed since. Repeated writes to one file cost it nothing more.
  */
 export class Pins {
-  /** By the revision of the view, least recently paged first. */
+  /** Keyed by the view's revision, least recently used first. */
   readonly #pins = new Map<number, Pin>();
   readonly #bytesMax: number;
   #bytes = 0;
@@ -83,8 +87,8 @@ export class Pins {
   }
 
   /**
-   * @param lingers  keeps the pin for a moment after its last listing, for a client that goes on to list
-   *   a subdirectory at the same revision, or to watch from it.
+   * @param lingers keeps the pin briefly after its last listing ends, because the client may next
+   * list a subdirectory at the same revision, or start a watch from it.
    */
   release(revision: number, lingers: boolean): void {
     const pin = this.#find(revision);
@@ -111,7 +115,8 @@ export class Pins {
         left -= writes;
       }
       pin.lagBytes = lags(view) ? pin.lagBytes + writtenBytes : 0;
-      // Until the history compacts the revision, it counts the undo log itself.
+      // Until the revision is compacted, the undo log counts towards the history's size, not the
+      // pin's.
       pin.bytes = getRetainedBytes(view) + (isCompacted ? pin.lagBytes : 0);
       this.#bytes += pin.bytes;
     }

@@ -6,7 +6,10 @@ import type { History } from './history.ts';
 /** Receives the events of a watch. `event` may be called from inside `watch`. */
 export type EventWatcher = {
   readonly event: (event: Event) => void;
-  /** History below `oldest` is compacted: nothing was skipped silently, and no more events follow. */
+  /**
+   * Called when the watch ends because the events before `oldest` were compacted. No earlier event
+   * was skipped, and no more events follow.
+   */
   readonly compacted: (oldest: Revision) => void;
   /** Called before any event. While `state.isDelayed`, applied events may still be undelivered. */
   readonly subscribed?: (state: { readonly isDelayed: boolean }) => void;
@@ -14,12 +17,12 @@ export type EventWatcher = {
 
 export type Subscription = {
   readonly group: WatchGroup;
-  /** Nothing older is ever delivered (W2). */
+  /** The start revision. Older events are never delivered (W2). */
   readonly from: number;
   readonly watcher: EventWatcher;
 };
 
-/** The work that may still be done before the event loop is released. */
+/** The work that may still be done before yielding to the event loop. */
 export type Budget = {
   /** In the units of `Glob.cost`. */
   matching: number;
@@ -57,8 +60,9 @@ export class WatchGroup {
   }
 
   /**
-   * Delivers a new event if it matches and the budget allows. Otherwise the backlog takes it and all
-   * later ones up to revision `last`. Returns true if that starts a backlog.
+   * Delivers a new event if it matches and the budget allows. Otherwise, this event and all later
+   * ones up to revision `last` are added to the backlog. Returns true if that creates a new
+   * backlog.
    */
   offer(event: Event, last: number, budget: Budget): boolean {
     const { glob } = this;
@@ -122,7 +126,7 @@ function deliver(event: Event, rest: Iterator<Subscription>, budget: Budget): bo
     if (done === true) return true;
     const { from, watcher } = value;
     budget.deliveries--;
-    // Also when `from` lies in the future (etcd #20221).
+    // `from` may also be a future revision (etcd#20221).
     if (event.revision >= from) watcher.event(event);
   }
   return false;

@@ -35,7 +35,7 @@ export class WatchHub {
   readonly #index = new GlobIndex<WatchGroup>();
   /** Every group, with the function that removes it from the index. */
   readonly #groups = new Map<WatchGroup, () => void>();
-  /** The group that new watchers of a glob join, by its text. */
+  /** The group that new watchers of a glob join, keyed by the glob's text. */
   readonly #shared = new Map<string, WatchGroup>();
   /**
    * Groups with a backlog. Each gets one short attempt in `#delayed` before it moves to `#slow`, so
@@ -60,8 +60,9 @@ export class WatchHub {
   }
 
   /**
-   * Delivers every matching event at `from` (less than 1 counts as 1) or later, until the returned
-   * function is called. It may be called at any time, also twice.
+   * Delivers every matching event from revision `from` onwards, until the returned function is
+   * called. That function may be called at any time, and more than once. A revision below 1 is
+   * treated as 1.
    */
   watch(glob: Glob, from: number, watcher: EventWatcher): () => void {
     const past = this.#past(glob, from);
@@ -133,8 +134,9 @@ export class WatchHub {
   }
 
   /**
-   * History restarted at a snapshot. Watchers that waited for an earlier revision may have missed an
-   * event, so they end as compacted. The others continue, and may get the snapshot's own event.
+   * Handles a reset of the history to a snapshot. Watchers that were waiting for an earlier
+   * revision may have missed an event, so they end as compacted. The others continue, and may
+   * receive the snapshot's last event.
    */
   restart(): void {
     const { current, oldest } = this.#history;
@@ -155,14 +157,15 @@ export class WatchHub {
   }
 
   #join(glob: Glob, from: number, watcher: EventWatcher): Subscription {
-    // The past was searched through the newest event, published or not: never deliver it twice.
+    // The history search included the newest event, even if it is not published yet, so start after
+    // it to avoid a duplicate.
     const next = Math.max(from, this.#history.current.revision + 1);
     const group = this.#shared.get(glob.text) ?? this.#addGroup(glob);
     this.#shared.set(glob.text, group);
     return this.#subscribe({ group, from: next, watcher });
   }
 
-  /** The watcher gets a group of its own, so that its backlog delays no other watcher. */
+  /** Puts the watcher in a separate group, so that its backlog does not delay other watchers. */
   #joinDelayed(glob: Glob, from: number, watcher: EventWatcher): Subscription {
     const group = this.#addGroup(glob);
     group.delay(from, this.#history.current.revision);
@@ -217,7 +220,10 @@ export class WatchHub {
     });
   }
 
-  /** Spends one budget on `queue`, at most `workPerGroup` of matching on each visit of a group. */
+  /**
+   * Processes the groups in `queue` until one budget is used up, spending at most `workPerGroup` on
+   * matching each time it visits a group.
+   */
   #serve(queue: Set<WatchGroup>, workPerGroup: number): void {
     const budget: Budget = { matching: 0, deliveries: limits.watchDeliveries };
     let work = 0;
@@ -230,7 +236,8 @@ export class WatchHub {
       budget.deliveries -= lost.length;
       this.#endCompacted(lost, this.#history.oldestEvent);
       if (!group.isDelayed || group.subscriptions.size === 0) continue;
-      // A large fan-out is not the fault of its glob.
+      // A group that ran out of deliveries only has many watchers. Its glob is not expensive, so it
+      // does not move to `#slow`.
       (budget.deliveries <= 0 ? queue : this.#slow).add(group);
     }
   }

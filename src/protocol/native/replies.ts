@@ -58,7 +58,7 @@ const error = kind(0, {
   leaderAddress: orNull(text),
   /** With ERR_COMPACTED, the oldest revision that can still be read. */
   oldest: orNull(revision),
-  /** The revision that a rejected write took, or the revision at which the error applies. */
+  /** The revision that a rejected write consumed, or the revision at which the error applies. */
   revision: orNull(revision),
 });
 

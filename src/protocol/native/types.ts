@@ -209,7 +209,10 @@ export type ConnectionReport = {
 export type MemberHealth = {
   readonly id: NodeId;
   readonly address: string;
-  /** A `parked` member is a spare that is promoted again only if it is assigned to a slot. */
+  /**
+   * `parked` is a spare that an operator demoted. It is promoted again only if it is assigned to a
+   * slot.
+   */
   readonly part: 'voter' | 'spare' | 'parked';
   /** The member's slot according to this node's tree, or `null` if it has none. */
   readonly slot: string | null;
@@ -227,7 +230,7 @@ export type MemberHealth = {
   readonly flow: 'probe' | 'replicate' | 'snapshot' | null;
 };
 
-/** The status of the cluster's backup, as reported by one node's copier. */
+/** The status of the cluster's backup, as reported by the process that uploads it on one node. */
 export type BackupHealth = {
   /** The location of the backup store. */
   readonly store: string;

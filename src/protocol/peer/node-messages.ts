@@ -70,18 +70,21 @@ const digestClaim = record({
 });
 export type DigestClaim = ReturnType<typeof digestClaim.read>;
 
-/** A copier's view of the backup. */
+/** The progress of the backup, as seen by one node's copier (the process that uploads it). */
 const backupProgress = record({
   lineage,
   /** The address of the copier's node. */
   address: text,
-  /** The store contains every entry through this one that a restore needs. */
+  /** The store contains all entries up to this index that a restore needs. */
   storedIndex: whole,
   /** `null` unless the copier is active and can reach the store. */
   active: orNull(
     record({
       leads: flag,
-      /** The time since the start of its last successful takeover check. */
+      /**
+       * The time since the copier started its last successful check that no other cluster has taken
+       * over the backup.
+       */
       checkedAgoMs: whole,
       /** The name of the object with the last stored entry. */
       lastObject: text,
@@ -158,9 +161,12 @@ const nodeMessages = {
    * is ending.
    */
   keptAlive: kind(8, { term, n: whole, leftMs: list(whole, limits.keepAliveLeasesMax) }),
-  /** A heartbeat for the sender's current start. Since version 3. */
+  /** A heartbeat that identifies the sender's current run (see `NodeStart`). Since version 3. */
   beat: kind(9, { term, start }),
-  /** A report of the sender's copier, or with `isUrgent` a request to upload now. Since version 5. */
+  /**
+   * A progress report from the sender's backup copier or, with `isUrgent`, a request to upload now.
+   * Since version 5.
+   */
   backup: kind(10, { term, hasCopier: flag, isUrgent: flag, progress: orNull(backupProgress) }),
 };
 

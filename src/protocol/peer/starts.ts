@@ -30,8 +30,8 @@ export const start = record({
     read: (from) => from.ascii(nonceLength),
   } satisfies BinaryCodec<string>,
   /**
-   * A counter that the running node periodically increments on disk. It reveals a copy taken during
-   * this start.
+   * A counter that the running node periodically increments on disk. A copy of the data directory
+   * that was taken while the node ran can be detected by its lower value.
    */
   beats: whole,
 });
@@ -47,24 +47,27 @@ const startOrNull: BinaryCodec<NodeStart | null> = {
 
 /** Sent by each end of a link before any frame, since peer protocol version 3. */
 const report = fields({
-  /** See `KnownStarts.own`. */
+  /** The sender's recent starts, oldest first. */
   own: starts,
   /** The receiver's latest start, as known to the sender. */
   yours: startOrNull,
   /**
-   * A start with the receiver's id that is linked from another address and is also waiting for
-   * confirmation.
+   * Set if another process with the receiver's id is connected to the sender from another address,
+   * and is also waiting for peers to confirm its start.
    */
   waitingElsewhere: startOrNull,
   /** The sender currently has a link to the receiver's id at another address. */
   isElsewhere: flag,
-  /** The sender's data directory is an older copy, so gaps in its knowledge prove nothing. */
+  /**
+   * The sender runs on an outdated copy of its data directory, so it may be unaware of the
+   * receiver's recent starts.
+   */
   isOlderCopy: flag,
-  /** The sender may have acknowledged more than its log shows. */
+  /** The sender may have acknowledged entries that it has since lost. */
   isInDoubt: flag,
   /**
-   * The sender is waiting for peers to confirm its start, and has made no promises since it
-   * started.
+   * The sender is waiting for peers to confirm its start, and has not voted or acknowledged entries
+   * since it started.
    */
   isWaiting: flag,
   term,

@@ -121,7 +121,7 @@ test('the advice contains copyable commands in backquotes', () => {
   );
 });
 
-test('a spare that reaches no voter is first advised to attach at their new address', () => {
+test("if a spare cannot reach any voter, the advice starts with restarting it with a voter's new address", () => {
   const members = [member(1, { silentMs: null }), member(2, { part: 'spare' })];
   const view = { clusterName: 'prod', leaderAddress: null, members, emptySlots: [], alarms: [] };
   expect(evaluateCluster({ ...view, uncommittedMs: null }).alarms[0].next).toMatch(

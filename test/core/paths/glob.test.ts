@@ -167,7 +167,7 @@ describe('matches()', () => {
     expect(Math.min(...outcomes)).toBeGreaterThan(50);
   });
 
-  test('the work of one match at the limits is far below pattern length times path length', () => {
+  test('matching a maximum-length glob and path costs far less than the product of their lengths', () => {
     const longest = path(`/${'a'.repeat(4095)}`);
     for (const text of ['*'.repeat(4095), '*a'.repeat(2047), `**${'a?'.repeat(1000)}b*`]) {
       expect(glob(`/${text}`).cost(longest)).toBeLessThan(400_000);

@@ -177,7 +177,7 @@ describe('5.3 log replication', () => {
     expect(core.view.commitIndex).toBe(2);
   });
 
-  test('sends one acknowledgement per iteration, after the save', () => {
+  test('sends one acknowledgement per loop iteration, after the entries are persisted', () => {
     const core = new Core();
     core.receive(2, append(1, zeroPosition, [1]));
     core.receive(2, append(1, at(1, 1), [1, 1]));
@@ -612,7 +612,7 @@ describe('a suspect node, which may have lost entries', () => {
   const suspect = at(4, 2);
   const granted = { granted: true, doubt: null };
 
-  test('attaches a doubt to its vote for a log that ends before the suspect position', () => {
+  test('sets doubt on its vote for a candidate whose log ends before the entries that it may have lost', () => {
     const core = new Core({ terms: [1, 2], more: { suspect } });
     for (const kind of ['preVoteRequest', 'voteRequest'] as const) {
       core.receive(2, voteRequest(kind, 5, at(3, 2)));
@@ -620,7 +620,7 @@ describe('a suspect node, which may have lost entries', () => {
     const output = core.iterate();
     const inDoubt = [{ granted: true, doubt: suspect }];
     expect(ofKind(allSent(output), 'preVoteReply')).toMatchObject(inDoubt);
-    // It is still a real vote: cast once per term, and durable before it is sent.
+    // A vote with a doubt is still cast only once per term, and is durable before it is sent.
     expect(ofKind(output.sendAfterPersist, 'voteReply')).toMatchObject(inDoubt);
     expect(output.persist?.hardState).toEqual({ term: 5, votedFor: '2' });
     core.receive(3, voteRequest('voteRequest', 5, at(4, 2)));
@@ -664,7 +664,7 @@ describe('a suspect node, which may have lost entries', () => {
     return core;
   }
 
-  test('needs a quorum of other voters without doubts to win', () => {
+  test('needs a quorum of other voters that have lost no entries to win an election', () => {
     const core = candidate({ 2: granted });
     expect(core.view).toMatchObject({ role: 'preCandidate', term: 2 });
     core.receive(3, { kind: 'preVoteReply', term: term(3), ...granted });
@@ -679,7 +679,7 @@ describe('a suspect node, which may have lost entries', () => {
     expect(notices).toContainEqual(notice);
   });
 
-  test('wins despite doubts only if every voter grants its vote, and reports the highest doubt', () => {
+  test('wins with votes from voters that may have lost entries only if every voter grants its vote, and reports the highest lost position', () => {
     const doubt = at(9, 2);
     const core = candidate({ 2: { granted: true, doubt }, 3: { granted: true, doubt: suspect } });
     expect(core.view.role).toBe('candidate');
@@ -721,7 +721,7 @@ describe('a suspect node, which may have lost entries', () => {
     expect(core.view).toMatchObject({ role: 'follower', term: 4, suspect });
   });
 
-  test('ignores a stale doubt or rejection from a voter that has granted its vote without a doubt', () => {
+  test('ignores a stale rejection or doubtful vote from a voter that has already granted a regular vote', () => {
     const core = candidate({ 2: granted, 3: granted });
     core.receive(2, { kind: 'voteReply', term: term(3), ...granted });
     core.receive(2, { kind: 'voteReply', term: term(3), granted: true, doubt: suspect });
@@ -742,7 +742,7 @@ describe('a suspect node, which may have lost entries', () => {
     expect(after.view.suspect).toBeNull();
   });
 
-  test('marks the saves of a sole voter as alone, including the one that adds a second voter', () => {
+  test('sets `alone` on the disk writes of a sole voter, including the write that adds a second voter', () => {
     const core = new Core({ voters: [1], learners: [2] });
     core.lead();
     core.receive(2, appendReply(1, 1));
@@ -777,7 +777,7 @@ describe('a suspect node, which may have lost entries', () => {
     expect(core.view.suspect).toBeNull();
   });
 
-  test('stays suspect after a save that started before the entries arrived', () => {
+  test('stays suspect after a disk write that started before the lost entries arrived again', () => {
     const core = new Core({ terms: [1, 2], more: { suspect } });
     core.receive(2, voteRequest('voteRequest', 3, suspect));
     const vote = core.take();
@@ -801,7 +801,8 @@ describe('a suspect node, which may have lost entries', () => {
   });
 
   test('ignores the commit index of a heartbeat, which may be based on an earlier boot', () => {
-    // The corrupted save had replaced 2@1 with 2@2, which was acknowledged and committed.
+    // The corrupted write had replaced entry 2@1 (index@term) with 2@2, which was acknowledged and
+    // committed.
     const core = new Core({ terms: [1, 1], term: 2, more: { suspect: at(2, 2) } });
     core.receive(2, heartbeat(2, 2));
     expect(core.iterate().committed).toEqual([]);
@@ -1036,7 +1037,7 @@ describe('thesis 4.3 membership', () => {
     expect(core.iterate().receipts).toMatchObject([{ reason: 'lastVoter' }, { reason: 'tooMany' }]);
   });
 
-  test('replaces a voter in place and can keep it as a parked learner', () => {
+  test('replaces a voter in place, and can keep the old voter as a learner that is not promoted automatically', () => {
     const core = new Core({ learners: [4] });
     core.establish(2);
     core.receive(4, appendReply(1, 1));
@@ -1080,7 +1081,7 @@ describe('thesis 4.3 membership', () => {
     });
   });
 
-  test('such a node still campaigns after a restart has reset its commit index', () => {
+  test('a node removed by an uncommitted entry still campaigns after a restart has reset its commit index', () => {
     // Its log has the joint membership and then the final one, which implies that the joint one is
     // committed.
     const joint = {

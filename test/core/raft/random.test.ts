@@ -288,7 +288,7 @@ class RandomRun {
   }
 
   #crash(node: TestNode, fate = this.#roll(3)): void {
-    // A pending save may be torn, completed or lost.
+    // A pending disk write may be torn, completed or lost.
     const saving = node.saving?.persist ?? null;
     if (node.raft !== null && saving !== null) {
       if (fate === 0) this.#tear(node, saving);
@@ -303,7 +303,7 @@ class RandomRun {
     if (disk.suspect !== before) coverage.torn++;
   }
 
-  /** Cuts the power to all nodes during their saves, then restarts some of them. */
+  /** Cuts the power to all nodes during their disk writes, then restarts some of them. */
   #blackout(): void {
     const { cluster } = this;
     const leader = cluster.leader();

@@ -96,7 +96,7 @@ describe('publish', () => {
   });
 });
 
-test('rejects an unreadable command and writes a note', () => {
+test('rejects an unreadable command and writes the reason to /ctl/err', () => {
   const driver = new Driver();
   expect(driver.command({ kind: 'unreadable' }).reply).toMatchObject({
     kind: 'refused',
@@ -106,7 +106,7 @@ test('rejects an unreadable command and writes a note', () => {
   expect(readErrorNote(driver)).toBe('bad mutation');
 });
 
-test('a refusal takes its revision with a nop if /ctl/err cannot be written', () => {
+test('a rejected command consumes its revision with a nop if /ctl/err cannot be written', () => {
   for (const blocker of ['/ctl', '/ctl/err/x']) {
     const driver = new Driver();
     driver.set(blocker, 'mine');

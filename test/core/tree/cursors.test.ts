@@ -76,7 +76,7 @@ describe('listing and walking by offset', () => {
     );
   });
 
-  test('does not confuse a file named like a result kind with that result', () => {
+  test('does not mistake a file whose name equals a result kind for a result of that kind', () => {
     const driver = new Driver();
     driver.set('/range');
     const cursors = new CursorCache(10);

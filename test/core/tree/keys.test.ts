@@ -55,7 +55,7 @@ const spaceAt = (state: TreeState, space: string): unknown =>
     ),
   );
 
-test('number keys start with the epoch, and short keys at the requested start', () => {
+test('keys of the form `number` start with the epoch, and keys of the form `short` begin at the requested start', () => {
   const driver = bootstrapped();
   expect(keys(driver, 'tickets', { form: 'number', count: 2 })).toEqual([1e12 + 1, 1e12 + 2]);
   expect(keys(driver, 'tickets')).toEqual([1e12 + 3]);
@@ -211,7 +211,7 @@ test('a copied cluster issues no counter-based keys until an operator sets the s
     expect(keys(driver, name)).toEqual([7e12 + 1]);
   }
   for (const name of ['old-short', 'new-short']) {
-    // Passing the original start does not release the hold.
+    // Requesting the original start does not make the key space issue keys again.
     expect(keys(driver, name, { form: 'short', start: 1 })).toMatch(/a number N above all/);
     keys(driver, name, { form: 'short', begin: 500, count: 0 });
     expect(keys(driver, name)).toEqual([500]);
@@ -230,7 +230,7 @@ test('after an operator sets the start and skip, requests with the same options 
   expect(keys(driver, 'invoices', other)).toEqual([20_002]);
 });
 
-test('an exclusive new epoch continues above the keys of all earlier epochs', () => {
+test('a new epoch with no competing copy of the cluster issues keys above those of all earlier epochs', () => {
   const old = bootstrapped();
   keys(old, 'tickets', { form: 'number', count: 9 });
   keys(old, 'invoices', { form: 'short', skip: 100 });
@@ -244,7 +244,7 @@ test('an exclusive new epoch continues above the keys of all earlier epochs', ()
   expect(keys(driver, 'late')).toEqual([12]);
 });
 
-test('a held space stays on hold in the next epoch', () => {
+test('a key space that waits for an operator to set its start still waits in the next epoch', () => {
   const before = bootstrapped();
   keys(before, 'tickets', { form: 'number' });
   const copy = keysInNextEpoch(before.state, 2, null);

@@ -33,7 +33,7 @@ test("an event has the file's previous value, or null if the file did not exist"
   const count = { kind: 'count', path: path('/n'), delta: 5, guard: -1 } as const;
   expect(describeEvents(driver.command(count).events)).toEqual(['set /n was nothing']);
   expect(describeEvents(driver.command(count).events)).toEqual(['set /n was "5"']);
-  // A refusal overwrites the previous note.
+  // A rejected command overwrites the previous reason in /ctl/err.
   driver.set('/n', 'x', 0);
   expect(describeEvents(driver.set('/n', 'x', 0).events)).toEqual([
     'set /ctl/err was "rev mismatch"',

@@ -175,7 +175,7 @@ describe('a lease', () => {
     ).toHaveLength(1);
   });
 
-  test('for a single file ends when the file is deleted, moved to another lease or rewritten without it', () => {
+  test('that was granted for just one file ends when the file is deleted, moved to another lease or rewritten without a lease', () => {
     const driver = new Driver();
     driver.found({}, {}, authorsVersion);
     const mine = () => grant(driver, fileLeaseWindow);
@@ -204,7 +204,7 @@ describe('a lease', () => {
     expect(driver.state.leases.size).toBe(0);
   });
 
-  test('outlives its files unless it is a single-file lease under behaviour version 3 or later', () => {
+  test('outlives its files, unless it was granted for just one file under behaviour version 3 or later', () => {
     const driver = new Driver();
     driver.found({}, {}, authorsVersion);
     const used = grant(driver, fileLeaseWindow);

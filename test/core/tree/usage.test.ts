@@ -17,7 +17,7 @@ function bootstrapped() {
   const driver = new Driver();
   driver.members({ voters: 'A' });
   driver.found({}, defaultTreeLimits, 3);
-  // A rejected command writes this file, so create it up front with the longest note.
+  // A rejected command writes this file, so create it up front with the longest error text.
   driver.set('/ctl/err', 'x'.repeat(100));
   return driver;
 }
@@ -69,7 +69,7 @@ test('overwriting or shrinking a file does not count as growth', () => {
   expect(growth).toEqual([0, 0, 1]);
 });
 
-test('slots are exempt only up to their limit', () => {
+test('voter slots are exempt from the quota only up to the maximum number of slots', () => {
   const driver = new Driver(bootstrapped().state, false);
   expect(commandGrowth(driver.state, set('/ctl/cal/new', 0))).toBe(0);
   for (let i = 0; i < limits.slotsMax; i++) driver.set(`/ctl/cal/${i}`, '');

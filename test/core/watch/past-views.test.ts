@@ -129,7 +129,7 @@ test('the values that a large transaction deletes are released without a further
   const history = new History({ ...generousOptions, bytesMax: 1000, eventBytesMax: 0 });
   const paths = Array.from({ length: 8 }, (_, i) => path(`/d/${i}`));
   const take = ({ state, events }) => history.push(state, events);
-  // In a function of its own, so that no stack slot of this one references an old state.
+  // Use a separate function, so that the test's own stack frame does not reference an old state.
   const fillAndDelete = () => {
     driver.found({}, { valueBytesMax: 300_000 }, 2);
     history.start(driver.state);

@@ -29,7 +29,7 @@ function setUp(bytesMax = 1e9) {
   return { history, set, remove: (path) => take(driver.delete(path)), pin, sweep, compact, read };
 }
 
-test('a pinned revision and the events after it outlive the history', () => {
+test('a pinned revision and the events after it stay readable after the history is compacted', () => {
   const { compact, history, pin, read, remove, set } = setUp();
   for (const name of 'ab') set(`/d/${name}`, 'old');
   const at = pin();
@@ -57,7 +57,7 @@ test('a pin expires when it is not read, and a compacted revision cannot be pinn
   expect(read(at)).toBe('compacted');
 });
 
-test('a pin ends shortly after the last of its listings', () => {
+test('a revision is unpinned shortly after the last listing that uses it ends', () => {
   const { compact, history, pin, read, set, sweep } = setUp();
   set('/a');
   const at = pin();
@@ -71,7 +71,7 @@ test('a pin ends shortly after the last of its listings', () => {
   expect(read(at)).toBe('compacted');
 });
 
-test('repeated writes to one file cost a pin nothing, and it releases their values', () => {
+test('repeated writes to one file do not increase the memory that a pinned view retains', () => {
   const { history, pin, read, set } = setUp(100_000);
   set('/a', 'old');
   const at = pin();
@@ -80,7 +80,7 @@ test('repeated writes to one file cost a pin nothing, and it releases their valu
   expect(read(at)).toEqual(['/a=old']);
 });
 
-test('pins share the byte limit with the history, and are dropped beyond half of it', () => {
+test('pinned views count towards the byte limit of the history, and are dropped if they exceed half of it', () => {
   const { history, pin, read, remove, set } = setUp(200_000);
   for (let i = 0; i < 30; i++) set(`/d/${i}`, 'x'.repeat(10_000));
   const at = pin();
@@ -93,7 +93,7 @@ test('pins share the byte limit with the history, and are dropped beyond half of
   expect(read(at)).toBe('compacted');
 });
 
-test('many new listings evict each other, not one that depends on its pin', () => {
+test("many new listings evict each other's pins, but not the pin of a listing whose revision is already compacted", () => {
   const { compact, pin, read, set } = setUp();
   set('/a');
   const at = pin();
@@ -108,7 +108,7 @@ test('many new listings evict each other, not one that depends on its pin', () =
   expect(kept).toHaveLength(limits.pinnedRevisionsMax - 1);
 });
 
-test('one entry detaches a bounded number of writes, however many pins lag', () => {
+test('applying one entry copies a bounded number of writes from the undo log, regardless of the number of pinned views', () => {
   const { history, set } = setUp();
   for (let i = 0; i < 1000; i++) set('/busy');
   const revisions = Array.from({ length: 50 }, (_, i) => i + 1);

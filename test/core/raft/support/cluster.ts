@@ -118,7 +118,10 @@ type AppliedState = {
 const later = (a: Position | null, b: Position): Position =>
   a === null || b.term > a.term || (b.term === a.term && b.index > a.index) ? b : a;
 
-/** How many of the latest saves can be corrupted. Matches the number of slots in a ring. */
+/**
+ * How many of the latest disk writes can be corrupted. Matches the number of slots in a WAL
+ * segment's ring of sync records.
+ */
 const corruptibleSavesMax = 16;
 
 /** Stores saves in memory and asserts that they form a valid log. */
@@ -131,8 +134,8 @@ export class TestDisk {
   /** The highest position lost to corruption and not yet recovered. */
   corruptedThrough: Position | null = null;
   /**
-   * For each recent save since the last snapshot: the log before the save, and its last position
-   * afterwards.
+   * For each recent disk write since the last snapshot, the log before the write and the log's last
+   * position after it.
    */
   readonly #before: { readonly entries: Entry[]; readonly last: Position }[] = [];
 
@@ -179,23 +182,23 @@ export class TestDisk {
   }
 
   /**
-   * Simulates a power failure during a save: the hard state is written, and the entries leave only
-   * a suspect mark.
+   * Simulates a power failure during a disk write. The hard state is stored, but the entries are
+   * lost and only their last position is recorded in `suspect`.
    */
   tear(persist: Persist): void {
     if (persist.snapshot !== null) return;
     this.#saveHardState(persist);
     const hasRecords = persist.entries.length > 0 || persist.truncateFrom !== null;
-    // A save marked `alone` leaves no suspect mark, because no peer could clear it.
+    // A write with `alone` set does not set `suspect`, because no peer could clear it.
     if (hasRecords && persist.alone !== true) this.suspect = later(this.suspect, persist.through);
   }
 
-  /** The number of saves that can be corrupted. */
+  /** The number of disk writes that can be corrupted. */
   get corruptibleSaves(): number {
     return this.#before.length;
   }
 
-  /** Corrupts the last `saves` saves, which reverts the log to its state before them. */
+  /** Corrupts the last `saves` disk writes, which reverts the log to its state before them. */
   corrupt(saves: number): void {
     for (let i = 0; i < saves; i++) {
       const undone = this.#before.pop();
@@ -224,11 +227,11 @@ export class TestNode {
   /** `null` while crashed. */
   raft: Raft | null = null;
   state: AppliedState;
-  /** The output whose save is pending. */
+  /** The output that is waiting to be persisted. */
   saving: Output | null = null;
-  /** If true, saves complete only on an explicit `persist`. */
+  /** If true, disk writes complete only on an explicit `persist`. */
   isHeld = false;
-  /** If true, messages are processed during a save, which a real driver must not do. */
+  /** If true, messages are processed during a disk write, which a real driver must not do. */
   stepsDuringSave = false;
   readonly inbox: Input[] = [];
 
@@ -323,7 +326,8 @@ export class TestCluster {
   }
 
   /**
-   * Runs the driver loop: step, take, send, save, report the save, send acknowledgements, apply.
+   * Runs the driver loop: step, take, send, persist, report `persisted`, send acknowledgements,
+   * apply.
    */
   turn(node: TestNode): void {
     const { raft } = node;
@@ -346,7 +350,7 @@ export class TestCluster {
     }
   }
 
-  /** Completes the held save. */
+  /** Completes the pending disk write. */
   persist(node: TestNode): void {
     const { raft, saving } = node;
     if (raft === null || saving === null) throw new Error(`${node.name} has no pending save`);

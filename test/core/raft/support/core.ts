@@ -131,7 +131,7 @@ export class Core {
     this.step({ kind: 'changeMembership', ref: 1, change, ifMembershipAt, time: clusterTime(0) });
   }
 
-  /** Calls `take` once without reporting the save as durable. */
+  /** Calls `take` once without reporting its output as persisted. */
   take(): Output {
     const output = this.raft.take();
     this.raft.check();
@@ -143,8 +143,8 @@ export class Core {
   }
 
   /**
-   * Runs one loop iteration: takes the output, reports the save as durable and applies the
-   * committed entries.
+   * Runs one loop iteration: takes the output, reports it as persisted and applies the committed
+   * entries.
    */
   iterate(): Output {
     const output = this.take();

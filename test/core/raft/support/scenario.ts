@@ -180,18 +180,19 @@ class RaftScenario {
       crash: this.#on((node) => cluster.crash(node)),
       // restart 2
       restart: this.#on((node) => cluster.start(node)),
-      // hold 1: the node's saves complete only on `persist`.
+      // hold 1: the node's disk writes complete only on `persist`.
       hold: this.#on((node) => {
         node.isHeld = true;
       }),
-      // persist 1: completes the pending save.
+      // persist 1: completes the pending disk write.
       persist: this.#on((node) => cluster.persist(node)),
-      // release 1: saves complete automatically again.
+      // release 1: disk writes complete automatically again.
       release: this.#on((node) => {
         node.isHeld = false;
         if (node.saving !== null) cluster.persist(node);
       }),
-      // impatient 1: the node processes messages during a save, which a real driver must not do.
+      // impatient 1: the node processes messages during a disk write, which a real driver must not
+      // do.
       impatient: this.#on((node) => {
         node.stepsDuringSave = true;
       }),
