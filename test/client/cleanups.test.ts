@@ -19,48 +19,51 @@ const leaseOptions = {
   'its own lease': async () => ({ lengthMs: hourMs }),
 };
 
-describe.each(Object.entries(leaseOptions))('a queue entry with %s', (_, optionsFor) => {
-  it('is deleted after an outage in which the lock was released', async () => {
-    const { client, world } = begin();
-    const lock = await client.lock('/l', await optionsFor(client));
-    expect(await duringOutage(world, () => lock.release())).toBeInstanceOf(Error);
-    expect(world.cluster.paths('/l')).toEqual([]);
-    expect(lock.isLost).toBe(true);
-    await expect(lock.release()).resolves.toBe(undefined);
-  });
-
-  it('is deleted after an outage in which the leader resigned', async () => {
-    const { client, world } = begin();
-    const leadership = await client.campaign('/l', 'me', await optionsFor(client));
-    await duringOutage(world, () => leadership.resign());
-    expect(world.cluster.paths('/l')).toEqual([]);
-  });
-
-  it('is deleted after an outage in which the wait timed out', async () => {
-    const { client, world } = begin();
-    const held = await client.lock('/l', { lengthMs: hourMs });
-    const waiting = client.lock('/l', { ...(await optionsFor(client)), timeoutMs: 1000 });
-    await world.settle();
-    expect(world.cluster.paths('/l')).toHaveLength(2);
-    expect(await duringOutage(world, () => waiting)).toMatchObject({ code: 'ERR_TIMEOUT' });
-    expect(world.cluster.paths('/l')).toEqual([held.path]);
-  });
-
-  it('is deleted if the response to its creation was lost, and the other entries stay', async () => {
-    const { client, node, world } = begin();
-    const options = await optionsFor(client);
-    const held = await client.lock('/l', options);
-    node.mute = ({ kind }) => kind === 'create';
-    const failed = outcomeOf(client.lock('/l', options));
-    await world.settle();
-    expect(world.cluster.paths('/l')).toHaveLength(2);
-    await duringOutage(world, async () => {
-      node.mute = () => false;
+describe.each(Object.entries(leaseOptions))(
+  'a lock or election queue entry with %s',
+  (_, optionsFor) => {
+    it('is deleted after an outage in which the lock was released', async () => {
+      const { client, world } = begin();
+      const lock = await client.lock('/l', await optionsFor(client));
+      expect(await duringOutage(world, () => lock.release())).toBeInstanceOf(Error);
+      expect(world.cluster.paths('/l')).toEqual([]);
+      expect(lock.isLost).toBe(true);
+      await expect(lock.release()).resolves.toBe(undefined);
     });
-    expect(failed.of()).toMatchObject({ code: 'ERR_OUTCOME_UNKNOWN' });
-    expect(world.cluster.paths('/l')).toEqual([held.path]);
-  });
-});
+
+    it('is deleted after an outage in which the leader resigned', async () => {
+      const { client, world } = begin();
+      const leadership = await client.campaign('/l', 'me', await optionsFor(client));
+      await duringOutage(world, () => leadership.resign());
+      expect(world.cluster.paths('/l')).toEqual([]);
+    });
+
+    it('is deleted after an outage in which the wait timed out', async () => {
+      const { client, world } = begin();
+      const held = await client.lock('/l', { lengthMs: hourMs });
+      const waiting = client.lock('/l', { ...(await optionsFor(client)), timeoutMs: 1000 });
+      await world.settle();
+      expect(world.cluster.paths('/l')).toHaveLength(2);
+      expect(await duringOutage(world, () => waiting)).toMatchObject({ code: 'ERR_TIMEOUT' });
+      expect(world.cluster.paths('/l')).toEqual([held.path]);
+    });
+
+    it('is deleted if the response to its creation was lost, and the other entries stay', async () => {
+      const { client, node, world } = begin();
+      const options = await optionsFor(client);
+      const held = await client.lock('/l', options);
+      node.mute = ({ kind }) => kind === 'create';
+      const failed = outcomeOf(client.lock('/l', options));
+      await world.settle();
+      expect(world.cluster.paths('/l')).toHaveLength(2);
+      await duringOutage(world, async () => {
+        node.mute = () => false;
+      });
+      expect(failed.of()).toMatchObject({ code: 'ERR_OUTCOME_UNKNOWN' });
+      expect(world.cluster.paths('/l')).toEqual([held.path]);
+    });
+  },
+);
 
 it('keeps an entry whose creation has no response yet while orphans are deleted', async () => {
   const { client, node, world } = begin();

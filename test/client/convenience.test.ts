@@ -54,7 +54,7 @@ describe('a write', () => {
 });
 
 describe('a read result', () => {
-  it('decodes its body as text, JSON and a Buffer, whichever method returned it', async () => {
+  it('decodes its body as text, JSON and a Buffer, whichever client method returned it', async () => {
     const client = new World().client();
     const revision = await client.set('/a', '\uFEFF{"colour":"blau, größer"}');
     const [file] = await client.walk('/**').toArray();
@@ -79,8 +79,8 @@ describe('a read result', () => {
   });
 });
 
-describe('a wait', () => {
-  it('times out in wait(), lock() and campaign()', async () => {
+describe('the timeoutMs option', () => {
+  it('makes wait(), lock() and campaign() time out', async () => {
     const world = new World();
     const client = world.client();
     const held = await client.lock('/lock');

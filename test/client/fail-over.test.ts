@@ -205,7 +205,7 @@ describe('a client whose node is lost', () => {
     },
   );
 
-  it('leaves a node that uses the whole timeout to report that it has no leader', async () => {
+  it('switches away from a node that takes the whole timeout to report that it has no leader', async () => {
     const { client, here, there, world } = await opened(2);
     here.fate = ({ kind }) => (kind === 'rev' ? 'mute' : 'answer');
     const first = outcomeOf(client.rev());
@@ -238,7 +238,7 @@ describe('a client whose node is lost', () => {
     expect([here.sessions.size, here.count('cancel')]).toEqual([1, 1]);
   });
 
-  it('leaves a node after two consecutive timeouts, however short', async () => {
+  it('switches to another node after two consecutive timeouts, however short', async () => {
     const { client, here, world } = await opened(2);
     here.mute = ({ kind }) => kind === 'get';
     const readOnce = async () => {
@@ -254,7 +254,7 @@ describe('a client whose node is lost', () => {
     expect(here.sessions.size).toBe(0);
   });
 
-  it('leaves a node that fails to serve a request within its timeout despite retries', async () => {
+  it('switches away from a node that fails to serve a request within its timeout despite retries', async () => {
     const { client, here, world } = await opened(2);
     const refusesUntilMs = world.clock.now() + 200;
     here.fate = ({ kind }) => {
@@ -310,7 +310,7 @@ describe('a client whose node is lost', () => {
     expect(waits.map((wait) => wait.of())).toEqual(['pending', 'pending']);
   });
 
-  it('keeps waiting for pending responses from a node that it leaves', async () => {
+  it('keeps waiting for pending responses from the old node after switching to another', async () => {
     const { client, here, world } = await opened(2);
     here.refuse = ({ kind }) => (kind === 'nop' ? 'ERR_STOPPED' : null);
     here.mute = ({ kind }) => kind === 'set';

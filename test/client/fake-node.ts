@@ -81,7 +81,7 @@ export class FakeNode {
    * suspended process.
    */
   mood: 'up' | 'down' | 'frozen' = 'up';
-  /** Chooses the fate of each incoming request. */
+  /** Chooses which fault, if any, to inject for each incoming request. */
   fate: (request: NativeRequest) => Fate = () => 'answer';
   /** Selects requests that are applied without a response. */
   mute: (request: NativeRequest) => boolean = () => false;

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { begin } from './world.ts';
 
-it('destructures a client, its admin and its keys', async () => {
+it('the methods of a client, its admin object and its key generator work when destructured', async () => {
   const { admin, close, get, keys, set } = begin().client;
   await set('/a', 'x');
   expect((await get('/a')).text()).toBe('x');
@@ -14,7 +14,7 @@ it('destructures a client, its admin and its keys', async () => {
   await expect(get('/a')).rejects.toMatchObject({ code: 'ERR_STOPPED' });
 });
 
-it('ignores the index that an array method passes', async () => {
+it('a method passed to map() ignores the index and array arguments', async () => {
   const { client, world } = begin();
   const paths = ['/d/a', '/d/b'];
   for (const path of paths) world.cluster.set(path, path);
@@ -37,17 +37,20 @@ const holders = {
   ],
 };
 
-it.each(Object.entries(holders))('ends a %s from an event listener', async (_, [name, take]) => {
-  for (const method of [name, Symbol.asyncDispose]) {
-    const { client, world } = begin();
-    const { [method]: end } = await take(client);
-    expect(world.cluster.paths('/service/a/')).toHaveLength(1);
-    await end('SIGTERM', 15);
-    expect(world.cluster.paths('/service/a/')).toEqual([]);
-  }
-});
+it.each(Object.entries(holders))(
+  'a %s can be ended by passing its unbound method as an event listener',
+  async (_, [name, take]) => {
+    for (const method of [name, Symbol.asyncDispose]) {
+      const { client, world } = begin();
+      const { [method]: end } = await take(client);
+      expect(world.cluster.paths('/service/a/')).toHaveLength(1);
+      await end('SIGTERM', 15);
+      expect(world.cluster.paths('/service/a/')).toEqual([]);
+    }
+  },
+);
 
-it('destructures a registration and a service', async () => {
+it('the methods of a registration and of a service work when destructured', async () => {
   const { client, world } = begin();
   const { move, report } = await client.register('a', { address: '10.0.0.5:80' });
   const { changes, close, pick } = await client.service('a');
@@ -61,10 +64,13 @@ it('destructures a registration and a service', async () => {
   expect(await next()).toMatchObject({ done: true });
 });
 
-it.each(['watch', 'walk', 'follow'])('destructures the iterator of %s()', async (method) => {
-  const { client, world } = begin();
-  world.cluster.set('/a');
-  const { next, return: leave } = client[method]('/a', { from: 1 });
-  expect(await next()).toMatchObject({ done: false });
-  expect(await leave()).toMatchObject({ done: true });
-});
+it.each(['watch', 'walk', 'follow'])(
+  'the methods of the iterator from %s() work when destructured',
+  async (method) => {
+    const { client, world } = begin();
+    world.cluster.set('/a');
+    const { next, return: leave } = client[method]('/a', { from: 1 });
+    expect(await next()).toMatchObject({ done: false });
+    expect(await leave()).toMatchObject({ done: true });
+  },
+);

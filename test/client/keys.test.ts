@@ -8,8 +8,8 @@ const many = async <Key>(count: number, next: () => Promise<Key>): Promise<Key[]
   return keys;
 };
 
-describe('keys', () => {
-  it('reserve a single key first, and then prefetch batches', async () => {
+describe('a key generator', () => {
+  it('reserves a single key first, and then prefetches batches', async () => {
     const { client, world } = begin();
     const tickets = client.keys('tickets', { form: 'number' });
     expect(await tickets.next()).toBe(1e12 + 1);
@@ -19,7 +19,7 @@ describe('keys', () => {
     expect(world.of('keys').length).toBeLessThan(5);
   });
 
-  it('share one generator across calls of keys()', async () => {
+  it('is shared by repeated calls of keys()', async () => {
     const { client, world } = begin();
     const keys = await many(500, () => client.keys('orders').next());
     expect(new Set(keys).size).toBe(500);
@@ -27,7 +27,7 @@ describe('keys', () => {
     expect(world.of('keys').length).toBeLessThan(5);
   });
 
-  it('of the form short are reserved on demand, without gaps', async () => {
+  it('reserves keys of the form "short" on demand, without gaps', async () => {
     const { client, world } = begin();
     const invoices = client.keys('invoices', { form: 'short', start: 10_001 });
     expect(await many(3, () => invoices.next())).toEqual([10_001, 10_002, 10_003]);
@@ -36,7 +36,7 @@ describe('keys', () => {
     expect(world.of('keys').map(({ count }) => count)).toEqual([1, 1, 1, 1, 4]);
   });
 
-  it('are served from the prefetched batch during an outage', async () => {
+  it('serves keys from the prefetched batch during an outage', async () => {
     const { client, world } = begin(2);
     const orders = client.keys('orders');
     await many(2, () => orders.next());
@@ -47,7 +47,7 @@ describe('keys', () => {
     expect(world.clock.now()).toBe(before);
   });
 
-  it('come from the same batch when a lost response is retried', async () => {
+  it('receives the same batch when it retries after a lost response', async () => {
     const { client, world } = begin(2);
     world.fates('keys', 'cutAfter', 'cutAfter');
     const first = client.keys('invoices', { form: 'short' }).next();
@@ -56,7 +56,7 @@ describe('keys', () => {
     expect(world.cluster.textAt('/ctl/keys/invoices')).toContain('"sets":1,"next":2');
   });
 
-  it('back off after a prefetch is rejected', async () => {
+  it('backs off after a prefetch is rejected', async () => {
     const { client, node, world } = begin();
     const orders = client.keys('orders');
     await orders.next();
@@ -80,13 +80,16 @@ describe('keys', () => {
     ['orders', { form: 'number' }, /"orders" has the form uuid for good/],
     ['orders', { start: 5 }, /ask for short/],
     ['Orders', {}, /has a capital letter.*take "orders"/],
-  ])('of %s with %j are rejected with advice', async (space, options, message) => {
-    const { client } = begin();
-    await client.keys('orders').next();
-    await expect(client.keys(space, options).next()).rejects.toThrow(message);
-  });
+  ])(
+    'for the space %s with options %j fails with an error that gives advice',
+    async (space, options, message) => {
+      const { client } = begin();
+      await client.keys('orders').next();
+      await expect(client.keys(space, options).next()).rejects.toThrow(message);
+    },
+  );
 
-  it('validate the count, the option names and the form', async () => {
+  it('validates the count, the option names and the form', async () => {
     const { client } = begin();
     const orders = client.keys('orders');
     for (const count of [0, 1_000_001, 1.5, '7' as never]) {
@@ -100,7 +103,7 @@ describe('keys', () => {
     expect(await orders.take(1_000_000)).toHaveLength(1_000_000);
   });
 
-  it('continue from the position passed to begin()', async () => {
+  it('continues from the position passed to begin()', async () => {
     const { client } = begin();
     const tickets = client.keys('tickets');
     await expect(client.keys('tickets', { form: 'number' }).begin(0)).rejects.toThrow(/from 1 to/);
@@ -110,7 +113,7 @@ describe('keys', () => {
     expect(await tickets.next()).toBe(8e12 + 1);
   });
 
-  it('require a cluster that has finished its upgrade', async () => {
+  it('requires a cluster that has finished its upgrade', async () => {
     const { client, world } = begin();
     world.cluster.state = { ...world.cluster.state, behaviourVersion: 2 };
     await expect(client.keys('orders').next()).rejects.toThrow(/doozer finish-upgrade/);

@@ -1,4 +1,5 @@
-// Leases from the holder's side, which counts from the send time on its own clock.
+// Tests leases on the client side, where the remaining time is counted on the client's clock from
+// when a request was sent.
 import { describe, expect, it, vi } from 'vitest';
 import type { Fate } from './fake-node.ts';
 import { begin, codeOf, outcomeOf, World } from './world.ts';
@@ -59,7 +60,7 @@ describe('a lease', () => {
       node.answerLate();
     }
     await world.clock.advance(0);
-    // Sent at 3,000.
+    // The keep-alive was sent at 3,000 ms.
     expect(lease.leftMs()).toBe(3000 + 9000 - 5000);
   });
 
@@ -76,7 +77,7 @@ describe('a lease', () => {
     expect(second.lost.aborted).toBe(true);
   });
 
-  it('signals its loss within a second after the machine resumes', async () => {
+  it('aborts its `lost` signal within a second after the machine resumes from suspend', async () => {
     const world = new World(2);
     const { lost } = await world.client().grant(60_000);
     const abortTimes = [];
@@ -86,7 +87,7 @@ describe('a lease', () => {
     expect(abortTimes).toHaveLength(1);
   });
 
-  it('counts from the first attempt of its grant, which may be the one that was applied', async () => {
+  it('counts its remaining time from the first attempt of the grant request, which may be the one that was applied', async () => {
     const { client, world } = begin(2);
     await client.nop();
     for (const node of world.nodes) {
@@ -200,7 +201,7 @@ describe('keep-alives', () => {
     expect(world.of('keepAlive')).toHaveLength(2);
     for (const node of world.nodes) node.answerLate();
     await world.clock.advance(0);
-    // The first one was sent at 2,000.
+    // The first keep-alive was sent at 2,000 ms.
     expect(lease.leftMs()).toBe(2000 + 6000 - 4900);
   });
 
@@ -219,7 +220,7 @@ describe('keep-alives', () => {
     const after = vi.spyOn(world.clock, 'after');
     await world.clock.advance(10);
     for (let i = 0; i < 20; i++) await (await client.grant(9000)).release();
-    // A scan ends with a new timer for the first lease.
+    // Scanning all leases would set a new timer for the first lease, so check that none was set.
     expect(after.mock.calls.filter(([ms]) => ms === 2990)).toEqual([]);
     expect(first.isLost).toBe(false);
   });

@@ -220,14 +220,14 @@ describe('a lock holder', () => {
     expect(held().lost.reason).toMatchObject({ code: 'ERR_LOCK_LOST' });
   });
 
-  it('detects the loss from the clock before any timer fires', async () => {
+  it('detects a lost lock from the clock before any timer fires', async () => {
     const { held } = await waiter();
     world.clock.jump(10_000);
     expect(held().isLost).toBe(true);
     expect(held().lost.aborted).toBe(true);
   });
 
-  it('loses the lock when somebody deletes its file', async () => {
+  it('loses the lock when another client deletes its file', async () => {
     const { held } = await waiter();
     cluster.delete(held().path);
     await settle();
@@ -291,7 +291,7 @@ describe('a lock holder', () => {
     expect(cluster.paths('/l')).toEqual([held().path]);
   });
 
-  it('can release twice without signalling a loss', async () => {
+  it('can release twice without aborting the `lost` signal', async () => {
     const { held } = await waiter();
     await Promise.all([held().release(), held().release()]);
     await held().release();
@@ -346,19 +346,22 @@ describe('a long queue', () => {
     [999, 1, 0],
     [40, 37, 0],
     [300, 1, 2000],
-  ])('of %i entries, %i apart, then %i other writes: a waiter reads little', async (...shape) => {
-    const [count, gap, writes] = shape;
-    const paths = fill(count, gap);
-    for (let i = 0; i < writes; i++) cluster.nop();
-    await waiter();
-    await settle();
-    expect(world.of('watch').at(-1)?.glob).toBe(paths.at(-1));
-    const read = world.of('walk').reduce((sum, { limit }) => sum + limit, 0);
-    expect(read).toBeLessThanOrEqual(200);
-    expect(world.of('walk').every(({ offset }) => offset === 0)).toBe(true);
-  });
+  ])(
+    'of %i entries, %i revisions apart, followed by %i other writes, costs a new waiter only a few reads',
+    async (...shape) => {
+      const [count, gap, writes] = shape;
+      const paths = fill(count, gap);
+      for (let i = 0; i < writes; i++) cluster.nop();
+      await waiter();
+      await settle();
+      expect(world.of('watch').at(-1)?.glob).toBe(paths.at(-1));
+      const read = world.of('walk').reduce((sum, { limit }) => sum + limit, 0);
+      expect(read).toBeLessThanOrEqual(200);
+      expect(world.of('walk').every(({ offset }) => offset === 0)).toBe(true);
+    },
+  );
 
-  it('keeps a waiter blocked until all earlier entries have left, last to first', async () => {
+  it('keeps a waiter blocked until all earlier entries are deleted, when they are deleted in reverse order', async () => {
     const paths = fill(25, 3);
     const { outcome, held } = await waiter();
     for (const path of paths.reverse()) {
@@ -370,7 +373,7 @@ describe('a long queue', () => {
     expect(held().isLost).toBe(false);
   });
 
-  it('is joined by 64 calls of a client at a time, in the order of the calls', async () => {
+  it('is joined by at most 64 lock() calls of one client at a time, in call order', async () => {
     const client = world.client();
     await client.nop();
     const held: (() => void)[] = [];

@@ -8,7 +8,7 @@ const ifTrue = [put('/a', 'x')];
 const compares = [when.exists('/none')];
 const address = '10.0.0.5:80';
 
-describe('a mistake that could change the outcome', () => {
+describe('an option mistake that could change the outcome', () => {
   it.each([
     [(c) => c.transact({ compare: compares, ifTrue }), 'did you mean "compares"?'],
     [(c) => c.transact({ checks: compares, ifTrue }), 'did you mean "compares"?'],
@@ -64,10 +64,10 @@ describe('a mistake that could change the outcome', () => {
   });
 });
 
-describe('a harmless property', () => {
+describe('a harmless extra argument or property', () => {
   const settings = { name: 'app', port: 80, locale: 'de', locals: {}, retries: 3, release: '1.0' };
 
-  it('of shared options or application settings is ignored', async () => {
+  it('is ignored in shared options or application settings', async () => {
     const { client } = begin();
     const lease = await client.grant(5000, settings);
     const shared = { ...settings, signal, timeoutMs: 1000, timeout: 5, lease, ttl: undefined };
@@ -92,23 +92,20 @@ describe('a harmless property', () => {
     expect(await client.register('a', { address, weight: 5 })).toMatchObject({ service: 'a' });
   });
 
-  it.each(['SIGTERM', 7, 0, '', true, () => {}])(
-    'or callback argument is ignored: %s',
-    async (stray) => {
-      const { client } = begin();
-      const lock = await client.lock('/l');
-      await lock.release(stray);
-      expect(await client.get(lock.path)).toBeNull();
-      await expect(client.revision(stray)).resolves.toBeGreaterThan(0);
-    },
-  );
+  it.each(['SIGTERM', 7, 0, '', true, () => {}])('is ignored: %s', async (stray) => {
+    const { client } = begin();
+    const lock = await client.lock('/l');
+    await lock.release(stray);
+    expect(await client.get(lock.path)).toBeNull();
+    await expect(client.revision(stray)).resolves.toBeGreaterThan(0);
+  });
 
-  it('from map() is ignored by del', () => {
+  it('is ignored when map() passes it to del()', () => {
     expect(['/a', '/b'].map(del)).toEqual([del('/a'), del('/b')]);
     expect(() => del('/a', 1)).toThrow('not a number');
   });
 
-  it('of a result or a handle is ignored', async () => {
+  it('is ignored when a result or a handle is passed as the options', async () => {
     const { client } = begin();
     const lock = await client.lock('/l');
     const created = await client.create('/q/', '', lock);

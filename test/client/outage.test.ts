@@ -15,12 +15,12 @@ async function stoppedDuringRead<T>(start: (client) => Promise<T>) {
   return outcome.of();
 }
 
-it('continues to follow after the only node stopped during the first read', async () => {
+it('follow() continues after the only node stopped during its first read', async () => {
   const first = await stoppedDuringRead((client) => client.follow('/a/*').next());
   expect(first).toEqual({ done: false, value: new Map() });
 });
 
-it('continues to wait for a lock after the only node stopped during a read', async () => {
+it('lock() keeps waiting after the only node stopped during a read', async () => {
   const lock = await stoppedDuringRead((client) => client.lock('/l', { lengthMs: 60_000 }));
   expect(lock).toMatchObject({ isLost: false });
 });

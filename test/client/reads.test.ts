@@ -14,7 +14,7 @@ describe('a read', () => {
     expect(await client.get('/a')).toEqual(file);
   });
 
-  it('that is local requests at least the highest revision seen when it is sent', async () => {
+  it('with `local` asks for at least the highest revision that the client has seen when it is sent', async () => {
     const { client, world } = await opened(2);
     await client.get('/a', { local: true });
     await client.set('/a', 'x', 0);

@@ -190,7 +190,7 @@ describe('a registration', () => {
     expect(leaseOf(world)).not.toBe(old);
   });
 
-  it('reports draining before it deregisters, and then signals the loss', async () => {
+  it('reports draining before it deregisters, and then aborts its `lost` signal', async () => {
     const { client, cluster, registration } = await registered();
     const from = cluster.events.length;
     await Promise.all([registration.close(), registration.close()]);

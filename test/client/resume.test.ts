@@ -1,4 +1,5 @@
-// A listing that loses its revision continues where it was.
+// A listing whose revision is compacted between two pages resumes after the last item that it
+// received.
 import { expect, test } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { createListing } from '../../src/client/listing.ts';
@@ -37,7 +38,7 @@ async function run(args) {
   return { status: await doozer(args, terminal), terminal, cluster, walks };
 }
 
-test('follow resumes, and its first result is the state of one revision', async () => {
+test('follow() resumes an interrupted listing, and its first result is the state at a single revision', async () => {
   const world = new World();
   const { cluster } = world;
   const walks = interrupt(cluster, () => {
@@ -56,13 +57,13 @@ test('follow resumes, and its first result is the state of one revision', async 
   await follow.return();
 });
 
-test('del -recursive resumes', async () => {
+test('del -recursive resumes after its listing is interrupted by a compaction', async () => {
   const { cluster, status, walks } = await run(['del', '-recursive', '-yes', '/d']);
   expect([status, cluster.paths('/d/')]).toEqual([0, []]);
   expect(walks).toEqual(resumed);
 });
 
-test('find fails, and says that its output is incomplete', async () => {
+test('find fails when its listing is interrupted by a compaction, and says that its output is incomplete', async () => {
   const { status, terminal } = await run(['find', '/d']);
   expect(status).not.toBe(0);
   expect(terminal.errors).toMatch(/incomplete: it ends after 1001 lines\n.*TOO_LATE/s);

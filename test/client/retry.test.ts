@@ -32,11 +32,14 @@ describe('the retry decision for a rejected attempt', () => {
     ['ERR_SESSION_LOST', 'unknown', true, false, 'newSession'],
     ['ERR_SESSION_LOST', 'unknown', true, true, 'fail'],
     ['ERR_REQUEST_NUMBER', 'unknown', true, false, 'fail'],
-  ])('with a request number: %s, effect %s, decided %s, in doubt %s: %s', (...row) => {
-    const [code, effect, decided, mayHaveRun, decision] = row;
-    const refusal = { error: createError(code, effect), decided, mayHaveRun };
-    expect(decideRetry(refusal, true)).toBe(decision);
-  });
+  ])(
+    'with a request number: %s, effect %s, rejection committed %s, earlier attempt may have run %s: %s',
+    (...row) => {
+      const [code, effect, decided, mayHaveRun, decision] = row;
+      const refusal = { error: createError(code, effect), decided, mayHaveRun };
+      expect(decideRetry(refusal, true)).toBe(decision);
+    },
+  );
 
   it.each<readonly [ErrorCode, Effect, RetryDecision]>([
     ['ERR_NO_LEADER', 'none', 'repeat'],
@@ -49,8 +52,8 @@ describe('the retry decision for a rejected attempt', () => {
   });
 });
 
-describe('S3: the numbers of a session', () => {
-  it('increase, span less than the window, and acknowledge everything below the lowest open one', () => {
+describe('invariant S3: the request numbers of a session', () => {
+  it('increase, stay within the window, and are acknowledged up to the oldest unfinished request', () => {
     const session = new Session(leaseId(7), 3);
     expect([session.take(), session.take(), session.take()]).toEqual([1, 2, 3]);
     expect(session.hasCapacity).toBe(false);
@@ -74,7 +77,7 @@ describe('S3: the numbers of a session', () => {
     expect(session.inSession(3)).toMatchObject({ ackedBelow: 3 });
   });
 
-  it('are not issued beyond the window, or sent once closed', () => {
+  it('are not issued beyond the window, and cannot be sent after their request has finished', () => {
     const session = new Session(leaseId(7), 1);
     session.take();
     expect(() => session.take()).toThrow('the open requests of a session fit in its window');

@@ -38,7 +38,7 @@ describe('a service', () => {
     },
   );
 
-  it('stays up to date and yields only its own changes', async () => {
+  it('stays up to date and yields only when its endpoints change', async () => {
     const { cluster, web, world } = await followed();
     expect(web.pick()?.address).toBe('10.0.0.1:80');
     const seen: string[][] = [];

@@ -110,7 +110,7 @@ describe('a write in a session', () => {
     expect(world.of('grant').length).toBe(2);
   });
 
-  it('shares one new session with other writes that find the old one lost, however late', async () => {
+  it('shares one new session with other writes that discover the loss of the old session, however late they do', async () => {
     const { client, world } = begin();
     await client.nop();
     world.cluster.revokeAllLeases();
@@ -124,7 +124,7 @@ describe('a write in a session', () => {
     expect(world.of('grant').length).toBe(2);
   });
 
-  it('has an unknown outcome and is not retried if the session is lost while it is in doubt', async () => {
+  it('has an unknown outcome and is not retried if the session is lost after an attempt that may have been applied', async () => {
     const { client, world } = begin(2);
     await client.nop();
     for (const node of world.nodes) {

@@ -115,7 +115,7 @@ describe('a signal', () => {
     expect([...names].sort()).toEqual(Object.keys(waits).sort());
   });
 
-  describe.each(Object.entries(waits))('of %s()', (name, begin) => {
+  describe.each(Object.entries(waits))('passed to %s()', (name, begin) => {
     it('cancels the call while no node is reachable', async () => {
       const client = new World(0).client();
       const outcome = await aborted((signal) => begin(client, { signal }));
@@ -192,7 +192,7 @@ describe('a signal', () => {
   });
 });
 
-describe('a loop that is left while it waits', () => {
+describe('a for-await loop that is exited while waiting for the next item', () => {
   const loops: Readonly<Record<string, (client: Client) => Promise<AsyncIterator<unknown>>>> = {
     watch: async (client) => client.watch('/a', { from: 1 }),
     follow: async (client) => client.follow('/a'),

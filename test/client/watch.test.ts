@@ -117,7 +117,7 @@ describe('a watch', () => {
     expect(revisions).toEqual(upTo(11));
   });
 
-  it('resumes from its progress even if no event matched', async () => {
+  it('resumes from the last revision that the node reported as progress, even if no event matched', async () => {
     const world = new World(2);
     const [first, second] = world.nodes;
     first.marksProgress = true;
@@ -163,7 +163,7 @@ describe('a watch', () => {
     expect(end()).toMatchObject({ code: 'ERR_COMPACTED' });
   });
 
-  it('buffers only as many events as its credit for a slow reader, and loses none', async () => {
+  it('limits the events that it buffers for a slow reader, and loses none', async () => {
     const world = new World();
     const [node] = world.nodes;
     for (let i = 0; i < 2000; i++) world.cluster.set('/a', `${i}`);
@@ -181,7 +181,7 @@ describe('a watch', () => {
     expect(granted.length).toBeLessThanOrEqual(2000 / 64 + 1);
   });
 
-  it('gives a new node credit only for its free buffer space', async () => {
+  it('asks a new node for only as many events as fit in its buffer', async () => {
     const world = new World(2);
     const [first, second] = world.nodes;
     for (let i = 0; i < 300; i++) world.cluster.set('/a', `${i}`);

@@ -68,8 +68,8 @@ export class World {
   }
 
   /**
-   * Sets the fates of the next attempts of one kind of request. Later attempts are handled
-   * normally.
+   * Sets the faults to inject into the next attempts of one kind of request. Later attempts are
+   * handled normally.
    */
   fates(kind: NativeRequest['kind'], ...fates: Fate[]): void {
     for (const node of this.nodes) {
@@ -102,7 +102,10 @@ export function begin(count = 1, ...args: ClientArguments) {
   return { world, client: world.client(...args), node: world.nodes[0] as FakeNode };
 }
 
-/** Also connects the client. `here` is its node, and `there` is the first of the `others`. */
+/**
+ * Like `begin`, but also connects the client. `here` is its node, and `there` is the first of the
+ * `others`.
+ */
 export async function opened(count = 1, ...args: ClientArguments) {
   const begun = begin(count, ...args);
   await begun.client.open();

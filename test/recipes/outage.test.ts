@@ -8,7 +8,7 @@ import { addJobs, startRecipe } from './run.ts';
 const town = new TestNodes();
 afterAll(() => town.end());
 
-test('every recipe continues after an outage that ends its lease', {
+test('every recipe keeps working after an outage in which its lease expires', {
   timeout: 120_000,
 }, async () => {
   const node = await town.start('0');

@@ -35,7 +35,7 @@ test('recipes.md links to every recipe', () => {
   for (const name of readdirSync(folder)) expect(page).toContain(`(recipes/${name})`);
 });
 
-test('configuration follows changes, and survives a typing error', async () => {
+test('the configuration recipe follows changes, and survives an invalid value', async () => {
   await client.set('/config/shop/currency', '"EUR"\n');
   const config = run('config');
   await config.prints('{"currency":"EUR","discount":0}');
@@ -49,7 +49,7 @@ test('configuration follows changes, and survives a typing error', async () => {
   await config.prints('{"currency":"USD","discount":0.2}');
 });
 
-test('a flag is on for a share of the users', async () => {
+test('the feature flag recipe enables a flag for a percentage of the users', async () => {
   const flags = run('flags', 'new-cart', 'ada');
   await flags.prints('off');
   await withBacklog(flags, '/flags/new-cart', '100\n');
@@ -65,13 +65,13 @@ test('the second candidate takes over when the leader dies', async () => {
     const places = await client.list('/leader/report').toArray();
     return places.length === 2;
   }, 'the second candidate has joined');
-  // A backlog of candidates behind it does not delay the takeover.
+  // A long queue of later candidates must not delay the takeover.
   const lease = await client.grant(60_000);
   await Promise.all(
     Array.from({ length: 200 }, () => client.createNumbered('/leader/report/', '', { lease })),
   );
   one.kill();
-  // Revoke its lease rather than wait ten seconds for it to expire.
+  // Revoke the leader's lease rather than wait ten seconds for it to expire.
   const [held] = await client.walk('/leader/report/*').toArray();
   await client.revoke(held?.lease ?? 0);
   await two.prints('two leads');
@@ -129,7 +129,7 @@ test('a job whose worker died is run by another one', async () => {
   expect(worker.lines()).toEqual(['does free', 'does orphan']);
 });
 
-test('of a burst of requests, only the limit is allowed, and old counters are deleted', async () => {
+test('the rate limiter allows only the limit out of a burst of requests, and deletes old counters', async () => {
   const atMinute = (minute: number) =>
     vi.stubEnv('NODE_OPTIONS', `--import=data:text/javascript,Date.now=()=>${minute * 60_000}`);
   onTestFinished(() => void vi.unstubAllEnvs());

@@ -27,7 +27,10 @@ export class PortOwner {
   readonly #port: number;
   /** The port accepted connections before the program started, and has done so since. */
   #wasTaken = false;
-  /** Lets passing checks skip the search. If null, the next check searches again. */
+  /**
+   * A cheap test that the program still owns the port, which avoids searching all processes on each
+   * health check. If null, the next check searches again.
+   */
   #isStillOurs: (() => boolean) | null = null;
 
   constructor(port: number) {
@@ -73,8 +76,8 @@ export class PortOwner {
 }
 
 /**
- * Returns one of `processes` that listens elsewhere or runs a container. The holder of the port is then
- * taken for a proxy in front of it.
+ * Returns one of `processes` that listens on another socket or runs a container. The process that
+ * owns the checked port is then assumed to be a proxy in front of it.
  */
 async function findServer(processes: readonly ProcessInfo[]): Promise<ProcessInfo | undefined> {
   if (!hasProc) {
@@ -136,7 +139,10 @@ async function tcpListeners(port: number | null): Promise<readonly string[]> {
   return [...(await socketsIn('tcp', select)), ...(await socketsIn('tcp6', select))];
 }
 
-/** Omits abstract sockets, because every program inherits one as its claim. */
+/**
+ * Lists listening Unix sockets, except abstract ones: every supervised program inherits one as its
+ * single-instance lock.
+ */
 const unixListeners = (): Promise<readonly string[]> =>
   socketsIn('unix', ([, , , flags, , , inode, path = '@']) =>
     flags === '00010000' && !path.startsWith('@') ? inode : undefined,

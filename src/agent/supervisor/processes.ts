@@ -193,8 +193,8 @@ async function terminateProcesses(
 }
 
 /**
- * Terminates a run's processes, and then any process that escaped detection but still holds the
- * inherited claim `name`. Resolves with the survivors.
+ * Terminates the program's processes, and then any undetected process that still holds the
+ * inherited lock socket `name`. Resolves with the survivors.
  */
 export async function terminateRun(
   run: {

@@ -29,16 +29,17 @@ export type SupervisedProgram = {
 export const configErrorStatus = 78;
 
 /**
- * The wrapper shell records the exit status, because a successor supervisor is not the parent and
- * cannot wait for it. The shell survives signals meant for the program, and inherits the claim as
- * the program does.
+ * The wrapper shell records the exit status, because a replacement supervisor is not the program's
+ * parent and cannot wait for it. The shell survives signals meant for the program, and like the
+ * program it inherits the single-instance lock socket.
  */
 const shellScript = (launcher: string): string =>
   [
     'trap : HUP INT QUIT TERM USR1 USR2',
     // In POSIX mode bash does not report a child that was killed.
     '[ -z "$BASH_VERSION" ] || set +o posix',
-    // No variables: they would overwrite those of the program.
+    // The script uses no shell variables, because they could overwrite the program's environment
+    // variables.
     `(shift 2; exec ${launcher} "$@" 2>&4 4>&-)`,
     'set -- "$?" "$1"',
     'echo "$1" 1<>"$2"',
@@ -50,7 +51,7 @@ const pollIntervalMs = hasProc ? 50 : 1000;
 
 /** The content of the file `status` once the exit has been recorded. */
 const statusRecorded = 'seen';
-/** The content of that file while the program runs. */
+/** The content of the file `status` while the program runs. */
 const statusRunning = 'begun';
 /** The content of the file `signal` until the shell overwrites it with a message such as "Killed". */
 const noSignal = 'none';

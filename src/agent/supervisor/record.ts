@@ -9,7 +9,10 @@ export type RunRecord = {
   /** The systemd unit that started the run, or `null` if it was started manually. */
   readonly unit: string | null;
   readonly cwd: string;
-  /** For a stop while no supervisor runs. Release 0.2.0 did not write it. */
+  /**
+   * The signal that stops the program, stored so that `-stop` works when no supervisor is running.
+   * Release 0.2.0 did not write it.
+   */
   readonly stopSignal?: NodeJS.Signals;
   /** On how many machines the program may run. Absent for a local run. */
   readonly among?: 'one' | 'many';

@@ -76,7 +76,8 @@ type RunOutcome =
   | { readonly kind: 'turn'; readonly why: string };
 
 /**
- * The interval for polling output and orders, and the interval between heartbeats for the watchdog.
+ * The interval for polling output and stop or restart requests, and the interval between heartbeats
+ * for the watchdog.
  */
 const pollIntervalMs = 100;
 const heartbeatIntervalMs = 500;
@@ -91,7 +92,7 @@ const duplicateStopMs = 500;
 export const isSuccessor = (): boolean => process.env['DOOZER_RUN_SECOND'] !== undefined;
 
 /**
- * Keeps a program running until it is ordered to stop, or the program exits with the status for a
+ * Keeps a program running until a stop is requested, or the program exits with the status for a
  * configuration error.
  */
 export class Supervisor {
@@ -107,7 +108,7 @@ export class Supervisor {
   /** Aborted to skip the grace period of a stop. */
   readonly #hurry = new AbortController();
   #record: RunRecord;
-  /** Aborted when an order arrives. */
+  /** Aborted when a stop or restart is requested. */
   #ordered = new AbortController();
   #stoppedAtMs: number | null = null;
   #polls = 0;
@@ -122,10 +123,13 @@ export class Supervisor {
   readonly #cluster: RunCluster | null;
   /** `null` if the run needs no lock, or this machine does not hold it. */
   #tenure: Tenure | null = null;
-  /** When the program was last healthy for long enough, or when its tenure began. */
+  /** When the program was last healthy for long enough, or when this machine acquired the lock. */
   #stableAtMs = performance.now();
 
-  /** The caller must hold the claim on `supervisorClaimName`. */
+  /**
+   * The caller must hold the machine-wide lock `supervisorClaimName`, which excludes other
+   * supervisors.
+   */
   constructor(plan: RunPlan) {
     const { begunBy, cwd, folder, program } = plan;
     this.#plan = plan;
@@ -201,7 +205,7 @@ export class Supervisor {
         program = null;
         this.#output.note(`${folder.name} was stopped on request (${order})`);
         if (order === 'stop') return 0;
-        // A different order may have arrived meanwhile.
+        // The operator may have made a different request meanwhile.
         if (this.#readOrder() !== order) continue;
         folder.write('order', 'run');
         this.#failures = 0;
@@ -264,7 +268,10 @@ export class Supervisor {
     return null;
   }
 
-  /** Waits until the program may run here. Returns false if an order arrives first. */
+  /**
+   * Waits until the program may run on this machine. Returns false if a stop or restart is
+   * requested first.
+   */
   async #acquireTenure(): Promise<boolean> {
     const turns = this.#cluster?.turns ?? null;
     if (turns === null) return true;
@@ -280,15 +287,18 @@ export class Supervisor {
     this.#output.note(`${this.#plan.folder.name} is on standby: another machine may be running it`);
   }
 
-  /** Returns `null` if an order arrives or the tenure ends first. */
+  /**
+   * Starts the program. Returns `null` if a stop or restart is requested first, or the cluster lock
+   * is about to be lost.
+   */
   async #start(): Promise<SupervisedProgram | null> {
     const { kept } = this.#plan;
     this.#updateRecord({ state: 'waiting' });
     const interrupted = this.#interrupted;
     if (kept !== null && !(await kept.prepare(this.#tenure, this.#note, interrupted))) return null;
     await this.#health.beforeStart();
-    // Start the relays first: while this process holds the claim, the status would mistake it for
-    // the program.
+    // Start the output relays before taking the program's single-instance lock: while this process
+    // holds that lock, the status command would mistake it for the program.
     return this.#output.connect((fds) => this.#claimAndStart(fds, interrupted));
   }
 
@@ -305,7 +315,8 @@ export class Supervisor {
       ...this.#tenure?.env,
     };
     for (const variable of supervisorVariables) delete env[variable];
-    // A nested run belongs to both runs.
+    // Append to the inherited id, so that the processes of a nested `doozer run` are also
+    // recognised by the outer supervisor.
     env['DOOZER_RUN_ID'] = [env['DOOZER_RUN_ID'], this.#mark].filter(Boolean).join(' ');
     if (this.#plan.hangSigns.watchdogMs !== null) env['DOOZER_ALIVE'] = createAliveFile(folder);
     const plan = { folder, mark: this.#mark, words: program, cwd, env };
@@ -315,7 +326,10 @@ export class Supervisor {
     return started;
   }
 
-  /** Waits until no process holds the claim of the previous start, terminating any that does. */
+  /**
+   * Acquires the program's single-instance lock, terminating any process from the previous start
+   * that still holds it.
+   */
   async #claimProgram(signal: AbortSignal): Promise<NameClaim | null> {
     while (!signal.aborted) {
       const claimed = await claim(programClaimName(this.#mark));
@@ -398,7 +412,9 @@ export class Supervisor {
     this.#updateRecord({ nextStart: null });
   }
 
-  /** Aborted when an order arrives or the tenure is ending. */
+  /**
+   * Aborted when a stop or restart is requested, or this machine has to give up the cluster lock.
+   */
   get #interrupted(): AbortSignal {
     const interrupted = [
       this.#ordered.signal,
@@ -437,7 +453,8 @@ export class Supervisor {
   }
 
   #readOrder(): RunOrder {
-    // The order may not have been written if the disk is full.
+    // Check the in-memory flag first, because a full disk may have prevented writing the stop
+    // request to its file.
     if (this.#stoppedAtMs !== null) return 'stop';
     const order = this.#plan.folder.read('order');
     return order === 'stop' || order === 'restart' ? order : 'run';

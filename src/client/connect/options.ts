@@ -51,11 +51,12 @@ const fileRules = { names: ['caFile', 'certFile', 'keyFile'] } as const satisfie
 /** Validates and copies the options of `connect`. @throws TypeError. */
 export function captureConnectOptions(given: ConnectOptions): ConnectOptions {
   const { addresses, uri } = given;
-  // Objects with application settings often have properties such as `host`. These are reported as
-  // mistakes only if no address was given.
+  // Objects with application settings often have a `url` or an `address`. These are reported as
+  // mistakes only if neither `uri` nor `addresses` is given.
   const hasAddress = uri !== undefined || addresses !== undefined;
   const unrelated = ['timeoutMs', 'secrets', 'clients', ...(hasAddress ? ['url', 'address'] : [])];
-  // A `doozers:` URI also enables TLS, even if the `tls` option is `false`.
+  // A misnamed TLS option is harmless only if TLS is already on, through `tls` or a `doozers:` URI.
+  // So treat `tls: false` as unset for this check.
   const tls = given.tls || (typeof uri === 'string' && uri.startsWith('doozers:')) || undefined;
   checkOptionNames({ ...given, uri, addresses, tls }, { names, unrelated });
   const options = captureOptions(given, { names, unrelated: Object.keys(given) });

@@ -1,4 +1,5 @@
-// An unexpected exception fails one request or one file of a gateway.
+// An unexpected exception in the gateway must fail only the request or the stored file that caused
+// it.
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
@@ -21,7 +22,7 @@ const files = { '/service/web/a': { address: '10.0.0.5:80' } };
 
 afterEach(() => vi.restoreAllMocks());
 
-test('the proxy responds 500, and says whether the service may have had the request', async () => {
+test('the proxy responds with 500 after an exception, and says whether the service may have received the request', async () => {
   const errors = newErrors();
   const { directory, port, proxy } = await startProxy({ errors });
   directory.serve('web', [(await instance((_, response) => response.end('ok'))).port]);
@@ -40,7 +41,7 @@ test('the proxy responds 500, and says whether the service may have had the requ
   await vi.waitFor(() => expect(proxy.figures().open).toBe(0), 10_000);
 });
 
-test('DNS responds SERVFAIL', async () => {
+test('the DNS server responds with SERVFAIL after an exception', async () => {
   const [errors, { table }] = [newErrors(), createTable(files)];
   const dns = new DnsServer({ directory: table, domain: 'doozer', logger, errors });
   const port = Number((await dns.listen('127.0.0.1:0')).split(':')[1]);
@@ -57,7 +58,7 @@ test('DNS responds SERVFAIL', async () => {
   expect(errors.counts).toEqual([['dns', 1]]);
 });
 
-test('the admin port responds 500', async () => {
+test('the admin port responds with 500 after an exception', async () => {
   const [errors, { table }] = [newErrors(), createTable(files)];
   const admin = new AdminPort(table, createRegistry([]), errors);
   const url = `http://${await admin.listen('127.0.0.1:0')}/services`;
@@ -70,7 +71,7 @@ test('the admin port responds 500', async () => {
 
 test('a file whose parser throws is ignored, with a reason and a log line', () => {
   const { table, set, lines } = createTable(files);
-  // The parser of instances is the first to call it.
+  // The instance parser is the first caller of `Object.entries`, so the exception is thrown there.
   vi.spyOn(Object, 'entries').mockImplementationOnce(boom);
   set('/service/web/b', { address: '10.0.0.6:80' });
   expect(table.endpoints('web')).toMatchObject([{ id: 'a' }]);

@@ -102,7 +102,7 @@ test('uses addresses that are a day old only if they accept connections', async 
   expect(table.endpoints('web')).toMatchObject([{ id: 'a' }]);
   expect(table.address('web', 'b')).toBeNull();
   expect(table.endpoints('db')).toEqual([]);
-  // They are removed as soon as a cluster sends a table without them.
+  // The cached instances are removed as soon as a cluster sends a table without them.
   tell();
   expect(table.endpoints('web')).toBeNull();
   server.close();

@@ -35,7 +35,7 @@ test('logs and ignores routes for a host in upper case', () => {
   expect(lines).toEqual([expect.stringMatching(/^error ignoring routes .*lower case/)]);
 });
 
-test('is confirmed only after the current cluster has sent both services and routes', () => {
+test('the table counts as up to date only after the current cluster has sent both services and routes', () => {
   const { clock, table, tell } = createTable({ '/service/web/a': web });
   expect(table.isKnown).toBe(true);
   expect(table.ageMs).toBe(0);

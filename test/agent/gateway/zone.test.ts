@@ -53,7 +53,7 @@ test.each([
   ['doozer', 'AXFR', 'REFUSED', []],
   ['notdoozer', 'A', 'REFUSED', []],
   ['example.com', 'A', 'REFUSED', []],
-])('%s %s is %s %j', (name, type, code, records) => {
+])('a query for %s %s returns %s %j', (name, type, code, records) => {
   const answer = createZone().ask(name, type);
   expect([answer.rcode, formatAnswers(answer)]).toEqual([code, records]);
   const isNothing = records.length === 0 && code !== 'REFUSED';
@@ -72,7 +72,7 @@ test('matches names case-insensitively and preserves their case', () => {
   expect(formatAnswers(ask('web.service.doozer'))).toHaveLength(2);
 });
 
-test('responds SERVFAIL instead of NXDOMAIN until it has a table', () => {
+test('responds with SERVFAIL instead of NXDOMAIN until the service table is loaded', () => {
   const { ask, table, tell } = createZone();
   Object.defineProperty(table, 'isKnown', { value: false, configurable: true });
   expect(ask('none.service.doozer').rcode).toBe('SERVFAIL');
@@ -176,7 +176,7 @@ test('handles a malformed query with a short response or none, and never throws'
   );
 });
 
-test('never responds to a response', () => {
+test('ignores an incoming message that is itself a DNS response', () => {
   const bytes = Uint8Array.from(encodeQuery('web.service.doozer', 'A'));
   bytes[2] = 0x81;
   expect(createZone().zone.answer(bytes, true)).toBeNull();

@@ -63,7 +63,7 @@ it('stays on standby while the cluster temporarily rejects it', async () => {
   expect((await turn)?.token).toBeGreaterThan(held.token);
 });
 
-it('logs why the service is not registered, and still hands the lock over', async () => {
+it('logs why the service could not be registered, and still releases the lock to a waiting machine', async () => {
   const service = { name: 'shop', advertised: '127.0.0.1:8080', instance: {} };
   const { address, node, said: lines, start } = await machine(service);
   node.refuse = (request) =>

@@ -43,15 +43,18 @@ describe('a port that another process holds', () => {
     ['a port', `require('net').createServer().listen(0, 'localhost')`],
     ['a Unix socket', `require('net').createServer().listen(process.argv[1])`],
     ['a container', `process.title = 'docker'; setInterval(() => {}, 1000)`],
-  ])('passes as a proxy if the program serves through %s', async (_, script) => {
-    const { port } = await listen();
-    const run = createTestRun();
-    run.start([process.execPath, '-e', script, join(run.state, 'socket')], '-port', String(port));
-    await until(() => run.now()?.record?.health?.state === 'passing', 'a passing check');
-    expect(run.now().record.deaths).toBe(0);
-  });
+  ])(
+    'is accepted as a proxy for the program if the program serves through %s',
+    async (_, script) => {
+      const { port } = await listen();
+      const run = createTestRun();
+      run.start([process.execPath, '-e', script, join(run.state, 'socket')], '-port', String(port));
+      await until(() => run.now()?.record?.health?.state === 'passing', 'a passing check');
+      expect(run.now().record.deaths).toBe(0);
+    },
+  );
 
-  it('is detected when it was taken after the start', async () => {
+  it('is detected if the other process bound it after the program started', async () => {
     const { port, server } = await listen();
     await once(server.close(), 'close');
     const owner = new PortOwner(port);
@@ -61,7 +64,7 @@ describe('a port that another process holds', () => {
   });
 });
 
-describe('the cause of a death', () => {
+describe("the reported cause of a program's exit", () => {
   it.each([
     ['exit 137', 'exited with status 137'],
     ['kill -9 $$', 'was killed by SIGKILL, either manually or for lack of memory'],
@@ -84,7 +87,7 @@ describe('the cause of a death', () => {
     return linesSinceStart(folder);
   };
 
-  it('shortens a stack trace, and omits earlier starts, notes and colours', () => {
+  it('shortens a stack trace, and omits colours, supervisor messages and the output of earlier starts', () => {
     const text = `\u001b[31mError: no\u001b[0m\u0007\n${'    at f (a.js)\n'.repeat(30)}doozer: note\n`;
     const frame = '    at f (a.js)';
     expect(linesOf(text)).toEqual(['Error: no', frame, frame, '    ... 28 more frames']);

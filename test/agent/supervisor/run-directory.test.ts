@@ -32,7 +32,7 @@ it('starts an existing run even if a state file cannot be preallocated', async (
   await until(() => run.pid() > 0, 'the program');
 });
 
-it('stops on a signal even if the order cannot be written', async () => {
+it('stops on a signal even if the stop request cannot be written to its state file', async () => {
   class Full extends RunDirectory {
     override write(file: string, line: string): boolean {
       return file !== 'order' && super.write(file, line);

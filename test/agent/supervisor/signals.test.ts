@@ -26,7 +26,7 @@ function runWithEvents() {
   return { ...run, events, untilEvent, program, reporting, line: [...line, '--', ...reporting] };
 }
 
-describe('a stop', () => {
+describe('stopping a supervised program', () => {
   const child = `trap 'echo child TERM >>"$0"; exit' TERM; echo ready >>"$0"; ${idle}`;
 
   it('signals the other processes only after the main process has exited', async () => {

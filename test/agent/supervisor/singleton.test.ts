@@ -54,7 +54,7 @@ describe('a program that one of several machines runs', () => {
     expect(readStoredLock(other).token).toBeGreaterThan(token);
   });
 
-  it('does not count an earlier stop as a death when a standby supervisor is replaced', async () => {
+  it('does not count an earlier stop as a crash when a standby supervisor is replaced', async () => {
     const one = machine();
     start(one, program, '-one');
     await until(() => one.pid() > 0, 'the program');

@@ -41,7 +41,7 @@ function setUp(backlogBytesMax = limits.runBacklogBytesMax) {
 
 const fullFile = `${'x'.repeat(1023)}\n`.repeat(limits.runOutputBytesMax / 1024 + 1);
 
-it('keeps a write that reaches a rotated file, and offsets across supervisors', () => {
+it('does not lose a write to an already rotated file, and preserves offsets when the supervisor is replaced', () => {
   const { folder, read, spool, write } = setUp();
   const relay = openSync(spool.path, 'a');
   write('stdout', fullFile);
@@ -59,7 +59,7 @@ it('keeps a write that reaches a rotated file, and offsets across supervisors', 
   next.close();
 });
 
-it('empties a file that the program itself keeps open', () => {
+it('truncates an output file that the program itself keeps open', () => {
   const { folder, spool, write } = setUp();
   const program = openSync(spool.path, 'a');
   write('stdout', fullFile);
@@ -74,7 +74,7 @@ it('empties a file that the program itself keeps open', () => {
   expect(readdirSync(folder).map((name) => statSync(join(folder, name)).size)).toEqual([5]);
 });
 
-it('puts neither the other stream nor a note inside a line', () => {
+it('never inserts the other stream or a supervisor message in the middle of a line', () => {
   const { read, reader, write } = setUp();
   const long = 'x'.repeat(500_000);
   write('stdout', `first\n${long}`);
@@ -103,7 +103,7 @@ it('drops the oldest whole lines beyond the backlog limit, with a notice', () =>
   );
 });
 
-it('limits the log and keeps its end', () => {
+it('limits the size of the log and keeps its latest lines', () => {
   const log = new Log(setUp().folder);
   for (const text of [`${fullFile}old\n`, 'new\n']) {
     log.append({ stream: 'stdout', bytes: Buffer.from(text) });

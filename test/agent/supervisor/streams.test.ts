@@ -70,7 +70,7 @@ it.runIf(process.platform === 'linux' && spawnSync('perl', ['-e', '1']).status =
   },
 );
 
-it('replaces a relay that was killed', async () => {
+it('restarts the process that relays the output if it is killed', async () => {
   const run = createTestRun();
   const go = join(run.state, 'go');
   const script = 'until [ -e "$0" ]; do sleep 0.05; done; seq 3; exit 78';

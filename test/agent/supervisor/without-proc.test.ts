@@ -7,44 +7,47 @@ import { readProcess } from '../../../src/agent/supervisor/processes.ts';
 import { createTestRun, isRunning, until } from './runs.ts';
 import { canHideProc, startWithoutProc } from './without-proc.ts';
 
-it.runIf(canHideProc)('starts once, is recognised, taken over, restarted and stopped', async () => {
-  const run = createTestRun();
-  const file = join(run.state, 'pids');
-  let zone = 0;
-  const doozer = (...words: string[]) =>
-    startWithoutProc(['doozer', 'run', '-state', run.state, ...words], {
-      env: { TZ: `ABC${zone++}` },
+it.runIf(canHideProc)(
+  'without /proc, a program is started only once, and can be found, adopted by a new supervisor, restarted and stopped',
+  async () => {
+    const run = createTestRun();
+    const file = join(run.state, 'pids');
+    let zone = 0;
+    const doozer = (...words: string[]) =>
+      startWithoutProc(['doozer', 'run', '-state', run.state, ...words], {
+        env: { TZ: `ABC${zone++}` },
+      });
+    // The orphan has its own session, so only its environment identifies it.
+    const script =
+      'echo $(setsid sleep 1000 >/dev/null & echo $!) $$ >>"$0"; echo up; exec sleep 1000';
+    const start = () => doozer('-local', 'web', '--', 'sh', '-c', script, file);
+    const pids = () => readFileSync(file, 'utf8').trim().split(/\s+/).map(Number);
+
+    const both = [start(), start()];
+    const refused = await Promise.race(both.map((one) => one.exit.then(() => one)));
+    expect(refused.said.errors).toContain('web is already running on this machine');
+    const winner = both.find((one) => one !== refused);
+    await until(() => winner?.said.output.includes('up\n') === true, 'the program');
+
+    winner?.child.kill('SIGKILL');
+    await winner?.exit;
+    const { child, exit, said } = start();
+    await until(() => `${said.output}${said.errors}`.includes('now supervises web'), 'a takeover');
+    const status = doozer('-json', 'web');
+    expect((await status.exit).code).toBe(0);
+    expect(JSON.parse(status.said.output)).toMatchObject({
+      program: { pid: pids()[1] },
+      keepers: [child.pid],
     });
-  // The orphan has its own session, so only its environment identifies it.
-  const script =
-    'echo $(setsid sleep 1000 >/dev/null & echo $!) $$ >>"$0"; echo up; exec sleep 1000';
-  const start = () => doozer('-local', 'web', '--', 'sh', '-c', script, file);
-  const pids = () => readFileSync(file, 'utf8').trim().split(/\s+/).map(Number);
 
-  const both = [start(), start()];
-  const refused = await Promise.race(both.map((one) => one.exit.then(() => one)));
-  expect(refused.said.errors).toContain('web is already running on this machine');
-  const winner = both.find((one) => one !== refused);
-  await until(() => winner?.said.output.includes('up\n') === true, 'the program');
+    expect((await doozer('-restart', 'web').exit).code).toBe(0);
+    expect(pids().map(isRunning)).toEqual([false, false, true, true]);
+    expect([(await doozer('-stop', 'web').exit).code, (await exit).code]).toEqual([0, 0]);
+    expect(pids().filter(isRunning)).toEqual([]);
+  },
+);
 
-  winner?.child.kill('SIGKILL');
-  await winner?.exit;
-  const { child, exit, said } = start();
-  await until(() => `${said.output}${said.errors}`.includes('now supervises web'), 'a takeover');
-  const status = doozer('-json', 'web');
-  expect((await status.exit).code).toBe(0);
-  expect(JSON.parse(status.said.output)).toMatchObject({
-    program: { pid: pids()[1] },
-    keepers: [child.pid],
-  });
-
-  expect((await doozer('-restart', 'web').exit).code).toBe(0);
-  expect(pids().map(isRunning)).toEqual([false, false, true, true]);
-  expect([(await doozer('-stop', 'web').exit).code, (await exit).code]).toEqual([0, 0]);
-  expect(pids().filter(isRunning)).toEqual([]);
-});
-
-it('refuses a claim by file only while the other claimant runs', () => {
+it('the file-based lock is denied only while the process that holds it is running', () => {
   const { folder } = createTestRun();
   const claims = () => readdirSync(folder.path).filter((name) => name.startsWith('claim.'));
   const stale = `claim.${process.ppid}.0`;

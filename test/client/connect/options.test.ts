@@ -31,14 +31,17 @@ describe('the options of connect()', () => {
     expect(node.hellos).toBe(0);
   });
 
-  it.each([0, {}, { tls: false, port: 80 }])('ignore the second argument %j', async (extra) => {
-    const { address, node } = await serve(new FakeCluster());
-    const client = await connect(address, extra);
-    await client.close();
-    expect(node.hellos).toBe(1);
-  });
+  it.each([0, {}, { tls: false, port: 80 }])(
+    'are unaffected by the harmless second argument %j',
+    async (extra) => {
+      const { address, node } = await serve(new FakeCluster());
+      const client = await connect(address, extra);
+      await client.close();
+      expect(node.hellos).toBe(1);
+    },
+  );
 
-  it('may have harmless properties', async () => {
+  it('may include unknown properties that are harmless', async () => {
     const { address, node } = await serve(new FakeCluster());
     const uri = `doozer:?ca=${address}`;
     const settings = { url: 'https://app.example', port: 80, password: 'x', ssl: false };
@@ -47,7 +50,7 @@ describe('the options of connect()', () => {
     }
   });
 
-  it('are captured at the call', async () => {
+  it('are copied when connect() is called, so later changes have no effect', async () => {
     const { address, node } = await serve(new FakeCluster());
     const { epoch, epochId, id } = node.cluster;
     const options = { addresses: [address], lineage: { clusterId: id, epoch, epochId } };

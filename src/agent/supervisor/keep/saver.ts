@@ -228,8 +228,8 @@ const sameFiles = (some: readonly LocalSaveEntry[], others: readonly LocalSaveEn
   );
 
 /**
- * Returns the packs whose contents should be repacked: if there are too many packs, those with
- * little live data.
+ * Returns the packs (objects with file contents) that should be rewritten. If there are too many
+ * packs, these are the ones with little live data.
  */
 function findSparsePacks(known: KnownFiles): Set<string> {
   const used = new Map<string, number>();

@@ -16,11 +16,14 @@ export class StoreEmpty extends ChoiceNeeded {}
 
 export type StoreState = {
   readonly id: string;
-  /** The number of the holder that started last; 0 if none has. */
+  /** The sequence number of the machine that last took over the directory, or 0 if none has. */
   readonly started: number;
   /** The save to continue from, or `null` if the local contents become the first save. */
   readonly from: string | null;
-  /** The directory's mark refers to this store, and the operator has not overridden the store. */
+  /**
+   * True if the directory's local metadata refers to this store, and the operator has not chosen to
+   * override the store's contents.
+   */
   readonly isOwn: boolean;
 };
 
@@ -58,7 +61,8 @@ export async function inspectStore(
     return { id, started, from, isOwn: false };
   }
   if (identity === null) {
-    // An expiry rule deletes the identity first. Reading a save verifies the key in its place.
+    // A bucket's expiry rule deletes the store's identity object first, so verify the encryption
+    // key by reading a save instead.
     if (from !== null) await readSaveList(place, from);
     const isSame = mark !== null && (await hasPackOf(place, readSaveRecord(root)));
     identity = await createIdentity(place, run, isSame ? { id: mark.store } : {});
@@ -85,16 +89,18 @@ export async function inspectStore(
 type ConfirmOptions = {
   readonly mark: DirectoryMark;
   readonly saved: SaveRecord | null;
-  /** This process has already seen that the store names this machine as the current holder. */
+  /**
+   * True if this process has already verified that the store records this machine as the
+   * directory's current owner.
+   */
   readonly wasConfirmed: boolean;
   readonly answers: Answers;
 };
 
 /**
- * Verifies the store before a save, and restores its identity and holder objects if they are
- * missing. Returns the store's identity if the operator chose to start the store over from this
- * directory.
- *
+ * Verifies the backup store before a save, and restores its identity and ownership objects if they
+ * are missing. Returns the store's identity if the operator chose to reinitialise the store from
+ * this directory.
  * @throws ChoiceNeeded if it is a different store, ERR_SUPERSEDED if another machine took over.
  */
 export async function confirmStore(
@@ -120,7 +126,8 @@ export async function confirmStore(
     const message = `another machine has taken over the data of "${root}", so local changes are no longer saved`;
     throw new ClusterError('ERR_SUPERSEDED', message);
   }
-  // The holder comes first: a store with an identity and no holder looks new to other machines.
+  // Restore the ownership objects before the identity, because a store with an identity and no
+  // owner looks new to other machines.
   await restoreHolder(store, mark.holder, saved?.name ?? null);
   if (identity === null) await createIdentity(place, run, { id: mark.store });
   return null;
@@ -132,7 +139,10 @@ export async function assertIdentity(place: KeptLocation, run: string, id: strin
   throw new Error(`${place.store.name} was emptied or unmounted during the save`);
 }
 
-/** Pack names are random, so one known pack proves that this is the same store. */
+/**
+ * Returns true if the store has a data object (pack) of the last save. Pack names are random, so
+ * one match proves that it is the same store.
+ */
 async function hasPackOf({ store }: KeptLocation, saved: SaveRecord | null): Promise<boolean> {
   const stored = await listPacks(store);
   return [...referencedPacks(saved?.known ?? [])].some((pack) => stored.has(pack));

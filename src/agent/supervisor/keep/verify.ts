@@ -55,7 +55,8 @@ export class Verifier {
       }
       this.#pending.pop();
     }
-    // The pass counts only once the damage is repaired, in case this process exits before then.
+    // Record the verification as complete only once the damage is repaired, so that it is repeated
+    // if this process exits before then.
     if (![...this.damaged].some((name) => needed.has(name))) this.markVerified();
     return found;
   }

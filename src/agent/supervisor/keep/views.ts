@@ -7,7 +7,7 @@ import type { Question } from './choices.ts';
 export type KeptView = {
   readonly folder: string;
   readonly store: string;
-  /** True for a copy, which is never saved. */
+  /** True for a `-from` directory, which is loaded but never saved. */
   readonly isCopy: boolean;
   /**
    * True if a command saves the data. `store` is then the command, and `folder` its working

@@ -1,7 +1,10 @@
 import type { RunDirectory } from '../run-directory.ts';
 import type { Offsets } from './line-reader.ts';
 
-/** How far a supervisor has printed and logged. It is the last word of the file `keeper`. */
+/**
+ * The offsets up to which a supervisor has printed and logged the program's output. They are stored
+ * as the last field of the state file `keeper`.
+ */
 export type Checkpoint = { readonly printed: Offsets; readonly logged: Offsets };
 
 export const formatCheckpoint = ({ logged, printed }: Checkpoint): string =>

@@ -6,8 +6,8 @@ import { Log } from './log.ts';
 import { Spool, streams } from './spool.ts';
 
 /**
- * The note that precedes the output of each start. It is matched in logs that 0.2.0 wrote, so it
- * must not change.
+ * The supervisor message that precedes the output of each start. It is also searched for in logs
+ * that 0.2.0 wrote, so it must not change.
  */
 export const startNote = (name: string): string => `${name} is started`;
 
@@ -17,7 +17,7 @@ const framesKept = 2;
 /** The line that names the cause of a crash, ahead of a long dump. */
 const fatalLine = /^(?:fatal error|fatal python error|panic):|OutOfMemoryError|out of memory/i;
 
-/** The last lines of output, including the supervisor's notes. */
+/** Returns the last lines of output, including the supervisor's own messages. */
 export const lastLines = (folder: RunDirectory): readonly string[] =>
   readLines(folder).slice(-limits.runLinesKept).map(sanitize);
 

@@ -9,16 +9,23 @@ export const notePrefix = 'doozer: ';
 
 const newline = 0x0a;
 const chunkBytes = 64 * 1024;
-/** The maximum number of notes queued for a stalled reader. Beyond that, the oldest are dropped. */
+/**
+ * The maximum number of supervisor messages queued for a stalled reader. Beyond that, the oldest
+ * are dropped.
+ */
 const notesMax = 1000;
 
-/** Merges both streams and the supervisor's notes into one sequence of whole lines. */
+/**
+ * Merges stdout, stderr and the supervisor's own messages (notes) into one sequence of whole lines.
+ */
 export class LineReader {
   /** The next unread byte of each stream. */
   readonly offsets: Offsets;
   readonly #spools: Spools;
   readonly #backlogBytesMax: number;
-  /** Each note follows the output that existed when it was added. */
+  /**
+   * Queued supervisor messages. Each is emitted after the output that existed when it was added.
+   */
   readonly #notes: { readonly text: string; readonly after: Offsets }[] = [];
   /** When an unfinished line was first seen at the current offset. */
   readonly #unfinishedSinceMs = new Map<Stream, number>();
@@ -40,12 +47,14 @@ export class LineReader {
     if (this.#notes.length > notesMax) this.#notes.shift();
   }
 
-  /** The offset before which this reader needs nothing. */
+  /** Returns the earliest offset in the stream that this reader still needs. */
   neededFrom(stream: Stream): number {
     return Math.max(this.offsets[stream], this.#spools[stream].end - this.#backlogBytesMax);
   }
 
-  /** Returns the next lines of one stream, or a note, or null if there is nothing yet. */
+  /**
+   * Returns the next lines of one stream, or a supervisor message, or null if there is nothing yet.
+   */
   next(): Chunk | null {
     const [note] = this.#notes;
     for (const stream of this.#order) {

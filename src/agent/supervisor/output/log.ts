@@ -13,7 +13,10 @@ import { limits } from '../../../base/index.ts';
 import type { Chunk } from './line-reader.ts';
 import type { Stream } from './spool.ts';
 
-/** The file `output`: the latest lines of both streams and the supervisor's notes, for the status. */
+/**
+ * The log file `output`, which the status command reads. It holds the latest lines of stdout and
+ * stderr, and the supervisor's own messages.
+ */
 export class Log {
   readonly path: string;
   /** The stream whose line is unfinished at the end of the file. */

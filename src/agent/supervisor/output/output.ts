@@ -1,5 +1,6 @@
-// A program's output. Each stream goes through a pipe and a relay into a spool on disk, none of which
-// depends on the supervisor. The supervisor reads the spools twice: to print them, and into the log.
+// Captures a program's output. A relay process copies each stream from a pipe into a spool file on
+// disk, so capturing continues without the supervisor. The supervisor reads the spool files twice:
+// once to print them, and once to write the log.
 import {
   appendFileSync,
   closeSync,
@@ -27,11 +28,11 @@ export type OutputFds = Readonly<Record<Stream, number | 'ignore'>>;
 
 /** The minimum interval between two space reservations for one file. */
 const reserveMs = 1000;
-/** How often the relays of a previous supervisor are polled while waiting for their exit. */
+/** How often to check whether the output relay processes of a previous supervisor have exited. */
 const pollMs = 10;
 /** How long the pipes may take to drain after the program has exited. */
 const settleMs = 300;
-/** The minimum interval between two notes about a full disk. */
+/** The minimum interval between two warnings about a full disk. */
 const diskNoteMs = 60_000;
 
 export class Output {
@@ -44,7 +45,10 @@ export class Output {
   readonly #printer: Printer;
   readonly #saveCheckpoint: () => void;
   readonly #reservedAtMs = new Map<string, number>();
-  /** The exit of the relays that this process started; null before the first start. */
+  /**
+   * Resolves when the output relay processes that this supervisor started have exited. Null before
+   * the first start.
+   */
   #relaysExited: Promise<unknown> | null = null;
   #diskNotedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -70,7 +74,10 @@ export class Output {
     return formatCheckpoint({ printed: this.#printer.printed, logged: this.#logReader.offsets });
   }
 
-  /** Starts the relays for one start of the program, which `start` performs. */
+  /**
+   * Starts the processes that relay the program's output, then calls `start` with their pipes to
+   * launch the program.
+   */
   async connect<T>(start: (fds: OutputFds) => Promise<T>): Promise<T> {
     const exits: Promise<void>[] = [];
     const open = (stream: Stream): number | 'ignore' => {
@@ -191,7 +198,10 @@ export class Output {
     trySpawn(['fallocate', '--keep-size', '--length', String(bytes), path], { stdio: 'ignore' });
   }
 
-  /** A program started by 0.2.0 holds the log itself open, so that file becomes the stdout spool. */
+  /**
+   * A program started by release 0.2.0 writes directly to the log file, so that file is turned into
+   * the stdout spool file.
+   */
   #adoptLog(printed: number): Checkpoint | null {
     const { path } = this.#folder;
     try {

@@ -8,7 +8,10 @@ export type Print = (bytes: Uint8Array, stream: Stream) => Promise<number>;
 
 /** The longest delay before retrying a write to a full pipe. */
 const retryMsMax = 50;
-/** At exit, the printer gives up on a reader that accepts nothing for this long, and after the total. */
+/**
+ * At exit, printing is abandoned if the reader accepts nothing for this long, or once the overall
+ * limit below has passed.
+ */
 const stallMs = 1000;
 const drainMsMax = 10_000;
 
@@ -35,7 +38,7 @@ export class Printer {
     return this.#printed;
   }
 
-  /** Resolves when the reader has nothing more. */
+  /** Resolves when all available output has been printed. */
   flush(): Promise<void> {
     this.#running ??= this.#printAll().finally(() => {
       this.#running = null;

@@ -4,10 +4,15 @@ import { trySpawn } from '../try-spawn.ts';
 
 const blockBytes = 64 * 1024;
 const blocksPerOpen = 512;
-/** Linux lets a user have 64 MiB in pipes before it shrinks new ones. */
+/**
+ * The pipe size to request. It is modest because Linux shrinks new pipes once a user's pipes total
+ * 64 MiB.
+ */
 const pipeBytes = 512 * 1024;
 
-/** The most that a relay appends to a file before it opens the path again. */
+/**
+ * The maximum number of bytes that the relay process appends to a file before it reopens the path.
+ */
 export const relayBytesMax = blockBytes * blocksPerOpen;
 
 /**
@@ -51,7 +56,8 @@ export function startRelay(file: string, title: string): Relay | null {
     closeSync(pipe.write);
     return null;
   }
-  // Holding the read end spares the program a SIGPIPE while a killed relay is replaced.
+  // Keep the read end open, so that the program gets no SIGPIPE while a killed relay process is
+  // replaced.
   const supervise = async (): Promise<void> => {
     let relay: Promise<boolean> | null = first;
     while (relay !== null && (await relay)) relay = spawnRelay(pipe.read, file, title);
@@ -111,7 +117,8 @@ function openPipe(path: string): { readonly read: number; readonly write: number
     closeSync(both);
     rmSync(path);
     if (process.platform === 'linux') {
-      // A program that drops root must still be able to open /dev/stderr. The pipe has no name any more.
+      // A program that drops root privileges must still be able to open /dev/stderr. The wide mode
+      // is safe because the pipe is already unlinked.
       fchmodSync(pipe.write, 0o622);
       enlargePipe(pipe.write);
     }

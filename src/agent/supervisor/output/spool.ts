@@ -57,7 +57,7 @@ export class Spool {
 
   /** Picks up what was appended since the last call. Returns true if there is a new file. */
   refresh(): boolean {
-    // In this order: once the next file exists, the size of the previous one is final.
+    // Stat the current file first: once it exists, the size of the rotated file before it is final.
     const current = statSync(this.path, { bigint: true, throwIfNoEntry: false });
     const last = this.#segments.at(-1);
     if (last !== undefined) {
@@ -118,11 +118,12 @@ export class Spool {
       if (last.size <= limits.runOutputBytesMax) return;
       this.#rename(last);
       last.rotatedAt = last.size;
-      // The rename has replaced the empty file of that name.
+      // The rename has overwritten the empty placeholder file that recorded this offset.
       const marker = this.#segments.at(-2);
       if (marker?.start === last.start) closeSync(this.#segments.splice(-2, 1)[0]?.fd ?? -1);
     } else if (last.size - last.rotatedAt > relayBytesMax + limits.runOutputBytesMax) {
-      // A relay would have reopened the path by now, so the program itself holds this file open.
+      // The output relay process would have reopened the path by now, so the program itself must be
+      // holding this file open.
       if (offset < this.end && last.size < limits.runBacklogBytesMax) return;
       const end = last.start + fstatSync(last.fd).size;
       truncateSync(last.path);

@@ -46,7 +46,7 @@ describe('by default', () => {
   });
 });
 
-it('can be narrowed, widened and disabled', () => {
+it('the set of clients that may use implicit service names can be narrowed, widened and emptied', () => {
   const allowed = (...values) =>
     ['127.0.0.1', '10.1.0.1', '10.2.0.1', '203.0.113.7'].filter((address) =>
       allows(values, address),
@@ -58,14 +58,14 @@ it('can be narrowed, widened and disabled', () => {
   expect(allows(['all'], '203.0.113.7', { via: '1.1 proxy' })).toBe(true);
 });
 
-it('rejects invalid values', () => {
+it('rejects invalid values of -implicit', () => {
   for (const value of ['', 'privat', '10.0.0.0/33', 'constructor']) {
     expect(() => implicitPolicy([value])).toThrow(`Invalid -implicit "${value}": expected`);
   }
   expect(() => implicitPolicy(['private', 'none'])).toThrow('Cannot combine -implicit none');
 });
 
-it('does not serve an implicit name to an outside client, in every form of request', async () => {
+it('does not route NAME.localhost or NAME.service.DOMAIN for an outside client, whatever form the request has', async () => {
   const { directory, port } = await startProxy({ isTrusted: trustedProxyTest(['127.0.0.1']) });
   for (const name of ['payroll', 'shop']) {
     directory.serve(name, [(await instance((_, response) => response.end(name))).port]);

@@ -206,7 +206,7 @@ it('detects a forwarding loop', async () => {
   expect([status, body]).toEqual([508, expect.stringContaining('Is a gateway registered')]);
 });
 
-it('waits for the first table', async () => {
+it('holds requests until the service table has been loaded', async () => {
   const { directory, port, proxy } = await startProxy();
   directory.isKnown = false;
   const { port: own } = await instance((_, response) => response.end('known'));

@@ -7,7 +7,7 @@ import { readKeptViews, writeKeptViews } from '../../../../src/agent/supervisor/
 import { limits } from '../../../../src/base/index.ts';
 import { createTestRun, until } from '../runs.ts';
 
-it('exits 1 while the store is lost or saves are inconsistent, and prints a command that works', async () => {
+it('the status command exits 1 while the backup store is lost or saves are inconsistent, and prints a -choose command that works', async () => {
   const run = createTestRun('shop');
   const [data, store] = [join(run.state, 'data'), join(run.state, 'store')];
   for (const path of [data, store]) mkdirSync(path);
@@ -36,7 +36,7 @@ it('exits 1 while the store is lost or saves are inconsistent, and prints a comm
   expect((await run.doozer('shop').exit).code).toBe(1);
 });
 
-it('ignores a choice that has expired', () => {
+it('ignores a -choose answer that has expired', () => {
   const { folder } = createTestRun('shop');
   writeAnswer(folder, { id: 'question', options: [] }, 'local');
   expect(readAnswers(folder)).toEqual({ question: 'local' });

@@ -71,7 +71,7 @@ it('-before-save copies excluded data into the first save, and its failure after
   mkdirSync(root);
   writeFileSync(join(root, 'live'), 'data');
   const places = [{ root, excluded: ['live'], store, sealing, isCopy: false }];
-  // It succeeds only once.
+  // The command succeeds only once, because it moves its input away.
   const beforeSave = 'mv live copy';
   const plan = { places, commands: null, beforeSave, cwd: root, env: {}, lastStart: null };
   const keeping = new DataSync(run, plan);

@@ -14,7 +14,7 @@ import { sealing } from './machines.ts';
 
 const about = { format: 1, id: 'id', run: 'shop', keyFingerprint: sealing.keyFingerprint };
 
-test('a holder file with arbitrary JSON is either usable or rejected with a coded error', async () => {
+test('an ownership claim in the store that contains arbitrary JSON is either usable or rejected with an error code', async () => {
   const rejected = (error: unknown) => {
     expect(error).toBeInstanceOf(ClusterError);
     return null;

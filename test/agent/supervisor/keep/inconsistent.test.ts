@@ -40,14 +40,14 @@ async function torn(...delaysMs: number[]) {
   return { folder, good, here, saved, store };
 }
 
-it('loads a recent consistent save instead, and logs the lost time', async () => {
+it('loads a recent consistent save if the newest save is inconsistent, and logs how much time was lost', async () => {
   const { folder } = await torn(60_000, 60_000);
   const there = folder('there');
   expect(await there.start()).toContain('120 s of changes are LOST');
   expect(contents(there.root)).toBe('consistent');
 });
 
-it('loads the consistent save for -from, too', async () => {
+it('a -from copy also loads the last consistent save if the newest save is inconsistent', async () => {
   const { folder, store } = await torn(60_000);
   const { root } = folder('copy');
   expect(await new CopiedDirectory({ root, store, sealing }).prepare(never, false, {})).toContain(
@@ -59,24 +59,27 @@ it('loads the consistent save for -from, too', async () => {
 it.each([
   ['consistent', 'consistent'],
   ['newest', 'torn 2'],
-])('retains an old consistent save, and waits for a choice (%s)', async (choice, wanted) => {
-  const ms = limits.keptTidyMs + 60_000;
-  const { folder } = await torn(ms, ms, ms);
-  const there = folder('there');
-  const question = await expectQuestion(there.start());
-  expect(question.options[0].effect).toContain('lose at least 93 min of changes');
-  await there.start(answer(question, choice));
-  expect(contents(there.root)).toBe(wanted);
-});
+])(
+  'keeps the last consistent save even if it is old, and waits for the operator to choose which save to load (%s)',
+  async (choice, wanted) => {
+    const ms = limits.keptTidyMs + 60_000;
+    const { folder } = await torn(ms, ms, ms);
+    const there = folder('there');
+    const question = await expectQuestion(there.start());
+    expect(question.options[0].effect).toContain('lose at least 93 min of changes');
+    await there.start(answer(question, choice));
+    expect(contents(there.root)).toBe(wanted);
+  },
+);
 
-it('offers only the newest save if the consistent one is incomplete', async () => {
+it('offers the operator only the newest save if the last consistent save has missing objects', async () => {
   const { folder, good, store } = await torn(60_000);
   store.objects.delete(`packs/${good.known[0].parts[0][0]}`);
   const { options } = await expectQuestion(folder('there').start());
   expect(options.map(({ choice }) => choice)).toEqual(['newest']);
 });
 
-it('finds the consistent save among the lists that 0.2.0 wrote', async () => {
+it('finds the last consistent save in a store written by release 0.2.0', async () => {
   const { folder, saved, store } = await torn(60_000, 60_000);
   const {
     lastConsistent: _,
@@ -89,7 +92,7 @@ it('finds the consistent save among the lists that 0.2.0 wrote', async () => {
   expect(contents(there.root)).toBe('consistent');
 });
 
-it('becomes consistent once the program is idle, and does not count idle time as lost', async () => {
+it('makes a consistent save once the program is idle, and does not count idle time as lost changes', async () => {
   const { folder, here, store } = await torn(60_000);
   vi.setSystemTime(vi.getRealSystemTime() + 60_000);
   expect((await saveSlowly(here.kept)).isConsistent).toBe(true);

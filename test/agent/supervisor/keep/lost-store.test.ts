@@ -107,7 +107,7 @@ it('does not refill a bucket from a machine that may have outdated data', async 
   await expect(kept.save(null)).rejects.toThrow('no longer contains the saves');
 });
 
-it('starts an empty store over when the operator chooses the local data', async () => {
+it('reinitialises an empty backup store when the operator chooses the local data', async () => {
   const { folder, here, remove } = await running();
   const there = folder('there');
   await there.start();
@@ -116,13 +116,13 @@ it('starts an empty store over when the operator chooses the local data', async 
   const question = await expectQuestion(there.kept.save(null));
   await there.kept.save(null, { answers: answer(question, 'local') });
   await there.kept.save(null);
-  // Machines that knew the lost store do not ask again.
+  // Other machines that used the lost store start without asking the operator again.
   await folder('here').start();
   expect(describeTree(here.root)).toEqual(describeTree(there.root));
 });
 
 it.each(['local', 'store'])(
-  'asks before replacing data with that of a store that was started over (%s)',
+  'asks the operator before replacing local data with that of a reinitialised backup store (%s)',
   async (choice) => {
     const { expectComplete, folder, here, remove } = await running();
     remove('');
@@ -139,7 +139,7 @@ it.each(['local', 'store'])(
   },
 );
 
-it('starts without asking when the directory is moved to a new store', async () => {
+it('starts without asking the operator when the directory is configured with a new backup store', async () => {
   const { expectComplete, folder, remove, store } = await running();
   remove('');
   Object.assign(store, { name: 'elsewhere' });
@@ -147,7 +147,7 @@ it('starts without asking when the directory is moved to a new store', async () 
   await expectComplete();
 });
 
-it('finds a damaged pack in the daily verification, and uploads its data again', async () => {
+it('finds a damaged data object in the daily verification, and uploads its data again', async () => {
   vi.useFakeTimers({ toFake: ['Date'], shouldAdvanceTime: true });
   onTestFinished(() => void vi.useRealTimers());
   const { expectComplete, here, names, store } = await running();

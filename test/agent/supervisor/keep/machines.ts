@@ -43,7 +43,7 @@ export function machines(store = memoryStore(), options = {}) {
 
 export const never = new AbortController().signal;
 
-/** Returns the question with which `work` is rejected. */
+/** Expects `work` to fail because the operator has to make a choice, and returns that question. */
 export async function expectQuestion(work: Promise<unknown>) {
   const error = await work.catch((reason) => reason);
   expect(error).toBeInstanceOf(ChoiceNeeded);

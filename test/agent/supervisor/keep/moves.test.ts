@@ -32,7 +32,7 @@ it('gives a program on another machine the data written before the stop', async 
   expect(copy.lines()).toContain('line\n');
 });
 
-it('rejects a store that belongs to another run', async () => {
+it('rejects a backup store that belongs to a program with another name', async () => {
   const { folder } = machines();
   await folder('here').start();
   await expect(folder('there', 'other').start()).rejects.toThrow('belongs to the run "shop"');

@@ -28,7 +28,7 @@ async function running() {
   return { here, folder, store, save, saveForLong };
 }
 
-it('prunes old saves even after failed takeovers', async () => {
+it('prunes old saves even after other machines have tried and failed to take over the directory', async () => {
   const { folder, store, save, saveForLong } = await running();
   const old: string[] = [];
   let there = folder('there');
@@ -37,7 +37,7 @@ it('prunes old saves even after failed takeovers', async () => {
     store.fault = (_, name) => (name.startsWith('packs/') ? 'unreachable' : null);
     await expect(there.start()).rejects.toThrow('store is unreachable');
     store.fault = () => null;
-    // Start a new tenure in the same process.
+    // Simulate the same process acquiring the lock again.
     if (i === 1) there = folder('there', 'shop', there.kept);
   }
   const newest = await saveForLong();
@@ -46,7 +46,7 @@ it('prunes old saves even after failed takeovers', async () => {
   expect(left).toEqual([old.at(-1), newest]);
 });
 
-it('retains the base save of a slow takeover for it and for the next machine', async () => {
+it('does not prune the save that another machine is still loading during a slow takeover', async () => {
   const { here, folder, store, save, saveForLong } = await running();
   const there = folder('there');
   await save();

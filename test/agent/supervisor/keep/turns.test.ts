@@ -1,6 +1,6 @@
-// Machines take turns with a directory under a lock. Some die, some stall and resume long after
-// their tenure has ended, and some cannot reach the store. No machine may ever start with older
-// data than was saved.
+// Machines take turns owning a directory under a lock. Some die, some stall and resume long after
+// they have lost the lock, and some cannot reach the backup store. No machine may ever start with
+// older data than was saved.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -28,7 +28,10 @@ const gated = (store: ObjectStore, gate: Gate): ObjectStore => ({
   nowMs: () => store.nowMs(),
 });
 
-/** A minimal cluster: the current lock token and the last-start record. */
+/**
+ * A minimal cluster: the current lock token, and the record of which machine last started the
+ * program.
+ */
 class Cluster {
   token = 0;
   note: string | null = null;
@@ -82,8 +85,8 @@ describe('a directory that machines take turns with', () => {
     let last = { machine: '', had: 0, saved: 0, isOnly: true };
     let starts = 0;
     for (let step = 0; step < 25; step++) {
-      // A stalled process completes its pending call, and only then learns that its tenure has
-      // ended.
+      // A stalled process completes its pending call, and only then learns that it has lost the
+      // lock.
       const sleeper = `machine${random.below(9)}`;
       if (sleepers.has(sleeper)) {
         sleepers.get(sleeper)?.();
@@ -112,7 +115,8 @@ describe('a directory that machines take turns with', () => {
         over.abort();
       });
       if (isReady !== true) {
-        // It may have been about to start, and have recorded that in the cluster or the store.
+        // The process may have been about to start the program, and may have recorded that in the
+        // cluster or the store.
         if (cluster.note !== noteBefore) last = { ...last, isOnly: false };
         continue;
       }
