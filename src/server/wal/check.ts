@@ -21,7 +21,7 @@ import { wasUsed } from './used.ts';
 export type DataDirVerdict = 'sound' | 'damaged' | 'unusable';
 
 export type DataDirProblem = Damage & {
-  /** Whether a node can still start. */
+  /** Whether a node can still start despite this problem. */
   readonly verdict: Exclude<DataDirVerdict, 'sound'>;
   /** The consequence and the recommended action. */
   readonly means: string;
@@ -39,7 +39,10 @@ export type SegmentReport = {
 export type SnapshotReport = Position & {
   readonly path: string;
   readonly bytes: number;
-  /** True if the log contained the snapshot's position or was restarted from it. */
+  /**
+   * True if the snapshot is known to belong to this log: the log contained its position or was
+   * restarted from it.
+   */
   readonly vouched: boolean;
 };
 
@@ -49,7 +52,10 @@ export type DataDirReport = {
   readonly nodeId: string | null;
   readonly clusterName: string | null;
   readonly lineage: Lineage | null;
-  /** The term, vote, boot number and suspect position. */
+  /**
+   * The node's saved state: its term, vote, boot number, and any position that it may have
+   * acknowledged but can no longer read.
+   */
   readonly vows: SavedState | null;
   /** The last readable position, or `null` if the log could not be examined. */
   readonly last: Position | null;
@@ -243,7 +249,10 @@ const worstVerdict = (problems: readonly DataDirProblem[]): DataDirVerdict =>
       ? 'damaged'
       : 'sound';
 
-/** Each place once, with the graver problem, which came first. */
+/**
+ * Removes repeated reports of the same finding at the same file offset. Keeps the first, which is
+ * the most severe.
+ */
 function deduplicate(problems: readonly DataDirProblem[]): DataDirProblem[] {
   const seen = new Set<string>();
   return problems.filter(({ file, offset, found: examined }) => {

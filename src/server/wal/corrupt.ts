@@ -12,7 +12,10 @@ export type Damage = {
 const moveAsideAdvice =
   'move the data directory aside and attach this node as a new one, or restore the whole directory';
 
-/** Part of the description of every file that is intact but was written by a later release. */
+/**
+ * The phrase that ends up in the error message for every intact file that a later release wrote.
+ * `isLaterRelease` matches on it.
+ */
 const unknownToRelease = 'which this release does not know';
 
 const laterReleaseAdvice = 'run the release that wrote it, or a later one';

@@ -1,28 +1,32 @@
-// Monitors free disk space and maintains the reserve file.
+// Monitors free disk space and maintains the reserve file, which holds back space for use when the
+// disk is full.
 import { isDiskFull, limits } from '../../base/index.ts';
 import type { Disk, DiskSpace } from '../../io/interfaces/index.ts';
 import { names } from './layout.ts';
 import type { OldSegments } from './old-segments.ts';
 import { createZeroFilled, type SegmentPreallocator } from './segment-preallocator.ts';
 
-/** Skip the refill on the first check, so that it does not compete with startup for the disk. */
+/**
+ * The reserve file is not refilled on the first disk space check, so that this does not compete
+ * with startup for the disk.
+ */
 const refillFromCheck = 2;
 
 export type ReserveDeps = {
   readonly disk: Disk;
   readonly preparer: SegmentPreallocator;
-  /** Old segments are the first to be removed when space is short. */
+  /** Segments that recovery no longer needs. They are removed first when space is short. */
   readonly old: OldSegments;
-  /** 0 disables the reserve. */
+  /** The size of the reserve file; 0 disables it. */
   readonly reserveBytes: number;
   /** Returns the size of the next segment. */
   readonly nextSize: () => number;
 };
 
 /**
- * Detects a full disk well before the log runs out of space. The active segment is already
- * allocated, and the next is allocated as soon as the active one starts. If that fails, a whole
- * segment remains, followed by the reserve.
+ * Detects a full disk well before the log runs out of space. Each segment is allocated one segment
+ * ahead, so when an allocation fails, the log can still fill the whole active segment and then the
+ * reserve file.
  */
 export class DiskReserve {
   readonly #deps: ReserveDeps;
@@ -36,7 +40,7 @@ export class DiskReserve {
     this.#deps = deps;
   }
 
-  /** Based on the last check and the last allocation. Does no I/O. */
+  /** True if the last space check or segment allocation found the disk full. Does no I/O. */
   get isFull(): boolean {
     return this.#isFull || this.#deps.preparer.lackingBytes > 0;
   }
@@ -72,7 +76,7 @@ export class DiskReserve {
     return true;
   }
 
-  /** Signals that the log may have used the reserve as a segment. */
+  /** Records that the log may have used up the reserve file by turning it into a segment. */
   markPossiblySpent(): void {
     this.#hasReserve = null;
   }

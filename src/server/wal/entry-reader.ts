@@ -18,7 +18,7 @@ const noEntries: LogReadResult = { kind: 'entries', entries: [] };
 
 export type EntryReaderDeps = {
   readonly disk: Disk;
-  /** The extent of the durable log. */
+  /** The range of positions that the durable log contains. */
   readonly extent: LogExtent;
   readonly stretches: SparseIndex;
 };
@@ -73,8 +73,8 @@ export class EntryReader {
   }
 
   /**
-   * Indexes a segment from an earlier start on first use. An unreadable segment is dropped from the
-   * index.
+   * Indexes a segment that was written before the node started, when it is first read. An
+   * unreadable segment is dropped from the index.
    */
   #indexSegment(passage: ReadRange): Promise<void> {
     const { stretches } = this.#deps;
@@ -114,7 +114,7 @@ export class EntryReader {
   }
 }
 
-/** Returns as many bodies as fit in `bytesMax`, but at least one. */
+/** Returns as many encoded entries as fit in `bytesMax`, but at least one. */
 function takeUpToBytes(bodies: readonly Uint8Array[], bytesMax: number): readonly Uint8Array[] {
   let bytes = 0;
   const count = bodies.findIndex((body, i) => {

@@ -17,8 +17,8 @@ import { tryRead, unreadable } from './unreadable.ts';
 export const envelopeBytes = 24;
 
 /**
- * The magic that identifies an envelope's contents, and the version that this release reads and
- * writes.
+ * The magic string that identifies an envelope's contents, and the format version that this release
+ * reads and writes.
  */
 export type EnvelopeFormat = { readonly magic: string; readonly version: number };
 

@@ -61,9 +61,9 @@ export async function examine(
 }
 
 /**
- * A log that extends beyond its snapshot must contain the snapshot's position. If it does not,
- * earlier records were lost. Its entries are then unusable, and its last position is returned as
- * suspect.
+ * Detects a log that extends beyond its snapshot but lacks the snapshot's position, which means
+ * that earlier records were lost. The entries are then unusable. Returns the log's last position in
+ * that case, since the node may have acknowledged it.
  */
 function findSnapshotConflict(
   snapshot: Position,

@@ -11,7 +11,7 @@ export class LogExtent {
   /** Positions before this one are unknown. */
   #floor: Position;
   #last: Position;
-  /** In ascending order. The first run starts after the floor. */
+  /** In ascending order. The first run starts after `#floor`. */
   #runs: TermRun[] = [];
 
   constructor(floor: Position = origin) {

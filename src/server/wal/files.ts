@@ -13,8 +13,8 @@ export async function withFile<T>(file: DiskFile, use: (file: DiskFile) => Promi
 
 /**
  * Opens a file that is expected to exist.
- *
- * @throws ERR_DISK_CORRUPT if it is missing. The next start determines the consequences.
+ * @throws ERR_DISK_CORRUPT if it is missing. Recovery at the next start determines whether data was
+ * lost.
  */
 export async function openExisting(
   disk: Disk,

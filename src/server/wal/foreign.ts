@@ -1,4 +1,5 @@
-// Detects unrelated files in a new data directory. Names such as `log` and `state` are common.
+// Detects unrelated files in a new data directory, so that the node does not overwrite them. Other
+// programs also use names such as `log` and `state`.
 import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { withFile } from './files.ts';
@@ -56,15 +57,18 @@ export async function clearForRestore(disk: Disk): Promise<void> {
 }
 
 /**
- * After losing a cluster, an operator may well pass the directory of a node that is waiting for
- * that cluster.
+ * Explains which node owns the directory. After losing a cluster, an operator may well try to
+ * restore into the directory of a node that is still waiting for that cluster.
  */
 const describeOwner = ({ clusterName, lineage, nodeId }: Identity): string =>
   lineage === null
     ? `it belongs to node ${nodeId}, which has not joined a cluster yet; empty it and run this command again`
     : `it belongs to node ${nodeId} of cluster "${clusterName}"; start that node, or choose an empty directory`;
 
-/** A node's files start with a magic or with zeros, even after a torn write. */
+/**
+ * Returns true if no node wrote this file. A node's files start with a magic string or with zeros,
+ * even after a torn write.
+ */
 async function isForeign(disk: Disk, path: string): Promise<boolean> {
   const head = await tryRead(async () => {
     const file = await disk.open(path, 'read');

@@ -39,15 +39,16 @@ type Slot = { readonly generation: number; readonly state: SavedState };
 
 type LoadedHardState = {
   readonly newest: Slot;
-  /** The slot that contains `newest`. */
+  /** Which of the file's two slots contains `newest`. */
   readonly at: 0 | 1;
   /** The corruption in the other slot, if any. */
   readonly damage: Damage | null;
 };
 
 /**
- * Stores the term, vote and boot number in two slots. Both are written and synced, one after the
- * other, before any dependent message is sent, so a single corrupt slot loses nothing.
+ * Stores the term, vote and boot number twice, in two slots of one file. The slots are written and
+ * synced one after the other, before any message that depends on them is sent, so a single corrupt
+ * slot loses nothing.
  */
 export class HardStateFile {
   readonly #file: DiskFile;
@@ -71,8 +72,8 @@ export class HardStateFile {
   async save(state: SavedState): Promise<void> {
     assert(state.term >= this.#state.term, 'R3: the current term must not decrease');
     const bytes = encodeSlot(this.#generation + 1, this.#nodeId, state);
-    // Write the newest slot last. It may be the only intact one, so tearing it first would lose
-    // both.
+    // Write the slot with the newest state last. It may be the only intact slot, and a torn write
+    // to it would then leave no valid copy.
     for (const slot of [1 - this.#newestAt, this.#newestAt]) {
       await this.#file.write(slot * slotBytes, [bytes]);
       await this.#file.sync();

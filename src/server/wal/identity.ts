@@ -34,9 +34,10 @@ export type Identity = {
 /** Node id, cluster name, and a flag followed by the cluster id, epoch and epoch id if set. */
 const format = { magic: 'dzr-node', version: 1 };
 /**
- * The formats, newest first, each with the behaviour version from which it is written. All but version 1 end
- * with the u32 behaviour version. Each behaviour version has its own, because an earlier release must reject a
- * directory whose log and snapshots it would misread.
+ * The formats of the identity file, newest first, each with the behaviour version from which it is
+ * written. All but format 1 end with the u32 behaviour version. Each behaviour version has a
+ * separate format, so that an earlier release rejects a directory whose log and snapshots it would
+ * misread.
  */
 const formats = [
   { ...format, version: 4, from: 4 },

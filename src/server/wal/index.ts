@@ -1,11 +1,10 @@
 // The write-ahead log: stores Raft entries, the term and vote, and snapshots in the data directory.
-//
 // Start at `openWal`. `checkDataDir` inspects a directory without modifying it, and
 // `createMemoryLog` serves nodes without a disk.
-//
 // `save` resolves only after the sync, so callers may then acknowledge. After a crash the log has
 // no gaps and contains everything that was synced (D1), and a truncated tail never returns (D2). If
-// durable data is lost, recovery repairs it, marks the node as suspect or refuses to start (D4).
+// durable data is lost, recovery repairs it, refuses to start, or marks the node as suspect,
+// meaning that it may have lost entries that it acknowledged (D4).
 export type { DataDirProblem, DataDirReport, DataDirVerdict } from './check.ts';
 export { checkDataDir } from './check.ts';
 export { isLost } from './corrupt.ts';

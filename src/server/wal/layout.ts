@@ -6,8 +6,8 @@ export const names = {
   identity: 'node',
   hardState: 'state',
   /**
-   * The boot history of this node and its peers, used to detect a directory restored from an older
-   * copy.
+   * The boot history of this node and its peers, used to detect a data directory that was restored
+   * from an outdated copy.
    */
   starts: 'starts',
   log: 'log',
@@ -45,29 +45,36 @@ export const tailCopyPath = `${names.log}/again`;
 export const snapshotPath = (index: number, term: number): string =>
   `${names.snapshots}/${padded(index, 16)}-${padded(term, 16)}.snap`;
 export const isSnapshotName = (name: string): boolean => /^\d{16}-\d{16}\.snap$/.test(name);
-/** The path of a state that diverged from the majority, retained for diagnosis. */
+/** Returns the path at which a tree that differs from the majority's is saved for diagnosis. */
 export const divergedStatePath = (index: number, term: number): string =>
   `${names.damaged}/state-${padded(index, 16)}-${padded(term, 16)}.snap`;
 export const isDivergedStateName = (name: string): boolean => name.startsWith('state-');
 export const snapshotPartPath = `${names.snapshots}/next.part`;
 
 /**
- * A segment contains two copies of its header, a ring with one slot for each recent sync, and then
- * the records.
+ * A segment file contains two copies of its header, a ring buffer with one slot for each recent
+ * sync, and then the records.
  */
 export const headerCopyOffsets = [0, 2048] as const;
 export const headerBytes = 4096;
 /**
- * The offset of the marker, in the header's last sector, which records that a next segment exists.
+ * The offset of the next-segment marker, which records that a following segment exists. It is in
+ * the header's last sector.
  */
 export const nextMarkerOffset = 3584;
 export const nextMarkerBytes = 512;
 export const ringSlots = 16;
-/** Each slot has its own sector, so that writing one cannot tear another. */
+/**
+ * Each slot in the ring of recent syncs has its own disk sector, so that writing one slot cannot
+ * tear another.
+ */
 export const ringSlotBytes = 512;
 export const ringSlotOffset = (sync: number): number =>
   headerBytes + (sync % ringSlots) * ringSlotBytes;
 export const recordsOffset = headerBytes + ringSlots * ringSlotBytes;
 
-/** The minimum segment size, which leaves space for a few records after the header and ring. */
+/**
+ * The minimum segment size, which leaves space for a few records after the header and the ring of
+ * recent syncs.
+ */
 export const segmentBytesMin = recordsOffset + 4096;

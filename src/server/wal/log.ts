@@ -28,7 +28,7 @@ import { activateSegment, type Segment } from './segments.ts';
 import type { DiskSnapshotStore } from './snapshots.ts';
 import type { SparseIndex } from './sparse-index.ts';
 
-/** The maximum size of one sync, unless a single record is larger. */
+/** The maximum number of bytes written per sync, unless a single record is larger. */
 const syncBytesMax = 8 * 1024 * 1024;
 
 export type LogDeps = {
@@ -40,13 +40,13 @@ export type LogDeps = {
   readonly segmentBytes: number;
   readonly reserveBytes: number;
   readonly readableBytes: number;
-  /** `null` disables scrubbing. */
+  /** Paces the background scan for corruption; `null` disables the scan. */
   readonly clock: Clock | null;
 };
 
 /**
- * Appends to the log on disk. A save costs one write for the records, one for a ring slot, and one
- * sync. A new term or vote adds two syncs before that.
+ * Appends to the log on disk. A save costs one write for the records, one for a slot in the
+ * segment's ring of recent syncs, and one sync. A new term or vote adds two syncs before that.
  */
 export class Log implements LogStore {
   readonly #deps: LogDeps;
@@ -58,7 +58,7 @@ export class Log implements LogStore {
   readonly #extent: LogExtent;
   readonly #sparseIndex: SparseIndex;
   readonly #reader: EntryReader;
-  /** The segments that immediately precede `#segments`. */
+  /** The segments before `#segments`, which are retained only for log readers. */
   readonly #old: OldSegments;
   /** In log order. The last one is the active segment. */
   #segments: Segment[];
@@ -71,7 +71,7 @@ export class Log implements LogStore {
   #base: Position;
   /** The last position, including the records in the batch. */
   #pending: Position;
-  /** Changes to apply to the extent once the batch is durable. */
+  /** Changes to apply to `#extent` once the current batch of records is durable. */
   #truncatedFrom: LogIndex | null = null;
   #appended: Entry[] = [];
   #saving = false;
@@ -143,7 +143,7 @@ export class Log implements LogStore {
     this.#base = this.#pending;
   }
 
-  /** Rewrites a truncation that was durable but whose record has been lost. */
+  /** Writes a truncation record again. The original was durable but has become unreadable. */
   async redoTruncation(to: Position): Promise<void> {
     await this.#truncate(logIndex(to.index + 1));
     await this.#flush();
@@ -218,8 +218,8 @@ export class Log implements LogStore {
   async #saveHardState({ term, votedFor }: HardState): Promise<void> {
     const { hardState } = this.#deps;
     const { boot, suspect } = hardState.state;
-    // A suspect position that the log has reached is harmless, so it is only cleared with the next
-    // write.
+    // The suspect position marks entries that this node may have lost. It is harmless once the log
+    // has reached it, so clearing it can wait for the next write.
     const isStillSuspect = suspect !== null && !reaches(this.#extent.last, suspect);
     await hardState.save({ term, votedFor, boot, suspect: isStillSuspect ? suspect : null });
   }
@@ -249,11 +249,14 @@ export class Log implements LogStore {
   async #ensureSpace(bodyLength: number): Promise<void> {
     if (this.#fits(bodyLength)) return;
     if (!this.#batch.isEmpty) await this.#flush();
-    // A record that is larger than a whole segment extends its segment.
+    // A record that is larger than a whole segment makes the segment file grow.
     if (!this.#fits(bodyLength) && this.#mark.offset > recordsOffset) await this.#roll();
   }
 
-  /** Makes the batch durable: writes the records and the ring slot, then syncs once. */
+  /**
+   * Makes the batch durable: writes the records and their slot in the ring of recent syncs, then
+   * syncs once.
+   */
   async #flush(): Promise<void> {
     const last = this.#pending;
     const { parts, bytes, chain } = this.#batch.finish(last);
@@ -264,9 +267,9 @@ export class Log implements LogStore {
     const slot = ringSlotOffset(sync);
     if (!this.#isSoleVoter) await this.#file.write(slot, [this.#ringEntry]);
     await this.#file.sync();
-    // A power failure may persist a slot but not its records, which makes the node suspect. A sole
-    // voter has no peer to clear that and could never start again. It therefore writes the slot
-    // after the sync, and the slot becomes durable one sync later.
+    // A power failure may persist the ring slot but not its records, which looks like lost entries
+    // at the next start. A sole voter has no peer to restore them and could never start again. It
+    // therefore writes the slot after the sync, and the slot becomes durable one sync later.
     if (this.#isSoleVoter) await this.#file.write(slot, [this.#ringEntry]);
     this.#mark = { offset: end, sync, chain };
     this.#size = Math.max(this.#size, end);

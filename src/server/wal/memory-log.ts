@@ -28,7 +28,7 @@ export const createMemoryLog = (): MemoryLog => ({
     entries: [],
     suspect: null,
   },
-  // Raft already keeps the entries in memory.
+  // Nothing needs to be stored, because Raft already keeps the entries in memory.
   log: { save: async () => {}, compact: async () => {}, stop: async () => {} },
   snapshots: new MemorySnapshots(),
 });

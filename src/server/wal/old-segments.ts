@@ -36,8 +36,8 @@ export class OldSegments {
   }
 
   /**
-   * Shrinks to the limit for `freeBytes` of free space (`null` if unknown). Returns true if a
-   * segment was removed.
+   * Removes segments until the rest fit the size limit for `freeBytes` of free disk space (`null`
+   * if unknown). Returns true if a segment was removed.
    */
   fit(freeBytes: number | null): Promise<boolean> {
     const availableBytes = (freeBytes ?? Number.POSITIVE_INFINITY) + this.#bytes();
@@ -57,7 +57,10 @@ export class OldSegments {
     return this.#removeWhile((first) => !this.#deps.stretches.covers(first));
   }
 
-  /** Removes a corrupt segment and all earlier ones. Returns false if it is not an old segment. */
+  /**
+   * Removes a corrupt segment and all earlier ones. Returns false if the segment is not in this
+   * list.
+   */
   async removeThrough(segment: Segment): Promise<boolean> {
     if (!this.#segments.includes(segment)) return false;
     await this.#removeWhile((first) => first.header.number <= segment.header.number);

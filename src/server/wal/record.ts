@@ -1,16 +1,18 @@
 /*
- * A record, little-endian, at a multiple of 8. Version 1, with the segment:
+ * The layout of a log record in segment format version 1. Records are little-endian and aligned to
+ * 8 bytes.
  *
- *    0  u32  checksum of bytes 4 to 40 and the body, seeded with the segment's header
- *    4  u32  checksum of the record before: the chain
+ *    0  u32  checksum of bytes 4 to 40 and the body, seeded from the segment's header
+ *    4  u32  checksum of the previous record, which chains the records together
  *    8  u32  length of the body
- *   12  u8   kind; u8 u8 u8 0
+ *   12  u8   kind, followed by three zero bytes
  *   16  u64  term
  *   24  u64  index
- *   32  u64  number of the sync it belongs to
- *   40       body, and zeros to the next multiple of 8
+ *   32  u64  number of the sync that wrote the record
+ *   40       body, padded with zeros to a multiple of 8
  *
- * A record counts once the commit that ends its sync was read, and every record between.
+ * A record is valid only if all later records of its sync, including the commit record, are
+ * readable.
  */
 import { assert } from '../../base/index.ts';
 import { readU64, writeU64 } from './fields.ts';
@@ -23,7 +25,10 @@ export const entryKind = 1;
 export const truncateKind = 2;
 /** Discards all earlier entries and continues after the snapshot at (index, term). No body. */
 export const restartKind = 3;
-/** Ends a sync. (index, term) is the last log position after that sync. No body. */
+/**
+ * Ends the group of records that one sync wrote. (index, term) is the last log position after that
+ * sync. No body.
+ */
 export const commitKind = 4;
 
 export const recordHeaderBytes = 40;

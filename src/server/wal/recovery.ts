@@ -1,5 +1,5 @@
-// Reads the log at startup without modifying it. The caller records any loss durably before repair
-// removes the evidence of it.
+// Reads the log at startup without modifying it. The caller must durably record any data loss
+// before `repair` removes the evidence.
 import { assert, emptyMembership, logIndex, nextIndex, noTerm, noTime } from '../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../core/raft/index.ts';
 import type { Disk, ReadableFile } from '../../io/interfaces/index.ts';
@@ -50,7 +50,7 @@ export type LogImage = {
   /** The segment in which the log ends. `mark` is the end within that segment. */
   readonly last: Segment;
   readonly mark: SyncMark;
-  /** The offset at which the last sync starts. */
+  /** The file offset at which the records of the last sync start. */
   readonly lastFrom: number;
   /** The segments up to and including `last`. */
   readonly segments: readonly Segment[];
@@ -62,22 +62,25 @@ export type LogImage = {
   readonly stretches: SparseIndex;
   /** The files after `last`, which contain no usable data. */
   readonly unusable: readonly (Segment | SegmentGap)[];
-  /** Files that a gap separates from the start of `segments`. A snapshot covers them. */
+  /** Files before a gap in the segment sequence. A snapshot covers them. */
   readonly dead: readonly string[];
   readonly covered: readonly CoveredDamage[];
   /**
    * The end of the non-zero bytes in `last`. The bytes between `mark` and this offset are unusable.
    */
   readonly dirtyTo: number;
-  /** The syncs that have a ring slot but whose records are unreadable. */
+  /**
+   * The numbers of the syncs that are listed in the segment's ring of recent syncs but whose
+   * records are unreadable.
+   */
   readonly staleSyncs: readonly number[];
   /** Where and why reading stopped, unless it stopped at unwritten space. */
   readonly broken: ChainEnd['broken'];
   /** The first missing or unreadable data for which there is evidence that it was written. */
   readonly damage: Damage | null;
   /**
-   * The position to which the unreadable syncs truncated the log, or `null` if they are not known
-   * to have done so.
+   * If the unreadable records are known to have truncated the log, the position at which it then
+   * ended; otherwise `null`.
    */
   readonly truncatedTo: Position | null;
   readonly suspect: Position | null;
@@ -85,9 +88,9 @@ export type LogImage = {
 
 /**
  * Reads the log, starting at the latest segment that still yields every entry after the latest
- * intact, confirmed snapshot.
- *
- * @throws CorruptError if even the evidence of what the node acknowledged is unreadable.
+ * intact snapshot that belongs to this log.
+ * @throws CorruptError if the corruption makes it impossible to tell which entries the node
+ * acknowledged.
  */
 export async function readLog(
   disk: Disk,
@@ -97,7 +100,8 @@ export async function readLog(
   const { through } = cover;
   const end = segmentFiles.at(-1);
   if (end === undefined) throw missingLogError();
-  // The last segment contains the latest acknowledged entries. Without it, their extent is unknown.
+  // The last segment contains the latest acknowledged entries. Without it, there is no way to tell
+  // how far the log reached.
   if (isGap(end))
     throw dataLostError(end.damage, 'the end of the log, including acknowledged entries, is lost');
   // All surviving entries after `through` were written after a segment that started at or before
@@ -160,8 +164,8 @@ export async function readLog(
 }
 
 /**
- * A segment is only started once everything before it is durable, so a mismatch means that data was
- * lost.
+ * Returns true if `next` starts exactly where reading stopped. A segment is only started once
+ * everything before it is durable, so a mismatch means that data was lost.
  */
 const follows = (next: Segment | null, mark: SyncMark, { extent }: Replay): boolean =>
   next !== null &&
@@ -288,10 +292,16 @@ async function findNonZeroEnd(file: ReadableFile, from: number): Promise<number>
   return end;
 }
 
-/** The last log position after a sync, as recorded in a ring slot or a segment header. */
+/**
+ * The last log position after a sync, as recorded in a segment's ring of recent syncs or in a
+ * segment header.
+ */
 type SyncEvidence = { readonly sync: number; readonly last: Position };
 
-/** Infers the effect of the unreadable syncs on the log. */
+/**
+ * Infers how the unreadable records changed the log, from the positions that were recorded for
+ * their syncs.
+ */
 function inferLoss(
   { replay: { extent }, mark }: Pick<LogImage, 'replay' | 'mark'>,
   traces: readonly SyncEvidence[],
@@ -314,8 +324,8 @@ function inferLoss(
     return { truncatedTo: newest.last.index < last.index ? newest.last : null, suspect: null };
   }
   // A later leader replaced the tail with entries from earlier terms. The readable tail is either
-  // the replaced one or, if a power failure lost the replacement, the last one acknowledged. Only
-  // an entry from a later term resolves the doubt.
+  // the replaced one or, if a power failure lost the replacement, the last one acknowledged. The
+  // node cannot tell which until it receives an entry from a later term.
   return { truncatedTo: null, suspect: { index: nextIndex(last.index), term: last.term } };
 }
 

@@ -62,7 +62,10 @@ export async function clearRejoinNote(disk: Disk): Promise<void> {
   await disk.syncDirectory('');
 }
 
-/** The identity moves last, so its presence shows that the move is incomplete. */
+/**
+ * The files to move. The identity file moves last, so its presence shows that the move is
+ * incomplete.
+ */
 const movedNames = [
   names.log,
   names.snapshots,
@@ -73,8 +76,8 @@ const movedNames = [
 ];
 
 /**
- * Durably moves the node's data to `aside/<n>`, leaving the lock and the note. Idempotent: after a
- * crash, calling it again completes the move.
+ * Durably moves the node's data to `aside/<n>`, leaving the lock file and the rejoin note.
+ * Idempotent: after a crash, calling it again completes the move.
  */
 export async function moveDataAside(disk: Disk): Promise<void> {
   const existing: string[] = [];
@@ -90,8 +93,8 @@ export async function moveDataAside(disk: Disk): Promise<void> {
 }
 
 /**
- * Returns the number of the target directory. An incomplete one is reused. It is recognised by
- * containing neither an identity nor any of the files still to be moved.
+ * Returns the number of the target directory under `aside`. Reuses the directory of an interrupted
+ * move, which contains neither an identity file nor any of the files still to be moved.
  */
 async function nextAsideNumber(disk: Disk, remaining: readonly string[]): Promise<number> {
   const newest = (await disk.list(names.aside))

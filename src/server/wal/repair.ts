@@ -15,8 +15,9 @@ const chunkBytes = 1024 * 1024;
  */
 export async function repair(disk: Disk, image: LogImage): Promise<void> {
   const { last, unusable, damage, dirtyTo, truncatedTo, mark } = image;
-  // The ring slot of a truncation is written before other evidence is removed. It stays until the
-  // truncation has been rewritten in a sync with the same number.
+  // If a truncation record was lost, a slot in the ring of recent syncs records the truncation
+  // before the other evidence is removed. The slot stays until the record has been rewritten in a
+  // sync with the same number.
   const isKept = (sync: number): boolean => truncatedTo !== null && sync === mark.sync + 1;
   const staleSyncs = image.staleSyncs.filter((sync) => !isKept(sync));
   if (damage !== null) {
@@ -33,8 +34,8 @@ export async function repair(disk: Disk, image: LogImage): Promise<void> {
     encodeRingEntry(slot, end, last.seed);
     await writeAndSync(disk, last.path, (file) => file.write(ringSlotOffset(sync), [slot]));
   }
-  // Clear the marker before removing the segment that it names, which would otherwise appear to be
-  // missing.
+  // Clear the next-segment marker before removing the segment that it names, which would otherwise
+  // appear to be missing.
   if (last.next !== null) await writeNextMarker(disk, last.path, null);
   // Remove in reverse order, so that a crash cannot leave a gap.
   for (const { path } of unusable.toReversed()) {

@@ -27,8 +27,8 @@ type ByteRange = { readonly offset: number; readonly bytes: Uint8Array };
 type TailCopy = { readonly segment: string; readonly pieces: readonly ByteRange[] };
 
 /**
- * Makes the last sync, its ring slot and the head of the last segment durable, exactly as they were
- * read.
+ * Rewrites the last sync's records, its slot in the ring of recent syncs, and the last segment's
+ * header exactly as they were read, so that they are durable.
  */
 export async function rewriteTail(disk: Disk, image: LogImage): Promise<void> {
   const { last, lastFrom, mark } = image;
@@ -48,8 +48,8 @@ export async function rewriteTail(disk: Disk, image: LogImage): Promise<void> {
 }
 
 /**
- * Restores the last sync's ring slot, which a power failure may have lost even though the records
- * survived.
+ * Restores the last sync's slot in the ring of recent syncs. A power failure may have lost the slot
+ * even though the records survived.
  */
 function fillSlot(head: Uint8Array, { last, mark, replay }: LogImage): void {
   const slot = ringSlotOffset(mark.sync);
@@ -66,8 +66,8 @@ const encode = ({ segment, pieces }: TailCopy): Uint8Array =>
   ]);
 
 /**
- * Returns the tail copy left by an interrupted start, a description of its corruption, or `null` if
- * there is no copy.
+ * Returns the copy of the log's tail that an interrupted start left behind, a description of its
+ * corruption, or `null` if there is no copy.
  */
 export async function readTailCopy(disk: Disk): Promise<TailCopy | string | null> {
   const body = await readWrapped(disk, tailCopyPath, format);
@@ -97,7 +97,8 @@ export async function finishTailRewrite(disk: Disk): Promise<void> {
 
 /**
  * Writes and syncs each range separately. A power failure can then tear the records or their slot
- * but never both, so one remains as evidence even if the copy is lost too.
+ * in the ring of recent syncs, but never both. The survivor shows that the sync happened, even if
+ * the temporary copy is lost too.
  */
 async function writeInPlace(disk: Disk, { segment, pieces }: TailCopy): Promise<void> {
   await withFile(await openExisting(disk, segment, 'write'), async (file) => {

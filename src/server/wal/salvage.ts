@@ -25,8 +25,8 @@ export type SnapshotCoverage = {
    */
   readonly through: Position;
   /**
-   * Complete snapshots received from a leader. Each is valid only if the log has a restart record
-   * for it.
+   * Complete snapshots received from a leader. Each is valid only if a record in the log shows that
+   * the log was restarted from it.
    */
   readonly waiting: readonly Position[];
 };
@@ -44,9 +44,8 @@ type ResumePoint = {
  * Resumes reading after a break in the checksum chain. It resumes after the last intact record that
  * leaves the log at or before a snapshot's position or restarts it from a snapshot, or at the entry
  * that follows a snapshot. The snapshot covers everything before that point, and all later entries
- * come after it. Returns `null` if there is no such point, or if neither the ring nor the next
- * segment confirms the chain.
- *
+ * come after it. Returns `null` if there is no such point, or if neither the segment's ring of
+ * recent syncs nor the next segment confirms the chain.
  * A stored value cannot be mistaken for a record. Record checksums are seeded from the segment
  * header, which no value contains, and the chain must match a checksum written elsewhere in the
  * same sync.

@@ -25,7 +25,7 @@ export type ScrubDeps = {
   /** The segments retained only for log readers, in order. They precede `segments`. */
   readonly old: () => readonly Segment[];
   /**
-   * Removes a corrupt old segment and all earlier ones. Returns false if it is not an old segment.
+   * Removes a corrupt segment and all earlier ones. Returns false if the segment is not in `old`.
    */
   readonly removeOld: (segment: Segment) => Promise<boolean>;
   /** In log order. The last one is the active segment. */
@@ -40,7 +40,10 @@ export type ScrubDeps = {
   readonly failed: (error: unknown) => void;
 };
 
-/** Repeatedly verifies closed segments and snapshots, pausing after each slice. */
+/**
+ * Repeatedly verifies the closed segments and the snapshots in the background, pausing between
+ * reads.
+ */
 export class Scrubber {
   readonly #deps: ScrubDeps;
   /**
@@ -57,7 +60,7 @@ export class Scrubber {
     this.#deps = deps;
   }
 
-  /** The first pass is delayed, because recovery has just read everything. */
+  /** Schedules the first scan. It is delayed, because recovery has just read everything. */
   start(): void {
     this.#running ??= this.#run().catch((error: unknown) => this.#deps.failed(error));
   }

@@ -1,4 +1,5 @@
-// Encodes the head of a segment: its owner, its position in the log, and the ring.
+// Encodes the start of a segment file: the header with its owner and log position, and the ring
+// buffer that records recent syncs.
 import { crc32 } from 'node:zlib';
 import {
   assert,
@@ -102,8 +103,9 @@ export function decodeHeader(
 }
 
 /**
- * A segment durably names its successor before the successor receives any entries. A missing last
- * segment is then detectable. Without the marker, the log would simply appear to end earlier.
+ * The format of the next-segment marker. A segment durably names its successor before the successor
+ * receives any entries, so that a missing last segment can be detected. Without the marker, the log
+ * would simply appear to end earlier.
  */
 const nextFormat = { magic: 'dzr-next', version: 1 };
 
@@ -154,9 +156,9 @@ const readPosition = (reader: Reader): Position => ({
 });
 
 /**
- * One slot of the ring. It records the last log position after a sync, and is written in that sync
- * but to a sector far from the records. A readable slot with unreadable records shows that the
- * records were written.
+ * One slot in a segment's ring buffer of recent syncs. It records the last log position after a
+ * sync, and is written in that sync but to a sector far from the records. If the records are
+ * unreadable, the slot still shows that they were written.
  */
 export type RingEntry = {
   readonly sync: number;
@@ -178,7 +180,7 @@ export function encodeRingEntry(into: Uint8Array, entry: RingEntry, seed: number
   view.setUint32(36, crc32(into.subarray(0, 36), seed), true);
 }
 
-/** Returns all intact slots. Corrupt slots are ignored. */
+/** Returns the intact slots of the segment's ring of recent syncs, ignoring corrupt ones. */
 export async function readRing(file: ReadableFile, seed: number): Promise<readonly RingEntry[]> {
   const bytes = await file.read(headerBytes, ringSlots * ringSlotBytes);
   const entries: RingEntry[] = [];

@@ -1,4 +1,4 @@
-// Preallocates the next segment, and falls back to the reserve when the disk is full.
+// Preallocates the next segment, and falls back to the reserve file when the disk is full.
 import { assert, isDiskFull } from '../../base/index.ts';
 import type { Disk, DiskFile, Logger } from '../../io/interfaces/index.ts';
 import { createFile, parentDirectory } from './files.ts';
@@ -7,8 +7,9 @@ import { headerBytes, names, preparedPath } from './layout.ts';
 export type PreparedSegment = { readonly file: DiskFile; readonly size: number };
 
 /**
- * Linux caches each write in the largest folio it can, and scans the whole folio whenever part of
- * it is synced. The log syncs a few KB at a time, so these writes are kept small.
+ * The size of each write while zero-filling. Linux caches a write in the largest folio (group of
+ * pages) it can, and scans the whole folio whenever part of it is synced. The log syncs a few KB at
+ * a time, so small folios are faster.
  */
 const chunkBytes = 128 * 1024;
 /** Sync at this interval while filling, because one large burst would delay the log's own syncs. */
@@ -107,7 +108,7 @@ export class SegmentPreallocator {
   /** Retries a preparation that failed for lack of space. */
   retry(size: number): void {
     if (this.#lackingBytes === 0 || this.#taking || this.#failure !== null || this.#stopped) return;
-    // On a slow disk, preparation may take longer than the interval between two checks.
+    // On a slow disk, the previous attempt may still be running at the next disk space check.
     if (this.#isPreparing) return;
     this.#next = this.#prepareOrFail(size, this.#next);
   }
@@ -163,9 +164,9 @@ export class SegmentPreallocator {
   }
 
   /**
-   * Returns the next segment, waiting for it if necessary. Uses the reserve if the disk is full.
-   *
-   * @throws ERR_DISK_FAILED, including when there is neither free space nor a reserve.
+   * Returns the next segment, waiting for it if necessary. Uses the reserve file if the disk is
+   * full.
+   * @throws ERR_DISK_FAILED, including when there is neither free space nor a reserve file.
    */
   async take(size: number): Promise<PreparedSegment> {
     this.#taking = true;

@@ -14,7 +14,10 @@ import {
 
 const windowBytesDefault = 1024 * 1024;
 
-/** The byte offset, sync number and chain checksum at the end of a sync. */
+/**
+ * The point in a segment at which a sync's records end: the byte offset, the sync's number and the
+ * last record's checksum.
+ */
 export type SyncMark = { readonly offset: number; readonly sync: number; readonly chain: number };
 
 export type ReadRecord = {
@@ -32,7 +35,7 @@ export type ChainEnd = {
   readonly mark: SyncMark;
   /** The offset at which that sync starts, or the starting offset if no sync was read. */
   readonly lastFrom: number;
-  /** Where and why the chain broke, or `null` if it ended at unwritten space. */
+  /** Where and why the checksum chain broke, or `null` if it ended at unwritten space. */
   readonly broken: { readonly offset: number; readonly reason: string } | null;
 };
 
@@ -54,9 +57,9 @@ export class SegmentScanner {
   }
 
   /**
-   * Passes each complete sync and its end mark to `take`, in order, and returns where the chain
-   * ends. `start` may be inside a sync, in which case it has the previous sync's number and the
-   * chain checksum so far.
+   * Follows the checksum chain and returns where it ends. Calls `take` with the records and the end
+   * of each complete sync, in order. If `start` lies among the records of a sync, it has the
+   * previous sync's number and the checksum so far.
    */
   async followChain(
     start: SyncMark,
@@ -105,7 +108,8 @@ export class SegmentScanner {
   }
 
   /**
-   * Yields every intact record of sync `minSync` or later, whether or not it is part of the chain.
+   * Yields every intact record written by sync number `minSync` or later, whether or not the
+   * checksum chain reaches it.
    */
   async *findStrayRecords(from: number, minSync: number): AsyncGenerator<StrayRecord> {
     for (let at = from; at + recordHeaderBytes <= this.size; ) {
@@ -163,7 +167,7 @@ export class SegmentScanner {
   }
 }
 
-/** An intact record found without following the chain. */
+/** An intact record that was found by searching instead of by following the checksum chain. */
 export type StrayRecord = ParsedRecord & { readonly end: number };
 
 type ParsedRecord = ReadRecord & {

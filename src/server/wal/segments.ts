@@ -29,7 +29,7 @@ export type Segment = {
   readonly header: SegmentHeader;
   /** The seed of every checksum in the segment. */
   readonly seed: number;
-  /** The next-segment marker at the time the header was read. */
+  /** The marker that names the following segment, as it was when the header was read. */
   readonly next: NextSegmentMarker | null;
   /** The file size. */
   bytes: number;
@@ -102,7 +102,7 @@ export const listSegmentNumbers = async (disk: Disk): Promise<number[]> =>
     .filter((number) => number !== null)
     .sort((a, b) => a - b);
 
-/** One gap represents any number of consecutive missing files. */
+/** Creates a gap entry, which represents any number of consecutive missing segment files. */
 function missingSegment(number: number, expected: string): SegmentGap {
   const path = segmentPath(number);
   return { path, exists: false, damage: { file: path, offset: 0, expected, found: 'no file' } };

@@ -40,8 +40,8 @@ export type SnapshotLayout = {
   readonly seed: number;
   readonly bodyBytes: number;
   /**
-   * True if the log contained the snapshot's position when it was finished. It is then valid
-   * without a restart record.
+   * True if the log contained the snapshot's position when the snapshot was finished. Otherwise the
+   * snapshot is valid only once the log has been restarted from it.
    */
   readonly confirmed: boolean;
 };

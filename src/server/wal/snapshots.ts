@@ -38,7 +38,7 @@ export type SnapshotDeps = {
   readonly disk: Disk;
   readonly logger: Logger;
   readonly nodeId: NodeId;
-  /** The extent of the durable log. */
+  /** The range of positions that the durable log contains. */
   readonly extent: LogExtent;
 };
 
@@ -96,8 +96,8 @@ export class DiskSnapshotStore implements SnapshotStore {
   }
 
   /**
-   * Saves a diverged state in snapshot format in the `damaged` directory. The node never reads it
-   * back.
+   * Saves a tree that differs from the majority's, in snapshot format, in the `damaged` directory.
+   * The node never reads it back.
    */
   async setAside(meta: SnapshotMeta): Promise<SnapshotSink | null> {
     const { disk } = this.#deps;
@@ -157,7 +157,10 @@ export class DiskSnapshotStore implements SnapshotStore {
     await this.#prune();
   }
 
-  /** Confirms snapshots that were finished before their last entry became durable locally. */
+  /**
+   * Marks snapshots as belonging to the log if they were finished before their last entry was
+   * durable locally, and it now is.
+   */
   async confirmDurable(): Promise<void> {
     for (const held of this.#stored) {
       if (held.confirmed || !this.#deps.extent.contains(held.meta)) continue;
@@ -189,9 +192,9 @@ export class DiskSnapshotStore implements SnapshotStore {
   }
 
   /**
-   * Retains the latest confirmed snapshot and the most recently finished unconfirmed one. A
-   * snapshot from the leader is only valid once the log has been restarted from it. Until then,
-   * recovery needs the previous one.
+   * Removes all snapshots except the latest that is confirmed to belong to the log and the most
+   * recently finished unconfirmed one. A snapshot from the leader is only confirmed once the log
+   * has been restarted from it. Until then, recovery needs the previous one.
    */
   async #prune(): Promise<void> {
     const keep = this.#stored.findLast((held) => held.confirmed);

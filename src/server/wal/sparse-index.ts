@@ -7,14 +7,16 @@ import { restartKind, truncateKind } from './record.ts';
 import type { ReadRecord, SyncMark } from './segment-scanner.ts';
 import type { Segment } from './segments.ts';
 
-/** The minimum size of a span, except for the last span of a segment. */
+/**
+ * The minimum number of bytes that one index span covers, except for the last span of a segment.
+ */
 const spanBytesMin = 64 * 1024;
 /** Beyond this count, neighbouring spans are merged and the minimum span size doubles. */
 const spansMax = 16_384;
 
 /**
- * Consecutive syncs in one segment. A segment from an earlier start is a single span until it is
- * first read.
+ * A range of a segment that contains the records of consecutive syncs. A segment written before the
+ * node started is a single span until it is first read.
  */
 type IndexSpan = {
   readonly segment: Segment;
@@ -28,7 +30,7 @@ type IndexSpan = {
 
 /** The range to read for the entries after a given index. */
 export type ReadRange = Readonly<IndexSpan> & {
-  /** The last sync in the range. */
+  /** The sync number and checksum at which the range ends. */
   readonly to: Pick<SyncMark, 'sync' | 'chain'>;
   /** An upper bound for the range's byte offsets. */
   readonly end: number;

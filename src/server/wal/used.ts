@@ -6,9 +6,9 @@ import { readRing } from './segment-header.ts';
 import { isGap, listSegments } from './segments.ts';
 
 /**
- * Returns true if a node has run in this directory although its identity is missing. The identity
+ * Returns true if a node has run in this directory although its identity file is missing. That file
  * is written last, so an interrupted first start leaves at most an empty segment and a state file
- * that has never booted (or no state file). Only those may be cleared.
+ * that records no boot. Only such leftovers may be cleared.
  */
 export async function wasUsed(disk: Disk): Promise<boolean> {
   if ((await disk.list(names.snapshots)).length > 0) return true;

@@ -56,8 +56,8 @@ export type WalOptions = {
   /** Space reserved for use when the disk is full. 0 disables the reserve. */
   readonly reserveBytes: number;
   /**
-   * The limit on segments retained only for log readers. They also never use more than a tenth of
-   * the available space.
+   * The maximum total size of the segments retained only for log readers. They also never use more
+   * than a tenth of the available space.
    */
   readonly readableBytes: number;
 };
@@ -87,7 +87,8 @@ export type WalDeps = {
 export async function openWal(deps: WalDeps): Promise<Wal> {
   const lock = await deps.disk.lock(names.lock).catch(async (error: unknown) => {
     if (!isDiskFull(error)) throw error;
-    // Startup needs some space too. Free the reserve, which is refilled once there is space again.
+    // Startup needs some disk space too. Delete the reserve file, which is recreated once there is
+    // space again.
     await deps.disk.remove(names.reserve);
     return deps.disk.lock(names.lock);
   });
@@ -168,12 +169,13 @@ export class Wal {
     assert(this.#identity === null, 'the directory must not already have an identity');
     await this.#clearUnused();
     const disk = this.#disk;
-    // Mark a restore first, so that its leftovers cannot be mistaken for a node's data.
+    // For a restore, write the identity first, marked as unfinished, so that an interrupted restore
+    // cannot be mistaken for a node's data.
     if (identity.isUnfinished) await writeIdentity(disk, identity);
     await disk.makeDirectory(names.log);
     await disk.makeDirectory(names.snapshots);
     await createHardState(disk, identity.nodeId);
-    // These names must be durable before the identity is.
+    // The new directory entries must be durable before the identity file is.
     await disk.syncDirectory('');
     const preparer = new SegmentPreallocator(disk, this.#logger);
     const prepared = await preparer.take(this.#options.firstSegmentBytes);
@@ -230,8 +232,8 @@ export class Wal {
     const { extent } = image.replay;
     const deps = { disk, logger: this.#logger, nodeId, extent };
     const snapshots = new DiskSnapshotStore(deps, found.snapshots);
-    // After a crash between the two writes, the snapshot's term may be ahead of the hard state. No
-    // vote was cast in that term.
+    // After a crash between saving a snapshot and saving the hard state, the snapshot may have the
+    // higher term. No vote was cast in that term.
     const raised = snapshot.term > hardState.state.term;
     const term = raised ? snapshot.term : hardState.state.term;
     const votedFor = raised ? null : hardState.state.votedFor;
@@ -266,9 +268,10 @@ export class Wal {
   }
 
   /**
-   * Prepares to continue on an older copy of the directory. The node's votes and acknowledgements
-   * up to the end of `term` are unknown. The next start therefore gets a boot number above all
-   * `known` ones, votes only in later terms, and treats its log as suspect.
+   * Prepares to continue on an outdated copy of the data directory. The node's votes and
+   * acknowledgements up to the end of `term` are unknown. The next start therefore gets a boot
+   * number above all `known` ones, votes only in later terms, and assumes that its log may lack
+   * acknowledged entries.
    */
   async resumeAfter(term: Term, known: KnownStarts): Promise<void> {
     await this.#close();
@@ -285,8 +288,8 @@ export class Wal {
     } finally {
       await hardState.close();
     }
-    // Write the history last. It stops peers from detecting the older copy, so the log must already
-    // be marked as suspect.
+    // Write the boot history last. It stops peers from detecting that the directory is outdated, so
+    // the log must already be marked as possibly incomplete.
     await writeStarts(this.#disk, nodeId, known);
   }
 
@@ -373,7 +376,10 @@ export class Wal {
     assert(replay.extent.last.index >= snapshot.index, 'D1: the log must reach its snapshot');
   }
 
-  /** Rewrites the marker that names the last segment, which a crash may have left unwritten. */
+  /**
+   * Rewrites the previous segment's marker that names the last segment, because a crash may have
+   * left it unwritten.
+   */
   async #markLastSegment({ segments }: LogImage): Promise<void> {
     const [before, last] = segments.slice(-2);
     if (before === undefined || last === undefined) return;

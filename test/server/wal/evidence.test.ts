@@ -1,4 +1,5 @@
-// Diverged states and corrupt files that are retained for diagnosis.
+// Tests the files that are retained for diagnosis: corrupt files, and trees that differed from the
+// majority's.
 import { expect, test } from 'vitest';
 import { limits, must, utf8 } from '../../../src/base/index.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
@@ -81,7 +82,7 @@ test('copies the readable parts of a damaged segment and starts', async () => {
   await reopened.stop();
 });
 
-test('leaves no file behind after an abort', async () => {
+test('leaves no file behind if saving a diverged state is aborted', async () => {
   const { disk, wal } = await createMemoryWal();
   const sink = must(
     (await wal.snapshots.setAside?.(metaAt(3, 1))) ?? null,

@@ -21,7 +21,7 @@ describe('LogExtent', () => {
     expect(extent.last).toEqual(at(3, 4));
   });
 
-  test('rejects a gap, a decreasing term and a truncation below its floor', () => {
+  test('rejects a gap, a decreasing term and a truncation before its first known position', () => {
     const extent = new LogExtent(at(5, 3));
     expect(() => extent.append(logIndex(7), term(3))).toThrow('must be consecutive');
     expect(() => extent.append(logIndex(6), term(2))).toThrow('R2');

@@ -57,7 +57,10 @@ async function runWithFailure(disk: MemoryDisk, at: number, run: () => Promise<u
   let count = 0;
   let after: string[] = [];
   let failed = false;
-  /** Background preparation that was already running may still sync its directory. */
+  /**
+   * The background preallocation of a segment may already be running, and may still sync its
+   * directory.
+   */
   let naming = false;
   disk.watch = (operation) => {
     if (operation.includes('prepared.part')) {
@@ -141,7 +144,7 @@ test('does not retry a snapshot after a failed write or sync, and retains the pr
   expect(operations).toBeGreaterThan(5);
 });
 
-test('fails to start after a disk error during recovery, and stays suspect on the next start', async () => {
+test('fails to start after a disk error during recovery, and still detects the lost entries on the next start', async () => {
   let operations = 0;
   for (let at = 0; ; at++) {
     const disk = memoryDisk();

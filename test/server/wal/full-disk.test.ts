@@ -71,7 +71,7 @@ async function checkIsFull(wal: Wal, times = 1): Promise<boolean> {
 }
 
 describe('a full disk', () => {
-  test('frees the reserve if there is no space for the lock at startup', async () => {
+  test('deletes the reserve file if there is no space for the lock file at startup', async () => {
     const fillable = new FillableDisk();
     const before = await openOn(fillable.disk);
     await checkIsFull(before, 6);
@@ -102,7 +102,7 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
-  test('continues in the reserve, then fails without losing data', async () => {
+  test('continues the log in the reserve file, then fails without losing data', async () => {
     const fillable = new FillableDisk();
     const logger = recordingLogger();
     let wal = await openOn(fillable.disk, logger);
@@ -144,7 +144,7 @@ describe('a full disk', () => {
     await reopened.stop();
   });
 
-  test('removes old segments before using the reserve or a smaller segment', async () => {
+  test('removes old segments before using the reserve file or a smaller segment', async () => {
     const fillable = new FillableDisk();
     const { memory } = fillable;
     const options = { ...small, reserveBytes: 32 * 1024, readableBytes: 1024 * 1024 };
@@ -171,7 +171,7 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
-  test('recovers with hysteresis and refills the reserve', async () => {
+  test('is reported as full until enough space is free (hysteresis), and the reserve file is then refilled', async () => {
     const fillable = new FillableDisk();
     const wal = await openOn(fillable.disk);
     await checkIsFull(wal, 6);

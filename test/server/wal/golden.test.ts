@@ -109,7 +109,7 @@ describe('version 1 on disk', () => {
     expect(hex(bytes.subarray(4096))).toBe(hex(bytes.subarray(0, 4096)));
   });
 
-  test('a segment with two headers, the ring and records', async () => {
+  test('a segment with two copies of the header, the ring of recent syncs, and records', async () => {
     const { disk } = await writeSampleLog();
     const bytes = disk.peek('log/00000001.seg');
     expect(bytes).toHaveLength(small.firstSegmentBytes);
@@ -153,7 +153,7 @@ describe('version 1 on disk', () => {
     `);
   });
 
-  test('the next-segment marker, with the lowest end of the log', () => {
+  test('the next-segment marker, including the lowest index to which the log was truncated', () => {
     const index = logIndex(258);
     expect(toHexLines(encodeNextMarker({ number: 7, lowest: index }))).toMatchInlineSnapshot(`
       "647a722d6e65787401000000100000008eaded30000000000700000000000000

@@ -84,7 +84,7 @@ test('a truncation from index 0 is reported as corruption', () => {
   );
 });
 
-test('a ring slot with an impossible index is ignored', async () => {
+test('a slot in the ring of recent syncs is ignored if its index is impossible', async () => {
   const { entries } = await start(await damaged(segment, 'slot', 0, 15));
   expect(entries).toEqual([entry(2, 1, 'b')]);
 });

@@ -143,7 +143,7 @@ describe('reading the log', () => {
     expect(await fixture.read(at(9, 7), 1, 5)).toEqual({ kind: 'entries', entries: [] });
   });
 
-  test('detects a diverged position, even in compacted segments', async () => {
+  test('detects a start position from a different log history, even in compacted segments', async () => {
     expect(await fixture.read(at(20, 2))).toEqual({ kind: 'diverged' });
     await fixture.compact(55);
     expect(await fixture.read(at(20, 2))).toEqual({ kind: 'diverged' });
@@ -213,7 +213,7 @@ describe('reading the log', () => {
     expect(fixture.segments()).not.toContain(corruptPath);
   });
 
-  test('starts after segments whose marker lacks the lowest index', async () => {
+  test('skips segments whose next-segment marker lacks the lowest index, as in release 0.1.0', async () => {
     await fixture.compact(60);
     const [first = '', ...others] = fixture.segments();
     const last = must(others.at(-1), 'the segment exists');
@@ -236,7 +236,7 @@ describe('reading the log', () => {
     expect(fixture.segments()).toContain(last);
   });
 
-  test('checks a directory with old segments as sound and lists them', async () => {
+  test('a directory check lists the segments retained for readers and finds no problem', async () => {
     await fixture.compact(60);
     await fixture.wal.stop();
     const { verdict, segments } = await checkDataDir(fixture.disk);
@@ -267,7 +267,7 @@ describe('reading the log', () => {
     expect(await read()).toEqual({ kind: 'compacted' });
   });
 
-  test('reads few extra bytes for a sequential reader', async () => {
+  test('reads little more from disk than it returns to a sequential reader', async () => {
     const long = new LogFixture();
     const options = { segmentBytes: 2 ** 21, firstSegmentBytes: 2 ** 21, readableBytes: 2 ** 30 };
     let read = 0;

@@ -62,7 +62,7 @@ class WalScenario {
     newest: () => this.#newest(),
     /**
      * `crash [keep=none|all|chance|ring] [seed=1]`: `keep` selects the unsynced data that survives.
-     * `ring` keeps all but its first sector.
+     * `ring` keeps all of it but the first sector.
      */
     crash: (d) => this.#crash(d),
     /** `cut after=3`: the power fails at the fourth operation of the next directive. */

@@ -30,7 +30,7 @@ test('bounds the number of spans in a long log and still locates every entry', (
   }
 });
 
-test('retains only the position of the entry before a span', () => {
+test('retains only the position of the entry that precedes an index span, not the whole entry', () => {
   const sparseIndex = new SparseIndex();
   sparseIndex.begin(segment, markAt(0), at(0, 0));
   const entry = { ...at(1, 1), kind: 'command', bytes: new Uint8Array(64 * kib) };

@@ -6,7 +6,8 @@ import { createMemoryWal, open } from './support.ts';
 const later = { boot: bootNumber(7), nonce: 'L'.repeat(16), beats: 3 };
 
 /**
- * Resumes on an older copy of a directory, crashes before the given disk operation, and restarts.
+ * Resumes on an outdated copy of a data directory, crashes before the given disk operation, and
+ * restarts.
  */
 async function killedBefore(change) {
   const { disk, wal } = await createMemoryWal();
@@ -29,7 +30,7 @@ async function killedBefore(change) {
   };
 }
 
-test('records later starts in an older copy only after marking its log as suspect, at every crash point', async () => {
+test('at every crash point, an outdated data directory has its log marked as possibly incomplete before its boot history is updated', async () => {
   for (let change = 0; ; change++) {
     const { isOver, isInDoubt, knows } = await killedBefore(change);
     if (knows) expect(isInDoubt).toBe(true);

@@ -22,7 +22,7 @@ async function put(disk: Disk, path: string, how: 'create' | 'write', bytes: Uin
   await file.close();
 }
 
-test('marks the node as suspect if its log contradicts its snapshot', async () => {
+test('marks the node as possibly missing acknowledged entries if its log contradicts its snapshot', async () => {
   const other = memoryDisk();
   const before = await createWal(other);
   const old = [entry(1, 1, 'a'), entry(2, 1, 'b'), entry(3, 1, 'c')];

@@ -199,7 +199,7 @@ describe('the log', () => {
     expect(recovered.entries.map(textIn)).toEqual(['a', large, 'b', large, 'c']);
   });
 
-  test('stores a save that exceeds one sync, with bodies of varied sizes', async () => {
+  test('stores a batch that is too large for one sync, with entries of varied sizes', async () => {
     const disk = memoryDisk();
     const sizes = { segmentBytes: 32 * 1024 * 1024, firstSegmentBytes: 1024 * 1024 };
     const wal = await createWal(disk, sizes);
@@ -225,13 +225,13 @@ describe('the log', () => {
     await expect(wal.log.compact(logIndex(1))).rejects.toThrow('EIO');
   });
 
-  test('rejects an entry beyond the durable term', async () => {
+  test('rejects an entry whose term is higher than the saved current term', async () => {
     const wal = await createWal(memoryDisk());
     const saving = wal.log.save(persist({ entries: [entry(1, 1, 'a')] }));
     await expect(saving).rejects.toThrow('R2');
   });
 
-  test('rejects a gap', async () => {
+  test('rejects an entry that would leave a gap', async () => {
     const wal = await createWal(memoryDisk());
     await wal.log.save(persist({ hardState: makeHardState(1), entries: [entry(1, 1, 'a')] }));
     await expect(wal.log.save(persist({ entries: [entry(3, 1, 'b')] }))).rejects.toThrow(
@@ -255,7 +255,7 @@ describe('the log', () => {
     await expect((await open(disk)).recover()).rejects.toThrow('must not restart under its id');
   });
 
-  test('marks the node as suspect if a middle segment is missing', async () => {
+  test('marks the node as possibly missing acknowledged entries if a middle segment is missing', async () => {
     const { disk, wal } = await createMemoryWal();
     const entries = [1, 2, 3, 4].map((i) => entry(i, 1, 'x'.repeat(3000)));
     await wal.log.save(persist({ hardState: makeHardState(1), entries }));
