@@ -46,14 +46,15 @@ const checkEveryMs = 100;
 const transferBackoffMsMin = 5000;
 const transferBackoffMsMax = 60_000;
 /**
- * The prefix of the controller's mark in a node's `state` file. Clients may write that file too,
- * without affecting the membership.
+ * The prefix of the text that the controller writes to a node's `state` file to mark it as down.
+ * Clients may write that file too, without affecting the membership.
  */
 const downMark = 'down: ';
 
 /**
- * Reconciles the membership with the slots and with the members' health. Runs every 100 ms, on the
- * leader only, and takes one step at a time. It holds no state that a new leader would need.
+ * Reconciles the membership with the voter slots in /ctl/cal and with the members' health. Runs
+ * every 100 ms, on the leader only, and takes one step at a time. It holds no state that a new
+ * leader would need.
  */
 export class MembershipController {
   readonly #deps: MembershipControllerDeps;
@@ -62,8 +63,8 @@ export class MembershipController {
   /** When each member last became caught up. */
   readonly #caughtUpSince = new Map<NodeId, number>();
   /**
-   * Voters that are down but cannot be marked, because a client's file or directory blocks the
-   * path.
+   * Voters that are down but cannot be marked as such, because a client's file or directory blocks
+   * the path of their `state` file.
    */
   readonly #unmarkable = new Set<NodeId>();
   #timer: Timer | null = null;
@@ -257,8 +258,8 @@ export class MembershipController {
 }
 
 /**
- * Reads the slots. Returns none if there are too many, because the leader scans them ten times a
- * second and clients can create any number.
+ * Reads the voter slots in /ctl/cal. Returns none if there are too many, because the leader scans
+ * them ten times a second and clients can create any number.
  */
 function readSlots(view: UnfilteredView): Slot[] {
   const slots: Slot[] = [];

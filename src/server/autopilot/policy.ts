@@ -7,9 +7,9 @@ import type {
 } from './types.ts';
 
 /**
- * Returns the next step that moves the membership towards the slots, or `null` if none is needed.
- * An operator's changes to slots come first, then empty slots, then unresponsive members. This
- * function is pure.
+ * Returns the next step that moves the membership towards the voter slots in /ctl/cal, or `null` if
+ * none is needed. An operator's changes to slots come first, then empty slots, then unresponsive
+ * members. This function is pure.
  */
 export function decide(
   view: MembershipView,
@@ -43,15 +43,15 @@ const acknowledges = (view: MembershipView, id: NodeId): boolean =>
 const isCaughtUp = (view: MembershipView, id: NodeId, options: ControllerOptions): boolean =>
   acknowledges(view, id) && (view.others.get(id)?.keepsUpMs ?? 0) >= options.promoteAfterMs;
 
-/** Returns the learners that a slot names, in slot order. */
+/** Returns the learners whose id is in a voter slot, in slot order. */
 const namedLearners = (view: MembershipView): NodeId[] =>
   view.slots.flatMap((s) =>
     s.holder !== null && view.learners.includes(s.holder) ? [s.holder] : [],
   );
 
 /**
- * Returns the spare for an empty slot: the longest-attached learner that is caught up, not parked
- * and not named in a slot.
+ * Returns the spare for an empty voter slot: the longest-attached learner that is caught up, not
+ * named in a slot, and not parked (excluded from automatic promotion after a demotion).
  */
 function findFreeSpare(view: MembershipView, options: ControllerOptions): NodeId | null {
   const named = new Set(namedLearners(view));
@@ -106,8 +106,8 @@ function demoteVoter(
 }
 
 /**
- * Handles a leader without a slot: promotes its successor, then transfers leadership so that the
- * next leader can demote it.
+ * Handles a leader that has lost its voter slot: promotes the node that now has the slot, then
+ * transfers leadership so that the next leader can demote this one.
  */
 function replaceLeader(view: MembershipView, successor: NodeId | null): MembershipDecision | null {
   if (successor !== null) {
@@ -202,7 +202,7 @@ function mayRemove(view: MembershipView, out: NodeId, options: ControllerOptions
 const formatSilence = ({ silentMs }: OtherMember): string =>
   `silent for ${Math.round((silentMs ?? 0) / 1000)} s`;
 
-/** Clears the mark of a member that was down and responds again. */
+/** Clears the "down" mark in the `state` file of a member that responds again. */
 function unmark(view: MembershipView, options: ControllerOptions): MembershipDecision | null {
   for (const id of view.markedDown) {
     const member = view.others.get(id);
@@ -215,8 +215,8 @@ function unmark(view: MembershipView, options: ControllerOptions): MembershipDec
 }
 
 /**
- * Removes an unresponsive learner, which would otherwise count towards the member limit and pin the
- * log.
+ * Removes an unresponsive learner, which would otherwise count towards the member limit and delay
+ * log compaction.
  */
 function removeUnresponsiveLearner(
   view: MembershipView,

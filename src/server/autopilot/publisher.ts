@@ -17,18 +17,18 @@ export type PublisherDeps = {
 type NamedBody = { readonly name: string; readonly body: Uint8Array };
 
 /**
- * The check interval while files are missing, so that a new member appears quickly whatever the
- * pulse interval.
+ * The check interval while files are missing, so that a new member appears quickly even if the
+ * interval for publishing `applied` (the pulse) is long.
  */
 const initialCheckMs = 100;
-/** The check interval afterwards, to notice a deleted file or a promotion. */
+/** The check interval once all files exist, to notice a deleted file or a promotion. */
 const steadyCheckMs = 1000;
 
 /**
  * Publishes this node's files under /ctl/node/ID: `addr`, `hostname`, `version` and `quota` once it
  * is a member, and `writable` while it is a voter. Like the legacy doozerd, it also writes
- * `applied` at each pulse, but only if something other than `applied` files has changed since the
- * last one, so that an idle cluster writes nothing.
+ * `applied` at a fixed interval (the pulse), but only if something other than `applied` files has
+ * changed since the last write, so that an idle cluster writes nothing.
  */
 export class NodeFilePublisher {
   readonly #deps: PublisherDeps;
@@ -106,7 +106,7 @@ export class NodeFilePublisher {
     const path = nameServiceFile(view.name, id);
     const file = fileAt(view, path);
     const body = utf8(address);
-    // An entry with a lease is maintained by the lease's holder.
+    // An entry with a lease is maintained by the client that owns the lease.
     if (file === null || file.lease !== noLease || sameBytes(file.body, body)) return false;
     this.#propose({ kind: 'set', path, body, guard: file.changed });
     return true;

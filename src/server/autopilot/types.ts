@@ -2,7 +2,7 @@ import type { NodeId } from '../../base/index.ts';
 import type { MembershipChange } from '../../core/raft/index.ts';
 import type { Timing } from '../node/index.ts';
 
-/** A slot, `/ctl/cal/<name>`, which is either empty or contains a member's id. */
+/** A voter slot: the file `/ctl/cal/<name>`, which is either empty or contains a member's id. */
 export type Slot = { readonly name: string; readonly holder: NodeId | null };
 
 /** The leader's view of another voter or learner. */
@@ -19,7 +19,10 @@ export type OtherMember = {
   readonly keepsUpMs: number;
 };
 
-/** The input of a decision. Captured on the leader after it has applied its own no-op. */
+/**
+ * The input for a membership decision. Captured on the leader after it has applied its own no-op
+ * entry.
+ */
 export type MembershipView = {
   readonly self: NodeId;
   readonly voters: readonly NodeId[];
@@ -53,6 +56,6 @@ export type MembershipDecision =
   | { readonly kind: 'change'; readonly change: MembershipChange; readonly why: string }
   /** Transfer leadership first; the next leader completes the change. */
   | { readonly kind: 'transfer'; readonly to: NodeId | null; readonly why: string }
-  /** The unresponsive voter cannot be removed, so mark it for operators. */
+  /** The unresponsive voter cannot be removed, so mark it as down for operators to see. */
   | { readonly kind: 'markDown'; readonly id: NodeId; readonly why: string }
   | { readonly kind: 'clearMark'; readonly id: NodeId; readonly why: string };

@@ -74,8 +74,8 @@ export class Applier {
   }
 
   /**
-   * The number of entries that `run` would apply; 0 while frozen. Entries queued meanwhile are
-   * shared with the log, not copied.
+   * The number of entries that `run` would apply, or 0 while applying is suspended because the
+   * state has diverged. Entries queued meanwhile are shared with the log, not copied.
    */
   get pendingCount(): number {
     return this.#isFrozen ? 0 : this.#queue.end - this.#queue.first;
@@ -87,8 +87,8 @@ export class Applier {
   }
 
   /**
-   * The latest revision that is not just a node publishing its applied index. A revision loaded at
-   * startup or from a snapshot also counts.
+   * The latest revision, ignoring writes in which a node only publishes its applied index. A
+   * revision loaded at startup or from a snapshot also counts.
    */
   get workRevision(): Revision {
     return this.#workRevision;

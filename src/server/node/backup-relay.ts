@@ -11,7 +11,10 @@ export type BackupRelayDeps = CommonDeps & {
   readonly starts: { readonly takesPart: boolean };
   readonly peers: Peers;
   readonly keyGuard: KeyGuard;
-  /** `null` if this node was started without a backup. */
+  /**
+   * The component that uploads to the backup store, or `null` if this node was started without a
+   * backup.
+   */
   readonly copier: LocalCopier | null;
 };
 
@@ -20,7 +23,10 @@ type BackupMessage = Extract<NodeMessage, { readonly kind: 'backup' }>;
 /** The first version of the peer protocol with the message `backup`. */
 const backupPeerVersion = 5;
 
-/** Shares the progress of the backup among the members, so that only one of them has to poll the store. */
+/**
+ * Shares the progress of the backup among the members, so that only one of them has to poll the
+ * backup store.
+ */
 export class BackupRelay {
   readonly #deps: BackupRelayDeps;
   #peerCopierAtMs = Number.NEGATIVE_INFINITY;
@@ -36,8 +42,8 @@ export class BackupRelay {
   }
 
   /**
-   * Handles a report from the local copier. `progress` is `null` if the copier knows nothing about
-   * the store.
+   * Handles a progress report from this node's backup copier. `progress` is `null` if the copier
+   * knows nothing about the backup store.
    */
   reported(progress: BackupProgress | null): void {
     this.#broadcast(progress, false);

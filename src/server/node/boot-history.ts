@@ -2,21 +2,28 @@ import { assert, isDiskFull, limits, type NodeId } from '../../base/index.ts';
 import type { StartsStore } from '../../io/interfaces/index.ts';
 import type { NodeStart } from '../../protocol/index.ts';
 
-/** Records the starts of this node and the latest start of each peer, and saves them in the data directory. */
+/**
+ * Records each start (boot) of this node and the latest start of each peer, and saves them in the
+ * data directory.
+ */
 export class BootHistory {
   readonly #store: StartsStore;
   readonly #onError: (error: unknown) => void;
   #own: readonly NodeStart[];
   readonly #peers: Map<NodeId, NodeStart>;
-  /** Starts that were unconfirmed when the peer connected. Such a peer has promised nothing until it sends a frame. */
+  /**
+   * The starts of peers that were still waiting for startup confirmation when they connected. They
+   * are not recorded yet, because such a peer has not voted or acknowledged anything until it sends
+   * a frame.
+   */
   readonly #pending = new Map<NodeId, NodeStart>();
-  /** Peers whose new start is not durable here yet. */
+  /** Peers whose latest start has not been saved to this node's disk yet. */
   readonly #unsaved = new Set<NodeId>();
   #nextHeartbeatMs = 0;
   #saving: Promise<void> = Promise.resolve();
   #isStopped = false;
 
-  /** `onError` receives every error of a save, except for a full disk. */
+  /** `onError` receives every error from saving the history, except for a full disk. */
   constructor(store: StartsStore, onError: (error: unknown) => void) {
     this.#store = store;
     this.#onError = onError;
@@ -25,8 +32,8 @@ export class BootHistory {
   }
 
   /**
-   * The starts of this node, as far as they are durable. A peer that learnt of more would take the data directory for
-   * an older copy after a restart.
+   * The starts of this node that are saved on disk. Only these may be reported: if a peer knew of
+   * more, the data directory would look like an outdated copy after a restart.
    */
   get own(): readonly NodeStart[] {
     return this.#own;
@@ -45,7 +52,9 @@ export class BootHistory {
     return this.#unsaved.has(peer);
   }
 
-  /** Holds a peer's unconfirmed start in memory, without recording it. */
+  /**
+   * Remembers, in memory only, the start of a peer that is still waiting for startup confirmation.
+   */
   setPending(peer: NodeId, start: NodeStart): void {
     this.#pending.set(peer, start);
   }
@@ -66,7 +75,10 @@ export class BootHistory {
     if (this.#peers.get(peer)?.nonce === start.nonce) this.#peers.set(peer, start);
   }
 
-  /** Counts a heartbeat of this node if one is due and the node is active. Calls `onDurable` once it is saved. */
+  /**
+   * Increments the heartbeat count of this node's current start, if a heartbeat is due and the node
+   * is active. Calls `onDurable` once the count is saved.
+   */
   tick(nowMs: number, isActive: boolean, onDurable: () => void): void {
     if (nowMs < this.#nextHeartbeatMs) return;
     const isFirst = this.#nextHeartbeatMs === 0;
@@ -91,7 +103,10 @@ export class BootHistory {
     return this.#saving;
   }
 
-  /** Queues a save, and resolves with true if it succeeded. On a full disk, the peers' starts wait for a later save. */
+  /**
+   * Queues a write of the history, and resolves with true if it succeeded. On a full disk, the
+   * peers' starts are saved by a later write.
+   */
   #save(next?: readonly NodeStart[]): Promise<boolean> {
     if (this.#isStopped) return Promise.resolve(false);
     const saved = this.#saving.then(async () => {

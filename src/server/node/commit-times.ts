@@ -3,7 +3,10 @@ import type { ClusterTime, LogIndex } from '../../base/index.ts';
 /** A cluster time and the wall-clock time at the same moment. */
 export type ClockPair = { readonly clusterMs: number; readonly wallMs: number };
 
-/** The clock pair that applies to entries from index `from` onwards. */
+/**
+ * The cluster time and wall-clock time used to convert the timestamps of entries from index `from`
+ * onwards.
+ */
 type ClockRecord = ClockPair & { readonly from: LogIndex };
 
 /**
@@ -36,8 +39,8 @@ export class CommitTimes {
   }
 
   /**
-   * Returns the clock pair for the entry at `index`. It is valid for all later entries before
-   * `upto`.
+   * Returns the pair of cluster time and wall-clock time for the entry at `index`. It is valid for
+   * all later entries before `upto`.
    */
   at(index: LogIndex): { readonly clock: ClockPair | null; readonly upto: number } {
     const next = this.#records.findIndex(({ from }) => from > index);

@@ -30,9 +30,14 @@ export type ComponentOwner = {
   /** Called when the first entry of a new term has been applied. */
   readonly termApplied: (term: Term) => void;
   readonly membershipApplied: (membership: Membership, at: Position) => void;
-  /** Called when this node's state has diverged. The node must stop serving clients. */
+  /**
+   * Called when this node's tree differs from the majority's. The node must stop serving clients.
+   */
   readonly diverged: () => void;
-  /** Called when peers know of later starts of this node than its data directory records. */
+  /**
+   * Called when the data directory turns out to be an outdated copy: peers know of later starts of
+   * this node than it records.
+   */
   readonly olderCopy: () => void;
   /**
    * Called when the disk fails or an invariant is violated. The node must not acknowledge anything

@@ -27,8 +27,8 @@ export type Divergence = {
  */
 export type DigestComparison = {
   /**
-   * Set if this node has diverged, with the latest index that shows it. The node then stops serving
-   * and fetches another node's state.
+   * Set if this node's digest differs from the majority's, with the latest index at which it does.
+   * The node then stops serving and fetches another node's state.
    */
   readonly diverged: Divergence | null;
   /** Other members whose reported digests differ from the majority's. */

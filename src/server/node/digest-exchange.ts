@@ -9,10 +9,13 @@ type DigestMessage = Extract<NodeMessage, { kind: 'digest' }>;
 
 const allAgree: DigestComparison = { diverged: null, outvoted: [], dispute: null };
 
-/** Reports arrive one at a time, so a dispute counts only after it has lasted this many rounds. */
+/**
+ * Digests arrive from one node at a time, so a disagreement among voters counts only after this
+ * many comparison rounds.
+ */
 const disputeRoundsMin = 3;
 
-/** The number of agreed points that are sent to readers of the log feed. */
+/** How many of the digests that a majority agrees on are sent to readers of the log feed. */
 const agreedMax = 8;
 
 /**
@@ -25,12 +28,13 @@ export class DigestExchange {
   readonly #deps: CommonDeps;
   readonly #points = new DigestPoints();
   /**
-   * The latest claim of each other member. Claims of former members are dropped in the next round.
+   * The digests that each other member last reported. Those of former members are dropped in the
+   * next comparison round.
    */
   readonly #claims = new Map<NodeId, DigestClaim>();
   /** Peers that have not been sent this round's digests yet. */
   readonly #due = new Set<NodeId>();
-  /** The number of claims that this node has made since it started. */
+  /** How many digest reports this node has created since it started. */
   #claimCount = 0;
   #nextRoundAtMs = 0;
   #comparison: DigestComparison = allAgree;
@@ -42,7 +46,10 @@ export class DigestExchange {
     this.#deps = deps;
   }
 
-  /** The latest comparison. It includes a dispute only after the dispute has persisted. */
+  /**
+   * The result of the latest comparison. It includes a disagreement without a majority only after
+   * that has lasted several rounds.
+   */
   get judgement(): DigestComparison {
     const { dispute } = this.#comparison;
     return dispute === null || this.#disputeRounds >= disputeRoundsMin
@@ -50,7 +57,7 @@ export class DigestExchange {
       : { ...this.#comparison, dispute: null };
   }
 
-  /** The latest few points on which a majority of voters agrees. */
+  /** The latest few digests, with their log indexes, on which a majority of voters agrees. */
   get agreed(): readonly DigestPoint[] {
     return this.#agreed;
   }
@@ -124,8 +131,8 @@ export class DigestExchange {
   }
 
   /**
-   * Logs disputes and diverged peers whenever they change. `Quarantine` logs this node's own
-   * divergence.
+   * Logs disagreements among voters and peers with a diverged tree, whenever they change.
+   * `Quarantine` logs this node's own divergence.
    */
   #log(): void {
     const { outvoted, dispute } = this.judgement;

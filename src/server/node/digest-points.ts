@@ -3,7 +3,10 @@ import type { TreeState } from '../../core/tree/index.ts';
 import { formatStateDigest } from '../../core/tree/index.ts';
 import type { DigestPoint } from '../../protocol/index.ts';
 
-/** For each of these powers of two, the digests at its latest two multiples are retained. */
+/**
+ * Exponents of two. For each resulting power, the digests at the latest two log indexes that are
+ * multiples of it are retained.
+ */
 const exponents = [6, 8, 10, 12, 14, 16, 18, 20] as const;
 const pointsPerExponent = 2;
 
@@ -17,10 +20,11 @@ export const digestEveryEntries = 2 ** exponents[0];
 const eagerEveryEntries = 2 ** exponents[1];
 
 /**
- * Retains this node's digests at selected indexes, for comparison with other nodes. Nodes are
- * rarely at the same index at the same time, so the points are indexes that every node passes.
- * Under load, small multiples are replaced quickly, while large ones last long enough for a lagging
- * node. In an idle cluster, the common point is the current index.
+ * Retains this node's digests at selected log indexes, called points, for comparison with other
+ * nodes. Nodes are rarely at the same index at the same time, so the points are round indexes that
+ * every node passes. Under load, multiples of small powers of two are replaced quickly, while those
+ * of large ones last long enough for a lagging node. In an idle cluster, the common point is the
+ * current index.
  */
 export class DigestPoints {
   readonly #multiples = exponents.map((): (DigestPoint | LazyPoint)[] => []);
@@ -29,8 +33,8 @@ export class DigestPoints {
 
   /** Records a checkpoint. Call when the applied index is a multiple of `digestEveryEntries`. */
   passed(state: TreeState): void {
-    // Most digests are never requested. A lazy point retains the tree until its digest is needed or
-    // two later points replace it.
+    // Most digests are never requested, so computing them is deferred. The tree is retained until
+    // its digest is needed or two later checkpoints replace it.
     const isEager = state.appliedIndex % eagerEveryEntries === 0;
     const point = isEager ? toDigestPoint(state) : new LazyPoint(state);
     exponents.forEach((exponent, i) => {
@@ -48,7 +52,7 @@ export class DigestPoints {
     this.#samples = [toDigestPoint(state), ...this.#samples].slice(0, pointsPerExponent);
   }
 
-  /** Returns at most `limits.digestPointsMax` points, latest first and one per index. */
+  /** Returns at most `limits.digestPointsMax` digests, latest first and one per log index. */
   all(): readonly DigestPoint[] {
     const byIndex = new Map<LogIndex, DigestPoint>();
     for (const points of [this.#samples, ...this.#multiples]) {
@@ -59,7 +63,7 @@ export class DigestPoints {
     return [...byIndex.values()].sort((a, b) => b.index - a.index).slice(0, limits.digestPointsMax);
   }
 
-  /** Discards all points. Call when the tree is replaced. */
+  /** Discards all digests. Call when the tree is replaced. */
   clear(): void {
     for (const kept of this.#multiples) kept.length = 0;
     this.#samples = [];
@@ -72,7 +76,7 @@ const toDigestPoint = (state: TreeState): DigestPoint => ({
   digest: formatStateDigest(state),
 });
 
-/** A point whose digest is computed on first use. */
+/** The digest of the tree at one log index, computed on first use. */
 class LazyPoint {
   readonly index: LogIndex;
   #state: TreeState | null;

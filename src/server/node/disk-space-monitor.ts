@@ -20,7 +20,7 @@ export class DiskSpaceMonitor {
   #checkAtMs: number;
   #transferAtMs = 0;
   #isTransferring = false;
-  /** True if no voter has taken over since the disk filled up. */
+  /** True if no other voter has taken over leadership since the disk filled up. */
   #hasNoSuccessor = false;
   #stopped = false;
 

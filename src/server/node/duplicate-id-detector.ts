@@ -7,23 +7,32 @@ const staleLinkMs = (limits.peerQuietTimesMax + 1) * limits.peerQuietMs + limits
 /** Detects that another process runs under this node's id, from a copy of its data directory. */
 export class DuplicateIdDetector {
   readonly #awakeMs: () => number;
-  /** Peers that have a link to this node's id at another address, or have that id: when each first and last reported it. */
+  /**
+   * The peers that have reported another node with this node's id, or are that node, with the times
+   * of their first and last report.
+   */
   readonly #sightings = new Map<NodeId, { readonly sinceMs: number; readonly lastMs: number }>();
-  /** The unconfirmed duplicate that this node last had a link to, and whether the duplicate must yield. */
+  /**
+   * The last node with the same id that connected while still waiting for startup confirmation, and
+   * whether it must give up the id.
+   */
   #rival: { readonly nonce: string; readonly yields: boolean } | null = null;
 
   constructor(awakeMs: () => number) {
     this.#awakeMs = awakeMs;
   }
 
-  /** True if a peer has reported a duplicate for longer than a dead link can look alive. */
+  /**
+   * True if a peer has reported another node with this id for too long to be explained by a stale
+   * link.
+   */
   get isCertain(): boolean {
     return [...this.#sightings.values()].some(
       ({ sinceMs, lastMs }) => lastMs - sinceMs >= staleLinkMs,
     );
   }
 
-  /** True if a peer has reported a duplicate recently. */
+  /** True if a peer has recently reported another node with this id. */
   get isSuspected(): boolean {
     const nowMs = this.#awakeMs();
     return [...this.#sightings.values()].some(({ lastMs }) => nowMs - lastMs < staleLinkMs);
@@ -33,7 +42,10 @@ export class DuplicateIdDetector {
     this.#rival = { nonce, yields };
   }
 
-  /** Records whether `peer` reports a duplicate. `ownNonce` identifies the current start of this node. */
+  /**
+   * Records whether `peer` reports another node with this id. `ownNonce` identifies the current
+   * start of this node.
+   */
   observe(peer: NodeId, report: StartsReport | null, ownNonce: string): void {
     if (report === null || !report.isElsewhere) {
       this.#sightings.delete(peer);
@@ -42,7 +54,8 @@ export class DuplicateIdDetector {
     const nowMs = this.#awakeMs();
     const nonce = report.waitingElsewhere?.nonce;
     const rival = this.#rival?.nonce === nonce ? this.#rival : null;
-    // If both duplicates are unconfirmed, only one of them must yield.
+    // If both nodes with this id are still waiting for startup confirmation, only one of them must
+    // give up the id.
     const otherYields = nonce !== undefined && (rival?.yields ?? nonce < ownNonce);
     const sinceMs = otherYields ? nowMs : (this.#sightings.get(peer)?.sinceMs ?? nowMs);
     this.#sightings.set(peer, { sinceMs, lastMs: nowMs });

@@ -13,7 +13,9 @@ type ForwardHistory = {
   highest: number;
 };
 
-/** A batch that was proposed to the core and has no receipt yet. */
+/**
+ * A forwarded batch that was proposed to the Raft core, which has not yet accepted or rejected it.
+ */
 export type PendingForward = { readonly from: NodeId; readonly term: Term; readonly batch: number };
 
 /** The number of batches per node that are tracked. Older batches are treated as duplicates. */
@@ -58,7 +60,10 @@ export class ForwardTracker {
     this.#pending.set(ref, forward);
   }
 
-  /** Removes and returns the forwarded batch that the receipt `ref` belongs to. */
+  /**
+   * Removes and returns the forwarded batch that was proposed to the Raft core under the reference
+   * `ref`.
+   */
   closed(ref: number): PendingForward | null {
     const open = this.#pending.get(ref) ?? null;
     this.#pending.delete(ref);

@@ -6,7 +6,10 @@ const commitWaitMs = limits.tickMs;
 const gatherWaitMs = 2;
 /** With fewer concurrent commands than this, a batch never waits for more. */
 const concurrencyMin = 16;
-/** A batch is complete once it has this fraction of the observed concurrency. */
+/**
+ * A batch stops waiting once it has this fraction of the commands that were recently pending at the
+ * same time.
+ */
 const completeFraction = 0.9;
 /**
  * A batch with this many commands or bytes justifies its own loop iteration. The next batch can be
@@ -53,7 +56,8 @@ export class GroupCommit {
     const isEnough = isFull || isComplete || bytes >= fullBatchBytes;
     const goes = isEnough && (isFull || waiting >= inFlight);
     if (!goes && !this.#isLate(inFlight, nowMs)) return false;
-    // Do not wait again for clients that did not come back.
+    // The wait timed out, so lower the expected concurrency instead of waiting again for clients
+    // that sent no further request.
     if (!isEnough) this.#concurrency = all;
     this.#heldAtMs = null;
     this.#flushedAtMs = nowMs;

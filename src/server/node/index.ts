@@ -2,11 +2,10 @@
 // reads, watches and leases. Start at `Node` for the API and at `Loop` for the order of saving,
 // sending and applying. `Replica` is the variant that is not a member. All I/O goes through
 // `io/interfaces`, so the simulator runs this code unchanged.
-//
 // Invariants: loop iterations never overlap (N1); a write's waiter is called exactly once, after
-// the entry is applied or has failed (N2); every queue is bounded (N3); a node on an older copy of
-// its data directory stays out of Raft (N5, N6); a diverged state is frozen until it is replaced
-// (C1, C2); a lease never ends early (L1, L2, L5); a restore never reissues a key (K2).
+// the entry is applied or has failed (N2); every queue is bounded (N3); a node on an outdated copy
+// of its data directory stays out of Raft (N5, N6); a diverged state is frozen until it is replaced
+// (C1, C2); a lease never expires early (L1, L2, L5); a restore never reissues a unique key (K2).
 export type { EventWatcher, PastEvent, PinStep } from '../../core/watch/index.ts';
 export type { ClientNode } from './client-node.ts';
 export type { NodeCounts } from './counters.ts';

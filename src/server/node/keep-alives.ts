@@ -123,8 +123,8 @@ export class KeepAlives {
   }
 
   /**
-   * Returns the longest length of the leases. A later response is useless, and a later retry would
-   * extend the leases of a dead holder.
+   * Returns the duration of the longest of these leases. A response after that time is useless, and
+   * a retry after it would extend the leases of a client that may be dead.
    */
   #longestMs(leases: readonly LeaseId[]): number {
     const { state } = this.#deps.applier;

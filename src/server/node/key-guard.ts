@@ -1,4 +1,5 @@
-// Withholds `short` keys that a restore from the backup would issue again (K2).
+// Holds back unique keys of the `short` form while a restore from the current backup would issue
+// them a second time (K2).
 import { ClusterError, limits } from '../../base/index.ts';
 import { baseName, keySpaceFile } from '../../core/paths/index.ts';
 import {
@@ -19,9 +20,11 @@ type CeilingMark = { readonly index: number; ceiling: number };
 type GuardedSpace = {
   next: number;
   skip: number;
-  /** Keys below this one are safe to issue; -1 if the backup is not known to contain the space. */
+  /**
+   * Keys below this one are safe to issue; -1 if the backup is not known to contain this key space.
+   */
   ceiling: number;
-  /** Changes that are not known to be in the backup, in log order. */
+  /** The changes to this key space that are not known to be in the backup, in log order. */
   marks: CeilingMark[];
 };
 
@@ -41,34 +44,35 @@ export type KeyGuardDeps = {
   readonly clock: Clock;
   readonly appliedIndex: () => number;
   readonly heldMax: number;
-  /** Requests an upload now instead of at the next interval. */
+  /** Requests a backup upload now instead of at the next interval. */
   readonly expedite: () => void;
 };
 
 /**
- * The maximum number of marks per space. Beyond it, every second mark is dropped, which can only
- * delay a reply.
+ * The maximum number of changes that are tracked per key space until they are backed up. Beyond it,
+ * every second one is dropped, which can only delay a reply.
  */
 const marksMax = 32;
 const expediteEveryMs = 1000;
 
 /**
- * A restore continues a `short` space at its stored `next` plus its `skip`. The guard tracks that ceiling for each space
- * and holds back replies above it. It never changes the replicated state.
+ * Prevents a restore from reissuing unique keys. After a restore, a key space of the `short` form
+ * continues at the backed-up `next` plus its `skip`. The guard tracks that ceiling for each key
+ * space and holds back replies with keys above it. It never changes the replicated state.
  */
 export class KeyGuard {
   readonly #deps: KeyGuardDeps;
   readonly #spaces = new Map<string, GuardedSpace>();
-  /** Spaces that have marks. */
+  /** Key spaces with changes that are not known to be in the backup. */
   readonly #unsaved = new Map<string, GuardedSpace>();
-  /** Unsaved spaces that have used at least half of their skip. */
+  /** Key spaces that have issued at least half of the keys that a restore would skip. */
   readonly #low = new Map<string, GuardedSpace>();
   #held: HeldReply[] = [];
   #hasHeld = false;
   #storedIndex = 0;
   /**
-   * When the wait for a needed upload started, or `null` if no upload is needed. Reset whenever the
-   * backup advances.
+   * When the wait for a needed backup upload started, or `null` if no upload is needed. Reset
+   * whenever the backup advances.
    */
   #waitingSinceMs: number | null = null;
   #expeditedAtMs = 0;
@@ -77,7 +81,10 @@ export class KeyGuard {
     this.#deps = deps;
   }
 
-  /** The space whose keys will be rejected first, once the backup has stalled for a while. */
+  /**
+   * The key space that will run out of safe keys first. `null` unless the backup has stalled for a
+   * while.
+   */
   get atRisk(): KeysAtRisk | null {
     const [first] = this.#low;
     if (first === undefined || this.#stalledMs < limits.backupKeysAlarmMs) return null;
@@ -89,14 +96,17 @@ export class KeyGuard {
     return this.#waitingSinceMs === null ? 0 : this.#deps.clock.now() - this.#waitingSinceMs;
   }
 
-  /** Starts over from a snapshot. Earlier ceilings are dropped, since a skipped entry may have lowered a skip. */
+  /**
+   * Resets the guard from a snapshot. Earlier ceilings are dropped, since an entry that the
+   * snapshot covers may have lowered a key space's `skip`.
+   */
   load(state: KeySpaceState, index: number): void {
     for (const map of [this.#spaces, this.#unsaved, this.#low]) map.clear();
     for (const [path] of extractKeySpaces(state).files.entries())
       this.changed(baseName(path), state, index);
   }
 
-  /** Entry `index` may have changed the space `name`. */
+  /** Updates the ceiling of the key space `name`, which entry `index` may have changed. */
   changed(name: string, { files }: KeySpaceState, index: number): void {
     const file = files.get(keySpaceFile(name));
     const stored = file === undefined ? null : parseKeySpace(file.body);
@@ -105,7 +115,7 @@ export class KeyGuard {
     const ceiling = next + skip;
     const space = this.#spaces.get(name) ?? { next, skip, ceiling: -1, marks: [] };
     if (skip < space.skip) {
-      // The backup may receive the lower skip at any moment.
+      // The lower `skip` may reach the backup at any moment, so lower the earlier ceilings now.
       for (const earlier of [space, ...space.marks]) {
         earlier.ceiling = Math.min(earlier.ceiling, ceiling);
       }
@@ -120,7 +130,10 @@ export class KeyGuard {
     this.#expediteIfNeeded();
   }
 
-  /** The backup contains every change through `index`. */
+  /**
+   * Records that the backup contains every change through `index`, and releases the replies that
+   * are now safe.
+   */
   stored(index: number): void {
     if (index <= this.#storedIndex) return;
     this.#storedIndex = index;
@@ -151,12 +164,18 @@ export class KeyGuard {
     return this.#held.length >= heldMax ? overloaded('requests for keys', heldMax) : null;
   }
 
-  /** Whether the request is for `short` keys and no copier has reported yet, as is normal just after a start. */
+  /**
+   * Returns true if the request is for keys of the `short` form and the backup's progress is still
+   * unknown, as is normal just after startup.
+   */
   #needsReport({ count, form, space }: TakeKeys): boolean {
     return this.#storedIndex === 0 && count > 0 && (form === 'short' || this.#spaces.has(space));
   }
 
-  /** Calls `propose` after the first report. A timeout before the proposal leaves no gap in the keys. */
+  /**
+   * Calls `propose` once the backup's progress is known. If the request times out before then, it
+   * has consumed no keys.
+   */
   #postpone({ space }: TakeKeys, waiter: ProposalWaiter, propose: () => void): void {
     const { clock, heldMax } = this.#deps;
     if (this.#held.length >= heldMax)
@@ -175,7 +194,7 @@ export class KeyGuard {
     this.#expediteIfNeeded();
   }
 
-  /** Wraps `waiter` so that it receives keys only once they are safe. */
+  /** Wraps `waiter` so that it receives keys only once a restore could no longer reissue them. */
   #guard({ space }: TakeKeys, waiter: ProposalWaiter): ProposalWaiter {
     const { appliedIndex, clock } = this.#deps;
     const failed: ProposalWaiter['failed'] = (error) => waiter.failed(error);
@@ -233,7 +252,8 @@ export class KeyGuard {
   }
 
   #expediteIfNeeded(): void {
-    // Until the first report after a start, every space looks unsaved.
+    // Until the backup's progress is first reported after startup, no key space appears to be
+    // backed up.
     const isInformed = this.#storedIndex > 0 || this.#hasHeld;
     if (this.#waitingSinceMs !== null || this.#low.size === 0 || !isInformed) return;
     this.#waitingSinceMs = this.#deps.clock.now();

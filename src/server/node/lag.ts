@@ -5,7 +5,7 @@ type LeaderView = Pick<RaftView, 'role' | 'last' | 'commitIndex' | 'progress'>;
 
 /** Measures how long one log index has trailed another that keeps advancing. */
 class LagTimer {
-  /** The leading index at `#goalAtMs`. */
+  /** The value that the advancing index had at `#goalAtMs`. */
   #goal: LogIndex = noIndex;
   #goalAtMs: number;
   #sinceMs: number;

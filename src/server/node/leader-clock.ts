@@ -9,14 +9,14 @@ export class LeaderClock {
   #base: ClusterTime = noTime;
   #sinceMs: number | null = null;
   /**
-   * The highest stamp issued in this leadership. It is needed because a stall that is detected late
-   * moves `awakeMs` back.
+   * The highest timestamp issued since this node became leader. It is needed because a stall that
+   * is detected late moves `awakeMs` back.
    */
   #highest: ClusterTime = noTime;
 
   /**
-   * Continues from `last`. Call when this node becomes leader, or finds later stamps in the log.
-   * `awakeMs` excludes its own stalls.
+   * Continues the cluster time from `last`. Call when this node becomes leader, or finds later
+   * timestamps in the log. `awakeMs` is monotonic time without this node's stalls.
    */
   lead(last: ClusterTime, awakeMs: number): void {
     if (this.#sinceMs !== null && last <= this.now(awakeMs)) return;

@@ -6,15 +6,20 @@ type DeadlineRecorderDeps = Pick<CommonDeps, 'owner' | 'clock' | 'awakeMs'>;
 /** Called once: with `null` when the deadlines are applied, or with the reason why they may not be. */
 export type RecordCallback = (error: ClusterError | null) => void;
 
-/** Leases in one log entry: applying it takes a few milliseconds. */
+/**
+ * The maximum number of leases in one log entry. Applying such an entry takes a few milliseconds.
+ */
 const leasesPerEntryMax = 512;
-/** Entries that are proposed together. */
+/** The maximum number of entries that are proposed together, as one round. */
 const entriesPerRoundMax = 16;
-/** Minimum time between rounds. It bounds the entries of many separate keep-alives. */
+/**
+ * The minimum time between rounds of proposals, which limits how many entries frequent keep-alives
+ * can cause.
+ */
 const roundIntervalMs = 10;
 
 type DeadlineRequest = {
-  /** When each lease may end at the earliest, in `awakeMs`. */
+  /** The earliest time at which each lease may expire, on the `awakeMs` clock. */
   readonly ends: ReadonlyMap<LeaseId, number>;
   readonly recorded: RecordCallback;
 };
@@ -27,7 +32,10 @@ export class DeadlineRecorder {
   readonly #deps: DeadlineRecorderDeps;
   readonly #term: Term;
   readonly #voidError: () => ClusterError;
-  /** Keep-alives have clients waiting, so they do not queue behind the first deadlines of 100,000 leases. */
+  /**
+   * Requests from keep-alives. Clients are waiting for them, so they must not queue behind the
+   * initial deadlines of, say, 100,000 leases.
+   */
   readonly #urgent: DeadlineRequest[] = [];
   readonly #background: DeadlineRequest[] = [];
   #isBusy = false;
@@ -44,7 +52,10 @@ export class DeadlineRecorder {
     return !this.#isBusy;
   }
 
-  /** With no `ends`, the entry only carries the cluster time. */
+  /**
+   * Writes the expiry times in `ends` to the log. If `ends` is empty, the entry only records the
+   * current cluster time.
+   */
   record(
     ends: DeadlineRequest['ends'],
     priority: 'urgent' | 'background',
@@ -95,7 +106,10 @@ export class DeadlineRecorder {
   }
 }
 
-/** Moves requests out of `queue` and merges them into `ends`, until the round is full. */
+/**
+ * Moves requests out of `queue` and merges them into `ends`, up to the number of leases that are
+ * proposed together.
+ */
 function take(queue: DeadlineRequest[], ends: Map<LeaseId, number>): DeadlineRequest[] {
   let count = 0;
   for (const request of queue) {

@@ -36,8 +36,8 @@ type Leadership = {
   /** The same moment in cluster time. */
   readonly sinceTime: ClusterTime;
   /**
-   * When each lease expires, in `awakeMs`. Inherited leases are missing until their first
-   * keep-alive.
+   * When each lease expires, on the `awakeMs` clock. Leases granted under earlier leaders are
+   * missing until their first keep-alive.
    */
   readonly ends: Map<LeaseId, number>;
   readonly queue: LeaseQueue;
@@ -49,13 +49,16 @@ type Leadership = {
   /** Leases whose expiry was proposed. No client may be told that they are still alive (L2). */
   readonly ending: Set<LeaseId>;
   readonly recorder: DeadlineRecorder;
-  /** Until then, in `awakeMs`, a lease with a deadline may exist, so the log must keep up with the cluster time. */
+  /**
+   * Until this time, on the `awakeMs` clock, a lease with a deadline may exist, so the leader must
+   * periodically write the cluster time to the log.
+   */
   stampUntilMs: number;
 };
 
 /**
- * The approximate maximum of files, and the maximum of leases, that one entry expires, so that
- * other requests can run in between.
+ * Limits how many leases, and roughly how many files, one log entry expires, so that other requests
+ * can run in between.
  */
 const filesPerEntryMax = 256;
 const leasesPerEntryMax = 256;
@@ -64,14 +67,14 @@ const entriesMax = 4;
 /** The maximum number of leases to check before yielding to other work. */
 const checksMax = 2048;
 /**
- * The maximum number of inherited leases to queue before yielding. Queueing 100,000 at once takes
- * half a second.
+ * The maximum number of leases from earlier leaders to queue before yielding. Queueing 100,000 at
+ * once takes half a second.
  */
 const inheritBatchMax = 1024;
 /**
- * A single-file lease is granted or renewed, and then its file is written; each step takes at most
- * `limits.requestTimeoutMs`. A lease that has no file after that is unused, for example because its
- * client disconnected in between.
+ * A lease meant for a single file is first granted or renewed, and the file is written afterwards.
+ * Each step takes at most `limits.requestTimeoutMs`. If the lease still has no file after both, it
+ * is unused, for example because its client disconnected in between.
  */
 const unusedMsMax = 2 * limits.requestTimeoutMs;
 /**
@@ -80,13 +83,18 @@ const unusedMsMax = 2 * limits.requestTimeoutMs;
 const retryMs = 1000;
 
 /**
- * Decides on the leader when leases end. The exact ends are in memory; long leases also have a deadline in the log.
+ * Decides on the leader when leases expire. The exact expiry times are kept in memory; long leases
+ * also have a deadline in the log.
  *
- * L1: a lease ends one length after its last keep-alive or after this leader began to lead, whichever is later, in
- * steady time without the leader's stalls, unless its deadline comes first. So it never ends before its holder, which
- * counts from when it sent the keep-alive, considers it lost. L2: a keep-alive is answered after a barrier round that
- * began after it arrived, in the same term, and not once the expiry was proposed. L5: no response promises more time
- * than the lease's deadline leaves.
+ * L1: a lease expires one lease length after its last keep-alive or after this leader was elected,
+ * whichever is later, unless its deadline comes first. Time is monotonic and excludes the leader's
+ * stalls. So a lease never expires before its client, which counts from sending the keep-alive,
+ * considers it lost.
+ *
+ * L2: the leader responds to a keep-alive only after a read barrier that started after its arrival,
+ * in the same term, and never renews a lease whose expiry was proposed.
+ *
+ * L5: no response promises time beyond the lease's deadline.
  */
 export class Leases {
   readonly #deps: LeasesDeps;
@@ -126,7 +134,8 @@ export class Leases {
     const nowMs = this.#deps.awakeMs();
     const endMs = nowMs + lease.lengthMs;
     leadership.ends.set(id, endMs);
-    // The delay lets many grants share one entry, and spares it for leases that are released at once.
+    // Delay writing the deadline, so that many grants share one log entry and leases that are
+    // released immediately need none.
     leadership.queue.add(id, this.#lacksDeadline(lease) ? nowMs + this.#slackMs / 5 : endMs);
   }
 
@@ -196,7 +205,7 @@ export class Leases {
       if (this.#lacksDeadline(lease)) ends.set(id, endMs);
       if (this.#needsStamps(lease)) leadership.stampUntilMs = nowMs + 2 * checkIntervalMsMax;
     }
-    // After a failure, the next check of these leases retries.
+    // If the write fails, it is retried when these leases are next checked.
     if (ends.size > 0 || this.#isStampDue(leadership, nowMs)) {
       leadership.recorder.record(ends, 'background', () => {});
     }
@@ -207,8 +216,9 @@ export class Leases {
   }
 
   /**
-   * How far a renewal's deadline lies beyond the lease's end, so that frequent keep-alives share one entry; and how far
-   * the log of an idle cluster may lag behind the cluster time. 5 s by default.
+   * How far a renewal's deadline in the log lies beyond the lease's expiry, so that frequent
+   * keep-alives share one entry. Also how far the last timestamp in an idle cluster's log may lag
+   * behind the cluster time. 5 s by default.
    */
   get #slackMs(): number {
     return this.#longMs / 12;
@@ -218,7 +228,7 @@ export class Leases {
     return this.#deps.timing.longLeaseMsMin ?? limits.longLeaseMsMin;
   }
 
-  /** Whether the lease has a deadline or is to get one. */
+  /** Returns true if the lease has a deadline in the log, or is long enough to need one. */
   #isLong({ deadline, lengthMs }: Lease): boolean {
     const { behaviourVersion } = this.#deps.applier.state;
     return deadline !== null || (lengthMs >= this.#longMs && behaviourVersion >= deadlinesVersion);
@@ -228,21 +238,31 @@ export class Leases {
     return lease.deadline === null && this.#isLong(lease);
   }
 
-  /** A client's session alone does not keep an idle cluster writing: nothing waits for it to expire. */
+  /**
+   * Returns true if the lease requires the cluster time to be written to the log periodically. A
+   * session without files does not, because nothing waits for it to expire, and an idle cluster
+   * should not write.
+   */
   #needsStamps(lease: Lease): boolean {
     const isBareSession =
       lease.session !== null && !isSingleFileLease(lease) && lease.files.size === 0;
     return !isBareSession && this.#isLong(lease);
   }
 
-  /** The next leader continues from the time of the last entry, so time since then would not count for any deadline. */
+  /**
+   * Returns true if the cluster time should be written to the log now. The next leader continues
+   * from the last entry's timestamp, so any time after it would not count towards lease deadlines.
+   */
   #isStampDue({ recorder, stampUntilMs }: Leadership, nowMs: number): boolean {
     const { applier, clusterTime } = this.#deps;
     if (nowMs >= stampUntilMs || !recorder.isIdle) return false;
     return clusterTime() - applier.state.clusterTime >= this.#slackMs;
   }
 
-  /** Returns the current leadership, discarding the state of one that has ended. */
+  /**
+   * Returns the lease state for the current term as leader, and discards the state of a term that
+   * has ended.
+   */
   #current(): Leadership | null {
     const term = this.#deps.leadingTerm;
     if (this.#leadership !== null && this.#leadership.term !== term) this.#leadership = null;
@@ -273,7 +293,7 @@ export class Leases {
     this.#deps.clock.soon(() => this.#inherit(leadership, leases));
   }
 
-  /** The lease, unless it is gone or its expiry was proposed. */
+  /** Returns the lease, unless it no longer exists or its expiry was proposed. */
   #live(leadership: Leadership, id: LeaseId): Lease | undefined {
     const lease = this.#lease(id);
     if (lease === undefined || leadership.ending.has(id)) return undefined;
@@ -289,12 +309,15 @@ export class Leases {
     }
   }
 
-  /** The ends that must be in the log before the response (L5). */
+  /**
+   * Returns the expiry times that must be written to the log before the keep-alive is answered
+   * (L5).
+   */
   #toRecord(leadership: Leadership, ids: readonly LeaseId[], renew: boolean): Map<LeaseId, number> {
     const { applier, awakeMs, clusterTime } = this.#deps;
     const ends = new Map<LeaseId, number>();
     const [nowMs, time] = [awakeMs(), clusterTime()];
-    // Time passes until the response, and clients take less than the full length for a lease of an earlier epoch.
+    // The margin covers the time until the response is sent.
     const marginMs = this.#slackMs / 5;
     for (const id of ids) {
       const lease = this.#live(leadership, id);
@@ -310,10 +333,9 @@ export class Leases {
   }
 
   /**
-   * Returns how long the lease lasts from `requestedMs`, under this leader and any later one, or 0 if
-   * it is gone.
-   *
-   * @param recordedEndMs  the end that was committed for this request.
+   * Returns how long the lease lasts from `requestedMs`, under this leader and any later one, or 0
+   * if it no longer exists.
+   * @param recordedEndMs  the expiry time that was committed to the log for this request.
    */
   #remainingMs(
     leadership: Leadership,
@@ -323,11 +345,13 @@ export class Leases {
   ): number {
     const lease = this.#live(leadership, id);
     if (lease === undefined) return 0;
-    // A keep-alive that arrived later may have moved the end, but it is not confirmed yet.
+    // Cap at the lease's length: a later keep-alive may have extended the lease, but its read
+    // barrier has not completed yet.
     const leftMs = Math.min(lease.lengthMs, getExpiryMs(leadership, lease) - requestedMs);
     let recordedMs = leftMs;
     if (recordedEndMs !== undefined) recordedMs = recordedEndMs - requestedMs;
-    // From now, not from `requestedMs`: a successor may have started to count right after the barrier.
+    // Count from now, not from `requestedMs`, because a new leader may have started counting right
+    // after the read barrier.
     else if (lease.deadline !== null) recordedMs = lease.deadline - this.#deps.clusterTime();
     return Math.max(1, Math.floor(Math.min(leftMs, recordedMs)));
   }

@@ -59,7 +59,7 @@ export class Liveness {
     if (this.#lastHeard.has(peer)) this.#record(peer, nowMs);
   }
 
-  /** A slow message to or from `peer` made progress. */
+  /** Records that a message that is slow to transfer to or from `peer` made progress. */
   progressed(peer: NodeId, nowMs: number): void {
     if (!this.#lastHeard.has(peer)) return;
     this.#record(peer, nowMs);

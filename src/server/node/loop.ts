@@ -72,7 +72,7 @@ export class Loop {
       // Ignore a leadership transfer: the leader is either out of disk space too, or will find
       // another successor.
       if (message.kind === 'timeoutNow' && diskSpace.isFull) continue;
-      // The leader will resend the entries.
+      // Dropping the request is safe, because the leader will resend the entries.
       if (message.kind === 'appendRequest' && this.#mustWait(message.entries)) continue;
       if (message.kind !== 'snapshot') this.offer({ kind: 'message', from, boot, message });
       else void snapshotReceiver.arrived(from, boot, message);
@@ -80,7 +80,10 @@ export class Loop {
     for (const message of nodeMessages) this.#nodeMessage(from, boot, message);
   }
 
-  /** A slow message to or from `peer` made progress, which restarts the timeouts that wait for that peer. */
+  /**
+   * Restarts the timeouts that wait for `peer`, because a message that is slow to transfer to or
+   * from it made progress.
+   */
   linkProgress(peer: NodeId, direction: Direction): void {
     const { clock, liveness, snapshotReceiver, starts } = this.#components;
     if (!starts.acceptsFrames(peer)) return;
@@ -174,8 +177,9 @@ export class Loop {
         // A small batch is already written at this point. Apply entries while the disk syncs.
         this.#apply();
         await saving;
-        // Step this before any input that arrived meanwhile. If a truncation came in between, this
-        // report would confirm entries that the truncation replaced (etcd's async append ABA).
+        // Report the save to the core before any input that arrived meanwhile. If a truncation came
+        // in between, the report would confirm entries that the truncation replaced (the ABA
+        // problem of etcd's asynchronous appends).
         core.step({ kind: 'persisted', through: out.persist.through });
       }
       this.#afterPersist(out);
@@ -212,11 +216,13 @@ export class Loop {
   }
 
   /**
-   * Dispatches the core's receipts and notices, and sends its requests or leaves them for `#apply`.
+   * Dispatches the Raft core's results for submitted requests (receipts) and its state change
+   * notices. Sends its peer requests, or leaves them for `#apply`.
    */
   #beforePersist(out: Output): void {
     const { core, changes, writes, clock, outbox, snapshotSender } = this.#components;
-    // Receipts go first, because a notice may already report how a transfer ended.
+    // Handle receipts first, because a notice may already report the outcome of a leadership
+    // transfer that a receipt accepts.
     for (const receipt of out.receipts) {
       if (receipt.ref < 0) changes.receipt(receipt, core);
       else writes.receipt(receipt, clock.now());

@@ -22,7 +22,7 @@ type PendingChange = {
   input: Input | null;
   /** The log position of the change, once the core has appended it. */
   at: { readonly first: LogIndex; readonly term: Term } | null;
-  /** True once the core has accepted the transfer. */
+  /** True once the Raft core has accepted the leadership transfer. */
   underWay: boolean;
 };
 
@@ -46,7 +46,7 @@ export class MembershipChanges {
     deadlineMs: number,
     createInput: (ref: number) => Input,
   ): { ref: number; done: Promise<void> } {
-    // Positive references belong to proposals.
+    // Use negative references, since positive ones identify proposals.
     const ref = --this.#ref;
     const done = new Promise<void>((resolve, reject) => {
       const state = { input: createInput(ref), at: null, underWay: false };
@@ -82,7 +82,10 @@ export class MembershipChanges {
     }
   }
 
-  /** Settles the changes that end with this membership. Call when it is applied to the tree. */
+  /**
+   * Resolves or rejects the pending changes that this membership completes. Call when it is applied
+   * to the tree.
+   */
   applied(membership: Membership, at: Position): void {
     if (isJoint(membership)) return;
     for (const [ref, { at: appended, resolve, reject }] of this.#waiting) {

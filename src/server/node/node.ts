@@ -149,7 +149,10 @@ export class Node {
     this.#superseded = reason === null ? null : new ClusterError('ERR_SUPERSEDED', reason);
   }
 
-  /** Passes a report of this node's copier to the key guard and to the other members. */
+  /**
+   * Passes the progress reported by this node's backup copier to `KeyGuard` and to the other
+   * members.
+   */
   copierReported(progress: BackupProgress | null): void {
     if (this.#shutdownPhase !== 'stopped') this.#components.backup.reported(progress);
   }
@@ -324,20 +327,21 @@ export class Node {
 
   /**
    * Returns false while this node's state differs from the majority's, or its data directory is an
-   * older copy. `propose`, `read` and `whenRevision` then fail with ERR_CONDEMNED, and callers must
-   * not pass results of `view`, `viewAt`, `pastEvent` or `watch` to clients.
+   * outdated copy. `propose`, `read` and `whenRevision` then fail with ERR_CONDEMNED, and callers
+   * must not pass results of `view`, `viewAt`, `pastEvent` or `watch` to clients.
    */
   serves(): boolean {
     return this.#components.quarantine.divergence === null && !this.#components.starts.isOlderCopy;
   }
 
   /**
-   * Decides how to recover from an older copy of the data directory. Pass `isStuck` if the other
+   * Decides how to recover when the data directory is an outdated copy. Pass `isStuck` if the other
    * members cannot elect a leader.
    */
   olderCopyPlan(isStuck = false): OlderCopyPlan {
     const { starts, peers, clock } = this.#components;
-    // The local log may not list any of the members whose reports are needed.
+    // Dial the members that peers have reported, because an outdated log may list none of the
+    // current ones.
     if (starts.isOlderCopy) peers.set(starts.membership.addresses, clock.now());
     return starts.plan(isStuck);
   }
@@ -393,8 +397,8 @@ export class Node {
   }
 
   /**
-   * Stops the loop for good, and reconnects so that peers learn of the older copy from the
-   * handshake.
+   * Stops the loop permanently, and reconnects so that the handshake tells peers that this data
+   * directory is outdated.
    */
   #onOlderCopy(): void {
     void this.#loop.stop();

@@ -100,8 +100,8 @@ export class Notifications {
   }
 
   /**
-   * Notifies the owner of the cluster's lineage when it is first known, and whenever it or the
-   * behaviour version changes.
+   * Notifies the node's owner when the cluster's id and epoch (its lineage) are first known, and
+   * whenever they or the behaviour version change.
    */
   stateChanged({ lineage, behaviourVersion }: TreeState): void {
     const known = this.#lineage;

@@ -1,7 +1,7 @@
 import type { NodeId, Term } from '../../base/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
 
-/** How a node recovers when its data directory is an older copy. */
+/** How a node recovers when its data directory is an outdated copy. */
 export type OlderCopyPlan =
   /** The cluster does not need this node, so it leaves and rejoins under a new id. */
   | { readonly kind: 'leave' }

@@ -13,11 +13,11 @@ import type {
 } from '../../io/interfaces/index.ts';
 import type { BackupProgress } from '../../protocol/index.ts';
 
-/** The copier that runs beside this node. */
+/** The component on this node that uploads to the backup store. */
 export type LocalCopier = {
-  /** Passes on what the copier of another member reported. */
+  /** Passes on the backup progress that another member reported. */
   readonly peerReported: (progress: BackupProgress) => void;
-  /** Requests an upload now instead of at the next interval. */
+  /** Requests a backup upload now instead of at the next interval. */
   readonly expedite: () => void;
 };
 
@@ -50,7 +50,7 @@ export type NodeOptions = {
   readonly eventSeconds: number;
   /** The node writes a snapshot when the log has grown by this many bytes since the last one. */
   readonly snapshotEveryBytes: number;
-  /** Log bytes to retain before a snapshot, for lagging followers. */
+  /** How many log bytes before a snapshot's position are retained for lagging followers. */
   readonly logKeptBytes: number;
   /** How many applied entries share one buffer. Default: `limits.packedEntries`. */
   readonly packedEntries?: number;
@@ -59,7 +59,10 @@ export type NodeOptions = {
   readonly memory?: MemoryBudget;
   /** True if the node was started with addresses of other nodes. */
   readonly hasPeerAddresses?: boolean;
-  /** The log receives only committed entries, so the node applies all of it at start, without a leader. */
+  /**
+   * True if the log receives only committed entries. The node then applies all of them at startup,
+   * without waiting for a leader.
+   */
   readonly isLogCommitted?: boolean;
   /** Overrides the default timing, for slow links or simulated time. */
   readonly timing?: Timing;
@@ -80,7 +83,7 @@ export type NodeDeps = {
   readonly logger: Logger;
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
-  /** If omitted, the node treats this start as its first and only one. */
+  /** Stores the boot history. If omitted, the node treats this start as its first and only one. */
   readonly starts?: StartsStore;
   readonly links: PeerLinks;
   /**
@@ -106,13 +109,13 @@ export type NodeEvents = {
   /** A peer reports that this node was removed. The owner must confirm that with another node. */
   readonly onRemovalNotice: (by: NodeId, membershipAt: Position) => void;
   /**
-   * Peers know of later starts of this node than its data directory records, so it has stopped
-   * participating. Called once.
+   * The data directory is an outdated copy: peers know of later starts of this node than it
+   * records. The node has stopped participating. Called once.
    */
   readonly olderCopy: () => void;
   /**
-   * Called when the cluster's lineage is first known, and whenever it or the behaviour version
-   * changes.
+   * Called when the cluster's id and epoch (its lineage) are first known, and whenever they or the
+   * behaviour version change.
    */
   readonly lineageKnown: (lineage: Lineage) => void;
 };

@@ -71,8 +71,8 @@ export class Peers {
   }
 
   /**
-   * Drops removed members whose time is up. With `shouldRedial`, also reconnects so that peers send
-   * their start reports again.
+   * Stops dialling removed members once their grace period has passed. With `shouldRedial`, also
+   * reconnects so that peers send their boot histories again.
    */
   expire(nowMs: number, shouldRedial = false): void {
     if (shouldRedial) this.redial();

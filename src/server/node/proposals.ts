@@ -68,8 +68,8 @@ export class Proposals {
 
   /**
    * Each boot has its own range of batch numbers; see `Proposals.take`. Sequence numbers start at
-   * `firstN`, which should be random, since an older copy of a data directory can repeat a boot
-   * number.
+   * `firstN`, which should be random, since a node on an outdated copy of its data directory can
+   * repeat a boot number.
    */
   constructor(
     bounds: ProposalBounds,

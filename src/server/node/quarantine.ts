@@ -16,14 +16,14 @@ export type QuarantineDeps = CommonDeps & {
 };
 
 /**
- * How many rounds one node is asked for a snapshot before the next is tried. It may have to write
- * the snapshot first.
+ * How many times one node is asked for a snapshot before the next node is tried. It may have to
+ * write the snapshot first.
  */
 const requestsPerSource = 5;
 /**
  * A diverged node may have the longest log, in which case no other node can be elected. After this
- * many rounds without a leader it may campaign anyway. If it wins, it transfers leadership
- * immediately.
+ * many digest comparison rounds without a leader it may campaign anyway. If it wins, it transfers
+ * leadership immediately.
  */
 const leaderlessRoundsMax = Math.ceil((2 * limits.requestTimeoutMs) / limits.digestEveryMs);
 

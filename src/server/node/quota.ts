@@ -29,7 +29,10 @@ export type QuotaDeps = Pick<CommonDeps, 'id' | 'memory'> & {
   readonly applier: { readonly state: TreeState };
 };
 
-/** A full cluster still lets each session have this many unacknowledged responses, so that it can delete. */
+/**
+ * When the quota is reached, each session may still have this many unacknowledged responses, so
+ * that its client can delete files.
+ */
 const repliesWhenFull = 4;
 
 export class Quota {
@@ -66,7 +69,8 @@ export class Quota {
     for (const member of listMembers(membership)) {
       const bytes =
         member === id ? memory.quotaBytes : parseQuota(files.get(nodeFile(member, 'quota'))?.body);
-      // All nodes name the same member when several have the smallest quota.
+      // Break ties by id, so that all nodes name the same member when several have the smallest
+      // quota.
       if (bytes > this.#bytes || (bytes === this.#bytes && member > this.#limitedBy)) continue;
       this.#bytes = bytes;
       this.#limitedBy = member;
@@ -99,7 +103,10 @@ export class Quota {
     return mustWait ? tooMuchPending(reserved) : bytes;
   }
 
-  /** The leader's check of a forwarded batch: the follower may lag, or run a release without a quota. */
+  /**
+   * Returns true if the leader must reject a forwarded batch. The follower's own check is not
+   * enough: it may lag, or run a release without a quota.
+   */
   rejectsForwarded(commands: readonly Uint8Array[]): boolean {
     const { state } = this.#deps.applier;
     const used = treeUsage(state);
@@ -122,7 +129,11 @@ export class Quota {
     );
   }
 
-  /** Deletes need sessions, so these get a reserve on top of whatever filled the quota, which may be leases. */
+  /**
+   * Records how much memory leases and sessions used when the quota was reached. Clients need
+   * sessions to delete files, so sessions get a reserve above that amount, even if leases filled
+   * the quota.
+   */
   #noteLeaseBytes(): void {
     const { state } = this.#deps.applier;
     this.#leaseBytesWhenFull =
@@ -136,7 +147,11 @@ export class Quota {
     return Math.max(2 * limits.valueBytesMax, this.#bytes / 16);
   }
 
-  /** Reporting `failing` or `draining` enlarges an instance's file. If that failed, gateways would keep using it. */
+  /**
+   * Returns the memory limit for `command`. Updates of a registered service instance get extra
+   * room: reporting `failing` or `draining` enlarges its file, and if that write failed, gateways
+   * would keep using the instance.
+   */
   #limitFor(command: Command): number {
     const isReport = updatesInstance(this.#deps.applier.state, command);
     return isReport ? this.#bytes + 2 * this.#margin : this.#bytes;
@@ -160,7 +175,10 @@ function updatesInstance(state: TreeState, command: Command | Operation): boolea
 export const mayGrow = (command: Command): boolean =>
   grows(command) || (command.kind === 'grant' && command.window === fileLeaseWindow);
 
-/** Operators can overwrite these files; a malformed one is ignored until its node publishes it again. */
+/**
+ * Parses the quota that a node published in its `quota` file. Operators can overwrite the file; a
+ * malformed value is ignored until the node publishes it again.
+ */
 function parseQuota(body: Uint8Array | undefined): number {
   const text = body === undefined || body.length > 15 ? '' : decodeUtf8(body);
   return /^[1-9][0-9]*$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY;

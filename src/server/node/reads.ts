@@ -21,7 +21,9 @@ export class Reads {
    * Barriers in flight, indexed by the reference given to the core. Completed barriers are `null`.
    */
   readonly #inFlight = new Ring<{ waiting: readonly PendingRead[] }>(1);
-  /** Barriers that a quorum has confirmed and that wait for the tree, sorted by index. */
+  /**
+   * Read barriers that a quorum has confirmed but whose index is not applied yet, sorted by index.
+   */
   #confirmed: ConfirmedBarrier[] = [];
   #count = 0;
 

@@ -44,8 +44,8 @@ export const outcomeError = (sent: boolean, timeoutMs: number): ClusterError =>
       );
 
 /**
- * Returns true if the command can add data to the tree, not just to the log. Slots are exempt, so
- * that operators can always change them.
+ * Returns true if the command can add data to the tree, not just to the log. The voter slots in
+ * /ctl/cal are exempt, so that operators can always change them.
  */
 export function grows(command: Command): boolean {
   switch (command.kind) {
@@ -67,7 +67,10 @@ export function grows(command: Command): boolean {
   }
 }
 
-/** Batches below this size cannot outrun a snapshot, so a full log still accepts them. */
+/**
+ * Smaller batches cannot grow the log faster than a snapshot is written, so they are accepted even
+ * while the log is at its size limit.
+ */
 const largeBatchBytes = 16 * 1024;
 
 export const isLargeBatch = (sizes: readonly number[]): boolean =>

@@ -33,7 +33,10 @@ export type Upstream = {
   readonly relay: (command: Uint8Array) => Promise<Uint8Array>;
   /** Resolves with the cluster's revision at some moment after the call. */
   readonly revision: () => Promise<number>;
-  /** See `LeaseWaiter`. */
+  /**
+   * Resolves with the remaining time of each lease in ms, and renews the leases if `renew` is true.
+   * See `LeaseWaiter`.
+   */
   readonly leftOf: (leases: readonly LeaseId[], renew: boolean) => Promise<readonly number[]>;
 };
 
@@ -43,7 +46,7 @@ export type SourceStatus = {
   readonly via: readonly NodeId[];
   readonly leader: NodeId | null;
   readonly committed: Position;
-  /** The maximum age of the source's state, as reported at `atMs`. */
+  /** How stale the source node's state may be, as reported at `atMs`. */
   readonly ageMs: number | null;
   readonly atMs: number;
 };
@@ -81,7 +84,7 @@ export class Replica extends Node {
     this.#source = sourceStatus;
     if (sourceStatus === null || sourceStatus.ageMs === null) return;
     const { index, term } = sourceStatus.committed;
-    // Never move back: a later report with a higher age does not invalidate an earlier one.
+    // Keep the later time, since a report with a higher age does not invalidate an earlier report.
     this.#freshAtMs = Math.max(this.#freshAtMs, sourceStatus.atMs - sourceStatus.ageMs);
     const beat = { kind: 'heartbeat', term, commit: index, newest: index, round: 0 } as const;
     this.#fresh.heard(beat, this.#freshAtMs);

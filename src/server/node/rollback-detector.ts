@@ -1,6 +1,7 @@
-// Detects that the data directory is an older copy of itself, such as a restored volume, a snapshot of a virtual machine
-// or the result of `cp`. Every node records the latest start of each peer, and peers exchange these records first on
-// every link. A restarted node takes no part in Raft until enough peers have confirmed its start.
+// Detects that the data directory is an outdated copy, such as a restored volume, a snapshot of a
+// virtual machine or the result of `cp`. Every node records the latest start (boot) of each peer,
+// and peers exchange these records in a start report on every new link. A restarted node takes no
+// part in Raft until enough peers have confirmed that they know of no later start.
 import {
   type BootNumber,
   isMember,
@@ -21,21 +22,24 @@ import type { OlderCopyPlan } from './older-copy-plan.ts';
 import { lacksStart, mergeStarts, parseStartsReport, ranLast } from './start-lists.ts';
 import { StartupConfirmation } from './startup-confirmation.ts';
 
-/** Exchanges start reports with peers, and decides from them whether this node may take part in Raft. */
+/**
+ * Exchanges boot histories (start reports) with peers, and decides from them whether this node's
+ * data directory is current, so that it may take part in Raft.
+ */
 export class RollbackDetector {
   readonly #deps: CommonDeps;
   readonly #history: BootHistory;
   readonly #confirmation: StartupConfirmation;
   readonly #duplicates: DuplicateIdDetector;
-  /** The latest report from each peer, or `null` if its protocol version has no reports. */
+  /** The latest start report from each peer, or `null` if its protocol version has none. */
   readonly #reports = new Map<NodeId, StartsReport | null>();
   /**
    * The address from which each peer reported, which may differ from its address in the membership.
    */
   readonly #reportedFrom = new Map<NodeId, string>();
   /**
-   * Peers whose last handshake came from an older copy, and whether a frame from a later start has
-   * arrived since.
+   * Peers that had an outdated data directory at their last handshake. The value is true if a frame
+   * from a later boot of that peer has arrived since.
    */
   readonly #olderPeers = new Map<NodeId, boolean>();
 
@@ -49,7 +53,10 @@ export class RollbackDetector {
     this.#confirmation = new StartupConfirmation(deps.id, mustWait);
   }
 
-  /** True once enough peers have confirmed this start, so that the core may send and receive. */
+  /**
+   * True once enough peers have confirmed that the data directory is current, so that the Raft core
+   * may send and receive.
+   */
   get takesPart(): boolean {
     return this.#confirmation.phase === 'active';
   }
@@ -66,7 +73,10 @@ export class RollbackDetector {
     return this.takesPart && !this.#history.isUnsaved(peer);
   }
 
-  /** The members that have yet to confirm this start, or `null` if the node is not waiting. */
+  /**
+   * The members that have yet to confirm that the data directory is current, or `null` if the node
+   * is not waiting.
+   */
   get waitsFor(): NodeId[] | null {
     if (!this.#confirmation.isUnconfirmed) return null;
     return this.#confirmation.missing(this.#others(this.membership));
@@ -81,7 +91,7 @@ export class RollbackDetector {
     return encodeStartsReport({
       own: this.#history.own,
       yours: this.#history.peers.get(peer) ?? null,
-      // A copy may use the same address as the original node.
+      // A node on a copied data directory may use the same address as the original node.
       isElsewhere: isElsewhere || this.#olderPeers.get(peer) === true,
       waitingElsewhere: isElsewhere ? this.#history.pendingStart(peer) : null,
       isOlderCopy: this.isOlderCopy,
@@ -124,8 +134,8 @@ export class RollbackDetector {
         );
       }
       const known = this.#history.peers.get(peer);
-      // Skip the check for the same start, since a later heartbeat may have arrived first on
-      // another link.
+      // Skip the check if the peer has not restarted, since a later heartbeat count may have
+      // arrived first on another link.
       if (known !== undefined && newest.nonce !== known.nonce && lacksStart(report.own, known)) {
         this.#olderPeers.set(peer, false);
         return `data directory: node ${peer} runs on an older copy, which lacks its start ${known.boot}`;
@@ -148,8 +158,8 @@ export class RollbackDetector {
   }
 
   /**
-   * Revokes the confirmation of a peer whose last link has closed. It may learn of a later start
-   * before it reconnects.
+   * Discards the startup confirmation from a peer whose last link has closed. The peer may learn of
+   * a later start of this node before it reconnects.
    */
   unlinked(peer: NodeId): void {
     this.#confirmation.revoke(peer);
@@ -161,8 +171,8 @@ export class RollbackDetector {
   }
 
   /**
-   * At the moment this node becomes active, returns the number of members that gave no reliable
-   * confirmation. Otherwise returns `null`.
+   * Activates the node once enough peers have confirmed its start. At that moment, returns the
+   * number of members that gave no reliable confirmation; otherwise returns `null`.
    */
   tick(nowMs: number): number | null {
     this.#history.tick(nowMs, this.takesPart, () => this.#sendHeartbeat());
@@ -186,7 +196,8 @@ export class RollbackDetector {
     const missing = this.#confirmation.missing(others);
     // Peers must record this start before they receive any other message from it.
     this.#sendHeartbeat();
-    // A peer that resumed from an older copy itself may have lost its record of this node.
+    // A peer that itself resumed from an outdated data directory may have lost its record of this
+    // node's starts.
     const suspectPeers = others.filter((id) => this.#reports.get(id)?.isInDoubt === true);
     return new Set([...missing, ...suspectPeers]).size;
   }
@@ -199,7 +210,7 @@ export class RollbackDetector {
     return this.#confirmation.shouldAskAgain(nowMs);
   }
 
-  /** Decides how to recover from an older copy of the data directory. */
+  /** Decides how to recover when the data directory is an outdated copy. */
   plan(isStuck: boolean): OlderCopyPlan {
     const { id } = this.#deps;
     const membership = this.membership;
@@ -211,14 +222,15 @@ export class RollbackDetector {
       return report !== undefined && !(report?.isOlderCopy || report?.isInDoubt);
     };
     const voters = this.#others(membership).filter((other) => isVoter(membership, other));
-    // A voter on an undetected copy uses an earlier membership, in which it may need this node's
-    // vote.
+    // Another voter may run on an outdated data directory that was not detected. It then uses an
+    // earlier membership, in which it may need this node's vote.
     const theirs = voters.flatMap((voter) => this.#reports.get(voter)?.membership ?? []);
     const needingVote = isStuck ? theirs.filter((candidate) => isVoter(candidate, id)) : [];
     const isNeeded = [membership, ...needingVote].some(
       (candidate) => !hasQuorum(candidate, isIntact),
     );
-    // An overruled node would be overruled again if it resumed.
+    // If the other voters have discarded entries that are committed here, resuming would only run
+    // into the same conflict again.
     if (this.#confirmation.isOverruled || !isMember(membership, id) || !isNeeded)
       return { kind: 'leave' };
     const unheard = voters.filter((other) => !this.#reports.has(other));
@@ -298,7 +310,7 @@ export class RollbackDetector {
   #hasForgottenVoters({ membership, membershipAt }: StartsReport): boolean {
     const { core, id } = this.#deps;
     const { outgoing, voters } = core.membership;
-    // A node with a suspect log already relies on the other voters' logs.
+    // A node that knows it may have lost entries already relies on the other voters' logs.
     const isSure = core.view().suspect === null;
     const isAlone = isSure && outgoing === null && voters.length === 1 && voters[0] === id;
     const areOthers =
@@ -331,8 +343,8 @@ export class RollbackDetector {
   }
 
   /**
-   * Returns true if this copy ran more recently than the other unconfirmed copy. A higher term
-   * shows later participation.
+   * Returns true if this node ran more recently than the other node with the same id, when both are
+   * waiting for startup confirmation. A higher term shows later participation.
    */
   #isNewerThan({ own, term }: StartsReport): boolean {
     const { term: ours } = this.#deps.core;

@@ -7,7 +7,7 @@ import type { Clock } from '../../io/interfaces/index.ts';
  * millisecond.
  */
 const stepsPerClockRead = 8;
-/** The cost of starting or resuming a task. */
+/** The cost of starting or resuming a task, in steps. */
 const taskSteps = 8;
 
 /**
@@ -32,7 +32,10 @@ export class Slice {
     return this.#isOver;
   }
 
-  /** How much was used, where 1 is a whole slice. A slow step can make it more. */
+  /**
+   * How much of the budget was used, where 1 is a whole time slice. A slow step can take it above
+   * 1.
+   */
   get used(): number {
     const time = (this.#clock.now() - this.#startMs) / limits.scanSliceMs;
     return Math.max(time, this.#steps / this.#stepsMax);
@@ -47,7 +50,7 @@ export class Slice {
     }
   }
 
-  /** Advances `scan` by at least one step, until it returns or the slice is over. */
+  /** Advances `scan` by at least one step, until it returns or the time slice is used up. */
   run<T>(scan: Scan<T>): IteratorResult<number, T> {
     for (;;) {
       const step = scan.next();
@@ -59,12 +62,21 @@ export class Slice {
   }
 }
 
-/** Work that can pause. `slice` returns true if more remains, and must handle its own exceptions. */
+/**
+ * Work that can pause. `slice` runs it for one time slice and returns true if more remains. It must
+ * handle its own exceptions.
+ */
 export type Task = { readonly slice: (slice: Slice) => boolean };
 
-/** The tasks of one connection. They take turns within that connection's share of the time. */
+/**
+ * The task queue of one connection. Its tasks take turns within that connection's share of the
+ * time.
+ */
 export type Lane = {
-  /** Runs the first slice of `task` at once if the lane is idle and the iteration has time left. */
+  /**
+   * Queues `task`. Runs its first time slice immediately if the queue is empty and this event loop
+   * iteration has time left.
+   */
   readonly start: (task: Task) => void;
   /** Like `start`, but never runs anything before it returns. */
   readonly enqueue: (task: Task) => void;
@@ -72,16 +84,17 @@ export type Lane = {
 };
 
 /**
- * Runs reads in slices, so that none holds the event loop. In one iteration, new tasks of idle lanes get
- * `limits.scanSlices` slices, and lanes with unfinished tasks get as many, round-robin. So a short
- * read does not queue behind long ones, and a lane with many tasks gets no more time than one with a single task.
+ * Runs reads in time slices, so that none blocks the event loop. Each connection has a task queue,
+ * called a lane. In one event loop iteration, new tasks on empty lanes get `limits.scanSlices`
+ * slices, and lanes with unfinished tasks get as many, round-robin. So a short read does not wait
+ * behind long ones, and a connection with many tasks gets no more time than one with a single task.
  */
 export class Scheduler {
   readonly #clock: Clock;
   readonly #sliceSteps: number;
-  /** Lanes with unfinished tasks, in the order of their next slices. */
+  /** The task queues of connections with unfinished tasks, in the order in which they run next. */
   readonly #waiting = new Set<Set<Task>>();
-  /** Slices that new tasks have used in this iteration. */
+  /** The time slices that new tasks have used in this event loop iteration. */
   #startedSlices = 0;
   #isRunning = false;
   #isScheduled = false;
@@ -115,7 +128,9 @@ export class Scheduler {
     this.#schedule();
   }
 
-  /** Gives one slice to a lane, and returns how much of it was used. */
+  /**
+   * Runs one time slice for a connection's task queue, and returns how much of the slice was used.
+   */
   #run(tasks: Set<Task>): number {
     const slice = new Slice(this.#clock, this.#sliceSteps);
     this.#isRunning = true;
@@ -153,7 +168,10 @@ export class Scheduler {
   }
 }
 
-/** Runs `scan` in `lane`. Exactly one callback is called, unless the returned function cancels it first. */
+/**
+ * Runs `scan` in time slices on a connection's task queue. Exactly one callback is called, unless
+ * the returned function cancels the scan first.
+ */
 export function runScan<T>(
   lane: Lane,
   scan: Scan<T>,

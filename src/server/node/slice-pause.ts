@@ -5,8 +5,8 @@ import type { Clock } from '../../io/interfaces/index.ts';
 const probeIterations = 3;
 const idleMs = 0.1;
 /**
- * On a busy node, the pause lasts this many slice lengths. It is shorter if something is waiting
- * for the background work.
+ * On a busy node, background work pauses for this many times the length of its time slice. The
+ * pause is shorter if something is waiting for the work.
  */
 const pauseSlices = 15;
 const pauseSlicesIfAwaited = 3;

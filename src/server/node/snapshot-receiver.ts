@@ -53,9 +53,12 @@ export class SnapshotReceiver {
   readonly #deps: SnapshotReceiverDeps;
   #transfer: IncomingTransfer | null = null;
   #received: ReceivedSnapshot | null = null;
-  /** The Raft message for the received snapshot, to be stepped in the next iteration. */
+  /**
+   * The Raft message for the received snapshot, to be passed to the core in the next loop
+   * iteration.
+   */
   #input: Input | null = null;
-  /** True if that message was stepped in the current iteration. */
+  /** True if the snapshot's Raft message was passed to the core in the current loop iteration. */
   #isStepped = false;
   /** True from just before a transfer starts until its sink is finished or aborted. */
   #active = false;
@@ -78,7 +81,10 @@ export class SnapshotReceiver {
     return this.#active || this.#received !== null;
   }
 
-  /** This node cannot catch up, because the snapshot that it needs does not fit into its memory. */
+  /**
+   * True if this node cannot catch up, because the snapshot that it needs does not fit into its
+   * memory.
+   */
   get isTooLarge(): boolean {
     return this.#tooLarge !== null && this.#deps.applier.applied.index < this.#tooLarge;
   }
@@ -140,8 +146,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Discards a snapshot that was stepped in the previous iteration, whether or not it was
-   * installed.
+   * Discards a snapshot that was passed to the core in the previous loop iteration, whether or not
+   * it was installed.
    */
   settle(): void {
     if (this.#isStepped && this.#input === null) this.#received = null;

@@ -39,7 +39,10 @@ class SnapshotStream {
   /** The snapshot being sent, once it is open. */
   meta: SnapshotMeta | null = null;
   acked = 0;
-  /** The follower reported progress in a slow message since this was last reset. */
+  /**
+   * True if the follower has reported that a slow message is still arriving, since this flag was
+   * last reset.
+   */
   isMoving = false;
   ended = false;
   done: Promise<void> = Promise.resolve();

@@ -28,23 +28,27 @@ type SnapshotWriteStats = {
 type LogMark = { readonly index: LogIndex; readonly bytes: number };
 
 /**
- * The maximum number of marks per snapshot interval. Marks locate the start of the retained log.
+ * How often the log's size and last index are sampled between two snapshots, at most. The samples
+ * locate the start of the log to retain.
  */
 const marksPerSnapshot = 256;
 
 /**
- * A follower that is receiving a snapshot pins up to this many snapshot intervals of log, plus the
- * size of its snapshot. If more is written meanwhile, its link is too slow for the log and it can
- * never catch up.
+ * For a follower that is receiving a snapshot, the log is retained up to this many snapshot
+ * intervals plus the size of that snapshot. If more is written meanwhile, its link is too slow and
+ * it can never catch up.
  */
 const pinnedSnapshotsMax = 4;
 
-/** A tree that has shrunk to half, and by at least this much, is written at once. */
+/**
+ * A snapshot is written immediately if the tree has shrunk to half its size and by at least this
+ * many bytes.
+ */
 const shrunkBytesMin = 2 * 1024 * 1024;
 
 /**
- * Attempts per snapshot on a full disk: as is, after deleting old log segments, and after releasing
- * the reserve.
+ * Attempts per snapshot on a full disk: the initial one, one after deleting old log segments, and
+ * one after deleting the reserve file.
  */
 const attemptsMax = 3;
 
@@ -111,7 +115,10 @@ export class SnapshotWriter {
     return this.#bytesThrough(this.#deps.applier.applied.index) - this.#coveredBytes;
   }
 
-  /** Writes have outrun the running snapshot. Only its end frees the log's memory, so large writes must wait. */
+  /**
+   * True if the log has grown too large while a snapshot is being written. The log's memory is only
+   * freed when the snapshot finishes, so large writes must wait.
+   */
   get isLogFull(): boolean {
     return this.busy && this.tailBytes >= this.#deps.memory.logBytes;
   }
@@ -140,8 +147,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * The store can hold only one unfinished snapshot, and a diverged state must not become a
-   * snapshot.
+   * True if a snapshot may be started. The store can hold only one unfinished snapshot, and a
+   * diverged state must not become a snapshot.
    */
   get #mayWrite(): boolean {
     const { applier, snapshotReceiver } = this.#deps;
@@ -168,7 +175,8 @@ export class SnapshotWriter {
         this.#running = null;
         this.#isCancelled = false;
         this.#isAwaited = false;
-        // The last deletes may have been applied meanwhile, and no entry may follow them.
+        // Check again now: deletes may have shrunk the tree during the write, and no further entry
+        // may arrive to trigger a check.
         if (this.#hasShrunk && this.due) this.write();
       });
   }
@@ -245,8 +253,8 @@ export class SnapshotWriter {
 
   /**
    * Writes a snapshot. On a full disk, discards the partial file and retries after deleting old log
-   * segments, then after releasing the reserve. If that fails too, schedules a later retry. Returns
-   * `null` unless the snapshot is durable.
+   * segments, then after deleting the reserve file. If that fails too, schedules a later retry.
+   * Returns `null` unless the snapshot is durable.
    */
   async #writeWithRetry(state: TreeState, meta: SnapshotMeta): Promise<SnapshotWriteStats | null> {
     const { log, clock, logger } = this.#deps;
@@ -280,8 +288,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * Saves a diverged state, on a best-effort basis. A store without a disk, or with enough saved
-   * states, declines it.
+   * Saves a diverged state for diagnosis, on a best-effort basis. The store declines if it has no
+   * disk or has reached its limit of saved states.
    */
   async #saveDiverged(state: TreeState, meta: SnapshotMeta): Promise<void> {
     const { clock, logger, snapshotStore } = this.#deps;

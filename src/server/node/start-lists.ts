@@ -1,10 +1,10 @@
-// Compares the lists of starts that two data directories record.
+// Compares the boot histories (lists of node starts) of two data directories.
 import { ClusterError } from '../../base/index.ts';
 import { decodeStartsReport, type NodeStart, type StartsReport } from '../../protocol/index.ts';
 
 /**
- * Returns true if the starts `own` do not include `known`, which means that the data directory is
- * an older copy.
+ * Returns true if the boot history `own` does not include the start `known`, which means that the
+ * data directory is an outdated copy.
  */
 export function lacksStart(own: readonly NodeStart[], known: NodeStart): boolean {
   const [oldest] = own;
@@ -18,8 +18,9 @@ const ranSinceCopy = (own: readonly NodeStart[], theirs: readonly NodeStart[]): 
   own.slice(0, -1).some((start) => lacksStart(theirs, start));
 
 /**
- * Returns true if the copy with `own` should survive: it has run since the copy was made, or it
- * wins the tie-break by nonce.
+ * Decides between two copies of a data directory. Returns true if the one with the boot history
+ * `own` should keep the node id: it has run since the copy was made, or it wins the tie-break by
+ * nonce.
  */
 export function ranLast(own: readonly NodeStart[], theirs: readonly NodeStart[]): boolean {
   const hasRunSinceCopy = ranSinceCopy(own, theirs);
@@ -27,7 +28,7 @@ export function ranLast(own: readonly NodeStart[], theirs: readonly NodeStart[])
   return (theirs.at(-1)?.nonce ?? '') < (own.at(-1)?.nonce ?? '');
 }
 
-/** Merges both lists, sorted by boot number. */
+/** Merges two lists of node starts, sorted by boot number. */
 export function mergeStarts(own: readonly NodeStart[], known: readonly NodeStart[]): NodeStart[] {
   const all = new Map<string, NodeStart>();
   for (const start of [...own, ...known]) {

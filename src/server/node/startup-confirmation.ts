@@ -13,21 +13,24 @@ type Phase =
       readonly kind: 'waiting';
       /** Since when a quorum has confirmed the start without interruption. */
       quorumAtMs: number | null;
-      /** When the peers were last asked for their reports. */
+      /** When the peers were last asked for their boot histories. */
       requestedAtMs: number | null;
     }
   | { readonly kind: 'active' }
   | {
       readonly kind: 'olderCopy';
       readonly wasWaiting: boolean;
-      /** The other voters have discarded entries that are committed here. */
+      /** True if the other voters have discarded entries that are committed on this node. */
       readonly isOverruled: boolean;
     };
 
 /** Keeps a restarted node out of Raft until enough peers have confirmed that its data directory is current. */
 export class StartupConfirmation {
   readonly #id: NodeId;
-  /** Connected peers whose reports raised no objection on either side. */
+  /**
+   * Connected peers that have confirmed this start: the boot histories exchanged with them showed
+   * no conflict.
+   */
   readonly #confirmed = new Set<NodeId>();
   #phase: Phase;
 
@@ -102,7 +105,10 @@ export class StartupConfirmation {
     return true;
   }
 
-  /** Enters the final phase. Returns false if the node was already in it. */
+  /**
+   * Marks the data directory as an outdated copy, which is final. Returns false if it was already
+   * marked.
+   */
   markOlderCopy(isOverruled: boolean): boolean {
     const isNew = this.#phase.kind !== 'olderCopy';
     this.#phase = {

@@ -16,15 +16,15 @@ import type { Entry, Message, Position, RaftView } from '../../core/raft/index.t
 type UnheardMs = (peer: NodeId) => number | null;
 
 /**
- * Only the first commit report within this window is recorded. Beyond the maximum count, every
- * second report is dropped.
+ * Of the leader's messages with a new commit index, only the first within this window is recorded.
+ * Beyond the maximum count, every second record is dropped.
  */
 const reportWindowMs = 10;
 const reportsMax = 1024;
 
 /**
- * The longest gap between reports, as during an election, for which a commit time still counts as
- * known.
+ * The longest gap between the leader's commit index updates, as during an election, for which a
+ * commit time still counts as known.
  */
 const reportGapMsMax = 2000;
 
@@ -43,8 +43,8 @@ export class CommitTracker {
    */
   #initialCommit: LogIndex | null = null;
   /**
-   * Sorted by index and by time. The first report may already be applied; the others are not known
-   * to be.
+   * The commit indexes that the leader reported, sorted by index and by time. The first may already
+   * be applied; the others are not known to be.
    */
   #reports: CommitReport[] = [];
 

@@ -66,7 +66,9 @@ export type NodeStatus = {
   readonly boot: BootNumber;
   readonly life: NodePhase;
   readonly clusterName: string;
-  /** `null` until the first entries or a snapshot have been applied. */
+  /**
+   * The cluster's id and epoch, or `null` until the first entries or a snapshot have been applied.
+   */
   readonly lineage: Lineage | null;
   readonly raft: RaftView;
   readonly appliedIndex: LogIndex;
@@ -81,7 +83,7 @@ export type NodeStatus = {
   readonly members: Membership;
   readonly membersAt: Position;
   readonly revision: Revision;
-  /** The latest revision that is not just a node publishing its applied index. */
+  /** The latest revision, ignoring writes in which a node only publishes its applied index. */
   readonly workRevision: Revision;
   /** Every other member. */
   readonly peers: readonly PeerStatus[];
@@ -96,7 +98,10 @@ export type NodeStatus = {
   readonly diskFull: boolean;
   /** `null` if no quota applies. */
   readonly memory: MemoryStatus | null;
-  /** `null` unless a stalled backup is about to block `short` keys, or does. */
+  /**
+   * The key space that is running out of unique keys of the `short` form because the backup has
+   * stalled, or `null` if there is none.
+   */
   readonly keysAtRisk: KeysAtRisk | null;
   /** True if the node rejected the latest snapshot because it does not fit into memory. */
   readonly isSnapshotTooLarge: boolean;
@@ -108,8 +113,8 @@ export type NodeStatus = {
    */
   readonly waitsFor: readonly NodeId[] | null;
   /**
-   * True if peers know of later starts of this node than its data directory records. It does not
-   * participate until it has a new id.
+   * True if the data directory is an outdated copy: peers know of later starts of this node than it
+   * records. The node does not participate until it has a new id.
    */
   readonly isOlderCopy: boolean;
   /** `null` if this node is a member or is joining as one. */
@@ -123,7 +128,7 @@ export type MemoryStatus = {
   readonly usedBytes: number;
   /** The smallest quota of all members; on a replica, the size at which it stops reading the log. */
   readonly quotaBytes: number;
-  /** The node whose quota that is. */
+  /** The node that has the quota in `quotaBytes`. */
   readonly limitedBy: NodeId;
 };
 

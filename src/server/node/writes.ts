@@ -56,11 +56,14 @@ type ForwardedBatch = ProposalBatch & {
   readonly term: Term;
   sentAtMs: number;
   pauseMs: number;
-  /** A link with the leader has closed since it was sent. */
+  /** True if a link to the leader has closed since the batch was sent. */
   mayBeLost: boolean;
 };
 
-/** Small enough that later sequence numbers remain small integers in V8. */
+/**
+ * The upper bound for the random first sequence number. It is low enough that later numbers remain
+ * small integers in V8.
+ */
 const firstNMax = 2 ** 29;
 /** Session fields for a request without a session. */
 const withoutSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
@@ -76,7 +79,7 @@ const retryMs = limits.tickMs;
  * leader ignores duplicates. The delay doubles each time, so that a slow leader is not flooded.
  */
 const resendMs = 500;
-/** The first version of the peer protocol with the refusal `quota`. */
+/** The first version of the peer protocol with the rejection reason `quota`. */
 const quotaPeerVersion = 5;
 
 /**
@@ -194,7 +197,7 @@ export class Writes {
     return this.#groupCommit.shouldFlush(waiting, bytes, core.last.index - core.commitIndex, nowMs);
   }
 
-  /** Handles the core's receipt for a batch. */
+  /** Handles the Raft core's acceptance or rejection of a batch. */
   receipt(receipt: Receipt, nowMs: number): void {
     const forward = this.#forwards.closed(receipt.ref);
     if (forward !== null && receipt.kind === 'refused') {
@@ -271,7 +274,8 @@ export class Writes {
     this.#forwarded = this.#forwarded.filter((forwarded) => this.#proposals.isOpen(forwarded));
     for (const forwarded of this.#forwarded) {
       if (forwarded.term !== term) continue;
-      // A second copy would queue behind the first, and delay everything else on a slow link.
+      // Do not resend while the batch may still be in transit: the duplicate would queue behind it
+      // and delay everything else on a slow link.
       const waitsSinceMs = forwarded.mayBeLost
         ? forwarded.sentAtMs
         : Math.max(forwarded.sentAtMs, progressAtMs);

@@ -42,7 +42,7 @@ export class Dialler {
     this.address = deps.address;
   }
 
-  /** The hello of the connected peer. */
+  /** The hello message of the connected peer. */
   get peer(): PeerHello | null {
     return this.#link?.peer ?? null;
   }

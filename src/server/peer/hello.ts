@@ -3,7 +3,7 @@ import { formatEpoch, noBytes, sameLineage } from '../../base/index.ts';
 import type { PeerHello } from '../../protocol/index.ts';
 import { peerProtocol, peerVersionFor } from '../../protocol/index.ts';
 
-/** The node that a hello describes. */
+/** The facts about this node that go into its hello, the first message on a peer link. */
 export type HelloSource = {
   readonly nodeId: NodeId;
   readonly boot: BootNumber;
@@ -14,7 +14,10 @@ export type HelloSource = {
   readonly behaviourVersion: () => number;
 };
 
-/** Creates this node's current hello. The lineage may have become known since the previous one. */
+/**
+ * Creates this node's current hello message. The cluster's id and epoch may have become known since
+ * the previous one.
+ */
 export const createHello = (source: HelloSource, nonce: Uint8Array): PeerHello => ({
   version: peerProtocol.newest,
   oldestVersion: peerVersionFor(source.behaviourVersion()),
@@ -29,8 +32,8 @@ export const createHello = (source: HelloSource, nonce: Uint8Array): PeerHello =
 
 /**
  * Returns why two nodes cannot be peers, or `null` if they can. The reason names both values, so
- * that an operator can find the mistake. A joining node does not know its lineage yet, so only its
- * cluster name is checked.
+ * that an operator can find the mistake. A joining node does not know its cluster's id and epoch
+ * yet, so only its cluster name is checked.
  */
 export function checkHellos(mine: PeerHello, theirs: PeerHello): string | null {
   if (theirs.oldestVersion > mine.version || theirs.version < mine.oldestVersion) {

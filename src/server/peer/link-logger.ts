@@ -1,7 +1,10 @@
 import type { NodeId } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 
-/** The maximum number of remembered reasons. Beyond it, all are cleared and may be logged again. */
+/**
+ * The maximum number of failure reasons that are remembered to avoid logging them twice. Beyond it,
+ * all are cleared and may be logged again.
+ */
 const reasonsMax = 512;
 
 /**

@@ -40,7 +40,10 @@ export type Link = {
   readonly end: (reason: string) => void;
 };
 
-/** The first version of the peer protocol with start reports. */
+/**
+ * The first version of the peer protocol in which nodes exchange their boot histories (start
+ * reports) in the handshake.
+ */
 export const reportsPeerVersion = 3;
 
 /**
@@ -48,14 +51,20 @@ export const reportsPeerVersion = 3;
  * `progress`.
  */
 export type LinkEvents = {
-  /** Returns the start report to send to this peer, once both ends are authenticated. */
+  /**
+   * Returns this node's boot history (start report) to send to the peer, once both ends are
+   * authenticated.
+   */
   readonly report: (peer: PeerHello) => Uint8Array;
   /**
-   * Receives the peer's start report, or `null` if its version has none. Returns the reason to
-   * reject the link, or `null` to accept it.
+   * Receives the peer's boot history (start report), or `null` if its protocol version has none.
+   * Returns the reason to reject the link, or `null` to accept it.
    */
   readonly reported: (peer: PeerHello, report: Uint8Array | null) => string | null;
-  /** The handshake succeeded: the hellos and reports are compatible, and the secret is verified. */
+  /**
+   * The handshake succeeded: the hello messages and boot histories are compatible, and the secret
+   * is verified.
+   */
   readonly up: (link: Link) => void;
   readonly frame: (link: Link, bytes: Uint8Array) => void;
   readonly progress: (link: Link, direction: Direction) => void;

@@ -21,7 +21,7 @@ export type LinksDeps = {
    */
   readonly elsewhere: () => readonly string[];
   readonly clock: Clock;
-  /** For jitter. */
+  /** Randomises the reconnection delays. */
   readonly prng: Prng;
   readonly logger: Logger;
   /**
@@ -106,8 +106,8 @@ export class Links implements PeerLinks {
       const refusal =
         this.#events?.reported(peer.nodeId, peer.address, isElsewhere, report) ?? null;
       const { nodeId } = this.#deps;
-      // Reject a duplicate only after its report was processed, so that the node on the copied data
-      // directory can yield.
+      // Reject a peer with this node's id only after processing its boot history, so that the node
+      // on the copied data directory learns that it must give up the id.
       const isCopy = peer.nodeId === nodeId;
       return refusal ?? (isCopy ? `node id: peer has the same id as this node, ${nodeId}` : null);
     },
@@ -389,8 +389,8 @@ export class Links implements PeerLinks {
   }
 
   #checkIdentity({ nodeId }: PeerHello, address: string): string | null {
-    // Accept this node's own id for now, so that the start reports can decide which duplicate
-    // yields.
+    // Accept a peer with this node's own id for now, so that the boot histories can decide which of
+    // the two gives up the id.
     if (this.#peers.has(nodeId) || nodeId === this.#deps.nodeId) return null;
     // All members that this node knew may be gone, and their successors may not know its address.
     if (this.#isSearching && this.#deps.elsewhere().includes(address)) return null;

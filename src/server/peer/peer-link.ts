@@ -22,7 +22,7 @@ export type LinkWire = {
   readonly cut: (reason: string) => void;
 };
 
-/** Both hellos of a link, exactly as they were sent. */
+/** The hello messages from both ends of a link, exactly as they were sent. */
 export type Hellos = { readonly dialler: Uint8Array; readonly listener: Uint8Array };
 
 /** Creates and compares proofs that an end knows a secret. */
@@ -38,12 +38,13 @@ export type PeerLinkDeps = {
   readonly clock: Clock;
   readonly hello: () => PeerHello;
   /**
-   * The dialler uses the first, and the listener accepts any. If empty, there is no secret and no
-   * proofs are exchanged.
+   * One prover per accepted secret. The dialling end uses the first, and the listening end accepts
+   * any. If empty, there is no secret and no proofs are exchanged.
    */
   readonly proofs: readonly SecretProver[];
   /**
-   * Called when the dialler's proof is wrong. Returns the delay in ms before the rejection is sent.
+   * Called when the dialling end fails to prove that it knows the secret. Returns the delay in ms
+   * before the rejection is sent.
    */
   readonly wrongProof: () => number;
   /** True if this node dialled, and therefore sends its hello first. */
@@ -67,9 +68,9 @@ export class PeerLink implements Link {
   /** The encoded hellos, as sent and received. */
   #mine: Uint8Array | null = null;
   #theirs: Uint8Array | null = null;
-  /** The peer's hello, while its proof is pending. */
+  /** The peer's hello message, until the peer has proved that it knows the secret. */
   #unproven: PeerHello | null = null;
-  /** The peer's hello, while its start report is pending. */
+  /** The peer's hello message, until its boot history (start report) has arrived. */
   #unreported: PeerHello | null = null;
   #peer: PeerHello | null = null;
   /** The secret that the peer has proved it knows. */
@@ -105,7 +106,7 @@ export class PeerLink implements Link {
     return this.#matchedProver?.isOld === true;
   }
 
-  /** True if this node dialled and the other end rejected its proof. */
+  /** True if this node dialled and the other end rejected its proof of the secret. */
   get isProofRefused(): boolean {
     return this.#isProofRefused;
   }
@@ -175,7 +176,10 @@ export class PeerLink implements Link {
     this.#hasReceived = true;
   }
 
-  /** A slow message made progress. Pings and pongs may be queued behind it. */
+  /**
+   * Records that a message that is slow to transfer made progress. Pings and pongs may be queued
+   * behind it.
+   */
   progressed(direction: Direction): void {
     this.#hasReceived = true;
     if (this.isUp) this.#deps.events.progress(this, direction);

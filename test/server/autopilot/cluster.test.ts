@@ -1,5 +1,5 @@
-// Tests the membership controller in a cluster, where slots and unresponsive members drive
-// membership changes.
+// Tests the membership controller in a cluster, where the voter slots in /ctl/cal and unresponsive
+// members drive membership changes.
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { Cluster, idOf } from '../../support/cluster.ts';
@@ -34,7 +34,7 @@ test('removes an unresponsive voter, empties its slot, deletes its files, and no
   expect(cluster.voters()).toBe('AB');
 });
 
-test('removes a failed voter, but only marks the next one as down at -min-voters', async () => {
+test('removes a failed voter, but only marks a second failed voter as down once the cluster is at -min-voters', async () => {
   const cluster = await Cluster.of('ABCDE', { controller: { minVoters: 4 } });
   const leader = await cluster.newLeader();
   const [one = '', two = ''] = 'ABCDE'.replace(leader, '').split('');
@@ -52,7 +52,7 @@ test('removes a failed voter, but only marks the next one as down at -min-voters
   expect(cluster.voters()).toContain(two);
 });
 
-test('does not keep retrying the down mark if a client has blocked its path', async () => {
+test('does not keep trying to mark a voter as down if a client has blocked the path of its state file', async () => {
   const cluster = await Cluster.of('ABC', { controller: { minVoters: 3 } });
   const leader = await cluster.newLeader();
   const silent = leader === 'C' ? 'B' : 'C';
@@ -67,7 +67,7 @@ test('does not keep retrying the down mark if a client has blocked its path', as
   expect(alarms.length).toBe(1);
 });
 
-test('ignores all slots while there are too many', async () => {
+test('ignores all voter slots while there are too many of them', async () => {
   const cluster = await Cluster.of('AB');
   await cluster.attach('C');
   const slots = Array.from({ length: limits.slotsMax - 1 }, (_, i) => `/ctl/cal/${i + 2}`);

@@ -30,7 +30,7 @@ const membership = {
   ]),
 };
 
-/** A tree with slot 0 held by A and slot 1 empty, or with other slots. */
+/** Creates a tree with the given voter slots. By default, slot 0 contains A and slot 1 is empty. */
 function tree(slots: Record<string, string> = { '/ctl/cal/0': a, '/ctl/cal/1': '' }): TreeState {
   let state = emptyTree();
   const set = (path: string, body: string) => {
@@ -135,8 +135,8 @@ test('does not promote a lagging spare', async () => {
 });
 
 /**
- * Returns the transfer targets and delays over 200 s for a leader without a slot that stays leader.
- * B and C have slots.
+ * Runs for 200 s with a leader that has no voter slot but stays leader, and returns the targets and
+ * delays of its leadership transfers. B and C have slots.
  */
 async function recordTransfers(answer: () => Promise<void>) {
   const c = idOf('C');

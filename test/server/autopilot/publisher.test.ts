@@ -30,7 +30,7 @@ test('a node publishes its files once it is a member, and `writable` once it is 
   expect(cluster.body('A', file('C', 'applied'))).not.toBe(null);
 });
 
-test('a voter publishes its revision at each pulse while clients write, using one revision per pulse', async () => {
+test('a voter publishes its applied revision at each interval while clients write, using one revision each time', async () => {
   const cluster = await Cluster.of('A');
   startPublisher(cluster, 'A');
   await cluster.run(3000);
@@ -46,7 +46,7 @@ test('a voter publishes its revision at each pulse while clients write, using on
 
 test('three idle voters stay at the same revision and log index', async () => {
   const cluster = await Cluster.of('ABC');
-  // Run all background work of the nodes, with pulses that sometimes coincide.
+  // Run all background work of the nodes, with publishing intervals that sometimes coincide.
   for (const letter of 'ABC') startPublisher(cluster, letter, letter === 'C' ? 70 : 50);
   const expectIdle = async () => {
     await cluster.run(2000);

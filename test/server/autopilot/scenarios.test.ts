@@ -105,15 +105,16 @@ const directives: Record<
   string,
   (scenario: ClusterScenario, what: string, directive: Directive) => void
 > = {
-  // leader A
+  // `leader A`: A is the leader
   leader: (scenario, what) => {
     scenario.leader = idOf(what);
   },
-  // voters ABC
+  // `voters ABC`: the voters are A, B and C
   voters: (scenario, what) => {
     scenario.voters = ids(what);
   },
-  // `learners DE parked=D`, in the order in which they attached; `-` for none
+  // `learners DE parked=D`: the learners in the order in which they attached, or `-` for none.
+  // Parked learners are not promoted automatically.
   learners: (scenario, what, { args }) => {
     scenario.learners = what === '-' ? [] : ids(what);
     scenario.parked = ids(args.get('parked') ?? '');
@@ -125,7 +126,7 @@ const directives: Record<
       holder: letter === '' ? null : idOf(letter),
     }));
   },
-  // `silent B seconds=6`, or `seconds=unknown`
+  // `silent B seconds=6` or `seconds=unknown`: the time since B last sent a message
   silent: (scenario, what, directive) => {
     const isKnown = directive.args.get('seconds') !== 'unknown';
     scenario.silentMs.set(idOf(what), isKnown ? parseDurationMs(directive) : null);
@@ -140,23 +141,23 @@ const directives: Record<
   quiet: (scenario, what) => {
     scenario.quiet.add(idOf(what));
   },
-  // lags D
+  // `lags D`: D is not caught up
   lags: (scenario, what) => {
     scenario.lagging.add(idOf(what));
   },
-  // `marked-down B`, or `-` for none
+  // `marked-down B`: the members that are marked as down, or `-` for none
   'marked-down': (scenario, what) => {
     scenario.markedDown = new Set(what === '-' ? [] : ids(what));
   },
-  // leading seconds=10
+  // `leading seconds=10`: the time since the leader was elected
   leading: (scenario, _what, directive) => {
     scenario.leadingForMs = parseDurationMs(directive);
   },
-  // since-change seconds=10
+  // `since-change seconds=10`: the time since the voters last changed
   'since-change': (scenario, _what, directive) => {
     scenario.sinceChangeMs = parseDurationMs(directive);
   },
-  // options timeout=5 min-voters=2
+  // `options timeout=5 min-voters=2`: the controller's flags
   options: (scenario, _what, { args }) => {
     const silenceMs = Number(args.get('timeout')) * 1000;
     const minVoters = Number(args.get('min-voters'));

@@ -13,7 +13,7 @@ test('a read without a quorum eventually fails with no effect', async () => {
   expect(read).toMatchObject({ calls: 1, error: { code: 'ERR_NO_LEADER' } });
 });
 
-test('a lost forward is resent and applied once', async () => {
+test('a forwarded write that is lost is resent and applied once', async () => {
   const cluster = await Cluster.of('ABC', noController);
   const leader = await cluster.newLeader();
   const follower = leader === 'C' ? 'B' : 'C';

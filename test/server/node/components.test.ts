@@ -47,7 +47,7 @@ test('a local stall is subtracted only from the intervals that contain it', () =
   expect(liveness.silentMs(b, 6510)).toBe(1510);
 });
 
-test('a state ages during a stall, and messages queued meanwhile do not refresh it', () => {
+test('the age of the state grows during a stall, and messages queued meanwhile do not reset it', () => {
   const age = new StateAge();
   const applied = { index: logIndex(5), term: term(2) };
   const message = { kind: 'appendRequest', term: term(2), commit: applied.index } as never;
@@ -94,7 +94,7 @@ test('the age of a leader’s state is the time since its last majority contact,
   expect(age([a, e])).toBe(null);
 });
 
-test('a state is fresh as of the last report that nothing newer was committed', () => {
+test('a follower’s state counts as fresh as of the leader’s last message that showed nothing newer was committed', () => {
   const caughtUp = new CommitTracker();
   const applied = (index: number) => ({ index: logIndex(index), term: term(1) });
   const told = (newest: number, nowMs: number, of = 1) =>
@@ -112,19 +112,22 @@ test('a state is fresh as of the last report that nothing newer was committed', 
   for (let n = 1; n <= 10; n++) told(n, n * 100);
   expect(caughtUp.freshAtMs(applied(0))).toBe(null);
   expect(caughtUp.freshAtMs(applied(3))).toBe(300);
-  // Ten seconds without reports, then new commits: the state is that much older.
+  // The leader sends nothing for ten seconds and then reports new commits, so the state is ten
+  // seconds older.
   told(10, 1100);
   expect(caughtUp.freshAtMs(applied(10))).toBe(1100);
   told(12, 11_000);
   told(12, 11_100);
   expect(caughtUp.freshAtMs(applied(11))).toBe(1100);
   expect(caughtUp.freshAtMs(applied(12))).toBe(11_100);
-  // With continuous reports, some recent report is always applied.
+  // While the leader reports commits continuously, the node has always applied a recently reported
+  // index.
   for (let n = 0; n < 5000; n++) {
     told(100 + n, 12_000 + n);
     if (n > 100) expect(caughtUp.freshAtMs(applied(n))).toBeGreaterThanOrEqual(11_850 + n - 100);
   }
-  // Far behind, reports are thinned out, but the state never looks fresher than it is.
+  // When the node is far behind, some commit reports are dropped, but its state never looks fresher
+  // than it is.
   for (let n = 0; n < 5000; n++) told(10_000 + n, 20_000 + n * 100);
   for (const n of [0, 1, 2500, 4998]) {
     expect(caughtUp.freshAtMs(applied(10_000 + n)) ?? 0).toBeLessThanOrEqual(20_000 + n * 100);
@@ -166,7 +169,7 @@ test('time as leader counts from the start of the current leadership', () => {
   expect(liveness.leadingForMs(at(350))).toBe(50);
 });
 
-test('cluster time continues from the last stamp, advances only on the leader, and never decreases', () => {
+test('cluster time continues from the last timestamp in the log, advances only on the leader, and never decreases', () => {
   const clock = new LeaderClock();
   expect(clock.now(5000)).toBe(0);
   clock.lead(clusterTime(70), 5000);
@@ -186,7 +189,7 @@ test('cluster time continues from the last stamp, advances only on the leader, a
   expect(clock.now(20_010)).toBe(1510);
 });
 
-test('accepts a forward once per sender, boot, term and batch, in any order', () => {
+test('accepts a forwarded batch once per sender, boot, term and batch number, in any order', () => {
   const forwards = new ForwardTracker();
   const look = (from: NodeId, boot: number, batch: number, inTerm = 3) =>
     forwards.classify(from, bootNumber(boot), {
@@ -212,7 +215,7 @@ test('accepts a forward once per sender, boot, term and batch, in any order', ()
   expect(look(a, 2, 19_000, 4)).toBe('new');
 });
 
-test('remembers recent forwards with their rejections, and never accepts an old one again', () => {
+test('remembers recently forwarded batches with their rejections, and never accepts an old one again', () => {
   const forwards = new ForwardTracker();
   const look = (batch: number) =>
     forwards.classify(a, bootNumber(1), { kind: 'forward', term: term(3), batch, commands: [] });
@@ -245,7 +248,7 @@ const asked = (ref: number) => ({ kind: 'transfer', ref, to: null }) as const;
 const appended = (ref: number) =>
   ({ ref, kind: 'appended', first: logIndex(5), count: 1, term: term(2) }) as const;
 
-test('a change succeeds when the final membership is applied in the term that started it', async () => {
+test('a membership change succeeds when the final membership is applied in the term that started it', async () => {
   const changes = new MembershipChanges(8);
   const first = changes.open('change', 1000, asked);
   changes.take();
@@ -263,7 +266,7 @@ test('a change succeeds when the final membership is applied in the term that st
   expect(await outcome(second.done)).toBe('ERR_OUTCOME_UNKNOWN');
 });
 
-test('a change can be rejected, be complete already, or time out', async () => {
+test('a membership change can be rejected, be complete already, or time out', async () => {
   const changes = new MembershipChanges(8);
   const refused = changes.open('change', 1000, asked);
   const done = changes.open('change', 1000, asked);
@@ -281,7 +284,7 @@ test('a change can be rejected, be complete already, or time out', async () => {
   expect(changes.take()).toEqual([]);
 });
 
-test('a change that times out after reaching the core has an unknown outcome', async () => {
+test('a membership change that times out after reaching the Raft core has an unknown outcome', async () => {
   const changes = new MembershipChanges(8);
   const one = changes.open('change', 1000, asked);
   expect(changes.take()).toEqual([asked(one.ref)]);
@@ -289,7 +292,7 @@ test('a change that times out after reaching the core has an unknown outcome', a
   expect(await outcome(one.done)).toBe('ERR_OUTCOME_UNKNOWN');
 });
 
-test('N3: the number of pending changes is bounded', () => {
+test('N3: the number of pending membership changes is bounded', () => {
   const changes = new MembershipChanges(1);
   expect(changes.full).toBe(false);
   changes.open('change', 1000, asked).done.catch(() => {});

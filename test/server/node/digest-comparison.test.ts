@@ -34,8 +34,8 @@ const membershipOf = (
 });
 
 /**
- * Parses a claim. `A 64:x 128:y` means that A had digest x at index 64 and y at 128; `64/2:x` means
- * behaviour version 2.
+ * Parses a node's digest report. `A 64:x 128:y` means that A had digest x at index 64 and y at 128;
+ * `64/2:x` means behaviour version 2.
  */
 const parseClaim = (text: string) => {
   const [letter = '', ...points] = text.split(' ');
@@ -69,7 +69,7 @@ test('a node has diverged if the other two of three voters agree on another dige
   });
 });
 
-test('missing claims do not count towards a majority', () => {
+test('voters that have reported no digest do not count towards a majority', () => {
   expect(compare('B', abc, 'A 64:x', 'B 64:y').diverged).toBeNull();
   expect(compare('B', membershipOf('ABCDE'), 'A 64:x', 'B 64:y', 'C 64:x').diverged).toBeNull();
   expect(compare('B', membershipOf('AB'), 'A 64:x', 'B 64:y').diverged).toBeNull();
@@ -85,7 +85,7 @@ test('half of the voters is not a majority', () => {
   ]);
 });
 
-test('points of different indexes or behaviour versions are not compared', () => {
+test('digests at different indexes or behaviour versions are not compared', () => {
   expect(compare('B', abc, 'A 64:x', 'B 128:y', 'C 64:x')).toEqual(compare('B', abc));
   expect(compare('B', abc, 'A 64/2:x', 'B 64/1:y', 'C 64/2:x')).toEqual(compare('B', abc));
 });
@@ -111,7 +111,7 @@ test('learners can be found diverged, but do not count towards a majority', () =
   expect(compare('A', withLearners, 'A 64:x', 'C 64:y').dispute).toBeNull();
 });
 
-test('a majority at one index resolves a dispute at another', () => {
+test('a majority digest at one index resolves a disagreement without a majority at another', () => {
   const { diverged, dispute } = compare('B', abc, 'A 70:u 64:x', 'B 70:v 64:y', 'C 64:x');
   expect(diverged?.index).toBe(64);
   expect(dispute).toBeNull();
@@ -123,8 +123,8 @@ test('reports the latest index that shows the divergence', () => {
 });
 
 /**
- * Returns the points of a node that has applied everything through `index`. Only the points that it
- * could retain are created.
+ * Returns the digests of a node that has applied everything through `index`. Only the digests that
+ * it could retain are created.
  */
 function pointsThrough(index: number): DigestPoints {
   const points = new DigestPoints();
@@ -140,7 +140,7 @@ function pointsThrough(index: number): DigestPoints {
   return points;
 }
 
-test('a lagging node shares a digest point with nodes that are far ahead', () => {
+test('a lagging node retains a digest at an index for which nodes far ahead also have one', () => {
   const prng = createPrng(5);
   for (let round = 0; round < 12; round++) {
     const ahead = 3_000_000 + prng.below(1_000_000);
@@ -185,7 +185,7 @@ const sent = (boot: number, n: number, ...claims: string[]) => ({
   claims: claims.map((text) => ({ ...parseClaim(text), boot: bootNumber(boot), n })),
 });
 
-test('the later of two claims from a node counts, whatever their arrival order', () => {
+test('the later of two digest reports from a node counts, whatever their arrival order', () => {
   const { digests, beat } = digestsOfB();
   digests.arrived(sent(1, 7, 'A 64/0:wrong', 'C 64/0:wrong'));
   beat(2000);
@@ -200,14 +200,14 @@ test('the later of two claims from a node counts, whatever their arrival order',
   expect(digests.judgement.diverged?.majority).toBe('wrong');
 });
 
-test('ignores claims of non-members, and relayed claims about this node', () => {
+test('ignores digests of non-members, and relayed digests of this node', () => {
   const { digests, beat } = digestsOfB();
   digests.arrived(sent(1, 7, 'D 64/0:wrong', 'E 64/0:wrong', 'B 64/0:wrong'));
   beat(2000);
   expect(digests.judgement).toEqual({ diverged: null, outvoted: [], dispute: null });
 });
 
-test('a follower sends only its own claim, once per round to each peer', () => {
+test('a follower sends only its own digests, once per comparison round to each peer', () => {
   const { digests, beat } = digestsOfB();
   digests.arrived(sent(1, 7, 'A 64/0:x', 'C 64/0:x'));
   const message = digests.messageFor(idOf('A'));

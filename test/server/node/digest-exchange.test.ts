@@ -219,7 +219,7 @@ test('three voters that all differ each log one error and copy no state', async 
   expect(copied.some(({ kind }) => kind === 'snapshotPiece')).toBe(false);
 });
 
-test('two agreeing voters out of five decide nothing while two others are down', async () => {
+test('no node is marked as diverged while only two of five voters agree and two others are down', async () => {
   await make('ABCDE');
   await cluster.kill('D');
   await cluster.kill('E');

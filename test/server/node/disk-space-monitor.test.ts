@@ -65,7 +65,7 @@ test('a write that reaches a leader with a full disk waits for the new leader', 
   expect(cluster.leader()).not.toBe('A');
 });
 
-test('when all disks are full, every node rejects sets but accepts deletes and slot changes until space is freed', async () => {
+test('when all disks are full, every node rejects sets but accepts deletes and changes to voter slots until space is freed', async () => {
   const { cluster, gauges: disks } = await clusterWithFakeDisks('ABC');
   await cluster.write('A', '/old', 'x');
   await cluster.write('A', '/older', 'x');

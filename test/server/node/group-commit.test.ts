@@ -29,7 +29,7 @@ test('waits up to a tick for the commit while more commands are in flight than q
   expect(wakes).toEqual([]);
 });
 
-test('merges concurrent clients that return in parts into one batch', () => {
+test('merges the commands of concurrent clients into one batch even if they arrive in several groups', () => {
   const { groupCommit, wakes } = createGroupCommit();
   expect(groupCommit.shouldFlush(20, few, 0, 0)).toBe(true);
   // Flushing here would split the clients into two groups that wait for each other.
@@ -39,7 +39,7 @@ test('merges concurrent clients that return in parts into one batch', () => {
   expect(groupCommit.shouldFlush(55, few, 0, 3)).toBe(true);
 });
 
-test('waits only once, and briefly, for clients that do not return', () => {
+test('waits only once, and briefly, for clients that send no further command', () => {
   const { groupCommit, wakes } = createGroupCommit();
   expect(groupCommit.shouldFlush(60, few, 0, 0)).toBe(true);
   expect(groupCommit.shouldFlush(1, few, 0, 10)).toBe(false);

@@ -3,20 +3,20 @@ import { limits, nodeId } from '../../../src/base/index.ts';
 import { BootHistory } from '../../../src/server/node/boot-history.ts';
 import { StartupConfirmation } from '../../../src/server/node/startup-confirmation.ts';
 
-test('N5: an older copy cannot become active', () => {
+test('N5: a node on an outdated copy of its data directory cannot become active', () => {
   const confirmation = new StartupConfirmation(nodeId('A'.repeat(16)), true);
   confirmation.markOlderCopy(false);
   expect(() => confirmation.tryActivate(0, true, [])).toThrow('N5: ');
 });
 
-test('an older copy stays unconfirmed and overruled when it is detected again', () => {
+test('detecting an outdated data directory a second time does not reset the isUnconfirmed and isOverruled flags', () => {
   const confirmation = new StartupConfirmation(nodeId('A'.repeat(16)), true);
   const isNew = [false, true, false].map((isOverruled) => confirmation.markOlderCopy(isOverruled));
   expect(isNew).toEqual([true, false, false]);
   expect([confirmation.isUnconfirmed, confirmation.isOverruled]).toEqual([true, true]);
 });
 
-test('N6: a lower heartbeat count is not saved', async () => {
+test('N6: the boot history refuses to save a heartbeat count lower than the saved one', async () => {
   const start = { boot: 1, nonce: 'N'.repeat(16), beats: 0 };
   const errors: unknown[] = [];
   const store = { found: { own: [start], peers: new Map() }, save: expect.unreachable };

@@ -4,8 +4,8 @@ import { newestVersion } from '../../../src/core/tree/index.ts';
 import { Cluster } from '../../support/cluster.ts';
 
 /**
- * A is the leader and runs the active copier, B has a standby copier, and C was started without a
- * backup.
+ * A is the leader and uploads the backup, B is on standby for the backup, and C was started without
+ * a backup.
  */
 async function guardedCluster() {
   const expedited = [];
@@ -39,23 +39,26 @@ async function storedSpace() {
   return guarded;
 }
 
-test.each(['A', 'B', 'C'])('K2: %s withholds keys that a restore would reissue', async (letter) => {
-  const { expedited, store, take } = await guardedCluster();
-  const first = await take(letter, 1);
-  expect(first.calls).toBe(0);
-  expect(expedited).toContain('A');
-  await store();
-  expect(first.value).toMatchObject({ first: 1 });
-  // A restore would continue at 102.
-  expect((await take('A', 60)).value).toMatchObject({ first: 2 });
-  expect((await take(letter, 40)).value).toMatchObject({ first: 62 });
-  const beyond = await take(letter, 1);
-  expect(beyond.calls).toBe(0);
-  await store();
-  expect(beyond).toMatchObject({ value: { first: 102 }, calls: 1 });
-});
+test.each(['A', 'B', 'C'])(
+  'K2: node %s holds back unique keys that a restore would reissue',
+  async (letter) => {
+    const { expedited, store, take } = await guardedCluster();
+    const first = await take(letter, 1);
+    expect(first.calls).toBe(0);
+    expect(expedited).toContain('A');
+    await store();
+    expect(first.value).toMatchObject({ first: 1 });
+    // A restore would continue at 102.
+    expect((await take('A', 60)).value).toMatchObject({ first: 2 });
+    expect((await take(letter, 40)).value).toMatchObject({ first: 62 });
+    const beyond = await take(letter, 1);
+    expect(beyond.calls).toBe(0);
+    await store();
+    expect(beyond).toMatchObject({ value: { first: 102 }, calls: 1 });
+  },
+);
 
-test('a withheld reply is refused after the timeout, and later requests consume no keys', async () => {
+test('a request whose keys are held back fails after the timeout, and later requests consume no keys', async () => {
   const { cluster, store, take } = await storedSpace();
   const large = await take('B', 101);
   await cluster.run(limits.backupKeysWaitMs);
@@ -66,7 +69,7 @@ test('a withheld reply is refused after the timeout, and later requests consume 
   expect((await take('B', 1)).value).toMatchObject({ first: 103 });
 });
 
-test('every node reports the risk while keys are still issued', async () => {
+test('every node reports that a stalled backup will block unique keys, while they are still being issued', async () => {
   const { cluster, store, take } = await storedSpace();
   const risks = () => cluster.running().map((letter) => cluster.status(letter).keysAtRisk);
   await take('A', 49);
@@ -84,7 +87,7 @@ test('every node reports the risk while keys are still issued', async () => {
   expect(risks()).toEqual([null, null, null]);
 });
 
-test('a lower skip counts at once, and a higher skip or a jump only when it is stored', async () => {
+test('lowering the skip of a key space applies immediately, but raising it or jumping ahead applies only once it is backed up', async () => {
   const { store, take } = await storedSpace();
   await take('A', 0, { begin: 2, skip: 5 });
   expect((await take('A', 6, { skip: null })).calls).toBe(0);
@@ -96,14 +99,14 @@ test('a lower skip counts at once, and a higher skip or a jump only when it is s
   expect((await take('A', 1, { skip: null })).calls).toBe(0);
 });
 
-test('the backup of another epoch releases nothing', async () => {
+test('backup progress from another epoch does not release keys that are held back', async () => {
   const { cluster, store, take } = await storedSpace();
   const beyond = await take('B', 101);
   await store({ lineage: { ...cluster.status('A').lineage, epoch: 2, epochId: 'E' } });
   expect(beyond.calls).toBe(0);
 });
 
-test('a restarted follower learns the limit from the other members', async () => {
+test('a restarted follower learns from the other members which keys are safe to issue', async () => {
   const { cluster, store, take } = await storedSpace();
   const storedIndex = cluster.status('A').appliedIndex;
   await take('A', 90);
@@ -115,7 +118,7 @@ test('a restarted follower learns the limit from the other members', async () =>
   expect((await take('B', 1)).calls).toBe(0);
 });
 
-test('after a start, a request waits for the first report before it consumes keys', async () => {
+test('after startup, a request consumes no keys until the progress of the backup is known', async () => {
   const { cluster, store, take } = await storedSpace();
   await cluster.kill('B');
   cluster.start('B');
@@ -133,7 +136,7 @@ test('after a start, a request waits for the first report before it consumes key
   expect(waiting.value).toMatchObject({ first: 2 });
 });
 
-test('without a backup no reply waits', async () => {
+test('keys are never held back in a cluster without a backup', async () => {
   const cluster = await Cluster.found();
   cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
   const outcome = cluster.propose('A', {

@@ -7,7 +7,7 @@ import { defaultTiming } from '../../../src/server/node/index.ts';
 import { Cluster, type ClusterOptions } from '../../support/cluster.ts';
 
 const lengthMs = 6000;
-/** A twelfth of the threshold. */
+/** A twelfth of the minimum length of a long lease. */
 const slackMs = 500;
 const timing = { ...defaultTiming, longLeaseMsMin: lengthMs };
 
@@ -58,7 +58,7 @@ describe('a long lease', () => {
     expect(changes).toBeLessThanOrEqual(lengthMs / (1500 - slackMs));
   });
 
-  test('keeps a keep-alive that the leader acknowledged just before it died', async () => {
+  test('stays renewed by a keep-alive that the leader acknowledged just before it died', async () => {
     const cluster = await start('ABC');
     const lease = await grant(cluster);
     await cluster.run(4000);
@@ -70,7 +70,7 @@ describe('a long lease', () => {
     expect(cluster.clock.now() - askedMs).toBeGreaterThanOrEqual(lengthMs);
   });
 
-  test('keeps its remaining time through a snapshot and an outage longer than itself', async () => {
+  test('keeps its remaining time through a snapshot and an outage longer than the lease', async () => {
     const cluster = await start('A', { snapshotEveryBytes: 1, logKeptBytes: 0 });
     const lease = await grant(cluster);
     await cluster.run(4000);
@@ -86,7 +86,7 @@ describe('a long lease', () => {
     expect(afterMs).toBeLessThan(beforeMs + slackMs + 100);
   });
 
-  test('gets a deadline only once the upgrade is finished', async () => {
+  test('gets a deadline in the log only once the cluster upgrade is finished', async () => {
     const cluster = await Cluster.found({ node: { timing } });
     const lease = await grant(cluster);
     const before = lastIndex(cluster);
@@ -99,7 +99,7 @@ describe('a long lease', () => {
     expect(await leftAt(cluster, 'A', lease)).toBeGreaterThan(1500);
   });
 
-  test('shares log entries with thousands of others', async () => {
+  test('shares the log entries for its deadline with thousands of other leases', async () => {
     const cluster = await start('A');
     const grants = Array.from({ length: 5000 }, () => askGrant(cluster));
     await cluster.until(() => grants.every(({ calls }) => calls > 0), 'all are granted');

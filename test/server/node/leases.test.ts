@@ -85,7 +85,7 @@ describe('a lease', () => {
     await cluster.until(() => !fileExists(cluster, next), 'it expires', lengthMs + 500);
   });
 
-  test('for a single file expires early if the file is never written', async () => {
+  test('that is meant for a single file expires early if the file is never written', async () => {
     const cluster = await Cluster.found();
     const day = { kind: 'grant', lengthMs: 86_400_000 } as const;
     const granted = cluster.propose('A', { ...day, window: fileLeaseWindow });
@@ -172,7 +172,7 @@ describe('with a slow read barrier on the leader', () => {
     expect(await keepAlive(cluster, 'B', lease)).toBeGreaterThan(lengthMs - 2);
   });
 
-  test('a keep-alive that arrived in time saves its lease', async () => {
+  test('a keep-alive that arrived in time prevents its lease from expiring', async () => {
     const cluster = await Cluster.found();
     const lease = await grant(cluster, 'A');
     slowDown(cluster, 'A', 900);

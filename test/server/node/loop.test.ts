@@ -128,7 +128,7 @@ test('an iteration steps inputs, submits writes, ticks, sends, saves, applies, r
   expect(await harness.seen()).toEqual(['step persisted 5', 'promise', 'apply']);
 });
 
-test('N1: no input is stepped between a save and its persisted report', async () => {
+test('N1: the core receives no input between the start of a save and the report that it is durable', async () => {
   const harness = new LoopHarness();
   harness.wishes.push(outputWith({ persist: persist(5) }));
   harness.read(1);
@@ -150,7 +150,7 @@ test('N1: no input is stepped between a save and its persisted report', async ()
   ]);
 });
 
-test('output that follows a persisted report is handled in the same iteration', async () => {
+test('output that the core produces when a save is reported as durable is handled in the same iteration', async () => {
   const harness = new LoopHarness();
   harness.wishes.push(outputWith({ persist: persist(5) }), outputWith({ persist: persist(6) }));
   harness.read(1);
@@ -288,7 +288,7 @@ test('sends a small batch after writing it but before the sync, and a large batc
   expect(await appending(200)).toEqual(['send', 'save 200', 'apply']);
 });
 
-test('applies a small commit before sending the commit index, and a large one afterwards', async () => {
+test('applies a few committed entries before sending the commit index, but many entries after sending it', async () => {
   const committing = async (count: number): Promise<string[]> => {
     const harness = new LoopHarness();
     harness.wishes.push(outputWith({ committed: entriesOf(count) }));

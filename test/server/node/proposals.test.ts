@@ -161,7 +161,7 @@ test('rejecting a batch does not scan other pending batches', () => {
   expect(harness.take(1).numbers.length).toBe(1000);
 });
 
-test('N3: is full by count or by bytes until a command completes', () => {
+test('N3: the queue is full at its command limit or byte limit, until a command completes', () => {
   const byCount = new ProposalsHarness(2);
   byCount.add();
   expect(byCount.proposals.full).toBe(false);

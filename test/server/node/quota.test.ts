@@ -31,7 +31,7 @@ async function fill(cluster, letter, prefix = '/f') {
   return 'never rejected';
 }
 
-test('every node rejects growth at the quota without proposing it, and names the remedy', async () => {
+test('at the quota, every node rejects writes that add data without proposing them, and the error says what to do', async () => {
   const cluster = await Cluster.of('ABC', withQuota(100 * kib));
   expect(await fill(cluster, 'B')).toBe('ERR_QUOTA_EXCEEDED');
   await cluster.converge();
@@ -55,7 +55,7 @@ test('every node rejects growth at the quota without proposing it, and names the
   expect(error.message).toMatch(/C:8046 allows 100 KiB; delete files, or .* -quota/);
 });
 
-test('overwrites, sessions, slots and deletes work at the quota, and a delete makes room', async () => {
+test('overwrites, sessions, changes to voter slots and deletes work at the quota, and a delete frees space', async () => {
   const cluster = await Cluster.of('ABC', withQuota(100 * kib));
   await fill(cluster, 'A');
   await cluster.converge();
@@ -96,7 +96,7 @@ test('the smallest published quota applies, also while that member is down', asy
   expect(await outcomeOf(cluster, 'B', set('/new', 1))).toBe('applied');
 });
 
-test('the leader rejects growth that a follower let through, and accepts the delete in the same batch', async () => {
+test('the leader rejects a write over the quota that a follower forwarded, and accepts the delete in the same batch', async () => {
   const options = withQuota(100 * kib);
   const cluster = await Cluster.found(options);
   options.node.memory = unlimitedBudget;
@@ -172,7 +172,7 @@ test('a cluster that is full of leases still opens a session and accepts a large
   expect(quota.admit(deletes, { session: 9, seq: 1, ackedBelow: 1 }, 0)).toBeTypeOf('number');
 });
 
-test('the results of retained responses count, and cannot grow without bound', () => {
+test('responses that a session retains count towards the quota, and cannot grow without bound', () => {
   const driver = new Driver(undefined, false);
   driver.members({ voters: 'A' });
   driver.found({}, defaultTreeLimits, 3);
@@ -194,7 +194,7 @@ test('the results of retained responses count, and cannot grow without bound', (
   expect(treeUsage(driver.state) - empty).toBeLessThan(kib);
 });
 
-test('a registered instance can enlarge its file at the quota, up to a bound', async () => {
+test('a registered service instance can enlarge its file at the quota, up to a limit', async () => {
   const cluster = await Cluster.of('ABC', withQuota(100 * kib));
   await outcomeOf(cluster, 'A', set('/service/web/a', 30));
   await fill(cluster, 'A');
@@ -235,7 +235,7 @@ const smallLog = () => ({
   node: { snapshotEveryBytes: 100 * kib, memory: budget({ logBytes: 300 * kib }) },
 });
 
-test('a leader whose log outruns its snapshot rejects large writes until the snapshot is done', async () => {
+test('a leader whose log grows too large during a snapshot rejects large writes until the snapshot is done', async () => {
   const cluster = await Cluster.of('A', smallLog());
   const release = holdSnapshots(cluster, 'A');
   const outcomes = [];
@@ -247,7 +247,7 @@ test('a leader whose log outruns its snapshot rejects large writes until the sna
   expect(await outcomeOf(cluster, 'A', set('/f', 100 * kib))).toBe('applied');
 });
 
-test('a follower whose log outruns its snapshot falls behind, and catches up afterwards', async () => {
+test('a follower whose log grows too large during a snapshot falls behind, and catches up afterwards', async () => {
   const cluster = await Cluster.of('ABC', smallLog());
   const release = holdSnapshots(cluster, 'C');
   for (let i = 0; i < 10; i++) {

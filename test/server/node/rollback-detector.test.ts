@@ -48,7 +48,7 @@ function greet(starts, from, letter, more = {}) {
   return starts.onReport(from, 'a:1', false, encodeStartsReport(report));
 }
 
-test('tells an older copy whether the original node is still running, even at the same address', () => {
+test('tells a node on an outdated data directory whether the original node is still running, even at the same address', () => {
   const { starts } = started();
   const isElsewhere = () => decodeStartsReport(starts.report(peer, false)).isElsewhere;
   expect(greet(starts, peer, 'M')).toBe(null);
@@ -59,7 +59,7 @@ test('tells an older copy whether the original node is still running, even at th
   expect(isElsewhere()).toBe(true);
 });
 
-test('an older copy suspects a running original as soon as it is detected', () => {
+test('a node suspects that the original node is still running as soon as its data directory is found to be outdated', () => {
   const plans = [];
   const { starts } = started(() => plans.push(starts.plan()));
   const yours = { boot: bootNumber(1), nonce: 'L'.repeat(16), beats: 0 };
@@ -67,7 +67,7 @@ test('an older copy suspects a running original as soon as it is detected', () =
   expect(plans).toEqual([{ kind: 'wait', for: [] }]);
 });
 
-test('a sole voter stays inactive while a spare is connected to a duplicate of it', () => {
+test('a sole voter stays inactive while a spare is connected to another node with the voter’s id', () => {
   const sole = soleMembership(nodeId('A'.repeat(16)), 'a:1');
   const addresses = new Map([...sole.addresses, [peer, 'b:1']]);
   const membership = { ...sole, learners: [peer], addresses };
@@ -81,7 +81,7 @@ test('a sole voter stays inactive while a spare is connected to a duplicate of i
   expect(starts.takesPart).toBe(true);
 });
 
-test('a confirmation counts only while the peer stays connected', () => {
+test('a startup confirmation from a peer counts only while that peer stays connected', () => {
   const self = nodeId('A'.repeat(16));
   const voters = [self, peer, nodeId('C'.repeat(16))];
   const addresses = new Map(voters.map((id) => [id, `${id[0]}:1`]));
@@ -98,7 +98,7 @@ test('a confirmation counts only while the peer stays connected', () => {
   expect(starts.takesPart).toBe(true);
 });
 
-test('asks connected peers for new reports, since new voters may complete a quorum', () => {
+test('asks connected peers for their boot histories again, since new voters may complete a quorum', () => {
   const ids = [...'ABCDE'].map((letter) => nodeId(letter.repeat(16)));
   const [self, , c, d, e] = ids;
   const among = (voters) => {
@@ -124,7 +124,7 @@ test('asks connected peers for new reports, since new voters may complete a quor
   expect(starts.takesPart).toBe(true);
 });
 
-test('exactly one of two unconfirmed copies yields', () => {
+test('when two nodes with the same id both wait for startup confirmation, exactly one gives up the id', () => {
   const yields = (other) => {
     const clock = { ms: 0 };
     let gaveWay = false;
@@ -147,7 +147,7 @@ test('exactly one of two unconfirmed copies yields', () => {
   expect(yields(null)).toBe(true);
 });
 
-test('a new node yields to the node that it was copied from, but an established node does not', () => {
+test('a new node gives up its id to the node whose data directory it copied, but an established node does not', () => {
   const givesWay = (term) => {
     const clock = { ms: 0 };
     let plan = null;
@@ -189,7 +189,7 @@ test('reports to the core a later membership from a peer that could be leader', 
   expect(toldOf({ isOlderCopy: true })).toEqual([{ kind: 'toldOfMembership', at: null }]);
 });
 
-test('a sole voter detects an older copy if other voters were added after its log ends', () => {
+test('a sole voter detects that its data directory is outdated if other voters were added after the end of its log', () => {
   const own = soleMembership(nodeId('A'.repeat(16)), 'a:1');
   const addresses = new Map([...own.addresses, [peer, 'b:1']]);
   const two = { ...own, voters: [...own.voters, peer], addresses };
@@ -205,7 +205,7 @@ test('a sole voter detects an older copy if other voters were added after its lo
   expect(isOlder({ ...two, outgoing: own.voters }, 5)).toBe(false);
 });
 
-test('counts a peer with a suspect log as unreliable, so that terms are skipped', () => {
+test('treats the confirmation of a peer that may have lost data as unreliable, so that the node skips terms', () => {
   const own = soleMembership(nodeId('A'.repeat(16)), 'a:1');
   const two = {
     ...own,
@@ -221,7 +221,7 @@ test('counts a peer with a suspect log as unreliable, so that terms are skipped'
   expect(unsure(true)).toBe(1);
 });
 
-test('reports only durable heartbeats, since others would be missing after a restart', async () => {
+test('reports only the heartbeat count that is saved on disk, since a higher count would be lost in a restart', async () => {
   const { disk, starts } = started();
   const reportedBeats = () => decodeStartsReport(starts.report(peer, false)).own.at(-1)?.beats;
   starts.tick(1);
@@ -235,7 +235,7 @@ test('reports only durable heartbeats, since others would be missing after a res
   expect(reportedBeats()).toBe(1);
 });
 
-test('does not record the start of a copy that connected but never participated', () => {
+test('does not record the start of a node on a copied data directory that connected but never participated', () => {
   const { starts } = started();
   const known = () => decodeStartsReport(starts.report(peer, false)).yours?.nonce[0];
   greet(starts, peer, 'M');
@@ -255,7 +255,7 @@ test('saves nothing after stop, since the data directory may have been replaced'
   expect(disk.saves).toBe(1);
 });
 
-test('addresses include those from which peers have reported', () => {
+test('the known addresses include those from which peers sent their boot histories', () => {
   const { starts } = started();
   greet(starts, peer, 'M');
   expect(starts.addresses()).toContain('a:1');

@@ -30,7 +30,7 @@ test('does not pause on an idle node', async () => {
   expect(at).toMatchObject({ ms: 0, waits: [] });
 });
 
-test('pauses for fifteen slice lengths on a busy node, however short its iterations are', async () => {
+test('pauses for fifteen time slices on a busy node, however short its event loop iterations are', async () => {
   const { at, pause } = loop();
   at.roundMs = 0.5;
   await pause.run(false);

@@ -91,14 +91,14 @@ test('compacts the log that a snapshot covers, except for the part retained for 
   expect(await createWriter({ entriesKept: 150 }).written()).toBe(50);
 });
 
-test('a follower that is receiving a snapshot pins the log, up to four snapshot intervals plus the size of its snapshot', async () => {
+test('retains the log for a follower that is receiving a snapshot, up to four snapshot intervals plus the size of that snapshot', async () => {
   expect(await createWriter({ pin: 99 }).written()).toBe(99);
   // Entries more than four intervals of 26 entries behind are compacted anyway.
   expect(await createWriter({ pin: 10 }).written()).toBe(96);
   expect(await createWriter({ pin: 10, fedEntries: 20 }).written()).toBe(76);
 });
 
-test('retries a snapshot on a full disk after releasing the reserve', async () => {
+test('retries a snapshot on a full disk after deleting the reserve file', async () => {
   const { written, lines } = createWriter({ failures: 1, reserve: 1 });
   expect(await written()).toBe(100);
   expect(lines).toEqual([expect.stringContaining('snapshot written')]);

@@ -64,7 +64,7 @@ class WritesHarness {
     this.writes.submit(nowMs);
   }
 
-  /** Proposes a write and returns the forward that was sent. */
+  /** Proposes a write and returns the message that forwarded it to the leader. */
   forward(text: string): Forward {
     this.writes.propose(
       { kind: 'set', path: pathOf('/x'), body: utf8(text), guard: -1 },
@@ -116,7 +116,7 @@ test('the rejection of a batch from an earlier boot does not fail a batch of the
   expect(lead.proposed.length).toBe(2);
 });
 
-test('forwards to a stalled leader are resent with backoff, and its queue is bounded', () => {
+test('batches forwarded to a stalled leader are resent with backoff, and its queue is bounded', () => {
   const before = new WritesHarness(follower, 1);
   before.forward('x'.repeat(1000));
   let nowMs = 0;

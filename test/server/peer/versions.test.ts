@@ -24,7 +24,7 @@ test('both ends reject a link if one release does not support the behaviour vers
   expect(checkHellos(released, helloAt(3))).toContain('peer speaks 4 to 5, this node 2 to 3');
 });
 
-test('a node of 0.2.0 is a peer until behaviour version 4', () => {
+test('a node of release 0.2.0 is accepted as a peer until the cluster moves to behaviour version 4', () => {
   const previous = { ...released, version: 4, oldestVersion: 4 };
   expect(checkHellos(helloAt(3), previous)).toBeNull();
   expect(checkHellos(helloAt(4), previous)).toContain('peer speaks 4 to 4, this node 5 to 5');

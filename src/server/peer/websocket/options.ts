@@ -3,7 +3,10 @@ import type { Clock, Logger, TlsTexts } from '../../../io/interfaces/index.ts';
 
 /** The TLS settings for peer links. */
 export type PeerTls = {
-  /** Called for each connection, because certificates can be reloaded while the node runs. */
+  /**
+   * Returns the certificates and key for dialling. Called for each connection, because they can be
+   * reloaded while the node runs.
+   */
   readonly dialTexts: () => TlsTexts;
   /** If true, an inbound link must present a node certificate. */
   readonly mutual: boolean;
@@ -30,7 +33,7 @@ export type PeerTransportOptions = {
   /** If omitted, links use plain TCP in both directions. */
   readonly tls?: PeerTls | null;
   readonly clock: Clock;
-  /** For jitter. */
+  /** Randomises the reconnection delays. */
   readonly prng: Prng;
   readonly logger: Logger;
   /** Overrides for tests. Each defaults to `limits.<name>`. */

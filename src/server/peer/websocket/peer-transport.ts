@@ -44,7 +44,8 @@ export class PeerTransport extends Links {
         const link: PeerLink = createWebSocketLink(socket, null, {
           ...createHandshakeOptions(options, offered),
           dialled: true,
-          // No delay is needed here, since a listener cannot initiate guesses.
+          // No delay is needed on outbound links, since the listening end cannot initiate attempts
+          // to guess the secret.
           wrongProof: () => 0,
           expect,
           events: { ...events, down },
@@ -63,8 +64,8 @@ export class PeerTransport extends Links {
   handleUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): string | null {
     const from = request.socket.remoteAddress ?? 'somewhere';
     const events = this.inboundEvents(from);
-    // Wrong secrets are throttled, but their address is never blocked, because a real peer may
-    // share it.
+    // Attempts with a wrong secret are throttled, but their address is never blocked, because a
+    // real peer may share it.
     if (this.isFull) return '503 too many links to this node';
     if (!this.isRunning) {
       socket.destroy();

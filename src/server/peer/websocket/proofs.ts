@@ -10,8 +10,8 @@ import type { Hellos, SecretProver } from '../index.ts';
 const scryptCost = 2 ** 14;
 
 /**
- * Derives the key for proofs, or returns `null` without a secret. The same secret gives a different
- * key in each cluster.
+ * Derives the HMAC key from the secret, or returns `null` without a secret. The same secret gives a
+ * different key in each cluster.
  */
 function deriveProofKey(secret: string, clusterName: string): Uint8Array | null {
   if (secret === '') return null;

@@ -28,7 +28,7 @@ test.each(cases)('connects when %s', async (_, dialling, dialled, isOld) => {
   expect(a.log.filter((line) => line.includes('link down'))).toEqual([]);
 });
 
-test('stops reporting a peer that restarts with the new secret', async () => {
+test('stops reporting a peer as using the old secret once it restarts with the new one', async () => {
   const a = await new TestPeer(nodeA, both).start();
   const b = await new TestPeer(nodeB, before).start();
   a.links.setPeers(peersOf(b));

@@ -183,7 +183,7 @@ describe('links', () => {
     expect(linked(a, b)).toBe(false);
   });
 
-  test('keeps one link to a peer with two names while searching for another peer', async () => {
+  test('keeps one link to a peer that has two host names, while redialling another peer that is missing', async () => {
     const b = await startPeer(nodeB);
     const elsewhere = () => [`localhost:${b.port}`];
     const a = await startPeer(nodeA, { elsewhere, peerQuietMs: 20 });
