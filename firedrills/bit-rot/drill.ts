@@ -58,7 +58,7 @@ async function writeSnapshots({
   cluster,
   nodeIndexes,
   scratch,
-  story: reporter,
+  reporter,
 }: Campaign): Promise<void> {
   const client = await DoozerClient.connect(cluster.address(0), 2000);
   const value = Buffer.alloc(bodyBytes, 7);
@@ -114,7 +114,7 @@ async function faults(campaign: Campaign): Promise<void> {
   } finally {
     await client.close();
   }
-  campaign.story.result(
+  campaign.reporter.result(
     `${tally.flips} corruptions, ${tally.noticed} reported in the log, ${tally.replaced} nodes refused to start and were replaced`,
   );
 }
@@ -159,7 +159,7 @@ async function startCorruptedNode(
     existsSync(join(dataDirectory(campaign.scratch, nodeIndex), 'damaged'));
   if (isReported && flips.length > 0) tally.noticed++;
   const last = output.trim().split('\n').at(-1)?.slice(0, 220) ?? '';
-  campaign.story.log(
+  campaign.reporter.log(
     runs
       ? `the node runs${isReported ? ' and reported the corruption' : ''}`
       : `the node refuses to start: ${last}`,

@@ -26,6 +26,6 @@ async function faults(campaign: Campaign): Promise<void> {
       if (campaign.random.below(3) === 0) await pause(campaign.between(0, 400));
     }
     const tookMs = await campaign.waitForProgress();
-    campaign.story.log(`requests succeed again ${tookMs} ms after the last node started`);
+    campaign.reporter.log(`requests succeed again ${tookMs} ms after the last node started`);
   }
 }

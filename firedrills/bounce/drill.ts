@@ -13,7 +13,7 @@ export function drill(
 }
 
 async function faults(campaign: Campaign): Promise<void> {
-  const { cluster, story: reporter } = campaign;
+  const { cluster, reporter } = campaign;
   const slotsBefore = await cluster.slots([0]);
   for (let nodeIndex = 0; !campaign.isOver; nodeIndex = (nodeIndex + 1) % 3) {
     await campaign.kill(nodeIndex);

@@ -46,7 +46,9 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
   reporter.result(
     `${rounds} CAs and ${3 * rounds} certificates replaced in ${tookMs} ms during ${requests} requests on ${connections} connections: ${failures.length} failed`,
   );
-  reporter.result(`${oldRequests} of the requests used one legacy connection that stayed open`);
+  reporter.result(
+    `${oldRequests} of the requests used one legacy-protocol connection that stayed open`,
+  );
   expect(failures.length === 0, `no request fails (${failures.slice(0, 3).join('; ')})`);
   expect(requests > requestsMin && oldRequests > 20, 'the clients made enough requests');
 

@@ -127,11 +127,11 @@ class FullDisks {
         await pause(50);
       }
       const [probed = 0] = full;
-      campaign.story.log(`responses while full: ${await this.#probe(probed)}`);
+      campaign.reporter.log(`responses while full: ${await this.#probe(probed)}`);
       for (const nodeIndex of full) rmSync(this.#ballast(nodeIndex));
       await this.#waitForRecovery(full);
     }
-    campaign.story.result(`processes that exited because their disk was full: ${this.#ended}`);
+    campaign.reporter.result(`processes that exited because their disk was full: ${this.#ended}`);
   }
 
   #name(nodeIndexes: readonly number[]): string {
@@ -144,7 +144,7 @@ class FullDisks {
 
   /** Writes large files until a write fails, a full node exits, or the round reaches its limit. */
   async #largeWrites(full: readonly number[]): Promise<void> {
-    const { cluster, story: reporter } = this.#campaign;
+    const { cluster, reporter } = this.#campaign;
     const through = full.length === voters ? 0 : ((full[0] ?? 0) + 1) % voters;
     const client = await DoozerClient.connect(cluster.address(through), 2000);
     const value = Buffer.alloc(largeBytes, 120);
@@ -171,7 +171,7 @@ class FullDisks {
    * a violation.
    */
   async #supervise(): Promise<void> {
-    const { cluster, mayEnd, nodes, story: reporter } = this.#campaign;
+    const { cluster, mayEnd, nodes, reporter } = this.#campaign;
     for (const [nodeIndex, node] of nodes.entries()) {
       if (node === null || node.isRunning) continue;
       const message = node.tail(3).trim().split('\n').at(-1)?.slice(0, 200) ?? '';
@@ -221,7 +221,7 @@ class FullDisks {
       });
     }
     const tookMs = Math.round(nowMs() - freedMs);
-    this.#campaign.story.log(
+    this.#campaign.reporter.log(
       `${this.#name(full)} accepts writes ${tookMs} ms after space was freed`,
     );
   }

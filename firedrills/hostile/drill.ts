@@ -177,7 +177,7 @@ async function sendPartialFrames(address: string): Promise<string> {
   const ended = all.filter(({ closed }) => closed).length;
   expect(ended > 0, 'the node closes some of the connections');
   for (const { socket } of all) socket.destroy();
-  return `100 of 8 MiB, ${ended} of them closed`;
+  return `100 partial frames of 8 MiB; the node closed ${ended} of the connections`;
 }
 
 async function floodConnections(address: string, reporter: Reporter): Promise<string> {

@@ -182,7 +182,9 @@ export class ShopDeployment {
       );
     }
     const { confirmed } = this.#activeCustomers;
-    this.#reporter.result(`${confirmed.size} orders, ${this.#lost.size} lost before a save`);
+    this.#reporter.result(
+      `${confirmed.size} orders were confirmed; ${this.#lost.size} were lost because they had not been saved yet`,
+    );
     this.#verifySingleWriter();
   }
 
@@ -305,10 +307,7 @@ export class ShopDeployment {
     );
     const gone = confirmed.filter(([order]) => !orders.has(order));
     const saved = gone.filter(([, atMs]) => atMs <= savedAtMs);
-    expect(
-      saved.length === 0,
-      `no saved order is lost, but these are: ${saved.slice(0, 5).join(' ')}`,
-    );
+    expect(saved.length === 0, `no saved order is lost (missing: ${saved.slice(0, 5).join(' ')})`);
     for (const [order] of gone) this.#lost.add(order);
     return gone.length;
   }

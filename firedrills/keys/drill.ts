@@ -59,7 +59,9 @@ export async function drill(
   const since = (await countSets(cluster, oldNodes)) - left;
   await keyClients.end();
   expect(since > 0, 'the old cluster issues keys until the end');
-  reporter.result(`the old cluster issued ${since} sets while its successor was running`);
+  reporter.result(
+    `the old cluster issued ${since} sets of keys while the restored cluster was running`,
+  );
   verify(reporter, tally, faults);
 }
 
@@ -170,6 +172,6 @@ function verify(reporter: Reporter, { ranges, ...tally }: KeyTally, faults: numb
   );
   expect(
     duplicates.length === 0,
-    `no key is issued twice, but these were: ${duplicates.slice(0, 5).join('; ')}`,
+    `no key is issued twice (duplicates: ${duplicates.slice(0, 5).join('; ')})`,
   );
 }

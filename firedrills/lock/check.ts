@@ -10,7 +10,9 @@ export function findLockViolations(turns: readonly Acquisition[]): string[] {
     if (next.token <= last.token) violations.push(`token ${next.token} came after ${last.token}`);
     if (next.fromMs < last.untilMs) {
       const ms = (last.untilMs - next.fromMs).toFixed(1);
-      violations.push(`${last.token} and ${next.token} both held the lock, for ${ms} ms`);
+      violations.push(
+        `the clients with tokens ${last.token} and ${next.token} held the lock at the same time for ${ms} ms`,
+      );
     }
   }
   const writes = turns.flatMap(({ token, wroteAt }) =>
@@ -20,7 +22,9 @@ export function findLockViolations(turns: readonly Acquisition[]): string[] {
   for (const [i, next] of writes.entries()) {
     const last = writes[i - 1];
     if (last !== undefined && next.token < last.token) {
-      violations.push(`${next.token} wrote at revision ${next.wroteAt}, after ${last.token} had`);
+      violations.push(
+        `token ${next.token} wrote at revision ${next.wroteAt}, after the newer token ${last.token} had already written`,
+      );
     }
   }
   return violations;

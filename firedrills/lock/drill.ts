@@ -58,7 +58,7 @@ class LockRun {
       const ms = campaign.between(pauseMsMin, pauseMsMax);
       campaign.recordFault(
         'pause of the holder',
-        `pausing the holder with token ${token} for ${ms} ms`,
+        `pausing the lock holder with token ${token} for ${ms} ms`,
       );
       child.kill('SIGSTOP');
       await pause(ms);

@@ -66,7 +66,10 @@ async function run(scratch: Scratch, reporter: Reporter, scenario: Scenario): Pr
   const restarted = cluster.start(2);
   await caughtUp(cluster, await client.rev());
   const isBySnapshot = readFileSync(restarted.logFile, 'utf8').includes('snapshot installed');
-  expect(isBySnapshot, 'the restarted voter received a snapshot beside its own full tree');
+  expect(
+    isBySnapshot,
+    'the restarted voter installed a snapshot while its own tree was at the quota',
+  );
   reporter.log('at the quota: every file was overwritten twice, and a voter caught up by snapshot');
   expect(!lease.isLost, 'the lease is kept alive at the quota');
 

@@ -18,7 +18,9 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
   await cluster.kill(0, 1, 2);
   cluster.at = addresses.slice(3, 6);
   cluster.start(0, 1, 2);
-  reporter.result(`all moved at once: healthy after ${await cluster.waitUntilHealthy()} ms`);
+  reporter.result(
+    `all nodes changed address at once: healthy after ${await cluster.waitUntilHealthy()} ms`,
+  );
 
   await cluster.kill(2);
   for (const nodeIndex of [0, 1]) {
@@ -30,7 +32,7 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
   cluster.at[2] = addresses[8] ?? '';
   cluster.start(2);
   reporter.result(
-    `one node was down while the others moved: healthy after ${await cluster.waitUntilHealthy()} ms`,
+    `one node was down while the others changed address: healthy after ${await cluster.waitUntilHealthy()} ms`,
   );
 
   await cluster.kill(0, 1, 2);

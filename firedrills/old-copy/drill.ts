@@ -52,7 +52,7 @@ async function faults(campaign: Campaign): Promise<void> {
  * outdated copy.
  */
 async function rollBack(campaign: Campaign, client: Client, nodeIndex: number): Promise<void> {
-  const { cluster, scratch, story: reporter } = campaign;
+  const { cluster, scratch, reporter } = campaign;
   const directory = dataDirectory(scratch, nodeIndex);
   const copy = `${directory}-copy`;
   await campaign.kill(nodeIndex);
@@ -67,14 +67,14 @@ async function rollBack(campaign: Campaign, client: Client, nodeIndex: number): 
   campaign.start(nodeIndex);
   campaign.recordFault(
     'old copy',
-    `restarted ${cluster.address(nodeIndex)} from an older copy of its data directory`,
+    `restarted ${cluster.address(nodeIndex)} from an outdated copy of its data directory`,
   );
-  const aside = await until('the copy to be set aside', withinMs, () =>
+  const aside = await until('the node to set its outdated data directory aside', withinMs, () =>
     existsSync(join(directory, 'aside', '1')) ? true : null,
   );
   const votingMs = await waitForVoters(campaign, client, voters);
   reporter.log(
-    `the copy was set aside after ${aside.tookMs} ms, and the node was a voter again ${votingMs} ms later`,
+    `the outdated data directory was set aside after ${aside.tookMs} ms, and the node was a voter again ${votingMs} ms later`,
   );
 }
 
@@ -84,7 +84,7 @@ async function killAnother(campaign: Campaign, client: Client, nodeIndex: number
   await campaign.kill(other);
   campaign.recordFault('kill', `killed ${campaign.cluster.address(other)}`);
   const tookMs = await campaign.waitForProgress();
-  campaign.story.log(`writes succeed again after ${tookMs} ms`);
+  campaign.reporter.log(`writes succeed again after ${tookMs} ms`);
   campaign.start(other);
   await campaign.waitUntilServing(other);
   await waitForVoters(campaign, client, voters);

@@ -144,7 +144,7 @@ class Registry {
     await this.#restartGateway(n % this.gateways.length);
     this.#nodes[nodeIndex] = this.#cluster.start(nodeIndex);
     await this.#cluster.waitUntilReady(nodeIndex);
-    this.#reporter.log('the node is back');
+    this.#reporter.log('the killed node is running again');
   }
 
   /**

@@ -45,7 +45,7 @@ async function faults(campaign: Campaign): Promise<void> {
       await loseVoter(campaign, client);
       if (!withSpare) await attachEmptyNode(campaign, client, next++);
       const tookMs = await waitForVoters(campaign, client, voters);
-      campaign.story.log(`three voters again after another ${tookMs} ms`);
+      campaign.reporter.log(`three voters again after another ${tookMs} ms`);
       await campaign.sleep(0, 500);
     }
   } finally {
@@ -74,7 +74,7 @@ async function loseVoter(campaign: Campaign, client: Client): Promise<void> {
   const { tookMs } = await until('the node to be removed', withinMs, async () =>
     (await getMemberAddresses(client)).voters.includes(address) ? null : true,
   );
-  campaign.story.log(`the node is no longer a voter after ${tookMs} ms`);
+  campaign.reporter.log(`the node is no longer a voter after ${tookMs} ms`);
   if (resumes) {
     // The resumed node must not disrupt the cluster. After that it is no longer needed.
     node.signal('SIGCONT');

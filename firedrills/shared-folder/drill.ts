@@ -28,13 +28,17 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
   await until('a thousand writes', timeoutMs, () => (acknowledged.length >= 1000 ? true : null));
   const second = west.start(directory);
   await expectRejected(second, 'east');
-  reporter.log('a node on another machine is rejected and names the holder of the directory');
+  reporter.log(
+    'a node on another machine is rejected, and names the process that has locked the data directory',
+  );
 
   process.kill(east.nodePid(first), 'SIGSTOP');
   const pausedAtMs = nowMs();
   const third = west.start(directory);
   await waitUntilListening(third);
-  reporter.result(`took the directory over from a paused holder after ${since(pausedAtMs)}`);
+  reporter.result(
+    `a node took over the data directory from a paused node after ${since(pausedAtMs)}`,
+  );
   const later: number[] = [];
   west.load(1_000_000, later);
   await until('a thousand writes', timeoutMs, () => (later.length >= 1000 ? true : null));
@@ -49,13 +53,18 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
   const fourth = west.start(directory);
   await waitUntilListening(fourth);
   reporter.result(`after kill -9, a node runs again on the same machine after ${since(killedMs)}`);
-  expect(waitedMs(directory, fourth) < takeOverMs, 'the node did not wait for the dead holder');
+  expect(
+    waitedMs(directory, fourth) < takeOverMs,
+    "the node did not wait for the killed process's lock to expire",
+  );
 
   process.kill(west.nodePid(fourth), 'SIGKILL');
   const againMs = nowMs();
   const fifth = east.start(directory);
   await waitUntilListening(fifth);
-  reporter.result(`and on the other machine after ${since(againMs)}`);
+  reporter.result(
+    `after another kill -9, a node runs on the other machine after ${since(againMs)}`,
+  );
 
   const present = east.files();
   const missing = acknowledged.filter((n) => !present.has(n));
@@ -76,7 +85,10 @@ async function expectRejected(node: Doozerd, holder: string): Promise<void> {
   );
   const output = node.tail(3);
   const names = new RegExp(`process \\d+ holds it, on host "${holder}" since `);
-  expect(status.is === 1 && names.test(output), `the node exits and names the holder: ${output}`);
+  expect(
+    status.is === 1 && names.test(output),
+    `the node exits and names the process that holds the lock: ${output}`,
+  );
 }
 
 /** Returns the time from requesting the directory's lock to recovering the log. */

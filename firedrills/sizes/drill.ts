@@ -95,13 +95,15 @@ async function verifyLimits(
     rev: -1,
   });
   for (const { errCode, errDetail } of [tooLarge, tooLong]) {
-    expect(errCode === otherCode, 'one byte more is rejected');
-    reporter.log(`one byte more: ${(errDetail ?? '').replace(/p{20,}/, 'ppp')}`);
+    expect(errCode === otherCode, 'a request that exceeds the limit by one byte is rejected');
+    reporter.log(
+      `response to one byte over the limit: ${(errDetail ?? '').replace(/p{20,}/, 'ppp')}`,
+    );
   }
   const after = await writer.request({ verb: verbs.rev });
   expect((after.rev ?? 0) - (before.rev ?? 0) < 10, 'a rejected write consumes no revision');
   reporter.result(
-    'a 1 MiB value and a 4 KiB path are accepted and read on three nodes; one byte more is rejected',
+    'a 1 MiB value and a 4 KiB path are accepted and read on three nodes; larger ones are rejected',
   );
 }
 

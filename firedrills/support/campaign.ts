@@ -31,7 +31,7 @@ const thinkMsMax = 12;
 /** A cluster of real processes, its recorded load, and the faults injected into it. */
 export class Campaign {
   readonly scratch: Scratch;
-  readonly story: Reporter;
+  readonly reporter: Reporter;
   readonly options: DrillOptions;
   readonly cluster: DrillCluster;
   readonly random: Prng;
@@ -55,7 +55,7 @@ export class Campaign {
     cluster: DrillCluster,
   ) {
     this.scratch = scratch;
-    this.story = reporter;
+    this.reporter = reporter;
     this.options = options;
     this.cluster = cluster;
     this.random = createPrng(options.seed);
@@ -125,7 +125,7 @@ export class Campaign {
   /** Counts a fault and prints `text`. */
   recordFault(kind: string, text: string): void {
     this.faults[kind] = (this.faults[kind] ?? 0) + 1;
-    this.story.log(text);
+    this.reporter.log(text);
   }
 
   pick<T>(choices: readonly T[]): T {
@@ -246,7 +246,7 @@ export class Campaign {
       );
     } catch {
       // The checker reports the missing events.
-      this.story.log(`watches stalled before revision ${revision}: ${behind().join(', ')}`);
+      this.reporter.log(`watches stalled before revision ${revision}: ${behind().join(', ')}`);
     }
   }
 
@@ -266,6 +266,8 @@ export class Campaign {
     }
     for (let nodeIndex = 0; nodeIndex < voters; nodeIndex++) await this.waitUntilServing(nodeIndex);
     this.addresses.push(...this.cluster.addresses.slice(0, voters));
-    this.story.log(`${voters} voters at ${this.addresses.join(', ')}; seed ${this.options.seed}`);
+    this.reporter.log(
+      `${voters} voters at ${this.addresses.join(', ')}; seed ${this.options.seed}`,
+    );
   }
 }

@@ -62,7 +62,7 @@ export async function attachEmptyNode(
 ): Promise<void> {
   const address = campaign.cluster.address(nodeIndex);
   campaign.start(nodeIndex, campaign.pick(campaign.nodeIndexes));
-  campaign.story.log(`attached a new node: ${address}`);
+  campaign.reporter.log(`attached a new node: ${address}`);
   await until('the new node to become a member', withinMs, async () => {
     const { voters, learners } = await getMemberAddresses(client);
     return voters.includes(address) || learners.includes(address) ? true : null;

@@ -122,7 +122,7 @@ async function startProgram(released: string, addresses: readonly string[]) {
  * Ignores legacy clients, which lose their connection when a node stops, and clients with a
  * one-second timeout.
  */
-function expectNoFailures({ recorder, story: reporter }: Campaign): void {
+function expectNoFailures({ recorder, reporter }: Campaign): void {
   const asked = recorder.operations.filter(({ workload }) => /^lib-\d/.test(workload));
   const failed = asked.filter(
     ({ told }) =>

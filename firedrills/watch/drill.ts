@@ -60,7 +60,7 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
   const isBack = () => (/reconnected to the cluster/.test(watch.err()) ? true : null);
   await until('the watch to report that a node responds again', outageMs, isBack);
   reporter.result(
-    `watch over ${rounds * nodeIndexes.length} kills and the loss of all nodes: ${revisions.length} records, each revision from ${from} to ${from + revisions.length - 1} once`,
+    `the watch survived ${rounds * nodeIndexes.length} kills and the loss of all nodes: ${revisions.length} records, with each revision from ${from} to ${from + revisions.length - 1} exactly once`,
   );
 }
 

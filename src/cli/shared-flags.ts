@@ -80,7 +80,7 @@ export const backupKeyFlag: Flag = {
 export const startFlag: Flag = {
   name: 'start',
   value: 'value',
-  text: 'the first key of a new short key space (default 1); run: how long the program may take to start (default 5m)',
+  text: 'the first key of a new key space in the "short" format (default 1); run: how long the program may take to start (default 5m)',
 };
 
 export const checkFlag: Flag = {

@@ -129,7 +129,7 @@ describe('doozer access remove', () => {
     await access('add', 'deploy', '-read', '/**');
     cluster.set('/ctl/seen/deploy', '{"at":"2026-12-23T14:05:07Z","address":"10.0.0.7"}');
     const { status, output } = await access('remove', 'Deploy');
-    expect([status, output]).toEqual([0, 'deploy has no right any more\n']);
+    expect([status, output]).toEqual([0, 'deploy is removed and no longer has access\n']);
     expect(cluster.paths('/ctl/access')).toEqual([]);
     expect(cluster.paths('/ctl/seen')).toEqual([]);
   });
@@ -157,7 +157,7 @@ describe('doozer access renew and drop-old', () => {
     expect((await access()).errors).toContain('deploy also has an old secret');
     expect(await access('drop-old', 'deploy')).toMatchObject({
       status: 0,
-      output: 'deploy has no old secret any more\n',
+      output: 'the old secret of deploy is revoked\n',
     });
     expect(secretsOf('deploy')).toEqual([newest]);
     expect(entryOf('deploy')).toMatchObject({ read: [], write: ['/config/**'] });

@@ -33,7 +33,7 @@ export class FakeTerminal implements Terminal {
   readonly #input: Uint8Array;
   readonly #output: Uint8Array[] = [];
   /** The messages written to standard error. A message may span several lines. */
-  readonly complaints: string[] = [];
+  readonly errorMessages: string[] = [];
   readonly #interruption = new AbortController();
   /** Set this to `undefined` to simulate standard error being a file or pipe. */
   showLine: Terminal['showLine'] = () => undefined;
@@ -57,7 +57,7 @@ export class FakeTerminal implements Terminal {
 
   /** Standard error. */
   get errors(): string {
-    return this.complaints.map((line) => `${line}\n`).join('');
+    return this.errorMessages.map((line) => `${line}\n`).join('');
   }
 
   get interrupted(): AbortSignal {
@@ -75,7 +75,7 @@ export class FakeTerminal implements Terminal {
   };
 
   readonly printError = (line: string): void => {
-    this.complaints.push(line);
+    this.errorMessages.push(line);
   };
 
   readonly takeSignals = (taker: (signal: TerminatingSignal) => void) => {

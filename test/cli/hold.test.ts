@@ -215,10 +215,10 @@ describe('doozer lock', () => {
     [['lock', '-length', '-5s', 'a', '--', 'x'], 2, '-length -5 s: must be from 1 s to 24 h'],
     [['lock', '-grace', '15s', 'a', '--', 'x'], 2, '-grace 15 s: must be less than -length, 15 s'],
     [['lock', '-grace', 'soon', 'a', '--', 'x'], 2, 'invalid value "soon" for flag -grace'],
-  ])('rejects %j before sending a request', async (words, status, said) => {
+  ])('rejects %j before sending a request', async (words, status, expected) => {
     const { ended, terminal } = startCommand(...words);
     expect(await ended).toBe(status);
-    expect(terminal.errors).toContain(said);
+    expect(terminal.errors).toContain(expected);
     expect(await client.stat('/lock')).toBeNull();
   });
 });
@@ -291,23 +291,23 @@ describe('doozer elect', () => {
 });
 
 describe('doozer lease', () => {
-  const said = async (...words: string[]) => {
+  const runCommand = async (...words: string[]) => {
     const { ended, terminal } = startCommand(...words);
     return { status: await ended, output: terminal.output, errors: terminal.errors };
   };
 
   it('grants, shows and revokes a lease, which deletes its files', async () => {
-    const granted = await said('lease', 'grant', '30s');
+    const granted = await runCommand('lease', 'grant', '30s');
     const id = granted.output.trim();
     expect(granted).toEqual({ status: 0, output: `${id}\n`, errors: '' });
-    expect((await said('add', '-lease', id, '/a')).status).toBe(0);
-    expect((await said('-lease', id, 'set', '/b', '-1')).status).toBe(0);
-    const shown = await said('lease', 'show', id);
+    expect((await runCommand('add', '-lease', id, '/a')).status).toBe(0);
+    expect((await runCommand('-lease', id, 'set', '/b', '-1')).status).toBe(0);
+    const shown = await runCommand('lease', 'show', id);
     expect(shown.output).toMatch(/^length 30000ms\nleft (2[0-9]{4}|30000)ms\n\/a\n\/b\n$/);
-    expect(await said('lease', 'revoke', id)).toEqual({ status: 0, output: '', errors: '' });
+    expect(await runCommand('lease', 'revoke', id)).toEqual({ status: 0, output: '', errors: '' });
     expect(await client.get('/a')).toBeNull();
     for (const act of ['show', 'revoke', 'keep']) {
-      const { errors, status } = await said('lease', act, id);
+      const { errors, status } = await runCommand('lease', act, id);
       expect(status).toBe(1);
       // Only `lease revoke` prints the error text that comes from the state machine.
       const reason =
@@ -319,7 +319,7 @@ describe('doozer lease', () => {
   });
 
   it('keeps a lease alive until interrupted, and does not revoke it', async () => {
-    const id = (await said('lease', 'grant', '1s')).output.trim();
+    const id = (await runCommand('lease', 'grant', '1s')).output.trim();
     const kept = startCommand('lease', 'keep', id);
     const renewed = () => server.node.of('keepAlive').filter(({ renew }) => renew).length;
     await until(() => renewed() >= 3, 'three keep-alives');
@@ -329,7 +329,7 @@ describe('doozer lease', () => {
   });
 
   it('"lease keep" exits with 1 when the lease is revoked', async () => {
-    const id = (await said('lease', 'grant', '1s')).output.trim();
+    const id = (await runCommand('lease', 'grant', '1s')).output.trim();
     const kept = startCommand('lease', 'keep', id);
     await client.revoke(Number(id));
     expect(await kept.ended).toBe(1);
@@ -346,7 +346,10 @@ describe('doozer lease', () => {
     ],
     [['add', '-lease', 'x', '/a'], 2, 'invalid value "x" for flag -lease'],
   ])('rejects %j', async (words, status, errors) => {
-    expect(await said(...words)).toMatchObject({ status, errors: expect.stringContaining(errors) });
+    expect(await runCommand(...words)).toMatchObject({
+      status,
+      errors: expect.stringContaining(errors),
+    });
   });
 });
 

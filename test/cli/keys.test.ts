@@ -55,7 +55,7 @@ orders    uuid   1     -     no end
     const { errors, status } = await run('keys invoices');
     expect(status).toBe(2);
     expect(errors).toContain('doozer keys -form short -begin N invoices');
-    expect(await output('keys -form short -begin 500 invoices')).toBe('invoices goes on at 500\n');
+    expect(await output('keys -form short -begin 500 invoices')).toBe('invoices resumes at 500\n');
     expect(await output('keys invoices')).toBe('500\n');
     expect(await output('keys -begin 600 -n 1 invoices')).toBe('600\n');
   });

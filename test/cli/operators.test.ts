@@ -379,7 +379,9 @@ describe('on a real cluster', () => {
 
     const [led] = await json('transfer', addressOf(1));
     expect(led.before).toBe(own.node);
-    expect((await run('transfer', led.leader)).output).toBe(`${led.leader} leads already\n`);
+    expect((await run('transfer', led.leader)).output).toBe(
+      `${led.leader} is already the leader\n`,
+    );
 
     const [found] = await json('status');
     expect(found).toMatchObject({ cluster: 'test', leader: led.leader, verdict: 'healthy' });

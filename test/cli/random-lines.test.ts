@@ -101,10 +101,10 @@ describe('random command lines', () => {
         const status = await runUntilExit(words, terminal);
         tally.add(status);
         expect([0, 1, 2, 123, 126, 127, 130]).toContain(status);
-        const complaints = terminal.complaints.filter((line) => !notes.test(line));
-        expect(complaints.length).toBeLessThanOrEqual(1);
+        const errorMessages = terminal.errorMessages.filter((line) => !notes.test(line));
+        expect(errorMessages.length).toBeLessThanOrEqual(1);
         expect(terminal.errors).not.toMatch(traces);
-        if (status === 2 || status === 127) expect(complaints).toHaveLength(1);
+        if (status === 2 || status === 127) expect(errorMessages).toHaveLength(1);
       });
       await fc.assert(lines, { numRuns });
       tally.print('doozer', began);
@@ -127,11 +127,11 @@ describe('random command lines', () => {
         tally.add(status);
         expect([0, 1, 2]).toContain(status);
         expect(terminal.errors).not.toMatch(traces);
-        expect(terminal.complaints.length).toBeLessThanOrEqual(1);
+        expect(terminal.errorMessages.length).toBeLessThanOrEqual(1);
         if (status === 0) return;
         expect(started).toBe(0);
         // A damage report goes to standard output instead of standard error.
-        expect(terminal.complaints.length === 1 || terminal.output !== '').toBe(true);
+        expect(terminal.errorMessages.length === 1 || terminal.output !== '').toBe(true);
       });
       await fc.assert(lines, { numRuns });
       expect(readdirSync(folder)).toEqual([]);

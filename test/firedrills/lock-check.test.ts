@@ -30,13 +30,13 @@ describe('the checker of the lock drill', () => {
 
   it('detects two concurrent holders', () => {
     expect(findLockViolations([turn(5, 0, 10, null), turn(6, 8, 12, null)])).toEqual([
-      '5 and 6 both held the lock, for 2.0 ms',
+      'the clients with tokens 5 and 6 held the lock at the same time for 2.0 ms',
     ]);
   });
 
   it('detects an accepted write of a former holder', () => {
     expect(findLockViolations([turn(5, 0, 1, 9), turn(6, 5, 6, 8)])).toEqual([
-      '5 wrote at revision 9, after 6 had',
+      'token 5 wrote at revision 9, after the newer token 6 had already written',
     ]);
   });
 });

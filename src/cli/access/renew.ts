@@ -87,7 +87,7 @@ export async function dropOld(context: CommandContext, text: string): Promise<vo
     );
   }
   await writeSecrets(client, stored, newest, seen && { ...seen, old: null });
-  await context.print(`${name} has no old secret any more\n`, { name, dropped });
+  await context.print(`the old secret of ${name} is revoked\n`, { name, dropped });
 }
 
 /**

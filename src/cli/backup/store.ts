@@ -20,7 +20,7 @@ export const init: BackupAction = {
     const marker = await initStore(backupStore, await supportsExclusiveClaims(store));
     const clusterIds = await clustersWithData(store);
     const lines = [
-      `${store.name} takes backups`,
+      `${store.name} is ready for backups`,
       ...clusterIds.map(
         (id) => `it already contains a backup of cluster ${id}: see doozer backup list`,
       ),

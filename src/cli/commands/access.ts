@@ -154,7 +154,7 @@ async function remove(context: CommandContext, text: string): Promise<void> {
     ifTrue: [del(file), del(`${seenDirectory}/${name}`)],
   });
   if (!succeeded) throw unknownClient(name, names);
-  await context.print(`${name} has no right any more\n`, { removed: name });
+  await context.print(`${name} is removed and no longer has access\n`, { removed: name });
   if (names.length === 1) {
     context.note(
       'this was the last named client, so clients without a secret can read again, unless DOOZER_ROSECRET is set',

@@ -18,9 +18,9 @@ export const demote: Subcommand = {
   args: ['node'],
   flags: [timeoutFlag, forceFlag],
   summary: 'turn a voter into a spare',
-  help: `Deletes the voter's slot, which reduces the number of voters by one, and waits until it is a parked spare. It remains a
-member, and votes again only if it is promoted. To replace it with another node, use "doozer promote OTHER SLOT" instead.
-A leader transfers its leadership first.
+  help: `Deletes the voter's slot, which reduces the number of voters by one, and waits until it is a spare. It remains a
+member but is "parked": it votes again only if you promote it. To replace it with another node, use
+"doozer promote OTHER SLOT" instead. A leader transfers its leadership first.
 
 The command is rejected if too few of the remaining voters respond. -force skips this check, but the cluster may still
 reject the change.
@@ -49,7 +49,7 @@ With -json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.`
       `the demotion of ${id}`,
       (health) => !health.changePending && !isVoterIn(health, id),
     );
-    const line = `${id} at ${address} is a spare; slot ${slot} is gone`;
+    const line = `${id} at ${address} is now a spare; slot ${slot} was deleted`;
     await printChange(context, after, line, { demoted: id, address, slot });
   },
 };

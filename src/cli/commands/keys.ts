@@ -26,25 +26,25 @@ export const keys: Subcommand = {
     {
       name: 'form',
       value: 'form',
-      text: 'the key format of a new space: uuid, number or short (default uuid)',
+      text: 'the key format of a new key space: uuid, number or short (default uuid)',
     },
     { ...startFlag, validate: numberValidator('start') },
     {
       name: 'skip',
       value: 'number',
-      text: 'how many short keys to skip after a restore (default 10000)',
+      text: 'for the "short" format, how many keys to skip after a restore (default 10000)',
       validate: numberValidator('skip'),
     },
     {
       name: 'begin',
       value: 'number',
-      text: 'the next key of a short space, or the next epoch of a number space',
+      text: 'where the key space resumes: the next key for the "short" format, or the next epoch for "number"',
       validate: numberValidator('begin'),
     },
     {
       name: 'status',
       value: null,
-      text: 'print the state of the space instead of taking keys',
+      text: 'print the state of the key space instead of taking keys',
     },
   ],
   summary: 'generate unique keys',
@@ -78,7 +78,7 @@ With -json: {"keys": [KEY, ...]}; with -status, {"space", "form", "sets", "next"
     if (begin !== null) {
       await from.begin(begin);
       if (count === null) {
-        await context.print(`${space} goes on at ${begin}\n`, { space, begin });
+        await context.print(`${space} resumes at ${begin}\n`, { space, begin });
         return status.done;
       }
     }

@@ -48,7 +48,7 @@ With -json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "voter
       (health) => !health.changePending && !health.members.some(({ id }) => id === target.id),
     );
     const { address, id, slot } = target;
-    const line = `${id} at ${address} is out${slot === null ? '' : `; slot ${slot} is empty`}`;
+    const line = `${id} at ${address} was removed${slot === null ? '' : `; slot ${slot} is empty`}`;
     const change = { kicked: id, address, emptySlot: slot };
     await printChange(context, after, line, change, target.part === 'voter');
     if (isRecentlyActive(target)) {

@@ -62,7 +62,7 @@ With -json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or 
         (former === undefined || !isVoterIn(health, former.id)),
     );
     const { address, id } = target;
-    const line = `${id} at ${address} votes in slot ${slot}`;
+    const line = `${id} at ${address} is now the voter in slot ${slot}`;
     await printChange(context, after, former ? `${line} instead of ${former.id}` : line, {
       promoted: id,
       address,

@@ -105,7 +105,7 @@ export const run: Subcommand = {
     {
       name: 'keep',
       value: 'dir=store',
-      text: 'a directory that moves with the program, and the store that it is saved to; may be repeated',
+      text: 'a data directory that follows the program between machines, and the store that it is saved to; may be repeated',
     },
     {
       name: 'from',
@@ -120,7 +120,7 @@ export const run: Subcommand = {
     {
       name: 'choose',
       value: 'choice',
-      text: 'select the data for a kept directory when the run asks: consistent, newest, local or store',
+      text: 'if the run is waiting for a decision, which data to use for its -keep directory: consistent, newest, local or store',
     },
     {
       name: 'before-save',
@@ -467,7 +467,7 @@ async function restartEverywhere(
   const ids = await withTemporaryClient(context, (client) =>
     restartAll(client, name, others, stopMs, context.note),
   );
-  await context.print(`${name} was started anew\n`, { name, restarted: true, ids });
+  await context.print(`${name} was restarted\n`, { name, restarted: true, ids });
   return status.done;
 }
 
@@ -491,11 +491,7 @@ async function give(
   folder: RunDirectory,
   order: 'stop' | 'restart',
 ): Promise<number> {
-  const {
-    isSupervised,
-    sendOrder: give,
-    readRunView,
-  } = await import('../../agent/supervisor/index.ts');
+  const { isSupervised, sendOrder, readRunView } = await import('../../agent/supervisor/index.ts');
   const times = parseStopTimes(context);
   const { name } = folder;
   if (order === 'restart' && !isSupervised(folder)) {
@@ -503,11 +499,11 @@ async function give(
     throw new CliError(`Error: cannot restart ${name}: it has no supervisor; ${hint}`, status.not);
   }
   if (readRunView(folder)?.program === null && !isSupervised(folder)) {
-    await context.print(`${name} does not run\n`, { name, stopped: false });
+    await context.print(`${name} is not running\n`, { name, stopped: false });
     return status.done;
   }
   const isSaved = order === 'stop' && readRunView(folder)?.program !== null;
-  const reason = await give(folder, order, times);
+  const reason = await sendOrder(folder, order, times);
   if (reason !== null) {
     const failure = order === 'stop' ? 'was not stopped' : 'is unhealthy after its restart';
     throw new CliError(
@@ -519,7 +515,7 @@ async function give(
   for (const { folder: data, problem } of isSaved ? (readRunView(folder)?.kept ?? []) : []) {
     if (problem !== null) context.note(`NOT SAVED: ${data}: ${problem}`);
   }
-  const done = order === 'stop' ? 'is stopped' : 'was started anew';
+  const done = order === 'stop' ? 'is stopped' : 'was restarted';
   await context.print(`${name} ${done}\n`, {
     name,
     [order === 'stop' ? 'stopped' : 'restarted']: true,

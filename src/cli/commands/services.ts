@@ -166,7 +166,7 @@ async function setWeight(
   const path = weightFile(service, instance);
   if (weight === defaultWeight) await client.delete(path, -1);
   else await client.set(path, String(weight), -1);
-  const now = weight === 0 ? 'is out: it gets no new requests' : `has weight ${weight}`;
+  const now = weight === 0 ? 'is out of rotation and gets no new requests' : `has weight ${weight}`;
   await context.print(`${service} ${instance} ${now}\n`, { service, id: instance, weight });
   return status.done;
 }

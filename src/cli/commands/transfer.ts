@@ -43,7 +43,7 @@ With -json: {"leader": ID, "before": ID, "term": TERM}.`,
       ? before
       : await transferAndWait(context, before.nodeId, target?.id ?? null);
     const leader = after.leader ?? before.nodeId;
-    await context.print(`${leader} leads${isDone ? ' already' : ''}\n`, {
+    await context.print(`${leader} is ${isDone ? 'already' : 'now'} the leader\n`, {
       leader,
       before: before.nodeId,
       term: after.term,

@@ -367,7 +367,9 @@ function summaryReasons(
     ...other.map(({ node, state }) => `${node} is ${state}`),
     ...emptySlots.map((slot) => `slot ${slot} is empty`),
     ...own.map(({ node, names }) => `${node} has ${names.map(({ name }) => name).join(', ')}`),
-    ...members.filter(hasClockSkew).map(({ node }) => `the clock of ${node} differs`),
+    ...members
+      .filter(hasClockSkew)
+      .map(({ node }) => `the clock of ${node} differs from the leader's`),
   ];
 }
 

@@ -89,7 +89,7 @@ function parseExcluded(text: string): string {
   const path = normalize(text).replace(/\/+$/, '');
   if (isAbsolute(text) || ['.', '..'].includes(path.split('/')[0] ?? '') || /[*?]/.test(path)) {
     throw runUsageError(
-      `-exclude ${truncateForMessage(text)}: expected a relative path inside the kept directory, without wildcards`,
+      `-exclude ${truncateForMessage(text)}: expected a relative path inside the -keep directory, without wildcards`,
     );
   }
   return Buffer.from(path).toString('latin1');
