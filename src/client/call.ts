@@ -156,7 +156,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
 
   /** Valid only after the request has been sent. */
   get sentAt(): SentAt {
-    assert(this.#sentAt !== null, 'sentAt is read only after the request was sent');
+    assert(this.#sentAt !== null, 'sentAt must not be read before the request is sent');
     return this.#sentAt;
   }
 
@@ -174,13 +174,13 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
   }
 
   admit(number: RequestNumber | null): void {
-    assert(this.#stage === 'numbering', 'a call gets one number at a time');
+    assert(this.#stage === 'numbering', 'a call must have at most one request number at a time');
     this.#number = number;
     this.#submit();
   }
 
   request(tag: number, connection: Connection): NativeRequest {
-    assert(this.#stage === 'waiting', 'a call is sent over one connection at a time');
+    assert(this.#stage === 'waiting', 'a call must be sent over only one connection at a time');
     this.#stage = 'sent';
     this.#inFlight = { connection, tag };
     const lastMs = this.#deps.clock.now();

@@ -115,8 +115,8 @@ export class Connection {
 
   /** Sends the request in a batch with the others of this event loop iteration. */
   send(pending: PendingRequest): void {
-    assert(this.#closeReason === null, 'requests are sent only over an open connection');
-    assert(this.#retireReason === null, 'requests are not sent over a retired connection');
+    assert(this.#closeReason === null, 'requests must not be sent over a closed connection');
+    assert(this.#retireReason === null, 'requests must not be sent over a retired connection');
     const tag = this.#nextTag();
     const request = pending.request(tag, this);
     this.#inFlight.set(tag, pending);
@@ -245,7 +245,7 @@ export class Connection {
     this.#inFlight.delete(tag);
     if (pending.prompt) this.#promptInFlight -= 1;
     this.#bytesInFlight -= pending.size;
-    assert(this.#promptInFlight >= 0, 'a request is closed once');
+    assert(this.#promptInFlight >= 0, 'the count of requests in flight must not be negative');
     if (this.#retireReason !== null && this.#promptInFlight === 0) this.end(this.#retireReason);
     return pending;
   }

@@ -44,7 +44,7 @@ export class Session {
 
   /** Issues the next number. */
   take(): number {
-    assert(this.hasCapacity, 'the open requests of a session fit in its window');
+    assert(this.hasCapacity, 'the open requests of a session must fit in its window');
     const seq = this.#next++;
     this.#open.add(seq);
     return seq;
@@ -58,7 +58,7 @@ export class Session {
 
   /** Returns the current session fields for request `seq`. */
   inSession(seq: number): InSession {
-    assert(this.#open.has(seq), 'only an open number is sent');
+    assert(this.#open.has(seq), 'a request must not be sent after its number was closed');
     return { session: sessionId(this.lease), seq, ackedBelow: this.ackedBelow };
   }
 }

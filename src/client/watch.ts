@@ -130,7 +130,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   request(tag: number, connection: Connection): NativeRequest {
     const { capacity, glob, previous } = this.#plan;
     const credits = capacity - this.#queue.length;
-    assert(credits >= 0, 'N3: a watch holds no more than its capacity');
+    assert(credits >= 0, 'N3: a watch must not buffer more events than its capacity');
     this.#inFlight = { connection, tag };
     this.#credits = credits;
     return { kind: 'watch', tag, glob, from: this.#next, credits, previous };

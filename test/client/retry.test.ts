@@ -82,6 +82,8 @@ describe('invariant S3: the request numbers of a session', () => {
     session.take();
     expect(() => session.take()).toThrow('the open requests of a session fit in its window');
     session.close(1);
-    expect(() => session.inSession(1)).toThrow('only an open number is sent');
+    expect(() => session.inSession(1)).toThrow(
+      'a request must not be sent after its number was closed',
+    );
   });
 });

@@ -77,6 +77,6 @@ export function claimByFile(directory: string): NameClaim | null {
 /** Node has no public API for this. */
 function getServerFd(server: Server): number {
   const { _handle: handle } = server as unknown as { readonly _handle?: { readonly fd?: unknown } };
-  assert(typeof handle?.fd === 'number', 'a listening server has a file descriptor');
+  assert(typeof handle?.fd === 'number', 'a listening server must have a file descriptor');
   return handle.fd;
 }

@@ -117,7 +117,7 @@ export class KeptDirectory implements KeptData {
   }
 
   async start(note: string | null): Promise<void> {
-    assert(this.#next !== null, 'a directory is prepared before its program starts');
+    assert(this.#next !== null, 'a directory must be prepared before its program starts');
     const { isStarted, mark } = this.#next;
     // Clear the claim first: the write may take effect even if no response arrives.
     this.#claim = null;
