@@ -80,7 +80,7 @@ describe('invariant S3: the request numbers of a session', () => {
   it('are not issued beyond the window, and cannot be sent after their request has finished', () => {
     const session = new Session(leaseId(7), 1);
     session.take();
-    expect(() => session.take()).toThrow('the open requests of a session fit in its window');
+    expect(() => session.take()).toThrow('of a session must fit in its window');
     session.close(1);
     expect(() => session.inSession(1)).toThrow(
       'a request must not be sent after its number was closed',
