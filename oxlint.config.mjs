@@ -49,7 +49,7 @@ export default {
     'typescript/no-unnecessary-type-assertion': 'error',
   },
   overrides: [
-    { files: ['src/**/*.ts'], rules: { 'max-lines': ['error', 800] } },
+    { files: ['src/**/*.ts'], rules: { 'max-lines': ['error', { max: 800, skipComments: true }] } },
     { files: ['firedrills/**/*.ts'], rules: { 'no-console': 'off' } },
     {
       files: filesOfKind('pure', 'ported'),

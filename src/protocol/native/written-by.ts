@@ -1,8 +1,8 @@
 import type { WrittenBy } from './types.ts';
 
 /** Formats a Unix time for display and JSON, to the second: `2026-12-23T14:05:07Z`. */
-// oxlint-disable-next-line no-restricted-globals -- Formats a given time and does not read the clock.
 export const formatTimestamp = (ms: number): string =>
+  // oxlint-disable-next-line no-restricted-globals -- Formats a given time and does not read the clock.
   `${new Date(ms).toISOString().slice(0, 19)}Z`;
 
 /** Formats an author for display: `deploy at 10.0.0.7, 2026-12-23T14:05:07Z`. */

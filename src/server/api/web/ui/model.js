@@ -1,14 +1,14 @@
-/** @import { Changes, ClusterFacts, FileCard, FilePast, Listing, More, Now, Row, Sample, TimelineEntry, WebMessage, Welcome } from '../messages.ts' */
+/** @import { ListChanges, ClusterFacts, FileCard, FileHistory, Listing, RemainingRows, LiveStatus, ListRow, Sample, TimelineEntry, WebMessage, WelcomeMessage } from '../messages.ts' */
 import { below, nameOf, parentOf, servicesFolder } from './paths.js';
 
 /**
  * A row with its display state.
- * @typedef {{ row: Row, litUntilMs: number, goneAtMs: number | null }} Line
+ * @typedef {{ row: ListRow, litUntilMs: number, goneAtMs: number | null }} Line
  */
 
 /**
  * An open directory or filter.
- * @typedef {{ id: string, pages: number, lines: Map<string, Line>, names: string[] | null, more: More, revision: number, loaded: boolean }} Open
+ * @typedef {{ id: string, pages: number, lines: Map<string, Line>, names: string[] | null, more: RemainingRows, revision: number, loaded: boolean }} Open
  */
 
 /**
@@ -31,13 +31,13 @@ const ghostMs = 30_000;
 /** How long an error from the node stays visible. */
 const refusedMs = 8000;
 
-/** @param {Row} row */
+/** @param {ListRow} row */
 export const isDirectory = (row) => 'entries' in row;
 
-/** @param {Row} row */
+/** @param {ListRow} row */
 export const revisionOf = (row) => ('entries' in row ? row.touched : row.revision);
 
-/** @param {Row} a @param {Row} b */
+/** @param {ListRow} a @param {ListRow} b */
 const isChanged = (a, b) =>
   isDirectory(a) !== isDirectory(b) ||
   revisionOf(b) > revisionOf(a) ||
@@ -57,9 +57,9 @@ export function comparePaths(a, b) {
 export class Model {
   /** @type {Map<string, Open>} */
   open = new Map();
-  /** @type {Welcome | null} */
+  /** @type {WelcomeMessage | null} */
   welcome = null;
-  /** @type {Now | null} */
+  /** @type {LiveStatus | null} */
   now = null;
   nowAtMs = 0;
   /**
@@ -75,7 +75,7 @@ export class Model {
   /** @type {FileCard | null} */
   card = null;
   cardLitUntilMs = 0;
-  /** @type {FilePast | null} */
+  /** @type {FileHistory | null} */
   past = null;
   /** @type {ClusterFacts | null} */
   cluster = null;
@@ -268,7 +268,7 @@ export class Model {
     return busy || this.ghosts.size > 0;
   }
 
-  /** @param {Welcome} welcome */
+  /** @param {WelcomeMessage} welcome */
   #greeted(welcome) {
     const before = this.welcome;
     this.welcome = welcome;
@@ -308,7 +308,7 @@ export class Model {
     list.loaded = true;
   }
 
-  /** @param {Changes} message @param {number} nowMs */
+  /** @param {ListChanges} message @param {number} nowMs */
   #changes({ list: id, revision, set, gone, left, more }, nowMs) {
     this.seen = Math.max(this.seen, revision);
     const list = this.open.get(id);
@@ -323,7 +323,7 @@ export class Model {
 
   /**
    * @param {Open} list
-   * @param {Row} row
+   * @param {ListRow} row
    * @param {number | null} nowMs When the highlight starts, or `null` for no highlight.
    */
   #put(list, row, nowMs) {

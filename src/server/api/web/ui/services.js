@@ -1,4 +1,4 @@
-/** @import { InstanceHealth, Row, ServiceHealth } from '../messages.ts' */
+/** @import { InstanceHealth, ListRow, ServiceHealth } from '../messages.ts' */
 /** @import { Model } from './model.js' */
 /** @import { Item, TreeProps } from './tree.js' */
 import { grouped, span } from './format.js';
@@ -66,7 +66,7 @@ function healthCells({ clockAheadMs }, { line: { row, goneAtMs } }, nowMs) {
 /** @param {string} state */
 const stateLabel = (state) => (state === 'nobody' ? 'unavailable' : state);
 
-/** @param {Row} row */
+/** @param {ListRow} row */
 const healthOf = (row) => ('entries' in row ? ofService(row.service) : ofInstance(row.instance));
 
 /** @param {ServiceHealth | undefined} service */

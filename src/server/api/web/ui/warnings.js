@@ -1,4 +1,4 @@
-/** @import { Now } from '../messages.ts' */
+/** @import { LiveStatus } from '../messages.ts' */
 /** @import { Link } from './stream.js' */
 import { clockTime, counted, grouped, span } from './format.js';
 
@@ -18,7 +18,7 @@ const quietMs = 1500;
  */
 
 /**
- * @param {{ link: Link, now: Now | null, seen: number, wanted: number, nowMs: number, heardAtMs: number, resumed: Resumed | null, replaced: boolean, refused: string | null }} facts
+ * @param {{ link: Link, now: LiveStatus | null, seen: number, wanted: number, nowMs: number, heardAtMs: number, resumed: Resumed | null, replaced: boolean, refused: string | null }} facts
  * @returns {Banner | null}
  */
 export function bannerOf({
@@ -64,7 +64,7 @@ export function bannerOf({
   );
 }
 
-/** @param {Now} now @returns {Banner | null} */
+/** @param {LiveStatus} now @returns {Banner | null} */
 function ofLife({ serves, life }) {
   if (!serves) {
     return {
@@ -84,7 +84,7 @@ function ofLife({ serves, life }) {
   return { tone: 'warn', title: `This node is ${life}.`, detail };
 }
 
-/** @param {Now} now @returns {Banner | null} */
+/** @param {LiveStatus} now @returns {Banner | null} */
 function ofLeader({ leader, role, ageMs, heard, voters }) {
   const hears = `This node can reach ${heard} of ${counted(voters, 'voter')}, including itself.`;
   if (leader === null) {
