@@ -87,7 +87,7 @@ function checkNames() {
       }
       for (const name of allMatches(words, /\b(DOOZER_[A-Z]+)\b/g)) {
         if (!sourceText.includes(name) && !text.includes(`-e ${name}`))
-          fault(page, `nothing reads ${name}`);
+          fault(page, `no code reads the environment variable ${name}`);
       }
       const [, command] = /(?:^|[|$] ?|- )doozer (?:-\w+ \S+ )*([a-z][a-z-]+)\b/.exec(words) ?? [];
       if (command !== undefined && command !== 'help' && !doozer.includes(`.SS ${command}`))
@@ -121,7 +121,7 @@ function checkNumbers() {
   for (const page of pages) {
     for (const [, number, unit, name] of read(page).matchAll(named)) {
       const value = Number(number?.replaceAll(',', '')) * (units[unit] ?? 1);
-      if (!values.has(name)) fault(page, `there is no ${name}`);
+      if (!values.has(name)) fault(page, `the constant ${name} does not exist`);
       else if (number !== undefined && value !== values.get(name))
         fault(page, `${name} is ${values.get(name)}, not ${number} ${unit ?? ''}`);
     }
@@ -268,7 +268,7 @@ function checkErrors() {
   const [page, table] = ['docs/reference/errors.md', 'src/base/errors.ts'];
   if (!existsSync(join(top, table))) return;
   if (!existsSync(join(top, page))) {
-    fault(page, 'is missing');
+    fault(page, 'the page is missing');
     return;
   }
   const rows = allMatches(read(table), /^ {2}(ERR_[A-Z0-9_]+):/gm);

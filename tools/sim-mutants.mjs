@@ -94,11 +94,11 @@ async function firstFailure(folder, wanted, from, end) {
     dist: folder,
     wanted,
     from,
-    lot: 10,
+    chunkSize: 10,
     stopAtFirst: true,
     ...(options.workers !== undefined && { workers: Number(options.workers) }),
-    mayGoOn: (next) => (caught === null ? end - next : 0),
-    told: ({ failures: [first] }) => {
+    runsLeft: (next) => (caught === null ? end - next : 0),
+    onResult: ({ failures: [first] }) => {
       if (first !== undefined && (caught === null || first.seed < caught.seed)) caught = first;
     },
   });

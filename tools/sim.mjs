@@ -148,8 +148,8 @@ async function runMany() {
     wanted,
     from: state.next,
     ...(options.workers !== undefined && { workers: parseInteger('workers') }),
-    mayGoOn: (next) => (seconds() < endSeconds ? end - next : 0),
-    told: ({ from, runs, counts, failures, actions, madeUpMs }) => {
+    runsLeft: (next) => (seconds() < endSeconds ? end - next : 0),
+    onResult: ({ from, runs, counts, failures, actions, madeUpMs }) => {
       state.next = Math.max(state.next, from + runs);
       state.runs += runs;
       state.actions += actions;
@@ -190,7 +190,7 @@ function report(sim, state) {
       );
     }
   }
-  for (const spot of blind) console.error(`blind: ${spot}`);
+  for (const spot of blind) console.error(`coverage too low: ${spot}`);
   for (const { seed, message } of state.failures.slice(0, 20)) {
     const also = `${wanted.oldCopies ? ' --old-copies' : ''}${wanted.backup ? ' --backup' : ''}${wanted.replicas ? ' --replicas' : ''}`;
     console.error(`npm run sim -- --seed ${seed}${also}   # ${message.split('\n')[0]}`);

@@ -310,7 +310,7 @@ export class History {
   }
 
   ended(operation: HistoryOperation, told: ClientResponse): void {
-    assert(operation.told === null, 'a request has one outcome');
+    assert(operation.told === null, 'a request must have only one outcome');
     operation.endedAt = this.moment();
     operation.told = told;
     operation.tookMs = this.#nowMs() - operation.beganMs;

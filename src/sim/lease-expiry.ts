@@ -47,7 +47,10 @@ export async function checkLeasesExpire(
   const hasDeadlines = (): boolean => remaining().some(({ deadline }) => deadline !== null);
   for (let changes = 0; hasDeadlines(); changes++) {
     if (changes > longestMs / progressMs) {
-      throw new Violation('lease', `leases with deadlines outlive ${changes} leader changes`);
+      throw new Violation(
+        'lease',
+        `leases with deadlines have not expired after ${changes} leader changes`,
+      );
     }
     await sleep(tenureMs);
     if (!hasDeadlines()) break;
@@ -65,7 +68,7 @@ export async function checkLeasesExpire(
     if (world.nowMs > nowMs + withinMs) {
       throw new Violation(
         'lease',
-        `${remaining().length} leases of departed clients outlive ${withinMs} ms`,
+        `${remaining().length} leases of exited clients have not expired after ${withinMs} ms`,
       );
     }
     await sleep(25);

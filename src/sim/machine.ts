@@ -60,7 +60,7 @@ type ObservedInstance = {
   statusDue: boolean;
 };
 
-const everything = must(compileGlob('/**'), 'the glob /** compiles');
+const everything = must(compileGlob('/**'), 'the glob /** must compile');
 
 /** A simulated machine: an address, a disk, and one process at a time. */
 export class Machine {

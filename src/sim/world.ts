@@ -58,7 +58,7 @@ export class World {
       const next = this.#pop();
       if (next === undefined) return false;
       if (next.act === null) continue;
-      assert(next.atMs >= this.#nowMs, 'simulated time never goes back');
+      assert(next.atMs >= this.#nowMs, 'simulated time must not go back');
       this.#nowMs = next.atMs;
       this.happened++;
       next.act();

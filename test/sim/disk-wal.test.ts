@@ -33,7 +33,7 @@ async function runAll(alone: boolean, end: CrashKind): Promise<void> {
     try {
       const model = await run(seed, alone, end);
       entries += getLastPosition(model.state).index;
-      served += model.recordSuccess;
+      served += model.entriesServed;
       snapshots += model.state.snapshot.index > 0 ? 1 : 0;
     } catch (error) {
       failed.push(`seed ${seed}: ${error instanceof Error ? error.message : error}`);

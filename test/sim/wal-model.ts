@@ -131,7 +131,7 @@ export class WalModel {
   readonly #overruled: LogState['log'][] = [];
   boot = 0;
   /** The number of entries served to readers. */
-  recordSuccess = 0;
+  entriesServed = 0;
   readonly #sizes: typeof small;
   /**
    * True for a sole voter, which has no peer from which to recover entries that it may have lost.
@@ -370,7 +370,7 @@ export class WalModel {
     const expected = log.slice(index, index + got.length).map((one) => one && keyOf(one));
     expect(got).toEqual(expected);
     expect(got.length > 0).toBe(index < log.length);
-    this.recordSuccess += got.length;
+    this.entriesServed += got.length;
   }
 
   /**

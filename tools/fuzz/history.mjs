@@ -132,6 +132,6 @@ export function checkState(state) {
   ensureEqual(
     tree.formatStateDigest(restored),
     tree.formatStateDigest(state),
-    'a snapshot restores the state',
+    'decoding a snapshot must restore the state',
   );
 }

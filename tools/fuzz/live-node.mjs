@@ -69,7 +69,7 @@ function checkEntry(entry) {
   ensureEqual(
     membership?.addresses,
     entry.membership?.addresses,
-    'all members get the same addresses',
+    'the leader and its followers must get the same member addresses',
   );
 }
 

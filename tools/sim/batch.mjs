@@ -6,22 +6,22 @@ import { fileURLToPath } from 'node:url';
 const worker = fileURLToPath(new URL('worker.mjs', import.meta.url));
 
 /**
- * Runs seeds starting at `from`, `lot` at a time per worker. `mayGoOn` returns how many more seeds
- * may run, and `told` receives the result of each lot.
+ * Runs seeds starting at `from`, `chunkSize` at a time per worker. `runsLeft` returns how many more seeds
+ * may run, and `onResult` receives the result of each chunk.
  *
- * @param {{ dist?: string, wanted?: object, from: number, lot?: number, workers?: number,
+ * @param {{ dist?: string, wanted?: object, from: number, chunkSize?: number, workers?: number,
  * stopAtFirst?: boolean,
- * mayGoOn: (next: number) => boolean, told: (result: object) => void }} options
+ * runsLeft: (next: number) => number, onResult: (result: object) => void }} options
  */
 export async function batch({
   dist = 'dist',
   wanted = {},
   from,
-  lot = 20,
+  chunkSize = 20,
   workers,
   stopAtFirst,
-  mayGoOn,
-  told,
+  runsLeft,
+  onResult,
 }) {
   let next = from;
   const workerCount = workers ?? availableParallelism();
@@ -29,13 +29,13 @@ export async function batch({
     new Promise((done, fail) => {
       const child = fork(worker, [dist], { execArgv: ['--max-semi-space-size=32'] });
       const dispatch = () => {
-        const count = Math.min(lot, mayGoOn(next));
+        const count = Math.min(chunkSize, runsLeft(next));
         if (count <= 0) return child.disconnect();
         child.send({ from: next, count, stopAtFirst, wanted });
         next += count;
       };
       child.on('message', (message) => {
-        if (message !== 'ready') told(message);
+        if (message !== 'ready') onResult(message);
         dispatch();
       });
       child.on('error', fail);

@@ -41,7 +41,7 @@ export class ClusterModel {
   }
 
   get tip(): SeenEntry {
-    return must(this.committed.at(-1), 'the root is committed');
+    return must(this.committed.at(-1), 'the committed log must contain the sentinel entry');
   }
 
   get membership(): Membership | null {

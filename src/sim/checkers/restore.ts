@@ -134,9 +134,9 @@ export class RestoreChecker implements Witness {
 
   /** The history of the restored cluster, used as the reference if that cluster is lost too. */
   get past(): LostCluster {
-    const first = must(this.first, 'the cluster was restored');
+    const first = must(this.first, 'the cluster must have been restored');
     return {
-      lineage: must(first.lineage, 'the restored cluster has a lineage'),
+      lineage: must(first.lineage, 'the restored cluster must have a lineage'),
       revision: Math.max(first.revision, ...this.#events.keys()),
       revisionAt: (index) =>
         Math.max(0, ...[...this.#revisions].flatMap(([at, is]) => (at <= index ? is : []))),

@@ -63,7 +63,7 @@ export class DirectoryTree {
 
   rename(from: EntryLocation, to: EntryLocation): void {
     const node = from.folder.names.get(from.name);
-    assert(node !== undefined, 'the source of a rename exists');
+    assert(node !== undefined, 'the source of a rename must exist');
     from.folder.names.delete(from.name);
     to.folder.names.set(to.name, node);
     this.#recordChange(node, from, to, [from.folder, to.folder]);
@@ -75,7 +75,7 @@ export class DirectoryTree {
     // Syncing the top-level parent makes the removal of all contents durable.
     const removeIn = (place: EntryLocation): void => {
       const node = place.folder.names.get(place.name);
-      assert(node !== undefined, 'the entry to remove exists');
+      assert(node !== undefined, 'the entry to remove must exist');
       if (node instanceof SimDirectory)
         for (const name of [...node.names.keys()]) removeIn({ folder: node, name });
       if (left-- <= 0) return;

@@ -232,7 +232,7 @@ export class SimDisk {
         `Cannot use data directory "${this.name}": process ${this.life} holds it; stop that process or choose another directory`,
       );
     }
-    assert(process.state !== 'ended', 'only a live process takes the lock');
+    assert(process.state !== 'ended', 'an ended process must not take the lock');
     this.#holder = process;
   }
 

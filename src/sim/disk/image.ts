@@ -228,7 +228,7 @@ export class FileImage {
   #rollBack(sector: number, undos: readonly Undo[], keep: number): void {
     for (let i = undos.length - 1; i >= keep; i--) {
       const undo = undos[i];
-      assert(undo !== undefined, 'every write to roll back has an undo record');
+      assert(undo !== undefined, 'every write to roll back must have an undo record');
       const [from, to] = within(sector, undo);
       if (undo.old === null) this.#bytes.fill(0, from, to);
       else this.#bytes.set(undo.old.subarray(from - undo.from, to - undo.from), from);
@@ -261,7 +261,7 @@ export class FileImage {
 
   /** Silently overwrites durable bytes. Unsynced writes in the range stay unsynced. */
   overwriteSilently(position: number, bytes: Uint8Array): void {
-    assert(position + bytes.length <= this.#size, 'the overwritten range is inside the file');
+    assert(position + bytes.length <= this.#size, 'the overwritten range must be inside the file');
     this.#bytes.set(bytes, position);
   }
 
@@ -274,7 +274,7 @@ export class FileImage {
   }
 
   flip(at: number, bit: number): void {
-    assert(at < this.#size, 'the flipped bit is inside the file');
+    assert(at < this.#size, 'the flipped bit must be inside the file');
     this.#bytes[at] = (this.#bytes[at] ?? 0) ^ bit;
   }
 

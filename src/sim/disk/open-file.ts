@@ -100,7 +100,7 @@ export class OpenFile implements DiskFile {
 
   #enqueue<T>(step: FileOperation, apply: () => T): Promise<T> {
     if (this.#isStale) return new Promise(() => {});
-    assert(this.#isOpen, 'a closed file is not used');
+    assert(this.#isOpen, 'a closed file must not be used');
     if (this.#busy) {
       return new Promise((resolve, reject) => {
         this.#queue.push(() => void this.#begin(step, apply).then(resolve, reject));

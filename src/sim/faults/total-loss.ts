@@ -126,7 +126,7 @@ export class TotalLoss {
     this.#cluster.observe();
     const past = toLostCluster(
       this.#cluster.checkers.finish(false),
-      must(this.#lineage, 'the cluster was bootstrapped'),
+      must(this.#lineage, 'the cluster must have been bootstrapped'),
     );
     this.#check(past, { lostMs, storedIndex, isSure: isAlive && !keepsRunning });
     if (!keepsRunning) await this.#checkLockPassesOn(net);
@@ -385,10 +385,10 @@ export class TotalLoss {
       'all machines are members and have the same applied index',
       equalWithinMs,
     );
-    const index = must(heirs[0]?.node, 'the first restored node is up').view().appliedIndex;
+    const index = must(heirs[0]?.node, 'the first restored node must be up').view().appliedIndex;
     const isStored = (): boolean => this.#stored.some((one) => one.index >= index);
     await until(world, isStored, 'the new epoch is in the backup', copiedWithinMs);
-    const first = must(this.#restoreChecker.first, 'a node was restored');
+    const first = must(this.#restoreChecker.first, 'a node must have been restored');
     await checkIssuesKeys(this.#cluster, net, first, this.#isNewCluster);
   }
 

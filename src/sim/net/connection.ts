@@ -122,7 +122,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
 
   /** Accepts the connection and notifies the peer. */
   accept(): void {
-    assert(this.#state === 'opening', 'a connection is accepted only once');
+    assert(this.#state === 'opening', 'a connection must be accepted only once');
     this.#state = 'open';
     this.#lane?.put({ kind: 'opened' });
   }

@@ -63,7 +63,7 @@ function linkOver(
       },
       close: (code, reason) => {
         // The network never alters frames, so a decoding error indicates an encoder bug.
-        assert(code !== closeCodes.badFrame, `frames decode: ${reason}`);
+        assert(code !== closeCodes.badFrame, `every peer frame must decode: ${reason}`);
         end.close(code, reason);
       },
       cut: (reason) => end.cut(reason),

@@ -18,11 +18,19 @@ const metrics = [
 
 export const backupCases = [
   backupCase('put-backup', 'puts with backup, relative to without', null),
-  backupCase('put-backup-stall', 'the same with a store that stalls', 'stall'),
-  backupCase('put-backup-refuse', 'the same with a store that rejects requests', 'refuse'),
+  backupCase(
+    'put-backup-stall',
+    'puts with backup to a store that stalls, relative to without backup',
+    'stall',
+  ),
+  backupCase(
+    'put-backup-refuse',
+    'puts with backup to a store that rejects requests, relative to without backup',
+    'refuse',
+  ),
   backupCase(
     'put-backup-trickle',
-    'the same with a store that takes a second per response',
+    'puts with backup to a store that takes a second per response, relative to without',
     'trickle',
   ),
 ];

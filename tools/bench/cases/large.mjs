@@ -24,12 +24,20 @@ export const largeCases = [
       peakMemory,
     ],
   }),
-  startupCase('open-log', 'the same with 300,000 files in the log and no snapshot', {
-    ...{ files: 300_000, tail: 0, snapshot: false, metrics: [start, memory, peakMemory] },
-  }),
-  startupCase('open-tail', 'the same with 1,000,000 files and 270,000 writes after the snapshot', {
-    ...{ files: 1_000_000, tail: 270_000, snapshot: true, metrics: [start, memory, peakMemory] },
-  }),
+  startupCase(
+    'open-log',
+    'startup of a single node with 300,000 files in the log and no snapshot',
+    {
+      ...{ files: 300_000, tail: 0, snapshot: false, metrics: [start, memory, peakMemory] },
+    },
+  ),
+  startupCase(
+    'open-tail',
+    'startup of a single node with 1,000,000 files and 270,000 writes after the snapshot',
+    {
+      ...{ files: 1_000_000, tail: 270_000, snapshot: true, metrics: [start, memory, peakMemory] },
+    },
+  ),
   {
     name: 'attach-500k',
     about: 'an empty node attached to 500,000 files',

@@ -12,7 +12,10 @@ const probe = fileURLToPath(new URL('../programs/collections.mjs', import.meta.u
 export const putCostCases = [
   putCosts('put-costs-64', '64 clients', { clients: 64, depth: 1 }),
   putCosts('put-costs-1000', '1,000 clients', { clients: 1000, depth: 1 }),
-  putCosts('put-costs-4x64', '4 connections 64 deep', { clients: 4, depth: 64 }),
+  putCosts('put-costs-4x64', '4 connections with 64 requests in flight each', {
+    clients: 4,
+    depth: 64,
+  }),
 ];
 
 function putCosts(name, load, spec) {

@@ -22,9 +22,13 @@ export const stalledCases = [
     ...{ watches: 1000, mode: 'all', keys: 1000, target: { least: 0.95 } },
   }),
   // The process is suspended, so nothing reads from its connections.
-  stalledCase('put-stopped', 'the same with the watchers in a suspended process', {
-    ...{ watches: 1000, mode: 'all', keys: 1000, isStopped: true, target: { least: 0.95 } },
-  }),
+  stalledCase(
+    'put-stopped',
+    'puts with 1,000 watchers in a suspended process, relative to no watchers',
+    {
+      ...{ watches: 1000, mode: 'all', keys: 1000, isStopped: true, target: { least: 0.95 } },
+    },
+  ),
   stalledCase('put-others', 'puts to one file while 10,000 watchers each watch another file', {
     ...{ watches: 10_000, mode: 'own', keys: 1 },
   }),

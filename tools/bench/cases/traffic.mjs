@@ -53,27 +53,47 @@ export const trafficCases = [
     p99(),
     cost,
   ]),
-  trafficCase('get-4x64', 'linearizable get, 4 connections 64 deep', {
+  trafficCase('get-4x64', 'linearizable get, 4 connections with 64 requests in flight each', {
     op: 'get',
     clients: 4,
     depth: 64,
   }),
   trafficCase('mixed-64', '90 gets to 10 puts, 64 clients', { op: 'mixed', clients: 64 }),
   nativeCase('native-put-1', 'put through our library, 1 client', { op: 'put', clients: 1 }),
-  nativeCase('native-put-64', 'the same, 64 clients in one process', { op: 'put', clients: 64 }),
-  nativeCase('native-put-256', 'the same, 256 clients in one process', { op: 'put', clients: 256 }),
-  nativeCase('native-4x64', 'the same, 4 clients 64 deep', { op: 'put', clients: 4, depth: 64 }),
+  nativeCase('native-put-64', 'put through our library, 64 clients in one process', {
+    op: 'put',
+    clients: 64,
+  }),
+  nativeCase('native-put-256', 'put through our library, 256 clients in one process', {
+    op: 'put',
+    clients: 256,
+  }),
+  nativeCase('native-4x64', 'put through our library, 4 clients with 64 requests in flight each', {
+    op: 'put',
+    clients: 4,
+    depth: 64,
+  }),
   nativeCase('native-get-1', 'linearizable get through our library, 1 client', {
     op: 'get',
     clients: 1,
   }),
-  nativeCase('native-get-64', 'the same, 64 clients in one process', { op: 'get', clients: 64 }),
-  nativeCase('native-get-256', 'the same, 256 clients in one process', { op: 'get', clients: 256 }),
-  nativeCase('native-get-4x64', 'the same, 4 clients 64 deep', {
+  nativeCase('native-get-64', 'linearizable get through our library, 64 clients in one process', {
     op: 'get',
-    clients: 4,
-    depth: 64,
+    clients: 64,
   }),
+  nativeCase('native-get-256', 'linearizable get through our library, 256 clients in one process', {
+    op: 'get',
+    clients: 256,
+  }),
+  nativeCase(
+    'native-get-4x64',
+    'linearizable get through our library, 4 clients with 64 requests in flight each',
+    {
+      op: 'get',
+      clients: 4,
+      depth: 64,
+    },
+  ),
   nativeCase('native-mixed-64', '90 gets to 10 puts through our library', {
     op: 'mixed',
     clients: 64,

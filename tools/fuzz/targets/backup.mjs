@@ -141,7 +141,8 @@ export const parsers = [
       const opened = unlessRejected(['ERR_BACKUP_CORRUPT'], () =>
         backup.unseal(name, bytes, vaultKey),
       );
-      if (opened !== null && !isResealed) ensureEqual(concat([opened]), body, 'damage is detected');
+      if (opened !== null && !isResealed)
+        ensureEqual(concat([opened]), body, 'a damaged object must be rejected');
       return opened !== null;
     },
   },

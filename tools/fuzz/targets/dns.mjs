@@ -63,13 +63,23 @@ export const parsers = [
       // The second response comes from the cache.
       for (const isDatagram of [random.oneIn(2), random.oneIn(2)]) {
         const response = zone.answer(message, isDatagram);
-        ensure((response === null) === (query === null), 'exactly the queries get a response');
+        ensure(
+          (response === null) === (query === null),
+          'a message must get a response if and only if it is a query',
+        );
         if (response === null) return false;
         const sizeMax = Math.max(512, query.edns?.sizeMax ?? 0);
-        ensure(!isDatagram || response.length <= sizeMax, 'a datagram fits the size of the client');
+        ensure(
+          !isDatagram || response.length <= sizeMax,
+          'a UDP response must fit the size limit of the client',
+        );
         const { id, type } = packet.decode(Buffer.from(response));
-        ensureEqual(packet.decode.bytes, response.length, 'a response has no spare bytes');
-        ensureEqual([id, type], [(message[0] << 8) | message[1], 'response'], 'the header');
+        ensureEqual(packet.decode.bytes, response.length, 'a response must have no trailing bytes');
+        ensureEqual(
+          [id, type],
+          [(message[0] << 8) | message[1], 'response'],
+          'the header must mark a response and repeat the query id',
+        );
       }
       return query.fault === 0;
     },

@@ -73,9 +73,12 @@ export const parsers = [
       ensureEqual(
         { frames: found, isBroken },
         split(stream, bytesMax),
-        'frames of a chunked stream',
+        'a chunked stream must yield the same frames as the whole stream',
       );
-      ensure(framer.held <= Math.max(1024, 2 * stream.length), 'a length alone reserves no memory');
+      ensure(
+        framer.held <= Math.max(1024, 2 * stream.length),
+        'a length prefix alone must not allocate memory',
+      );
       return !isBroken;
     },
   },
@@ -85,7 +88,7 @@ export const parsers = [
     async run(stream, random) {
       const { isClosed, sent } = await serve(LegacyConnection, chunksOf(stream, random));
       for (const frame of split(concat(sent), Infinity).frames) {
-        ensure(doozer.decodeDoozerResponse(frame) !== null, 'every response can be decoded');
+        ensure(doozer.decodeDoozerResponse(frame) !== null, 'every response must decode');
       }
       return !isClosed;
     },

@@ -66,7 +66,7 @@ export const parsers = [
     run(text) {
       const sections = parseIni(text);
       const saved = text.replaceAll(/\r\n|\r|\n/g, ' \r\n');
-      ensureEqual(parseIni(saved), sections, 'CRLF and trailing spaces change nothing');
+      ensureEqual(parseIni(saved), sections, 'CRLF and trailing spaces must not change the result');
       return sections.size > 0;
     },
   },
@@ -84,10 +84,13 @@ export const parsers = [
       const strings = [table.cluster.name, table.cluster.id, ...files.map(({ path }) => path)];
       ensure(
         strings.every((it) => typeof it === 'string'),
-        'names and paths are strings',
+        'names and paths must be strings',
       );
-      ensure(typeof table.confirmedAtMs === 'number', 'the time is a number');
-      ensure(typeof parseTable(formatTable(table)) !== 'string', 'a table can be saved again');
+      ensure(typeof table.confirmedAtMs === 'number', 'confirmedAtMs must be a number');
+      ensure(
+        typeof parseTable(formatTable(table)) !== 'string',
+        'a parsed table must parse again after formatting',
+      );
       return true;
     },
   },
@@ -102,12 +105,12 @@ export const parsers = [
         const segments = Buffer.from(path, 'latin1').toString('latin1').split('/');
         ensure(
           !segments.some((it) => ['', '.', '..'].includes(it)),
-          'a path stays in its directory',
+          'a path must stay inside its directory',
         );
         for (const [pack, from, bytes] of parts) {
           ensure(
             typeof pack === 'string' && from >= 0 && bytes >= 0,
-            'a part is a range of a pack',
+            'each part of a file must be a valid range of a pack',
           );
         }
       }

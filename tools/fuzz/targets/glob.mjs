@@ -48,9 +48,17 @@ export const parsers = [
     weight: 100,
     generate: textGenerator(['/', '/svc/**', '/a/*/b?c', '/x-1/y_2.z:@+=~,'], tokens),
     run(text) {
-      ensureEqual(parsePath(text) !== null, isPath(text), 'the grammar of paths');
+      ensureEqual(
+        parsePath(text) !== null,
+        isPath(text),
+        'parsePath must agree with the reference grammar',
+      );
       const isGlob = isPath(text.replaceAll(/[*?]/g, 'a'));
-      ensureEqual(compileGlob(text) !== null, isGlob, 'the grammar of globs');
+      ensureEqual(
+        compileGlob(text) !== null,
+        isGlob,
+        'compileGlob must agree with the reference grammar',
+      );
       return isGlob;
     },
   },
@@ -67,9 +75,14 @@ export const parsers = [
       return (
         paths.filter((path) => {
           const matches = referenceMatches(pattern, path);
-          ensureEqual(glob.matches(path), matches, 'the reference matcher agrees');
+          ensureEqual(
+            glob.matches(path),
+            matches,
+            'the glob must agree with the reference matcher',
+          );
           const start = path.slice(0, random.size(path.length));
-          if (matches) ensure(glob.mayBegin(start), 'no prefix of a match is pruned');
+          if (matches)
+            ensure(glob.mayBegin(start), 'mayBegin must accept every prefix of a matching path');
           return matches;
         }).length > 0
       );

@@ -38,14 +38,18 @@ function readTarget(url) {
       .split('/')
       .slice(1)
       .some((part) => /^\.\.?$/.test(part)),
-    'no dot segments',
+    'a path must have no dot segments',
   );
   const parameters = new QueryParameters(query, names);
   // URLSearchParams uses form encoding, where a plus means a space, and it drops a leading question
   // mark.
   const reference = new URLSearchParams(`?${query.replaceAll('+', '%2B')}`);
   for (const key of /^[ -~]*$/.test(query) ? names : []) {
-    ensureEqual(parameters.text(key), reference.get(key), 'parameters match URLSearchParams');
+    ensureEqual(
+      parameters.text(key),
+      reference.get(key),
+      'query parameters must match URLSearchParams',
+    );
   }
   const numbers = [
     parameters.revision('rev'),
@@ -54,7 +58,7 @@ function readTarget(url) {
   ];
   ensure(
     numbers.every((n) => n === null || Number.isSafeInteger(n)),
-    'numbers are safe integers',
+    'numbers must be safe integers',
   );
   parameters.flag('list');
   parameters.choice('form', ['text', 'json']);
@@ -77,7 +81,11 @@ export const parsers = [
       if (conditions === null) return false;
       const { expectedRevision: likely } = conditions;
       if (likely !== null)
-        ensureEqual(conditions.evaluate(likely), 'holds', 'the likely revision passes');
+        ensureEqual(
+          conditions.evaluate(likely),
+          'holds',
+          'the preconditions must hold for their expectedRevision',
+        );
       return true;
     },
   },
@@ -100,9 +108,17 @@ export const parsers = [
         rawHeaders,
       });
       if (isProxyRejection(head)) return false;
-      ensureEqual(normaliseRoutePath(head.path), head.path, 'a normalized path stays the same');
+      ensureEqual(
+        normaliseRoutePath(head.path),
+        head.path,
+        'normalising a path twice must not change it',
+      );
       if (head.host !== '')
-        ensureEqual(normaliseRouteHost(head.host), head.host, 'a normalized host stays the same');
+        ensureEqual(
+          normaliseRouteHost(head.host),
+          head.host,
+          'normalising a host twice must not change it',
+        );
       return true;
     },
   },

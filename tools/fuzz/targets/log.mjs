@@ -144,12 +144,12 @@ export const parsers = [
       if (log === null) return false;
       let previous = log.snapshot;
       for (const entry of log.entries) {
-        ensure(entry.index === previous.index + 1, 'recovered entries have no gap');
-        ensure(entry.term >= previous.term, 'the terms of recovered entries never fall');
+        ensure(entry.index === previous.index + 1, 'recovered entries must have no gap');
+        ensure(entry.term >= previous.term, 'the terms of recovered entries must not decrease');
         previous = entry;
       }
       const again = await unlessRejected(errors, () => start(disk));
-      if (again !== null) ensureEqual(again, log, 'a second start recovers the same log');
+      if (again !== null) ensureEqual(again, log, 'a second startup must recover the same log');
       return true;
     },
   },

@@ -37,7 +37,7 @@ export const parsers = [
       const uri = parseUri(text);
       if (uri.kind === 'invalid') return false;
       const { addresses: moved, tls } = parseUri(uriWithAddress(text, 'other:1'));
-      ensureEqual([moved, tls], [['other:1'], uri.tls], 'uriAt changes only the address');
+      ensureEqual([moved, tls], [['other:1'], uri.tls], 'uriAt must change only the address');
       return true;
     },
   },
@@ -48,11 +48,14 @@ export const parsers = [
       const results = [parseAddress, parseListenAddress].map((parse) => {
         const address = parse(text);
         if (address !== null)
-          ensureEqual(parse(address), address, 'a normalized address stays the same');
+          ensureEqual(parse(address), address, 'normalising an address twice must not change it');
         return address;
       });
       if (results[0] !== null)
-        ensure(URL.canParse(`ws://${results[0]}`), 'an address can be dialled');
+        ensure(
+          URL.canParse(`ws://${results[0]}`),
+          'an accepted address must form a valid WebSocket URL',
+        );
       return results[0] !== null;
     },
   },
@@ -65,7 +68,11 @@ export const parsers = [
     run(text) {
       const bytes = parseIp(text);
       // Unlike `parseIp`, `net.isIP` also accepts an IPv6 zone id (`%eth0`).
-      ensureEqual(bytes !== null, isIP(text) > 0 && !text.includes('%'), 'net.isIP agrees');
+      ensureEqual(
+        bytes !== null,
+        isIP(text) > 0 && !text.includes('%'),
+        'parseIp must agree with net.isIP',
+      );
       if (bytes === null) return false;
       ensureEqual(parseIp(formatIp(bytes)), bytes, 'round trip');
       return true;
@@ -79,12 +86,13 @@ export const parsers = [
     ),
     run(text) {
       const [duration, span] = [parseDuration(text), parseSpan(text)];
-      ensure(duration === null || Number.isFinite(duration), 'a duration is finite');
+      ensure(duration === null || Number.isFinite(duration), 'a duration must be finite');
       ensure(
         span === null || (Number.isFinite(span) && span >= 0),
-        'a span is finite and not negative',
+        'a time span must be finite and not negative',
       );
-      if (span !== null && !/[wd]/.test(text)) ensureEqual(span, duration, 'both parsers agree');
+      if (span !== null && !/[wd]/.test(text))
+        ensureEqual(span, duration, 'the time span and duration parsers must agree');
       return span !== null || duration !== null;
     },
   },

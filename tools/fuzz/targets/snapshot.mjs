@@ -20,7 +20,7 @@ export const parsers = [
       ensureEqual(
         digestOf(decode(chunksOf(bytes, random))),
         digestOf(state),
-        'chunking changes nothing',
+        'splitting the input into chunks must not change the result',
       );
       if (state === null) return false;
       ensureEqual(digestOf(decode([snapshotOf(state)])), digestOf(state), 'round trip');

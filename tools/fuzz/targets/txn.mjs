@@ -43,7 +43,11 @@ export const parsers = [
       if (transaction === null) return false;
       if (!text.includes('\r')) {
         const saved = `\ufeff${text.replaceAll('\n', ' \r\n')}`;
-        ensureEqual(parse(saved), transaction, 'a BOM, CRLF and trailing spaces change nothing');
+        ensureEqual(
+          parse(saved),
+          transaction,
+          'a BOM, CRLF and trailing spaces must not change the result',
+        );
       }
       return true;
     },
@@ -53,7 +57,7 @@ export const parsers = [
     generate: (random) => mutateBytes(encodeText('a "b"\\\n\u00e9'), random),
     run(bytes) {
       const line = quote(bytes);
-      ensure(!/[\n\r]/.test(line), 'a quoted value is one line');
+      ensure(!/[\n\r]/.test(line), 'a quoted value must be a single line');
       ensureEqual(concat([unquote(line, 0).bytes]), bytes, 'round trip');
       return unquote(`"${Buffer.from(bytes)}"`, 0).kind === 'bytes';
     },

@@ -58,7 +58,7 @@ export const parsers = [
     run(text) {
       const root = parseXml(`<a>${text}</a>`);
       if (root === null || /<|&#|&(amp|lt|gt|quot|apos);/.test(text)) return false;
-      ensureEqual(root.text, text, 'an unknown entity stays as it is');
+      ensureEqual(root.text, text, 'an unknown entity must stay unchanged');
       return true;
     },
   },

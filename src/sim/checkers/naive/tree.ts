@@ -56,7 +56,7 @@ export class NaiveTree {
 
   rollBack(): void {
     while (this.revision > this.#before) {
-      const { path } = must(this.#events.pop(), 'there is an event for each revision');
+      const { path } = must(this.#events.pop(), 'every revision must have an event');
       const versions = this.#versions.get(path) ?? [];
       if ((versions.at(-1)?.revision ?? 0) > this.revision) versions.pop();
     }
@@ -114,7 +114,7 @@ export class NaiveTree {
   walk(glob: string, revision = this.revision): (readonly [Path, NaiveFile])[] {
     let paths = this.#matches.get(glob);
     if (paths === undefined) {
-      const pattern = must(compileGlob(glob), 'the server accepted this glob');
+      const pattern = must(compileGlob(glob), 'a glob that the server accepted must compile');
       const all = [...this.#versions.keys()] as Path[];
       paths = all.filter((path) => pattern.matches(path)).sort(comparePaths);
       this.#matches.set(glob, paths);
@@ -156,7 +156,7 @@ export class NaiveTree {
 
   /** Yields the events that a watch receives between two revisions, inclusive. */
   *matching(glob: string, from: number, to = this.revision): Generator<ClientEvent> {
-    const pattern = must(compileGlob(glob), 'the server accepted this glob');
+    const pattern = must(compileGlob(glob), 'a glob that the server accepted must compile');
     for (let revision = Math.max(1, from); revision <= to; revision++) {
       const event = this.#events[revision - 1];
       // A nop has the path `/` and matches like any other event.
