@@ -19,7 +19,7 @@ import { below, nameOf, parentOf, servicesFolder } from './paths.js';
 /**
  * A visible line of the flattened tree.
  * @typedef {{ kind: 'line', path: string, name: string, level: number, line: Line, place: number, of: number }
- *   | { kind: 'more', path: string, level: number, more: More, list: string }
+ *   | { kind: 'more', path: string, level: number, more: RemainingRows, list: string }
  *   | { kind: 'waiting', path: string, level: number }} Shown
  */
 
