@@ -181,7 +181,7 @@ describe('doozerd', () => {
     [['-backup', 'b', '-backup-keep', '522w'], '-backup-keep 522w: must be from 1h to 3650d'],
     [
       ['-backup', 'b', '-backup-keep', '30d,7d'],
-      '-backup-keep 30d,7d: must be at least as long for daily copies as for every moment (30d)',
+      '-backup-keep 30d,7d: must be a retention for daily copies that is at least as long as the one for point-in-time restores (30d)',
     ],
     [['-hist', '1000001'], '-hist 1000001: must be from 1 to 1000000'],
     [

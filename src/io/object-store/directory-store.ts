@@ -191,7 +191,7 @@ export class DirectoryStore implements ObjectStore {
   }
 
   #resolve(name: string): string {
-    assert(isObjectName(name), `"${name}" is a valid object name`);
+    assert(isObjectName(name), `"${name}" must be a valid object name`);
     return join(this.#root, name);
   }
 

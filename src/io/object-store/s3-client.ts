@@ -94,7 +94,11 @@ export class S3Client {
       isSent ||= outcome.isSent && call.method !== 'GET';
       const pauseMs = backoffMs(tries - 1, limits.storePauseMsMin, limits.storePauseMsMax);
       const waitMs = Math.random() * pauseMs;
-      if (!outcome.isPassing || tries >= limits.storeTriesMax || performance.now() + waitMs > until)
+      if (
+        !outcome.isTransient ||
+        tries >= limits.storeTriesMax ||
+        performance.now() + waitMs > until
+      )
         throw this.#error(call, outcome, tries, isSent);
       await pause(waitMs);
     }
@@ -274,6 +278,6 @@ export class S3Client {
 
 function unsentFailure(error: unknown): S3Failure {
   if (!(error instanceof ClusterError)) throw error;
-  const isPassing = error.code === 'ERR_STORE_UNREACHABLE';
-  return { code: error.code, message: error.message, cause: error, isPassing, isSent: false };
+  const isTransient = error.code === 'ERR_STORE_UNREACHABLE';
+  return { code: error.code, message: error.message, cause: error, isTransient, isSent: false };
 }

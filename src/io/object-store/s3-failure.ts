@@ -24,7 +24,7 @@ export type S3Failure = {
    */
   readonly isAboutObject?: boolean;
   /** The failure may be transient, so a retry is worthwhile. */
-  readonly isPassing: boolean;
+  readonly isTransient: boolean;
   /** The server may have executed the request, or may still do so. */
   readonly isSent: boolean;
 };
@@ -46,7 +46,7 @@ export const unencryptedFailure: S3Failure = {
   code: 'ERR_STORE_REFUSED',
   message:
     'the server stored an object without confirming server-side encryption: unset DOOZER_S3_SSE and DOOZER_S3_SSE_KMS_KEY_ID, and use -backup-key',
-  isPassing: false,
+  isTransient: false,
   isSent: true,
 };
 
@@ -81,7 +81,7 @@ const advice = new Map([
 /** Classifies an error response. `region` is the region for which the request was signed. */
 export function classifyResponse(response: S3Response, region: string, source: string): S3Failure {
   const { status, code, region: other } = response;
-  const isPassing =
+  const isTransient =
     transientCodes.test(code) || transientStatuses.has(status) || isOriginStatus(status);
   let reason = advice.get(code.replace(/Exception$/, ''));
   if (code === 'AccessDenied') reason += quoteMessage(response.message);
@@ -90,16 +90,16 @@ export function classifyResponse(response: S3Response, region: string, source: s
     reason = `the bucket is in the region ${other}, not ${region}: set AWS_REGION=${other}`;
   if (/Quota|StorageFull|TooManyKeys/i.test(code) || status === 507)
     reason = 'the store is full: free some space, or raise the quota';
-  if (code === '' && !isPassing)
+  if (code === '' && !isTransient)
     reason = `the response (status ${status}) is not from an S3 server: correct AWS_ENDPOINT_URL`;
   return {
-    code: isPassing ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
+    code: isTransient ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
     message:
       reason ??
       `the server responded with ${code || `status ${status}`}${quoteMessage(response.message)}`,
     ...(code === 'InvalidObjectState' && { cause: { isArchived: true }, isAboutObject: true }),
-    isPassing,
-    isSent: isPassing && status !== 503 && status !== 429,
+    isTransient,
+    isSent: isTransient && status !== 503 && status !== 429,
   };
 }
 
@@ -119,12 +119,12 @@ export function classifyNetworkError(error: unknown): S3Failure {
   // undici reports the proxy's status only in the text.
   const [, proxyStatus] = /^Proxy .*\((\d{3})\)/.exec(message) ?? [];
   if (proxyStatus !== undefined) {
-    const isPassing = Number(proxyStatus) >= 500 || transientStatuses.has(Number(proxyStatus));
+    const isTransient = Number(proxyStatus) >= 500 || transientStatuses.has(Number(proxyStatus));
     return {
-      code: isPassing ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
+      code: isTransient ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
       message: `no connection${via}, which responded with status ${proxyStatus}: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY`,
       cause: error,
-      isPassing,
+      isTransient,
       isSent: false,
     };
   }
@@ -135,7 +135,7 @@ export function classifyNetworkError(error: unknown): S3Failure {
       ? `TLS connection failed${via}: ${code}; set AWS_CA_BUNDLE or NODE_EXTRA_CA_CERTS to the server's CA certificate, or correct AWS_ENDPOINT_URL`
       : `no response${via}: ${code || message}; check the server and the network`,
     cause: error,
-    isPassing: !isRefused,
+    isTransient: !isRefused,
     isSent: !isRefused && !notSentCodes.test(code),
   };
 }

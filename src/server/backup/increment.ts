@@ -30,7 +30,7 @@ export async function storeIncrement(
   const { index, term, hash: beforeHash } = end.place;
   assert(
     place.index === index + entries.length,
-    'B2: an increment continues the stored log without a gap or an overlap',
+    'B2: an increment must continue the stored log without a gap or an overlap',
   );
   const body = encodeIncrement({ before: { index, term }, beforeHash, clocks, digests, entries });
   const committedMs = wallMsAt(clocks, decodeEntry(last).time) ?? wallMs();

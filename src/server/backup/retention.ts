@@ -81,7 +81,7 @@ export function findPrunable(
   );
   assert(
     oldFulls.every((old) => old !== base && !(old.isWhole && old.full === verified)),
-    'B1: retention keeps the verified full copy and the one that the retained log starts from',
+    'B1: retention must keep the verified full copy and the one that the retained log starts from',
   );
   const merged = new Set(coveredBy(mergedBefore(logs, nowMs - limits.backupPartsMs), logs));
   const isOld = (log: StoredIncrement) =>

@@ -6,7 +6,7 @@ export type TakeoverWatchDeps = {
   readonly clock: Clock;
   /**
    * Checks the store for an undecided claim to the next epoch, and objects to it. Returns false if
-   * this node has no epoch yet.
+   * this node has no epoch yet or its cluster has already been replaced.
    */
   readonly check: () => Promise<boolean>;
   /** When the latest check by another member started, if this copier may rely on it. */

@@ -65,7 +65,7 @@ export async function attach(
   for (let attempt = 0; ; attempt++) {
     const pauseMs = backoffMs(attempt, backoffMsMin, backoffMsMax);
     try {
-      if (plan.isOlderCopy()) throw new Error("this node's data directory is an older copy");
+      if (plan.isOlderCopy()) throw new Error("this node's data directory is an outdated copy");
       const leftMs = Math.ceil(deadlineMs - clock.now());
       const timeoutMs = Math.max(attemptTimeoutMsMin, Math.min(attemptTimeoutMsMax, leftMs));
       return await join(deps, plan, timeoutMs, signal);

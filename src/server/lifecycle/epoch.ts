@@ -130,7 +130,7 @@ export async function startEpoch(
     const known = await deps.known?.(from, end);
     const epoch = Math.max(from.epoch, known?.epoch ?? 0) + 1;
     const to = { clusterId: from.clusterId, epoch, epochId };
-    const address = must(membership.addresses.get(nodeId), 'a member has an address');
+    const address = must(membership.addresses.get(nodeId), 'every member must have an address');
     const buildState = (keys: readonly KeySpaceState[] | null): TreeState =>
       nextEpoch(before, {
         term: recovered.hardState.term,
@@ -318,9 +318,12 @@ export async function saveState(
   state: TreeState,
 ): Promise<Pick<Recovered, 'hardState' | 'snapshot'>> {
   const { appliedIndex: index, appliedTerm, clusterTime: time, membership } = state;
-  const lineage = must(state.lineage, 'E3: the first state of an epoch belongs to a cluster');
+  const lineage = must(state.lineage, 'E3: the first state of an epoch must belong to a cluster');
   const [voter, ...others] = membership.voters;
-  assert(voter !== undefined && others.length === 0, 'E3: an epoch starts with exactly one voter');
+  assert(
+    voter !== undefined && others.length === 0,
+    'E3: an epoch must start with exactly one voter',
+  );
   const position = { index, term: appliedTerm };
   const meta: SnapshotMeta = { ...position, time, membership, membershipAt: position };
   const sink = await snapshots.begin(meta);

@@ -430,7 +430,7 @@ export class NodeInstance {
       const { term, known } = end;
       logger.error(
         { term },
-        'the cluster needs this node for a quorum; continuing with an older copy of its data directory, which may lack acknowledged entries',
+        'the cluster needs this node for a quorum; continuing with an outdated copy of its data directory, which may lack acknowledged entries',
       );
       this.#stopping = this.#stop({ kind: 'again' }, () => this.#store.resumeAfter(term, known));
     }

@@ -197,7 +197,7 @@ async function recovered(wal: Wal, clusterName: string, random: Random): Promise
     },
     attached: () => wal.clearRejoinNote(),
     retire: async (rejoin) => {
-      assert(rejoin.nodeId !== identity.nodeId, 'E2: a removed node rejoins under a new id');
+      assert(rejoin.nodeId !== identity.nodeId, 'E2: a removed node must rejoin under a new id');
       await wal.writeRejoinNote(rejoin);
       await wal.setAside();
     },

@@ -90,6 +90,6 @@ async function leave(
     client.changeMembership({ kind: 'remove', id }, null, { timeoutMs: removeTimeoutMs, signal }),
   );
   const lineage = await confirmRemoved(deps, id, known, addresses, signal);
-  if (lineage === null) throw new Error('still a member');
+  if (lineage === null) throw new Error('this node is still a member');
   return lineage;
 }

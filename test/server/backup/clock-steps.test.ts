@@ -4,20 +4,23 @@ import { createBackupFixture, fullCopyNames, hourMs } from './fixture.ts';
 /** Writes once a second, and records the correct time shortly after each write. */
 async function clockStage() {
   const staged = await createBackupFixture();
-  const { clock, living, copier } = staged;
-  const trueFromMs = living.wallFrom;
+  const { clock, fakeCluster, copier } = staged;
+  const trueFromMs = fakeCluster.wallFrom;
   const { one } = copier();
   const write = async (count) => {
     const moments = [];
     for (let i = 0; i < count; i++) {
-      living.set('/a', String(living.index));
-      moments.push({ wallMs: trueFromMs + clock.now() + 500, revision: living.state.revision });
+      fakeCluster.set('/a', String(fakeCluster.index));
+      moments.push({
+        wallMs: trueFromMs + clock.now() + 500,
+        revision: fakeCluster.state.revision,
+      });
       await clock.advance(1000);
     }
     return moments;
   };
   const stepClock = async (ms) => {
-    living.wallFrom += ms;
+    fakeCluster.wallFrom += ms;
     // The copier reads the clock with its next response.
     await clock.advance(1100);
   };

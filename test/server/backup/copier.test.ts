@@ -10,7 +10,7 @@ import {
 import { createBackupFixture, incrementNames } from './fixture.ts';
 
 test('stores committed entries within a second and restores any revision', async () => {
-  const { clock, living: cluster, copier, restored } = await createBackupFixture();
+  const { clock, fakeCluster: cluster, copier, restored } = await createBackupFixture();
   const prng = prngOf(7);
   copier();
   for (let i = 0; i < 400; i++) {
@@ -29,7 +29,7 @@ test('stores committed entries within a second and restores any revision', async
 });
 
 test('detects a corrupt, truncated, missing or swapped object, and restores only up to it', async () => {
-  const { living: cluster, store, copier, restored, busy } = await createBackupFixture();
+  const { fakeCluster: cluster, store, copier, restored, busy } = await createBackupFixture();
   copier();
   await busy(60);
   const names = incrementNames(store);
@@ -69,7 +69,7 @@ test('detects a corrupt, truncated, missing or swapped object, and restores only
 });
 
 test("rejects a restored state that differs from the majority's digest", async () => {
-  const { clock, living: cluster, copier, restored, busy } = await createBackupFixture();
+  const { clock, fakeCluster: cluster, copier, restored, busy } = await createBackupFixture();
   const node = cluster.node();
   const wrong = async (...args) => {
     const answer = await node.entries(...args);
@@ -85,7 +85,14 @@ test("rejects a restored state that differs from the majority's digest", async (
 });
 
 test('reports an unreachable store and catches up afterwards', async () => {
-  const { clock, living: cluster, store, copier, restored, busy } = await createBackupFixture();
+  const {
+    clock,
+    fakeCluster: cluster,
+    store,
+    copier,
+    restored,
+    busy,
+  } = await createBackupFixture();
   const { reports } = copier();
   await busy(5);
   store.fault = (call) => (call === 'create' ? 'lost' : 'unreachable');
@@ -102,7 +109,14 @@ test('reports an unreachable store and catches up afterwards', async () => {
 });
 
 test('stores a full copy if the log was compacted, and reports the gap as missing', async () => {
-  const { clock, living: cluster, store, copier, restored, busy } = await createBackupFixture();
+  const {
+    clock,
+    fakeCluster: cluster,
+    store,
+    copier,
+    restored,
+    busy,
+  } = await createBackupFixture();
   copier();
   await busy(5);
   store.fault = () => 'unreachable';
@@ -117,7 +131,7 @@ test('stores a full copy if the log was compacted, and reports the gap as missin
 });
 
 test("a follower's copier takes over while no other is active, and then returns to standby", async () => {
-  const { clock, living: cluster, copier, restored, busy } = await createBackupFixture();
+  const { clock, fakeCluster: cluster, copier, restored, busy } = await createBackupFixture();
   const follower = copier({ ...cluster.node({ leads: false }) });
   const leading = copier();
   await busy(30);
@@ -133,7 +147,7 @@ test("a follower's copier takes over while no other is active, and then returns 
 });
 
 test('a flush stores all committed entries, even on a standby copier', async () => {
-  const { clock, living: cluster, copier, restored, busy } = await createBackupFixture();
+  const { clock, fakeCluster: cluster, copier, restored, busy } = await createBackupFixture();
   const { one } = copier(cluster.node({ leads: false }));
   await busy(2);
   const flushed = one.flush();
@@ -143,7 +157,7 @@ test('a flush stores all committed entries, even on a standby copier', async () 
 });
 
 test('copies the entries of damaged trailing objects again', async () => {
-  const { living: cluster, store, copier, busy, restored } = await createBackupFixture();
+  const { fakeCluster: cluster, store, copier, busy, restored } = await createBackupFixture();
   const first = copier();
   await busy(5);
   await first.one.stop();
@@ -156,7 +170,7 @@ test('copies the entries of damaged trailing objects again', async () => {
 });
 
 test('stops at a forked history and explains how to recover', async () => {
-  const { clock, living: cluster, copier, busy } = await createBackupFixture();
+  const { clock, fakeCluster: cluster, copier, busy } = await createBackupFixture();
   const first = copier();
   await busy(5);
   await first.one.stop();
@@ -173,7 +187,7 @@ test('stops at a forked history and explains how to recover', async () => {
 });
 
 test('detects a fork while the cluster is still behind the store', async () => {
-  const { clock, living: cluster, copier, busy } = await createBackupFixture();
+  const { clock, fakeCluster: cluster, copier, busy } = await createBackupFixture();
   const first = copier();
   await busy(10);
   await first.one.stop();
@@ -191,7 +205,7 @@ test('detects a fork while the cluster is still behind the store', async () => {
 test('uploads the data and registers the cluster again after the store is replaced by an empty one', async () => {
   const {
     clock,
-    living: cluster,
+    fakeCluster: cluster,
     store,
     backupStore,
     copier,
@@ -210,7 +224,14 @@ test('uploads the data and registers the cluster again after the store is replac
 });
 
 test('uploads the missing entries again after the store is rolled back', async () => {
-  const { clock, living: cluster, store, copier, busy, restored } = await createBackupFixture();
+  const {
+    clock,
+    fakeCluster: cluster,
+    store,
+    copier,
+    busy,
+    restored,
+  } = await createBackupFixture();
   copier();
   await busy(5);
   const earlier = new Map(store.objects);
@@ -226,7 +247,7 @@ test('encrypts objects and reports a missing or wrong key', async () => {
   const key = parseBackupKey(utf8('\ufeff  a key of more than thirty-two characters\r\n'), 'key');
   expect(key).toEqual(parseBackupKey(utf8('a key of more than thirty-two characters'), 'key'));
   const {
-    living: cluster,
+    fakeCluster: cluster,
     store,
     backupStore,
     copier,
@@ -249,7 +270,7 @@ test('encrypts objects and reports a missing or wrong key', async () => {
 });
 
 test('copies writes made right after startup within the usual interval', async () => {
-  const { clock, living: cluster, copier, restored } = await createBackupFixture();
+  const { clock, fakeCluster: cluster, copier, restored } = await createBackupFixture();
   const [unaware, node] = [cluster.node({ lineage: null }), cluster.node()];
   copier({
     ...node,
@@ -261,7 +282,7 @@ test('copies writes made right after startup within the usual interval', async (
 });
 
 test('stores only a full copy if the whole log was compacted', async () => {
-  const { clock, living: cluster, copier } = await createBackupFixture();
+  const { clock, fakeCluster: cluster, copier } = await createBackupFixture();
   cluster.compacted = cluster.index;
   const { reports } = copier(cluster.node({ leads: false }));
   await clock.advance(60_000);

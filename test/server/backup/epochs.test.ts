@@ -47,11 +47,11 @@ async function giveUpEpochs(backupStore, { clusterId }, count) {
 }
 
 test('a running cluster rejects a claim to the next epoch in time, however many claims were abandoned before', async () => {
-  const { clock, living, store, backupStore, copier, beginEpoch, busy } =
+  const { clock, fakeCluster, store, backupStore, copier, beginEpoch, busy } =
     await createBackupFixture();
   const { reports } = copier();
   await busy(1);
-  await giveUpEpochs(backupStore, living.lineage, 300);
+  await giveUpEpochs(backupStore, fakeCluster.lineage, 300);
   const cluster = await findCluster(backupStore, 'prod');
   store.fault = async (call) => {
     if (call === 'read') await new Promise((resolve) => clock.after(20, resolve));
@@ -66,10 +66,10 @@ test('a running cluster rejects a claim to the next epoch in time, however many 
 });
 
 test('a copier rejects a claim to the next epoch in time right after it starts with many abandoned epochs, and with a long backup interval', async () => {
-  const { clock, living, store, backupStore, copier, copied, beginEpoch } =
+  const { clock, fakeCluster, store, backupStore, copier, copied, beginEpoch } =
     await createBackupFixture();
   await copied(1);
-  await giveUpEpochs(backupStore, living.lineage, 1000);
+  await giveUpEpochs(backupStore, fakeCluster.lineage, 1000);
   const slow = async (call) => {
     if (call === 'read') await new Promise((resolve) => clock.after(20, resolve));
     return null;
@@ -104,26 +104,27 @@ test('only a node at the same address can immediately take over the epoch claim 
 });
 
 test('a new epoch starts beyond all earlier ones, whichever state it restores', async () => {
-  const { clock, living, backupStore, copied, beginEpoch } = await createBackupFixture();
+  const { clock, fakeCluster, backupStore, copied, beginEpoch } = await createBackupFixture();
   await copied(3);
   const claims = [];
   const begin = async (epochId, state, revision) => {
     const cluster = await findCluster(backupStore, 'prod');
     const done = beginEpoch(cluster, { epochId, isForced: true }, { state }, ({ claim }) => {
       claims.push(claim);
-      return { ...living.state, revision };
+      return { ...fakeCluster.state, revision };
     });
     await clock.advance(10_000);
     await done;
   };
-  await begin('E2', living.state, 5_000_000_000);
-  await begin('E3', living.states[3], 7_000_000_000);
-  expect(claims[0].revision).toBe(living.state.revision);
-  expect(claims[1]).toMatchObject({ revision: 5_000_000_000, index: living.index });
+  await begin('E2', fakeCluster.state, 5_000_000_000);
+  await begin('E3', fakeCluster.states[3], 7_000_000_000);
+  expect(claims[0].revision).toBe(fakeCluster.state.revision);
+  expect(claims[1]).toMatchObject({ revision: 5_000_000_000, index: fakeCluster.index });
 });
 
 test('after a cluster is rolled back, the states that followed the rollback point can still be restored', async () => {
-  const { clock, living, backupStore, copied, beginEpoch, restored } = await createBackupFixture();
+  const { clock, fakeCluster, backupStore, copied, beginEpoch, restored } =
+    await createBackupFixture();
   await copied(10);
   const early = await restored({ kind: 'revision', revision: 9 });
   await clock.advance(60_000);
@@ -142,15 +143,15 @@ test('after a cluster is rolled back, the states that followed the rollback poin
     await clock.quiet();
     return (await done).restored.state.revision;
   };
-  const wallMs = living.wallFrom + 30_000;
-  expect(await revisionAt({ kind: 'time', wallMs })).toBe(living.state.revision);
+  const wallMs = fakeCluster.wallFrom + 30_000;
+  expect(await revisionAt({ kind: 'time', wallMs })).toBe(fakeCluster.state.revision);
   expect(await revisionAt({ kind: 'revision', revision: 15 })).toBe(15);
   expect(await revisionAt({ kind: 'revision', revision: next.revision })).toBe(next.revision);
   expect(await revisionAt({ kind: 'newest' })).toBe(next.revision);
 });
 
 test('a clock that temporarily ran ahead does not affect times after its correction', async () => {
-  const { clock, living, store, copier, upkeep, restored, busy } = await createBackupFixture();
+  const { clock, fakeCluster, store, copier, upkeep, restored, busy } = await createBackupFixture();
   copier();
   const moments = [];
   const writeMore = async () => {
@@ -158,16 +159,16 @@ test('a clock that temporarily ran ahead does not affect times after its correct
     await busy(1);
     for (let i = 0; i < 5; i++) {
       await busy(1);
-      moments.push([living.wallFrom + clock.now() - 1, living.state.revision]);
+      moments.push([fakeCluster.wallFrom + clock.now() - 1, fakeCluster.state.revision]);
     }
   };
   await writeMore();
-  living.wallFrom += hourMs;
+  fakeCluster.wallFrom += hourMs;
   await busy(20);
-  living.wallFrom -= hourMs;
+  fakeCluster.wallFrom -= hourMs;
   await writeMore();
   // Cluster time stops while there is no leader.
-  living.wallFrom += 60_000;
+  fakeCluster.wallFrom += 60_000;
   await writeMore();
   await clock.advance(1000);
   const small = incrementNames(store);
@@ -189,19 +190,22 @@ test('finds the epoch of a revision even if epochs were started without the stor
   const { clock, backupStore, copier } = await createBackupFixture();
   const revisions = [];
   for (const epoch of [1, 2, 3]) {
-    const living = new FakeLogCluster(clock, 'C', epoch);
-    for (let i = 0; i < 5; i++) living.set(`/${i}`);
+    const fakeCluster = new FakeLogCluster(clock, 'C', epoch);
+    for (let i = 0; i < 5; i++) fakeCluster.set(`/${i}`);
     // Like any new epoch, the log starts with a snapshot.
     if (epoch > 1) {
-      living.compacted = living.index;
-      living.states.splice(-1, 1, { ...living.state, revision: epoch * limits.epochJump });
+      fakeCluster.compacted = fakeCluster.index;
+      fakeCluster.states.splice(-1, 1, {
+        ...fakeCluster.state,
+        revision: epoch * limits.epochJump,
+      });
     }
-    const { one } = copier(living.node());
+    const { one } = copier(fakeCluster.node());
     await clock.advance(1000);
-    living.set('/last', `${epoch}`);
+    fakeCluster.set('/last', `${epoch}`);
     await clock.advance(1000);
     await one.stop();
-    revisions.push(living.state.revision);
+    revisions.push(fakeCluster.state.revision);
   }
   for (const revision of revisions) {
     const done = restoreCluster({ ...backupStore, clock }, 'prod', { kind: 'revision', revision });

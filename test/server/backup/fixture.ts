@@ -20,18 +20,18 @@ export const dayMs = 24 * hourMs;
 /** Creates a fake cluster and a store, with helpers that start copiers and restore. */
 export async function createBackupFixture({ key = null } = {}) {
   const clock = new FakeClock();
-  const living = new FakeLogCluster(clock);
-  const store = memoryStore(() => living.wallFrom + clock.now());
+  const fakeCluster = new FakeLogCluster(clock);
+  const store = memoryStore(() => fakeCluster.wallFrom + clock.now());
   const backupStore = { store, key };
   await initStore(backupStore, true);
-  const copier = (node = living.node(), more = {}) => {
+  const copier = (node = fakeCluster.node(), more = {}) => {
     const reports = [];
     const one = new Copier({
       ...backupStore,
       node,
       clock,
       logger: silentLogger,
-      wallMs: () => living.wallFrom + clock.now(),
+      wallMs: () => fakeCluster.wallFrom + clock.now(),
       everyMs: 1000,
       address: 'a:1',
       onReport: (report) => reports.push(report),
@@ -46,10 +46,10 @@ export async function createBackupFixture({ key = null } = {}) {
   const upkeep = ({ isKilled = (_asked) => false, ...more } = {}) => {
     const parts = {
       ...backupStore,
-      node: living.node(),
+      node: fakeCluster.node(),
       clock,
       logger: silentLogger,
-      wallMs: () => living.wallFrom + clock.now(),
+      wallMs: () => fakeCluster.wallFrom + clock.now(),
       keep: { everyMs: 7 * dayMs, dailyMs: 30 * dayMs },
     };
     const turn = async (request) => (isKilled(request) ? null : runMaintenance(parts, request));
@@ -65,15 +65,20 @@ export async function createBackupFixture({ key = null } = {}) {
   };
   /** Restores while advancing the fake clock. */
   const restored = async (wanted = { kind: 'newest' }) => {
-    const done = restore({ ...backupStore, clock }, living.lineage, wanted);
+    const done = restore({ ...backupStore, clock }, fakeCluster.lineage, wanted);
     done.catch(() => {});
     await clock.quiet();
     return done;
   };
   /** Starts the next epoch of `cluster` with the state that `stateOf` creates from the claim. */
-  const beginEpoch = (cluster, heir, found = living, stateOf = () => living.state) => {
+  const beginEpoch = (
+    cluster,
+    claimant,
+    found = fakeCluster,
+    stateOf = () => fakeCluster.state,
+  ) => {
     const before = { state: found.state, wallMs: found.wallMs ?? 0 };
-    const whole = { address: 'b:1', isForced: false, ...heir };
+    const whole = { address: 'b:1', isForced: false, ...claimant };
     const done = startNextEpoch({ ...backupStore, clock }, cluster, before, whole, stateOf);
     done.catch(() => {});
     return done;
@@ -81,7 +86,7 @@ export async function createBackupFixture({ key = null } = {}) {
   /** Writes at intervals, so that `count` increments each get some entries. */
   const busy = async (count) => {
     for (let i = 0; i < count; i++) {
-      for (let n = 0; n < 3; n++) living.set(`/f/${(i * 3 + n) % 40}`, `${i}.${n}`);
+      for (let n = 0; n < 3; n++) fakeCluster.set(`/f/${(i * 3 + n) % 40}`, `${i}.${n}`);
       await clock.advance(600);
     }
   };
@@ -91,7 +96,18 @@ export async function createBackupFixture({ key = null } = {}) {
     await busy(count);
     await one.stop();
   };
-  return { clock, living, store, backupStore, copier, copied, upkeep, restored, beginEpoch, busy };
+  return {
+    clock,
+    fakeCluster,
+    store,
+    backupStore,
+    copier,
+    copied,
+    upkeep,
+    restored,
+    beginEpoch,
+    busy,
+  };
 }
 
 /** Returns a function that turns `state` into the first state of a new epoch. */

@@ -18,35 +18,35 @@ const take = (space, form, asked = {}) => ({
  * few.
  */
 async function keyStage() {
-  const { clock, living, store, backupStore, copier, beginEpoch, busy } =
+  const { clock, fakeCluster, store, backupStore, copier, beginEpoch, busy } =
     await createBackupFixture();
-  living.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
+  fakeCluster.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
   const { one } = copier();
   const takeAll = () => {
-    living.write(take('tickets', 'number'));
-    living.write(take('invoices', 'short', { skip: 100 }));
+    fakeCluster.write(take('tickets', 'number'));
+    fakeCluster.write(take('invoices', 'short', { skip: 100 }));
   };
   takeAll();
   await busy(1);
-  const early = living.state;
+  const early = fakeCluster.state;
   takeAll();
-  living.write(take('late', 'short', { skip: 7 }));
+  fakeCluster.write(take('late', 'short', { skip: 7 }));
   await busy(2);
   await one.stop();
   let epoch = 1;
   /** Starts the next epoch from `state`. */
   const begin = async (state) => {
-    const heir = { epochId: `E${++epoch}`, isForced: true };
+    const claimant = { epochId: `E${++epoch}`, isForced: true };
     const done = beginEpoch(
       await findCluster(backupStore, 'prod'),
-      heir,
+      claimant,
       { state },
       firstFrom(state),
     );
     await clock.quiet();
     return done;
   };
-  return { begin, early, living, store, backupStore };
+  return { begin, early, fakeCluster, store, backupStore };
 }
 
 const spaces = ({ files }) =>
@@ -56,19 +56,19 @@ const spaces = ({ files }) =>
   });
 
 test('each key space continues after all keys in the store, even when an older state is restored', async () => {
-  const { begin, early, living } = await keyStage();
+  const { begin, early, fakeCluster } = await keyStage();
   const second = await begin(early);
   expect(spaces(second)).toEqual([2, 121, 18]);
   expect(heldSpaces(second)).toEqual([]);
   // Only the first state of the second epoch was stored.
-  expect(spaces(await begin(living.state))).toEqual([3, 221, 25]);
+  expect(spaces(await begin(fakeCluster.state))).toEqual([3, 221, 25]);
   expect(spaces(await begin(early))).toEqual([4, 321, 32]);
 });
 
 test('a new epoch does not reissue keys from after the restored state, even if one merged increment contains the whole log', async () => {
-  const { begin, early, living, store, backupStore } = await keyStage();
-  const small = await listIncrements(store, living.lineage);
-  await mergeIncrements(backupStore, living.lineage, small);
+  const { begin, early, fakeCluster, store, backupStore } = await keyStage();
+  const small = await listIncrements(store, fakeCluster.lineage);
+  await mergeIncrements(backupStore, fakeCluster.lineage, small);
   await store.remove(small.map(({ name }) => name));
   expect(spaces(await begin(early))).toEqual([2, 121, 18]);
 });
@@ -81,17 +81,17 @@ test('a new epoch suspends issuing keys if the backup is too damaged to tell whi
 });
 
 test('a new epoch uses the latest `skip` setting of a key space, even if it was raised after the restored state', async () => {
-  const { clock, living, backupStore, copier, beginEpoch, busy } = await createBackupFixture();
-  living.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
-  living.write(take('invoices', 'short', { skip: 100 }));
-  const state = living.state;
-  living.write(take('invoices', 'short', { count: 0, begin: 11, skip: 5000 }));
+  const { clock, fakeCluster, backupStore, copier, beginEpoch, busy } = await createBackupFixture();
+  fakeCluster.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
+  fakeCluster.write(take('invoices', 'short', { skip: 100 }));
+  const state = fakeCluster.state;
+  fakeCluster.write(take('invoices', 'short', { count: 0, begin: 11, skip: 5000 }));
   copier();
   await busy(2);
-  const heir = { epochId: 'E', isForced: true };
+  const claimant = { epochId: 'E', isForced: true };
   const begun = beginEpoch(
     await findCluster(backupStore, 'prod'),
-    heir,
+    claimant,
     { state },
     firstFrom(state),
   );

@@ -23,7 +23,7 @@ const keyWith = (letter) => parseBackupKey(utf8(`${letter.repeat(43)}=`), 'key')
 
 async function backedUp(options = {}) {
   const staged = await createBackupFixture(options);
-  const { clock, living, store, backupStore } = staged;
+  const { clock, fakeCluster, store, backupStore } = staged;
   await staged.copied(3);
   const settled = async (promise) => {
     promise.catch(() => {});
@@ -59,7 +59,7 @@ async function backedUp(options = {}) {
     const deps = { address: 'a:1', logger: silentLogger, options: { clusterName }, env };
     return settled(new BackupSearch({ deps, nodeId: 'N' }, new AbortController().signal).poll());
   };
-  const addFull = (state = living.state) =>
+  const addFull = (state = fakeCluster.state) =>
     storeFullCopy(backupStore, state.lineage, state, origin);
   return { ...staged, newest, expire, archive, replace, look, addFull };
 }
@@ -71,15 +71,20 @@ describe('after objects expired', () => {
     ['the marker, the claim and the outcome', /^doozer-backup$|\/epochs\//],
     ['everything but a full copy', /^doozer-backup$|\/epochs\/|\/log\//],
   ])('a backup without %s is listed and restored', async (what, pattern) => {
-    const { living, backupStore, expire, newest, look, addFull, replace } = await backedUp();
+    const { fakeCluster, backupStore, expire, newest, look, addFull, replace } = await backedUp();
     if (what.includes('full')) await addFull();
     expire(pattern);
     expect(await listClusters(backupStore)).toMatchObject([
-      { clusterName: 'prod', epochs: [{ state: 'begun', claim: { lineage: living.lineage } }] },
+      {
+        clusterName: 'prod',
+        epochs: [{ state: 'begun', claim: { lineage: fakeCluster.lineage } }],
+      },
     ]);
-    expect(formatStateDigest((await newest()).state)).toBe(formatStateDigest(living.state));
+    expect(formatStateDigest((await newest()).state)).toBe(formatStateDigest(fakeCluster.state));
     await initStore(backupStore, true);
-    expect(formatStateDigest((await look()).restored.state)).toBe(formatStateDigest(living.state));
+    expect(formatStateDigest((await look()).restored.state)).toBe(
+      formatStateDigest(fakeCluster.state),
+    );
     expect(await look('other')).toBe(null);
     expect((await replace('E2')).state.lineage.epoch).toBe(2);
   });
@@ -120,15 +125,15 @@ describe('after objects expired', () => {
   });
 
   test('the full copy of an interrupted restore does not hide later writes', async () => {
-    const { living, backupStore, copied, expire, newest } = await backedUp();
-    const lineage = { ...living.lineage, epoch: 2, epochId: 'E' };
+    const { fakeCluster, backupStore, copied, expire, newest } = await backedUp();
+    const lineage = { ...fakeCluster.lineage, epoch: 2, epochId: 'E' };
     const claim = { clusterName: 'prod', lineage, index: 0, revision: 0, address: 'b:1' };
     await claimEpoch(backupStore, { ...claim, isForced: false });
-    await storeFullCopy(backupStore, lineage, living.state, { ...origin, isRestored: false });
+    await storeFullCopy(backupStore, lineage, fakeCluster.state, { ...origin, isRestored: false });
     await settleEpoch(backupStore, lineage, false);
     await copied(2);
     expire(/\/epochs\//);
-    expect(formatStateDigest((await newest()).state)).toBe(formatStateDigest(living.state));
+    expect(formatStateDigest((await newest()).state)).toBe(formatStateDigest(fakeCluster.state));
   });
 
   test('only the key that encrypted the data can read the store and initialise it again', async () => {
@@ -151,17 +156,20 @@ describe('in cold storage', () => {
   test.each([
     ['its data', /00000001-first/],
     ['its data and all claims', /00000001-first|\/epochs\/0000000[12]/],
-  ])('a restore can replace the cluster although an earlier epoch has %s', async (_, pattern) => {
-    const { archive, replace, addFull } = await backedUp();
-    await addFull();
-    const second = (await replace('E2')).state;
-    await addFull(second);
-    archive(pattern);
-    const { state, keys } = await replace('E3');
-    expect(state.lineage.epoch).toBe(3);
-    expect(state.revision).toBeGreaterThanOrEqual(second.revision + limits.epochJump);
-    expect(keys).toHaveLength(1);
-  });
+  ])(
+    'a restore can replace the cluster although an earlier epoch has %s archived',
+    async (_, pattern) => {
+      const { archive, replace, addFull } = await backedUp();
+      await addFull();
+      const second = (await replace('E2')).state;
+      await addFull(second);
+      archive(pattern);
+      const { state, keys } = await replace('E3');
+      expect(state.lineage.epoch).toBe(3);
+      expect(state.revision).toBeGreaterThanOrEqual(second.revision + limits.epochJump);
+      expect(keys).toHaveLength(1);
+    },
+  );
 
   test('a restore cannot replace the cluster if its latest epoch is archived, because revisions could repeat', async () => {
     const { archive, newest, replace, look } = await backedUp();

@@ -15,11 +15,11 @@ const flip = (store, name) => {
 };
 
 test('merges an hour of increments into one that restores the same states', async () => {
-  const { clock, living, store, copied, upkeep, restored } = await createBackupFixture();
+  const { clock, fakeCluster, store, copied, upkeep, restored } = await createBackupFixture();
   await copied(40);
   const small = incrementNames(store);
   const prng = prngOf(5);
-  const times = Array.from({ length: 20 }, () => living.wallFrom + 700 + prng.below(23_000));
+  const times = Array.from({ length: 20 }, () => fakeCluster.wallFrom + 700 + prng.below(23_000));
   const before = [];
   for (const wallMs of times) before.push(await restored({ kind: 'time', wallMs }));
   upkeep();
@@ -32,7 +32,7 @@ test('merges an hour of increments into one that restores the same states', asyn
     expect(formatStateDigest(state)).toBe(formatStateDigest(before[i].state));
     expect(found).toMatchObject({ wallMs: before[i].wallMs, damage: [] });
   }
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(fakeCluster.index);
 });
 
 test('merges the increments around a damaged one, but not that one', async () => {
@@ -46,7 +46,7 @@ test('merges the increments around a damaged one, but not that one', async () =>
 });
 
 test('runs a test restore every day, and stores the result as a full copy if there were writes', async () => {
-  const { clock, living, store, copied, upkeep } = await createBackupFixture();
+  const { clock, fakeCluster, store, copied, upkeep } = await createBackupFixture();
   await copied(3);
   const scheduler = upkeep();
   await clock.advance(23 * hourMs);
@@ -54,19 +54,19 @@ test('runs a test restore every day, and stores the result as a full copy if the
   await clock.advance(3 * hourMs);
   expect(fullCopyNames(store)).toHaveLength(1);
   const { atMs } = scheduler.proof;
-  expect(atMs).toBeGreaterThan(living.wallFrom + dayMs);
+  expect(atMs).toBeGreaterThan(fakeCluster.wallFrom + dayMs);
   expect(scheduler.proof).toEqual({ atMs, tookMs: 0, failedMs: null, trouble: null });
   await clock.advance(3 * dayMs);
   expect(fullCopyNames(store)).toHaveLength(1);
 });
 
 test('the backup of an idle cluster is verified every day, and a restarted node reports the time of the last verification', async () => {
-  const { clock, living, store, copied, upkeep } = await createBackupFixture();
+  const { clock, fakeCluster, store, copied, upkeep } = await createBackupFixture();
   await copied(3);
   const scheduler = upkeep();
   await clock.advance(6 * dayMs);
   const { atMs, trouble } = scheduler.proof;
-  expect(living.wallFrom + clock.now() - atMs).toBeLessThan(25 * hourMs);
+  expect(fakeCluster.wallFrom + clock.now() - atMs).toBeLessThan(25 * hourMs);
   expect(trouble).toBe(null);
   scheduler.stop();
   const restarted = upkeep();
@@ -77,7 +77,7 @@ test('the backup of an idle cluster is verified every day, and a restarted node 
 });
 
 test('damage to the backup of an idle cluster is reported and repaired', async () => {
-  const { clock, living, store, copied, upkeep, restored } = await createBackupFixture();
+  const { clock, fakeCluster, store, copied, upkeep, restored } = await createBackupFixture();
   await copied(3);
   const scheduler = upkeep();
   await clock.advance(26 * hourMs);
@@ -85,13 +85,13 @@ test('damage to the backup of an idle cluster is reported and repaired', async (
   await expect(restored()).rejects.toThrow('checksum');
   await clock.advance(25 * hourMs);
   expect(scheduler.proof.trouble).toContain('checksum');
-  expect(formatStateDigest((await restored()).state)).toBe(formatStateDigest(living.state));
+  expect(formatStateDigest((await restored()).state)).toBe(formatStateDigest(fakeCluster.state));
   await clock.advance(25 * hourMs);
   expect(scheduler.proof.trouble).toBe(null);
 });
 
 test('reports an unrestorable backup and stores a new full copy from the node', async () => {
-  const { clock, living, store, copier, copied, upkeep, restored, busy } =
+  const { clock, fakeCluster, store, copier, copied, upkeep, restored, busy } =
     await createBackupFixture();
   await copied(20);
   flip(store, incrementNames(store)[7]);
@@ -101,7 +101,7 @@ test('reports an unrestorable backup and stores a new full copy from the node', 
     atMs: null,
     trouble: expect.stringContaining('checksum'),
   });
-  expect(formatStateDigest((await restored()).state)).toBe(formatStateDigest(living.state));
+  expect(formatStateDigest((await restored()).state)).toBe(formatStateDigest(fakeCluster.state));
   const next = copier();
   await busy(2);
   await next.one.stop();
@@ -152,7 +152,7 @@ test('the node that uploads the backup leaves maintenance to other nodes, and ru
 });
 
 test('deletes a damaged merged increment instead of its parts, and merges them again', async () => {
-  const { clock, living, store, copied, upkeep, restored } = await createBackupFixture();
+  const { clock, fakeCluster, store, copied, upkeep, restored } = await createBackupFixture();
   await copied(5);
   upkeep();
   await clock.advance(2 * hourMs);
@@ -163,18 +163,18 @@ test('deletes a damaged merged increment instead of its parts, and merges them a
   expect(store.objects.get(final).storedMs).toBeGreaterThan(storedMs);
   expect(incrementNames(store)).toEqual([final]);
   const { state, damage } = await restored({ kind: 'revision', revision: 5 });
-  expect([formatStateDigest(state), damage]).toEqual([formatStateDigest(living.at(5)), []]);
+  expect([formatStateDigest(state), damage]).toEqual([formatStateDigest(fakeCluster.at(5)), []]);
 });
 
 test('keeps a working backup without permission to delete', async () => {
-  const { clock, living, store, copied, upkeep, restored } = await createBackupFixture();
+  const { clock, fakeCluster, store, copied, upkeep, restored } = await createBackupFixture();
   await copied(5);
   store.fault = (call) => (call === 'remove' ? 'refused' : null);
   const scheduler = upkeep();
   await clock.advance(9 * dayMs);
   expect(scheduler.proof.trouble).toBe(null);
   expect(incrementNames(store).length).toBeGreaterThan(3);
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(fakeCluster.index);
 });
 
 test('stopping cancels the current maintenance run and schedules no other', async () => {
@@ -192,9 +192,9 @@ test('stopping cancels the current maintenance run and schedules no other', asyn
 });
 
 test('maintenance does not modify the store after the cluster has been replaced by a restored one', async () => {
-  const { clock, living, store, backupStore, copied, upkeep } = await createBackupFixture();
+  const { clock, fakeCluster, store, backupStore, copied, upkeep } = await createBackupFixture();
   await copied(5);
-  const lineage = { ...living.lineage, epoch: 2, epochId: 'E' };
+  const lineage = { ...fakeCluster.lineage, epoch: 2, epochId: 'E' };
   await enterEpoch(backupStore, {
     clusterName: 'prod',
     lineage,
@@ -210,13 +210,13 @@ test('maintenance does not modify the store after the cluster has been replaced 
 });
 
 test('prunes the full copy of an abandoned epoch after a day', async () => {
-  const { clock, living, store, backupStore, copied, upkeep } = await createBackupFixture();
+  const { clock, fakeCluster, store, backupStore, copied, upkeep } = await createBackupFixture();
   await copied(5);
-  const lineage = { ...living.lineage, epoch: 2, epochId: 'E' };
+  const lineage = { ...fakeCluster.lineage, epoch: 2, epochId: 'E' };
   const place = { index: 0, revision: 0, address: 'b:1', isForced: false };
   await claimEpoch(backupStore, { clusterName: 'prod', lineage, ...place });
-  const origin = { wallMs: living.wallFrom, entryHash: noBytes, isRestored: false };
-  await storeFullCopy(backupStore, lineage, living.state, origin);
+  const origin = { wallMs: fakeCluster.wallFrom, entryHash: noBytes, isRestored: false };
+  await storeFullCopy(backupStore, lineage, fakeCluster.state, origin);
   await settleEpoch(backupStore, lineage, false);
   upkeep();
   await clock.advance(27 * hourMs);
@@ -226,7 +226,7 @@ test('prunes the full copy of an abandoned epoch after a day', async () => {
 });
 
 test('a restore continues while its increments are merged and deleted', async () => {
-  const { clock, living, store, copied, upkeep, restored } = await createBackupFixture();
+  const { clock, fakeCluster, store, copied, upkeep, restored } = await createBackupFixture();
   await copied(20);
   const parts = incrementNames(store);
   upkeep();
@@ -242,11 +242,11 @@ test('a restore continues while its increments are merged and deleted', async ()
     return null;
   };
   const { state, damage } = await restored();
-  expect([formatStateDigest(state), damage]).toEqual([formatStateDigest(living.state), []]);
+  expect([formatStateDigest(state), damage]).toEqual([formatStateDigest(fakeCluster.state), []]);
 });
 
 test('does not rely on a full copy that the store corrupted', async () => {
-  const { clock, living, store, copied, upkeep, restored } = await createBackupFixture();
+  const { clock, fakeCluster, store, copied, upkeep, restored } = await createBackupFixture();
   await copied(5);
   const { create } = store;
   let isBroken = true;
@@ -260,5 +260,5 @@ test('does not rely on a full copy that the store corrupted', async () => {
   isBroken = false;
   await clock.advance(20 * dayMs);
   const { state } = await restored();
-  expect(formatStateDigest(state)).toBe(formatStateDigest(living.state));
+  expect(formatStateDigest(state)).toBe(formatStateDigest(fakeCluster.state));
 });

@@ -29,9 +29,9 @@ test.each([
     'Cannot read an entry',
   ],
 ])('an increment with %s is reported as corrupt', async (_, change, reason) => {
-  const { copied, living, restored, store } = await createBackupFixture();
+  const { copied, fakeCluster, restored, store } = await createBackupFixture();
   await copied(6);
-  const logs = await listIncrements(store, living.lineage);
+  const logs = await listIncrements(store, fakeCluster.lineage);
   const { name } = logs.findLast(({ first, last }) => last > first);
   rewrite(store, name, (body) => {
     const increment = decodeIncrement(body);
@@ -44,17 +44,17 @@ test.each([
 });
 
 test('skips a full copy whose state does not match its recorded index', async () => {
-  const { copied, living, restored, store, backupStore } = await createBackupFixture();
+  const { copied, fakeCluster, restored, store, backupStore } = await createBackupFixture();
   await copied(6);
-  const origin = { wallMs: living.wallFrom + 9000, entryHash: noBytes, isRestored: false };
-  const full = await storeFullCopy(backupStore, living.lineage, living.state, origin);
+  const origin = { wallMs: fakeCluster.wallFrom + 9000, entryHash: noBytes, isRestored: false };
+  const full = await storeFullCopy(backupStore, fakeCluster.lineage, fakeCluster.state, origin);
   rewrite(store, `${full}/end`, (body) => {
     const copy = decodeFullCopy(body);
     return encodeFullCopy({ ...copy, meta: { ...copy.meta, index: copy.meta.index - 1 } });
   });
   const { damage, state } = await restored();
   expect(damage).toEqual([expect.stringContaining('its chunks do not match')]);
-  expect(state.revision).toBe(living.state.revision);
+  expect(state.revision).toBe(fakeCluster.state.revision);
 });
 
 test('a stored time beyond the range of dates can be printed', () => {

@@ -12,7 +12,7 @@ const monthMs = 30 * 86_400_000;
 /** Three copiers that receive each other's reports. The first one runs beside the leader. */
 async function threeCopiers({ everyMs = 1000, storeOf = (_i, shared) => shared } = {}) {
   const staged = await createBackupFixture();
-  const { clock, living, store, copier } = staged;
+  const { clock, fakeCluster, store, copier } = staged;
   let dollars = 0;
   const members = [0, 1, 2].map((i) => {
     const own = storeOf(i, store);
@@ -24,7 +24,7 @@ async function threeCopiers({ everyMs = 1000, storeOf = (_i, shared) => shared }
         return member.hangs.includes(call) ? new Promise(() => {}) : own[call](...args);
       };
     }
-    const node = living.node();
+    const node = fakeCluster.node();
     const entries = async (...args) => ({ ...(await node.entries(...args)), leads: member.leads });
     const onReport = ({ progress }) => {
       for (const other of members) {
@@ -48,7 +48,7 @@ async function threeCopiers({ everyMs = 1000, storeOf = (_i, shared) => shared }
   return { ...staged, members, dollarsPerMonth, states };
 }
 
-const checkpoint = (living) => living.write({ kind: 'checkpoint', term: 1, leases: [] });
+const checkpoint = (fakeCluster) => fakeCluster.write({ kind: 'checkpoint', term: 1, leases: [] });
 
 test('the S3 requests of three idle members cost less than $2 a month, also after a change of leader', async () => {
   const { clock, members, dollarsPerMonth, states } = await threeCopiers();
@@ -61,30 +61,30 @@ test('the S3 requests of three idle members cost less than $2 a month, also afte
 });
 
 test('the periodic checkpoints of a long lease add little to the S3 cost, and do not delay the upload of a write', async () => {
-  const { clock, living, members, dollarsPerMonth, restored, states } = await threeCopiers();
-  expect(await dollarsPerMonth(() => checkpoint(living))).toBeLessThan(2);
+  const { clock, fakeCluster, members, dollarsPerMonth, restored, states } = await threeCopiers();
+  expect(await dollarsPerMonth(() => checkpoint(fakeCluster))).toBeLessThan(2);
   expect(states()).toEqual(['copying', 'standby', 'standby']);
   for (const { one } of members) expect(one.report()).toMatchObject({ behindMs: 0, trouble: null });
-  expect(living.index - (await restored()).place.index).toBeLessThanOrEqual(13);
-  checkpoint(living);
+  expect(fakeCluster.index - (await restored()).place.index).toBeLessThanOrEqual(13);
+  checkpoint(fakeCluster);
   await clock.advance(100);
-  living.set('/a');
+  fakeCluster.set('/a');
   await clock.advance(600);
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(fakeCluster.index);
 });
 
 test('with a long interval, followers stay on standby and an expedited upload happens at once', async () => {
-  const { clock, living, members, restored, states, busy } = await threeCopiers({
+  const { clock, fakeCluster, members, restored, states, busy } = await threeCopiers({
     everyMs: 60_000,
   });
   await busy(100);
   expect(states()).toEqual(['copying', 'standby', 'standby']);
   expect(members[0].one.report().trouble).toBe(null);
-  living.set('/a');
+  fakeCluster.set('/a');
   for (const { one } of members) one.expedite();
   await clock.advance(100);
-  expect((await restored()).place.index).toBe(living.index);
-  expect(members[0].one.report().progress.storedIndex).toBe(living.index);
+  expect((await restored()).place.index).toBe(fakeCluster.index);
+  expect(members[0].one.report().progress.storedIndex).toBe(fakeCluster.index);
   expect(states()).toEqual(['copying', 'standby', 'standby']);
 });
 
@@ -121,10 +121,10 @@ test("a follower's copier does not rely on the leader's if they write to differe
 test.each([[['create']], [['read', 'create']]])(
   'a write is reported as not yet backed up while the store hangs on %j',
   async (calls) => {
-    const { clock, living, members } = await threeCopiers();
+    const { clock, fakeCluster, members } = await threeCopiers();
     for (const member of members) member.hangs = calls;
     await clock.advance(5000);
-    living.set('/a');
+    fakeCluster.set('/a');
     await clock.advance(20_000);
     for (const { one } of members) {
       expect(one.report().behindMs).toBeGreaterThanOrEqual(19_000);
@@ -134,18 +134,18 @@ test.each([[['create']], [['read', 'create']]])(
 );
 
 test('a copier keeps reporting its status while an upload hangs', async () => {
-  const { clock, living, store, copier, busy } = await createBackupFixture();
+  const { clock, fakeCluster, store, copier, busy } = await createBackupFixture();
   const { reports } = copier();
   await busy(2);
   store.fault = () => new Promise(() => {});
-  living.set('/a');
+  fakeCluster.set('/a');
   await clock.advance(20_000);
   expect(reports.at(-1).behindMs).toBeGreaterThanOrEqual(19_000);
 });
 
 test('an idle cluster uploads its last entries again if they were deleted from the store', async () => {
-  const { clock, living, store, restored } = await threeCopiers();
+  const { clock, fakeCluster, store, restored } = await threeCopiers();
   for (const name of incrementNames(store)) store.objects.delete(name);
   await clock.advance(32_000);
-  expect((await restored()).place.index).toBe(living.index);
+  expect((await restored()).place.index).toBe(fakeCluster.index);
 });

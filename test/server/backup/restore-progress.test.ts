@@ -6,10 +6,10 @@ import { silentLogger } from '../api/rpc/support/silent.ts';
 import { createBackupFixture } from './fixture.ts';
 
 test('an automatic restore from a slow store logs each step, and stops logging when it ends', async () => {
-  const { clock, living, store, backupStore, copied } = await createBackupFixture();
+  const { clock, fakeCluster, store, backupStore, copied } = await createBackupFixture();
   await copied(1);
   const origin = { wallMs: 1, entryHash: new Uint8Array(32), isRestored: true };
-  await storeFullCopy(backupStore, living.lineage, living.state, origin);
+  await storeFullCopy(backupStore, fakeCluster.lineage, fakeCluster.state, origin);
   store.fault = async (call, name) => {
     if (call === 'list' || !name.endsWith('/000000')) return null;
     await new Promise((resolve) => clock.after(12_000, resolve));

@@ -5,15 +5,15 @@ import { findPrunable } from '../../../src/server/backup/retention.ts';
 import { createBackupFixture, dayMs, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
 
 test('after pruning, any time in the last week and one state for each of 30 days can be restored', async () => {
-  const { clock, living, store, copier, upkeep, restored } = await createBackupFixture();
+  const { clock, fakeCluster, store, copier, upkeep, restored } = await createBackupFixture();
   const prng = prngOf(11);
   const times = [0, 0];
   const write = () => {
-    living.set(`/f/${prng.below(40)}`, String(times.length));
-    times.push(living.wallFrom + Math.floor(clock.now()));
+    fakeCluster.set(`/f/${prng.below(40)}`, String(times.length));
+    times.push(fakeCluster.wallFrom + Math.floor(clock.now()));
   };
   /** Returns the cluster's state at a wall time. */
-  const stateAt = (wallMs) => living.states[times.findLastIndex((time) => time <= wallMs) + 1];
+  const stateAt = (wallMs) => fakeCluster.states[times.findLastIndex((time) => time <= wallMs) + 1];
   const { remove } = store;
   let removed = 0;
   store.remove = (names) => {
@@ -40,12 +40,13 @@ test('after pruning, any time in the last week and one state for each of 30 days
     await clock.advance(700);
     if (removed === before) continue;
     injectsFaults = false;
-    const nowMs = living.wallFrom + clock.now();
-    const wallMs = Math.max(living.wallFrom + 1000, nowMs - dayMs - prng.below(6 * dayMs));
+    const nowMs = fakeCluster.wallFrom + clock.now();
+    const wallMs = Math.max(fakeCluster.wallFrom + 1000, nowMs - dayMs - prng.below(6 * dayMs));
     const found = await restored({ kind: 'time', wallMs });
     expect(formatStateDigest(found.state), `step ${step}`).toBe(formatStateDigest(stateAt(wallMs)));
     const daysMs =
-      Math.floor(Math.max(living.wallFrom + dayMs, nowMs - prng.below(29 * dayMs)) / dayMs) * dayMs;
+      Math.floor(Math.max(fakeCluster.wallFrom + dayMs, nowMs - prng.below(29 * dayMs)) / dayMs) *
+      dayMs;
     const daily = await restored({ kind: 'time', wallMs: daysMs }).catch(({ message }) => {
       const [, revision] = /only one state is kept; .* -at (\d+) /.exec(message) ?? [];
       return restored({ kind: 'revision', revision: Number(revision) });

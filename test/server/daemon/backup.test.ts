@@ -75,8 +75,8 @@ test("a node reports its backup's state, its errors, and that its cluster was re
   const [epoch] = cluster.epochs;
   const parts = { ...backupStore, clock: systemClock() };
   const found = await restore(parts, epoch.claim.lineage, { kind: 'newest' });
-  const heir = { epochId: 'E', address: 'b:1', isForced: true };
-  await startNextEpoch(parts, cluster, found, heir, () => found.state);
+  const claimant = { epochId: 'E', address: 'b:1', isForced: true };
+  await startNextEpoch(parts, cluster, found, claimant, () => found.state);
   await until(
     async () => (await health()).state === 'stopped',
     'the copier has found the successor',
@@ -165,7 +165,7 @@ function startFakeCopier(reports) {
     alarms,
     clock: systemClock(),
     logger: silentLogger,
-    onReport: (news) => messages.push(news),
+    onReport: (message) => messages.push(message),
   });
   copier.start();
   const next = async () => {

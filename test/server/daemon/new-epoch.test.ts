@@ -134,10 +134,10 @@ test('if the backup is ahead of the directory, suggests restoring the end of the
   mkdirSync(folder);
   const backupStore = { store: await openStore(folder, {}), key: null };
   await initStore(backupStore, true);
-  const living = new FakeLogCluster(new FakeClock());
-  for (let i = 0; i < 200; i++) living.set('/a', `${i}`);
-  const { appliedIndex: index, revision } = living.state;
-  await storeFullCopy(backupStore, lineage!, living.state, {
+  const fakeCluster = new FakeLogCluster(new FakeClock());
+  for (let i = 0; i < 200; i++) fakeCluster.set('/a', `${i}`);
+  const { appliedIndex: index, revision } = fakeCluster.state;
+  await storeFullCopy(backupStore, lineage!, fakeCluster.state, {
     wallMs: 1,
     entryHash: noHash,
     isRestored: false,

@@ -7,20 +7,20 @@ test.each([
 ])(
   'a paused %s does not treat messages queued during the pause as fresh',
   async (_, own, others) => {
-    const hand = await ScriptedCluster.of(3);
-    await hand.write('w');
-    expect(hand.leader).toBe('A');
-    const machine = hand.cluster.machines.find(({ name }) => name === own);
+    const scripted = await ScriptedCluster.of(3);
+    await scripted.write('w');
+    expect(scripted.leader).toBe('A');
+    const machine = scripted.cluster.machines.find(({ name }) => name === own);
     const ageMs = () => machine?.node?.ageMs() ?? Number.POSITIVE_INFINITY;
-    await hand.until(() => ageMs() < 1000);
+    await scripted.until(() => ageMs() < 1000);
     machine?.pause(false);
     // Heartbeats from the other nodes arrive but are not read.
-    await hand.pass(100);
-    hand.cut(own, others);
-    await hand.pass(10_000);
+    await scripted.pass(100);
+    scripted.cut(own, others);
+    await scripted.pass(10_000);
     machine?.resume();
     for (let ms = 0; ms < 100; ms += 5) {
-      await hand.pass(5);
+      await scripted.pass(5);
       expect(ageMs()).toBeGreaterThan(10_000);
     }
   },

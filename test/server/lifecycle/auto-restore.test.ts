@@ -59,13 +59,13 @@ test('an empty node attaches through a voter from the backup that is still a mem
 });
 
 test('an empty node backs off further each time a running member rejects its claim', async () => {
-  const { clock, living, backupStore, copier, busy } = await createBackupFixture();
+  const { clock, fakeCluster, backupStore, copier, busy } = await createBackupFixture();
   const { one } = copier();
   await busy(1);
   await one.stop();
   const poll = createSearch({ clock, backupStore });
   expect(await poll()).toHaveProperty('restored');
-  const { clusterId } = living.lineage;
+  const { clusterId } = fakeCluster.lineage;
   const place = { index: 0, revision: 0, address: 'a:1', isForced: false };
   for (const epoch of [2, 3, 4]) {
     const lineage = { clusterId, epoch, epochId: 'E' };

@@ -193,7 +193,7 @@ test.each([
     for (let seed = 1; seed <= 150; seed++) {
       const world = new World(seed, keepsData);
       await runScenario(world);
-      expect({ seed, wrongs: world.violations }).toEqual({ seed, wrongs: [] });
+      expect({ seed, violations: world.violations }).toEqual({ seed, violations: [] });
       if (!keepsData) continue;
       const clusters = new Set(world.machines.map(({ data }) => data));
       expect({ seed, clusters: [...clusters] }).toEqual({ seed, clusters: [expect.any(String)] });

@@ -18,28 +18,28 @@ import { createReplica } from '../../../src/sim/replicas.ts';
 import { ScriptedCluster } from '../../sim/by-hand.ts';
 
 function clientAt(
-  hand: ScriptedCluster,
+  scripted: ScriptedCluster,
   address: string,
   options: Partial<ClientOptions> = {},
 ): Client {
-  const process = new SimProcess(hand.world);
+  const process = new SimProcess(scripted.world);
   return new Client(
-    { dial: dialFrom(hand.cluster.net, process), clock: process, prng: createPrng(7) },
+    { dial: dialFrom(scripted.cluster.net, process), clock: process, prng: createPrng(7) },
     { addresses: [address], onlyThese: true, clusterName: 'sim', ...options },
   );
 }
 
 async function withReplica(voters = 3, attach = ['b:1']) {
-  const hand = await ScriptedCluster.of(voters);
-  const replica = createReplica(hand.cluster, 'X');
+  const scripted = await ScriptedCluster.of(voters);
+  const replica = createReplica(scripted.cluster, 'X');
   replica.start(attach);
-  await hand.until(() => replica.isUp);
-  return { hand, replica, client: clientAt(hand, 'x:1') };
+  await scripted.until(() => replica.isUp);
+  return { scripted, replica, client: clientAt(scripted, 'x:1') };
 }
 
-const isCaughtUp = (hand: ScriptedCluster, replica: Machine) => () =>
+const isCaughtUp = (scripted: ScriptedCluster, replica: Machine) => () =>
   replica.isUp &&
-  replica.node?.view().appliedIndex === hand.cluster.leader()?.node?.view().appliedIndex;
+  replica.node?.view().appliedIndex === scripted.cluster.leader()?.node?.view().appliedIndex;
 
 const corrupt = (piece: FeedChunk): FeedChunk => ({
   ...piece,
@@ -55,208 +55,212 @@ const sourceOf = ({ node }: Machine) => node?.status().replica?.source ?? null;
 
 describe('a replica', () => {
   test('serves reads and forwards writes without being a member', async () => {
-    const { hand, replica, client } = await withReplica();
-    await hand.write('w');
-    expect(decodeUtf8((await hand.done(client.get('/w/0')))?.body ?? new Uint8Array())).toBe('w');
-    const revision = await hand.done(client.set('/x', 'by way of x', 0));
+    const { scripted, replica, client } = await withReplica();
+    await scripted.write('w');
+    expect(decodeUtf8((await scripted.done(client.get('/w/0')))?.body ?? new Uint8Array())).toBe(
+      'w',
+    );
+    const revision = await scripted.done(client.set('/x', 'by way of x', 0));
     // A forwarded write is visible locally at once, without querying the cluster.
     expect(replica.node?.view().revision).toBeGreaterThanOrEqual(revision);
-    const { file, ageMs } = await hand.done(client.read('/x', { local: true }));
+    const { file, ageMs } = await scripted.done(client.read('/x', { local: true }));
     expect(decodeUtf8(file?.body ?? new Uint8Array())).toBe('by way of x');
     expect(ageMs).toBeLessThan(1000);
-    const { membership } = await hand.done(hand.client.members());
-    expect(membership.addresses.has(hand.cluster.machines[0]?.id as never)).toBe(true);
+    const { membership } = await scripted.done(scripted.client.members());
+    expect(membership.addresses.has(scripted.cluster.machines[0]?.id as never)).toBe(true);
     expect([...membership.addresses.values()]).not.toContain('x:1');
-    expect(hand.cluster.leader()?.node?.status().peers).toHaveLength(2);
+    expect(scripted.cluster.leader()?.node?.status().peers).toHaveLength(2);
   });
 
   test('fails linearizable reads while its source has no quorum', async () => {
-    const { hand, client } = await withReplica();
-    await hand.write('w');
-    hand.cut('B', 'AC');
-    for (const at of ['a:1', 'c:1']) hand.cluster.net.block(at, 'x:1');
-    const asked = hand.done(client.get('/w/0', { timeoutMs: 30_000 }));
+    const { scripted, client } = await withReplica();
+    await scripted.write('w');
+    scripted.cut('B', 'AC');
+    for (const at of ['a:1', 'c:1']) scripted.cluster.net.block(at, 'x:1');
+    const asked = scripted.done(client.get('/w/0', { timeoutMs: 30_000 }));
     const code = expect.stringMatching(/^ERR_(NO_LEADER|TIMEOUT)$/);
     await expect(asked).rejects.toMatchObject({ code });
   });
 
   test('quickly finds the one live address among many, even after all have failed', async () => {
-    const hand = await ScriptedCluster.of(1);
-    const replica = createReplica(hand.cluster, 'X');
-    const beganMs = hand.world.nowMs;
-    hand.stop('A');
+    const scripted = await ScriptedCluster.of(1);
+    const replica = createReplica(scripted.cluster, 'X');
+    const beganMs = scripted.world.nowMs;
+    scripted.stop('A');
     replica.start(
       [...'bcdefghi'].flatMap((letter) => [`${letter}:1`, `${letter}:2`]).concat('a:1'),
     );
-    await hand.until(() => hand.world.nowMs > beganMs + 20_000);
-    hand.start('A');
-    await hand.until(() => replica.isUp);
-    expect(hand.world.nowMs - beganMs).toBeLessThan(45_000);
+    await scripted.until(() => scripted.world.nowMs > beganMs + 20_000);
+    scripted.start('A');
+    await scripted.until(() => replica.isUp);
+    expect(scripted.world.nowMs - beganMs).toBeLessThan(45_000);
   });
 
   test('switches to another source if its source is partitioned from the other members', async () => {
-    const { hand, replica } = await withReplica();
-    await hand.until(() => sourceOf(replica) === 'b:1');
-    hand.cut('B', 'AC');
-    await hand.write('w');
-    await hand.until(isCaughtUp(hand, replica));
+    const { scripted, replica } = await withReplica();
+    await scripted.until(() => sourceOf(replica) === 'b:1');
+    scripted.cut('B', 'AC');
+    await scripted.write('w');
+    await scripted.until(isCaughtUp(scripted, replica));
     expect(sourceOf(replica)).not.toBe('b:1');
   });
 
   test('holds locks and leases for its clients', async () => {
-    const { hand, client } = await withReplica();
-    const lock = await hand.done(client.lock('/lock', { lengthMs: 2000 }));
-    await hand.pass(6000);
+    const { scripted, client } = await withReplica();
+    const lock = await scripted.done(client.lock('/lock', { lengthMs: 2000 }));
+    await scripted.pass(6000);
     expect(lock.isLost).toBe(false);
-    expect(await hand.done(hand.client.tryLock('/lock'))).toBe(null);
-    await hand.done(lock.release());
-    expect(await hand.done(hand.client.tryLock('/lock'))).not.toBe(null);
+    expect(await scripted.done(scripted.client.tryLock('/lock'))).toBe(null);
+    await scripted.done(lock.release());
+    expect(await scripted.done(scripted.client.tryLock('/lock'))).not.toBe(null);
   });
 
   test('applies a granted lease before responding, although a grant consumes no revision', async () => {
-    const { hand, replica, client } = await withReplica();
+    const { scripted, replica, client } = await withReplica();
     for (let i = 0; i < 30; i++) {
-      const { id } = await hand.done(client.grant(5000));
+      const { id } = await scripted.done(client.grant(5000));
       expect(replica.node?.view().leases.has(leaseKey(id))).toBe(true);
     }
   });
 
   test('reads from a follower and fails over to another node', async () => {
-    const { hand, replica } = await withReplica(3, ['x:1', 'a:1']);
-    expect(hand.leader).toBe('A');
-    await hand.until(() => ['b:1', 'c:1'].includes(sourceOf(replica) ?? ''));
+    const { scripted, replica } = await withReplica(3, ['x:1', 'a:1']);
+    expect(scripted.leader).toBe('A');
+    await scripted.until(() => ['b:1', 'c:1'].includes(sourceOf(replica) ?? ''));
     const first = sourceOf(replica) === 'b:1' ? 'B' : 'C';
-    hand.stop(first);
-    const stoppedMs = hand.world.nowMs;
-    await hand.until(() => ![null, `${first.toLowerCase()}:1`].includes(sourceOf(replica)));
-    expect(hand.world.nowMs - stoppedMs).toBeLessThan(1000);
-    await hand.write('w');
-    await hand.until(isCaughtUp(hand, replica));
+    scripted.stop(first);
+    const stoppedMs = scripted.world.nowMs;
+    await scripted.until(() => ![null, `${first.toLowerCase()}:1`].includes(sourceOf(replica)));
+    expect(scripted.world.nowMs - stoppedMs).toBeLessThan(1000);
+    await scripted.write('w');
+    await scripted.until(isCaughtUp(scripted, replica));
   });
 
   test('keeps reading while it probes its configured source, and returns to it', async () => {
-    const { hand, replica } = await withReplica();
-    const heal = hand.cluster.net.cut([['b:1', 'x:1']]);
-    await hand.until(() => !['b:1', null].includes(sourceOf(replica)));
+    const { scripted, replica } = await withReplica();
+    const heal = scripted.cluster.net.cut([['b:1', 'x:1']]);
+    await scripted.until(() => !['b:1', null].includes(sourceOf(replica)));
     let oldestMs = 0;
     for (let ms = 0; ms < 2 * limits.replicaLookMs; ms += 100) {
-      await hand.pass(100);
+      await scripted.pass(100);
       oldestMs = Math.max(oldestMs, replica.node?.ageMs() ?? Number.POSITIVE_INFINITY);
     }
     expect(oldestMs).toBeLessThan(2 * limits.replicaAskMs);
     heal();
-    await hand.pass(limits.replicaLookMs);
-    await hand.until(() => sourceOf(replica) === 'b:1');
+    await scripted.pass(limits.replicaLookMs);
+    await scripted.until(() => sourceOf(replica) === 'b:1');
   });
 
   test('does not treat a response queued during a pause as fresh', async () => {
-    const { hand, replica } = await withReplica();
+    const { scripted, replica } = await withReplica();
     const ageMs = () => replica.node?.ageMs() ?? Number.POSITIVE_INFINITY;
-    await hand.until(() => ageMs() < 1000);
+    await scripted.until(() => ageMs() < 1000);
     // The replica has now requested new entries.
-    await hand.pass(100);
+    await scripted.pass(100);
     replica.pause(false);
-    await hand.pass(2 * limits.replicaAskMs);
-    for (const at of ['a:1', 'b:1', 'c:1']) hand.cluster.net.block(at, 'x:1');
-    await hand.pass(10_000);
+    await scripted.pass(2 * limits.replicaAskMs);
+    for (const at of ['a:1', 'b:1', 'c:1']) scripted.cluster.net.block(at, 'x:1');
+    await scripted.pass(10_000);
     replica.resume();
-    await hand.pass(100);
+    await scripted.pass(100);
     expect(ageMs()).toBeGreaterThan(10_000);
   });
 
   test('can be the source of another replica, whose reported staleness includes its own', async () => {
-    const { hand, replica } = await withReplica();
-    const next = createReplica(hand.cluster, 'Y');
+    const { scripted, replica } = await withReplica();
+    const next = createReplica(scripted.cluster, 'Y');
     next.start(['x:1']);
-    await hand.until(() => next.isUp && sourceOf(next) === 'x:1');
+    await scripted.until(() => next.isUp && sourceOf(next) === 'x:1');
     expect(next.node?.status().replica?.via).toEqual([replica.id]);
-    const { replicas } = await hand.done(clientAt(hand, 'x:1').health());
+    const { replicas } = await scripted.done(clientAt(scripted, 'x:1').health());
     expect(replicas).toMatchObject([{ address: 'y:1' }]);
-    hand.cluster.net.block('b:1', 'x:1');
-    hand.cluster.net.block('a:1', 'x:1');
-    hand.cluster.net.block('c:1', 'x:1');
-    await hand.pass(5000);
+    scripted.cluster.net.block('b:1', 'x:1');
+    scripted.cluster.net.block('a:1', 'x:1');
+    scripted.cluster.net.block('c:1', 'x:1');
+    await scripted.pass(5000);
     // The second replica still receives responses from its source, but the source has lost contact
     // with the cluster.
     expect(next.node?.ageMs()).toBeGreaterThan(4000);
   });
 
   test('forwards requests to the cluster without looping when all replicas have the same addresses', async () => {
-    const hand = await ScriptedCluster.of(3);
-    const replicas = ['X', 'Y', 'Z'].map((letter) => createReplica(hand.cluster, letter));
+    const scripted = await ScriptedCluster.of(3);
+    const replicas = ['X', 'Y', 'Z'].map((letter) => createReplica(scripted.cluster, letter));
     for (const replica of replicas) replica.start(['x:1', 'y:1', 'z:1', 'a:1']);
-    await hand.until(() => replicas.every(({ isUp }) => isUp));
-    await hand.write('w');
+    await scripted.until(() => replicas.every(({ isUp }) => isUp));
+    await scripted.write('w');
     for (const replica of replicas) {
-      await hand.until(isCaughtUp(hand, replica));
-      const file = hand.done(clientAt(hand, replica.address).get('/w/0', { timeoutMs: 1000 }));
+      await scripted.until(isCaughtUp(scripted, replica));
+      const file = scripted.done(
+        clientAt(scripted, replica.address).get('/w/0', { timeoutMs: 1000 }),
+      );
       expect(decodeUtf8((await file)?.body ?? new Uint8Array())).toBe('w');
     }
   });
 
   test('is used by a client that prefers it, also after a restart', async () => {
-    const { hand, replica } = await withReplica();
-    const client = clientAt(hand, 'a:1', { prefer: ['x:1'], onlyThese: false });
-    expect(await hand.done(client.self())).toBe(replica.id);
+    const { scripted, replica } = await withReplica();
+    const client = clientAt(scripted, 'a:1', { prefer: ['x:1'], onlyThese: false });
+    expect(await scripted.done(client.self())).toBe(replica.id);
     const seen: number[] = [];
     const follow = async () => {
       for await (const { revision } of client.watch('/w/*')) seen.push(revision);
     };
     follow().catch(() => {});
     replica.kill();
-    expect(await hand.done(client.self())).not.toBe(replica.id);
-    await hand.write('w', 3);
+    expect(await scripted.done(client.self())).not.toBe(replica.id);
+    await scripted.write('w', 3);
     replica.start(['b:1']);
-    await hand.until(() => replica.isUp);
-    await hand.pass(11_000);
-    expect(await hand.done(client.self())).toBe(replica.id);
-    await hand.write('w', 3);
-    await hand.until(() => seen.length >= 6);
+    await scripted.until(() => replica.isUp);
+    await scripted.pass(11_000);
+    expect(await scripted.done(client.self())).toBe(replica.id);
+    await scripted.write('w', 3);
+    await scripted.until(() => seen.length >= 6);
     expect(seen).toEqual([...new Set(seen)].sort((a, b) => a - b));
-    await hand.done(client.close());
+    await scripted.done(client.close());
   });
 
   test('resumes from its log after a crash, and from a snapshot after losing its data', async () => {
-    const { hand, replica } = await withReplica();
-    await hand.write('w', 20);
-    await hand.until(isCaughtUp(hand, replica));
+    const { scripted, replica } = await withReplica();
+    await scripted.write('w', 20);
+    await scripted.until(isCaughtUp(scripted, replica));
     const index = replica.node?.view().appliedIndex ?? 0;
     // Applied entries may not be on disk yet.
-    await hand.pass(100);
+    await scripted.pass(100);
     replica.cutPower();
     replica.start(['b:1']);
-    await hand.until(() => replica.isUp);
+    await scripted.until(() => replica.isUp);
     expect(replica.node?.status().raft.last.index).toBeGreaterThanOrEqual(index);
     replica.kill();
     replica.loseFolder();
     replica.start(['b:1']);
-    await hand.until(isCaughtUp(hand, replica));
+    await scripted.until(isCaughtUp(scripted, replica));
   });
 
   test.each(['kill', 'cutPower'] as const)(
     'serves all the data in its log after %s, even while the cluster is down',
     async (end) => {
-      const { hand, replica } = await withReplica();
-      await hand.write('w', 20);
-      await hand.until(isCaughtUp(hand, replica));
-      await hand.pass(100);
+      const { scripted, replica } = await withReplica();
+      await scripted.write('w', 20);
+      await scripted.until(isCaughtUp(scripted, replica));
+      await scripted.pass(100);
       const revision = replica.node?.view().revision;
-      for (const member of hand.cluster.machines) member.kill();
+      for (const member of scripted.cluster.machines) member.kill();
       replica[end]();
       replica.start(['b:1']);
-      await hand.until(() => replica.isUp);
-      const read = await hand.done(clientAt(hand, 'x:1').read('/w/19', { local: true }));
+      await scripted.until(() => replica.isUp);
+      const read = await scripted.done(clientAt(scripted, 'x:1').read('/w/19', { local: true }));
       expect(read.file?.text()).toBe('w');
       expect(read).toMatchObject({ at: revision, ageMs: null });
     },
   );
 
   test("reloads its data if its state differs from the majority's", async () => {
-    const { hand, replica, client } = await withReplica();
-    await hand.write('w', 10);
-    await hand.until(isCaughtUp(hand, replica));
+    const { scripted, replica, client } = await withReplica();
+    await scripted.write('w', 10);
+    await scripted.until(isCaughtUp(scripted, replica));
     const { id } = replica;
-    const feeds = hand.cluster.machines.flatMap(({ node }) => node?.feed ?? []);
+    const feeds = scripted.cluster.machines.flatMap(({ node }) => node?.feed ?? []);
     const { get } = Object.getOwnPropertyDescriptor(Feed.prototype, 'digests') ?? {};
     const spies = feeds.map((feed) =>
       vi.spyOn(feed, 'digests', 'get').mockImplementation(() => {
@@ -264,63 +268,69 @@ describe('a replica', () => {
         return points.map((point) => ({ ...point, digest: '0'.repeat(32) }));
       }),
     );
-    await hand.until(() => replica.id !== id);
+    await scripted.until(() => replica.id !== id);
     for (const spy of spies) spy.mockRestore();
-    await hand.until(isCaughtUp(hand, replica));
-    expect(decodeUtf8((await hand.done(client.get('/w/9')))?.body ?? new Uint8Array())).toBe('w');
+    await scripted.until(isCaughtUp(scripted, replica));
+    expect(decodeUtf8((await scripted.done(client.get('/w/9')))?.body ?? new Uint8Array())).toBe(
+      'w',
+    );
   });
 
   test('recovers from corrupt data fed by a faulty source', async () => {
-    const { hand, replica } = await withReplica();
-    const next = createReplica(hand.cluster, 'Y');
+    const { scripted, replica } = await withReplica();
+    const next = createReplica(scripted.cluster, 'Y');
     next.start(['x:1']);
-    await hand.until(() => next.isUp && sourceOf(next) === 'x:1' && sourceOf(replica) === 'b:1');
-    const { feed } = must(hand.machine('B').node, 'B runs');
+    await scripted.until(
+      () => next.isUp && sourceOf(next) === 'x:1' && sourceOf(replica) === 'b:1',
+    );
+    const { feed } = must(scripted.machine('B').node, 'B runs');
     const spy = vi.spyOn(feed, 'after').mockImplementation((...asked) => {
       const piece = Feed.prototype.after.apply(feed, asked);
       return piece === null || piece instanceof Promise ? piece : corrupt(piece);
     });
     // Disable the checkers, which would correctly report the corruption.
-    const { replicas } = hand.cluster.checkers;
+    const { replicas } = scripted.cluster.checkers;
     const silenced = (['applied', 'event'] as const).map((name) =>
       vi.spyOn(replicas, name).mockImplementation(() => {}),
     );
-    await hand.done(hand.client.set('/x', 'right', 0));
+    await scripted.done(scripted.client.set('/x', 'right', 0));
     const bodyAt = ({ node }: Machine) =>
       decodeUtf8(must(node, 'it runs').view().files.get(path('/x'))?.body ?? new Uint8Array());
-    await hand.until(() => bodyAt(next) === 'wrong');
+    await scripted.until(() => bodyAt(next) === 'wrong');
     spy.mockRestore();
     const before = [replica.id, next.id];
-    await hand.write('w', 10);
-    await hand.until(() => replica.id !== before[0] && next.id !== before[1]);
+    await scripted.write('w', 10);
+    await scripted.until(() => replica.id !== before[0] && next.id !== before[1]);
     for (const one of silenced) one.mockRestore();
-    await hand.until(isCaughtUp(hand, next));
+    await scripted.until(isCaughtUp(scripted, next));
     expect([replica, next].map(bodyAt)).toEqual(['right', 'right']);
   });
 
   test('does not start if every configured source rejects it', async () => {
-    const hand = await ScriptedCluster.of(1);
+    const scripted = await ScriptedCluster.of(1);
     const ends: unknown[] = [];
-    const replica = createReplica(hand.cluster, 'X', (error) => ends.push(error));
+    const replica = createReplica(scripted.cluster, 'X', (error) => ends.push(error));
     replica.start(['x:1']);
-    await hand.until(() => ends.length > 0);
+    await scripted.until(() => ends.length > 0);
     expect((ends[0] as ClusterError).message).toMatch('this replica itself');
   });
 
   test("does not start on a member's data directory, nor a member on a replica's", async () => {
-    const { hand, replica } = await withReplica();
+    const { scripted, replica } = await withReplica();
     const ends: string[] = [];
-    const other = createReplica(hand.cluster, 'Y', (error) => ends.push(String(error)));
-    other.disk.names.putBack(hand.copy('C').disk);
+    const other = createReplica(scripted.cluster, 'Y', (error) => ends.push(String(error)));
+    other.disk.names.putBack(scripted.copy('C').disk);
     other.start(['b:1']);
-    await hand.until(() => ends.length > 0);
+    await scripted.until(() => ends.length > 0);
     expect(ends[0]).toMatch('it belongs to a member: give the replica its own directory');
     replica.kill();
-    hand.stop('C');
-    hand.machine('C').disk.names.putBack(replica.disk.names.copy(replica.disk.prng, 'all kept'));
-    const complaint = vi.spyOn(hand.cluster, 'startLater').mockImplementation(() => {});
-    hand.start('C');
-    await hand.until(() => complaint.mock.calls.length > 0);
-    expect(hand.machine('C').isUp).toBe(false);
+    scripted.stop('C');
+    scripted
+      .machine('C')
+      .disk.names.putBack(replica.disk.names.copy(replica.disk.prng, 'all kept'));
+    const complaint = vi.spyOn(scripted.cluster, 'startLater').mockImplementation(() => {});
+    scripted.start('C');
+    await scripted.until(() => complaint.mock.calls.length > 0);
+    expect(scripted.machine('C').isUp).toBe(false);
   });
 });

@@ -84,7 +84,7 @@ function resolveBackup(
   const dailyMs =
     values['backup.keepDailyMs'] ?? Math.max(keepMs, nodeOptions['backup.keepDailyMs'].default);
   if (dailyMs < keepMs) {
-    const expected = `at least as long for daily copies as for every moment (${frontEnd.formatNumber(keepMs, 'duration')})`;
+    const expected = `a retention for daily copies that is at least as long as the one for point-in-time restores (${frontEnd.formatNumber(keepMs, 'duration')})`;
     throw frontEnd.invalid('backup.keepDailyMs', dailyMs, expected);
   }
   return {
