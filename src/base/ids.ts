@@ -40,7 +40,7 @@ export type Lineage = {
 function checkWholeNumber(n: number, what: string): number {
   // Avoid `assert`, which would build the message on every call on this hot path.
   if (Number.isSafeInteger(n) && n >= 0) return n;
-  throw new AssertionError(`a ${what} is a safe whole number, not ${n}`);
+  throw new AssertionError(`a ${what} must be a non-negative safe integer, not ${n}`);
 }
 export const logIndex = (n: number): LogIndex => checkWholeNumber(n, 'log index') as LogIndex;
 export const term = (n: number): Term => checkWholeNumber(n, 'term') as Term;
@@ -59,14 +59,14 @@ export const parseNodeId = (text: string): NodeId | null =>
   idPattern.test(text) ? (text as NodeId) : null;
 /** Like `parseNodeId`, but asserts that the id is valid. */
 export function nodeId(text: string): NodeId {
-  assert(idPattern.test(text), `a node id is 16 characters of A-Z2-7, not "${text}"`);
+  assert(idPattern.test(text), `a node id must be 16 characters of A-Z2-7, not "${text}"`);
   return text as NodeId;
 }
 /** Returns `text` as a cluster id, or `null` unless it is 16 characters of A-Z2-7. */
 export const parseClusterId = (text: string): ClusterId | null =>
   idPattern.test(text) ? (text as ClusterId) : null;
 export function clusterId(text: string): ClusterId {
-  assert(idPattern.test(text), `a cluster id is 16 characters of A-Z2-7, not "${text}"`);
+  assert(idPattern.test(text), `a cluster id must be 16 characters of A-Z2-7, not "${text}"`);
   return text as ClusterId;
 }
 

@@ -42,7 +42,7 @@ describe.each(Object.entries(makers))('%s()', (_name, make) => {
 
   test.each([-1, 0.5, 2 ** 53, Number.NaN, Number.POSITIVE_INFINITY])('throws for %d', (n) => {
     expect(() => make(n)).toThrow(AssertionError);
-    expect(() => make(n)).toThrow(`is a safe whole number, not ${n}`);
+    expect(() => make(n)).toThrow(`must be a non-negative safe integer, not ${n}`);
   });
 });
 
@@ -87,7 +87,7 @@ describe.each([
   test.each(bad)('rejects "%s": the parser returns null and the constructor throws', (text) => {
     expect(parse(text)).toBeNull();
     expect(() => make(text)).toThrow(AssertionError);
-    expect(() => make(text)).toThrow(`a ${what} id is 16 characters of A-Z2-7, not "${text}"`);
+    expect(() => make(text)).toThrow(`a ${what} id must be 16 characters of A-Z2-7, not "${text}"`);
   });
 });
 

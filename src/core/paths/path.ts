@@ -53,7 +53,10 @@ export const parsePath = (text: string): Path | null =>
 
 /** Like `parsePath`, but asserts that the path is valid. */
 export function path(text: string): Path {
-  assert(isAbsolute(text, nameTable), `a path is "/" or names after slashes, not "${text}"`);
+  assert(
+    isAbsolute(text, nameTable),
+    `a path must be "/" or a sequence of /NAME segments, not "${text}"`,
+  );
   return text as Path;
 }
 

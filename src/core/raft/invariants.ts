@@ -51,9 +51,9 @@ export function checkStep(before: StepMark, after: RaftState): void {
   assert(after.appliedIndex >= before.appliedIndex, 'R1: the applied index must not decrease');
   const isLeader = after.role.kind === 'leader';
   if (isSameTerm && before.isLeader && isLeader) {
-    assert(after.log.lastIndex >= before.last.index, 'R7: a leader never shortens its log');
+    assert(after.log.lastIndex >= before.last.index, 'R7: a leader must not shorten its log');
     const isKept = before.last.index < after.log.base.index || after.log.holds(before.last);
-    assert(isKept, 'R7: a leader never overwrites its log');
+    assert(isKept, 'R7: a leader must not overwrite its log');
     if (after.commitIndex > before.commitIndex) {
       const term = after.log.termAt(after.commitIndex);
       assert(term === after.term, 'R6: a leader commits by counting replicas only in its own term');
@@ -65,12 +65,12 @@ export function checkStep(before: StepMark, after: RaftState): void {
 export function checkRaft(raft: RaftState): void {
   checkIndexes(raft);
   const { log, outbox } = raft;
-  assert(log.last.term <= raft.term, 'R2: no term in the log exceeds the current term');
+  assert(log.last.term <= raft.term, 'R2: terms in the log must not exceed the current term');
   assert(raft.durableIndex <= log.lastIndex, 'R8: the durable index must be within the log');
   assert(raft.durableIndex < outbox.unsavedFrom, 'R8: only saved entries can be durable');
   checkMemberships(raft);
   if (raft.role.kind === 'leader') {
-    assert(raft.suspect === null, 'R12: a leader must not be suspect');
+    assert(raft.suspect === null, 'R12: a node that may have lost entries must not be leader');
     for (const progress of raft.role.progress.values()) checkProgress(raft, progress);
   }
 }
@@ -129,7 +129,7 @@ export function checkLog(raft: RaftState): void {
   let membershipEntries = 0;
   for (let i = log.firstIndex; i <= log.lastIndex; i = nextIndex(i)) {
     const entry = log.at(i);
-    assert(entry !== null && entry.index === i, 'the log has no gap');
+    assert(entry !== null && entry.index === i, 'the log must have no gaps');
     assert(entry.term >= term, 'R2: terms in the log must not decrease');
     assert(entry.time >= time, 'cluster time in the log must not decrease');
     term = entry.term;

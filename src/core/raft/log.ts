@@ -83,7 +83,7 @@ export class Log {
   at(index: LogIndex): Entry | null {
     if (index <= this.#base.index) return null;
     if (index >= this.#startIndex) return this.#entries[this.#slot(index)] ?? null;
-    return must(this.#packed[this.#packedSlot(index)], 'the log has no gap').at(index);
+    return must(this.#packed[this.#packedSlot(index)], 'the log must have no gaps').at(index);
   }
 
   /**
@@ -104,7 +104,7 @@ export class Log {
     if (from >= this.#startIndex) return this.#entries.slice(this.#slot(from), this.#slot(upto));
     const entries: Entry[] = [];
     for (let i = from; i < upto; i = nextIndex(i)) {
-      entries.push(must(this.at(i), 'the log has no gap'));
+      entries.push(must(this.at(i), 'the log must have no gaps'));
     }
     return entries;
   }
@@ -191,7 +191,7 @@ export class Log {
     while (low < high) {
       // A shift would overflow, because an index can exceed 32 bits.
       const middle = Math.ceil((low + high) / 2);
-      const middleTerm = must(this.termAt(middle as LogIndex), 'the log has no gap');
+      const middleTerm = must(this.termAt(middle as LogIndex), 'the log must have no gaps');
       if (middleTerm <= term) low = middle;
       else high = middle - 1;
     }

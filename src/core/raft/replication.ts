@@ -41,7 +41,7 @@ type ReplySender = { readonly from: NodeId; readonly boot: Progress['boot'] };
 
 /** Appends an entry to the local log. A membership entry takes effect immediately (R10). */
 export function appendEntry(raft: RaftState, entry: Entry): void {
-  assert(entry.term <= raft.term, 'R2: no term in the log exceeds the current term');
+  assert(entry.term <= raft.term, 'R2: terms in the log must not exceed the current term');
   raft.log.append(entry);
   if (entry.kind === 'membership') {
     raft.memberships.push({

@@ -25,7 +25,7 @@ export function becomeFollower(raft: RaftState, term: Term, leader: NodeId | nul
 
 /** Records a message from the leader of the current term. */
 export function followLeader(raft: RaftState, leader: NodeId): void {
-  assert(raft.role.kind !== 'leader', 'R4: a term has at most one leader');
+  assert(raft.role.kind !== 'leader', 'R4: a term must not have two leaders');
   if (raft.role.kind !== 'follower' || raft.role.leader !== leader) {
     becomeFollower(raft, raft.term, leader);
   }
@@ -38,13 +38,13 @@ export function followLeader(raft: RaftState, leader: NodeId): void {
 
 /** Starts a pre-vote, which changes neither the term nor the vote (thesis 9.6). */
 export function becomePreCandidate(raft: RaftState): void {
-  assert(raft.role.kind !== 'leader', 'a leader does not campaign');
+  assert(raft.role.kind !== 'leader', 'a leader must not campaign');
   setRole(raft, { kind: 'preCandidate', answers: new Map() });
 }
 
 /** Starts a new term and votes for this node. The vote counts once it is durable. */
 export function becomeCandidate(raft: RaftState): void {
-  assert(raft.role.kind !== 'leader', 'a leader does not campaign');
+  assert(raft.role.kind !== 'leader', 'a leader must not campaign');
   enterTerm(raft, (raft.term + 1) as Term, raft.id);
   setRole(raft, { kind: 'candidate', answers: new Map() });
   raft.ticksQuiet = 0;
@@ -56,9 +56,9 @@ export function becomeCandidate(raft: RaftState): void {
  * commit (Raft 8).
  */
 export function becomeLeader(raft: RaftState): void {
-  assert(raft.role.kind === 'candidate', 'only a candidate becomes leader');
+  assert(raft.role.kind === 'candidate', 'a node must be a candidate to become leader');
   assert(raft.votedFor === raft.id, 'R4: a leader must have voted for itself');
-  assert(raft.suspect === null, 'R12: a leader must not be suspect');
+  assert(raft.suspect === null, 'R12: a node that may have lost entries must not be leader');
   const { log } = raft;
   const termStart = nextIndex(log.lastIndex);
   const leader: Leader = { kind: 'leader', progress: new Map(), termStart };

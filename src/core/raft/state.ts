@@ -173,7 +173,7 @@ export function createRaftState(options: RaftOptions): RaftState {
   const { snapshot, hardState, entries, suspect } = options;
   const base = { index: snapshot.index, term: snapshot.term, time: snapshot.time };
   const log = new Log(base, entries, options.packedEntries);
-  assert(hardState.term >= log.last.term, 'R2: no term in the log exceeds the current term');
+  assert(hardState.term >= log.last.term, 'R2: terms in the log must not exceed the current term');
   const memberships: MembershipRecord[] = [
     { at: snapshot.membershipAt, membership: snapshot.membership },
   ];

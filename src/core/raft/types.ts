@@ -265,7 +265,7 @@ export type Persist = {
   /** The current end of the log. Pass it back in the `persisted` input. */
   readonly through: Position;
   /**
-   * True if this node would be the only voter after a crash, so no peer could help it recover from
+   * True if this node is the only voter, or would be after a crash, so no peer could help it recover from
    * a torn write. Default: false.
    */
   readonly alone?: boolean;

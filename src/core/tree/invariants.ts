@@ -81,10 +81,10 @@ function checkLeases({ leases, leasesDigest, appliedIndex }: TreeState): void {
 function checkUsage({ files, leases, fileBytes, leaseBytes }: TreeState): void {
   let sum = 0;
   for (const [path, file] of files.entries()) sum += fileUsage(path, file);
-  assert(sum === fileBytes, 'fileBytes is the sum over all files');
+  assert(sum === fileBytes, 'fileBytes must equal the sum over all files');
   sum = 0;
   for (const [, lease] of leases.entries()) sum += leaseUsage(lease);
-  assert(sum === leaseBytes, 'leaseBytes is the sum over all leases');
+  assert(sum === leaseBytes, 'leaseBytes must equal the sum over all leases');
 }
 
 function checkDirectories({ files, directories }: TreeState): void {

@@ -93,7 +93,7 @@ export class NamespaceBuilder {
   }
 
   #top(): OpenDirectory {
-    return must(this.#open.at(-1), 'T3: every file stands below the root');
+    return must(this.#open.at(-1), 'T3: the root directory must always be open');
   }
 
   #enter(path: Path): OpenDirectory {

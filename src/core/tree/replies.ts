@@ -36,7 +36,7 @@ export function encodeReply(reply: Reply): Uint8Array {
 /** @throws ERR_BAD_FRAME unless `bytes` contains exactly one reply. */
 export function decodeReply(bytes: Uint8Array): Reply {
   const reader = new ByteReader((what, at) => {
-    throw new ClusterError('ERR_BAD_FRAME', `An answer cannot be read at byte ${at}: ${what}`);
+    throw new ClusterError('ERR_BAD_FRAME', `Cannot read a reply at byte ${at}: ${what}`);
   });
   reader.begin(bytes, 0, bytes.length);
   const reply = readReply(reader);

@@ -88,11 +88,11 @@ export class History {
     let newest = before.revision;
     for (const event of events) {
       newest++;
-      assert(event.revision === newest, 'T1: history has no gap');
+      assert(event.revision === newest, 'T1: the history must have no gaps');
       this.#events.push(event);
       this.#bytes += viewBytes + this.#events.sizeAt(newest);
     }
-    assert(state.revision === newest, 'T1: the last event leads to the state');
+    assert(state.revision === newest, 'T1: the last event must have the revision of the state');
     if (events.length > 0) {
       this.#past.push(this.#currentFrom, before);
       this.#currentFrom = before.revision + 1;

@@ -62,7 +62,7 @@ export class PastEvents {
   shift(): void {
     const { first } = this;
     const trace = this.#traces.at(first);
-    // Most events are stored as written files, which need no lookup in `#gone`.
+    // Most events are stored as written files, so they are not deletes and need no lookup.
     const left = trace !== null && 'kind' in trace ? trace.path : null;
     if (left !== null && this.#gone.get(left) === first) this.#gone.delete(left);
     this.#traces.shift();

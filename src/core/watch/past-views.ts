@@ -102,7 +102,7 @@ export class PastViews {
   }
 
   #storedAt(nth: number): StoredView {
-    return must(this.#stored.at(nth), 'every revision has a view');
+    return must(this.#stored.at(nth), 'every retained revision must have a view');
   }
 }
 

@@ -54,7 +54,7 @@ describe('parsePath()', () => {
   for (const text of [...bad, '/a\x7f', '/a\n', '\x7f', '/€', '/a%', '/(', ' /a']) {
     test(`rejects ${JSON.stringify(text)}`, () => {
       expect(parsePath(text)).toBe(null);
-      expect(() => path(text)).toThrow(/a path is/);
+      expect(() => path(text)).toThrow(/a path must be/);
     });
   }
 

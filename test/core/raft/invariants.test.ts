@@ -70,7 +70,7 @@ describe('checkRaft()', () => {
       (s) => Object.assign(s, { snapshot: createSnapshotMeta(createMembership([1]), 3, 1) }),
     ],
     ['R1: the snapshot must cover the log base', follower, (s) => s.log.compact(logIndex(2))],
-    ['R2: no term in the log exceeds', follower, (s) => Object.assign(s, { term: 1 })],
+    ['R2: terms in the log must not exceed', follower, (s) => Object.assign(s, { term: 1 })],
     [
       'R8: the durable index must be within the log',
       follower,
@@ -121,7 +121,11 @@ describe('checkRaft()', () => {
         s.memberships.push({ at: at(5, 2), membership: createMembership([1]) });
       },
     ],
-    ['R12: a leader must not be suspect', leader, (s) => Object.assign(s, { suspect: at(9, 9) })],
+    [
+      'R12: a node that may have lost entries',
+      leader,
+      (s) => Object.assign(s, { suspect: at(9, 9) }),
+    ],
   ];
   test.each(broken)('%s', (claim, createState, breakIt) => {
     const state = createState();
@@ -154,8 +158,8 @@ describe('checkStep()', () => {
     ['R3: the vote must not change within a term', follower, { votedFor: id(3) }],
     ['R1: the commit index must not decrease', follower, { commitIndex: logIndex(3) }],
     ['R1: the applied index must not decrease', follower, { appliedIndex: logIndex(3) }],
-    ['R7: a leader never shortens its log', leader, { last: at(4, 2) }],
-    ['R7: a leader never overwrites its log', leader, { last: at(3, 1) }],
+    ['R7: a leader must not shorten its log', leader, { last: at(4, 2) }],
+    ['R7: a leader must not overwrite its log', leader, { last: at(3, 1) }],
   ] as const)('%s', (claim, createState, before) => {
     const state = createState();
     checkStep(createStepMark(state), state);

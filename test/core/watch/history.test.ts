@@ -77,7 +77,7 @@ describe('history', () => {
     const { driver, history } = setUp();
     driver.set('/lost');
     const { state, events } = driver.set('/a');
-    expect(() => history.push(state, events)).toThrow('T1: history has no gap');
+    expect(() => history.push(state, events)).toThrow('T1: the history must have no gaps');
     expect(() => history.push(state, [])).toThrow('T1');
   });
 
