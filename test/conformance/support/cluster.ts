@@ -11,19 +11,19 @@ export const kinds = ['leader', 'follower', 'spare', 'just promoted'] as const;
 export type Kind = (typeof kinds)[number];
 
 export class ConformanceCluster {
-  readonly #town: TestNodes;
+  readonly #testNodes: TestNodes;
   readonly #client: Client;
   readonly #daemons: Readonly<Record<Kind, Daemon>>;
   /** Connections to the promoted node that were opened and used while it was still a spare. */
   readonly #opened: FrameSocket[];
 
   private constructor(
-    town: TestNodes,
+    testNodes: TestNodes,
     client: Client,
     daemons: Readonly<Record<Kind, Daemon>>,
     opened: FrameSocket[],
   ) {
-    this.#town = town;
+    this.#testNodes = testNodes;
     this.#client = client;
     this.#daemons = daemons;
     this.#opened = opened;
@@ -37,7 +37,7 @@ export class ConformanceCluster {
     connections: number,
     given: Partial<DaemonOptions>,
   ): Promise<ConformanceCluster> {
-    const town = new TestNodes();
+    const testNodes = new TestNodes();
     const options: Partial<DaemonOptions> = {
       clusterName: 'local',
       dataDirectory: null,
@@ -48,25 +48,25 @@ export class ConformanceCluster {
       timing: { tickMs: 50, heartbeatTicks: 2, electionTimeoutTicks: 40 },
       ...given,
     };
-    const leader = await town.start('leader', options);
+    const leader = await testNodes.start('leader', options);
     const secret = options.secrets?.rw ?? '';
-    const client = await town.clientWith({ addresses: [leader.address], secret });
+    const client = await testNodes.clientWith({ addresses: [leader.address], secret });
     const attached = { ...options, attach: [leader.address] };
     const vote = async (slot: string) => {
       await client.set(`/ctl/cal/${slot}`, '', 0);
       await until(async () => !(await slots(client)).includes(''), 'the slot is filled');
     };
-    const follower = await town.start('follower', attached);
+    const follower = await testNodes.start('follower', attached);
     await vote('1');
-    const promoted = await town.start('promoted', attached);
+    const promoted = await testNodes.start('promoted', attached);
     const opened = await Promise.all(
       Array.from({ length: connections }, () => openUsedConnection(promoted)),
     );
     await vote('2');
-    const spare = await town.start('spare', attached);
+    const spare = await testNodes.start('spare', attached);
     const daemons = { leader, follower, spare, 'just promoted': promoted };
     await waitForNodeFiles(client);
-    return new ConformanceCluster(town, client, daemons, opened);
+    return new ConformanceCluster(testNodes, client, daemons, opened);
   }
 
   async dial(kind: Kind): Promise<FrameSocket> {
@@ -88,7 +88,7 @@ export class ConformanceCluster {
 
   async end(): Promise<void> {
     for (const wire of this.#opened) wire.close();
-    await this.#town.end();
+    await this.#testNodes.end();
   }
 }
 

@@ -147,7 +147,7 @@ export class HttpConnection {
     const unread = writableNeedDrain && !destroyed ? writableLength : 0;
     unsent.bytes += unread - this.#unsentBytes;
     this.#unsentBytes = unread;
-    assert(unsent.bytes >= 0, 'N3: unsent bytes are counted exactly once');
+    assert(unsent.bytes >= 0, 'N3: the total of unsent bytes must not be negative');
     if (unread > 0 && unsent.bytes > 2 * unsent.bytesMax) this.#socket.destroy();
   }
 

@@ -39,7 +39,10 @@ export type ListenerPortDeps = {
  * a capital letter.
  */
 const isHttpStart = (first: number): boolean => first >= 0x41 && first <= 0x5a;
-assert(limits.frameBytesMax < 0x41_00_00_00, 'a frame length never starts with a letter');
+assert(
+  limits.frameBytesMax < 0x41_00_00_00,
+  'a frame length must not start with the byte of a capital letter',
+);
 
 /**
  * The first byte of a TLS handshake (RFC 8446, 5.1). No HTTP request or valid frame starts with it.

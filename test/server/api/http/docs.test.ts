@@ -65,15 +65,15 @@ test('the examples in docs/guides/http.md print the documented output', {
   timeout: 60_000,
 }, async () => {
   expect(examples.length).toBeGreaterThan(8);
-  const town = new TestNodes();
-  onTestFinished(() => town.end());
-  const { address } = await town.start('node', { dataDirectory: null });
+  const testNodes = new TestNodes();
+  onTestFinished(() => testNodes.end());
+  const { address } = await testNodes.start('node', { dataDirectory: null });
   // Hide the progress meter, as curl does on a terminal.
-  writeFileSync(join(town.folder, '.curlrc'), 'silent\nshow-error\n');
+  writeFileSync(join(testNodes.folder, '.curlrc'), 'silent\nshow-error\n');
   for (const { code, language, prints } of examples) {
     expect(code).toContain(writtenAddress);
     const command = [...(programs[language] ?? []), code.replaceAll(writtenAddress, address)];
-    const output = await runExample(command, town.folder, normalize(prints));
+    const output = await runExample(command, testNodes.folder, normalize(prints));
     expect(output, code).toBe(normalize(prints));
   }
 });

@@ -26,46 +26,50 @@ const importUiModule = (name: string) =>
   import(new URL(`../../../../src/server/api/web/ui/${name}.js`, import.meta.url).href);
 
 test('shows bytes as text only if they are printable UTF-8', async () => {
-  const { textOf, bytesOf } = await importUiModule('format');
+  const { decodeText, decodeBody } = await importUiModule('format');
   const bytes = (text: string) => new TextEncoder().encode(text);
-  expect(textOf(bytes('h\u00e9llo\n'), false)).toBe('h\u00e9llo\n');
-  expect(textOf(bytes('a\u0000b'), false)).toBeNull();
-  expect(textOf(new Uint8Array([0xff, 0x41]), false)).toBeNull();
+  expect(decodeText(bytes('h\u00e9llo\n'), false)).toBe('h\u00e9llo\n');
+  expect(decodeText(bytes('a\u0000b'), false)).toBeNull();
+  expect(decodeText(new Uint8Array([0xff, 0x41]), false)).toBeNull();
   // A truncated body may end in mid-character, but a complete one may not.
-  expect(textOf(bytes('h\u00e9').subarray(0, 2), true)).toBe('h');
-  expect(textOf(bytes('h\u00e9').subarray(0, 2), false)).toBeNull();
-  expect([...bytesOf('\u0000\u00ffA')]).toEqual([0, 255, 65]);
+  expect(decodeText(bytes('h\u00e9').subarray(0, 2), true)).toBe('h');
+  expect(decodeText(bytes('h\u00e9').subarray(0, 2), false)).toBeNull();
+  expect([...decodeBody('\u0000\u00ffA')]).toEqual([0, 255, 65]);
 });
 
 test('pretty-prints valid JSON and returns null for anything else', async () => {
-  const { jsonOf } = await importUiModule('format');
-  expect(jsonOf('{"a":[1]}')).toBe('{\n  "a": [\n    1\n  ]\n}');
-  for (const none of ['{', 'hello', '', null]) expect(jsonOf(none)).toBeNull();
+  const { formatJson } = await importUiModule('format');
+  expect(formatJson('{"a":[1]}')).toBe('{\n  "a": [\n    1\n  ]\n}');
+  for (const none of ['{', 'hello', '', null]) expect(formatJson(none)).toBeNull();
   const value = { a: ['x, "{y}": \\', [], { b: {} }, -1.5e-7, true], c: null };
-  expect(jsonOf(` ${JSON.stringify(value, null, 3)}\n`)).toBe(JSON.stringify(value, null, 2));
+  expect(formatJson(` ${JSON.stringify(value, null, 3)}\n`)).toBe(JSON.stringify(value, null, 2));
   // Large integers keep all their digits.
-  expect(jsonOf('{"id":9007199254740993}')).toBe('{\n  "id": 9007199254740993\n}');
+  expect(formatJson('{"id":9007199254740993}')).toBe('{\n  "id": 9007199254740993\n}');
 });
 
 test('formats bytes, sizes, durations and numbers for display', async () => {
-  const { hexOf, size, span, grouped } = await importUiModule('format');
+  const { formatHex, formatSize, formatDuration, formatNumber } = await importUiModule('format');
   const line = '000010  41                                               A';
-  expect(hexOf(new Uint8Array(17).fill(65)).split('\n')[1]).toBe(line);
-  expect([0, 1023, 1024, 5e9].map(size)).toEqual(['0 B', '1023 B', '1.0 KiB', '4.7 GiB']);
-  expect([80, 45_000, 600_000, 9e6, 9e8].map(span)).toEqual([
+  expect(formatHex(new Uint8Array(17).fill(65)).split('\n')[1]).toBe(line);
+  expect([0, 1023, 1024, 5e9].map(formatSize)).toEqual(['0 B', '1023 B', '1.0 KiB', '4.7 GiB']);
+  expect([80, 45_000, 600_000, 9e6, 9e8].map(formatDuration)).toEqual([
     '0.1 s',
     '45 s',
     '10 min',
     '3 h',
     '10 d',
   ]);
-  expect([999, 1000, 1234567].map(grouped)).toEqual(['999', '1\u202f000', '1\u202f234\u202f567']);
+  expect([999, 1000, 1234567].map(formatNumber)).toEqual([
+    '999',
+    '1\u202f000',
+    '1\u202f234\u202f567',
+  ]);
 });
 
 test('every glob that the filter produces is valid on the server', async () => {
-  const { globOf, isPath } = await importUiModule('paths');
-  expect(globOf('web')).toBe('/**web**');
-  expect(globOf('/svc/*')).toBe('/svc/*');
+  const { filterToGlob, isPath } = await importUiModule('paths');
+  expect(filterToGlob('web')).toBe('/**web**');
+  expect(filterToGlob('/svc/*')).toBe('/svc/*');
   const random = createPrng(7);
   const letters = 'a/*?-_:@+=~,. "<&{\u00e9$';
   for (let i = 0; i < 3000; i++) {
@@ -73,7 +77,7 @@ test('every glob that the filter produces is valid on the server', async () => {
       { length: random.below(8) },
       () => letters[random.below(letters.length)],
     ).join('');
-    const glob = globOf(text);
+    const glob = filterToGlob(text);
     expect(isPath(text), text).toBe(parsePath(text) !== null);
     if (glob !== null) expect(compileGlob(glob), glob).not.toBeNull();
     else
@@ -82,12 +86,12 @@ test('every glob that the filter produces is valid on the server', async () => {
 });
 
 test('a path round-trips through its URL', async () => {
-  const { urlOf, placeOf } = await importUiModule('paths');
+  const { toUrl, parseLocation } = await importUiModule('paths');
   for (const path of ['/', '/a', '/a/b@c:d+e=f~g,h_i', '/ctl/cal/0']) {
-    expect(placeOf(new URL(urlOf(path), 'http://x'))).toMatchObject({ view: 'tree', path });
+    expect(parseLocation(new URL(toUrl(path), 'http://x'))).toMatchObject({ view: 'tree', path });
   }
-  expect(placeOf(new URL('http://x/$cluster'))).toMatchObject({ view: 'cluster' });
-  expect(placeOf(new URL('http://x/%zz/?filter=%2F*'))).toMatchObject({
+  expect(parseLocation(new URL('http://x/$cluster'))).toMatchObject({ view: 'cluster' });
+  expect(parseLocation(new URL('http://x/%zz/?filter=%2F*'))).toMatchObject({
     path: '/%zz',
     filter: '/*',
   });
@@ -108,7 +112,7 @@ test('the page sorts paths in the same order as the tree', async () => {
 });
 
 test('every system file under /ctl has an explanation', async () => {
-  const { explained } = await importUiModule('words');
+  const { explainPath } = await importUiModule('words');
   const id = nodeId('AAAABBBBCCCCDDDD');
   const own = nodeFileNames.map((name) => nodeFile(id, name));
   const places = [
@@ -125,12 +129,12 @@ test('every system file under /ctl has an explanation', async () => {
     bootFile('c'),
     dataHolderFile('c', id),
   ];
-  for (const path of [...places, ...own, ...others]) expect(explained(path), path).not.toBeNull();
-  expect(explained('/svc')).toBeNull();
+  for (const path of [...places, ...own, ...others]) expect(explainPath(path), path).not.toBeNull();
+  expect(explainPath('/svc')).toBeNull();
 });
 
 test('the banner shows the most important warning', async () => {
-  const { bannerOf } = await importUiModule('warnings');
+  const { selectBanner } = await importUiModule('warnings');
   const now = {
     serves: true,
     life: 'ready',
@@ -152,7 +156,7 @@ test('the banner shows the most important warning', async () => {
     replaced: false,
     refused: null,
   };
-  const title = (facts: object) => bannerOf({ ...healthy, ...facts })?.title ?? null;
+  const title = (facts: object) => selectBanner({ ...healthy, ...facts })?.title ?? null;
   const ofNow = (facts: object) => title({ now: { ...now, ...facts } });
   expect(title({})).toBeNull();
   expect(title({ link: { state: 'lost', nextTryMs: 61_000 }, now: { ...now, leader: null } })).toBe(
@@ -172,7 +176,7 @@ test('the banner shows the most important warning', async () => {
   expect(title({ wanted: 20 })).toBe('This node is behind the data on this page.');
   expect(title({ refused: 'Too many' })).toBe('Too many');
   expect(title({ replaced: true })).toBe('A different cluster is now at this address.');
-  const resumed = bannerOf({ ...healthy, resumed: { from: 5, to: 9, atMs: 59_000 } });
+  const resumed = selectBanner({ ...healthy, resumed: { from: 5, to: 9, atMs: 59_000 } });
   expect(resumed).toMatchObject({
     tone: 'good',
     detail: 'Resumed from revision 5; 4 changes since then.',

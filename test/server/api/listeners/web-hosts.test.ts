@@ -3,15 +3,15 @@ import { request } from 'node:http';
 import { afterEach, expect, it } from 'vitest';
 import { TestNodes } from '../../daemon/support/test-nodes.ts';
 
-const town = new TestNodes();
-afterEach(() => town.end());
+const testNodes = new TestNodes();
+afterEach(() => testNodes.end());
 
 const pages = ['/', '/?plain', '/$cluster', '/$services', '/$ticket'];
 const streams = ['/$live', '/$events/'];
 
 async function start(options = {}) {
   const browsers = { origins: [], hosts: ['doozer.example'] };
-  const node = await town.start('0', {
+  const node = await testNodes.start('0', {
     web: '127.0.0.1:0',
     webExplicit: true,
     browsers,

@@ -98,11 +98,11 @@ test('sends a watch only readable events and follows permission changes', () => 
   conversation.ask(request('watch', { glob: '/**', from }));
   node.set('/private/x', '1');
   node.set('/config/x', '2');
-  expect(conversation.news().join()).toMatch(/^1 events set \/config\/x@\d+ progress=\d+$/);
+  expect(conversation.takeReplies().join()).toMatch(/^1 events set \/config\/x@\d+ progress=\d+$/);
   node.set('/ctl/access/app', accessFile({ read: ['/private/*'] }, 'app.one'));
   node.set('/config/x', '3');
   node.set('/private/x', '4');
-  expect(conversation.news().join()).toMatch(/^1 events set \/private\/x@/);
+  expect(conversation.takeReplies().join()).toMatch(/^1 events set \/private\/x@/);
   expect(conversation.ask(get('/config/x'))).toBe('9 ERR_ACCESS_DENIED');
 });
 
@@ -111,10 +111,10 @@ test('ends the waits of a revoked secret and rejects its further requests', () =
   conversation.ask(request('watch', { tag: 1, glob: '/**', from: 1000 }));
   conversation.ask(request('wait', { tag: 2, glob: '/x', rev: 1000 }));
   conversation.clock.pass(limits.accessLookMs);
-  expect(conversation.news()).toEqual([]);
+  expect(conversation.takeReplies()).toEqual([]);
   conversation.node.set('/ctl/access/app', accessFile({ read: ['/**'] }, 'app.two'));
   conversation.clock.pass(limits.accessLookMs);
-  expect(conversation.news()).toEqual(['1 ERR_ACCESS_DENIED', '2 ERR_ACCESS_DENIED']);
+  expect(conversation.takeReplies()).toEqual(['1 ERR_ACCESS_DENIED', '2 ERR_ACCESS_DENIED']);
   expect(conversation.ask(get('/x'))).toBe('9 ERR_ACCESS_DENIED');
   expect(conversation.ask(request('rev'))).toMatch(/^1 revision/);
   expect(
@@ -136,9 +136,9 @@ test('revokes anonymous access once the first account exists', () => {
   }
   expect(conversation.ask(request('rev'))).toMatch(/^1 revision/);
   expect(conversation.ask(request('self'))).toMatch(/^1 self/);
-  conversation.news();
+  conversation.takeReplies();
   conversation.clock.pass(limits.accessLookMs);
-  expect(conversation.news()).toEqual(['1 ERR_ACCESS_DENIED']);
+  expect(conversation.takeReplies()).toEqual(['1 ERR_ACCESS_DENIED']);
 });
 
 test('rejects account secrets after a long time without a leader', () => {
@@ -146,9 +146,9 @@ test('rejects account secrets after a long time without a leader', () => {
   conversation.ask(request('watch', { glob: '/**', from: 1000 }));
   conversation.node.age = null;
   conversation.clock.pass(limits.accessQuietMs);
-  expect(conversation.news()).toEqual([]);
+  expect(conversation.takeReplies()).toEqual([]);
   conversation.clock.pass(limits.accessLookMs);
-  expect(conversation.news()).toEqual(['1 ERR_NO_LEADER']);
+  expect(conversation.takeReplies()).toEqual(['1 ERR_NO_LEADER']);
   expect(conversation.ask(get('/x'))).toBe('9 ERR_NO_LEADER');
   const open = () =>
     new NativeConversation({

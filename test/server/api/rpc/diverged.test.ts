@@ -34,14 +34,14 @@ test('ends native waits and watches with an error that makes the client try anot
   );
   expect(conversation.ask(request('get', { tag: 3, path: '/a', rev: 9 }))).toBe('nothing');
   conversation.node.diverge();
-  expect(conversation.news().sort()).toEqual([
+  expect(conversation.takeReplies().sort()).toEqual([
     '1 ERR_CONDEMNED',
     '2 ERR_CONDEMNED',
     '3 ERR_CONDEMNED',
   ]);
   conversation.node.set('/b', 'wrong');
   conversation.node.set('/c', 'wrong');
-  expect(conversation.news()).toEqual([]);
+  expect(conversation.takeReplies()).toEqual([]);
   expect(conversation.session.client.waits).toBe(0);
 });
 

@@ -13,7 +13,7 @@ async function finish(conversation: NativeConversation): Promise<string | undefi
   conversation.ask(request('finishUpgrade'));
   await vi.waitFor(() => expect(conversation.replies).not.toEqual([]));
   const { detail } = conversation;
-  const [answer] = conversation.news();
+  const [answer] = conversation.takeReplies();
   return `${answer} ${detail}`.trim();
 }
 

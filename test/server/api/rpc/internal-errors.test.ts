@@ -36,7 +36,7 @@ describe('the native protocol', () => {
       vi.spyOn(conversation.node, method).mockImplementationOnce(boom);
       conversation.ask(asked);
       await conversation.clock.advance(1);
-      expect(conversation.news()).toEqual([reply]);
+      expect(conversation.takeReplies()).toEqual([reply]);
       expect(conversation.server.errors.counts).toEqual([['native', 1]]);
       expect([conversation.session.client.requests, conversation.server.waiting.waits]).toEqual([
         0, 0,
@@ -51,7 +51,7 @@ describe('the native protocol', () => {
     const spy = vi.spyOn(Scope.prototype, 'mayRead').mockImplementationOnce(boom);
     onTestFinished(() => spy.mockRestore());
     conversation.node.set('/a', 'x');
-    expect(conversation.news()).toEqual(['1 ERR_INTERNAL']);
+    expect(conversation.takeReplies()).toEqual(['1 ERR_INTERNAL']);
     expect(conversation.node.watches.size).toBe(0);
   });
 

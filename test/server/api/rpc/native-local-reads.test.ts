@@ -39,7 +39,7 @@ test('waits for the minimum revision and then responds from the latest state', (
   conversation.node.set('/a', '1');
   expect(conversation.ask(get('/a', 3))).toBe('nothing');
   conversation.node.set('/a', '2');
-  expect(conversation.news()).toEqual([]);
+  expect(conversation.takeReplies()).toEqual([]);
   // Apply two revisions at once, so that the latest state is past revision 3.
   const { futures } = conversation.node;
   const [waiting] = futures;
@@ -47,7 +47,7 @@ test('waits for the minimum revision and then responds from the latest state', (
   conversation.node.set('/a', '3');
   conversation.node.set('/a', '4');
   waiting?.waiter.ready(conversation.node.states[3] as never);
-  expect(conversation.news()).toEqual(['9 value @4 rev=4 "4" age=0']);
+  expect(conversation.takeReplies()).toEqual(['9 value @4 rev=4 "4" age=0']);
   expect(conversation.session.client.waits).toBe(0);
   expect(conversation.clock.timers).toBe(0);
 });
@@ -57,9 +57,9 @@ test('times out and cleans up if the revision is never reached', () => {
   conversation.node.set('/a', '1');
   conversation.ask(get('/a', 3));
   conversation.clock.pass(limits.requestTimeoutMs - 1);
-  expect(conversation.news()).toEqual([]);
+  expect(conversation.takeReplies()).toEqual([]);
   conversation.clock.pass(1);
-  expect(conversation.news()).toEqual(['9 ERR_TIMEOUT']);
+  expect(conversation.takeReplies()).toEqual(['9 ERR_TIMEOUT']);
   expect(conversation.node.futures.size).toBe(0);
   expect(conversation.session.client.waits).toBe(0);
   conversation.ask(get('/a', 2 ** 53 - 1));
@@ -77,7 +77,7 @@ test('responds if a snapshot skips over the minimum revision', () => {
   for (const body of ['1', '2', '3']) conversation.node.set('/a', body);
   conversation.node.forget(3);
   waiting?.waiter.failed({ code: 'ERR_COMPACTED' } as never);
-  expect(conversation.news()).toEqual(['9 value @3 rev=3 "3" age=0']);
+  expect(conversation.takeReplies()).toEqual(['9 value @3 rev=3 "3" age=0']);
 });
 
 test('ends a waiting read on cancellation, disconnection or divergence', () => {
@@ -90,7 +90,7 @@ test('ends a waiting read on cancellation, disconnection or divergence', () => {
   const diverged = new NativeConversation();
   diverged.ask(get('/a', 2));
   diverged.node.diverge();
-  expect(diverged.news()).toEqual(['9 ERR_CONDEMNED']);
+  expect(diverged.takeReplies()).toEqual(['9 ERR_CONDEMNED']);
   for (const { node, clock, session } of [cancelled, closed, diverged]) {
     expect(node.futures.size).toBe(0);
     expect(clock.timers).toBe(0);

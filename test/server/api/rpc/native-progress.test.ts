@@ -17,7 +17,7 @@ describe('a progress notification', () => {
     const conversation = new NativeConversation();
     busy(conversation, 7);
     conversation.ask(watch(1, '/quiet', 1));
-    expect(conversation.news()).toEqual(['1 events  progress=7']);
+    expect(conversation.takeReplies()).toEqual(['1 events  progress=7']);
   });
 
   test('is sent to an idle watch after many revisions, and events continue from there', () => {
@@ -25,13 +25,13 @@ describe('a progress notification', () => {
     conversation.ask(watch(1, '/quiet', 1));
     busy(conversation, progressMarkRevisions - 1);
     conversation.clock.pass(progressMarkMs);
-    expect(conversation.news()).toEqual([]);
+    expect(conversation.takeReplies()).toEqual([]);
     busy(conversation, 1);
     conversation.clock.pass(progressMarkMs);
-    expect(conversation.news()).toEqual([`1 events  progress=${progressMarkRevisions}`]);
+    expect(conversation.takeReplies()).toEqual([`1 events  progress=${progressMarkRevisions}`]);
     conversation.node.set('/quiet', 'x');
     const next = progressMarkRevisions + 1;
-    expect(conversation.news()).toEqual([`1 events set /quiet@${next} progress=${next}`]);
+    expect(conversation.takeReplies()).toEqual([`1 events set /quiet@${next} progress=${next}`]);
   });
 
   test('is not sent while the node may still have undelivered events for the watch', () => {
@@ -41,10 +41,10 @@ describe('a progress notification', () => {
     for (const { watcher } of conversation.node.watches) watcher.subscribed(state);
     busy(conversation, progressMarkRevisions);
     conversation.clock.pass(progressMarkMs);
-    expect(conversation.news()).toEqual([]);
+    expect(conversation.takeReplies()).toEqual([]);
     state.isDelayed = false;
     conversation.clock.pass(progressMarkMs);
-    expect(conversation.news()).toEqual([`1 events  progress=${progressMarkRevisions}`]);
+    expect(conversation.takeReplies()).toEqual([`1 events  progress=${progressMarkRevisions}`]);
   });
 
   test('is eventually sent after a few revisions, but never if nothing changes', () => {
@@ -52,9 +52,9 @@ describe('a progress notification', () => {
     conversation.ask(watch(1, '/quiet', 1));
     busy(conversation, 1);
     conversation.clock.pass(progressMarkMs * progressMarkLooks);
-    expect(conversation.news()).toEqual(['1 events  progress=1']);
+    expect(conversation.takeReplies()).toEqual(['1 events  progress=1']);
     conversation.clock.pass(progressMarkMs * progressMarkLooks * 10);
-    expect(conversation.news()).toEqual([]);
+    expect(conversation.takeReplies()).toEqual([]);
   });
 
   test('is ordered with the events and consumes no credit', () => {
@@ -65,7 +65,7 @@ describe('a progress notification', () => {
     conversation.node.set('/quiet', 'x');
     busy(conversation, progressMarkRevisions);
     conversation.clock.pass(progressMarkMs);
-    expect(conversation.news()).toEqual([
+    expect(conversation.takeReplies()).toEqual([
       '1 events  progress=500',
       '1 events set /quiet@501 progress=501',
       '1 events  progress=1001',
@@ -77,15 +77,15 @@ describe('a progress notification', () => {
     conversation.ask(watch(1, '/quiet', 1, 1));
     conversation.node.set('/quiet', '1');
     conversation.node.set('/quiet', '2');
-    conversation.news();
+    conversation.takeReplies();
     busy(conversation, progressMarkRevisions * 2);
     // The watch is paused at revision 2, because it has no credit.
     conversation.clock.pass(progressMarkMs * progressMarkLooks);
-    expect(conversation.news()).toEqual([]);
+    expect(conversation.takeReplies()).toEqual([]);
     conversation.ask(request('credit', { more: 1 }));
     conversation.clock.runAll();
     conversation.clock.pass(progressMarkMs);
-    expect(conversation.news()).toEqual([
+    expect(conversation.takeReplies()).toEqual([
       '1 events set /quiet@2 progress=2',
       '1 events  progress=1002',
     ]);
@@ -97,10 +97,10 @@ describe('a progress notification', () => {
     busy(conversation, progressMarkRevisions);
     conversation.hasCapacity = false;
     conversation.clock.pass(progressMarkMs);
-    expect(conversation.news()).toEqual([]);
+    expect(conversation.takeReplies()).toEqual([]);
     conversation.hasCapacity = true;
     conversation.clock.pass(progressMarkMs);
-    expect(conversation.news()).toEqual(['1 events  progress=500']);
+    expect(conversation.takeReplies()).toEqual(['1 events  progress=500']);
   });
 
   test('is not sent to a watch that starts at a future revision', () => {
@@ -108,7 +108,7 @@ describe('a progress notification', () => {
     conversation.ask(watch(1, '/quiet', 5000));
     busy(conversation, progressMarkRevisions);
     conversation.clock.pass(progressMarkMs * progressMarkLooks);
-    expect(conversation.news()).toEqual([]);
+    expect(conversation.takeReplies()).toEqual([]);
   });
 
   test('uses a timer only while there are watches', () => {
@@ -134,12 +134,12 @@ describe('the previous value', () => {
     conversation.node.set('/a', '2');
     conversation.ask({ ...watch(1, '/a', 1), previous: true });
     conversation.ask(watch(2, '/a', 1));
-    expect(conversation.news()).toEqual([
+    expect(conversation.takeReplies()).toEqual([
       '1 events set /a@1,set /a@2 was "1" progress=2',
       '2 events set /a@1,set /a@2 progress=2',
     ]);
     conversation.node.set('/a', '3');
-    expect(conversation.news()).toEqual([
+    expect(conversation.takeReplies()).toEqual([
       '1 events set /a@3 was "2" progress=3',
       '2 events set /a@3 progress=3',
     ]);

@@ -123,7 +123,7 @@ describe('a lease', () => {
     const conversation = connect();
     const lease = grant(conversation);
     for (const name of ['c', 'a', 'b', 'd']) conversation.ask(leased(`/${name}`, lease));
-    conversation.news();
+    conversation.takeReplies();
     expect(conversation.ask(listLeaseFiles(lease, 0, 3))).toBe(
       '1 leaseFiles @4 10000 ms /a,/b,/c more',
     );

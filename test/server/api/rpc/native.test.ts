@@ -222,7 +222,7 @@ test('rejects a join for another cluster, with a stale membership, or on a follo
   for (const [changed, expected] of cases) {
     conversation.session.handle(joining(changed));
     await settled();
-    expect(conversation.news()).toEqual([expected]);
+    expect(conversation.takeReplies()).toEqual([expected]);
   }
   conversation.node.isLeading = false;
   conversation.node.leader = otherId;
@@ -234,7 +234,7 @@ test('rejects a join for another cluster, with a stale membership, or on a follo
     ifMembershipAt: null,
   });
   await settled();
-  expect(conversation.news()).toEqual([
+  expect(conversation.takeReplies()).toEqual([
     '1 ERR_NOT_LEADER leader=127.0.0.1:8047',
     '2 ERR_NOT_LEADER leader=127.0.0.1:8047',
   ]);
@@ -246,7 +246,7 @@ test('makes a join conditional on the membership it saw, and reports failures un
   conversation.session.handle(joining({ membershipIndexSeen: logIndex(1) }));
   await settled();
   expect(conversation.node.changes[0]?.at).toEqual({ index: 1, term: 1 });
-  conversation.news();
+  conversation.takeReplies();
   conversation.node.changeFails = new ClusterError('ERR_OUTCOME_UNKNOWN', 'No answer in time');
   conversation.session.handle({
     kind: 'change',
@@ -255,9 +255,9 @@ test('makes a join conditional on the membership it saw, and reports failures un
     ifMembershipAt: null,
   });
   await settled();
-  expect(conversation.news()).toEqual(['2 ERR_OUTCOME_UNKNOWN effect=unknown']);
+  expect(conversation.takeReplies()).toEqual(['2 ERR_OUTCOME_UNKNOWN effect=unknown']);
   conversation.session.handle(joining());
   conversation.session.close();
   await settled();
-  expect(conversation.news()).toEqual([]);
+  expect(conversation.takeReplies()).toEqual([]);
 });

@@ -4,22 +4,22 @@ import { del, put } from '../../../../src/client/connect/index.ts';
 import { FakeTerminal } from '../../../cli/fake-terminal.ts';
 import { read, TestNodes } from '../../daemon/support/test-nodes.ts';
 
-const town = new TestNodes();
+const testNodes = new TestNodes();
 const weight = '/service/web/a.weight';
 let address;
 let operator;
 let count = 0;
 beforeAll(async () => {
-  ({ address } = await town.start('0', { secrets: { rw: 'operator', ro: '' } }));
-  operator = await town.clientWith({ addresses: [address], secret: 'operator' });
+  ({ address } = await testNodes.start('0', { secrets: { rw: 'operator', ro: '' } }));
+  operator = await testNodes.clientWith({ addresses: [address], secret: 'operator' });
 });
-afterAll(() => town.end());
+afterAll(() => testNodes.end());
 
 async function clientThatWrites(glob) {
   const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${address}&sk=operator` });
   await doozer(['access', 'add', `client-${count++}`, '-write', glob], terminal);
   const secret = terminal.output.trim();
-  return { secret, client: await town.clientWith({ addresses: [address], secret }) };
+  return { secret, client: await testNodes.clientWith({ addresses: [address], secret }) };
 }
 
 it.each(['/service/web', '/service/web/*', '/service/web/a*', '/service/w*/**'])(

@@ -240,7 +240,7 @@ export class ClientConnection {
   }
 
   endRequest(): void {
-    assert(this.#requests > 0, 'endRequest follows a matching beginRequest');
+    assert(this.#requests > 0, 'endRequest must follow a matching beginRequest');
     const wasFull = this.full;
     this.#requests -= 1;
     if (wasFull && !this.full && !this.#closed) this.#deps.onCapacity();
@@ -263,7 +263,10 @@ export class ClientConnection {
     if (this.#deps.waiting.waits >= this.limits.watchersMax) return false;
     this.#waiting.add(wait);
     this.#deps.waiting.waits += 1;
-    assert(this.#waiting.size <= this.limits.watchersPerConnectionMax, 'N3: waits are bounded');
+    assert(
+      this.#waiting.size <= this.limits.watchersPerConnectionMax,
+      'N3: the number of waits on a connection must not exceed its limit',
+    );
     return true;
   }
 

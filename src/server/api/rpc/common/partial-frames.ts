@@ -64,7 +64,7 @@ export class PartialFrame {
     const isNew = begins || this.#bytes === 0;
     budget.bytes += bytes - this.#bytes;
     this.#bytes = bytes;
-    assert(budget.bytes >= 0, 'N3: the bytes of partial frames are counted exactly once');
+    assert(budget.bytes >= 0, 'N3: the total size of partial frames must not be negative');
     if (bytes === 0) return;
     if (budget.bytes > budget.bytesMax) {
       this.#deps.drop(`partial frames hold more than ${budget.bytesMax} bytes in total`);

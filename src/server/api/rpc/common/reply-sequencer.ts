@@ -33,7 +33,7 @@ export class ReplySequencer<A> {
 
   /** Fills a slot and releases all responses up to the next unfilled one. */
   fill(slot: ReplySlot<A>, answer: A): void {
-    assert(slot.answer === null, 'a reply slot is filled only once');
+    assert(slot.answer === null, 'a reply slot must be filled only once');
     slot.answer = answer;
     while (this.#first < this.#slots.length) {
       const next = this.#slots[this.#first]?.answer ?? null;

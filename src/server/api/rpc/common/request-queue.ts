@@ -47,7 +47,7 @@ export class RequestQueue<R> {
   offer(requests: readonly R[]): void {
     if (this.#closed) return;
     const { isEmpty } = this;
-    assert(isEmpty || this.#paused, 'requests are queued only while the connection is paused');
+    assert(isEmpty || this.#paused, 'the connection must be paused while requests are queued');
     this.#waiting = isEmpty ? requests : [...this.#waiting.slice(this.#first), ...requests];
     this.#first = 0;
     this.#process();

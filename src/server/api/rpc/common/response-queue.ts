@@ -149,7 +149,7 @@ export class ResponseQueue<A> {
       const bytesMax = this.#availableBytes();
       if (bytesMax <= 0) break;
       const count = write(this.#responses, this.#first, bytesMax);
-      assert(count > 0, 'every write sends at least one response');
+      assert(count > 0, 'every write must send at least one response');
       for (let i = 0; i < count; i++) this.#pinned -= this.#pins?.[this.#first + i] ?? 0;
       this.#first += count;
       this.#updateBudget();
@@ -178,7 +178,7 @@ export class ResponseQueue<A> {
     const held = wire.isFull ? this.#pinned + this.#unsent : 0;
     all.bytes += held - this.#counted;
     this.#counted = held;
-    assert(all.bytes >= 0, 'N3: unsent bytes are counted exactly once');
+    assert(all.bytes >= 0, 'N3: the total of unsent bytes must not be negative');
   }
 
   #checkOverrun(): void {

@@ -56,7 +56,7 @@ export function* scanLegacyRead(request: DoozerRequest, read: ReadContext): Scan
     default: {
       const glob = must(
         compileGlob(request.path ?? ''),
-        'the glob of a WALK was already validated',
+        'the glob of a WALK must have been validated',
       );
       const found = yield* scanItem(listMatches(view, glob), offset, cursors);
       return found === null

@@ -198,7 +198,7 @@ function* scanList(request: OfKind<'list'>, read: NativeReadContext): Scan<Outco
 
 function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): Scan<Outcome> {
   const { view } = read;
-  const glob = must(compileGlob(request.glob), 'the glob of a walk was already validated');
+  const glob = must(compileGlob(request.glob), 'the glob of a walk must have been validated');
   const after = request.after === null ? null : parsePath(request.after);
   if (request.after !== null && after === null) return badAfterError(request);
   const sizeOf = ({ path, file }: FileMatch): number => path.length + bodyLength(file);

@@ -412,14 +412,14 @@ export class NativeSession implements Responder<NativeRequest> {
   // Responses
 
   onWrite(request: NativeRequest, reply: Reply): void {
-    assert('session' in request, 'only writes are proposed');
+    assert('session' in request, 'only write requests may be proposed');
     this.#respond(toWriteReply(request, reply));
   }
 
   onRead(request: NativeRequest, view: View): void {
     this.#unregisterWait(request);
     // A request for the member list also waits for the read barrier, because this node may be about
-    // to discard its data directory.
+    // to move its data aside.
     if (request.kind === 'members') {
       return this.#respond(membersReply(request.tag, this.client.node.status()));
     }
@@ -447,8 +447,8 @@ export class NativeSession implements Responder<NativeRequest> {
   threw(request: NativeRequest, error: unknown, effect: Effect): void {
     this.client.errors.report('native', error, request.kind);
     this.#guard(request.kind, () => {
-      // A `credit` request carries the tag of the watch that it resumes, so its failure must not
-      // unregister that watch.
+      // A `credit` request carries the tag of the watch that it resumes, so its failure also
+      // ends that watch.
       const isOwn = this.#waits.get(request.tag)?.request === request;
       if (isOwn || request.kind === 'credit') this.abandon(request.tag);
       if (!this.client.closed) this.onError(request, internalError(effect));

@@ -95,7 +95,7 @@ export class WatchStream implements Abandonable, Task {
   #sendProgress(latest: Revision, revisionsMin: number): void {
     if (this.#live === null || latest - this.#reportedRevision < revisionsMin) return;
     if (!this.#deps.to.hasCapacity()) return;
-    assert(latest >= this.#reportedRevision, 'W2: progress never decreases');
+    assert(latest >= this.#reportedRevision, 'W2: the progress revision must not decrease');
     this.#next = revision(latest + 1);
     this.#reportedRevision = latest;
     this.#deps.to.events([], latest);
@@ -162,7 +162,7 @@ export class WatchStream implements Abandonable, Task {
    * paused.
    */
   offer(event: Event): boolean {
-    assert(event.revision >= this.#next, 'W2: a watch never receives a duplicate or older event');
+    assert(event.revision >= this.#next, 'W2: a watch must not receive a duplicate or older event');
     this.#next = event.revision;
     if (this.#credits === 0 || !this.#deps.to.hasCapacity()) {
       this.#live = null;
@@ -183,7 +183,7 @@ export class WatchStream implements Abandonable, Task {
     const last = events.at(-1);
     if (last === undefined) return;
     this.#credits -= events.length;
-    assert(this.#credits >= 0, 'a watch sends no more events than it has credits for');
+    assert(this.#credits >= 0, 'a watch must not send more events than it has credits for');
     this.#reportedRevision = last.revision;
     this.#deps.to.events(events, last.revision);
   }

@@ -9,23 +9,23 @@ const seconds = 120;
  * @param {{ title: string, unit: string, values: (number | null)[], upper?: (number | null)[], show: (value: number | null) => string, upperName?: string }} props
  */
 export function Chart({ title, unit, values, upper = [], show, upperName = '' }) {
-  const most = niceAbove(
-    Math.max(1, ...values.filter((value) => value !== null), usualMost(upper)),
+  const scaleMax = roundUpScale(
+    Math.max(1, ...values.filter((value) => value !== null), percentile90(upper)),
   );
   const last = values.at(-1) ?? null;
   const upperLast = upper.at(-1) ?? null;
-  const words = `${title}: now ${show(last)}, peak ${show(Math.max(0, ...values.filter((v) => v !== null)))} in the last two minutes`;
+  const description = `${title}: now ${show(last)}, peak ${show(Math.max(0, ...values.filter((v) => v !== null)))} in the last two minutes`;
   return html`
     <figure class="chart">
       <figcaption><span>${title}</span> <b>${show(last)}</b>${upperName !== '' && html` <span class="dim">${upperName} ${show(upperLast)}</span>`}</figcaption>
-      <svg viewBox=${`0 0 ${width} ${height}`} preserveAspectRatio="none" role="img" aria-label=${words}>
+      <svg viewBox=${`0 0 ${width} ${height}`} preserveAspectRatio="none" role="img" aria-label=${description}>
         <line class="rule" x1="0" y1=${height - 0.5} x2=${width} y2=${height - 0.5} />
         <line class="rule" x1="0" y1="0.5" x2=${width} y2="0.5" />
-        ${upper.length > 0 && html`<path class="upper" d=${pathOf(upper, most)} />`}
-        <path class="area" d=${areaOf(values, most)} />
-        <path class="main" d=${pathOf(values, most)} />
+        ${upper.length > 0 && html`<path class="upper" d=${buildLinePath(upper, scaleMax)} />`}
+        <path class="area" d=${buildAreaPath(values, scaleMax)} />
+        <path class="main" d=${buildLinePath(values, scaleMax)} />
       </svg>
-      <div class="scale dim" aria-hidden="true"><span>2 min ago</span><span>max: ${most} ${unit}</span><span>now</span></div>
+      <div class="scale dim" aria-hidden="true"><span>2 min ago</span><span>max: ${scaleMax} ${unit}</span><span>now</span></div>
     </figure>
   `;
 }
@@ -34,29 +34,29 @@ export function Chart({ title, unit, values, upper = [], show, upperName = '' })
  * Returns the 90th percentile, so that outliers do not stretch the scale.
  * @param {(number | null)[]} values
  */
-function usualMost(values) {
+function percentile90(values) {
   const known = values.filter((value) => value !== null).sort((a, b) => a - b);
   return known[Math.floor((known.length - 1) * 0.9)] ?? 0;
 }
 
 /** @param {number} value */
-function niceAbove(value) {
+function roundUpScale(value) {
   const power = 10 ** Math.floor(Math.log10(value));
   for (const step of [1, 2, 5, 10]) if (value <= step * power) return step * power;
   return 10 * power;
 }
 
 /** @param {number} i @param {number} count */
-const xOf = (i, count) => ((seconds - count + i) / (seconds - 1)) * width;
-/** @param {number} value @param {number} most */
-const yOf = (value, most) => height - 1 - (value / most) * (height - 3);
+const toX = (i, count) => ((seconds - count + i) / (seconds - 1)) * width;
+/** @param {number} value @param {number} scaleMax */
+const toY = (value, scaleMax) => height - 1 - (value / scaleMax) * (height - 3);
 
 /**
  * Builds the SVG path of a series, with gaps for missing values.
  * @param {(number | null)[]} values
- * @param {number} most
+ * @param {number} scaleMax
  */
-function pathOf(values, most) {
+function buildLinePath(values, scaleMax) {
   let path = '';
   let isDown = false;
   values.forEach((value, i) => {
@@ -64,7 +64,7 @@ function pathOf(values, most) {
       isDown = false;
       return;
     }
-    const at = `${xOf(i, values.length).toFixed(1)} ${yOf(value, most).toFixed(1)}`;
+    const at = `${toX(i, values.length).toFixed(1)} ${toY(value, scaleMax).toFixed(1)}`;
     // `h.5` makes an isolated point visible.
     path += isDown ? `L${at}` : `M${at}h.5`;
     isDown = true;
@@ -72,11 +72,11 @@ function pathOf(values, most) {
   return path;
 }
 
-/** @param {(number | null)[]} values @param {number} most */
-function areaOf(values, most) {
+/** @param {(number | null)[]} values @param {number} scaleMax */
+function buildAreaPath(values, scaleMax) {
   if (values.length < 2) return '';
   const points = values.map(
-    (value, i) => `L${xOf(i, values.length).toFixed(1)} ${yOf(value ?? 0, most).toFixed(1)}`,
+    (value, i) => `L${toX(i, values.length).toFixed(1)} ${toY(value ?? 0, scaleMax).toFixed(1)}`,
   );
-  return `M${xOf(0, values.length).toFixed(1)} ${height}${points.join('')}L${width} ${height}Z`;
+  return `M${toX(0, values.length).toFixed(1)} ${height}${points.join('')}L${width} ${height}Z`;
 }

@@ -1,7 +1,14 @@
 /** @import { ClusterFacts, MemberFacts, TimelineEntry } from '../messages.ts' */
 /** @import { Model } from './model.js' */
 import { Chart } from './chart.js';
-import { clockTime, counted, grouped, millis, size, span } from './format.js';
+import {
+  formatCount,
+  formatDuration,
+  formatMillis,
+  formatNumber,
+  formatSize,
+  formatTimeAgo,
+} from './format.js';
 import { html } from './html.js';
 
 /**
@@ -10,11 +17,11 @@ import { html } from './html.js';
  */
 const quietMs = 800;
 const silentMs = 4500;
-const faintest = 0.45;
+const opacityMin = 0.45;
 /** The backup is written every second, so a lag of this length indicates a problem. */
 const backupLateMs = 10_000;
 /** A leader that is first seen this soon after the timeline started was elected earlier. */
-const beganMs = 3000;
+const timelineStartMarginMs = 3000;
 
 /**
  * The cluster status as this node sees it.
@@ -31,43 +38,46 @@ export function ClusterView({ model, nowMs }) {
       <${Alarms} model=${model} />
       <section class="members" aria-label="Members">
         <h2>Members</h2>
-        <p>${leaderLine(model, nowMs)}${judgementText(cluster.judgement)}${cluster.changePending ? ' A membership change is in progress.' : ''}${cluster.alarms.length === 0 ? ' No alarms on this node.' : ''}</p>
+        <p>${leaderLine(model, nowMs)}${formatAvailability(cluster.judgement)}${cluster.changePending ? ' A membership change is in progress.' : ''}${cluster.alarms.length === 0 ? ' No alarms on this node.' : ''}</p>
         <${Members} model=${model} nowMs=${nowMs} />
       </section>
       <section class="charts" aria-label="Charts">
         <h2>The last two minutes</h2>
         <div class="row">
-          <${Chart} title="Changes per second" unit="" values=${samples.map(({ writes }) => writes)} show=${(/** @type {number | null} */ value) => grouped(value ?? 0)} />
-          <${Chart} title="Commit latency" unit="ms" values=${column('commitMs')} upper=${column('commitP99Ms')} upperName="p99 under" show=${millis} />
-          <${Chart} title="Log sync latency" unit="ms" values=${column('saveMs')} upper=${column('saveP99Ms')} upperName="p99 under" show=${millis} />
+          <${Chart} title="Changes per second" unit="" values=${samples.map(({ writes }) => writes)} show=${(/** @type {number | null} */ value) => formatNumber(value ?? 0)} />
+          <${Chart} title="Commit latency" unit="ms" values=${column('commitMs')} upper=${column('commitP99Ms')} upperName="p99 under" show=${formatMillis} />
+          <${Chart} title="Log sync latency" unit="ms" values=${column('saveMs')} upper=${column('saveP99Ms')} upperName="p99 under" show=${formatMillis} />
         </div>
         <p class="dim">Changes are counted for the whole cluster. Commit latency covers this node's clients, and sync latency this node's log.</p>
       </section>
       <${Events} model=${model} nowMs=${nowMs} />
-      <p class="dim foot">${footOf(model)}</p>
+      <p class="dim foot">${formatFooter(model)}</p>
     </main>
   `;
 }
 
 /** @param {Model} model */
-function footOf({ cluster, welcome, now }) {
+function formatFooter({ cluster, welcome, now }) {
   if (cluster === null) return '';
   const words = [
-    `This node: ${welcome?.node ?? ''} at ${welcome?.address ?? ''}, doozerd ${welcome?.version ?? ''}, up ${span(cluster.uptimeMs)}.`,
-    `${counted(now?.files ?? 0, 'file')}.`,
+    `This node: ${welcome?.node ?? ''} at ${welcome?.address ?? ''}, doozerd ${welcome?.version ?? ''}, up ${formatDuration(cluster.uptimeMs)}.`,
+    `${formatCount(now?.files ?? 0, 'file')}.`,
   ];
   if (cluster.memory !== null) {
     const { usedBytes, quotaBytes } = cluster.memory;
-    words.push(`The data uses ${size(usedBytes)} of the memory quota of ${size(quotaBytes)}.`);
+    words.push(
+      `The data uses ${formatSize(usedBytes)} of the memory quota of ${formatSize(quotaBytes)}.`,
+    );
   }
-  if (cluster.dataBytes !== null) words.push(`The data directory uses ${size(cluster.dataBytes)}.`);
+  if (cluster.dataBytes !== null)
+    words.push(`The data directory uses ${formatSize(cluster.dataBytes)}.`);
   if (cluster.diskFreeBytes !== null)
-    words.push(`${size(cluster.diskFreeBytes)} of disk space is free.`);
+    words.push(`${formatSize(cluster.diskFreeBytes)} of disk space is free.`);
   if (cluster.backup !== null) {
     const { ageMs, behindMs } = cluster.backup;
-    const isWhole = behindMs < backupLateMs;
+    const isUpToDate = behindMs < backupLateMs;
     words.push(
-      `The latest change in the backup is ${span(ageMs)} old; ${isWhole ? 'the backup is up to date' : `writes from the last ${span(behindMs)} are not backed up`}.`,
+      `The latest change in the backup is ${formatDuration(ageMs)} old; ${isUpToDate ? 'the backup is up to date' : `writes from the last ${formatDuration(behindMs)} are not backed up`}.`,
     );
   }
   return words.join(' ');
@@ -76,30 +86,30 @@ function footOf({ cluster, welcome, now }) {
 /** @param {Model} model @param {number} nowMs */
 function leaderLine({ now, cluster, timeline, timelineAtMs, sinceMs }, nowMs) {
   if (now === null || now.leader === null) return 'There is no leader.';
-  const who = cluster?.members.find(({ id }) => id === now.leader)?.address ?? now.leader;
+  const leaderName = cluster?.members.find(({ id }) => id === now.leader)?.address ?? now.leader;
   const event = timeline.findLast(({ what }) => what === 'leader');
-  if (event === undefined) return `${who} is the leader in term ${now.term}.`;
+  if (event === undefined) return `${leaderName} is the leader in term ${now.term}.`;
   const agoMs = event.agoMs + nowMs - timelineAtMs;
   // Another node may have been the leader since before the timeline started. This node cannot have
   // been.
-  const isOlder = now.role !== 'leader' && event.agoMs > sinceMs - beganMs;
-  const since = `since ${clockTime(agoMs)}${isOlder ? ' or earlier' : ''} (${span(agoMs)})`;
-  return `${who} is the leader in term ${now.term} ${since}.`;
+  const isOlder = now.role !== 'leader' && event.agoMs > sinceMs - timelineStartMarginMs;
+  const since = `since ${formatTimeAgo(agoMs)}${isOlder ? ' or earlier' : ''} (${formatDuration(agoMs)})`;
+  return `${leaderName} is the leader in term ${now.term} ${since}.`;
 }
 
 /** @param {ClusterFacts['judgement']} judgement */
-function judgementText(judgement) {
+function formatAvailability(judgement) {
   if (judgement === null) return '';
   if (!judgement.writes) return ' The cluster is not accepting writes.';
   const { failureTolerance: count } = judgement;
-  return ` The cluster accepts writes and tolerates ${count === 0 ? 'no voter failure' : counted(count, 'voter failure')}.`;
+  return ` The cluster accepts writes and tolerates ${count === 0 ? 'no voter failure' : formatCount(count, 'voter failure')}.`;
 }
 
 /**
  * Renders the commands between backquotes as code.
  * @param {string} next
  */
-const steps = (next) =>
+const renderCommands = (next) =>
   next.split('`').map((part, i) => (i % 2 === 1 ? html`<code>${part}</code>` : part));
 
 /** @param {{ model: Model, nowMs: number }} props */
@@ -119,7 +129,7 @@ function Members({ model, nowMs }) {
         ${[...ghosts.values()].map(
           ({ member, atMs }) => html`
           <tr key=${`ghost ${member.id}`} class="ghost"><td>-</td><td>removed</td><td class="mono">${member.address}</td><td class="mono">${member.id}</td>
-            <td>${member.version ?? '-'}</td><td class="n">-</td><td class="n">removed ${span(nowMs - atMs)} ago</td></tr>`,
+            <td>${member.version ?? '-'}</td><td class="n">-</td><td class="n">removed ${formatDuration(nowMs - atMs)} ago</td></tr>`,
         )}
       </tbody>
     </table>
@@ -144,17 +154,17 @@ function bySlot(a, b) {
 /** @param {MemberFacts} member @param {boolean} isThis */
 function memberRow(member, isThis) {
   const { id, address, hostname, version, part, slot } = member;
-  const { quiet } = contactOf(member, isThis);
+  const { quiet } = getLastContact(member, isThis);
   const fading = Math.min(1, Math.max(0, (quiet - quietMs) / (silentMs - quietMs)));
   return html`
-    <tr key=${id} data-member=${id} class=${fading > 0 ? 'silent' : ''} style=${{ opacity: 1 - fading * (1 - faintest) }}>
+    <tr key=${id} data-member=${id} class=${fading > 0 ? 'silent' : ''} style=${{ opacity: 1 - fading * (1 - opacityMin) }}>
       <td><b>${slot ?? '-'}</b></td>
       <td><span class=${`part ${part}`}>${part}</span>${isThis ? html` <span class="dim">this node</span>` : ''}</td>
       <td class="mono">${address}${hostname === null ? '' : html` <span class="dim">${hostname}</span>`}</td>
       <td class="mono id">${id}</td>
       <td>${version ?? '-'}</td>
       <td class="n">${lagText(member)}</td>
-      <td class="n">${contactOf(member, isThis).text}</td>
+      <td class="n">${getLastContact(member, isThis).text}</td>
     </tr>
   `;
 }
@@ -162,9 +172,9 @@ function memberRow(member, isThis) {
 /** @param {MemberFacts} member */
 function lagText({ lagEntries, lagRevisions }) {
   if (lagEntries !== null)
-    return lagEntries === 0 ? 'none' : counted(lagEntries, 'entry', 'entries');
+    return lagEntries === 0 ? 'none' : formatCount(lagEntries, 'entry', 'entries');
   if (lagRevisions === null) return '-';
-  return lagRevisions === 0 ? 'none' : counted(lagRevisions, 'revision');
+  return lagRevisions === 0 ? 'none' : formatCount(lagRevisions, 'revision');
 }
 
 /**
@@ -173,14 +183,15 @@ function lagText({ lagEntries, lagRevisions }) {
  * @param {MemberFacts} member
  * @param {boolean} isThis
  */
-function contactOf({ part, silentMs: silent, lagEntries, pulseMs, pulseLateMs }, isThis) {
+function getLastContact({ part, silentMs: silent, lagEntries, pulseMs, pulseLateMs }, isThis) {
   if (isThis) return { quiet: 0, text: 'now' };
   if (part === 'leader' || lagEntries !== null) {
-    const text = silent === null ? 'never' : silent < 1000 ? 'now' : `${span(silent)} ago`;
+    const text =
+      silent === null ? 'never' : silent < 1000 ? 'now' : `${formatDuration(silent)} ago`;
     return { quiet: silent ?? 0, text };
   }
   if (pulseMs === null) return { quiet: 0, text: 'see the leader' };
-  return { quiet: pulseLateMs ?? 0, text: `heartbeat ${span(pulseMs)} ago` };
+  return { quiet: pulseLateMs ?? 0, text: `heartbeat ${formatDuration(pulseMs)} ago` };
 }
 
 /** @param {{ model: Model }} props */
@@ -193,7 +204,7 @@ function Alarms({ model }) {
       <ul>
         ${alarms.map(
           ({ name, cause, next }) => html`
-          <li key=${name}><b>${name}</b><span>${cause}</span><span class="next">next: ${steps(next)}</span></li>`,
+          <li key=${name}><b>${name}</b><span>${cause}</span><span class="next">next: ${renderCommands(next)}</span></li>`,
         )}
       </ul>
     </section>
@@ -212,15 +223,15 @@ function Events({ model, nowMs }) {
         ${[...timeline].reverse().map(
           (entry) => html`
           <li key=${entry.n} class=${entry.what}>
-            <time>${clockTime(entry.agoMs + sinceThen)}</time> <span class="what">${wordOf(entry)}</span> <span>${entry.text}</span>
+            <time>${formatTimeAgo(entry.agoMs + sinceThen)}</time> <span class="what">${getEventLabel(entry)}</span> <span>${entry.text}</span>
           </li>`,
         )}
       </ol>
-      <p class="dim">Observed by this node since ${clockTime(sinceMs + sinceThen)}.</p>
+      <p class="dim">Observed by this node since ${formatTimeAgo(sinceMs + sinceThen)}.</p>
     </section>
   `;
 }
 
 /** @param {TimelineEntry} entry */
-const wordOf = ({ what }) =>
+const getEventLabel = ({ what }) =>
   ({ leader: 'election', members: 'member', slot: 'slot', alarm: 'alarm' })[what];

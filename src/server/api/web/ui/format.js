@@ -1,14 +1,14 @@
 // Formats numbers, times and bytes for display.
 
 /** @param {number} value */
-export const grouped = (value) => String(value).replace(/\B(?=(\d{3})+$)/g, '\u202f');
+export const formatNumber = (value) => String(value).replace(/\B(?=(\d{3})+$)/g, '\u202f');
 
 /** @param {number} count @param {string} one @param {string} [many] */
-export const counted = (count, one, many = `${one}s`) =>
-  `${grouped(count)} ${count === 1 ? one : many}`;
+export const formatCount = (count, one, many = `${one}s`) =>
+  `${formatNumber(count)} ${count === 1 ? one : many}`;
 
 /** @param {number} bytes */
-export function size(bytes) {
+export function formatSize(bytes) {
   if (bytes < 1024) return `${bytes} B`;
   const units = ['KiB', 'MiB', 'GiB', 'TiB'];
   let [value, unit] = [bytes / 1024, 0];
@@ -20,7 +20,7 @@ export function size(bytes) {
  * Formats a duration or an age.
  * @param {number} ms
  */
-export function span(ms) {
+export function formatDuration(ms) {
   const seconds = Math.max(0, ms) / 1000;
   if (seconds < 10) return `${seconds.toFixed(1)} s`;
   if (seconds < 120) return `${Math.round(seconds)} s`;
@@ -33,7 +33,7 @@ export function span(ms) {
  * Formats the time of day `agoMs` milliseconds ago.
  * @param {number} agoMs
  */
-export function clockTime(agoMs) {
+export function formatTimeAgo(agoMs) {
   const at = new Date(Date.now() - agoMs);
   return [at.getHours(), at.getMinutes(), at.getSeconds()]
     .map((part) => String(part).padStart(2, '0'))
@@ -41,14 +41,14 @@ export function clockTime(agoMs) {
 }
 
 /** @param {number | null} ms */
-export const millis = (ms) =>
+export const formatMillis = (ms) =>
   ms === null ? '-' : `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;
 
 /**
  * Decodes a body that the node sent as one character per byte.
  * @param {string} characters
  */
-export function bytesOf(characters) {
+export function decodeBody(characters) {
   const bytes = new Uint8Array(characters.length);
   for (let i = 0; i < characters.length; i++) bytes[i] = characters.charCodeAt(i);
   return bytes;
@@ -57,12 +57,12 @@ export function bytesOf(characters) {
 /**
  * Decodes UTF-8. Returns `null` if it is invalid or contains control characters.
  * @param {Uint8Array} bytes
- * @param {boolean} cut
+ * @param {boolean} isTruncated
  */
-export function textOf(bytes, cut) {
+export function decodeText(bytes, isTruncated) {
   try {
     // A truncated body may end in the middle of a character.
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: cut });
+    const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isTruncated });
     return /[\u0000-\u0008\u000e-\u001f\u007f]/.test(text) ? null : text;
   } catch {
     return null;
@@ -81,7 +81,7 @@ const indentMax = 100;
  * parsing would round large numbers.
  * @param {string | null} text
  */
-export function jsonOf(text) {
+export function formatJson(text) {
   if (text === null || !/^\s*[[{"\d-tfn]/.test(text)) return null;
   try {
     JSON.parse(text);
@@ -103,20 +103,20 @@ export function jsonOf(text) {
   });
 }
 
-const bytesALine = 16;
+const bytesPerLine = 16;
 
 /**
  * Formats a hex dump with 16 bytes per line: offset, hexadecimal, ASCII.
  * @param {Uint8Array} bytes
  */
-export function hexOf(bytes) {
+export function formatHex(bytes) {
   const lines = [];
-  for (let at = 0; at < bytes.length; at += bytesALine) {
-    const line = [...bytes.subarray(at, at + bytesALine)];
+  for (let at = 0; at < bytes.length; at += bytesPerLine) {
+    const line = [...bytes.subarray(at, at + bytesPerLine)];
     const hex = line.map((byte) => byte.toString(16).padStart(2, '0')).join(' ');
     const shown = line.map((byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : '.'));
     lines.push(
-      `${at.toString(16).padStart(6, '0')}  ${hex.padEnd(bytesALine * 3 - 1)}  ${shown.join('')}`,
+      `${at.toString(16).padStart(6, '0')}  ${hex.padEnd(bytesPerLine * 3 - 1)}  ${shown.join('')}`,
     );
   }
   return lines.join('\n');

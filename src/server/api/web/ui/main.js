@@ -1,32 +1,32 @@
 /** @import { WebMessage } from '../messages.ts' */
-/** @import { Form } from './file.js' */
+/** @import { BodyFormat } from './file.js' */
 /** @import { TreeProps } from './tree.js' */
 /** @import { Resumed } from './warnings.js' */
 /** @typedef {'tree' | 'services' | 'cluster'} View */
 import { BannerLine } from './banner.js';
 import { ClusterView } from './cluster.js';
-import { Selected } from './file.js';
-import { grouped, span } from './format.js';
+import { DetailsPane } from './file.js';
+import { formatDuration, formatNumber } from './format.js';
 import { html } from './html.js';
 import { isDirectory, Model } from './model.js';
 import {
-  above,
+  ancestorPaths,
+  baseName,
   clusterUrl,
-  globOf,
-  isOfServices,
+  filterToGlob,
   isPath,
-  nameOf,
-  parentOf,
-  placeOf,
-  servicesFolder,
-  servicesUrlOf,
-  urlOf,
+  isServicePath,
+  parentPath,
+  parseLocation,
+  servicesDirectory,
+  toServicesUrl,
+  toUrl,
 } from './paths.js';
 import { Services } from './services.js';
 import { Stream } from './stream.js';
 import { fileCells, Tree } from './tree.js';
 import { render } from './vendor/preact.js';
-import { bannerOf } from './warnings.js';
+import { selectBanner } from './warnings.js';
 
 /**
  * The minimum interval between redraws. The next two constants are the redraw intervals for fading
@@ -40,17 +40,17 @@ const typingMs = 250;
 const resumedMs = 6000;
 
 const model = new Model();
-const stream = new Stream({ opened, message, changed: () => draw() });
+const stream = new Stream({ opened: onConnected, message: onMessage, changed: () => draw() });
 /**
  * `filterInput` is the text in the field, which every draw writes back; `filter` follows it after `typingMs`.
- * @type {{ view: View, filter: string, filterInput: string, form: Form | null, resumed: Resumed | null }}
+ * @type {{ view: View, filter: string, filterInput: string, form: BodyFormat | null, resumed: Resumed | null }}
  */
 const page = { view: 'tree', filter: '', filterInput: '', form: null, resumed: null };
 /**
  * The path that a link opened, until the node reports whether it is a file or a directory.
  * @type {string | null}
  */
-let ledTo = null;
+let linkedPath = null;
 let draws = 0;
 let drawnAtMs = 0;
 /** @type {number | null} */
@@ -75,7 +75,7 @@ function closeList(list) {
 }
 
 /** Subscribes to everything that is open. Runs on every connect and reconnect. */
-function opened() {
+function onConnected() {
   const from = model.seen === 0 ? null : model.seen;
   page.resumed = from === null ? null : { from, to: from, atMs: performance.now() };
   stream.send({ kind: 'hello', from, cluster: model.welcome?.cluster ?? null });
@@ -84,29 +84,29 @@ function opened() {
   if (page.view === 'cluster') stream.send({ kind: 'cluster', on: true });
 }
 
-/** @param {WebMessage} said */
-function message(said) {
-  model.take(said, performance.now());
-  if (said.kind === 'welcome' && page.resumed !== null) page.resumed.to = said.revision;
-  if (said.kind === 'file' && said.path === ledTo) {
+/** @param {WebMessage} received */
+function onMessage(received) {
+  model.take(received, performance.now());
+  if (received.kind === 'welcome' && page.resumed !== null) page.resumed.to = received.revision;
+  if (received.kind === 'file' && received.path === linkedPath) {
     // The link points to a file, so there is no directory to open.
-    if (said.file !== null) closeList(`d${ledTo}`);
-    ledTo = null;
+    if (received.file !== null) closeList(`d${linkedPath}`);
+    linkedPath = null;
   }
-  if (said.kind === 'changes' || said.kind === 'listing') forgetClosed();
+  if (received.kind === 'changes' || received.kind === 'listing') closeDeletedLists();
   draw();
 }
 
 /** Closes the lists of deleted directories. */
-function forgetClosed() {
+function closeDeletedLists() {
   for (const id of [...model.open.keys()]) {
     const path = id.slice(1);
     const kind = id.startsWith('s') ? 's' : 'd';
-    const isFirst = path === (kind === 's' ? servicesFolder : '/');
-    if (id.startsWith('g') || isFirst || path === ledTo) continue;
+    const isFirst = path === (kind === 's' ? servicesDirectory : '/');
+    if (id.startsWith('g') || isFirst || path === linkedPath) continue;
     const line = model.lineAt(path, kind);
     if (
-      !model.open.has(kind + parentOf(path)) ||
+      !model.open.has(kind + parentPath(path)) ||
       (line !== undefined && (line.goneAtMs !== null || !isDirectory(line.row)))
     )
       closeList(id);
@@ -148,7 +148,7 @@ function more(list) {
 function go(path) {
   enter('tree');
   setFilter('');
-  lead(path);
+  revealPath(path);
   setUrl(true);
   draw();
 }
@@ -157,14 +157,14 @@ function go(path) {
  * Expands and selects a path, including its ancestors.
  * @param {string} path
  */
-function lead(path) {
+function revealPath(path) {
   if (!isPath(path)) return model.selectNothing(path);
   const isTree = page.view !== 'services';
-  for (const directory of [...above(path), path]) {
+  for (const directory of [...ancestorPaths(path), path]) {
     const list = listKind() + directory;
-    if (!model.open.has(list) && (isTree || isServiceFolder(directory))) openList(list);
+    if (!model.open.has(list) && (isTree || isServiceDirectory(directory))) openList(list);
   }
-  ledTo = path === '/' || !isTree ? null : path;
+  linkedPath = path === '/' || !isTree ? null : path;
   model.select(path);
   stream.send({ kind: 'look', path });
 }
@@ -173,7 +173,7 @@ function lead(path) {
  * Returns true for the directory of all services or of one service.
  * @param {string} path
  */
-const isServiceFolder = (path) => isOfServices(path) && path.split('/').length <= 3;
+const isServiceDirectory = (path) => isServicePath(path) && path.split('/').length <= 3;
 
 /** Replaces both the filter and the text in its field. @param {string} text */
 function setFilter(text) {
@@ -184,7 +184,7 @@ function setFilter(text) {
 
 /** @param {string} text */
 function applyFilter(text) {
-  const [before, after] = [globOf(page.filter), globOf(text)];
+  const [before, after] = [filterToGlob(page.filter), filterToGlob(text)];
   page.filter = text;
   if (before === after) return;
   if (before !== null) closeList(`g${before}`);
@@ -192,7 +192,7 @@ function applyFilter(text) {
 }
 
 /** @param {Event} event */
-function typed({ target }) {
+function onFilterInput({ target }) {
   page.filterInput = /** @type {HTMLInputElement} */ (target).value;
   clearTimeout(typing);
   typing = setTimeout(() => {
@@ -205,7 +205,7 @@ function typed({ target }) {
 /** @param {View} view */
 function enter(view) {
   if (view === page.view) return;
-  if (page.view === 'services') closeBelow(`s${servicesFolder}`);
+  if (page.view === 'services') closeBelow(`s${servicesDirectory}`);
   page.view = view;
   stream.send({ kind: 'cluster', on: view === 'cluster' });
 }
@@ -215,23 +215,23 @@ function show(view) {
   if (view === page.view) return;
   enter(view);
   const { selected } = model;
-  if (view === 'services') lead(isOfServices(selected) ? selected : servicesFolder);
-  else if (view === 'tree' && model.lineAt(selected) === undefined) lead(selected);
+  if (view === 'services') revealPath(isServicePath(selected) ? selected : servicesDirectory);
+  else if (view === 'tree' && model.lineAt(selected) === undefined) revealPath(selected);
   setUrl(true);
   draw();
 }
 
-/** @param {boolean} isStep Whether to add a history entry. */
-function setUrl(isStep) {
+/** @param {boolean} addsHistoryEntry Whether to add a history entry. */
+function setUrl(addsHistoryEntry) {
   const query = page.filter === '' ? '' : `?filter=${encodeURIComponent(page.filter)}`;
   const urls = {
-    tree: `${urlOf(model.selected)}${query}`,
-    services: servicesUrlOf(model.selected),
+    tree: `${toUrl(model.selected)}${query}`,
+    services: toServicesUrl(model.selected),
     cluster: clusterUrl,
   };
   const url = urls[page.view];
   try {
-    if (isStep) history.pushState(null, '', url);
+    if (addsHistoryEntry) history.pushState(null, '', url);
     else history.replaceState(null, '', url);
   } catch {
     // Browsers rate-limit history updates. The next update corrects the URL.
@@ -239,10 +239,10 @@ function setUrl(isStep) {
 }
 
 function followUrl() {
-  const { view, path, filter } = placeOf(location);
+  const { view, path, filter } = parseLocation(location);
   enter(view);
   if (view === 'tree') setFilter(filter);
-  if (view !== 'cluster') lead(path);
+  if (view !== 'cluster') revealPath(path);
   draw();
 }
 
@@ -264,13 +264,13 @@ function drawNow() {
   if (page.resumed !== null && nowMs - page.resumed.atMs > resumedMs) page.resumed = null;
   render(html`<${App} nowMs=${nowMs} />`, app);
   const { title } = document;
-  const wanted = titleOf();
+  const wanted = formatTitle();
   if (title !== wanted) document.title = wanted;
   clearTimeout(ticker);
   ticker = setTimeout(draw, isFading ? fadeMs : ageMs);
 }
 
-function titleOf() {
+function formatTitle() {
   const cluster = model.welcome?.clusterName;
   if (cluster === undefined) return document.title;
   return `${cluster} ${page.view === 'tree' ? model.selected : page.view} doozer viewer`;
@@ -280,7 +280,7 @@ function titleOf() {
 function App({ nowMs }) {
   const { link, heardAtMs } = stream;
   const { now, seen, wanted, replaced, refused } = model;
-  const banner = bannerOf({
+  const banner = selectBanner({
     link,
     now,
     seen,
@@ -296,9 +296,9 @@ function App({ nowMs }) {
     <header>
       <h1><span class="brand">doozer</span> <b>${model.welcome?.clusterName ?? ''}</b></h1>
       <nav aria-label="Views">
-        ${tab('tree', 'Tree', urlOf(model.selected))}${tab('services', 'Services', servicesUrlOf(model.selected))}${tab('cluster', 'Cluster', clusterUrl)}
+        ${tab('tree', 'Tree', toUrl(model.selected))}${tab('services', 'Services', toServicesUrl(model.selected))}${tab('cluster', 'Cluster', clusterUrl)}
       </nav>
-      <${Standing} nowMs=${nowMs} />
+      <${NodeSummary} nowMs=${nowMs} />
     </header>
     <${BannerLine} banner=${banner} tryNow=${() => stream.tryNow()} />
     <div class=${`content${isStale ? ' stale' : ''}`}>
@@ -324,15 +324,16 @@ function tab(view, text, url) {
  * Shows which node this is and the age of its data.
  * @param {{ nowMs: number }} props
  */
-function Standing({ nowMs }) {
+function NodeSummary({ nowMs }) {
   const { welcome, now, nowAtMs } = model;
   if (welcome === null || now === null) return html`<p class="standing">connecting</p>`;
-  const age = now.ageMs === null ? 'age unknown' : `${span(now.ageMs + nowMs - nowAtMs)} old`;
+  const age =
+    now.ageMs === null ? 'age unknown' : `${formatDuration(now.ageMs + nowMs - nowAtMs)} old`;
   return html`
     <p class="standing">
       <span class="mono" title=${`id ${welcome.node}`}>${welcome.address}</span>
       <span class=${`part ${now.role}`}>${now.role === 'preCandidate' ? 'candidate' : now.role}</span>
-      <span>revision <b class="mono" id="revision">${grouped(Math.max(model.seen, now.revision))}</b></span>
+      <span>revision <b class="mono" id="revision">${formatNumber(Math.max(model.seen, now.revision))}</b></span>
       <span class="age">${age}</span>
     </p>
   `;
@@ -348,23 +349,23 @@ function SplitView({ nowMs }) {
   return html`
     <main class="split">
       ${isTree ? html`<${TreeView} ...${props} />` : html`<${Services} ...${props} />`}
-      <${Selected} model=${model} nowMs=${nowMs} kind=${listKind()} form=${page.form} setForm=${setForm} go=${go} />
+      <${DetailsPane} model=${model} nowMs=${nowMs} kind=${listKind()} form=${page.form} setForm=${setForm} go=${go} />
     </main>
   `;
 }
 
 /** @param {Omit<TreeProps, 'shown' | 'kind' | 'label' | 'cells'>} props */
 function TreeView(props) {
-  const glob = page.filter === '' ? null : globOf(page.filter);
-  const isBad = page.filter !== '' && glob === null;
+  const glob = page.filter === '' ? null : filterToGlob(page.filter);
+  const isInvalid = page.filter !== '' && glob === null;
   const shown = glob === null ? model.shownTree() : model.shownMatches(glob);
   return html`
       <section class="left" aria-label="Tree">
         <form class="filter" role="search" onSubmit=${(/** @type {Event} */ event) => event.preventDefault()}>
           <label for="filter">Filter</label>
           <input id="filter" type="search" value=${page.filterInput} placeholder="part of a path, or a glob: /svc/**" spellcheck="false"
-            autocomplete="off" autocapitalize="off" aria-invalid=${isBad} aria-describedby="filter-note" onInput=${typed} />
-          <span id="filter-note" class="dim" role="status">${noteOf(isBad, glob, shown.length)}</span>
+            autocomplete="off" autocapitalize="off" aria-invalid=${isInvalid} aria-describedby="filter-note" onInput=${onFilterInput} />
+          <span id="filter-note" class="dim" role="status">${formatFilterNote(isInvalid, glob, shown.length)}</span>
         </form>
         <div class="head dim" aria-hidden="true"><span>name</span><span class="size">size</span><span class="rev">revision</span></div>
         <${Tree} ...${props} shown=${shown} kind=${glob === null ? 'd' : null}
@@ -373,17 +374,17 @@ function TreeView(props) {
   `;
 }
 
-/** @param {boolean} isBad @param {string | null} glob @param {number} count */
-function noteOf(isBad, glob, count) {
-  if (isBad)
+/** @param {boolean} isInvalid @param {string | null} glob @param {number} count */
+function formatFilterNote(isInvalid, glob, count) {
+  if (isInvalid)
     return 'invalid glob: use letters, digits, . - _ : @ + = ~ , and the wildcards * and ?';
   if (glob === null) return '';
   const list = model.open.get(`g${glob}`);
   if (list?.loaded !== true) return 'searching';
-  return list.more === 0 ? `${grouped(count)} found` : '';
+  return list.more === 0 ? `${formatNumber(count)} found` : '';
 }
 
-/** @param {Form} form */
+/** @param {BodyFormat} form */
 function setForm(form) {
   page.form = form;
   draw();
@@ -396,7 +397,7 @@ addEventListener('keydown', (event) => {
     document.getElementById('filter')?.focus();
     event.preventDefault();
   }
-  if (event.key === 'Escape' && isTyping && nameOf(event.target.id) === 'filter') {
+  if (event.key === 'Escape' && isTyping && baseName(event.target.id) === 'filter') {
     setFilter('');
     setUrl(false);
     draw();

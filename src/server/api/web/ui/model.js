@@ -1,5 +1,5 @@
 /** @import { ListChanges, ClusterFacts, FileCard, FileHistory, Listing, RemainingRows, LiveStatus, ListRow, Sample, TimelineEntry, WebMessage, WelcomeMessage } from '../messages.ts' */
-import { below, nameOf, parentOf, servicesFolder } from './paths.js';
+import { baseName, joinPath, parentPath, servicesDirectory } from './paths.js';
 
 /**
  * A row with its display state.
@@ -8,7 +8,7 @@ import { below, nameOf, parentOf, servicesFolder } from './paths.js';
 
 /**
  * An open directory or filter.
- * @typedef {{ id: string, pages: number, lines: Map<string, Line>, names: string[] | null, more: RemainingRows, revision: number, loaded: boolean }} Open
+ * @typedef {{ id: string, pages: number, lines: Map<string, Line>, names: string[] | null, more: RemainingRows, revision: number, loaded: boolean }} OpenList
  */
 
 /**
@@ -20,27 +20,27 @@ import { below, nameOf, parentOf, servicesFolder } from './paths.js';
  * A visible line of the flattened tree.
  * @typedef {{ kind: 'line', path: string, name: string, level: number, line: Line, place: number, of: number }
  *   | { kind: 'more', path: string, level: number, more: RemainingRows, list: string }
- *   | { kind: 'waiting', path: string, level: number }} Shown
+ *   | { kind: 'waiting', path: string, level: number }} VisibleLine
  */
 
 /** How long a change is highlighted before it fades, and how long a deleted file stays visible. */
-export const litMs = 700;
-export const goneMs = 2600;
+export const highlightMs = 700;
+export const deletedVisibleMs = 2600;
 /** How long a removed member stays visible. */
-const ghostMs = 30_000;
+const removedMemberVisibleMs = 30_000;
 /** How long an error from the node stays visible. */
-const refusedMs = 8000;
+const errorVisibleMs = 8000;
 
 /** @param {ListRow} row */
 export const isDirectory = (row) => 'entries' in row;
 
 /** @param {ListRow} row */
-export const revisionOf = (row) => ('entries' in row ? row.touched : row.revision);
+export const getRevision = (row) => ('entries' in row ? row.touched : row.revision);
 
 /** @param {ListRow} a @param {ListRow} b */
 const isChanged = (a, b) =>
   isDirectory(a) !== isDirectory(b) ||
-  revisionOf(b) > revisionOf(a) ||
+  getRevision(b) > getRevision(a) ||
   ('entries' in a && 'entries' in b && a.entries !== b.entries);
 
 /**
@@ -55,7 +55,7 @@ export function comparePaths(a, b) {
 
 /** The state of the page. All changes, from messages or from the user, go through this class. */
 export class Model {
-  /** @type {Map<string, Open>} */
+  /** @type {Map<string, OpenList>} */
   open = new Map();
   /** @type {WelcomeMessage | null} */
   welcome = null;
@@ -101,23 +101,23 @@ export class Model {
     switch (message.kind) {
       case 'welcome':
         this.clockAheadMs = message.clockMs === null ? null : message.clockMs - nowMs;
-        return this.#greeted(message);
+        return this.#onWelcome(message);
       case 'now':
         this.now = message;
         if (message.revision >= this.wanted) this.wanted = 0;
         this.nowAtMs = nowMs;
         return;
       case 'listing':
-        return this.#listing(message, nowMs);
+        return this.#onListing(message, nowMs);
       case 'changes':
-        return this.#changes(message, nowMs);
+        return this.#onChanges(message, nowMs);
       case 'file':
-        return this.#file(message, nowMs);
+        return this.#onFile(message, nowMs);
       case 'past':
         if (message.path === this.selected) this.past = message;
         return;
       case 'cluster':
-        return this.#clusterIs(message, nowMs);
+        return this.#onCluster(message, nowMs);
       case 'timeline':
         this.timeline = message.entries;
         this.timelineAtMs = nowMs;
@@ -192,16 +192,16 @@ export class Model {
    * @returns {Line | undefined}
    */
   lineAt(path, kind = 'd') {
-    const parent = parentOf(path);
-    return parent === null ? undefined : this.open.get(kind + parent)?.lines.get(nameOf(path));
+    const parent = parentPath(path);
+    return parent === null ? undefined : this.open.get(kind + parent)?.lines.get(baseName(path));
   }
 
   /**
    * Returns the visible lines of the tree, in order.
-   * @returns {Shown[]}
+   * @returns {VisibleLine[]}
    */
   shownTree() {
-    /** @type {Shown[]} */
+    /** @type {VisibleLine[]} */
     const shown = [];
     this.#append(shown, 'd', '/', 1);
     return shown;
@@ -209,26 +209,26 @@ export class Model {
 
   /**
    * Returns the lines of all services, and of the instances of expanded services.
-   * @returns {Shown[]}
+   * @returns {VisibleLine[]}
    */
   shownServices() {
-    /** @type {Shown[]} */
+    /** @type {VisibleLine[]} */
     const shown = [];
-    this.#append(shown, 's', servicesFolder, 1);
+    this.#append(shown, 's', servicesDirectory, 1);
     return shown;
   }
 
   /**
    * Returns the lines that match a filter.
    * @param {string} glob
-   * @returns {Shown[]}
+   * @returns {VisibleLine[]}
    */
   shownMatches(glob) {
     const list = this.open.get(`g${glob}`);
     if (list === undefined) return [];
-    /** @type {Shown[]} */
+    /** @type {VisibleLine[]} */
     const shown = [];
-    const names = namesOf(list, comparePaths);
+    const names = sortedNames(list, comparePaths);
     names.forEach((name, place) => {
       const line = list.lines.get(name);
       if (line === undefined) return;
@@ -255,21 +255,22 @@ export class Model {
    */
   sweep(nowMs) {
     let busy = nowMs < this.cardLitUntilMs;
-    if (nowMs - this.refusedAtMs > refusedMs) this.refused = null;
+    if (nowMs - this.refusedAtMs > errorVisibleMs) this.refused = null;
     for (const list of this.open.values()) {
       for (const [name, line] of list.lines) {
-        if (line.goneAtMs !== null && nowMs - line.goneAtMs >= goneMs) {
+        if (line.goneAtMs !== null && nowMs - line.goneAtMs >= deletedVisibleMs) {
           list.lines.delete(name);
           list.names = null;
         } else if (line.goneAtMs !== null || line.litUntilMs > nowMs) busy = true;
       }
     }
-    for (const [id, { atMs }] of this.ghosts) if (nowMs - atMs > ghostMs) this.ghosts.delete(id);
+    for (const [id, { atMs }] of this.ghosts)
+      if (nowMs - atMs > removedMemberVisibleMs) this.ghosts.delete(id);
     return busy || this.ghosts.size > 0;
   }
 
   /** @param {WelcomeMessage} welcome */
-  #greeted(welcome) {
+  #onWelcome(welcome) {
     const before = this.welcome;
     this.welcome = welcome;
     this.refused = null;
@@ -286,7 +287,7 @@ export class Model {
   }
 
   /** @param {Listing} message @param {number} nowMs */
-  #listing({ list: id, revision, rows, more }, nowMs) {
+  #onListing({ list: id, revision, rows, more }, nowMs) {
     this.seen = Math.max(this.seen, revision);
     const list = this.open.get(id);
     if (list === undefined) return;
@@ -300,7 +301,7 @@ export class Model {
     for (const name of unseen) {
       const isFurther = more !== 0 && last !== undefined && comparePaths(name, last) > 0;
       if (isFurther) list.lines.delete(name);
-      else this.#end(list, name, nowMs);
+      else this.#markDeleted(list, name, nowMs);
     }
     list.names = null;
     list.more = more;
@@ -309,12 +310,12 @@ export class Model {
   }
 
   /** @param {ListChanges} message @param {number} nowMs */
-  #changes({ list: id, revision, set, gone, left, more }, nowMs) {
+  #onChanges({ list: id, revision, set, gone, left, more }, nowMs) {
     this.seen = Math.max(this.seen, revision);
     const list = this.open.get(id);
     if (list === undefined) return;
     for (const row of set) this.#put(list, row, nowMs);
-    for (const name of gone) this.#end(list, name, nowMs);
+    for (const name of gone) this.#markDeleted(list, name, nowMs);
     for (const name of left) list.lines.delete(name);
     if (left.length > 0) list.names = null;
     list.more = more;
@@ -322,36 +323,36 @@ export class Model {
   }
 
   /**
-   * @param {Open} list
+   * @param {OpenList} list
    * @param {ListRow} row
    * @param {number | null} nowMs When the highlight starts, or `null` for no highlight.
    */
   #put(list, row, nowMs) {
     const before = list.lines.get(row.name);
     // A row that only moved into range, or was found by a scan, has not changed.
-    const isNew = before === undefined && revisionOf(row) > list.revision;
+    const isNew = before === undefined && getRevision(row) > list.revision;
     const isNews = isNew || (before !== undefined && isChanged(before.row, row));
-    const litUntilMs = isNews && nowMs !== null ? nowMs + litMs : (before?.litUntilMs ?? 0);
+    const litUntilMs = isNews && nowMs !== null ? nowMs + highlightMs : (before?.litUntilMs ?? 0);
     list.lines.set(row.name, { row, litUntilMs, goneAtMs: null });
     if (before === undefined) list.names = null;
   }
 
-  /** @param {Open} list @param {string} name @param {number} nowMs */
-  #end(list, name, nowMs) {
+  /** @param {OpenList} list @param {string} name @param {number} nowMs */
+  #markDeleted(list, name, nowMs) {
     const line = list.lines.get(name);
     if (line !== undefined && line.goneAtMs === null)
       list.lines.set(name, { ...line, goneAtMs: nowMs });
   }
 
   /** @param {FileCard} card @param {number} nowMs */
-  #file(card, nowMs) {
+  #onFile(card, nowMs) {
     this.seen = Math.max(this.seen, card.revision);
     if (card.path !== this.selected) return;
     const before = this.card;
     this.card = card;
     if (before === null || before.path !== card.path) return;
     if (before.file?.changed === card.file?.changed) return;
-    this.cardLitUntilMs = nowMs + litMs;
+    this.cardLitUntilMs = nowMs + highlightMs;
     if (this.past === null) return;
     const event =
       card.file === null
@@ -362,7 +363,7 @@ export class Model {
   }
 
   /** @param {ClusterFacts} facts @param {number} nowMs */
-  #clusterIs(facts, nowMs) {
+  #onCluster(facts, nowMs) {
     const here = new Set(facts.members.map(({ id }) => id));
     for (const member of this.cluster?.members ?? []) {
       if (!here.has(member.id)) this.ghosts.set(member.id, { member, atMs: nowMs });
@@ -371,15 +372,15 @@ export class Model {
     this.cluster = facts;
   }
 
-  /** @param {Shown[]} shown @param {ListKind} kind @param {string} directory @param {number} level */
+  /** @param {VisibleLine[]} shown @param {ListKind} kind @param {string} directory @param {number} level */
   #append(shown, kind, directory, level) {
     const list = this.open.get(kind + directory);
     if (list === undefined) return;
-    const names = namesOf(list);
+    const names = sortedNames(list);
     names.forEach((name, place) => {
       const line = list.lines.get(name);
       if (line === undefined) return;
-      const path = below(directory, name);
+      const path = joinPath(directory, name);
       shown.push({ kind: 'line', path, name, level, line, place: place + 1, of: names.length });
       if (isDirectory(line.row) && line.goneAtMs === null)
         this.#append(shown, kind, path, level + 1);
@@ -392,10 +393,10 @@ export class Model {
 
 /**
  * Returns the sorted names of a list.
- * @param {Open} list
+ * @param {OpenList} list
  * @param {(a: string, b: string) => number} [compare]
  */
-function namesOf(list, compare) {
+function sortedNames(list, compare) {
   list.names ??= [...list.lines.keys()].sort(compare);
   return list.names;
 }

@@ -1,65 +1,66 @@
 // Tree paths and their URLs in the web view.
 
 /** @param {string} directory @param {string} name */
-export const below = (directory, name) => (directory === '/' ? `/${name}` : `${directory}/${name}`);
+export const joinPath = (directory, name) =>
+  directory === '/' ? `/${name}` : `${directory}/${name}`;
 
 /**
  * Returns the parent directory, or `null` for the root.
  * @param {string} path
  */
-export function parentOf(path) {
+export function parentPath(path) {
   if (path === '/') return null;
   return path.slice(0, path.lastIndexOf('/')) || '/';
 }
 
 /** @param {string} path */
-export const nameOf = (path) => path.slice(path.lastIndexOf('/') + 1);
+export const baseName = (path) => path.slice(path.lastIndexOf('/') + 1);
 
 /**
  * Returns the ancestors of a path, starting with the root.
  * @param {string} path
  */
-export function above(path) {
+export function ancestorPaths(path) {
   const found = [];
-  for (let at = parentOf(path); at !== null; at = parentOf(at)) found.unshift(at);
+  for (let at = parentPath(path); at !== null; at = parentPath(at)) found.unshift(at);
   return found;
 }
 
 export const clusterUrl = '/$cluster';
 const servicesUrl = '/$services';
 /** The service registry, which has one directory per service. */
-export const servicesFolder = '/service';
+export const servicesDirectory = '/service';
 
 /**
  * Returns true if the path is at or under the service registry.
  * @param {string} path
  */
-export const isOfServices = (path) => `${path}/`.startsWith(`${servicesFolder}/`);
+export const isServicePath = (path) => `${path}/`.startsWith(`${servicesDirectory}/`);
 
 /**
  * Returns the URL of the services view with `path` selected.
  * @param {string} path
  */
-export const servicesUrlOf = (path) =>
-  servicesUrl + (isOfServices(path) ? urlOf(path.slice(servicesFolder.length) || '/') : '/');
+export const toServicesUrl = (path) =>
+  servicesUrl + (isServicePath(path) ? toUrl(path.slice(servicesDirectory.length) || '/') : '/');
 
 /**
  * Returns the URL of a path, which always ends in a slash.
  * @param {string} path
  */
-export const urlOf = (path) =>
+export const toUrl = (path) =>
   path === '/' ? '/' : `${path.split('/').map(encodeURIComponent).join('/')}/`;
 
 /**
  * Parses a URL into a view, a path and a filter.
  * @param {Location | URL} at
  */
-export function placeOf({ pathname, search }) {
+export function parseLocation({ pathname, search }) {
   const filter = new URLSearchParams(search).get('filter') ?? '';
   if (pathname === clusterUrl) return { view: /** @type {const} */ ('cluster'), path: '/', filter };
   const isServices = `${pathname}/`.startsWith(`${servicesUrl}/`);
   const view = isServices ? /** @type {const} */ ('services') : /** @type {const} */ ('tree');
-  let path = pathname.replace(/\/$/, '').replace(servicesUrl, servicesFolder);
+  let path = pathname.replace(/\/$/, '').replace(servicesUrl, servicesDirectory);
   try {
     path = decodeURIComponent(path);
   } catch {
@@ -74,13 +75,13 @@ export function placeOf({ pathname, search }) {
  */
 export const isPath = (text) => text === '/' || /^(\/[A-Za-z0-9.\-_:@+=~,]+)+$/.test(text);
 
-const nameOrWild = /^(\/[A-Za-z0-9.\-_:@+=~,*?]+)+$/;
+const globPattern = /^(\/[A-Za-z0-9.\-_:@+=~,*?]+)+$/;
 
 /**
  * Converts a filter, which is a glob or part of a path, to a glob. Returns `null` if it is invalid.
  * @param {string} text
  */
-export function globOf(text) {
+export function filterToGlob(text) {
   const glob = text.startsWith('/') ? text : `/**${text}**`;
-  return nameOrWild.test(glob) ? glob : null;
+  return globPattern.test(glob) ? glob : null;
 }

@@ -1,9 +1,9 @@
 /** @import { InstanceHealth, ListRow, ServiceHealth } from '../messages.ts' */
 /** @import { Model } from './model.js' */
 /** @import { Item, TreeProps } from './tree.js' */
-import { grouped, span } from './format.js';
+import { formatDuration, formatNumber } from './format.js';
 import { html } from './html.js';
-import { servicesFolder } from './paths.js';
+import { servicesDirectory } from './paths.js';
 import { Tree } from './tree.js';
 
 /** The services and their instances. @param {Omit<TreeProps, 'shown' | 'kind' | 'label' | 'cells'>} props */
@@ -14,7 +14,7 @@ export function Services(props) {
     healthCells(model, each, nowMs);
   return html`
     <section class="left" aria-label="Services">
-      <p class="filter dim" role="status">${noteOf(model)}</p>
+      <p class="filter dim" role="status">${renderSummary(model)}</p>
       <div class="head dim" aria-hidden="true"><span>name</span><span class="size">health</span><span class="rev">duration</span></div>
       <${Tree} ...${props} shown=${shown} kind="s" label="Services" cells=${cells} />
     </section>
@@ -22,13 +22,13 @@ export function Services(props) {
 }
 
 /** @param {Model} model */
-function noteOf({ open }) {
-  const list = open.get(`s${servicesFolder}`);
+function renderSummary({ open }) {
+  const list = open.get(`s${servicesDirectory}`);
   if (list?.loaded !== true || typeof list.more !== 'number') return 'loading';
   const count = list.lines.size + list.more;
   if (count === 0)
     return html`No service is registered. Try <code>doozer register web 127.0.0.1:8080</code>.`;
-  return `${grouped(count)} ${count === 1 ? 'service' : 'services'}`;
+  return `${formatNumber(count)} ${count === 1 ? 'service' : 'services'}`;
 }
 
 /**
@@ -36,14 +36,15 @@ function noteOf({ open }) {
  * @param {Model} model
  * @param {string} path
  */
-export function aboutHealth(model, path) {
+export function renderHealth(model, path) {
   const line = model.lineAt(path, 's');
   const list = model.open.get(`s${path}`);
   if (line === undefined) {
-    const isNobody = path !== servicesFolder && list?.loaded === true && list.lines.size === 0;
-    return isNobody ? html`<p>This service has no registered instances.</p>` : null;
+    const hasNoInstances =
+      path !== servicesDirectory && list?.loaded === true && list.lines.size === 0;
+    return hasNoInstances ? html`<p>This service has no registered instances.</p>` : null;
   }
-  const { hint, state } = healthOf(line.row);
+  const { hint, state } = getHealth(line.row);
   return html`<p><span class=${`state ${state}`}>${stateLabel(state)}</span> ${hint}</p>`;
 }
 
@@ -54,12 +55,12 @@ export function aboutHealth(model, path) {
  * @param {number} nowMs
  */
 function healthCells({ clockAheadMs }, { line: { row, goneAtMs } }, nowMs) {
-  const { hint, state, sinceMs } = healthOf(row);
+  const { hint, state, sinceMs } = getHealth(row);
   const isKnown = sinceMs !== null && clockAheadMs !== null && goneAtMs === null;
   return html`
     <span class="hint">${hint}</span>
     <span class="size"><span class=${`state ${state}`}>${goneAtMs === null ? stateLabel(state) : 'gone'}</span></span>
-    <span class="rev"><span>${isKnown ? span(nowMs + clockAheadMs - sinceMs) : ''}</span></span>
+    <span class="rev"><span>${isKnown ? formatDuration(nowMs + clockAheadMs - sinceMs) : ''}</span></span>
   `;
 }
 
@@ -67,17 +68,18 @@ function healthCells({ clockAheadMs }, { line: { row, goneAtMs } }, nowMs) {
 const stateLabel = (state) => (state === 'nobody' ? 'unavailable' : state);
 
 /** @param {ListRow} row */
-const healthOf = (row) => ('entries' in row ? ofService(row.service) : ofInstance(row.instance));
+const getHealth = (row) =>
+  'entries' in row ? getServiceHealth(row.service) : getInstanceHealth(row.instance);
 
 /** @param {ServiceHealth | undefined} service */
-function ofService(service) {
+function getServiceHealth(service) {
   const states = Object.entries(service?.states ?? {});
-  const hint = states.map(([state, count]) => `${grouped(count)} ${state}`).join(', ');
+  const hint = states.map(([state, count]) => `${formatNumber(count)} ${state}`).join(', ');
   return { hint, state: service?.state ?? 'nobody', sinceMs: null };
 }
 
 /** @param {InstanceHealth | undefined} instance */
-function ofInstance(instance) {
+function getInstanceHealth(instance) {
   if (instance === undefined) return { hint: '', state: '', sinceMs: null };
   const { about, sinceMs, state, weight, why } = instance;
   const hint = [about, weight === 100 ? '' : `weight ${weight}`, why].filter((word) => word !== '');

@@ -1,21 +1,21 @@
-/** @import { ListKind, Model, Shown } from './model.js' */
-/** @typedef {Extract<Shown, { kind: 'line' }>} Item */
-import { counted, grouped, size } from './format.js';
+/** @import { ListKind, Model, VisibleLine } from './model.js' */
+/** @typedef {Extract<VisibleLine, { kind: 'line' }>} Item */
+import { formatCount, formatNumber, formatSize } from './format.js';
 import { html } from './html.js';
-import { isDirectory, revisionOf } from './model.js';
-import { below, nameOf, parentOf, urlOf } from './paths.js';
+import { getRevision, isDirectory } from './model.js';
+import { baseName, joinPath, parentPath, toUrl } from './paths.js';
 import { Component, createRef } from './vendor/preact.js';
-import { explained } from './words.js';
+import { explainPath } from './words.js';
 
 /**
  * The line height in pixels. It must match style.css, because only the visible lines are rendered.
  */
 export const lineHeight = 24;
-const beyond = 8;
+const overscanLines = 8;
 
 /**
  * @typedef {{
- *   model: Model, shown: Shown[], nowMs: number, draws: number,
+ *   model: Model, shown: VisibleLine[], nowMs: number, draws: number,
  *   selected: string, kind: ListKind | null, label: string, cells: (each: Item, nowMs: number) => unknown,
  *   select: (path: string) => void, toggle: (path: string, open?: boolean) => void,
  *   more: (list: string) => void,
@@ -73,7 +73,7 @@ export class Tree extends Component {
   /** @param {string} path */
   indexOf(path) {
     return this.props.shown.findIndex(
-      (/** @type {Shown} */ each) => each.kind === 'line' && each.path === path,
+      (/** @type {VisibleLine} */ each) => each.kind === 'line' && each.path === path,
     );
   }
 
@@ -85,7 +85,8 @@ export class Tree extends Component {
     const current = shown[at];
     const step = Math.max(1, Math.floor(this.state.height / lineHeight) - 1);
     const isOpen = this.isOpen(selected);
-    const to = (/** @type {number} */ index, /** @type {number} */ way) => this.go(index, way);
+    const to = (/** @type {number} */ index, /** @type {number} */ direction) =>
+      this.go(index, direction);
     switch (event.key) {
       case 'ArrowDown':
         to(at + 1, 1);
@@ -111,7 +112,7 @@ export class Tree extends Component {
         else toggle(selected, true);
         break;
       case 'ArrowLeft': {
-        const parent = parentOf(selected);
+        const parent = parentPath(selected);
         if (isOpen) toggle(selected, false);
         else if (parent !== null && this.indexOf(parent) >= 0) {
           this.wantsFocus = true;
@@ -132,11 +133,11 @@ export class Tree extends Component {
   /**
    * Selects the line at `index`, or the next selectable line in direction `way`.
    * @param {number} index
-   * @param {number} way
+   * @param {number} direction
    */
-  go(index, way) {
+  go(index, direction) {
     const { shown, select } = this.props;
-    for (let at = index; at >= 0 && at < shown.length; at += way) {
+    for (let at = index; at >= 0 && at < shown.length; at += direction) {
       const each = shown[at];
       if (each?.kind !== 'line') continue;
       this.wantsFocus = true;
@@ -154,8 +155,8 @@ export class Tree extends Component {
   render() {
     const { shown, selected, label } = /** @type {TreeProps} */ (this.props);
     const { top, height } = this.state;
-    const from = Math.max(0, Math.floor(top / lineHeight) - beyond);
-    const upto = Math.min(shown.length, Math.ceil((top + height) / lineHeight) + beyond);
+    const from = Math.max(0, Math.floor(top / lineHeight) - overscanLines);
+    const upto = Math.min(shown.length, Math.ceil((top + height) / lineHeight) + overscanLines);
     const at = this.indexOf(selected);
     // One line is always reachable with Tab: the selected line, or else the first.
     const tabStop =
@@ -170,7 +171,7 @@ export class Tree extends Component {
     `;
   }
 
-  /** @param {Shown | undefined} each @param {number} index @param {boolean} isTabStop */
+  /** @param {VisibleLine | undefined} each @param {number} index @param {boolean} isTabStop */
   line(each, index, isTabStop) {
     if (each === undefined) return null;
     const style = { top: `${index * lineHeight}px`, paddingLeft: `${(each.level - 1) * 16 + 8}px` };
@@ -181,11 +182,11 @@ export class Tree extends Component {
     return this.item(each, style, isTabStop);
   }
 
-  /** @param {Extract<Shown, { kind: 'more' }>} each @param {object} style */
+  /** @param {Extract<VisibleLine, { kind: 'more' }>} each @param {object} style */
   more({ path, more, list }, style) {
     const open = this.props.model.open.get(list);
     const text =
-      more === 'looking' ? 'searching' : more === 'many' ? 'more' : `${grouped(more)} more`;
+      more === 'looking' ? 'searching' : more === 'many' ? 'more' : `${formatNumber(more)} more`;
     const canAsk = more !== 'looking' && (open?.pages ?? 1) < 10;
     return html`
       <div key=${`+${path}`} class="line dim" role="presentation" style=${style}>
@@ -231,11 +232,11 @@ export class Tree extends Component {
  * @param {Item} each
  */
 export function fileCells({ path, line: { row, goneAtMs } }) {
-  const revision = revisionOf(row);
+  const revision = getRevision(row);
   return html`
-    <span class="hint">${explained(path)?.brief ?? ''}</span>
-    <span class="size">${goneAtMs !== null ? 'deleted' : 'entries' in row ? counted(row.entries, 'name') : size(row.bytes)}</span>
-    <span class="rev"><span class="sr">revision </span><span>${revision === 0 ? '' : grouped(revision)}</span></span>
+    <span class="hint">${explainPath(path)?.brief ?? ''}</span>
+    <span class="size">${goneAtMs !== null ? 'deleted' : 'entries' in row ? formatCount(row.entries, 'name') : formatSize(row.bytes)}</span>
+    <span class="rev"><span class="sr">revision </span><span>${revision === 0 ? '' : formatNumber(revision)}</span></span>
   `;
 }
 
@@ -243,11 +244,11 @@ export function fileCells({ path, line: { row, goneAtMs } }) {
  * Renders a path as breadcrumbs.
  * @param {{ path: string, go: (path: string) => void }} props
  */
-export function Trail({ path, go }) {
+export function Breadcrumbs({ path, go }) {
   const names = path === '/' ? [] : path.slice(1).split('/');
   let at = '/';
   const link = (/** @type {string} */ target, /** @type {string} */ text) => html`
-    <a href=${urlOf(target)} onClick=${(/** @type {MouseEvent} */ event) => {
+    <a href=${toUrl(target)} onClick=${(/** @type {MouseEvent} */ event) => {
       if (event.ctrlKey || event.metaKey || event.shiftKey) return;
       event.preventDefault();
       go(target);
@@ -255,8 +256,8 @@ export function Trail({ path, go }) {
   /** @type {unknown[]} */
   const parts = [link('/', '/')];
   for (const name of names) {
-    at = below(at, name);
-    parts.push(link(at, nameOf(at)), at === path ? '' : '/');
+    at = joinPath(at, name);
+    parts.push(link(at, baseName(at)), at === path ? '' : '/');
   }
   return html`<span class="trail">${parts}</span>`;
 }

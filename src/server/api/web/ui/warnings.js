@@ -1,6 +1,6 @@
 /** @import { LiveStatus } from '../messages.ts' */
 /** @import { Link } from './stream.js' */
-import { clockTime, counted, grouped, span } from './format.js';
+import { formatCount, formatDuration, formatNumber, formatTimeAgo } from './format.js';
 
 /**
  * After this long without contact with the leader, the node is partitioned or the leader is down.
@@ -21,7 +21,7 @@ const quietMs = 1500;
  * @param {{ link: Link, now: LiveStatus | null, seen: number, wanted: number, nowMs: number, heardAtMs: number, resumed: Resumed | null, replaced: boolean, refused: string | null }} facts
  * @returns {Banner | null}
  */
-export function bannerOf({
+export function selectBanner({
   link,
   now,
   seen,
@@ -36,11 +36,11 @@ export function bannerOf({
     const next =
       link.nextTryMs === null
         ? 'Reconnecting.'
-        : `Reconnecting in ${span(link.nextTryMs - nowMs)}.`;
+        : `Reconnecting in ${formatDuration(link.nextTryMs - nowMs)}.`;
     const shown =
       seen === 0
         ? 'No data has been loaded yet.'
-        : `Showing revision ${grouped(seen)}, as of ${clockTime(nowMs - heardAtMs)}, ${span(nowMs - heardAtMs)} ago.`;
+        : `Showing revision ${formatNumber(seen)}, as of ${formatTimeAgo(nowMs - heardAtMs)}, ${formatDuration(nowMs - heardAtMs)} ago.`;
     return {
       tone: 'bad',
       title: 'No connection to this node.',
@@ -50,22 +50,22 @@ export function bannerOf({
   }
   if (now === null) return null;
   return (
-    ofLife(now) ??
-    ofLeader(now) ??
+    lifecycleBanner(now) ??
+    leaderBanner(now) ??
     (wanted > 0
       ? {
           tone: 'warn',
           title: 'This node is behind the data on this page.',
-          detail: `The node is at revision ${grouped(now.revision)}, and the page at ${grouped(wanted)}. Updates resume when the node catches up.`,
+          detail: `The node is at revision ${formatNumber(now.revision)}, and the page at ${formatNumber(wanted)}. Updates resume when the node catches up.`,
         }
       : null) ??
     (refused === null ? null : { tone: 'warn', title: refused, detail: '' }) ??
-    ofResuming(resumed, replaced)
+    resumeBanner(resumed, replaced)
   );
 }
 
 /** @param {LiveStatus} now @returns {Banner | null} */
-function ofLife({ serves, life }) {
+function lifecycleBanner({ serves, life }) {
   if (!serves) {
     return {
       tone: 'bad',
@@ -85,19 +85,19 @@ function ofLife({ serves, life }) {
 }
 
 /** @param {LiveStatus} now @returns {Banner | null} */
-function ofLeader({ leader, role, ageMs, heard, voters }) {
-  const hears = `This node can reach ${heard} of ${counted(voters, 'voter')}, including itself.`;
+function leaderBanner({ leader, role, ageMs, heard, voters }) {
+  const reachability = `This node can reach ${heard} of ${formatCount(voters, 'voter')}, including itself.`;
   if (leader === null) {
     return heard * 2 > voters
       ? {
           tone: 'bad',
           title: 'No leader.',
-          detail: `${hears} Writes resume after the next election.`,
+          detail: `${reachability} Writes resume after the next election.`,
         }
       : {
           tone: 'bad',
           title: 'No leader: this node is partitioned, or a majority is down.',
-          detail: `${hears} Its data may be stale, and it cannot accept writes.`,
+          detail: `${reachability} Its data may be stale, and it cannot accept writes.`,
         };
   }
   if (ageMs === null) {
@@ -115,12 +115,12 @@ function ofLeader({ leader, role, ageMs, heard, voters }) {
   return {
     tone: 'bad',
     title: `${who}: it is partitioned, or other nodes are down.`,
-    detail: `No contact for ${span(ageMs)}. ${hears}`,
+    detail: `No contact for ${formatDuration(ageMs)}. ${reachability}`,
   };
 }
 
 /** @param {Resumed | null} resumed @param {boolean} replaced @returns {Banner | null} */
-function ofResuming(resumed, replaced) {
+function resumeBanner(resumed, replaced) {
   if (replaced) {
     return {
       tone: 'warn',
@@ -133,6 +133,6 @@ function ofResuming(resumed, replaced) {
   return {
     tone: 'good',
     title: 'Reconnected.',
-    detail: `Resumed from revision ${grouped(resumed.from)}; ${counted(count, 'change')} since then.`,
+    detail: `Resumed from revision ${formatNumber(resumed.from)}; ${formatCount(count, 'change')} since then.`,
   };
 }

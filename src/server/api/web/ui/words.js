@@ -2,7 +2,7 @@
 // docs/guides/data-model.md.
 
 /** @type {readonly (readonly [RegExp, string, string])[]} */
-const words = [
+const explanations = [
   [
     /^\/ctl$/,
     'cluster metadata',
@@ -112,8 +112,8 @@ const words = [
  * Returns a short and a long explanation of a path, or `null` if it has no special meaning.
  * @param {string} path
  */
-export function explained(path) {
-  for (const [pattern, brief, sentence] of words) {
+export function explainPath(path) {
+  for (const [pattern, brief, sentence] of explanations) {
     if (pattern.test(path)) return { brief, sentence };
   }
   return null;

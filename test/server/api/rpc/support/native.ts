@@ -209,7 +209,7 @@ export class NativeConversation {
   }
 
   /** Returns the replies received since the last call. */
-  news(): string[] {
+  takeReplies(): string[] {
     return this.replies.splice(0).map(describe);
   }
 }
