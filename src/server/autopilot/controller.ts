@@ -234,7 +234,7 @@ export class MembershipController {
     if (change.kind !== 'remove' || !voters.includes(change.id)) return;
     this.#deps.logger.error(
       { removed: change.id, voters: voters.length - 1, why },
-      'the cluster is smaller: attach a spare',
+      'a voter was removed without a replacement: attach a spare',
     );
   }
 

@@ -117,10 +117,12 @@ export class Applier {
    * is empty.
    */
   run(isLate: () => boolean): boolean {
-    assert(!this.#isFrozen, 'C2: no entry is applied to a diverged state');
+    assert(!this.#isFrozen, 'C2: entries must not be applied to a diverged state');
     let count = 0;
     while (this.pendingCount > 0) {
-      this.#apply(must(this.#queue.shift(), 'the queue has an entry while its count is positive'));
+      this.#apply(
+        must(this.#queue.shift(), 'the queue must have an entry while its count is positive'),
+      );
       if ((++count & 63) === 0) this.#evictOutrunHistory();
       // Check after every entry, since a single entry can take milliseconds.
       if (!isLate()) continue;
@@ -137,7 +139,7 @@ export class Applier {
   install(state: TreeState, meta: SnapshotMeta): void {
     assert(
       meta.index > this.#applied.index,
-      'an installed snapshot is newer than the applied state',
+      'an installed snapshot must be newer than the applied state',
     );
     this.#queue = new Ring(nextIndex(meta.index));
     this.#resetTo(state, meta);
@@ -157,18 +159,18 @@ export class Applier {
    * it. The log is not affected, so `meta` must lie within the entries that were already queued.
    */
   replace(state: TreeState, meta: SnapshotMeta): void {
-    assert(this.#isFrozen, 'C2: only a diverged state is replaced');
+    assert(this.#isFrozen, 'C2: only a diverged state may be replaced');
     assert(
       meta.index >= this.#applied.index,
-      'C2: the replacement is not older than the applied state',
+      'C2: the replacement must not be older than the applied state',
     );
-    assert(meta.index <= this.takenIndex, 'C2: the log continues from the replacement state');
+    assert(meta.index <= this.takenIndex, 'C2: the log must continue from the replacement state');
     while (this.#queue.first <= meta.index) this.#queue.shift();
     this.#resetTo(state, meta);
   }
 
   #resetTo(state: TreeState, meta: SnapshotMeta): void {
-    assert(state.appliedIndex === meta.index, 'the state of a snapshot matches its index');
+    assert(state.appliedIndex === meta.index, 'the state of a snapshot must match its index');
     this.#isFrozen = false;
     this.#state = state;
     this.#workRevision = state.revision;
@@ -201,7 +203,10 @@ export class Applier {
   }
 
   #apply(entry: Entry): void {
-    assert(entry.index === this.#applied.index + 1, 'R1: entries are applied one by one, in order');
+    assert(
+      entry.index === this.#applied.index + 1,
+      'R1: entries must be applied one by one, in order',
+    );
     const change = toChange(entry);
     const { state, reply, events } = apply(this.#state, change);
     if (state.revision > this.#state.revision && !isAppliedReport(change)) {

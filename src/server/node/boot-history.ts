@@ -112,7 +112,10 @@ export class BootHistory {
     const saved = this.#saving.then(async () => {
       const own = next ?? this.#own;
       try {
-        assert(heartbeats(own) >= heartbeats(this.#own), 'N6: the heartbeat count never decreases');
+        assert(
+          heartbeats(own) >= heartbeats(this.#own),
+          'N6: the heartbeat count must not decrease',
+        );
         await this.#store.save({ own, peers: new Map(this.#peers) });
         this.#own = own;
         return true;

@@ -90,6 +90,6 @@ class LazyPoint {
   get point(): DigestPoint {
     if (this.#state !== null) this.#point = toDigestPoint(this.#state);
     this.#state = null;
-    return must(this.#point, 'a lazy point has either its tree or its digest');
+    return must(this.#point, 'a lazy digest point must have either its tree or its digest');
   }
 }

@@ -317,7 +317,8 @@ export class Leases {
     const { applier, awakeMs, clusterTime } = this.#deps;
     const ends = new Map<LeaseId, number>();
     const [nowMs, time] = [awakeMs(), clusterTime()];
-    // The margin covers the time until the response is sent.
+    // The margin covers the time until the response. Without it, the response could report less than
+    // the full length, which clients interpret as a lease from an earlier epoch.
     const marginMs = this.#slackMs / 5;
     for (const id of ids) {
       const lease = this.#live(leadership, id);

@@ -84,7 +84,7 @@ export class Proposals {
     const before = boot * batchesPerBoot;
     assert(
       Number.isSafeInteger(before + batchesPerBoot),
-      'the batch numbers of this boot are safe integers',
+      'the batch numbers of this boot must be safe integers',
     );
     this.#batches = new Ring(before + 1);
   }
@@ -123,7 +123,7 @@ export class Proposals {
     proposedMs = 0,
     reserved = 0,
   ): void {
-    assert(!this.full, 'N3: proposals stay within their bound');
+    assert(!this.full, 'N3: pending proposals must not exceed their limit');
     const n = this.nextN;
     const pending = { n, bytes, waiter, reserved, proposedMs, deadlineMs, sentIn: null, batch: 0 };
     this.#pending.push(pending);

@@ -45,7 +45,7 @@ export class Reads {
   }
 
   add(waiter: ViewWaiter, deadlineMs: number): void {
-    assert(!this.full, 'N3: reads stay within their bound');
+    assert(!this.full, 'N3: pending reads must not exceed their limit');
     this.#count++;
     this.#waiting.push({ waiter, deadlineMs });
   }

@@ -21,7 +21,7 @@ export const unavailableError = (reason: 'stopped' | 'quorum' | 'empty'): Cluste
 const noLeaderReasons = {
   quorum: 'No quorum: this node found no leader with a majority',
   empty:
-    'This node has no cluster data yet: it has just joined, or is waiting for something that its log explains',
+    'This node has no cluster data yet: it has just joined, or is waiting for a reason given in its log output',
 } as const;
 
 /** Creates the error for a node whose state has diverged. The client should use another node. */

@@ -123,7 +123,10 @@ export class SnapshotReceiver {
    * installed.
    */
   take(): Input | null {
-    assert(!this.#isStepped, 'a snapshot is settled in the iteration that stepped it');
+    assert(
+      !this.#isStepped,
+      'the previous snapshot must be settled before another is passed to the core',
+    );
     const input = this.#input;
     this.#input = null;
     this.#isStepped = input !== null;
@@ -133,10 +136,13 @@ export class SnapshotReceiver {
   /** Returns the received snapshot, which the core has decided to install at `index`. */
   install(index: LogIndex): ReceivedSnapshot {
     const received = this.#received;
-    assert(received !== null && this.#isStepped, 'the core installs only a received snapshot');
+    assert(
+      received !== null && this.#isStepped,
+      'the core must only install a snapshot that was received',
+    );
     assert(
       received.meta.index === index,
-      'the core installs the snapshot that was announced to it',
+      'the core must install the snapshot that was announced to it',
     );
     const { snapshotWriter, counters, logger } = this.#deps;
     snapshotWriter.installed();
@@ -318,7 +324,7 @@ export class SnapshotReceiver {
 
 /** Verifies that the decoded state has the index and term that the sender announced. */
 function verifyPosition(state: TreeState, meta: SnapshotMeta): void {
-  assert(meta.index > 0, 'a snapshot has a positive index');
+  assert(meta.index > 0, 'a snapshot must have a positive index');
   if (state.appliedIndex === meta.index && state.appliedTerm === meta.term) return;
   throw new ClusterError(
     'ERR_DISK_CORRUPT',

@@ -81,7 +81,10 @@ export class StartupConfirmation {
    */
   tryActivate(nowMs: number, isEligible: boolean, peers: readonly NodeId[]): boolean {
     const phase = this.#phase;
-    assert(phase.kind === 'waiting', 'N5: only a node that waits for confirmation becomes active');
+    assert(
+      phase.kind === 'waiting',
+      'N5: only a node that is waiting for confirmation may become active',
+    );
     if (!isEligible) {
       phase.quorumAtMs = null;
       return false;

@@ -114,13 +114,13 @@ export class Links implements PeerLinks {
   };
 
   start(events: PeerEvents): void {
-    assert(this.#events === null, 'links are started once');
+    assert(this.#events === null, 'links must be started only once');
     this.#events = events;
     this.#scheduleHeartbeat();
   }
 
   setPeers(addresses: ReadonlyMap<NodeId, string>): void {
-    assert(this.#events !== null, 'links are started before they are given peers');
+    assert(this.#events !== null, 'links must be started before they are given peers');
     if (this.#stopped !== null) return;
     const { nodeId } = this.#deps;
     const before = this.#peers;
@@ -182,7 +182,7 @@ export class Links implements PeerLinks {
       ...this.#sharedEvents,
       up: (link) => {
         const hello = link.peer;
-        assert(hello !== null, 'an established link has the hello of its peer');
+        assert(hello !== null, 'an established link must have the hello of its peer');
         // The peer has opened a new link, so its previous one is obsolete.
         this.#inboundByPeer
           .get(hello.nodeId)
@@ -350,7 +350,7 @@ export class Links implements PeerLinks {
         ...this.#sharedEvents,
         up: (link) => {
           const peer = link.peer?.nodeId;
-          assert(peer !== undefined, 'an established link has the hello of its peer');
+          assert(peer !== undefined, 'an established link must have the hello of its peer');
           this.#outboundByPeer.set(peer, link);
           this.#onUp(peer, link);
         },
@@ -423,7 +423,7 @@ export class Links implements PeerLinks {
     this.#framesReceived++;
     this.#bytesReceived += bytes.length;
     const boot = link.peer?.boot;
-    assert(boot !== undefined, 'frames arrive only after the hello');
+    assert(boot !== undefined, 'frames must not arrive before the hello');
     let frame: PeerFrame;
     try {
       frame = decodePeerFrame(bytes);

@@ -116,7 +116,7 @@ export class PeerLink implements Link {
   }
 
   send(bytes: Uint8Array): void {
-    assert(this.isUp, 'frames are sent on a link that is up');
+    assert(this.isUp, 'frames must only be sent on an established link');
     this.#deps.wire.send(bytes);
   }
 
@@ -198,7 +198,7 @@ export class PeerLink implements Link {
   }
 
   closed(code: number, theirReason: string): void {
-    assert(!this.#closed, 'a link closes once');
+    assert(!this.#closed, 'a link must close only once');
     this.#closed = true;
     this.#deadline.cancel();
     const isTheirs = this.#reason === null && code === closeCodes.refused;
@@ -243,7 +243,7 @@ export class PeerLink implements Link {
 
   #proof({ make }: SecretProver, by: keyof Hellos): Uint8Array {
     const [mine, theirs] = [this.#mine, this.#theirs];
-    assert(mine !== null && theirs !== null, 'proofs come after both hellos');
+    assert(mine !== null && theirs !== null, 'proofs must not be exchanged before both hellos');
     return make(
       by,
       this.dialled ? { dialler: mine, listener: theirs } : { dialler: theirs, listener: mine },

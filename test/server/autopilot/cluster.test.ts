@@ -27,7 +27,7 @@ test('removes an unresponsive voter, empties its slot, deletes its files, and no
   expect(cluster.body('A', '/ctl/node/CCCCCCCCCCCCCCCC/addr')).toBe(null);
   expect((await cluster.write('B', '/x', '1')).value?.kind).toBe('applied');
   const alarms = 'AB'.split('').flatMap((letter) => cluster.life(letter).logged);
-  expect(alarms.some((line) => line.startsWith('error the cluster is smaller'))).toBe(true);
+  expect(alarms.some((line) => line.startsWith('error a voter was removed'))).toBe(true);
   cluster.board.heal();
   await cluster.until(() => cluster.life('C').toldRemovedBy.length > 0, 'C is notified');
   await cluster.run(2000);

@@ -32,7 +32,7 @@ class LoopHarness {
   readonly clock = new FakeClock();
   readonly journal: string[] = [];
   /** The outputs that the next calls of `take` return. */
-  readonly wishes: Output[] = [];
+  readonly outputs: Output[] = [];
   readonly failures: unknown[] = [];
   readonly saves: { resolve: () => void; reject: (error: Error) => void }[] = [];
   readonly reads = new Reads(10);
@@ -51,7 +51,7 @@ class LoopHarness {
       core: {
         role: 'leader',
         step: (input: Input) => note(`step ${nameOf(input)}`),
-        take: () => this.wishes.shift() ?? null,
+        take: () => this.outputs.shift() ?? null,
       },
       log: {
         save: (batch: Persist) => {
@@ -118,7 +118,7 @@ const nameOf = (input: Input): string => {
 
 test('an iteration steps inputs, submits writes, ticks, sends, saves, applies, reports the save and acknowledges, in that order', async () => {
   const harness = new LoopHarness();
-  harness.wishes.push(outputWith({ persist: persist(5) }));
+  harness.outputs.push(outputWith({ persist: persist(5) }));
   harness.loop.tick();
   harness.read(1);
   harness.read(2);
@@ -130,7 +130,7 @@ test('an iteration steps inputs, submits writes, ticks, sends, saves, applies, r
 
 test('N1: the core receives no input between the start of a save and the report that it is durable', async () => {
   const harness = new LoopHarness();
-  harness.wishes.push(outputWith({ persist: persist(5) }));
+  harness.outputs.push(outputWith({ persist: persist(5) }));
   harness.read(1);
   await harness.seen();
   harness.read(2);
@@ -152,7 +152,7 @@ test('N1: the core receives no input between the start of a save and the report 
 
 test('output that the core produces when a save is reported as durable is handled in the same iteration', async () => {
   const harness = new LoopHarness();
-  harness.wishes.push(outputWith({ persist: persist(5) }), outputWith({ persist: persist(6) }));
+  harness.outputs.push(outputWith({ persist: persist(5) }), outputWith({ persist: persist(6) }));
   harness.read(1);
   await harness.seen();
   harness.saves[0]?.resolve();
@@ -164,7 +164,7 @@ test('output that the core produces when a save is reported as durable is handle
 
 test('sends acknowledgements immediately if there is nothing to save', async () => {
   const harness = new LoopHarness();
-  harness.wishes.push(outputWith({}));
+  harness.outputs.push(outputWith({}));
   harness.read(1);
   expect(await harness.seen()).toEqual([
     'begin',
@@ -188,7 +188,7 @@ test('after a stall, many ticks collapse into one that follows the queued messag
 
 test('a wake-up during a save causes another iteration without a tick', async () => {
   const harness = new LoopHarness();
-  harness.wishes.push(outputWith({ persist: persist(5) }));
+  harness.outputs.push(outputWith({ persist: persist(5) }));
   harness.read(1);
   await harness.seen();
   harness.loop.wake();
@@ -210,7 +210,7 @@ test('applies a backlog over several iterations, yielding in between', async () 
 
 test('a failed save is fatal: nothing is reported or acknowledged, and the loop stops', async () => {
   const harness = new LoopHarness();
-  harness.wishes.push(outputWith({ persist: persist(5) }));
+  harness.outputs.push(outputWith({ persist: persist(5) }));
   harness.read(1);
   await harness.seen();
   const refused = new Error('the disk refused');
@@ -224,7 +224,7 @@ test('a failed save is fatal: nothing is reported or acknowledged, and the loop 
 
 test('reports a violated invariant once, even if the running save then fails', async () => {
   const harness = new LoopHarness();
-  harness.wishes.push(outputWith({ persist: persist(5) }));
+  harness.outputs.push(outputWith({ persist: persist(5) }));
   const broken = new Error('an invariant is broken');
   harness.applies = () => {
     throw broken;
@@ -246,7 +246,7 @@ test('reports a violated invariant once, even if the running save then fails', a
 
 test('stop waits for the running iteration and starts no other', async () => {
   const harness = new LoopHarness();
-  harness.wishes.push(outputWith({ persist: persist(5) }), outputWith({}));
+  harness.outputs.push(outputWith({ persist: persist(5) }), outputWith({}));
   harness.read(1);
   await harness.seen();
   harness.read(2);
@@ -269,7 +269,7 @@ test('applies entries that follow a snapshot only after the snapshot is installe
   harness.reads.add({ ready: () => harness.journal.push('read'), failed: () => {} }, 1000);
   const reads = [{ ref: harness.reads.startBarrier(), index: logIndex(10) }];
   const batch = persist(11, { snapshot: metaAt(10, 1) });
-  harness.wishes.push(outputWith({ persist: batch, committed: entriesOf(1), reads }));
+  harness.outputs.push(outputWith({ persist: batch, committed: entriesOf(1), reads }));
   harness.loop.wake();
   expect(await harness.seen()).toEqual(['begin', 'submit', 'send', 'save 11', 'apply']);
   harness.saves[0]?.resolve();
@@ -280,7 +280,7 @@ test('applies entries that follow a snapshot only after the snapshot is installe
 test('sends a small batch after writing it but before the sync, and a large batch first', async () => {
   const appending = async (count: number): Promise<string[]> => {
     const harness = new LoopHarness();
-    harness.wishes.push(outputWith({ persist: persist(count, { entries: entriesOf(count) }) }));
+    harness.outputs.push(outputWith({ persist: persist(count, { entries: entriesOf(count) }) }));
     harness.loop.wake();
     return (await harness.seen()).slice(2);
   };
@@ -291,7 +291,7 @@ test('sends a small batch after writing it but before the sync, and a large batc
 test('applies a few committed entries before sending the commit index, but many entries after sending it', async () => {
   const committing = async (count: number): Promise<string[]> => {
     const harness = new LoopHarness();
-    harness.wishes.push(outputWith({ committed: entriesOf(count) }));
+    harness.outputs.push(outputWith({ committed: entriesOf(count) }));
     harness.loop.wake();
     return (await harness.seen()).filter((what) => what === 'apply' || what === 'send').slice(0, 2);
   };
