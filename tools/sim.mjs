@@ -16,7 +16,7 @@ const usage = `usage: npm run sim -- [options]
   --runs N       number of runs (default 200)
   --minutes M    run for this many minutes instead
   --from N       the first seed; "random" picks one and prints it (default 1)
-  --old-copies   roll machines back to older copies of their data directories
+  --old-copies   roll machines back to outdated copies of their data directories
   --replicas     add replicas to every run (default: every fourth run)
   --backup       take a backup, lose all machines, and restore each cluster from it
   --resume       continue the last --resume batch and add to its counts

@@ -69,7 +69,7 @@ export function votersInNewestLog(machines: readonly Machine[]): (readonly NodeI
 }
 
 /**
- * Returns true if every known voter is absent or runs on an older copy of its data directory. No
+ * Returns true if every known voter is absent or runs on an outdated copy of its data directory. No
  * node can then tell what they lost, so an operator must decide.
  */
 export function areOnlyCopies(core: readonly Machine[]): boolean {

@@ -376,7 +376,7 @@ export class SimCluster {
   }
 
   /**
-   * Replaces the data directory of a stopped machine with an older copy of its own or another
+   * Replaces the data directory of a stopped machine with an outdated copy of its own or another
    * machine's.
    */
   putBack(machine: Machine, { disk, known }: OldCopy): void {

@@ -94,7 +94,7 @@ export type Plan = {
 
 /** Optional features of a run. */
 export type PlanFeatures = {
-  /** Rolls machines back to older copies of their data directories. */
+  /** Rolls machines back to outdated copies of their data directories. */
   readonly oldCopies?: boolean;
   /** Loses all machines and restores the cluster from a backup. */
   readonly backup?: boolean;

@@ -33,7 +33,7 @@ const clockMs = 1_798_034_707_000 + 120_000;
 
 async function openPage(place: string, options: Parameters<Chromium['page']>[0] = null) {
   const host = { ...quietHost(), clockMs: () => clockMs };
-  const { recordSuccess: served, at } = await openWeb({ host });
+  const { served, at } = await openWeb({ host });
   register(served.node);
   const page = await chromium.page(options);
   await page.goto(at + place);

@@ -30,7 +30,7 @@ function withMembers(node: FakeNode): void {
 
 /** Starts a node with sample files, and opens its web view at `urlPath`. */
 async function openPage(urlPath = '/', options: Parameters<Chromium['page']>[0] = null) {
-  const { recordSuccess: served, at } = await openWeb();
+  const { served, at } = await openWeb();
   withMembers(served.node);
   served.node.set('/svc/web/1', '10.0.0.1:80');
   served.node.set('/svc/web/2', '10.0.0.2:80');
@@ -39,7 +39,7 @@ async function openPage(urlPath = '/', options: Parameters<Chromium['page']>[0] 
   const page = await chromium.page(options);
   await page.goto(at + urlPath);
   await page.waitForSelector(item('/svc'));
-  return { node: served.node, recordSuccess: served, page, at };
+  return { node: served.node, served, page, at };
 }
 
 const textAt = (page: Page, selector: string) => page.locator(selector).first().textContent();
@@ -241,7 +241,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('requires the secret if one is set, and then shows live updates', async () => {
-    const { recordSuccess: served, at } = await openWeb({ secrets: { rw: 'w:1', ro: 'r' } });
+    const { served, at } = await openWeb({ secrets: { rw: 'w:1', ro: 'r' } });
     served.node.set('/hidden', 'x');
     const stranger = await chromium.page();
     // Headless Chromium cannot prompt for credentials, so the navigation fails.
@@ -278,7 +278,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   test('the cluster page shows members, the leader, the timeline, three charts and alarms with their next command', async () => {
     const alarms = new Alarms();
     const host = { ...quietHost(), alarms, backup: () => ({ newestMs: 1000, behindMs: 0 }) };
-    const { recordSuccess: served, at } = await openWeb({ host });
+    const { served, at } = await openWeb({ host });
     const { node } = served;
     withMembers(node);
     node.set('/ctl/cal/0', node.id);

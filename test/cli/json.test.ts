@@ -16,7 +16,7 @@ beforeEach(async () => {
 async function run(words: string[], input: string | Uint8Array = '') {
   const terminal = new FakeTerminal(input, { DOOZER_URI: `doozer:?ca=${server.address}` });
   const status = await doozer(words, terminal);
-  return { status, printed: values(terminal.output), fail: values(terminal.errors) };
+  return { status, printed: values(terminal.output), errors: values(terminal.errors) };
 }
 
 const values = (text: string): unknown[] =>
@@ -26,7 +26,7 @@ const values = (text: string): unknown[] =>
     .slice(0, -1)
     .map((line) => JSON.parse(line) as unknown);
 
-const done = (...printed: unknown[]) => ({ status: 0, printed, fail: [] });
+const done = (...printed: unknown[]) => ({ status: 0, printed, errors: [] });
 
 describe('with -json', () => {
   it('prints revisions and ids as JSON', async () => {
@@ -187,21 +187,21 @@ describe('with -json', () => {
     cluster.set('/a', 'x');
     cluster.set('/d/a', 'x');
     const said = await run(words);
-    expect(said.fail).toEqual([wrong]);
-    expect(said.status).toBe(said.fail.map((line) => (line as { status: number }).status)[0]);
+    expect(said.errors).toEqual([wrong]);
+    expect(said.status).toBe(said.errors.map((line) => (line as { status: number }).status)[0]);
   });
 
   it('includes the oldest available revision in a TOO_LATE error', async () => {
     for (let i = 0; i < 5; i++) cluster.set('/a', 'x');
     cluster.oldest = 3;
-    const { fail: wrong } = await run(['-json', '-r', '1', 'watch', '/**']);
-    expect(wrong).toMatchObject([{ error: 'TOO_LATE', oldestRevision: 3 }]);
+    const { errors } = await run(['-json', '-r', '1', 'watch', '/**']);
+    expect(errors).toMatchObject([{ error: 'TOO_LATE', oldestRevision: 3 }]);
   });
 
   it('reports the effect "unknown" for a write with an unknown outcome', async () => {
     server.node.refuse = ({ kind }) => (kind === 'set' ? 'ERR_REQUEST_NUMBER' : null);
-    const { fail: wrong } = await run(['-json', 'add', '/a'], 'x');
-    expect(wrong).toMatchObject([{ error: 'OTHER', effect: 'unknown' }]);
+    const { errors } = await run(['-json', 'add', '/a'], 'x');
+    expect(errors).toMatchObject([{ error: 'OTHER', effect: 'unknown' }]);
   });
 });
 

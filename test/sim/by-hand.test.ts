@@ -1,4 +1,4 @@
-// Scripted clusters in which machines are rolled back to older copies of their data directories.
+// Scripted clusters in which machines are rolled back to outdated copies of their data directories.
 import { expect, test } from 'vitest';
 import { ScriptedCluster } from './by-hand.ts';
 

@@ -1,4 +1,4 @@
-// Tests members that are rolled back to an older copy of their data directory.
+// Tests members that are rolled back to an outdated copy of their data directory.
 import { describe, expect, test, vi } from 'vitest';
 import type { NodeId } from '../../src/base/index.ts';
 import type { OldCopy } from '../../src/sim/cluster.ts';
@@ -26,7 +26,7 @@ function restartOnCopy(script: ScriptedCluster, name: string, copy: OldCopy) {
 const votesUnderNewId = (script: ScriptedCluster, name: string, id: NodeId) =>
   script.votes(name) && script.id(name) !== id;
 
-describe('a voter on an older copy of its data directory', () => {
+describe('a voter on an outdated copy of its data directory', () => {
   test('rejoins under a new id and counts towards the quorum', async () => {
     const script = await ScriptedCluster.of(3);
     const copy = await copyAndRestart(script, 'C');

@@ -125,12 +125,12 @@ export class RollbackDetector {
     if (report !== null && newest !== undefined) {
       if (report.yours !== null && lacksStart(this.#history.own, report.yours)) {
         this.#markOlderCopy(
-          'this data directory is an older copy: the node has run since the copy was made',
+          'this data directory is an outdated copy: the node has run since the copy was made',
         );
       }
       if (this.#hasForgottenVoters(report)) {
         this.#markOlderCopy(
-          'this data directory is an older copy: the node has added other voters since the copy was made',
+          'this data directory is an outdated copy: the node has added other voters since the copy was made',
         );
       }
       const known = this.#history.peers.get(peer);
@@ -138,16 +138,16 @@ export class RollbackDetector {
       // arrived first on another link.
       if (known !== undefined && newest.nonce !== known.nonce && lacksStart(report.own, known)) {
         this.#olderPeers.set(peer, false);
-        return `data directory: node ${peer} runs on an older copy, which lacks its start ${known.boot}`;
+        return `data directory: node ${peer} runs on an outdated copy, which lacks its start ${known.boot}`;
       }
     }
-    if (this.isOlderCopy) return 'data directory: this node runs on an older copy';
+    if (this.isOlderCopy) return 'data directory: this node runs on an outdated copy';
     if (isElsewhere) return `data directory: a duplicate of node ${peer} is already connected`;
     if (report?.isElsewhere === true) {
       this.#confirmation.revoke(peer);
       return 'data directory: a duplicate of this node is already connected to the peer';
     }
-    if (report?.isOlderCopy === true) return `data directory: node ${peer} runs on an older copy`;
+    if (report?.isOlderCopy === true) return `data directory: node ${peer} runs on an outdated copy`;
     this.#confirmation.confirm(peer);
     this.#olderPeers.delete(peer);
     if (newest !== undefined) {

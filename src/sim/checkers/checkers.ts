@@ -39,7 +39,7 @@ export type CheckersDeps = {
   readonly minVoters: number;
   /** Whether an operator requested fewer voters at any time during the run. */
   readonly operatorShrinks: () => boolean;
-  /** Whether this node was ever rolled back to an older copy of its data directory. */
+  /** Whether this node was ever rolled back to an outdated copy of its data directory. */
   readonly wasCopied: (node: NodeId) => boolean;
   /** Whether this node was reachable by its peers throughout the run. */
   readonly isAlwaysReachable: (node: NodeId) => boolean;
@@ -212,7 +212,7 @@ export class Checkers implements Omit<Witness, 'met'> {
   }
 
   /**
-   * Records that an older copy of the data directory of `id` exists and may request to join. `log`
+   * Records that an outdated copy of the data directory of `id` exists and may request to join. `log`
    * is `null` if the copy exists alongside the original instead of replacing it.
    */
   putBack(id: NodeId, log: LogCopy | null): void {

@@ -11,7 +11,7 @@ export type MembershipRules = {
   /** Whether an operator requested a smaller cluster. */
   readonly operatorShrinks: () => boolean;
   /**
-   * Whether the node was rolled back to an older copy of its data directory. It then requests its
+   * Whether the node was rolled back to an outdated copy of its data directory. It then requests its
    * own removal.
    */
   readonly wasCopied: (id: NodeId) => boolean;

@@ -31,7 +31,7 @@ type DuplicateNode = {
 };
 
 /**
- * Checks the rule `oldCopy`: a node on an older copy of its data directory does not participate if
+ * Checks the rule `oldCopy`: a node on an outdated copy of its data directory does not participate if
  * a peer that it met can detect the rollback and the others have a quorum without it.
  *
  * If no peer can detect it, or only copies remain, acknowledged data may be lost permanently. From
@@ -45,7 +45,7 @@ export class RollbackChecker implements Witness {
   readonly #checkers: Checkers;
   readonly #starts: StartHistory;
   readonly #now: () => number;
-  /** Nodes that have ever run on an older copy. */
+  /** Nodes that have ever run on an outdated copy. */
   readonly #copied = new Set<NodeId>();
   readonly #instances = new Set<InstanceId>();
   /** When each node last reported that its log may have lost entries. */
@@ -144,7 +144,7 @@ export class RollbackChecker implements Witness {
     if (detector !== null && !isNeeded) {
       throw new Violation(
         'oldCopy',
-        `${node} participates on an older copy of its data directory, although it met ${detector}, which knows of a later state, and the others have a quorum without it`,
+        `${node} participates on an outdated copy of its data directory, although it met ${detector}, which knows of a later state, and the others have a quorum without it`,
       );
     }
     if (detector !== null && !isDuplicate && this.#checkers.isCommittedHeld(node)) return;
@@ -189,7 +189,7 @@ export class RollbackChecker implements Witness {
     if (status === null || view === null) return false;
     const before = this.#homes.get(node);
     if (before !== undefined) {
-      // The previous machine now holds the older copy.
+      // The previous machine now holds the outdated copy.
       this.#starts.movedFrom(before, node);
       this.#duplicates.set(before, { id: node, log: log.copy(), status: null, view: null });
     }

@@ -8,7 +8,7 @@ type PeerContact = { readonly start: InstanceId; readonly sinceMs: number; until
 
 type PeerContacts = ReadonlyMap<NodeId, Readonly<PeerContact>>;
 
-/** A node on an older copy of its data directory that has not yet participated. */
+/** A node on an outdated copy of its data directory that has not yet participated. */
 type OlderCopy = {
   readonly id: NodeId;
   readonly copiedMs: number;
@@ -111,7 +111,7 @@ export class StartHistory {
     this.#ended.add(instanceId);
   }
 
-  /** Returns true if the instance runs on an older copy and has not participated. */
+  /** Returns true if the instance runs on an outdated copy and has not participated. */
   isOlder(instanceId: InstanceId): boolean {
     return this.#older.get(instanceId.on)?.start?.life === instanceId;
   }

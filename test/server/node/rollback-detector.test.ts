@@ -53,7 +53,7 @@ test('tells a node on an outdated data directory whether the original node is st
   const isElsewhere = () => decodeStartsReport(starts.report(peer, false)).isElsewhere;
   expect(greet(starts, peer, 'M')).toBe(null);
   starts.acceptsFrames(peer);
-  expect(greet(starts, peer, 'N')).toContain('older copy');
+  expect(greet(starts, peer, 'N')).toContain('outdated copy');
   expect(isElsewhere()).toBe(false);
   starts.acceptsFrames(peer);
   expect(isElsewhere()).toBe(true);

@@ -13,7 +13,7 @@ import {
 } from '../rpc/support/hidden.ts';
 
 async function openWorld() {
-  const { recordSuccess: served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   await served.listener.start();
   onTestFinished(() => served.listener.stop());
   served.node.found(3);

@@ -7,7 +7,7 @@ async function open() {
   served.node.found(2);
   const transact = (transaction: unknown) =>
     sendRequest(served, 'POST /v1/transaction', { body: JSON.stringify(transaction) });
-  return { recordSuccess: served, transact };
+  return { served, transact };
 }
 
 test('supports every compare and operation of doozer txn', async () => {
@@ -56,7 +56,7 @@ test('supports every compare and operation of doozer txn', async () => {
 });
 
 test('rejects an invalid transaction, names the invalid field and writes nothing', async () => {
-  const { recordSuccess: served, transact } = await open();
+  const { served, transact } = await open();
   const wrong = async (transaction: unknown) => {
     const { json, status } = await transact(transaction);
     expect(status).toBe(400);

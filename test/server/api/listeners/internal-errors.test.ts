@@ -50,7 +50,7 @@ test.each(['/metrics', '/readyz'])('%s responds with 500 after an exception', as
 });
 
 test('a page responds with 500 after an exception', async () => {
-  const { recordSuccess: served, at } = await openWeb({ rethrows: false });
+  const { served, at } = await openWeb({ rethrows: false });
   const spy = vi.spyOn(served.node, 'status').mockImplementation(boom);
   expect((await fetch(`${at}/?plain`)).status).toBe(500);
   spy.mockRestore();
@@ -58,7 +58,7 @@ test('a page responds with 500 after an exception', async () => {
 });
 
 test('an exception in one list of the web view does not affect the other lists', async () => {
-  const { recordSuccess: served, at } = await openWeb({ rethrows: false });
+  const { served, at } = await openWeb({ rethrows: false });
   vi.spyOn(ServiceList.prototype, 'update').mockImplementation(boom);
   const page = new StreamClient(`${at}/$live`);
   await page.until(() => page.socket.readyState === page.socket.OPEN);
@@ -72,7 +72,7 @@ test('an exception in one list of the web view does not affect the other lists',
 });
 
 test('an exception closes an event stream without failing the write that it was sending', async () => {
-  const { recordSuccess: served, at } = await openWeb({ rethrows: false });
+  const { served, at } = await openWeb({ rethrows: false });
   const stream = new StreamClient(`${at}/$events/`);
   await vi.waitFor(() => expect(served.node.watches.size).toBe(1), 10_000);
   vi.spyOn(served.node, 'serves').mockImplementationOnce(boom);

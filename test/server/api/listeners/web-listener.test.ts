@@ -3,7 +3,7 @@ import { escapeHtml } from '../../../../src/server/api/listeners/plain-page.ts';
 import { basic, openWeb } from './support/web.ts';
 
 test('the plain page shows the title, names, cluster, node, members and revision', async () => {
-  const { recordSuccess: served, at } = await openWeb();
+  const { served, at } = await openWeb();
   served.node.set('/svc/web/1', 'up');
   served.node.set('/top', 'x');
   const response = await fetch(`${at}/?plain`);
@@ -46,7 +46,7 @@ test('escapes paths and names', async () => {
 });
 
 test('truncates a directory at 1,000 names and says so', async () => {
-  const { recordSuccess: served, at } = await openWeb();
+  const { served, at } = await openWeb();
   for (let i = 0; i < 1001; i++) served.node.set(`/n/${i}`, '');
   const html = await (await fetch(`${at}/n/?plain`)).text();
   expect(html.match(/ bytes<\/td>/g)).toHaveLength(1000);
@@ -54,7 +54,7 @@ test('truncates a directory at 1,000 names and says so', async () => {
 });
 
 test('responds with 404 to other paths and 405 to other methods, and serves health checks', async () => {
-  const { recordSuccess: served, at } = await openWeb();
+  const { served, at } = await openWeb();
   const missing = await fetch(`${at}/a`);
   expect([missing.status, await missing.text()]).toEqual([404, '']);
   expect((await fetch(`${at}/`, { method: 'POST', body: 'x' })).status).toBe(405);
@@ -71,7 +71,7 @@ test('requires authentication if a secret is set, and accepts either secret', as
     { rw: 'w:1', ro: '' },
     { rw: 'w:1', ro: 'r' },
   ]) {
-    const { recordSuccess: served, at } = await openWeb({ secrets });
+    const { served, at } = await openWeb({ secrets });
     served.node.set('/hidden', 'x');
     const get = (password: string) => {
       return fetch(`${at}/?plain`, { headers: basic(password) });

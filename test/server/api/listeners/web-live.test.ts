@@ -18,7 +18,7 @@ const ticketFrom = async (at: string, headers: Record<string, string> = {}): Pro
 };
 
 test('survives a client that resets its connection during the delay after a wrong secret', async () => {
-  const { recordSuccess: served, web } = await openWeb({ secrets: { rw: 'secret', ro: '' } });
+  const { served, web } = await openWeb({ secrets: { rw: 'secret', ro: '' } });
   const judged = new Promise<void>((resolve) => {
     const judge = served.server.authenticate.bind(served.server);
     vi.spyOn(served.server, 'authenticate').mockImplementation((...secret) => {
@@ -92,7 +92,7 @@ test('only same-origin pages may open a stream', async () => {
 });
 
 test('with a secret set, a stream requires the secret or a single-use ticket', async () => {
-  const { recordSuccess: served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   expect((await fetch(`${at}/$ticket`)).status).toBe(401);
   expect((await fetch(`${at}/$web/main.js`)).status).toBe(401);
   expect(await new StreamClient(`${at}/$live`).outcome()).toBe(401);
@@ -106,7 +106,7 @@ test('with a secret set, a stream requires the secret or a single-use ticket', a
 });
 
 test('shows each page only what its secret may read, and closes it when the permissions change', async () => {
-  const { recordSuccess: served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   const { node } = served;
   node.found(3);
   node.set('/open/a', '1');
@@ -145,7 +145,7 @@ test('shows each page only what its secret may read, and closes it when the perm
 });
 
 test('shows only the services that the secret may read', async () => {
-  const { recordSuccess: served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   const { node } = served;
   node.found(3);
   for (const name of ['api', 'web', 'zoo']) {
@@ -180,7 +180,7 @@ test('expires tickets after ten seconds, and evicts the oldest at the limit', as
 });
 
 test('a stream sends open lists and their changes, and is read-only', async () => {
-  const { recordSuccess: served, at } = await openWeb();
+  const { served, at } = await openWeb();
   served.node.set('/a', '1');
   const page = new StreamClient(`${at}/$live`);
   await page.outcome();
@@ -206,7 +206,7 @@ test('closes all streams when the node stops', async () => {
 });
 
 test("sends a legacy dashboard the files and then each change, in doozerd's frame format", async () => {
-  const { recordSuccess: served, at } = await openWeb();
+  const { served, at } = await openWeb();
   served.node.set('/svc/web/1', 'up');
   served.node.set('/other', 'x');
   const dashboard = new StreamClient(`${at}/$events/svc/`);
@@ -234,7 +234,7 @@ test("sends a legacy dashboard the files and then each change, in doozerd's fram
 });
 
 test('sends no-op events to a legacy dashboard of the root directory, and rejects an invalid directory', async () => {
-  const { recordSuccess: served, at } = await openWeb();
+  const { served, at } = await openWeb();
   const dashboard = new StreamClient(`${at}/$events/`);
   await dashboard.outcome();
   await until(() => served.node.watches.size === 1);

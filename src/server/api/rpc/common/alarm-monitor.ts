@@ -201,7 +201,7 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
     ...(isOlderCopy
       ? createCondition(
           'older-copy',
-          "this node's data directory is an older copy: the node does not participate until it has a new id",
+          "this node's data directory is an outdated copy: the node does not participate until it has a new id",
           'no action is needed if this clears within a minute; otherwise start the missing voters, and see docs/operations/troubleshooting.md, "An outdated data directory"',
         )
       : []),

@@ -7,7 +7,7 @@ import { realClock, ServedNode, type ServedNodeOptions } from './served.ts';
 /** Starts a web listener for a fake node on a free port, and stops it when the test ends. */
 export async function openWeb(
   options: ServedNodeOptions = {},
-): Promise<{ recordSuccess: ServedNode; web: WebListener; at: string }> {
+): Promise<{ served: ServedNode; web: WebListener; at: string }> {
   const served = new ServedNode(options);
   const web = new WebListener({
     address: '127.0.0.1:0',
@@ -19,7 +19,7 @@ export async function openWeb(
   });
   await web.start();
   onTestFinished(() => web.stop());
-  return { recordSuccess: served, web, at: `http://${web.address()}` };
+  return { served, web, at: `http://${web.address()}` };
 }
 
 export const basic = (password: string): { authorization: string } => ({
