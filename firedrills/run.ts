@@ -39,7 +39,7 @@ const names = readdirSync(directory, { withFileTypes: true })
  * Excluded from `all` because they take minutes. Two of them also measure memory and time, and need
  * an idle machine.
  */
-const onlyByName: ReadonlySet<string> = new Set([
+const excludedFromAll: ReadonlySet<string> = new Set([
   'embedded',
   'hostile',
   'immortal',
@@ -161,7 +161,7 @@ function printTable(): void {
     String(row.faults),
     String(row.unknown),
     String(row.violations),
-    `${row.longestSilenceMs} ms`,
+    `${row.longestOutageMs} ms`,
   ]);
   process.stdout.write('\n');
   for (const line of [head, ...lines]) {
@@ -174,8 +174,8 @@ async function main(selected: string, argv: readonly string[]): Promise<number> 
   const startMs = nowMs();
   const results: Record<DrillResult, number> = { ok: 0, failed: 0, skipped: 0 };
   if (selected === 'all') {
-    const apart = new Set([...onlyByName, longest, ...exclusive]);
-    const left = [longest, ...names.filter((name) => !apart.has(name))];
+    const scheduledSeparately = new Set([...excludedFromAll, longest, ...exclusive]);
+    const left = [longest, ...names.filter((name) => !scheduledSeparately.has(name))];
     const oneByOne = async () => {
       for (let name = left.shift(); name !== undefined; name = left.shift()) {
         results[await runInChild(name, argv)]++;

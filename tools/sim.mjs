@@ -174,7 +174,7 @@ async function runMany() {
 }
 
 function report(sim, state) {
-  const blind = options['no-floors'] ? [] : sim.blindSpots(state.counts, state.runs, wanted);
+  const blind = options['no-floors'] ? [] : sim.findCoverageGaps(state.counts, state.runs, wanted);
   const perSecond = state.runs / state.seconds;
   if (options.json) {
     console.log(JSON.stringify({ ...state, perSecond, blind }));

@@ -5,13 +5,13 @@ import type { Prng } from '../../src/base/index.ts';
 /** The layout of a segment and of the state file; see docs/internals/wal-format.md. */
 const ringFrom = 4096;
 const ringSlotBytes = 512;
-const ringEnds = 12_288;
-const recordHead = 40;
+const ringEnd = 12_288;
+const recordHeaderBytes = 40;
 const commitKind = 4;
 const stateSlotBytes = 4096;
-const envelopeHead = 24;
+const envelopeHeaderBytes = 24;
 /** The bytes from this offset to the end of the envelope header are unused and have no checksum. */
-const unguardedFrom = 20;
+const uncheckedOffset = 20;
 
 export type BitFlip = { readonly file: string; readonly byte: number; readonly bit: number };
 
@@ -45,9 +45,9 @@ export function completeRecords(bytes: Buffer): { from: number; bytes: number }[
   const last = lastSync(bytes);
   const records: { from: number; bytes: number }[] = [];
   let complete = 0;
-  for (let at = ringEnds; at + recordHead <= bytes.length; ) {
+  for (let at = ringEnd; at + recordHeaderBytes <= bytes.length; ) {
     const kind = bytes.readUInt8(at + 12);
-    const length = recordHead + bytes.readUInt32LE(at + 8);
+    const length = recordHeaderBytes + bytes.readUInt32LE(at + 8);
     if (kind < 1 || kind > commitKind || at + length > bytes.length) break;
     if (bytes.readBigUInt64LE(at + 32) > last) break;
     records.push({ from: at, bytes: length });
@@ -60,7 +60,7 @@ export function completeRecords(bytes: Buffer): { from: number; bytes: number }[
 /** Returns the highest sync number in the segment's ring of sync slots, or 0 if there is none. */
 function lastSync(bytes: Buffer): bigint {
   let last = 0n;
-  for (let at = ringFrom; at < ringEnds; at += ringSlotBytes) {
+  for (let at = ringFrom; at < ringEnd; at += ringSlotBytes) {
     const sync = bytes.readBigUInt64LE(at);
     if (sync > last) last = sync;
   }
@@ -84,8 +84,12 @@ export function corruptVote(directory: string, slot: number, random: Prng): BitF
   const file = join(directory, 'state');
   const from = slot * stateSlotBytes;
   const body = readFileSync(file).readUInt32LE(from + 12);
-  const at = random.below(unguardedFrom + body);
-  return flip(file, from + (at < unguardedFrom ? at : at - unguardedFrom + envelopeHead), random);
+  const at = random.below(uncheckedOffset + body);
+  return flip(
+    file,
+    from + (at < uncheckedOffset ? at : at - uncheckedOffset + envelopeHeaderBytes),
+    random,
+  );
 }
 
 function flip(file: string, byte: number, random: Prng): BitFlip {

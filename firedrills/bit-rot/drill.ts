@@ -147,7 +147,7 @@ async function startCorruptedNode(
   const before = readFileSync(logFile).length;
   campaign.start(nodeIndex);
   const node = campaign.node(nodeIndex);
-  campaign.mayEnd.add(node);
+  campaign.expectedExits.add(node);
   const { value: runs } = await until('the corrupted node to start or exit', withinMs, () =>
     probeNode(node),
   );

@@ -18,7 +18,7 @@ const nodesMax = 5;
 const betweenMsMax = 1200;
 /** The maximum delay from a node's start to its kill, and from the kill to its restart. */
 const killedWithinMs = 2500;
-const againWithinMs = 400;
+const restartWithinMs = 400;
 const withinMs = 90_000;
 
 export async function drill(scratch: Scratch, reporter: Reporter, argv: readonly string[]) {
@@ -90,7 +90,7 @@ class Round {
       const kill = killed.has(nodeIndex)
         ? {
             afterMs: this.#random.below(killedWithinMs),
-            againMs: this.#random.below(againWithinMs),
+            againMs: this.#random.below(restartWithinMs),
           }
         : null;
       return { place: nodeIndex, afterMs, kill };

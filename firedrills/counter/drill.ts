@@ -14,12 +14,12 @@ class CounterTally {
   /** Requests that definitely had no effect. */
   refused = 0;
   unknown = 0;
-  longestSilenceMs = 0;
+  longestOutageMs = 0;
   #lastSuccessMs = nowMs();
 
   done(sum: number): void {
     const now = nowMs();
-    this.longestSilenceMs = Math.max(this.longestSilenceMs, now - this.#lastSuccessMs);
+    this.longestOutageMs = Math.max(this.longestOutageMs, now - this.#lastSuccessMs);
     this.#lastSuccessMs = now;
     this.sums.push(sum);
   }
@@ -93,7 +93,7 @@ function verify(reporter: Reporter, campaign: Campaign, tally: CounterTally, fin
     faults: countFaults(campaign),
     unknown,
     violations: violations.length,
-    longestSilenceMs: Math.round(tally.longestSilenceMs),
+    longestOutageMs: Math.round(tally.longestOutageMs),
   };
   reporter.result(
     `${clients} clients, ${countFaults(campaign)} leaders killed: ${sums.length} succeeded, ${refused} rejected, ` +

@@ -160,9 +160,9 @@ class FullDisks {
       }
       return null;
     };
-    const said = await Promise.all([0, 1, 2, 3].map(writer));
+    const results = await Promise.all([0, 1, 2, 3].map(writer));
     client.close();
-    const refusals = [...new Set(said.filter((message) => message !== null))];
+    const refusals = [...new Set(results.filter((message) => message !== null))];
     if (refusals.length > 0) reporter.log(`large writes: ${refusals.join('; ')}`);
   }
 
@@ -171,11 +171,11 @@ class FullDisks {
    * a violation.
    */
   async #supervise(): Promise<void> {
-    const { cluster, mayEnd, nodes, reporter } = this.#campaign;
+    const { cluster, expectedExits, nodes, reporter } = this.#campaign;
     for (const [nodeIndex, node] of nodes.entries()) {
       if (node === null || node.isRunning) continue;
       const message = node.tail(3).trim().split('\n').at(-1)?.slice(0, 200) ?? '';
-      if (/ENOSPC|no space|full/i.test(message)) mayEnd.add(node);
+      if (/ENOSPC|no space|full/i.test(message)) expectedExits.add(node);
       this.#ended++;
       reporter.log(`${cluster.address(nodeIndex)} exited: ${message}`);
       await pause(restartMs);

@@ -27,7 +27,7 @@ const retainedBytesMax = 96 * mib;
  * minutes to release it. The drill only requires that it is bounded and does not grow on a second
  * attack.
  */
-const partialFrameBytesMax = 2 * limits.unfinishedBytesMax;
+const partialFrameBytesMax = 2 * limits.partialMessageBytesMax;
 const latencyMsMax = 2000;
 
 export async function drill(scratch: Scratch, reporter: Reporter, argv: readonly string[]) {
@@ -129,7 +129,10 @@ async function startSlow(address: string): Promise<string> {
     slow.socket.write(frame.subarray(sent, ++sent));
     await pause(1000);
     const tookMs = nowMs() - startMs;
-    expect(tookMs < 2 * limits.unfinishedMs, 'the node closes a slow connection in time');
+    expect(
+      tookMs < 2 * limits.partialMessageTimeoutMs,
+      'the node closes a slow connection in time',
+    );
   }
   return `closed after ${Math.round((nowMs() - startMs) / 1000)} s and ${sent} bytes`;
 }
@@ -165,10 +168,10 @@ async function floodWaits(address: string, answered: boolean): Promise<string> {
 }
 
 async function sendPartialFrames(address: string): Promise<string> {
-  const begun = Buffer.alloc(limits.frameBytesMax, 0x61);
-  begun.writeInt32BE(limits.frameBytesMax);
+  const partialFrame = Buffer.alloc(limits.frameBytesMax, 0x61);
+  partialFrame.writeInt32BE(limits.frameBytesMax);
   const all = Array.from({ length: 100 }, () => new RawConnection(address));
-  for (const connection of all) connection.socket.write(begun);
+  for (const connection of all) connection.socket.write(partialFrame);
   const isDone = () => all.every(({ closed, socket }) => closed || socket.writableLength === 0);
   await until('all partial frames to be sent or their connections closed', 60_000, () =>
     isDone() ? true : null,
@@ -204,7 +207,7 @@ async function floodConnections(address: string, reporter: Reporter): Promise<st
   // The node accepts a few extra connections because they come from its own machine.
   const closed = () => more.filter((connection) => connection.closed).length;
   await until('the excess connections to be closed', 30_000, () =>
-    closed() >= excess - limits.connectionsOperators ? true : null,
+    closed() >= excess - limits.localConnectionsReserve ? true : null,
   );
   const open = answered();
   for (const { socket } of [...all, ...more]) socket.destroy();

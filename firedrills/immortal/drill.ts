@@ -31,12 +31,12 @@ export async function drill(
       `network namespaces are unavailable, so each machine is a group of processes that are killed together: ${via}`,
     );
   }
-  const town = await ShopDeployment.open(scratch, reporter, isInside);
-  if (seconds > 0) await town.killProcesses(seconds);
+  const deployment = await ShopDeployment.open(scratch, reporter, isInside);
+  if (seconds > 0) await deployment.killProcesses(seconds);
   for (let round = 1; round <= rounds; round++) {
-    if (round % 5 === 0) await town.loseServer(true);
-    else if (round % 5 === 4) await town.loseStandby();
-    else await town.loseServer(false);
+    if (round % 5 === 0) await deployment.loseServer(true);
+    else if (round % 5 === 4) await deployment.loseStandby();
+    else await deployment.loseServer(false);
   }
-  await town.close();
+  await deployment.close();
 }

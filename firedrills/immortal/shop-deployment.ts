@@ -247,8 +247,8 @@ export class ShopDeployment {
     };
     await until('the nodes on all servers to vote', withinMs, vote, everyMs);
     const queue = async () => (await cluster.files(nodeIndexes, '/run/shop/lock')).size;
-    const stand = async () => ((await queue()) === nodeIndexes.length ? true : null);
-    await until('two servers to be on standby', withinMs, stand, everyMs);
+    const areOnStandby = async () => ((await queue()) === nodeIndexes.length ? true : null);
+    await until('two servers to be on standby', withinMs, areOnStandby, everyMs);
   }
 
   async #killSupervisorProcess(which: 'keeper' | 'second'): Promise<void> {

@@ -30,7 +30,7 @@ export async function drill(
   const nodes: Doozerd[] = await cluster.startThreeVoters(reporter);
   const tally: KeyTally = {
     ...{ ranges: new KeyRanges(), sets: 0, failed: 0 },
-    ...{ lastSuccessMs: nowMs(), longestSilenceMs: 0 },
+    ...{ lastSuccessMs: nowMs(), longestOutageMs: 0 },
   };
   const keyClients = new KeyClients(cluster, tally, seed);
   keyClients.start(oldNodes, clientsLeft);
@@ -165,7 +165,7 @@ function verify(reporter: Reporter, { ranges, ...tally }: KeyTally, faults: numb
     faults,
     unknown: tally.failed,
     violations: duplicates.length,
-    longestSilenceMs: Math.round(tally.longestSilenceMs),
+    longestOutageMs: Math.round(tally.longestOutageMs),
   };
   reporter.result(
     `${clients} clients took ${tally.sets} sets with ${ranges.keys} keys; ${duplicates.length} ranges were duplicated; ${tally.failed} requests failed`,

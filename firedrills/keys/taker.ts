@@ -25,7 +25,7 @@ export type KeyTally = {
    */
   failed: number;
   lastSuccessMs: number;
-  longestSilenceMs: number;
+  longestOutageMs: number;
 };
 
 type Take = (form: KeyForm, count: number) => Promise<readonly (string | number)[]>;
@@ -40,8 +40,8 @@ export async function takeSets(
   signal: AbortSignal,
 ): Promise<void> {
   const { take, end } = isHttp ? overHttp(addresses) : await withLibrary(addresses);
-  const takeOn = () => takeOneByOne(take, { tally, prng: random }, signal);
-  await Promise.all(Array.from({ length: concurrency }, takeOn));
+  const takeUntilAborted = () => takeOneByOne(take, { tally, prng: random }, signal);
+  await Promise.all(Array.from({ length: concurrency }, takeUntilAborted));
   await end();
 }
 
@@ -55,7 +55,7 @@ async function takeOneByOne(
     try {
       const keys = await take(form, 1 + random.below(setMax));
       const now = nowMs();
-      tally.longestSilenceMs = Math.max(tally.longestSilenceMs, now - tally.lastSuccessMs);
+      tally.longestOutageMs = Math.max(tally.longestOutageMs, now - tally.lastSuccessMs);
       tally.lastSuccessMs = now;
       tally.sets++;
       tally.ranges.add(form, keys);

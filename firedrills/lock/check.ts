@@ -1,9 +1,9 @@
 import type { Acquisition } from './messages.ts';
 
 /** Returns the violations of mutual exclusion and of token order in these lock acquisitions. */
-export function findLockViolations(turns: readonly Acquisition[]): string[] {
+export function findLockViolations(acquisitions: readonly Acquisition[]): string[] {
   const violations: string[] = [];
-  const sorted = [...turns].sort((a, b) => a.fromMs - b.fromMs);
+  const sorted = [...acquisitions].sort((a, b) => a.fromMs - b.fromMs);
   for (const [i, next] of sorted.entries()) {
     const last = sorted[i - 1];
     if (last === undefined) continue;
@@ -15,7 +15,7 @@ export function findLockViolations(turns: readonly Acquisition[]): string[] {
       );
     }
   }
-  const writes = turns.flatMap(({ token, wroteAt }) =>
+  const writes = acquisitions.flatMap(({ token, wroteAt }) =>
     wroteAt === null ? [] : [{ token, wroteAt }],
   );
   writes.sort((a, b) => a.wroteAt - b.wroteAt);

@@ -120,7 +120,7 @@ function verify(
     faults: countFaults(campaign),
     unknown: countWrites('failed'),
     violations: violations.length,
-    longestSilenceMs: Math.round(Math.max(0, ...gaps)),
+    longestOutageMs: Math.round(Math.max(0, ...gaps)),
   };
   const kills = countFaults(campaign) - paused.size;
   reporter.result(

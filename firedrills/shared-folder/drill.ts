@@ -10,7 +10,7 @@ import { SharedDiskHost } from './shared-disk-host.ts';
  * How long a node waits at least before it takes over a data directory whose previous owner may
  * still be alive.
  */
-const takeOverMs = limits.lockSilentMs + limits.lockSettleMs;
+const takeOverMs = limits.lockStaleMs + limits.lockSettleMs;
 /** On a busy machine, merely starting a process can take seconds. */
 const timeoutMs = 30_000;
 

@@ -43,7 +43,7 @@ export class Campaign {
   /** The number of faults of each kind. */
   readonly faults: Record<string, number> = {};
   /** Processes that the drill expects to exit on their own. */
-  readonly mayEnd = new Set<Doozerd>();
+  readonly expectedExits = new Set<Doozerd>();
   #deadlineMs = Number.POSITIVE_INFINITY;
   #baseline = 0;
   #load: CheckedLoad | null = null;
@@ -148,9 +148,9 @@ export class Campaign {
    * Picks a random node. One time in three it picks the leader, if that can be determined quickly.
    */
   async pickVictim(): Promise<number> {
-    const wantsLeader = this.random.below(3) === 0;
+    const prefersLeader = this.random.below(3) === 0;
     const other = this.pick(this.nodeIndexes);
-    return wantsLeader ? ((await this.leader()) ?? other) : other;
+    return prefersLeader ? ((await this.leader()) ?? other) : other;
   }
 
   /** Returns the index of the leader, or `null` if no node reports one in time. */
@@ -180,7 +180,7 @@ export class Campaign {
     const address = this.cluster.address(nodeIndex);
     const { tookMs } = await until(`the node at ${address} to respond`, withinMs, async () => {
       const node = this.nodes[nodeIndex];
-      if (node?.exitedUnexpectedly === true && !this.mayEnd.has(node)) {
+      if (node?.exitedUnexpectedly === true && !this.expectedExits.has(node)) {
         throw new Error(`the process exited unexpectedly`);
       }
       const client = await DoozerClient.connect(address);

@@ -63,9 +63,9 @@ function findViolations(recorded: RecordedRun): string[] {
   }
 }
 
-const findUnexpectedExits = ({ scratch, mayEnd }: Campaign): string[] =>
+const findUnexpectedExits = ({ scratch, expectedExits }: Campaign): string[] =>
   scratch.nodes
-    .filter((node) => node.exitedUnexpectedly && !mayEnd.has(node))
+    .filter((node) => node.exitedUnexpectedly && !expectedExits.has(node))
     .map((node) => `${node.address}, pid ${node.pid} exited unexpectedly: ${node.tail(5)}`);
 
 function printReport(
@@ -76,9 +76,9 @@ function printReport(
 ): void {
   const { recorder } = campaign;
   const report = summarise(recorder);
-  const { operations, unknown, longestSilenceMs } = report;
+  const { operations, unknown, longestOutageMs } = report;
   const faults = Object.values(campaign.faults).reduce((sum, count) => sum + count, 0);
-  const row = { drill: name, operations, faults, unknown, longestSilenceMs };
+  const row = { drill: name, operations, faults, unknown, longestOutageMs };
   reporter.row = { ...row, violations: violations.length };
   for (const violation of violations) reporter.log(`VIOLATION: ${violation}`);
   const kinds = Object.entries(campaign.faults).map(([kind, count]) => `${count} ${kind}`);
@@ -91,7 +91,7 @@ function printReport(
     ['events watched', report.events],
     ['faults', `${faults} (${kinds.join(', ')})`],
     ['violations', violations.length],
-    ['longest outage', `${report.longestSilenceMs} ms`],
+    ['longest outage', `${report.longestOutageMs} ms`],
   ];
   for (const [what, value] of lines) process.stdout.write(`  ${what.padEnd(30)}${value}\n`);
   const { seconds, seed } = campaign.options;
@@ -118,6 +118,6 @@ function summarise({ operations, watches }: Recorder) {
     ...figures,
     events: watches.flatMap(({ notes }) => notes).filter(({ kind }) => kind === 'event').length,
     /** The longest period in which no operation that needs a quorum succeeded. */
-    longestSilenceMs: Math.round(gaps.reduce((most, ms) => Math.max(most, ms), 0)),
+    longestOutageMs: Math.round(gaps.reduce((most, ms) => Math.max(most, ms), 0)),
   };
 }

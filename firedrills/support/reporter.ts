@@ -7,7 +7,7 @@ export type SummaryRow = {
   readonly faults: number;
   readonly unknown: number;
   readonly violations: number;
-  readonly longestSilenceMs: number;
+  readonly longestOutageMs: number;
 };
 
 /** Prints the progress of a drill, one line per step. */

@@ -8,7 +8,7 @@ import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, pause, slowMachineFactor, until } from '../support/wait.ts';
 
 const nodeIndexes = [0, 1, 2];
-const writesEachSecond = 500;
+const writesPerSecond = 500;
 const timeoutMs = 30_000;
 const fillConcurrency = 200;
 /** An acknowledged write must be in the backup after 1.5 s, or longer on a busy machine. */
@@ -121,7 +121,7 @@ async function underLoad(
   let sent = 0;
   const writing = (async () => {
     while (!isOver) {
-      for (const due = ((nowMs() - startMs) / 1000) * writesEachSecond; sent < due; sent++) {
+      for (const due = ((nowMs() - startMs) / 1000) * writesPerSecond; sent < due; sent++) {
         const path = `/load/${run}/${sent}`;
         client.set(path, 'x', -1).then(
           () => acknowledged.set(path, nowMs()),

@@ -40,7 +40,7 @@ export class AuthThrottle {
   recordFailure(address: string, nowMs: number): number {
     const key = toThrottleKey(address);
     const before = this.#records.get(key);
-    const fresh = before === undefined || nowMs - before.lastMs > limits.wrongSecretForgottenMs;
+    const fresh = before === undefined || nowMs - before.lastMs > limits.wrongSecretResetMs;
     const count = fresh ? 1 : before.count + 1;
     const delayMs = backoffMs(count - 1, limits.wrongSecretMsMin, limits.wrongSecretMsMax);
     const pending = (before?.pendingUntilMs ?? []).filter((until) => until > nowMs);

@@ -37,7 +37,7 @@ export const limits = {
    * The total size of the writes that peers have forwarded and that wait for the next loop
    * iteration. Further writes are dropped and resent.
    */
-  arrivedBytesMax: 64 * mib,
+  forwardedWriteBytesMax: 64 * mib,
   /** Reads waiting for a read barrier on one node. Further ones are rejected as overloaded. */
   readsMax: 65_536,
   /**
@@ -69,7 +69,7 @@ export const limits = {
    * gets one response at a time. At twice the limit, such a client is disconnected if more
    * responses are due.
    */
-  unsentTogetherBytesMax: 256 * mib,
+  unsentTotalBytesMax: 256 * mib,
   /** Unsent bytes to one peer. Further messages are dropped and resent later. */
   unsentPeerBytesMax: 32 * mib,
   /**
@@ -81,15 +81,15 @@ export const limits = {
    * Peer addresses that a node dials. At the limit, addresses from outside the membership are
    * skipped.
    */
-  peerPlacesMax: 256,
+  peerAddressesMax: 256,
   /** The timeout from dialling, or from a link's first byte, to the peer's hello. */
   peerHelloTimeoutMs: 3000,
   /**
    * An idle link is probed at this interval, and closed after the third interval without a
    * response.
    */
-  peerQuietMs: 1000,
-  peerQuietTimesMax: 3,
+  peerIdleMs: 1000,
+  peerIdleIntervalsMax: 3,
   /**
    * A slowly arriving message counts as progress each time `progressBytesMin` more bytes arrive,
    * but at most once per `progressEveryMs`. A link that is slower than this is treated as idle.
@@ -111,8 +111,8 @@ export const limits = {
    * of all incomplete messages. Exceeding either limit closes the connection. Idle time between
    * messages is not limited.
    */
-  unfinishedMs: 60_000,
-  unfinishedBytesMax: 256 * mib,
+  partialMessageTimeoutMs: 60_000,
+  partialMessageBytesMax: 256 * mib,
   /**
    * Pending WAIT requests and watches on one connection. Further ones are rejected as overloaded.
    */
@@ -128,13 +128,13 @@ export const limits = {
   quotaBytesMin: mib,
   quotaBytesMax: 1024 * 1024 * mib,
   /**
-   * An idle watch is checked every `progressMarkMs`. It gets a progress notification once the
-   * revision has advanced by `progressMarkRevisions` since its last message. If the revision has
-   * advanced by less, it gets one every `progressMarkLooks` checks.
+   * An idle watch is checked every `watchProgressCheckMs`. It gets a progress notification once the
+   * revision has advanced by `watchProgressRevisions` since its last message. If the revision has
+   * advanced by less, it gets one every `watchProgressChecks` checks.
    */
-  progressMarkMs: 1000,
-  progressMarkRevisions: 500,
-  progressMarkLooks: 10,
+  watchProgressCheckMs: 1000,
+  watchProgressRevisions: 500,
+  watchProgressChecks: 10,
   /** The revisions examined and the events delivered per slice while a watch catches up. */
   catchUpRevisions: 1024,
   catchUpEvents: 128,
@@ -185,7 +185,7 @@ export const limits = {
    * The part of `connectionsReserve` for clients on the node's own machine. Further ones are
    * rejected.
    */
-  connectionsOperators: 16,
+  localConnectionsReserve: 16,
   /** The length of a client's program name. A longer one is truncated in connection listings. */
   programNameMax: 64,
   /**
@@ -205,7 +205,7 @@ export const limits = {
    */
   addressFullMs: 60_000,
   /** File descriptors reserved for the log, snapshots and peer links. */
-  openFilesOwn: 192,
+  openFilesReserve: 192,
   /** Names or files per page in the native protocol. A full page ends with `more`. */
   pageEntriesMax: 1000,
   /** Time spent on one page. The page then ends early, so that the request does not time out. */
@@ -228,14 +228,14 @@ export const limits = {
    * Cached positions for listings by offset, across all clients. At the limit, the oldest listing
    * is evicted and must rescan.
    */
-  cursorPlacesMax: 262_144,
+  cursorPositionsMax: 262_144,
   /**
    * The response to a wrong secret is delayed with exponential backoff per address, from the
-   * minimum to the maximum. The backoff resets after `wrongSecretForgottenMs` without a failure.
+   * minimum to the maximum. The backoff resets after `wrongSecretResetMs` without a failure.
    */
   wrongSecretMsMin: 100,
   wrongSecretMsMax: 2000,
-  wrongSecretForgottenMs: 60_000,
+  wrongSecretResetMs: 60_000,
   /**
    * Delayed responses per address. At the limit, connections from it are closed without checking
    * their secrets.
@@ -246,19 +246,19 @@ export const limits = {
    */
   wrongSecretAddressesMax: 4096,
   /** How often the node rechecks connections whose permissions may have been revoked. */
-  accessLookMs: 500,
+  accessCheckMs: 500,
   /**
    * After this long without a leader, a node cannot know which clients' secrets are still valid,
    * and rejects them.
    */
-  accessQuietMs: 10_000,
+  accessLeaderlessMs: 10_000,
   /** The minimum interval between updates of a named client's last-seen time. */
-  accessSeenMs: 600_000,
+  lastSeenUpdateMs: 600_000,
   /**
    * The minimum interval between those updates for a client that still uses its old secret after a
    * rotation.
    */
-  accessOldSeenMs: 60_000,
+  oldSecretLastSeenUpdateMs: 60_000,
   /** Globs in `-audit`, each of which is tested on every write. More are rejected. */
   auditGlobsMax: 64,
   /**
@@ -275,7 +275,7 @@ export const limits = {
   /** The timeout for a TLS handshake, measured from the connection. */
   tlsHandshakeMs: 5000,
   /** How often certificate files are checked for changes and reloaded. */
-  tlsLookMs: 2000,
+  tlsReloadCheckMs: 2000,
   /** The size of a certificate or key file. A larger one is rejected. */
   tlsFileBytesMax: mib,
   /** A certificate that expires within this time raises an alarm. */
@@ -286,19 +286,19 @@ export const limits = {
    * The timeout for a plain HTTP connection that sends nothing or does not finish its request
    * headers.
    */
-  httpQuietMs: 30_000,
+  httpIdleTimeoutMs: 30_000,
   /**
    * The HTTP keep-alive timeout. It must exceed the one minute for which load balancers reuse
    * connections.
    */
-  httpKeptMs: 75_000,
+  httpKeepAliveMs: 75_000,
   /** Pipelined requests on one HTTP connection. More close the connection. */
   httpPipelinedMax: 64,
   /**
    * The heartbeat interval of an HTTP watch, because proxies drop connections that are idle for a
    * minute.
    */
-  httpBeatMs: 10_000,
+  httpHeartbeatMs: 10_000,
   /** The largest `wait` parameter. A larger one is rejected. */
   httpWaitMsMax: 300_000,
   /** The size of a transaction in JSON. A larger one is rejected. */
@@ -309,20 +309,20 @@ export const limits = {
    * How long a client has to close its connection after a rejection or a shutdown notice. The node
    * then closes the connection itself.
    */
-  farewellMs: 1000,
+  closeGraceMs: 1000,
   /** How long a closing listener waits for pending responses before it drops its connections. */
   drainMs: 2000,
   /** Web view streams and legacy dashboard streams, combined. Further ones get 503. */
   webViewsMax: 256,
   /** Legacy dashboard streams, each of which receives everything. Further ones get 503. */
-  webOldViewsMax: 32,
+  webLegacyViewsMax: 32,
   /**
    * In the web view: open lists (directories and filters) per page, filters per page, and lists
    * across all pages. Further ones get an error message.
    */
   webListsMax: 64,
   webFiltersMax: 4,
-  webListsAllMax: 1024,
+  webListsTotalMax: 1024,
   /** The rows that a list sends per batch, and the number of batches that a page may request. */
   webRows: 200,
   webRowPagesMax: 10,
@@ -356,7 +356,7 @@ export const limits = {
   webUnsentBytesMax: mib,
   webUnreadMs: 30_000,
   /** Files sent to one legacy dashboard before yielding. */
-  webOldFiles: 256,
+  webLegacyBatchFiles: 256,
   /** Requests per second from one web view page. Exceeding the limit closes the page's stream. */
   webRequestsMax: 200,
   /** The cluster events, and the seconds of chart data, that a node retains. */
@@ -384,7 +384,7 @@ export const limits = {
   /** Snapshots that a leader sends concurrently. Further followers wait. */
   snapshotStreamsMax: 4,
   /** The size of one snapshot chunk on the wire. */
-  snapshotPieceBytesMax: 256 * kib,
+  snapshotChunkBytesMax: 256 * kib,
   /**
    * The size of one log feed response, and the longest that a request may wait for a commit.
    * Remaining entries go in the next response.
@@ -395,25 +395,25 @@ export const limits = {
   /** Pending log feed requests on one connection. Further ones are rejected as overloaded. */
   feedReadersMax: 16,
   /** Snapshots that are open for log feed readers. Further ones are rejected as overloaded. */
-  feedStatesMax: 4,
+  feedSnapshotsMax: 4,
   /**
    * The timeout for creating a snapshot for a log feed reader, and the timeout for a reader that
    * stops reading the snapshot.
    */
-  feedStateMs: 60_000,
-  feedQuietMs: 30_000,
+  feedSnapshotTimeoutMs: 60_000,
+  feedIdleTimeoutMs: 30_000,
   /**
    * A replica's polling interval when there are no new entries, and its minimum interval under
    * load.
    */
-  replicaAskMs: 500,
-  replicaPauseMs: 5,
+  replicaPollMs: 500,
+  replicaPollMsMin: 5,
   /**
    * A replica's maximum backoff before it tries another source node, and how often it checks for a
    * better source.
    */
-  replicaAgainMsMax: 5000,
-  replicaLookMs: 60_000,
+  replicaRetryMsMax: 5000,
+  replicaSourceCheckMs: 60_000,
   /** Replicas that a node lists as its readers. Further ones are omitted. */
   replicasShownMax: 100,
   /** The tree digests, each at a different index, that a node reports at once. */
@@ -421,18 +421,18 @@ export const limits = {
   /** How often nodes compare tree digests. */
   digestEveryMs: 1000,
   /** Diverged states that a node saves for inspection. Further ones are not saved. */
-  evidenceMax: 4,
+  divergedStatesMax: 4,
   /** Log bytes retained in memory and on disk before the latest snapshot, for lagging followers. */
   logKeptBytes: 8 * mib,
   /** A node writes a snapshot after this many log bytes. */
   snapshotEveryBytes: 64 * mib,
   /** A member is reported as unresponsive after this long. `-timeout` removes it later. */
-  memberQuietMs: 5000,
+  memberUnresponsiveMs: 5000,
   /**
    * A member does not count as available after this long without contact, by which time an election
    * would have started.
    */
-  memberThereMs: 1000,
+  memberAvailableMs: 1000,
   /**
    * The cluster counts as unable to write if the leader has had an uncommitted entry for this long.
    */
@@ -447,7 +447,7 @@ export const limits = {
    * Clock skew between machines above this is reported. Only logs and certificates depend on these
    * clocks.
    */
-  clocksApartMs: 2000,
+  clockSkewWarningMs: 2000,
   /**
    * The shutdown deadline, after which the process exits regardless. Containers are killed after
    * ten seconds.
@@ -475,7 +475,7 @@ export const limits = {
    * for a day, so that an operator can see who changed a file overnight.
    */
   historyEventSeconds: 15,
-  historyEventSecondsUsual: 86_400,
+  historyEventSecondsDefault: 86_400,
   historyEventBytesMax: 64 * mib,
   /**
    * How far the index and revision jump in a forced recovery, to exceed any value that a client may
@@ -497,7 +497,7 @@ export const limits = {
   /** Files per lease, which are all deleted by one entry. Further ones are rejected. */
   leaseFilesMax: 1024,
   /** Files in one `doozer del -recursive`. With more, the command fails and deletes nothing. */
-  deletedTogetherMax: 2_000_000,
+  recursiveDeleteFilesMax: 2_000_000,
   /** The range of lease durations. */
   leaseLengthMsMin: 1000,
   leaseLengthMsMax: 86_400_000,
@@ -518,7 +518,7 @@ export const limits = {
    * are rules of the state machine, so they must be equal in all releases with the same behaviour
    * version.
    */
-  keysOfSetMax: 1_000_000,
+  keysPerSetMax: 1_000_000,
   keySpacesMax: 10_000,
   /**
    * Requests in one session whose responses the client has not acknowledged. Further ones are
@@ -529,12 +529,12 @@ export const limits = {
   sessionReplyBytesMax: 8 * mib,
   /**
    * The holder of a data directory lock verifies and renews it every `lockRenewMs`, and writes only
-   * within `lockValidMs` of verifying it. Another process takes over after `lockSilentMs` without a
+   * within `lockValidMs` of verifying it. Another process takes over after `lockStaleMs` without a
    * renewal, then waits `lockSettleMs` for the old holder to stop writing.
    */
   lockRenewMs: 500,
   lockValidMs: 1500,
-  lockSilentMs: 4000,
+  lockStaleMs: 4000,
   lockSettleMs: 3000,
   /** The size of a WAL segment. */
   segmentBytes: 64 * mib,
@@ -552,7 +552,7 @@ export const limits = {
   diskLowBytes: 4 * mib,
   diskClearBytes: 12 * mib,
   /** How often free disk space is checked. */
-  diskLookMs: 1000,
+  diskCheckMs: 1000,
   /**
    * How often a leader with a full disk retries transferring leadership to a voter with free space.
    */
@@ -563,11 +563,11 @@ export const limits = {
   scrubSliceBytes: 64 * kib,
   scrubPauseMs: 20,
   /** The delay between scrub passes. */
-  scrubRestMs: 600_000,
+  scrubPassIntervalMs: 600_000,
   /** How many of its most recent starts a node records in its data directory. */
   startsKept: 32,
   /** How often a running node persists a heartbeat and then announces it to its peers. */
-  startBeatMs: 10_000,
+  startHeartbeatMs: 10_000,
   /**
    * Once a majority is reachable, a starting node waits this long for the remaining members to
    * report what they know about its previous starts.
@@ -590,20 +590,20 @@ export const limits = {
   /** Redirects followed in one attempt of an S3 request. More cause ERR_STORE_REFUSED. */
   storeRedirectsMax: 5,
   /** The range of the exponential backoff between attempts. */
-  storePauseMsMin: 100,
-  storePauseMsMax: 5000,
+  storeRetryMsMin: 100,
+  storeRetryMsMax: 5000,
   /**
    * The size of a store response other than an object: a listing, an error or credentials. A larger
    * one counts as truncated.
    */
-  storeAnswerBytesMax: 8 * mib,
+  storeResponseBytesMax: 8 * mib,
   /** Names requested per bucket listing, which is the S3 maximum. */
   storePageNames: 1000,
   /** Concurrent object deletions. */
-  storeRemovesMax: 16,
+  storeDeletesMax: 16,
   /** How long before expiry credentials are renewed, and the interval between renewal attempts. */
   storeRenewMs: 300_000,
-  storeRenewPauseMs: 30_000,
+  storeRenewRetryMs: 30_000,
   /**
    * The timeout for a credentials provider, and the shorter one for the instance metadata service,
    * which may not exist.
@@ -614,11 +614,11 @@ export const limits = {
    * Concurrent file system calls to a backup directory; further ones wait. A hung call occupies one
    * of the four threads that the WAL also needs.
    */
-  storeFolderCallsMax: 2,
+  storeDirectoryCallsMax: 2,
   /**
    * Partial files that a crashed process left in a backup directory are deleted after this long.
    */
-  storeDraftMs: 86_400_000,
+  storePartialFileAgeMs: 86_400_000,
   /** How long a request may wait for its result. */
   requestTimeoutMs: 5000,
   /** The tick interval of the Raft core. */
@@ -646,7 +646,7 @@ export const limits = {
   /** Pairs of cluster time and wall-clock time that a copier retains. Older ones are dropped. */
   backupClocksMax: 4096,
   /** How often a standby copier polls, and how long without an upload before it takes over. */
-  backupLookMs: 3000,
+  backupStandbyPollMs: 3000,
   backupTakeoverMs: 10_000,
   /** An alarm is raised if the backup is failing and lags behind the commits by this long. */
   backupBehindMs: 60_000,
@@ -665,12 +665,12 @@ export const limits = {
    * How often backup copiers maintain the store, and the age at which incremental backups are
    * merged. The active copier waits twice as long, so that a standby copier can do the work.
    */
-  backupUpkeepMs: 3_600_000,
+  backupMaintenanceMs: 3_600_000,
   /**
    * The delay before a newly started backup copier first checks whether the store needs
    * maintenance.
    */
-  backupFirstLookMs: 60_000,
+  backupFirstCheckMs: 60_000,
   /**
    * A full copy is made when the last one reaches this age, or when the increments after it exceed
    * both this size and the size of that copy.
@@ -681,7 +681,7 @@ export const limits = {
    * An alarm is raised if the backup has new data and has not been verified by a restore for this
    * long.
    */
-  backupUnprovedMs: 129_600_000,
+  backupUnverifiedMs: 129_600_000,
   /**
    * Obsolete objects are deleted only after this long, because a reader may still be using them.
    */
@@ -690,13 +690,13 @@ export const limits = {
    * Increments are deleted this long after being merged. A reader that misses them uses the merged
    * object.
    */
-  backupPartsMs: 7_200_000,
+  backupMergedGraceMs: 7_200_000,
   /**
    * How often a backup copier checks whether another node has claimed the cluster's next epoch, and
    * how long the claiming node waits for the running cluster to object.
    */
   backupCheckMs: 1000,
-  backupWordMs: 2500,
+  backupObjectionWaitMs: 2500,
   /**
    * How often a backup copier verifies the store's marker object, the epoch and the last uploaded
    * object, as long as no request fails.
@@ -705,7 +705,7 @@ export const limits = {
   /** How long entries that only record lease deadlines may wait for an upload. */
   backupCheckpointsMs: 60_000,
   /** A copier process that has not reported for this long counts as failing. */
-  backupSilentMs: 5000,
+  backupReportTimeoutMs: 5000,
   /**
    * After a report from another member's backup copier, a member without a backup store assumes for
    * this long that the cluster is backed up. During that time, its replies with keys of the form
@@ -733,14 +733,14 @@ export const limits = {
    * one is closed.
    */
   dnsConnectionsMax: 1000,
-  dnsSilentMs: 10_000,
+  dnsIdleTimeoutMs: 10_000,
   /**
    * Unsent DNS responses per TCP connection or UDP socket. At the limit, TCP stops reading and UDP
    * drops queries.
    */
   dnsUnsentBytesMax: 256 * kib,
   /** Names with cached DNS responses. At the limit, the cache is cleared. */
-  dnsNamesKeptMax: 50_000,
+  dnsCachedNamesMax: 50_000,
   /**
    * How long a starting gateway waits for the cluster before it falls back to the service table on
    * disk.
@@ -751,9 +751,9 @@ export const limits = {
    * rewritten even when unchanged, to record when the cluster last confirmed it.
    */
   tableWriteMs: 1000,
-  tableSignMs: 60_000,
+  tableRewriteMs: 60_000,
   /** A service table that the cluster has not confirmed for this long is reported as stale. */
-  tableOldMs: 10_000,
+  tableStaleMs: 10_000,
   /**
    * If the cluster has not confirmed the service table for this long, its addresses may have been
    * reassigned, so only those that accept a connection are used.
@@ -765,7 +765,7 @@ export const limits = {
    */
   tableProbeMs: 30_000,
   tableProbesMax: 200,
-  tableProbeAnswerMs: 1000,
+  tableProbeTimeoutMs: 1000,
   /** Connections to a gateway's admin port. Further ones are closed. */
   adminConnectionsMax: 100,
   /** Hosts with routes. A gateway ignores further ones. */
@@ -787,7 +787,7 @@ export const limits = {
    * The keep-alive timeout for client connections. It must exceed that of the load balancers in
    * front.
    */
-  proxyKeptMs: 75_000,
+  proxyKeepAliveMs: 75_000,
   /** The timeout for a client that stops reading its response or sending its request. */
   proxyStalledMs: 300_000,
   /** Pipelined requests on one connection. More close the connection. */
@@ -796,7 +796,7 @@ export const limits = {
    * The request body that is buffered for a retry on another instance. A request with a larger body
    * is not retried.
    */
-  proxyBodyKeptBytesMax: 64 * kib,
+  proxyRetryBodyBytesMax: 64 * kib,
   /**
    * The timeout for connecting to an instance before trying another. It allows for one lost packet.
    */
@@ -805,7 +805,7 @@ export const limits = {
    * The timeout from the end of a request to the start of its response, after which the client gets
    * 504.
    */
-  proxyAnswerMs: 300_000,
+  proxyResponseTimeoutMs: 300_000,
   /** How long a request waits for an available instance before it gets 503. */
   proxyWaitMs: 5000,
   /** Waiting requests per service. Further ones get 503 immediately. */
@@ -826,19 +826,19 @@ export const limits = {
    */
   proxyFailuresMax: 5,
   /** The range of the ejection time, which doubles each time. */
-  proxyLeftOutMsMin: 1000,
-  proxyLeftOutMsMax: 30_000,
+  proxyEjectionMsMin: 1000,
+  proxyEjectionMsMax: 30_000,
   /**
    * The retry budget per service: one retry per this many requests, with a burst limit. Once it is
    * spent, a failed request gets 502.
    */
-  proxyRequestsPerRepeat: 5,
-  proxyRepeatsMax: 1000,
+  proxyRequestsPerRetry: 5,
+  proxyRetryBurstMax: 1000,
   /**
    * How long the rest of a request body is drained after the response, before the connection is
    * closed.
    */
-  proxyRestMs: 10_000,
+  proxyBodyDrainMs: 10_000,
   /** Gateways that a request may pass through. With more, it is looping and gets 508. */
   proxyHopsMax: 8,
   /** How long a stopping gateway lets requests finish before it closes their connections. */
@@ -853,7 +853,7 @@ export const limits = {
    * one check.
    */
   checkEveryMs: 2000,
-  checkAgainMs: 1000,
+  checkRetryMs: 1000,
   checkTimeoutMs: 2000,
   /**
    * Consecutive failed checks after which an instance is withdrawn, provided that other instances
@@ -861,20 +861,20 @@ export const limits = {
    */
   checksFailedMax: 3,
   /** Bytes read from a health check response before the connection is closed. */
-  checkAnswerBytesMax: 16 * kib,
+  checkResponseBytesMax: 16 * kib,
   /**
    * A program that dies is restarted immediately the first time, and then with exponential backoff.
-   * The backoff resets once the program has been healthy for `respawnWellMs`.
+   * The backoff resets once the program has been healthy for `respawnResetMs`.
    */
   respawnMsMin: 500,
   respawnMsMax: 30_000,
-  respawnWellMs: 10_000,
+  respawnResetMs: 10_000,
   /**
    * A singleton program that is unhealthy for this long is handed over to the next waiting machine.
    */
-  runUnwellMs: 60_000,
+  runUnhealthyMs: 60_000,
   /** How long the leftover processes of a dead program have to exit before SIGKILL. */
-  runRestMs: 2000,
+  runLeftoverGraceMs: 2000,
   /** The size of a program's output file, and how much of its tail is kept when it is truncated. */
   runOutputBytesMax: mib,
   runOutputKeptBytes: 256 * kib,
@@ -914,10 +914,10 @@ export const limits = {
   keptVerifyMs: 86_400_000,
   keptVerifyStepMs: 5000,
   /**
-   * The files of a kept directory are split into chunks of `keptPartBytes`, which are packed into
+   * The files of a kept directory are split into chunks of `keptChunkBytes`, which are packed into
    * objects of `keptPackBytes`.
    */
-  keptPartBytes: mib,
+  keptChunkBytes: mib,
   keptPackBytes: 4 * mib,
   /**
    * Existing objects that a new backup of a kept directory may reference. With more, the contents
@@ -930,20 +930,20 @@ export const limits = {
    * The longest that a program is paused while its changes are copied. The rest is copied while it
    * runs.
    */
-  runStillMs: 250,
+  runPauseMsMax: 250,
   /**
    * The intervals between backups of a kept directory, and between prunes. An obsolete backup is
    * deleted after one to two prune intervals.
    */
   keptEveryMs: 60_000,
-  keptTidyMs: 1_800_000,
+  keptPruneMs: 1_800_000,
   /** The maximum backoff before retrying an unreachable store. */
-  keptPauseMsMax: 30_000,
+  keptRetryMsMax: 30_000,
   /**
    * The timeout for the final backup of a kept directory after its program exits. If it expires,
    * the next instance starts from the previous backup.
    */
-  keptLeaveMs: 60_000,
+  keptFinalSaveMs: 60_000,
   /**
    * The timeout for the command that runs before each backup of a kept directory. If it expires,
    * the command is killed and the backup is skipped.
@@ -977,8 +977,8 @@ assert(
   'the list of all connections must fit in a frame, even with the longest names',
 );
 assert(
-  limits.frameBytesMax < limits.unfinishedBytesMax,
-  'unfinishedBytesMax must allow one whole frame',
+  limits.frameBytesMax < limits.partialMessageBytesMax,
+  'partialMessageBytesMax must allow one whole frame',
 );
 assert(
   limits.appendBytesMax <= limits.inFlightBytesMax,
@@ -1005,7 +1005,7 @@ assert(
   'the send buffer of a web page must fit the file that it shows',
 );
 assert(
-  limits.drainMs + limits.farewellMs < limits.stopMs / 2,
+  limits.drainMs + limits.closeGraceMs < limits.stopMs / 2,
   'draining clients must take less than half of the shutdown deadline',
 );
 assert(limits.logKeptBytes < limits.snapshotEveryBytes, 'a snapshot must shorten the log');

@@ -89,9 +89,9 @@ export function memoryBudget(
       limits.uncommittedBytesMax,
       writeBytes,
     ),
-    arrivedBytes: share(buffers / 32, limits.arrivedBytesMax, writeBytes),
-    unsentBytes: share(buffers / 32, limits.unsentTogetherBytesMax, writeBytes),
-    unfinishedBytes: share(buffers / 16, limits.unfinishedBytesMax, 2 * limits.frameBytesMax),
+    arrivedBytes: share(buffers / 32, limits.forwardedWriteBytesMax, writeBytes),
+    unsentBytes: share(buffers / 32, limits.unsentTotalBytesMax, writeBytes),
+    unfinishedBytes: share(buffers / 16, limits.partialMessageBytesMax, 2 * limits.frameBytesMax),
     watches: share(both / 4 / watchCost, limits.watchersMax),
     connections: share(both / 4 / connectionCost, limits.connectionsMax),
   };

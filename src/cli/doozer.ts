@@ -215,10 +215,10 @@ const getBootUri = (flags: ParsedFlags, { env }: Terminal): string =>
   cleanUri(lastGiven(flags, 'b') ?? readEnvVariable(env, 'DOOZER_BOOT_URI') ?? '');
 
 /** Returns the TLS files named in the URI, with defaults from the environment. */
-function tlsFiles(ofUri: TlsFiles, { env }: Terminal): TlsFiles {
+function tlsFiles(uriFiles: TlsFiles, { env }: Terminal): TlsFiles {
   const { caFile, ...certificate } = tlsVariables(env);
-  const own = ofUri.certFile === undefined && certificate;
-  return { ...(caFile && { caFile }), ...own, ...ofUri };
+  const own = uriFiles.certFile === undefined && certificate;
+  return { ...(caFile && { caFile }), ...own, ...uriFiles };
 }
 
 async function open(

@@ -12,7 +12,7 @@ export function escaping(terminal: Terminal): Terminal {
   const overrides: Partial<Terminal> = {
     write: (output) => {
       if (typeof output === 'string') return terminal.write(escapeControls(output, layout));
-      if (terminal.isForPeople !== true) return terminal.write(output);
+      if (terminal.isOutputTty !== true) return terminal.write(output);
       const text = new TextDecoder().decode(output).replaceAll('\r\n', '\n');
       return terminal.write(escapeControls(text, layout));
     },

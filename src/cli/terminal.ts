@@ -28,7 +28,7 @@ export type Terminal = {
    */
   readonly write: (output: string | Uint8Array) => Promise<void>;
   /** True if standard output is a terminal rather than a file or pipe. */
-  readonly isForPeople?: boolean;
+  readonly isOutputTty?: boolean;
   /**
    * Replaces the progress line on standard error, or erases it for `null`. Absent if standard error
    * is not a terminal.
@@ -70,7 +70,7 @@ export function processTerminal({ interrupted, take }: Signals): Terminal {
   });
   return {
     env: process.env,
-    isForPeople: process.stdout.isTTY === true,
+    isOutputTty: process.stdout.isTTY === true,
     readInput: (bytesMax) => {
       if (isStderrTty && isatty(0)) writeSync(2, inputPrompt);
       return readAll(process.stdin, bytesMax);

@@ -99,7 +99,7 @@ export class Keys<Key extends string | number = string | number> {
   }
 
   async #take(count: number, signal: AbortSignal | undefined): Promise<Key[]> {
-    const { keysOfSetMax: max } = limits;
+    const { keysPerSetMax: max } = limits;
     if (!(Number.isSafeInteger(count) && count >= 1 && count <= max)) {
       throw new RangeError(`The count must be from 1 to ${max}, not ${count}`);
     }
@@ -170,7 +170,7 @@ export class Keys<Key extends string | number = string | number> {
     const prefetchCount = this.#prefetchCount(nowMs);
     this.#lowWatermark = prefetchCount / 2;
     this.#isRefilling = true;
-    this.#reserve(Math.min(shortfall + prefetchCount, limits.keysOfSetMax), null).then(
+    this.#reserve(Math.min(shortfall + prefetchCount, limits.keysPerSetMax), null).then(
       (set) => {
         this.#isRefilling = false;
         this.#form = set.form;
@@ -197,6 +197,6 @@ export class Keys<Key extends string | number = string | number> {
     this.#issued = 0;
     this.#refilledAtMs = nowMs;
     if (this.#form === null || this.#form === 'short') return 0;
-    return Math.min(limits.keysOfSetMax, Math.max(prefetchMin, Math.ceil(perMs * prefetchMs)));
+    return Math.min(limits.keysPerSetMax, Math.max(prefetchMin, Math.ceil(perMs * prefetchMs)));
   }
 }

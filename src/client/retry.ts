@@ -101,10 +101,10 @@ const neverRetriedCodes: ReadonlySet<ErrorCode> = new Set(['ERR_MEMBERSHIP_REFUS
  * Decides how to handle a rejection. `numbered` is true if the request has a number in a session.
  */
 export function decideRetry(
-  { error: why, decided, mayHaveRun }: CallRejection,
+  { error, decided, mayHaveRun }: CallRejection,
   numbered: boolean,
 ): RetryDecision {
-  const { code, effect, retry } = why;
+  const { code, effect, retry } = error;
   if (neverRetriedCodes.has(code)) return 'fail';
   // A replica forwards writes without a request number. Fail at once, so that the replica's client
   // retries and can report this error if it times out.

@@ -52,14 +52,14 @@ export class SnapshotDownload implements PendingRequest {
       onAbort(signal, this.#abort);
       connections.submit(this);
     }
-    const first = await this.#next(limits.feedStateMs);
+    const first = await this.#next(limits.feedSnapshotTimeoutMs);
     const meta = new Uint8Array(first.meta ?? []);
     return { meta, bytes: first.size, pieces: this.#readChunks(first) };
   }
 
   async *#readChunks(first: ChunkReply): AsyncGenerator<Uint8Array, void> {
     try {
-      for (let chunk = first; ; chunk = await this.#next(limits.feedQuietMs)) {
+      for (let chunk = first; ; chunk = await this.#next(limits.feedIdleTimeoutMs)) {
         yield chunk.bytes;
         if (chunk.position + chunk.bytes.length >= chunk.size) return;
         this.#inFlight?.connection.notify({ kind: 'credit', tag: this.#inFlight.tag, more: 1 });

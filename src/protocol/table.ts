@@ -70,7 +70,7 @@ export function createTableHelpers<To extends RecordWriter, From extends RecordR
     }));
     const last = parts.filter(({ isLeftOut }) => isLeftOut !== undefined).reverse();
     /** Returns the number of trailing fields to omit. */
-    const leftOut = (value: RecordOf<F>, to: To): number => {
+    const countOmitted = (value: RecordOf<F>, to: To): number => {
       const first = last.findIndex(({ name, isLeftOut }) => isLeftOut?.(value[name], to) !== true);
       return first < 0 ? last.length : first;
     };
@@ -80,7 +80,7 @@ export function createTableHelpers<To extends RecordWriter, From extends RecordR
        * consumed those.
        */
       write(to: To, value: RecordOf<F>, first?: string | number, second?: number): void {
-        const length = parts.length - (last.length === 0 ? 0 : leftOut(value, to));
+        const length = parts.length - (last.length === 0 ? 0 : countOmitted(value, to));
         to.list(length + (first === undefined ? 0 : 1) + (second === undefined ? 0 : 1));
         if (first !== undefined) to.first(first);
         if (second !== undefined) to.first(second);

@@ -29,7 +29,7 @@ export function isBlockedByChange(core: readonly Machine[], wereRolledBack = fal
     const grants = (voter: NodeId): boolean =>
       views.some(({ id, raft }) => id === voter && !isNewer(raft, candidate.raft));
     const isSure = (voter: NodeId): boolean =>
-      views.some(({ id, raft }) => id === voter && !isInDoubt(raft, candidate.raft));
+      views.some(({ id, raft }) => id === voter && !mayHaveLostNewerEntries(raft, candidate.raft));
     const wins = (half: readonly NodeId[]): boolean => {
       const granted = half.filter(grants);
       return granted.length === half.length || granted.filter(isSure).length * 2 > half.length;
@@ -51,7 +51,7 @@ const isNewer = (
  * Returns true if the voter may have lost entries newer than the candidate's log. Its vote then
  * counts only if the election is unanimous.
  */
-const isInDoubt = ({ suspect }: RaftView, { last }: RaftView): boolean =>
+const mayHaveLostNewerEntries = ({ suspect }: RaftView, { last }: RaftView): boolean =>
   suspect !== null && isNewer({ last: suspect }, { last });
 
 /**
@@ -72,7 +72,7 @@ export function votersInNewestLog(machines: readonly Machine[]): (readonly NodeI
  * Returns true if every known voter is absent or runs on an outdated copy of its data directory. No
  * node can then tell what they lost, so an operator must decide.
  */
-export function areOnlyCopies(core: readonly Machine[]): boolean {
+export function areAllVotersAbsentOrRolledBack(core: readonly Machine[]): boolean {
   const known = getStatuses(core);
   const copies = new Set(known.flatMap(({ id, isOlderCopy }) => (isOlderCopy ? [id] : [])));
   const away = (id: NodeId): boolean => known.every((other) => other.id !== id);
@@ -129,6 +129,6 @@ export function isPermanentlyFull(core: readonly Machine[]): boolean {
 /** Returns true if the machines that stay cannot take writes without an operator. */
 export const isBlocked = (core: readonly Machine[], wereRolledBack: boolean): boolean =>
   isBlockedByChange(core, wereRolledBack) ||
-  areOnlyCopies(core) ||
+  areAllVotersAbsentOrRolledBack(core) ||
   isSoleVoterDuplicated(core) ||
   isPermanentlyFull(core);

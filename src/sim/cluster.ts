@@ -128,9 +128,9 @@ export class SimCluster {
   readonly clients = new Set<SimProcess>();
   /** The number of short-lived clients. */
   visitors = 0;
-  /** Machines that were ever affected by a fault. `netTouched` is the same for the network. */
+  /** Machines that were ever affected by a fault. `hadNetworkFault` is the same for the network. */
   readonly touched = new Set<Machine>();
-  netTouched = false;
+  hadNetworkFault = false;
   /** True if any clock jumped, so timeouts may have fired early. */
   clocksJumped = false;
   /** True if an operator requested fewer voters, or may have. */
@@ -158,7 +158,7 @@ export class SimCluster {
       // A node answers without a quorum after the request timeout, measured on a clock that may be
       // fast.
       mayBeStale: ({ tookMs }) => this.clocksJumped || tookMs > limits.requestTimeoutMs / 1.3,
-      keepsFloor: (workload) => workload.startsWith('l'),
+      hasMonotonicRevisions: (workload) => workload.startsWith('l'),
       clocks: () => this.#clocks(),
       hasSession: (workload) =>
         plan.workloads.some(
@@ -236,7 +236,7 @@ export class SimCluster {
 
   /** Blocks the directions in `shape` for `forMs`. */
   partition(shape: PartitionShape, forMs: number): void {
-    this.netTouched = true;
+    this.hadNetworkFault = true;
     this.happened.partitions++;
     this.world.after(forMs, this.net.cut(shape));
   }
@@ -345,11 +345,11 @@ export class SimCluster {
   isLost(away: ReadonlySet<Machine>): boolean {
     const gone = new Set<NodeId>();
     for (const machine of this.machines) {
-      const { ids, folderOf, isUp } = machine;
+      const { ids, dataDirectoryOwner, isUp } = machine;
       // A node whose disk lost data may be unable to return under its id.
       const isBroken = this.destroyed.has(machine) && (!isUp || machine.isInDoubt);
       const isGone = away.has(machine) || isBroken;
-      for (const id of ids) if (id !== folderOf || isGone) gone.add(id);
+      for (const id of ids) if (id !== dataDirectoryOwner || isGone) gone.add(id);
     }
     const { cluster } = this.checkers;
     // After a permanent loss the checkers no longer track the voters, so query the nodes.
@@ -370,8 +370,8 @@ export class SimCluster {
   }
 
   /** Copies the machine's data directory, even while its node is running. */
-  copy({ disk, folderOf, name }: Machine, mood: PowerCutMode = 'all kept'): OldCopy {
-    const known = this.oldCopies.copy(folderOf, name);
+  copy({ disk, dataDirectoryOwner, name }: Machine, mood: PowerCutMode = 'all kept'): OldCopy {
+    const known = this.oldCopies.copy(dataDirectoryOwner, name);
     return { disk: disk.names.copy(disk.prng, mood), known };
   }
 
@@ -381,22 +381,23 @@ export class SimCluster {
    */
   putBack(machine: Machine, { disk, known }: OldCopy): void {
     machine.disk.names.putBack(disk);
-    machine.folderOf = known.of;
+    machine.dataDirectoryOwner = known.of;
     this.destroyed.add(machine);
     this.oldCopies.putBack(machine.name, known);
   }
 
   /** Returns an upper bound on the time to save a small file with write and rename. */
   #savedWithinMs(id: NodeId): number {
-    const i = this.machines.findIndex(({ folderOf }) => folderOf === id);
+    const i = this.machines.findIndex(({ dataDirectoryOwner }) => dataDirectoryOwner === id);
     const { slowMs = 0, tailMs = 0 } = this.plan.shape.disks[i] ?? {};
     return this.calm ? 150 : 10 * slowMs + 2 * tailMs;
   }
 
   #isAlwaysReachable(id: NodeId): boolean {
     const { net, disks, paces } = this.plan.shape;
-    if (this.calm || this.netTouched || net.lossPercent > 0 || net.tailPercent > 0) return false;
-    const i = this.machines.findIndex(({ folderOf }) => folderOf === id);
+    if (this.calm || this.hadNetworkFault || net.lossPercent > 0 || net.tailPercent > 0)
+      return false;
+    const i = this.machines.findIndex(({ dataDirectoryOwner }) => dataDirectoryOwner === id);
     const machine = this.machines[i];
     if (machine === undefined || this.touched.has(machine)) return false;
     return disks[i]?.tailMs === 0 && paces[i]?.pollMs === 0;
@@ -454,7 +455,7 @@ export class SimCluster {
       }
       // Follow the advice in the error: delete the data directory and return as a new node.
       this.oldCopies.givenUp();
-      machine.loseFolder();
+      machine.loseDataDirectory();
     }
     this.startLater(machine, restartMs);
   }

@@ -26,7 +26,7 @@ export function createSimCopier(deps: SimCopierDeps): {
   readonly copier: Copier;
   readonly backup: InstanceBackup;
 } {
-  const { store, process, machine, address, clusterName, logger, onReport: told } = deps;
+  const { store, process, machine, address, clusterName, logger, onReport } = deps;
   const backupStore: BackupStore = { store: store.of(process, machine), key: null };
   let client: Promise<Client> | null = null;
   const open = (): Promise<Client> => {
@@ -48,7 +48,7 @@ export function createSimCopier(deps: SimCopierDeps): {
     wallMs: store.wallMs,
     everyMs: copyIntervalMs,
     address,
-    onReport: told,
+    onReport,
   });
   return {
     copier,

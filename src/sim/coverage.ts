@@ -85,17 +85,17 @@ export const addCounts = (sum: Record<string, number>, counts: CoverageCounts): 
  * Counters that stay at zero in runs that restore outdated data directories, because those runs
  * inject no other data loss.
  */
-const notWithOldCopies: readonly string[] = ['rots', 'foldersLost'];
+const countersUnusedWithOldCopies: readonly string[] = ['rots', 'foldersLost'];
 
 /** Lists the thresholds that a batch of runs missed. */
-export function blindSpots(
+export function findCoverageGaps(
   counts: CoverageCounts,
   runs: number,
   { oldCopies }: PlanFeatures = {},
 ): string[] {
   const missed: string[] = [];
   for (const [name, floor] of Object.entries(floors)) {
-    if (oldCopies === true && notWithOldCopies.includes(name)) continue;
+    if (oldCopies === true && countersUnusedWithOldCopies.includes(name)) continue;
     // A small batch may miss rare events by chance, so require only a third of the share.
     const required = Math.floor((floor * runs) / 3000);
     const actual = counts[name] ?? 0;

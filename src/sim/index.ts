@@ -15,7 +15,7 @@ export { formatValue as shownBody } from './checkers/text.ts';
 export { checkWatch, findEventMismatch } from './checkers/watches.ts';
 export { WriteChecker } from './checkers/writes.ts';
 export type { CoverageCounts } from './coverage.ts';
-export { addCounts, blindSpots, floors } from './coverage.ts';
+export { addCounts, findCoverageGaps, floors } from './coverage.ts';
 export type {
   ClientEvent,
   ClientRequest,
@@ -30,6 +30,6 @@ export type { RunOptions, RunOutcome } from './run.ts';
 export { Run } from './run.ts';
 export { shrink, whole } from './shrink.ts';
 export { Violation } from './witness.ts';
-export { isSingle, nobody, requestOf, toldBy } from './workloads/doozer.ts';
+export { isSingle, legacyToClientResponse, nobody, toLegacyRequest } from './workloads/doozer.ts';
 export { ask, shown } from './workloads/library-requests.ts';
-export { toldOf } from './workloads/requester.ts';
+export { errorToClientResponse } from './workloads/requester.ts';

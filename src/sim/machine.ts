@@ -83,7 +83,7 @@ export class Machine {
   #retired = false;
   #instanceCount = 0;
   /** The node whose data directory is on the disk, or `null` if no node has run on it. */
-  folderOf: NodeId | null = null;
+  dataDirectoryOwner: NodeId | null = null;
   #aheadMs = 0;
   /** Every node id that has run on this machine. */
   readonly ids = new Set<NodeId>();
@@ -166,9 +166,9 @@ export class Machine {
   }
 
   /** Deletes the whole data directory, including the node's identity. */
-  loseFolder(): void {
+  loseDataDirectory(): void {
     this.disk.names.loseAll();
-    this.folderOf = null;
+    this.dataDirectoryOwner = null;
   }
 
   /** Kills the machine permanently. */
@@ -396,7 +396,7 @@ export class Machine {
     this.#stopObserving();
     const watched: ObservedInstance = { name, node, view: node.view(), statusDue: true };
     this.ids.add(name.node);
-    this.folderOf = name.node;
+    this.dataDirectoryOwner = name.node;
     try {
       witness.started(name, node.status(), node.view());
     } catch (violation) {

@@ -28,7 +28,7 @@ const groups = [
   { failWrite: 1, failSync: 2, failRead: 1, full: 1 },
   {
     ...{ rot: 3, rotTail: 3, loseSector: 2, misdirect: 1, loseName: 1, truncateSnapshot: 1 },
-    ...{ loseFolder: 1, crash: 3 },
+    ...{ loseDataDirectory: 1, crash: 3 },
   },
   { silence: 2, attach: 2, addSlot: 1, emptySlot: 1, deleteSlot: 1, nameSlot: 1, scribble: 1 },
   { promote: 2, demote: 2, remove: 1, replace: 2, transfer: 2, cutOff: 2, attach: 1 },

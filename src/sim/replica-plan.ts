@@ -9,7 +9,7 @@ const kinds = {
   freeze: 1,
   cutOff: 3,
   resetClients: 2,
-  loseFolder: 1,
+  loseDataDirectory: 1,
   oldCopy: 2,
 } as const;
 

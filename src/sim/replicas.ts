@@ -119,9 +119,9 @@ export class SimReplicas {
       }
       case 'resetClients':
         return net.resetClients(machine.address);
-      case 'loseFolder':
+      case 'loseDataDirectory':
         machine.kill();
-        machine.loseFolder();
+        machine.loseDataDirectory();
         return this.#startLater(machine, forMs);
       case 'oldCopy': {
         const { disk } = machine;

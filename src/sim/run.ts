@@ -280,9 +280,10 @@ export class Run {
    * Returns true if the machine is not a member and none of its attach addresses is in use. An
    * operator must then restart it with new ones.
    */
-  #isStranded({ attach, folderOf }: Machine): boolean {
+  #isStranded({ attach, dataDirectoryOwner }: Machine): boolean {
     const { checkers, machines } = this.#cluster;
-    if (folderOf !== null && checkers.membership.addresses.has(folderOf)) return false;
+    if (dataDirectoryOwner !== null && checkers.membership.addresses.has(dataDirectoryOwner))
+      return false;
     return !machines.some(({ address }) => attach.includes(address));
   }
 
@@ -296,7 +297,8 @@ export class Run {
     const whole: Machine[] = [];
     for (const machine of machines) {
       const isMember =
-        machine.folderOf !== null && checkers.membership.addresses.has(machine.folderOf);
+        machine.dataDirectoryOwner !== null &&
+        checkers.membership.addresses.has(machine.dataDirectoryOwner);
       if (!core.includes(machine) && !isMember) {
         machine.retire();
         continue;

@@ -31,9 +31,9 @@ export function sampleAges(cluster: SimCluster): void {
  * if there is no bound. A bound exists only if the network has no faults and no node was paused
  * with unread messages.
  */
-function getLagMsMax({ happened, netTouched, plan }: SimCluster): number | null {
+function getLagMsMax({ happened, hadNetworkFault, plan }: SimCluster): number | null {
   const { net, timing } = plan.shape;
-  const isFair = !netTouched && net.lossPercent === 0 && net.tailPercent === 0;
+  const isFair = !hadNetworkFault && net.lossPercent === 0 && net.tailPercent === 0;
   if (!isFair || happened.pauses > 0) return null;
   return 2 * timing.electionTimeoutTicks * timing.tickMs;
 }

@@ -44,7 +44,7 @@ describe('limits', () => {
     });
 
     test('a snapshot chunk takes less than half a frame', () => {
-      expect(limits.snapshotPieceBytesMax).toBeLessThan(limits.frameBytesMax / 2);
+      expect(limits.snapshotChunkBytesMax).toBeLessThan(limits.frameBytesMax / 2);
     });
 
     test('the largest entry fits a WAL segment many times', () => {

@@ -259,11 +259,11 @@ web     /config/**  /services/web     2h5m ago   10.0.0.7
 });
 
 it('a real node enforces a client\'s permissions until it is removed, and rejects "access add" without a read-write secret', async () => {
-  const town = new TestNodes();
+  const testNodes = new TestNodes();
   try {
     const [node, open] = await Promise.all([
-      town.start('0', { dataDirectory: null, secrets: { rw: 'w', ro: '' } }),
-      town.start('1', { dataDirectory: null }),
+      testNodes.start('0', { dataDirectory: null, secrets: { rw: 'w', ro: '' } }),
+      testNodes.start('1', { dataDirectory: null }),
     ]);
     const at = async (uri: string, ...words: string[]) => {
       const terminal = new FakeTerminal('x', { DOOZER_URI: uri });
@@ -303,6 +303,6 @@ it('a real node enforces a client\'s permissions until it is removed, and reject
       errors: expect.stringContaining('needs DOOZER_RWSECRET, set on all nodes'),
     });
   } finally {
-    await town.end();
+    await testNodes.end();
   }
 });

@@ -23,13 +23,13 @@ const at = (ms: number) => new Date(Date.UTC(2025, 0, 2, 10) + ms).toISOString()
  * two minimal clusters.
  */
 beforeAll(async () => {
-  await createBackup('one', 'C', async (living, clock) => {
-    living.set('/config/colour', 'red');
-    living.set('/config/odd', odd);
-    living.set('/config/deep/x', 'é');
+  await createBackup('one', 'C', async (sourceCluster, clock) => {
+    sourceCluster.set('/config/colour', 'red');
+    sourceCluster.set('/config/odd', odd);
+    sourceCluster.set('/config/deep/x', 'é');
     await clock.advance(10_000);
-    living.write({ kind: 'delete', path: '/config/odd', guard: -1 });
-    living.set('/config/colour', 'blue');
+    sourceCluster.write({ kind: 'delete', path: '/config/odd', guard: -1 });
+    sourceCluster.set('/config/colour', 'blue');
   });
   await createBackup('two', 'C', async () => {});
   await createBackup('two', 'D', async () => {});
@@ -39,7 +39,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 async function createBackup(
   name: string,
   cluster: string,
-  live: (living: FakeLogCluster, clock: FakeClock) => Promise<void>,
+  populate: (sourceCluster: FakeLogCluster, clock: FakeClock) => Promise<void>,
 ) {
   const clock = new FakeClock();
   const living = new FakeLogCluster(clock, cluster);
@@ -58,7 +58,7 @@ async function createBackup(
   });
   copier.start();
   await clock.advance(1000);
-  await live(living, clock);
+  await populate(living, clock);
   await clock.advance(1000);
   mkdirSync(join(folder, name), { recursive: true });
   const store = await openStore(join(folder, name), {});

@@ -13,14 +13,14 @@ import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 const secrets = { rw: 'w', ro: 'r' };
-const town = new TestNodes();
+const testNodes = new TestNodes();
 let nodes: Daemon[];
 
 beforeAll(async () => {
-  const first = await town.start('0', { secrets });
-  nodes = [first, await town.start('1', { secrets, attach: [first.address] })];
+  const first = await testNodes.start('0', { secrets });
+  nodes = [first, await testNodes.start('1', { secrets, attach: [first.address] })];
 });
-afterAll(() => town.end());
+afterAll(() => testNodes.end());
 
 async function run(words: string[], secret = 'w') {
   const uri = `doozer:?ca=${nodes[0]?.address}&sk=${secret}`;
@@ -42,7 +42,7 @@ async function connectAs(client: string, ...counts: number[]) {
   );
   const all = await Promise.all(
     addresses.map((address) =>
-      town.clientWith({ addresses: [address], onlyThese: true, secret: 'w', client }),
+      testNodes.clientWith({ addresses: [address], onlyThese: true, secret: 'w', client }),
     ),
   );
   onTestFinished(async () => void (await Promise.all(all.map((one) => one.close()))));

@@ -42,8 +42,8 @@ describe('completion', () => {
     expect(flags.map((flag) => flag.replace(/^-*/, ''))).toEqual(
       doozerFlagTable.map(({ name }) => name),
     );
-    const ofDaemon = await complete('doozerd -');
-    expect(ofDaemon).toEqual(doozerdFlagTable.map(({ name }) => `-${name}`));
+    const daemonCandidates = await complete('doozerd -');
+    expect(daemonCandidates).toEqual(doozerdFlagTable.map(({ name }) => `-${name}`));
   });
 
   it.each([
@@ -93,9 +93,11 @@ describe('completion', () => {
   it('queries the cluster given on the command line', async () => {
     const other = new FakeCluster();
     other.set('/there');
-    const there = await serve(other);
-    expect(await complete(`doozer -a doozer:?ca=${there.address} get /`)).toEqual(['/there']);
-    expect(await complete(`doozer get -a doozer:?ca=${there.address} /t`)).toEqual(['/there']);
+    const otherServer = await serve(other);
+    expect(await complete(`doozer -a doozer:?ca=${otherServer.address} get /`)).toEqual(['/there']);
+    expect(await complete(`doozer get -a doozer:?ca=${otherServer.address} /t`)).toEqual([
+      '/there',
+    ]);
   });
 
   it('offers nothing, without a long wait, if the cluster does not respond', async () => {

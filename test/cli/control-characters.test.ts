@@ -7,13 +7,13 @@ import { FakeTerminal } from './fake-terminal.ts';
 
 const text = 'a\u001b[2J\u0007\r\u007f\u009b\u202e\u2028é\nforged';
 const control = /[^\P{Cc}\n]|[\u2028\u202e]/u;
-const town = new TestNodes();
+const testNodes = new TestNodes();
 let address;
 
 beforeAll(async () => {
-  const node = await town.start('0');
+  const node = await testNodes.start('0');
   address = node.address;
-  const client = await town.clientWith({ addresses: [address], client: text });
+  const client = await testNodes.clientWith({ addresses: [address], client: text });
   const instance = { address: '10.0.0.1:80', static: true };
   const files = {
     '/value': text,
@@ -31,11 +31,11 @@ beforeAll(async () => {
   await client.lock('/lock/a', { body: text });
   await client.campaign('/elected', text);
 });
-afterAll(() => town.end());
+afterAll(() => testNodes.end());
 
-async function run(line, isForPeople = false, input = '') {
+async function run(line, isOutputTty = false, input = '') {
   const terminal = new FakeTerminal(input, { DOOZER_URI: `doozer:?ca=${address}` });
-  await doozer(line.split(' '), Object.assign(terminal, { isForPeople }));
+  await doozer(line.split(' '), Object.assign(terminal, { isOutputTty }));
   return Buffer.from(terminal.output, 'latin1').toString() + terminal.errors;
 }
 

@@ -13,7 +13,7 @@ async function run(words: string[], env: Record<string, string> = {}) {
   return { status, errors: terminal.errors, output: terminal.output, options };
 }
 
-const backupKeeping = (every: number, daily: number) =>
+const backupWithRetention = (every: number, daily: number) =>
   expect.objectContaining({
     url: 'b',
     keep: { everyMs: every * 86_400_000, dailyMs: daily * 86_400_000 },
@@ -129,10 +129,10 @@ describe('doozerd', () => {
     [['-log-kept', '512M'], { wal: { readableBytes: 512 * 1024 ** 2 } }],
     [['-log-kept', '1.5 GiB'], { wal: { readableBytes: 1.5 * 1024 ** 3 } }],
     [['-log-kept', '1t'], { wal: { readableBytes: 1024 ** 4 } }],
-    [['-backup', 'b'], { backup: backupKeeping(7, 30) }],
-    [['-backup', 'b', '-backup-keep', '12h, 2w'], { backup: backupKeeping(0.5, 14) }],
-    [['-backup', 'b', '-backup-keep', '1.5 D'], { backup: backupKeeping(1.5, 1.5) }],
-    [['-backup', 'b', '-backup-keep', '1d12h'], { backup: backupKeeping(1.5, 1.5) }],
+    [['-backup', 'b'], { backup: backupWithRetention(7, 30) }],
+    [['-backup', 'b', '-backup-keep', '12h, 2w'], { backup: backupWithRetention(0.5, 14) }],
+    [['-backup', 'b', '-backup-keep', '1.5 D'], { backup: backupWithRetention(1.5, 1.5) }],
+    [['-backup', 'b', '-backup-keep', '1d12h'], { backup: backupWithRetention(1.5, 1.5) }],
     [['-fill', '3'], {}],
     [['-data', 'none'], { dataDirectory: null }],
     [['-data', '/var/lib/d'], { dataDirectory: '/var/lib/d' }],

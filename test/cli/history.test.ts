@@ -22,7 +22,7 @@ const result = (status: number, output: string, errors = '') => ({ status, outpu
 
 describe('doozer history', () => {
   it('prints the changes at and below a path, and the start of the retained history', async () => {
-    server.node.marksProgress = true;
+    server.node.reportsProgress = true;
     for (const path of ['/a/b', '/ab', '/a/b']) cluster.set(path, 'x');
     cluster.delete('/a/b');
     const lines = /^\S+ +1 +written, 1 bytes +\/a\/b .*\n.* 3 .*\n.* 4 +deleted +\/a\/b .*\n$/;
@@ -38,7 +38,7 @@ describe('doozer history', () => {
   });
 
   it('filters changes with -by and -since', async () => {
-    server.node.marksProgress = true;
+    server.node.reportsProgress = true;
     const hour = 3600;
     const now = Math.floor(Date.now() / 1000);
     for (const [name, ago] of Object.entries({ ann: 30 * hour, bob: 3 * hour, eve: hour })) {
@@ -60,7 +60,7 @@ describe('doozer history', () => {
   });
 
   it('prints past versions of files, and the command that restores deleted ones', async () => {
-    server.node.marksProgress = true;
+    server.node.reportsProgress = true;
     cluster.authorship = { by: internAuthor('ann', '10.0.0.7'), wallSeconds: 1_700_000_000 };
     for (const path of ['/a/b', '/a/c', '/a/b', '/a/d']) cluster.set(path, `${path} then`);
     for (const path of ['/a/b', '/a/c']) cluster.delete(path);
@@ -82,7 +82,7 @@ describe('doozer history', () => {
   });
 
   it('fails for a time before the retained history instead of printing the oldest state', async () => {
-    server.node.marksProgress = true;
+    server.node.reportsProgress = true;
     const minutesAgo = (minutes: number) => Math.floor(Date.now() / 1000) - minutes * 60;
     for (const [body, ago] of Object.entries({ old: 50, new: 40, newer: 10 })) {
       cluster.authorship = { by: internAuthor('ann', '10.0.0.7'), wallSeconds: minutesAgo(ago) };

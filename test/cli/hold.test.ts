@@ -45,9 +45,9 @@ const listLockFiles = async (folder: string): Promise<string[]> => {
 };
 
 async function pollUntil(what: string, holds: () => Promise<boolean>): Promise<void> {
-  const givenUpAt = Date.now() + 10_000;
+  const deadlineMs = Date.now() + 10_000;
   while (!(await holds())) {
-    if (Date.now() > givenUpAt) throw new Error(`Waited ten seconds for: ${what}`);
+    if (Date.now() > deadlineMs) throw new Error(`Waited ten seconds for: ${what}`);
   }
 }
 
@@ -225,9 +225,9 @@ describe('doozer lock', () => {
 
 describe('doozer locks', () => {
   it('lists holders and waiters', async () => {
-    const nobody = startCommand('locks');
-    expect(await nobody.ended).toBe(1);
-    expect(nobody.terminal.errors).toContain('no locks are held below /lock');
+    const withoutLocks = startCommand('locks');
+    expect(await withoutLocks.ended).toBe(1);
+    expect(withoutLocks.terminal.errors).toContain('no locks are held below /lock');
     const first = startCommand('lock', 'a', '--', 'one');
     const one = await first.child();
     const second = startCommand('lock', 'a', '--', 'two');
@@ -380,16 +380,16 @@ describe('doozer txn', () => {
   it('runs the "else" operations and exits with 1 if a comparison fails', async () => {
     await client.set('/a', Uint8Array.of(0, 255), -1);
     const { revision = 0 } = (await client.get('/a')) ?? {};
-    const said = await txn('absent /a', 'then', 'set /b ""', 'else', 'get /a');
-    expect(said).toEqual({ status: 1, output: `get /a ${revision} "\\x00\\xff"\n`, errors: '' });
+    const result = await txn('absent /a', 'then', 'set /b ""', 'else', 'get /a');
+    expect(result).toEqual({ status: 1, output: `get /a ${revision} "\\x00\\xff"\n`, errors: '' });
     expect(await txn('absent /a', 'then', 'set /b ""')).toMatchObject({ status: 1, output: '' });
     expect(await client.get('/b')).toBeNull();
   });
 
   it('applies nothing if one operation is rejected', async () => {
     await client.set('/a', '', -1);
-    const said = await txn('then', 'set /b ""', 'set /a 0 ""');
-    expect(said).toMatchObject({
+    const result = await txn('then', 'set /b ""', 'set /a 0 ""');
+    expect(result).toMatchObject({
       status: 1,
       output: '',
       errors: expect.stringContaining('(REV_MISMATCH)'),

@@ -3,14 +3,14 @@ import { doozer } from '../../src/cli/doozer.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
-let town;
+let testNodes;
 let uri;
 beforeEach(async () => {
-  town = new TestNodes();
-  const node = await town.start('0', { dataDirectory: null, secrets: { rw: 'w', ro: '' } });
+  testNodes = new TestNodes();
+  const node = await testNodes.start('0', { dataDirectory: null, secrets: { rw: 'w', ro: '' } });
   uri = `doozer:?ca=${node.address}&sk=`;
 });
-afterEach(() => town.end());
+afterEach(() => testNodes.end());
 
 async function run(line, { input = 'x', secret = 'w' } = {}) {
   const terminal = new FakeTerminal(input, { DOOZER_URI: uri + secret });

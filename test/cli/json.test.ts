@@ -101,7 +101,7 @@ describe('with -json', () => {
     cluster.authorship = { by, wallSeconds: 1_798_034_707 };
     cluster.set('/a', 'x');
     cluster.delete('/b');
-    const told = { by: { ...by, time: '2026-12-23T14:05:07Z' } };
+    const authorship = { by: { ...by, time: '2026-12-23T14:05:07Z' } };
     for (const words of [
       ['get', '/a'],
       ['stat', '/a'],
@@ -110,16 +110,16 @@ describe('with -json', () => {
       ['-r', '2', 'wait', '/b'],
     ]) {
       const { printed } = await run(['-json', ...words]);
-      expect(printed, words.join(' ')).toEqual([expect.objectContaining(told)]);
+      expect(printed, words.join(' ')).toEqual([expect.objectContaining(authorship)]);
     }
     const outputOf = async (terminal: FakeTerminal) => {
       await doozer(['-a', `doozer:?ca=${server.address}`, 'stat', '/a'], terminal);
       return terminal.output;
     };
     expect(await outputOf(new FakeTerminal())).toBe('1 1\n');
-    const forPeople = Object.assign(new FakeTerminal(), { isForPeople: true });
+    const ttyTerminal = Object.assign(new FakeTerminal(), { isOutputTty: true });
     const line = 'by deploy at 10.0.0.7, 2026-12-23T14:05:07Z\n';
-    expect(await outputOf(forPeople)).toBe(`1 1\n${line}`);
+    expect(await outputOf(ttyTerminal)).toBe(`1 1\n${line}`);
   });
 
   it('prints help as plain text', async () => {
@@ -186,9 +186,9 @@ describe('with -json', () => {
   ])('prints the error for %j as one JSON value', async (words, wrong) => {
     cluster.set('/a', 'x');
     cluster.set('/d/a', 'x');
-    const said = await run(words);
-    expect(said.errors).toEqual([wrong]);
-    expect(said.status).toBe(said.errors.map((line) => (line as { status: number }).status)[0]);
+    const result = await run(words);
+    expect(result.errors).toEqual([wrong]);
+    expect(result.status).toBe(result.errors.map((line) => (line as { status: number }).status)[0]);
   });
 
   it('includes the oldest available revision in a TOO_LATE error', async () => {

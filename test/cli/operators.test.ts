@@ -333,14 +333,15 @@ test('formats sizes, times and tables for display', () => {
 });
 
 describe('on a real cluster', () => {
-  const town = new TestNodes();
+  const testNodes = new TestNodes();
   let all: Daemon[] = [];
   beforeAll(async () => {
-    const first = await town.start('0');
+    const first = await testNodes.start('0');
     all = [first];
-    for (const name of ['1', '2']) all.push(await town.start(name, { attach: [first.address] }));
+    for (const name of ['1', '2'])
+      all.push(await testNodes.start(name, { attach: [first.address] }));
   });
-  afterAll(() => town.end());
+  afterAll(() => testNodes.end());
 
   const addressOf = (i: number): string => all[i]?.address ?? '';
   async function run(...words: string[]) {
@@ -424,9 +425,9 @@ describe('on a real cluster', () => {
 });
 
 test('with secrets, changes need write permission and status needs read permission', async () => {
-  const town = new TestNodes();
+  const testNodes = new TestNodes();
   try {
-    const node = await town.start('0', { secrets: { rw: 'w', ro: 'r' } });
+    const node = await testNodes.start('0', { secrets: { rw: 'w', ro: 'r' } });
     const run = async (secret: string, ...words: string[]) => {
       const uri = `doozer:?ca=${node.address}${secret === '' ? '' : `&sk=${secret}`}`;
       const terminal = new FakeTerminal('', { DOOZER_URI: uri });
@@ -439,6 +440,6 @@ test('with secrets, changes need write permission and status needs read permissi
     expect(await run('r', 'log-level')).toEqual([0, '']);
     expect(await run('w', 'log-level', 'error')).toEqual([0, '']);
   } finally {
-    await town.end();
+    await testNodes.end();
   }
 });

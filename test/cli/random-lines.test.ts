@@ -17,15 +17,15 @@ const waitMs = 60;
 /** The time within which a command must exit: longer than connecting plus one request timeout. */
 const endMs = 15_000;
 
-let town: TestNodes;
+let testNodes: TestNodes;
 let uri: string;
 let folder: string;
 /** The working directory, since any argument may name a file to write. */
 let home: string;
 const cwd = process.cwd();
 beforeAll(async () => {
-  town = new TestNodes();
-  const { address } = await town.start('node', { dataDirectory: null });
+  testNodes = new TestNodes();
+  const { address } = await testNodes.start('node', { dataDirectory: null });
   uri = `doozer:?ca=${address}`;
   folder = mkdtempSync(join(tmpdir(), 'doozer-lines-'));
   home = mkdtempSync(join(tmpdir(), 'doozer-lines-home-'));
@@ -33,7 +33,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   process.chdir(cwd);
-  await town.end();
+  await testNodes.end();
   for (const made of [folder, home]) rmSync(made, { recursive: true, force: true });
 });
 

@@ -50,9 +50,9 @@ const validValues: Readonly<Record<string, fc.Arbitrary<string>>> = {
 const valueOfKind = (kind: string | null): fc.Arbitrary<string> =>
   fc
     .oneof({ weight: 9, arbitrary: validValues[kind ?? ''] ?? anything }, invalidValue)
-    .filter((value) => !namesFiles.has(kind) || staysInside(value));
+    .filter((value) => !fileValueKinds.has(kind) || staysInside(value));
 
-const namesFiles = new Set<string | null>(['file', 'folder', 'dir=store']);
+const fileValueKinds = new Set<string | null>(['file', 'folder', 'dir=store']);
 const staysInside = (value: string): boolean => !/(^|=)\/|\.\./.test(value);
 
 /** Generates the test cluster's URI or an invalid one, but never that of another cluster. */
@@ -71,7 +71,7 @@ const uriArbitrary = (uri: string) =>
   );
 
 /** Generates a loopback or invalid listen address for a gateway. */
-const ownAddress = fc.constantFrom('127.0.0.1:0', '', '127.0.0.1:99999', 'a:b:c');
+const listenAddressArbitrary = fc.constantFrom('127.0.0.1:0', '', '127.0.0.1:99999', 'a:b:c');
 
 type Shape = Pick<Flag, 'name' | 'value'>;
 
@@ -116,7 +116,7 @@ export function doozerLines(uri: string): fc.Arbitrary<string[]> {
   const where = uriArbitrary(uri);
   const flag = flagArbitrary(doozerFlagTable, ({ value }) => {
     if (value === 'uri') return where;
-    return value === 'addr' ? ownAddress : valueOfKind(value);
+    return value === 'addr' ? listenAddressArbitrary : valueOfKind(value);
   });
   const line = fc.constantFrom(...verbs).chain((verb) => {
     const given = fc.tuple(...verb.args.map((name) => argumentArbitrary(verb, name)));
@@ -159,11 +159,13 @@ export function doozerdLines(folder: string): fc.Arbitrary<string[]> {
   const flag = flagArbitrary(doozerdFlagTable, ({ value }) =>
     value?.startsWith('addr') === true ? fc.oneof(address, anything) : valueOfKind(value),
   );
-  const inFolder = fc.constantFrom('x', 'y/z', '.', 'a b').map((name) => `${folder}/${name}`);
+  const pathInDirectory = fc
+    .constantFrom('x', 'y/z', '.', 'a b')
+    .map((name) => `${folder}/${name}`);
   const folderCommand = fc
     .tuple(
       fc.constantFrom(...dataDirectoryCommands),
-      fc.array(fc.oneof(fc.constantFrom('-h', '--json', '--yes', '-x', ''), inFolder), {
+      fc.array(fc.oneof(fc.constantFrom('-h', '--json', '--yes', '-x', ''), pathInDirectory), {
         maxLength: 3,
       }),
     )

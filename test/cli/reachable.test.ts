@@ -11,16 +11,16 @@ describe('reachability reports during a watch', () => {
   it('reports an outage once and the recovery once', async () => {
     const notes: string[] = [];
     let asked = 0;
-    let isThere = true;
+    let isReachable = true;
     const client = {
       open: async () => {
         asked += 1;
-        if (!isThere) throw new ClusterError('ERR_UNREACHABLE', 'Cannot reach h:1: refused');
+        if (!isReachable) throw new ClusterError('ERR_UNREACHABLE', 'Cannot reach h:1: refused');
       },
     };
     const over = new AbortController();
     const note = (what: unknown): void => void notes.push(String(what));
-    const noting = reportReachability({ client, note, everyMs: 1 }, over.signal);
+    const reporting = reportReachability({ client, note, everyMs: 1 }, over.signal);
     /** Waits for enough checks that a repeated report would have appeared. */
     const waitForChecks = async (): Promise<void> => {
       const then = asked;
@@ -28,15 +28,16 @@ describe('reachability reports during a watch', () => {
     };
     await waitForChecks();
     expect(notes).toEqual([]);
-    isThere = false;
+    isReachable = false;
     await waitForChecks();
-    const away = 'doozer: no node has responded for 1 ms (Cannot reach h:1: refused); retrying';
-    expect(notes).toEqual([away]);
-    isThere = true;
+    const outageMessage =
+      'doozer: no node has responded for 1 ms (Cannot reach h:1: refused); retrying';
+    expect(notes).toEqual([outageMessage]);
+    isReachable = true;
     await waitForChecks();
-    expect(notes).toEqual([away, 'doozer: reconnected to the cluster']);
+    expect(notes).toEqual([outageMessage, 'doozer: reconnected to the cluster']);
     over.abort();
-    await noting;
+    await reporting;
   });
 });
 

@@ -29,7 +29,7 @@ function start(words: readonly string[], env: Record<string, string> = {}) {
   return program;
 }
 
-const linesOfPs = (child: ChildProcess): string =>
+const readPsOutput = (child: ChildProcess): string =>
   spawnSync('ps', ['-o', 'args=', '-p', String(child.pid)]).stdout.toString() +
   readFileSync(`/proc/${child.pid}/cmdline`, 'latin1').replaceAll('\0', ' ');
 
@@ -73,16 +73,16 @@ it.runIf(process.platform === 'linux')(
 
     const watching = start(['doozer', '-a', uri(secret), 'watch', '/ctl/**']);
     await until(
-      () => linesOfPs(watching.child).includes('sk=***'),
+      () => readPsOutput(watching.child).includes('sk=***'),
       'the secret to be masked in the arguments',
     );
-    expect(linesOfPs(watching.child)).toContain(`doozer:?ca=${address}&sk=*** watch /ctl/**`);
+    expect(readPsOutput(watching.child)).toContain(`doozer:?ca=${address}&sk=*** watch /ctl/**`);
 
     for await (const { path, body } of client.walk('/**')) {
       heard.push(path, Buffer.from(body).toString('latin1'));
     }
     await client.close();
-    const processes = linesOfPs(node.child) + linesOfPs(watching.child);
+    const processes = readPsOutput(node.child) + readPsOutput(watching.child);
     watching.child.kill('SIGTERM');
     node.child.kill('SIGTERM');
     expect(await node.exit).toMatchObject({ code: 0 });

@@ -15,7 +15,7 @@ describe.each([100, 400])('an event loop that is blocked for %i ms', (blockedMs)
     world.fates(kind, 'slow');
     const outcome = outcomeOf(call(client));
     await settle();
-    node.answerLate();
+    node.sendDelayedResponses();
     await world.clock.stall(blockedMs);
     expect({ outcome: outcome.of() }).toMatchObject({ outcome: expected });
   });

@@ -82,7 +82,7 @@ it('keeps an entry whose creation has no response yet while orphans are deleted'
   expect(world.cluster.paths('/l')).toHaveLength(2);
   node.refuse = () => null;
   await world.clock.advance(1200);
-  node.answerLate();
+  node.sendDelayedResponses();
   await world.clock.advance(1200);
   expect(next.of()).toMatchObject({ isLost: false, path: world.cluster.paths('/l')[0] });
 });

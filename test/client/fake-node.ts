@@ -48,7 +48,7 @@ export type Fate =
   /** Applied only by `applyDeferred()`. The connection breaks, or stays open without a response. */
   | 'cutLater'
   | 'muteLater'
-  /** Applied immediately, but the response waits for `answerLate()`. */
+  /** Applied immediately, but the response waits for `sendDelayedResponses()`. */
   | 'slow'
   /** Proposed twice, with one response. */
   | 'twice'
@@ -88,11 +88,11 @@ export class FakeNode {
   /** Selects requests that are rejected with an error. */
   refuse: (request: NativeRequest) => InjectedError | null = () => null;
   /** Requests of this kind are handled after the others in the same message. */
-  answersLast: NativeRequest['kind'] | null = null;
+  handledLast: NativeRequest['kind'] | null = null;
   /** Watches start this many revisions earlier than requested. */
   repeats = 0;
   /** Whether watches receive progress notifications when no event matches. */
-  marksProgress = false;
+  reportsProgress = false;
   /** The last revision that this node has applied. */
   appliedThrough = Number.POSITIVE_INFINITY;
   /** The number of hellos received. */
@@ -148,7 +148,7 @@ export class FakeNode {
     for (const session of [...this.sessions]) session.close(reason);
   }
 
-  answerLate(): void {
+  sendDelayedResponses(): void {
     for (const answer of this.#slow.splice(0)) answer();
   }
 
@@ -193,7 +193,7 @@ export class FakeSession {
   received(bytes: Uint8Array): void {
     if (this.#node.mood === 'frozen') return;
     if (!this.#greeted) return this.#greet(bytes);
-    const isLast = ({ kind }: NativeRequest) => (kind === this.#node.answersLast ? 1 : 0);
+    const isLast = ({ kind }: NativeRequest) => (kind === this.#node.handledLast ? 1 : 0);
     for (const request of [...decodeRequests(bytes)].sort((a, b) => isLast(a) - isLast(b))) {
       if (!this.#node.sessions.has(this)) return;
       this.#node.requests.push(request);
@@ -205,7 +205,7 @@ export class FakeSession {
   /** Sends pending events to the watches. */
   deliver(): void {
     if (this.#node.mood === 'frozen') return;
-    const { cluster, marksProgress, revision: last } = this.#node;
+    const { cluster, reportsProgress, revision: last } = this.#node;
     for (const watch of this.#watches.values()) {
       const glob = compileGlob(watch.glob);
       const events: NativeEvent[] = [];
@@ -216,7 +216,7 @@ export class FakeSession {
         events.push(watch.previous ? event : { ...event, previous: null });
         watch.credits -= 1;
       }
-      if (events.length === 0 && !marksProgress) continue;
+      if (events.length === 0 && !reportsProgress) continue;
       this.send({ kind: 'events', tag: watch.tag, progress: revision(watch.next - 1), events });
     }
   }

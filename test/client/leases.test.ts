@@ -57,7 +57,7 @@ describe('a lease', () => {
     await world.clock.advance(5000);
     for (const node of world.nodes) {
       node.fate = () => 'mute';
-      node.answerLate();
+      node.sendDelayedResponses();
     }
     await world.clock.advance(0);
     // The keep-alive was sent at 3,000 ms.
@@ -199,7 +199,7 @@ describe('keep-alives', () => {
     world.fates('keepAlive', 'slow', ...Array<Fate>(9).fill('mute'));
     await world.clock.advance(4900);
     expect(world.of('keepAlive')).toHaveLength(2);
-    for (const node of world.nodes) node.answerLate();
+    for (const node of world.nodes) node.sendDelayedResponses();
     await world.clock.advance(0);
     // The first keep-alive was sent at 2,000 ms.
     expect(lease.leftMs()).toBe(2000 + 6000 - 4900);

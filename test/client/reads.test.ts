@@ -69,7 +69,7 @@ describe('a watch from the current revision', () => {
     const { client, node, world } = await opened();
     world.cluster.set('/a', 'before');
     // A node may handle the requests of one message in any order.
-    node.answersLast = 'rev';
+    node.handledLast = 'rev';
     const watch = client.watch('/a');
     const wrote = await client.set('/a', 'after', -1);
     expect((await watch.next()).value).toMatchObject({ revision: wrote });
@@ -85,7 +85,7 @@ describe('a watch from the current revision', () => {
     const after = outcomeOf(client.set('/b', 'x'));
     await settle();
     expect(between.of()).toBe('pending');
-    node.answerLate();
+    node.sendDelayedResponses();
     await settle();
     expect([between.of(), after.of()]).toEqual([2, 'pending']);
   });

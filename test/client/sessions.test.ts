@@ -118,7 +118,7 @@ describe('a write in a session', () => {
     const late = outcomeOf(client.count('/n', 1));
     await settle();
     expect(await client.count('/n', 1)).toMatchObject({ value: 1 });
-    for (const node of world.nodes) node.answerLate();
+    for (const node of world.nodes) node.sendDelayedResponses();
     await settle();
     expect(late.of()).toMatchObject({ value: 2 });
     expect(world.of('grant').length).toBe(2);

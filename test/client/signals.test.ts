@@ -70,7 +70,7 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
     client.changeMembership({ kind: 'remove', id: someNode }, null, bounds),
 };
 /** Members that do not take a signal. */
-const waitless = ['constructor', 'floor', 'close', 'on', 'off'];
+const membersWithoutSignal = ['constructor', 'floor', 'close', 'on', 'off'];
 
 /** Writes that are sent with a request number. */
 const numbered = [
@@ -111,7 +111,7 @@ describe('a signal', () => {
     const methods = [Client.prototype, Object.getPrototypeOf(admin)].flatMap(
       Object.getOwnPropertyNames,
     );
-    const names = new Set(methods.filter((name) => !waitless.includes(name)));
+    const names = new Set(methods.filter((name) => !membersWithoutSignal.includes(name)));
     expect([...names].sort()).toEqual(Object.keys(waits).sort());
   });
 

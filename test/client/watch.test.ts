@@ -120,7 +120,7 @@ describe('a watch', () => {
   it('resumes from the last revision that the node reported as progress, even if no event matched', async () => {
     const world = new World(2);
     const [first, second] = world.nodes;
-    first.marksProgress = true;
+    first.reportsProgress = true;
     const client = world.client();
     const { revisions } = collectRevisions(client.watch('/rare', { from: 1 }));
     world.cluster.set('/rare', '');

@@ -29,18 +29,18 @@ const javascriptOf = (code: string): string =>
 const success = { code: 0, out: '', err: '' };
 
 let project: Project;
-let town: TestNodes;
+let testNodes: TestNodes;
 
 beforeAll(async () => {
   project = new Project();
-  town = new TestNodes();
+  testNodes = new TestNodes();
   await project.install();
   for (const { code, i } of examples) project.write(source(i), code);
   for (const { code, file } of embedded) project.write(file, code);
 }, 120_000);
 
 afterAll(async () => {
-  await town.end();
+  await testNodes.end();
   project.remove();
 });
 
@@ -116,7 +116,7 @@ describe('docs/guides/client.md', () => {
   it('runs each example against a separate node', async () => {
     const write = async ({ name, code, i }: (typeof examples)[number]) => {
       expect(code, name).toContain(writtenAddress);
-      const { address } = await town.start(`example-${i}`, { dataDirectory: null });
+      const { address } = await testNodes.start(`example-${i}`, { dataDirectory: null });
       const program = javascriptOf(code.replaceAll(writtenAddress, address));
       project.write(`examples/example-${i}.mjs`, program);
       return [name, `./examples/example-${i}.mjs`];

@@ -101,7 +101,7 @@ describe('peer frames', () => {
   test('rejects an oversized frame, and a chunk that is too large or out of range', () => {
     const large = new Uint8Array(limits.frameBytesMax + 1);
     expect(captureError(() => decodePeerFrame(large))).toContain('exceed the limit of 8388608');
-    const bytes = new Uint8Array(limits.snapshotPieceBytesMax + 1);
+    const bytes = new Uint8Array(limits.snapshotChunkBytesMax + 1);
     const tooLarge = { ...piece, size: bytes.length, bytes };
     expect(captureError(() => received({ messages: [], nodeMessages: [tooLarge] }))).toContain(
       'snapshot chunk too large',

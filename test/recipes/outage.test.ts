@@ -5,14 +5,14 @@ import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { until } from '../support/until.ts';
 import { addJobs, startRecipe } from './run.ts';
 
-const town = new TestNodes();
-afterAll(() => town.end());
+const testNodes = new TestNodes();
+afterAll(() => testNodes.end());
 
 test('every recipe keeps working after an outage in which its lease expires', {
   timeout: 120_000,
 }, async () => {
-  const node = await town.start('0');
-  const client = await town.client(node);
+  const node = await testNodes.start('0');
+  const client = await testNodes.client(node);
   const run = (name: string, ...args: string[]) => startRecipe(node.address, name, ...args);
   const queued = (path: string, count: number) =>
     until(async () => {
@@ -45,7 +45,7 @@ test('every recipe keeps working after an outage in which its lease expires', {
   // leases have expired.
   await until(async () => probe.isLost, 'the leases have ended');
 
-  await town.start('0', { listen: node.address });
+  await testNodes.start('0', { listen: node.address });
   const revision = await client.nop();
   await Promise.all([
     client.set('/config/shop/currency', '"EUR"'),

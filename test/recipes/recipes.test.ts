@@ -7,17 +7,17 @@ import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { until } from '../support/until.ts';
 import { addJobs, folder, startRecipe } from './run.ts';
 
-const town = new TestNodes();
+const testNodes = new TestNodes();
 let client: Client;
 let address = '';
 
 beforeAll(async () => {
-  const [node] = await town.voters(1, { pulseMs: 3_600_000 });
-  client = await town.client(node);
+  const [node] = await testNodes.voters(1, { pulseMs: 3_600_000 });
+  client = await testNodes.client(node);
   address = node?.address ?? '';
 });
 
-afterAll(() => town.end());
+afterAll(() => testNodes.end());
 
 const run = (name: string, ...args: string[]) => startRecipe(address, name, ...args);
 const logLength = async () => (await client.admin.status()).appliedIndex;

@@ -38,7 +38,7 @@ export class ScriptedCluster extends Stage {
     });
     // Tests inject faults directly, so the checkers must not treat a removed member as always
     // reachable.
-    this.cluster.netTouched = true;
+    this.cluster.hadNetworkFault = true;
   }
 
   /** Creates a cluster with this many voters and waits until all are up. */
@@ -156,9 +156,9 @@ export class ScriptedCluster extends Stage {
 
   /** Returns the id of the node that runs, or last ran, on the machine. */
   id(name: string): NodeId {
-    const { folderOf } = this.machine(name);
-    if (folderOf === null) throw new Error(`no node ever ran on ${name}`);
-    return folderOf;
+    const { dataDirectoryOwner } = this.machine(name);
+    if (dataDirectoryOwner === null) throw new Error(`no node ever ran on ${name}`);
+    return dataDirectoryOwner;
   }
 
   /** Returns true if the machine is up and is a voter in the leader's non-joint membership. */

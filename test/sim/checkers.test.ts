@@ -129,7 +129,7 @@ test('outcome: allows an unknown outcome in a session only if the session was lo
       writes: new WriteChecker({ history, tree, isShared: no }),
       endOfRange: (at) => at,
       mayBeStale: no,
-      keepsFloor: no,
+      hasMonotonicRevisions: no,
       hasSession: () => hasSession,
     }).check();
   };

@@ -22,7 +22,7 @@ test('damages a machine only if intact voters remain a majority, counting dead m
   const script = await ScriptedCluster.of(3, { bad: 2 });
   corrupt(script.cluster, (machine) => {
     machine.kill();
-    machine.loseFolder();
+    machine.loseDataDirectory();
     return 'everything';
   });
   await script.done(script.client.set(slotPath('3'), '', -1));

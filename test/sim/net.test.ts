@@ -20,7 +20,7 @@ const silent: Logger = {
 };
 
 /** How long a peer may be unresponsive before its link is closed. */
-const quietMs = limits.peerQuietMs * limits.peerQuietTimesMax;
+const quietMs = limits.peerIdleMs * limits.peerIdleIntervalsMax;
 
 type Options = {
   readonly address?: string;
@@ -157,10 +157,10 @@ describe('when a process ends', () => {
       const stage = new Hosts();
       const [a, b] = await stage.pair();
       a.end('silence');
-      await stage.pass(quietMs - 2 * limits.peerQuietMs);
+      await stage.pass(quietMs - 2 * limits.peerIdleMs);
       expect(b.closed).toBe(0);
       if (isBack) stage.host('a');
-      await stage.until(() => b.closed > 0, isBack ? 50 : 2 * limits.peerQuietMs + 2500);
+      await stage.until(() => b.closed > 0, isBack ? 50 : 2 * limits.peerIdleMs + 2500);
     }
   });
 

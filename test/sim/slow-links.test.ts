@@ -68,7 +68,7 @@ test('closes a link that stalls or trickles in the middle of a message', async (
     await script.pass(200);
     if (!trickles) script.cut('AB', 'C');
     const from = script.lines.length;
-    await script.pass((limits.peerQuietTimesMax + 1) * limits.peerQuietMs);
+    await script.pass((limits.peerIdleIntervalsMax + 1) * limits.peerIdleMs);
     expect(script.lines.slice(from).join('\n')).toMatch(/C info link down.*no response to/);
   }
 });

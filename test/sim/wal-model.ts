@@ -122,13 +122,13 @@ export class WalModel {
    * The last log position of each save that was started. Recovery may report possible data loss up
    * to any of them.
    */
-  #doubtful: Position[] = [];
+  #possibleSuspectPositions: Position[] = [];
   #installed: Position[] = [];
   #count = 0;
   readonly #everSaved = new Set<string>();
   readonly #terms = new Set<number>();
   /** Logs whose tail a later leader truncated. Another leader may still hold that tail. */
-  readonly #overruled: LogState['log'][] = [];
+  readonly #truncatedLogs: LogState['log'][] = [];
   boot = 0;
   /** The number of entries served to readers. */
   entriesServed = 0;
@@ -254,7 +254,9 @@ export class WalModel {
       if (!this.#everSaved.has(keyOf(one))) throw wrong(`returned the unsaved entry ${one.index}`);
     const last = entries.at(-1) ?? snapshot;
     // A completely received snapshot is valid too, even if the log was never restarted from it.
-    const snapshots = [state, ...this.#covered(state)].map((one) => one.snapshot);
+    const snapshots = [state, ...this.#statesWithReceivedSnapshot(state)].map(
+      (one) => one.snapshot,
+    );
     const isWhole =
       samePosition(last, end) &&
       (snapshot.index < state.snapshot.index ||
@@ -293,10 +295,9 @@ export class WalModel {
   }
 
   #check(recovered: Recovered): void {
-    const states = [...this.#raised(), this.state, ...this.#inFlight].flatMap((state) => [
-      state,
-      ...this.#covered(state),
-    ]);
+    const states = [...this.#statesWithRaisedTerm(), this.state, ...this.#inFlight].flatMap(
+      (state) => [state, ...this.#statesWithReceivedSnapshot(state)],
+    );
     const fits = states.findLast((state) => same(state, recovered));
     const candidates = states
       .map(({ hardState, snapshot, log }) =>
@@ -309,7 +310,8 @@ export class WalModel {
     expect(recovered.boot).toBeGreaterThan(this.boot);
     this.boot = recovered.boot;
     if (this.#alone) expect(recovered.suspect).toBe(null);
-    if (recovered.suspect !== null) expect(this.#doubtful).toContainEqual(recovered.suspect);
+    if (recovered.suspect !== null)
+      expect(this.#possibleSuspectPositions).toContainEqual(recovered.suspect);
     this.state = fits;
     this.#inFlight = [];
   }
@@ -319,7 +321,7 @@ export class WalModel {
    * snapshot, and a power cut then lost the unsynced record. This is safe, because a term without a
    * vote promises nothing.
    */
-  #raised(): LogState[] {
+  #statesWithRaisedTerm(): LogState[] {
     const [restarted] = this.#inFlight;
     const { state } = this;
     if (restarted === undefined || restarted.snapshot.index <= state.snapshot.index) return [];
@@ -331,7 +333,7 @@ export class WalModel {
    * Returns the states with a received snapshot whose position the log holds. It counts even if the
    * log was never restarted from it.
    */
-  #covered(state: LogState): LogState[] {
+  #statesWithReceivedSnapshot(state: LogState): LogState[] {
     return this.#installed
       .filter(({ index, term }) => state.log[index - 1]?.term === term)
       .map((snapshot) => ({ ...state, snapshot }));
@@ -402,13 +404,13 @@ export class WalModel {
     const batch = persist({ snapshot, hardState, truncateFrom, entries, before });
     const through = entries.at(-1) ?? before;
     this.#inFlight = getSaveSteps(this.state, batch);
-    this.#doubtful.push(...this.#inFlight.map(getLastPosition));
+    this.#possibleSuspectPositions.push(...this.#inFlight.map(getLastPosition));
     // After a truncation, recovery may also report possible data loss at the position just after
     // the old tail.
-    if (truncate) this.#doubtful.push(at(end.index + 1, end.term));
+    if (truncate) this.#possibleSuspectPositions.push(at(end.index + 1, end.term));
     const alone = this.#alone;
     await wal.log.save({ ...batch, through: at(through.index, through.term), alone });
-    if (truncate) this.#overruled.push(base.log);
+    if (truncate) this.#truncatedLogs.push(base.log);
     this.state = this.#inFlight.at(-1) ?? this.state;
     this.#inFlight = [];
   }
@@ -430,7 +432,7 @@ export class WalModel {
     if (!isNew || end.index < first || (!overrules && below(2) === 0))
       return { from: end.index + 1, entries: made(end.index + 1, newTerm) };
     const what = overrules ? 'older' : (['older', 'older', 'own', 'former'] as const)[below(4)];
-    const former = this.#overruled.findLast((log) => holds(log, base.snapshot));
+    const former = this.#truncatedLogs.findLast((log) => holds(log, base.snapshot));
     if (what === 'former' && former !== undefined) {
       // The leader holds a tail that was truncated here earlier.
       const at = former.findIndex((one, i) => i + 1 >= first && one?.term !== base.log[i]?.term);

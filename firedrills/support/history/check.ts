@@ -64,7 +64,7 @@ export function check({ history, finals, baseline, newest }: RecordedRun): void 
     counts: createCounts(),
     endOfRange: (revision) => revision,
     mayBeStale: ({ tookMs }) => tookMs >= localRevMs,
-    keepsFloor: (client) => client.startsWith('lib'),
+    hasMonotonicRevisions: (client) => client.startsWith('lib'),
     hasSession: () => false,
   }).check();
   for (const watch of history.watches) {

@@ -4,16 +4,16 @@ import {
   type ClientRequest,
   type ClientResponse,
   isSingle,
+  legacyToClientResponse,
   nobody,
-  requestOf,
-  toldBy,
+  toLegacyRequest,
 } from '../../../src/sim/index.ts';
 import { DoozerClient } from '../doozer-client.ts';
 import { pause } from '../wait.ts';
 
 /** Longer than a node takes to reject a request. */
 const timeoutMs = 6000;
-const waitPatienceMs = 3000;
+const waitTimeoutMs = 3000;
 
 /** A legacy client that moves to the next address when it loses its connection. */
 export class FailoverLegacyClient {
@@ -34,9 +34,9 @@ export class FailoverLegacyClient {
   readonly ask = async (asked: ClientRequest): Promise<ClientResponse> => {
     if (!isSingle(asked)) throw new TypeError(`the legacy protocol does not support ${asked.kind}`);
     const client = await this.#connected();
-    const withinMs = asked.kind === 'wait' ? waitPatienceMs : timeoutMs;
-    const response = await client.request(requestOf(asked), withinMs).catch(() => null);
-    const told = response === null ? nobody(asked) : toldBy(asked, response);
+    const withinMs = asked.kind === 'wait' ? waitTimeoutMs : timeoutMs;
+    const response = await client.request(toLegacyRequest(asked), withinMs).catch(() => null);
+    const told = response === null ? nobody(asked) : legacyToClientResponse(asked, response);
     const hasAnswer = response !== null && response.errCode !== doozerErrors.OTHER;
     if (hasAnswer) return told;
     // This node cannot serve the request, so use another one next time.

@@ -10,8 +10,8 @@ import {
   type ClientEvent,
   type ClientRequest,
   type ClientResponse,
+  errorToClientResponse,
   shown,
-  toldOf,
   type WatchRecord,
 } from '../../../src/sim/index.ts';
 import { pause } from '../wait.ts';
@@ -192,7 +192,9 @@ export class CheckedLoad {
   async #followLegacy(name: string, old: FailoverLegacyClient): Promise<void> {
     const watch = this.#recorder.watching(name, '/**', this.#plan.baseline + 1);
     for (let next = this.#plan.baseline + 1; !this.#cancelWatches.signal.aborted; ) {
-      const told = await old.ask({ kind: 'wait', glob: '/**', from: next }).catch(toldOf);
+      const told = await old
+        .ask({ kind: 'wait', glob: '/**', from: next })
+        .catch(errorToClientResponse);
       if (told.kind === 'event') {
         this.#recordEvent(watch, told.event);
         next = told.event.revision + 1;

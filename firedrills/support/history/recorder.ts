@@ -1,8 +1,8 @@
 import {
   type ClientRequest,
   type ClientResponse,
+  errorToClientResponse,
   History,
-  toldOf,
 } from '../../../src/sim/index.ts';
 import { nowMs } from '../wait.ts';
 
@@ -28,7 +28,7 @@ export class Recorder extends History {
     execute: (asked: ClientRequest) => Promise<ClientResponse>,
   ): Promise<ClientResponse> {
     const operation = this.began(client, asked);
-    const told = await execute(asked).catch(toldOf);
+    const told = await execute(asked).catch(errorToClientResponse);
     this.ended(operation, told);
     if (isQuorumSuccess(asked, told)) this.lastSuccessMs = nowMs();
     return told;

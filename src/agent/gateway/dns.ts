@@ -175,7 +175,7 @@ export class DnsServer {
       if (socket.writableLength >= limits.dnsUnsentBytesMax) socket.pause();
       else socket.resume();
     };
-    socket.setTimeout(limits.dnsSilentMs, () => socket.destroy());
+    socket.setTimeout(limits.dnsIdleTimeoutMs, () => socket.destroy());
     socket.on('error', () => socket.destroy());
     socket.once('close', () => this.#sockets.delete(socket));
     socket.on('drain', read);

@@ -31,7 +31,7 @@ export async function handleOutages(deps: OutageDeps, signal: AbortSignal): Prom
       probeAtMs = clock.now() + limits.tableProbeMs;
     }
     if (!table.isKnown) table.useSaved();
-    const isCurrent = table.ageMs !== null && table.ageMs < limits.tableOldMs;
+    const isCurrent = table.ageMs !== null && table.ageMs < limits.tableStaleMs;
     if (isCurrent !== wasCurrent) logFreshness(deps, isCurrent);
     wasCurrent = isCurrent;
     await pause(clock, pollIntervalMs, signal);
@@ -57,7 +57,7 @@ async function findReachable(
   const probeRemaining = async (): Promise<void> => {
     for (const address of remaining) {
       if (signal.aborted) return;
-      if ((await probePort(address, limits.tableProbeAnswerMs)) === 'open') reachable.add(address);
+      if ((await probePort(address, limits.tableProbeTimeoutMs)) === 'open') reachable.add(address);
     }
   };
   await Promise.all(Array.from({ length: limits.tableProbesMax }, probeRemaining));

@@ -54,7 +54,7 @@ export class TableFile {
     const unsubscribe = table.onChange(wake);
     onAbort(signal, wake);
     while (!signal.aborted) {
-      await pause(this.#clock, limits.tableSignMs, changed.signal);
+      await pause(this.#clock, limits.tableRewriteMs, changed.signal);
       changed = new AbortController();
       // Skip the rate limit, so that the first table is written as soon as it exists.
       if (!table.isKnown) continue;

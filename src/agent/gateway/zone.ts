@@ -103,7 +103,7 @@ export class Zone {
     const result = this.#resolveService(query, service, subLabels, endpoints);
     // Cache only existing names and common types, because clients can invent any number of others.
     if (result.answer.code === dnsCodes.NOERROR && cachedTypes.has(type)) {
-      if (this.#cache.size >= limits.dnsNamesKeptMax) this.#cache.clear();
+      if (this.#cache.size >= limits.dnsCachedNamesMax) this.#cache.clear();
       const answers = isCacheValid ? cached.answers : new Map<number, WeightedAnswer>();
       this.#cache.set(name, { service, endpoints, answers: answers.set(type, result) });
     }

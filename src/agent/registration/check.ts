@@ -146,7 +146,7 @@ function sendGet(
  * Reads the body to its end, up to a limit, so that the service does not see an aborted request.
  */
 function drainBody(response: IncomingMessage, stop: () => void): void {
-  let left: number = limits.checkAnswerBytesMax;
+  let left: number = limits.checkResponseBytesMax;
   response.on('error', stop);
   response.on('data', (chunk: Buffer) => {
     left -= chunk.length;

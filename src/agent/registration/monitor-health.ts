@@ -19,7 +19,7 @@ export async function monitorHealth(
   signal: AbortSignal,
   clock = systemClock(),
 ): Promise<void> {
-  const { checkAgainMs, checkEveryMs, checksFailedMax } = limits;
+  const { checkRetryMs, checkEveryMs, checksFailedMax } = limits;
   let failures = checksFailedMax - 1;
   let last: string | null = null;
   let sameReasonCount = 0;
@@ -40,8 +40,8 @@ export async function monitorHealth(
       reported = reason;
       report(reason === null ? 'passing' : 'failing', reason ?? '');
     }
-    if (reason === null) startMs = checkAgainMs;
+    if (reason === null) startMs = checkRetryMs;
     await pause(clock, reason === null ? checkEveryMs : startMs, signal);
-    startMs = Math.min(startGrowth * startMs, checkAgainMs);
+    startMs = Math.min(startGrowth * startMs, checkRetryMs);
   }
 }

@@ -55,7 +55,7 @@ export async function untilUnresponsive(
       failures += 1;
       if (failures >= limits.checksFailedMax) return failure;
     }
-    await pause(failure === null ? limits.checkEveryMs : limits.checkAgainMs, signal);
+    await pause(failure === null ? limits.checkEveryMs : limits.checkRetryMs, signal);
   }
   return null;
 }

@@ -171,7 +171,7 @@ async function terminateProcesses(
     let main: number | undefined;
     if (first) {
       // The main process may be a script that waits for a child without forwarding the signal.
-      const reservedMs = Math.min(limits.runRestMs, graceMs / 5);
+      const reservedMs = Math.min(limits.runLeftoverGraceMs, graceMs / 5);
       main = await stopMain(first, graceMs - reservedMs, hurry);
       remaining = find(remaining);
     }
@@ -209,7 +209,7 @@ export async function terminateRun(
   const { first, leader, mark, name } = run;
   const find = (known: readonly ProcessInfo[]) => findProgramProcesses(mark, leader, known);
   const remaining = await terminateProcesses(find, graceMs, hurry, first);
-  const restMs = Math.min(graceMs, limits.runRestMs);
+  const restMs = Math.min(graceMs, limits.runLeftoverGraceMs);
   return remaining.length > 0
     ? remaining
     : terminateProcesses(() => findSocketHolders(name), restMs, hurry);

@@ -40,7 +40,7 @@ export type RunPlan = HealthPlan & {
    * The command line and the systemd unit that started the run, so that the status can show how to
    * start it again.
    */
-  readonly begunBy: Pick<RunRecord, 'line' | 'unit'>;
+  readonly launchedBy: Pick<RunRecord, 'line' | 'unit'>;
   readonly cwd: string;
   /** Added to this process's environment for the program. */
   readonly env: Readonly<Record<string, string>>;
@@ -57,7 +57,7 @@ export type RunPlan = HealthPlan & {
   /**
    * A program that stays unhealthy this long is handed over to a waiting machine, if there is one.
    */
-  readonly unwellMs: number;
+  readonly unhealthyHandoverMs: number;
   /** The data that moves with the program, or `null`. */
   readonly kept: DataSync | null;
 };
@@ -131,7 +131,7 @@ export class Supervisor {
    * supervisors.
    */
   constructor(plan: RunPlan) {
-    const { begunBy, cwd, folder, program } = plan;
+    const { launchedBy, cwd, folder, program } = plan;
     this.#plan = plan;
     this.#previousHeartbeatMs = folder.writtenAtMs('keeper');
     this.#mark = folder.mark();
@@ -142,7 +142,7 @@ export class Supervisor {
     this.#record = {
       format: 1,
       program,
-      ...begunBy,
+      ...launchedBy,
       cwd,
       stopSignal: plan.stopSignal,
       state: 'waiting',
@@ -225,7 +225,10 @@ export class Supervisor {
       }
       await this.#recordDeath(over.ending, shell);
       const isStillRunning = over.kind === 'hangs';
-      await this.#terminate(shell, isStillRunning ? graceMs : Math.min(graceMs, limits.runRestMs));
+      await this.#terminate(
+        shell,
+        isStillRunning ? graceMs : Math.min(graceMs, limits.runLeftoverGraceMs),
+      );
       if (over.ending.status === configErrorStatus) return configErrorStatus;
       await this.#backOff();
     }
@@ -264,7 +267,7 @@ export class Supervisor {
         Math.max(this.#previousHeartbeatMs, folder.writtenAtMs('status')),
       );
     }
-    await this.#terminate(shell, shell === null ? limits.runRestMs : graceMs);
+    await this.#terminate(shell, shell === null ? limits.runLeftoverGraceMs : graceMs);
     return null;
   }
 
@@ -334,7 +337,7 @@ export class Supervisor {
     while (!signal.aborted) {
       const claimed = await claim(programClaimName(this.#mark));
       if (claimed !== null) return claimed;
-      await this.#terminate(null, limits.runRestMs);
+      await this.#terminate(null, limits.runLeftoverGraceMs);
       await sleep(100, null, { signal }).catch(() => null);
     }
     return null;
@@ -428,12 +431,12 @@ export class Supervisor {
     this.#output.poll();
     if (this.#readOrder() !== 'run') this.#ordered.abort();
     const now = performance.now();
-    if (this.#healthySinceMs !== null && now - this.#healthySinceMs >= limits.respawnWellMs) {
+    if (this.#healthySinceMs !== null && now - this.#healthySinceMs >= limits.respawnResetMs) {
       this.#failures = 0;
       this.#stableAtMs = now;
     }
     const isUnhealthy =
-      this.#healthySinceMs === null && now - this.#stableAtMs > this.#plan.unwellMs;
+      this.#healthySinceMs === null && now - this.#stableAtMs > this.#plan.unhealthyHandoverMs;
     if (isUnhealthy || this.#plan.kept?.isStuck === true) {
       this.#cluster?.turns?.offer();
     }

@@ -98,7 +98,7 @@ function describeOldSecretUse({ at, old }: LastSeen): string | null {
   if (old === null) return null;
   const agoMs = Date.now() - parseTimestamp(old.at);
   const isLast = old.at === at;
-  if (!isLast && agoMs >= limits.accessSeenMs) return null;
+  if (!isLast && agoMs >= limits.lastSeenUpdateMs) return null;
   const since = isLast ? ', and the new one has not been used since' : '';
   return `${formatElapsed(agoMs)} ago from ${old.address}${since}`;
 }

@@ -20,9 +20,9 @@ export function parseTimestamp(text: string): ParsedTimestamp | null {
   const [y = 0, m = 0, d = 0, h = 0, min = 0, s = 0] = numbers;
   const part = Number(fraction.padEnd(3, '0'));
   const asUtc = new Date(Date.UTC(y, m - 1, d, h, min, s, part));
-  const isReal =
+  const isValidDate =
     asUtc.toISOString() === `${formatFields(numbers)}.${String(part).padStart(3, '0')}Z`;
-  if (!isReal) return null;
+  if (!isValidDate) return null;
   if (zone !== undefined) return { ms: asUtc.getTime() - offsetMs(zone), zone: null };
   const local = new Date(y, m - 1, d, h, min, s, part);
   const minutes = -local.getTimezoneOffset();

@@ -96,7 +96,7 @@ async function listFiles(
         // Keep only the path and the revision, so that the values can be garbage-collected.
         listed.push({ path: file.path, revision: file.revision });
         onProgress(listed.length);
-        if (listed.length > limits.deletedTogetherMax) throw tooMany(path);
+        if (listed.length > limits.recursiveDeleteFilesMax) throw tooMany(path);
       }
       return listed;
     } catch (error) {
@@ -108,7 +108,7 @@ async function listFiles(
 
 const tooMany = (path: string): CliError =>
   new CliError(
-    `Error: ${path} has more than ${limits.deletedTogetherMax} files; delete its subdirectories one at a time`,
+    `Error: ${path} has more than ${limits.recursiveDeleteFilesMax} files; delete its subdirectories one at a time`,
   );
 
 /** @throws CliError if the user declines, or if there is no terminal and -yes was not given. */

@@ -34,7 +34,7 @@ ${byHelp}`,
     };
     let count = 0;
     // No progress line is needed when the list itself goes to the terminal.
-    const screen = terminal.isForPeople === true ? {} : terminal;
+    const screen = terminal.isOutputTty === true ? {} : terminal;
     try {
       await withProgress(screen, async (show) => {
         for await (const entry of walkTree(client, path, at)) {

@@ -68,7 +68,7 @@ With -json: {"keys": [KEY, ...]}; with -status, {"space", "form", "sets", "next"
     const { flags } = context;
     if (space === undefined || isOn(flags, 'status')) return print(context, space);
     const [begin, count] = [getNumberFlag(flags, 'begin'), getNumberFlag(flags, 'n')];
-    const { keysOfSetMax: max } = limits;
+    const { keysPerSetMax: max } = limits;
     if (count !== null && (count < 1 || count > max)) {
       const hint = count < 1 ? '' : '; for more, run the command several times';
       throw new CliError(`Error: -n must be from 1 to ${max}, not ${count}${hint}`);

@@ -81,7 +81,7 @@ ${byHelp}`,
     const { by, ...file } = entry;
     const line = `${file.revision} ${file.size}\n`;
     // Scripts parse the one-line format, so the writer is shown only on a terminal.
-    const author = by && terminal.isForPeople === true ? `by ${formatWrittenBy(by)}\n` : '';
+    const author = by && terminal.isOutputTty === true ? `by ${formatWrittenBy(by)}\n` : '';
     await print(`${line}${author}`, { path, ...file, ...writtenByField(by) });
   },
 };

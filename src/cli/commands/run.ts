@@ -242,7 +242,9 @@ inconsistent, or if a choice is needed. With -json it prints {"name", "record", 
       const where = `for this user on this machine (${folder.path})`;
       throw new CliError(`Error: there is no run "${name}" ${where}`, status.not);
     }
-    return order === undefined ? show(context, folder, view, others) : give(context, folder, order);
+    return order === undefined
+      ? show(context, folder, view, others)
+      : sendRunRequest(context, folder, order);
   },
 };
 
@@ -301,14 +303,14 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
     {
       folder,
       program,
-      begunBy: { line: process.argv.slice(2).map(maskSecrets), unit: unitName() },
+      launchedBy: { line: process.argv.slice(2).map(maskSecrets), unit: unitName() },
       cwd,
       graceMs,
       stopSignal,
       ...checks,
       env: cluster.env,
       join: cluster.join,
-      unwellMs: Math.max(limits.runUnwellMs, givenStartMs(flags) ?? 0),
+      unhealthyHandoverMs: Math.max(limits.runUnhealthyMs, givenStartMs(flags) ?? 0),
       kept,
       again: hasProc && !isRestartedExternally() ? restartCommand : null,
       print: async (bytes, stream) =>
@@ -429,14 +431,14 @@ async function show(
   others: ClusterRunState | string | null,
 ): Promise<number> {
   const { choiceCommands, lastLines } = await import('../../agent/supervisor/index.ts');
-  const shownNow = {
+  const runStatus = {
     ...view,
     folder: folder.path,
     host: hostname(),
     lines: lastLines(folder),
     others,
   };
-  await context.print(formatRunStatus(shownNow, choiceCommands), shownNow);
+  await context.print(formatRunStatus(runStatus, choiceCommands), runStatus);
   const isRunning = view.program !== null && view.keepers.length > 0 && view.stopped.length === 0;
   if (view.record?.state === 'standby') {
     return typeof others === 'string' ? status.not : status.done;
@@ -486,7 +488,7 @@ async function list(context: CommandContext, state: string): Promise<number> {
   return status.done;
 }
 
-async function give(
+async function sendRunRequest(
   context: CommandContext,
   folder: RunDirectory,
   order: 'stop' | 'restart',

@@ -166,8 +166,8 @@ function formatReport(report: DataDirReport): string {
   }
   if (vows !== null) {
     const { term, votedFor, boot, suspect } = vows;
-    const doubt = suspect === null ? '' : `, suspect up to ${formatPosition(suspect)}`;
-    lines.push(['vows', `term ${term}, vote ${votedFor ?? 'none'}, boot ${boot}${doubt}`]);
+    const suspectNote = suspect === null ? '' : `, suspect up to ${formatPosition(suspect)}`;
+    lines.push(['vows', `term ${term}, vote ${votedFor ?? 'none'}, boot ${boot}${suspectNote}`]);
   }
   if (last !== null) lines.push(['log', `through ${formatPosition(last)}`]);
   for (const { path, bytes, from, to } of report.segments) {

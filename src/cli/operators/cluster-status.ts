@@ -104,10 +104,10 @@ export function summariseCluster({ best, answers }: Survey): ClusterStatus {
       return { ...member, trouble: problem, silentMs: problem === null ? 0 : null, behindMs: null };
     }),
   };
-  const judgement = evaluateCluster(view);
-  const reported = judgement.alarms.flatMap(({ name }) => votersNamedBy(name, view));
-  const { writes, failureTolerance } = judgement;
-  const alarms = judgement.alarms.map((alarm) => ({
+  const evaluation = evaluateCluster(view);
+  const reported = evaluation.alarms.flatMap(({ name }) => votersNamedBy(name, view));
+  const { writes, failureTolerance } = evaluation;
+  const alarms = evaluation.alarms.map((alarm) => ({
     ...alarm,
     next: adviceForAlarm(alarm, members, view),
   }));
@@ -120,7 +120,7 @@ export function summariseCluster({ best, answers }: Survey): ClusterStatus {
     ...members.flatMap((one) =>
       alarmProblems(
         one.address,
-        one.alarms.filter((alarm) => !isJudged(alarm)),
+        one.alarms.filter((alarm) => !isClusterAlarm(alarm)),
       ),
     ),
     ...unresponsiveReplicaProblems(replicas),
@@ -220,13 +220,14 @@ function getMemberResponse(
 function clockAheadMs(one: NodeResponse, other: NodeResponse | undefined): number | null {
   if (one.kind === 'none' || other === undefined || other.kind === 'none') return null;
   if (one.clock === null || other.clock === null) return null;
-  const apartMs = one.clock.aheadMs - other.clock.aheadMs;
+  const differenceMs = one.clock.aheadMs - other.clock.aheadMs;
   const withinMs = one.clock.withinMs + other.clock.withinMs;
-  if (Math.abs(apartMs) <= withinMs) return 0;
-  return Math.round(apartMs - Math.sign(apartMs) * withinMs);
+  if (Math.abs(differenceMs) <= withinMs) return 0;
+  return Math.round(differenceMs - Math.sign(differenceMs) * withinMs);
 }
 
-const isJudged = ({ name }: Alarm): boolean => clusterAlarmNames.some((judged) => judged === name);
+const isClusterAlarm = ({ name }: Alarm): boolean =>
+  clusterAlarmNames.some((judged) => judged === name);
 
 /**
  * Returns true if a new node with an empty data directory responds at the member's address, so a
@@ -276,7 +277,7 @@ function unresponsiveMemberProblems(
 
 function adviceForMember(one: MemberStatus): string {
   const { address, part, silentMs } = one;
-  if (silentMs !== null && silentMs < limits.memberThereMs) {
+  if (silentMs !== null && silentMs < limits.memberAvailableMs) {
     return 'it is running and reaches the leader, but is unreachable from here; on its machine, check the firewall and `ip address`';
   }
   const isVoter = part === 'leader' || part === 'voter';
@@ -300,7 +301,7 @@ const catchingUpProblems = (
         hasLeader &&
         part === 'voter' &&
         reason === null &&
-        Math.max(silentMs ?? limits.memberThereMs, behindMs ?? 0) >= limits.memberThereMs &&
+        Math.max(silentMs ?? limits.memberAvailableMs, behindMs ?? 0) >= limits.memberAvailableMs &&
         !reported.includes(node),
     )
     .map(({ address, node }) => ({
@@ -328,7 +329,7 @@ const alarmProblems = (address: string, alarms: readonly Alarm[]): readonly Stat
   alarms.map((alarm) => ({ ...alarm, forMs: null, at: address }));
 
 const hasClockSkew = ({ clockAheadMs: ms }: MemberStatus): boolean =>
-  ms !== null && Math.abs(ms) >= limits.clocksApartMs;
+  ms !== null && Math.abs(ms) >= limits.clockSkewWarningMs;
 
 const clockSkewProblems = (members: readonly MemberStatus[]): readonly StatusProblem[] =>
   members.filter(hasClockSkew).map(({ address, clockAheadMs: ms }) => ({
@@ -351,11 +352,14 @@ function summaryReasons(
   const silent = members.filter(({ reason }) => reason !== null);
   const unheard = members.filter(
     ({ reason, part, silentMs }) =>
-      hasLeader && reason === null && part === 'voter' && (silentMs ?? 0) >= limits.memberQuietMs,
+      hasLeader &&
+      reason === null &&
+      part === 'voter' &&
+      (silentMs ?? 0) >= limits.memberUnresponsiveMs,
   );
   const other = members.filter(({ reason, state }) => reason === null && state !== 'ready');
   const own = members
-    .map(({ node, alarms }) => ({ node, names: alarms.filter((alarm) => !isJudged(alarm)) }))
+    .map(({ node, alarms }) => ({ node, names: alarms.filter((alarm) => !isClusterAlarm(alarm)) }))
     .filter(({ names }) => names.length > 0);
   return [
     ...(hasLeader ? [] : ['no responding node is the leader']),

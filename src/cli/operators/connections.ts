@@ -87,7 +87,7 @@ function requestRate(now: ConnectionReport, earlier: ConnectionReport | null): n
  */
 export function groupConnections(all: readonly ClientConnection[]): ClientGroup[] {
   const groups = new Map<string, ClientConnection[]>();
-  const ofAddress = new Map<string, number>();
+  const countByAddress = new Map<string, number>();
   for (const connection of all) {
     const key = JSON.stringify([
       connection.address,
@@ -98,9 +98,9 @@ export function groupConnections(all: readonly ClientConnection[]): ClientGroup[
     const group = groups.get(key) ?? [];
     groups.set(key, group);
     group.push(connection);
-    ofAddress.set(connection.address, (ofAddress.get(connection.address) ?? 0) + 1);
+    countByAddress.set(connection.address, (countByAddress.get(connection.address) ?? 0) + 1);
   }
-  const total = ({ address }: ClientGroup): number => ofAddress.get(address) ?? 0;
+  const total = ({ address }: ClientGroup): number => countByAddress.get(address) ?? 0;
   return [...groups.values()]
     .map(summariseGroup)
     .sort(

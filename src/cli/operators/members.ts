@@ -130,10 +130,10 @@ const changeTimeoutMs = ({ timeoutMs }: CommandContext): number =>
 
 /** Returns true if the member responded recently enough to be given a role. */
 export const isRecentlyActive = ({ silentMs }: Member): boolean =>
-  silentMs !== null && silentMs < limits.memberThereMs;
+  silentMs !== null && silentMs < limits.memberAvailableMs;
 
 export const isUnresponsive = ({ silentMs }: Member): boolean =>
-  silentMs === null || silentMs >= limits.memberQuietMs;
+  silentMs === null || silentMs >= limits.memberUnresponsiveMs;
 
 /**
  * Checks that a majority of the future voters responds, since the cluster would otherwise become
@@ -143,9 +143,9 @@ export const isUnresponsive = ({ silentMs }: Member): boolean =>
  */
 export function checkQuorum(what: string, voters: readonly Member[], isForced: boolean): void {
   if (voters.length === 0) throw new CliError(`Error: cannot ${what}: no voters would remain`);
-  const answering = voters.filter((voter) => !isUnresponsive(voter));
+  const responsive = voters.filter((voter) => !isUnresponsive(voter));
   const needed = majority(voters.length);
-  if (isForced || answering.length >= needed) return;
+  if (isForced || responsive.length >= needed) return;
   const silent = voters.filter(isUnresponsive).map(({ id, address }) => `${id} at ${address}`);
   throw new CliError(
     `Error: cannot ${what}: ${needed} of the resulting ${voters.length} voters must respond, but ${silent.join(', ')} ${silent.length === 1 ? 'is' : 'are'} unresponsive; use -force to try anyway`,

@@ -105,9 +105,9 @@ function startRegistration(plan: Omit<RegisterPlan, 'check' | 'watch'>): RunClus
   let report: RunCluster['tell'] = () => undefined;
   const keep = async (): Promise<void> => {
     const { keepRegistered } = await import('../../agent/registration/index.ts');
-    const watch: RegisterPlan['watch'] = (told) => {
-      report = told;
-      if (last !== null) told(...last);
+    const watch: RegisterPlan['watch'] = (lastMessage) => {
+      report = lastMessage;
+      if (last !== null) lastMessage(...last);
     };
     let told = '';
     while (!signal.aborted) {

@@ -46,7 +46,7 @@ export async function createDataSync(
     import('../../io/object-store/index.ts'),
   ]);
   const key = keyFile === null ? null : parseBackupKey(await readFile(keyFile), keyFile);
-  const sealing = {
+  const encryption = {
     keyFingerprint: key?.fingerprint ?? null,
     seal: (name: string, body: Uint8Array) => seal(name, body, key),
     unseal: (name: string, bytes: Uint8Array) => unseal(name, bytes, key, keptObjectBytesMax),
@@ -72,7 +72,7 @@ export async function createDataSync(
         excluded,
         store,
         isBucket: url.startsWith('s3:'),
-        sealing,
+        sealing: encryption,
         isCopy,
       };
     }),

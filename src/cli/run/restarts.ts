@@ -59,7 +59,7 @@ async function reportFailure(client: Client, file: string, failure: string): Pro
 const singletonId = 'one';
 
 /** Creates a restart request. @throws CliError if another client has one pending. */
-async function wish(
+async function requestRestart(
   client: Client,
   { id, name }: { readonly id: string; readonly name: string },
   text: string,
@@ -84,7 +84,7 @@ async function findUnsupervised(
   lease: Lease,
 ): Promise<readonly string[]> {
   const endMs = performance.now() + responseTimeoutMs;
-  await Promise.all(ids.map((id) => wish(client, { id, name }, probeText, lease)));
+  await Promise.all(ids.map((id) => requestRestart(client, { id, name }, probeText, lease)));
   for (;;) {
     const files = await Promise.all(ids.map((id) => client.stat(restartRequestPath(name, id))));
     const left = ids.filter((_, i) => files[i] !== null);
@@ -119,7 +119,7 @@ export async function restartAll(
     throw new CliError(`Error: no instance of ${name} is supervised by "doozer run"`, status.not);
   }
   for (const [i, id] of ids.entries()) {
-    await wish(client, { id, name }, describeThisProcess(), lease);
+    await requestRestart(client, { id, name }, describeThisProcess(), lease);
     const failure = await waitForRestart(client, { id, name }, stopMs);
     if (failure !== null) {
       const rest = i === ids.length - 1 ? '' : '; the remaining instances were not restarted';

@@ -22,8 +22,8 @@ const spareSeconds = 10;
 /** Removes `-unit` from the command line, leaving the program's own arguments unchanged. */
 export function removeUnitFlag(words: readonly string[]): string[] {
   const end = words.indexOf('--');
-  const isOfProgram = (i: number): boolean => end >= 0 && i > end;
-  return words.filter((each, i) => isOfProgram(i) || !/^--?unit(?:=.*)?$/.test(each));
+  const isProgramArgument = (i: number): boolean => end >= 0 && i > end;
+  return words.filter((each, i) => isProgramArgument(i) || !/^--?unit(?:=.*)?$/.test(each));
 }
 
 /** Returns true if the unit would contain a secret. */

@@ -111,13 +111,13 @@ export function votersNamedBy(name: string, { members }: ClusterView): readonly 
 }
 
 const isUnresponsive = ({ silentMs }: MemberHealth): boolean =>
-  (silentMs ?? 0) >= limits.memberQuietMs;
+  (silentMs ?? 0) >= limits.memberUnresponsiveMs;
 
 const isResponsive = ({ silentMs }: MemberHealth): boolean =>
-  silentMs !== null && silentMs < limits.memberThereMs;
+  silentMs !== null && silentMs < limits.memberAvailableMs;
 
 const isBehind = ({ behindMs }: MemberHealth): boolean =>
-  behindMs !== null && behindMs >= limits.memberQuietMs;
+  behindMs !== null && behindMs >= limits.memberUnresponsiveMs;
 
 const formatMembers = (members: readonly MemberHealth[]): string =>
   members.map(({ id, address }) => `${id} at ${address}`).join(', ');

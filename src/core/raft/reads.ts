@@ -116,16 +116,16 @@ export function requestReadIndex(raft: RaftState): void {
 }
 
 export function onReadReply(raft: RaftState, m: MessageOf<'readReply'>): void {
-  const { requested: asked } = raft.reads;
+  const { requested } = raft.reads;
   // An index from another term may be older than what the current leader has committed.
   if (m.index !== null && m.term !== raft.term) return;
   let answered = 0;
-  for (const { n, refs } of asked) {
+  for (const { n, refs } of requested) {
     if (n > m.n) break;
     answered++;
     for (const ref of refs) completeRead(raft, ref, m.index);
   }
-  if (answered > 0) asked.splice(0, answered);
+  if (answered > 0) requested.splice(0, answered);
 }
 
 /** Restarts the timeout of pending reads, but not their retry interval. */
@@ -135,22 +135,22 @@ export function extendReadTimeouts(raft: RaftState): void {
 
 /** Retries pending requests every heartbeat interval, and fails them after an election timeout. */
 export function tickReads(raft: RaftState): void {
-  const { requested: asked } = raft.reads;
-  if (asked.length === 0) return;
+  const { requested } = raft.reads;
+  if (requested.length === 0) return;
   const { heartbeatTicks, electionTimeoutTicks } = raft.options;
   let isDue = false;
-  for (const pending of asked) {
+  for (const pending of requested) {
     pending.ticks++;
     isDue ||= pending.ticks % heartbeatTicks === 0;
   }
   let expired = 0;
-  for (const { ticks, refs } of asked) {
+  for (const { ticks, refs } of requested) {
     if (ticks < electionTimeoutTicks) break;
     expired++;
     for (const ref of refs) completeRead(raft, ref, null);
   }
-  if (expired > 0) asked.splice(0, expired);
-  const newest = asked.at(-1);
+  if (expired > 0) requested.splice(0, expired);
+  const newest = requested.at(-1);
   const { role } = raft;
   if (!isDue || newest === undefined || role.kind !== 'follower' || role.leader === null) return;
   // Resend only the latest request, because its reply also covers the earlier ones.

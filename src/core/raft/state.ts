@@ -299,7 +299,7 @@ export function getLeader(raft: RaftState): NodeId | null {
  * A non-voter campaigns after this many pre-vote requests from voters with older logs. The number
  * is high enough that a voter usually wins an election first.
  */
-const timesSoughtMin = 3;
+const preVoteRequestsMin = 3;
 
 /**
  * Returns true if this node may campaign. Besides the current voters, this includes:
@@ -314,7 +314,7 @@ export function mayCampaign(raft: RaftState): boolean {
   const { membership } = effectiveMembership(raft);
   return (
     isVoter(membership, raft.id) ||
-    raft.timesSought >= timesSoughtMin ||
+    raft.timesSought >= preVoteRequestsMin ||
     isVoter(committedMembership(raft).membership, raft.id)
   );
 }

@@ -19,7 +19,7 @@ const keyCharactersPerPosition = 32;
 export type ScanPosition = { readonly offset: number; readonly after: Path | null };
 
 /** A position, and the number of readers that are expected to continue from it. */
-type Mark = { readonly after: Path; readers: number };
+type SharedPosition = { readonly after: Path; readers: number };
 
 const start: ScanPosition = { offset: 0, after: null };
 
@@ -29,12 +29,12 @@ export class Cursor {
   #checkpoints: (Path | null)[] = [null];
   #stride = firstStride;
   /** The positions where recent pages ended, by offset, oldest first. */
-  readonly #recent = new Map<number, Mark>();
+  readonly #recent = new Map<number, SharedPosition>();
   /**
    * Ranges that are known to contain no items, for readers that page by path. Each range starts
    * after its map key and ends at its value, inclusive. Oldest first.
    */
-  readonly #gaps = new Map<Path, Mark>();
+  readonly #gaps = new Map<Path, SharedPosition>();
   /** The number of items, once a scan has reached the end. */
   count: number | null = null;
   readonly home: Map<string, Cursor>;
@@ -98,7 +98,7 @@ export class Cursor {
  * Keeps the further of two positions, so that readers of one listing do not undo each other's
  * progress.
  */
-function addMark<K>(marks: Map<K, Mark>, key: K, position: Path): void {
+function addMark<K>(marks: Map<K, SharedPosition>, key: K, position: Path): void {
   const { after, readers } = marks.get(key) ?? { after: position, readers: 0 };
   marks.delete(key);
   marks.set(key, {
@@ -108,7 +108,7 @@ function addMark<K>(marks: Map<K, Mark>, key: K, position: Path): void {
   if (marks.size > recentMax) marks.delete(marks.keys().next().value as K);
 }
 
-function releaseMark<K>(marks: Map<K, Mark>, key: K): void {
+function releaseMark<K>(marks: Map<K, SharedPosition>, key: K): void {
   const mark = marks.get(key);
   if (mark !== undefined && --mark.readers === 0) marks.delete(key);
 }

@@ -36,7 +36,7 @@ export function checkKeysRequest({
   space,
 }: Pick<TakeKeys, 'begin' | 'count' | 'space'>): Refusal | null {
   if (!namePattern.test(space)) return badMutation(describeInvalidName(space));
-  const { keysOfSetMax: max } = limits;
+  const { keysPerSetMax: max } = limits;
   if (count > max) {
     const reason = `Cannot take ${count} keys at once, only ${max}: take several sets`;
     return { ...badMutation(reason), code: 'ERR_TOO_LARGE', note: 'too large' };

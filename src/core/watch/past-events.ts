@@ -21,7 +21,7 @@ export class PastEvents {
   /** Caches each event's size, which is cheaper than reading an old event again. */
   readonly #sizes: Ring<number>;
   /** For each deleted path, the revision of its last delete event. */
-  readonly #gone = new Map<Path, number>();
+  readonly #deletedAt = new Map<Path, number>();
 
   constructor(first: number) {
     this.#traces = new Ring(first);
@@ -36,21 +36,21 @@ export class PastEvents {
 
   /** `event` is `null` for the initial revision, which has no event. */
   push(event: Event | null): void {
-    const { trace, before } = event === null ? noTrace : compactEvent(event);
-    if (event !== null && event.kind !== 'set') this.#gone.set(event.path, event.revision);
-    this.#traces.push(trace);
+    const { trace: compact, before } = event === null ? noTrace : compactEvent(event);
+    if (event !== null && event.kind !== 'set') this.#deletedAt.set(event.path, event.revision);
+    this.#traces.push(compact);
     this.#before.push(before);
     this.#sizes.push(event === null ? 0 : event.path.length + eventBodyBytes(event));
   }
 
   at(revision: number): Event | null {
-    const trace = this.#traces.at(revision);
-    return trace === null ? null : expandEvent(trace, this.#before.at(revision));
+    const compact = this.#traces.at(revision);
+    return compact === null ? null : expandEvent(compact, this.#before.at(revision));
   }
 
   /** Returns the revision of the last retained event that deleted `path`, or 0 if there is none. */
   goneAt(path: Path): number {
-    return this.#gone.get(path) ?? 0;
+    return this.#deletedAt.get(path) ?? 0;
   }
 
   /** Returns the combined size of the event's path and bodies, in bytes. */
@@ -61,10 +61,10 @@ export class PastEvents {
   /** Evicts the oldest event. */
   shift(): void {
     const { first } = this;
-    const trace = this.#traces.at(first);
+    const compact = this.#traces.at(first);
     // Most events are stored as written files, so they are not deletes and need no lookup.
-    const left = trace !== null && 'kind' in trace ? trace.path : null;
-    if (left !== null && this.#gone.get(left) === first) this.#gone.delete(left);
+    const left = compact !== null && 'kind' in compact ? compact.path : null;
+    if (left !== null && this.#deletedAt.get(left) === first) this.#deletedAt.delete(left);
     this.#traces.shift();
     this.#before.shift();
     this.#sizes.shift();

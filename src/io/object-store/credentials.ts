@@ -63,7 +63,7 @@ export class CredentialSource {
   }
 
   #refresh(): Promise<Credentials> {
-    this.#notBeforeMs = Date.now() + limits.storeRenewPauseMs;
+    this.#notBeforeMs = Date.now() + limits.storeRenewRetryMs;
     this.#pending ??= this.#find()
       .then((found) => {
         this.#cached = found;
@@ -203,7 +203,7 @@ async function fromCommand(env: Env, command: string, source: string): Promise<C
     const { stdout } = await promisify(exec)(command, {
       env: { ...env },
       timeout: limits.storeCredentialsMs,
-      maxBuffer: limits.storeAnswerBytesMax,
+      maxBuffer: limits.storeResponseBytesMax,
     });
     return parseCredentialsJson(what, stdout);
   } catch (error) {

@@ -245,7 +245,7 @@ export class DirectoryStore implements ObjectStore {
 
 /** Limits concurrent calls. A call that hangs keeps its slot until it ends. */
 class CallLimiter {
-  #free = limits.storeFolderCallsMax;
+  #free = limits.storeDirectoryCallsMax;
   /** Running calls that have not exceeded their timeout. */
   #live = 0;
   readonly #waiting: (() => void)[] = [];
@@ -352,6 +352,6 @@ async function syncDirectory(path: string): Promise<void> {
 
 async function removeStaleTempFile(path: string): Promise<void> {
   const found = await nullIfMissing(stat(path));
-  if (found !== null && found.mtimeMs < Date.now() - limits.storeDraftMs)
+  if (found !== null && found.mtimeMs < Date.now() - limits.storePartialFileAgeMs)
     await rm(path, { force: true }).catch(() => {});
 }

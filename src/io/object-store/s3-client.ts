@@ -92,7 +92,7 @@ export class S3Client {
       if (outcome === null) continue;
       if ('status' in outcome) return outcome;
       isSent ||= outcome.isSent && call.method !== 'GET';
-      const pauseMs = backoffMs(tries - 1, limits.storePauseMsMin, limits.storePauseMsMax);
+      const pauseMs = backoffMs(tries - 1, limits.storeRetryMsMin, limits.storeRetryMsMax);
       const waitMs = Math.random() * pauseMs;
       if (
         !outcome.isTransient ||
@@ -258,7 +258,7 @@ export class S3Client {
 
   async #read(response: Response, watchdog: ProgressWatchdog): Promise<S3Response> {
     const { status, headers } = response;
-    const body = await readResponseBody(response, limits.storeAnswerBytesMax, () =>
+    const body = await readResponseBody(response, limits.storeResponseBytesMax, () =>
       watchdog.progressed(),
     );
     const xml = body.length === 0 ? null : parseXml(decodeUtf8(body));

@@ -40,7 +40,7 @@ const transientStatuses: ReadonlySet<number> = new Set([408, 409, 429, 500, 502,
  * A CDN in front of the server, such as Cloudflare's for R2, uses these status codes to report a
  * problem with the origin server.
  */
-const isOriginStatus = (status: number): boolean => status >= 520 && status <= 530;
+const isOriginErrorStatus = (status: number): boolean => status >= 520 && status <= 530;
 
 export const unencryptedFailure: S3Failure = {
   code: 'ERR_STORE_REFUSED',
@@ -82,7 +82,7 @@ const advice = new Map([
 export function classifyResponse(response: S3Response, region: string, source: string): S3Failure {
   const { status, code, region: other } = response;
   const isTransient =
-    transientCodes.test(code) || transientStatuses.has(status) || isOriginStatus(status);
+    transientCodes.test(code) || transientStatuses.has(status) || isOriginErrorStatus(status);
   let reason = advice.get(code.replace(/Exception$/, ''));
   if (code === 'AccessDenied') reason += quoteMessage(response.message);
   if (reason !== undefined && credentialCodes.has(code)) reason += ` (from ${source})`;

@@ -155,7 +155,7 @@ export class S3Store implements ObjectStore {
           expects: ['NoSuchKey'],
         });
     };
-    await Promise.all(Array.from({ length: limits.storeRemovesMax }, worker));
+    await Promise.all(Array.from({ length: limits.storeDeletesMax }, worker));
   }
 
   async nowMs(): Promise<number> {

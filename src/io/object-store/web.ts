@@ -30,6 +30,6 @@ export async function fetchText(
   const response = await send(url, { redirect: 'manual', ...init });
   return {
     status: response.status,
-    text: decodeUtf8(await readResponseBody(response, limits.storeAnswerBytesMax)),
+    text: decodeUtf8(await readResponseBody(response, limits.storeResponseBytesMax)),
   };
 }

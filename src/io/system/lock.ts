@@ -39,7 +39,7 @@ export type LockTimes = {
 const defaultTimes: LockTimes = {
   renewMs: limits.lockRenewMs,
   validMs: limits.lockValidMs,
-  silentMs: limits.lockSilentMs,
+  silentMs: limits.lockStaleMs,
   settleMs: limits.lockSettleMs,
 };
 

@@ -19,7 +19,7 @@ export type CertificatesDeps = {
   readonly alarms: Pick<Alarms, 'raise' | 'clear'>;
   /** The wall clock. Overridden in tests. */
   readonly today?: () => number;
-  /** The polling interval. Defaults to `limits.tlsLookMs`. */
+  /** The polling interval. Defaults to `limits.tlsReloadCheckMs`. */
   readonly pollMs?: number;
 };
 
@@ -111,7 +111,7 @@ export class Certificates {
 
   #schedulePoll(): void {
     if (this.#stopped) return;
-    this.#timer = this.#deps.clock.after(this.#deps.pollMs ?? limits.tlsLookMs, () => {
+    this.#timer = this.#deps.clock.after(this.#deps.pollMs ?? limits.tlsReloadCheckMs, () => {
       this.#checkFiles(false);
       this.#checkExpiry();
       this.#schedulePoll();

@@ -114,7 +114,7 @@ const snapshotPiece = kind(3, {
 
 function readSnapshotChunk(from: Reader, start: { kind: string }) {
   const chunk = snapshotPiece.read(from, start);
-  if (chunk.bytes.length > limits.snapshotPieceBytesMax) from.fail('snapshot chunk too large');
+  if (chunk.bytes.length > limits.snapshotChunkBytesMax) from.fail('snapshot chunk too large');
   if (chunk.position + chunk.bytes.length > chunk.size) {
     from.fail('chunk extends past the end of the snapshot');
   }

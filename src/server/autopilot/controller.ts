@@ -157,7 +157,7 @@ export class MembershipController {
         id,
         silentMs,
         acknowledges,
-        keepsUpMs: since === undefined ? 0 : nowMs - since,
+        caughtUpForMs: since === undefined ? 0 : nowMs - since,
       });
     }
     return {
@@ -169,7 +169,7 @@ export class MembershipController {
       slots: readSlots(view),
       leadingForMs: status.leadingForMs ?? 0,
       sinceChangeMs: status.sinceChangeMs,
-      handOvers: this.#transferAttempts,
+      transferAttempts: this.#transferAttempts,
       markedDown: markedDown(view, [...membership.voters, ...membership.learners]),
     };
   }

@@ -41,7 +41,7 @@ const acknowledges = (view: MembershipView, id: NodeId): boolean =>
   view.others.get(id)?.acknowledges === true;
 
 const isCaughtUp = (view: MembershipView, id: NodeId, options: ControllerOptions): boolean =>
-  acknowledges(view, id) && (view.others.get(id)?.keepsUpMs ?? 0) >= options.promoteAfterMs;
+  acknowledges(view, id) && (view.others.get(id)?.caughtUpForMs ?? 0) >= options.promoteAfterMs;
 
 /** Returns the learners whose id is in a voter slot, in slot order. */
 const namedLearners = (view: MembershipView): NodeId[] =>
@@ -121,7 +121,7 @@ function replaceLeader(view: MembershipView, successor: NodeId | null): Membersh
     (id) => id !== view.self && held.has(id) && acknowledges(view, id),
   );
   // Rotate through the candidates, because a voter with a full disk ignores the transfer.
-  const next = candidates[view.handOvers % candidates.length];
+  const next = candidates[view.transferAttempts % candidates.length];
   if (next === undefined) return null;
   return { kind: 'transfer', to: next, why: 'the leader no longer has a slot' };
 }

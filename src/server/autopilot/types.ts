@@ -16,7 +16,7 @@ export type OtherMember = {
   /** True if the member has replied to the leader within an election timeout. */
   readonly acknowledges: boolean;
   /** How long the member has been continuously caught up, or 0 if it is lagging. */
-  readonly keepsUpMs: number;
+  readonly caughtUpForMs: number;
 };
 
 /**
@@ -35,7 +35,7 @@ export type MembershipView = {
   /** The time since the voters last changed. Adding or removing a learner does not reset it. */
   readonly sinceChangeMs: number;
   /** How many leadership transfers this node has attempted. */
-  readonly handOvers: number;
+  readonly transferAttempts: number;
   /** Members that the membership controller marked as down in /ctl/node/ID/state. */
   readonly markedDown: ReadonlySet<NodeId>;
 };

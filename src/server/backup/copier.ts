@@ -207,7 +207,7 @@ export class Copier {
    * Reports the copier's status independently of the copy loop, which blocks while the store hangs.
    */
   async #monitor(): Promise<void> {
-    const { clock, node, onReport: told } = this.#deps;
+    const { clock, node, onReport } = this.#deps;
     const { signal } = this.#lifetime;
     const view = new NodeView(node);
     while (!this.#isStopped) {
@@ -219,7 +219,7 @@ export class Copier {
         // The copy loop reports an unreachable node, so ignore that error here.
         if (!(error instanceof ClusterError)) throw error;
       }
-      if (!this.#isStopped) told(this.report());
+      if (!this.#isStopped) onReport(this.report());
     }
   }
 
@@ -260,7 +260,7 @@ export class Copier {
       this.#backlog.committed(response.committed.index);
       await this.#refreshStoredIndex(response.lineage);
       if (this.#isCopying) return 0;
-      if (!this.#isOverdue) return limits.backupLookMs;
+      if (!this.#isOverdue) return limits.backupStandbyPollMs;
       const behindMs = this.#backlog.ageMs;
       this.#deps.logger.info(
         { behindMs },

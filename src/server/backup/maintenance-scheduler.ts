@@ -18,7 +18,7 @@ export type MaintenanceSchedulerDeps = {
    * Performs one maintenance run, until the signal aborts. Resolves to `null` if the run failed.
    */
   readonly runMaintenance: (
-    turn: MaintenanceRequest,
+    runMaintenance: MaintenanceRequest,
     signal: AbortSignal,
   ) => Promise<VerificationReport | null>;
 };
@@ -61,20 +61,20 @@ export class MaintenanceScheduler {
     const { signal } = this.#stop;
     // Delay the first run, because a starting node is busy and nodes that start together should not
     // run together.
-    await pause(clock, limits.backupFirstLookMs, signal);
+    await pause(clock, limits.backupFirstCheckMs, signal);
     await this.#runOnce(false);
-    await pause(clock, slotOffset(address) * limits.backupUpkeepMs, signal);
+    await pause(clock, slotOffset(address) * limits.backupMaintenanceMs, signal);
     while (!signal.aborted) {
       await this.#runOnce(true);
-      await pause(clock, limits.backupUpkeepMs, signal);
+      await pause(clock, limits.backupMaintenanceMs, signal);
     }
   }
 
   async #runOnce(mayWork: boolean): Promise<void> {
-    const { isCopying, runMaintenance: turn } = this.#deps;
+    const { isCopying, runMaintenance } = this.#deps;
     const { signal } = this.#stop;
     if (signal.aborted) return;
-    const proof = await turn(
+    const proof = await runMaintenance(
       { mayWork, isCopying: isCopying(), proof: this.#verification },
       signal,
     );

@@ -102,12 +102,12 @@ class MaintenanceRun {
     if (inventory === null) return null;
     if (!mayWork) return this.#buildReport(inventory, proof);
     const { held, nowMs } = inventory;
-    const extraDelayMs = isCopying ? limits.backupUpkeepMs : 0;
+    const extraDelayMs = isCopying ? limits.backupMaintenanceMs : 0;
     const isDue = (sinceMs: number | null) => sinceMs !== null && sinceMs + extraDelayMs <= nowMs;
     // Prune first, because the store may be full.
     await this.attempt(() => this.#prune(inventory).catch(this.#ignoreDenied));
     const small = findUnmerged(held.logs);
-    if (isDue((small[0]?.storedMs ?? nowMs) + limits.backupUpkeepMs)) {
+    if (isDue((small[0]?.storedMs ?? nowMs) + limits.backupMaintenanceMs)) {
       await this.attempt(() => mergeIncrements(this.#deps, inventory.lineage, small));
     }
     if (!isDue(verificationDueMs(held, inventory.verifications.at(-1)?.storedMs ?? null)))
@@ -182,7 +182,7 @@ class MaintenanceRun {
     const summary = { atMs, tookMs: isOwn ? known.tookMs : null };
     if (known.failedMs !== null && known.failedMs >= (atMs ?? 0)) return { ...known, ...summary };
     const sinceMs = atMs ?? (logs[0] ?? fulls[0])?.storedMs ?? nowMs;
-    const isLate = nowMs - sinceMs >= limits.backupUnprovedMs;
+    const isLate = nowMs - sinceMs >= limits.backupUnverifiedMs;
     const problem = isLate
       ? `no test restore has succeeded since ${formatWallTime(sinceMs)}`
       : null;

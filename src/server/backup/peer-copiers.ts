@@ -30,7 +30,7 @@ export class PeerCopiers {
 
   /** The peers that copy into this node's store and have reached it recently. */
   get active(): Readonly<Peer>[] {
-    const sinceMs = this.#clock.now() - limits.backupLookMs;
+    const sinceMs = this.#clock.now() - limits.backupStandbyPollMs;
     return [...this.#peers.values()].filter(
       ({ checkedAtMs, sharesStore }) => sharesStore && checkedAtMs > sinceMs,
     );

@@ -81,7 +81,7 @@ function findReplacedParts(
 ): { readonly final: StoredIncrement; readonly parts: readonly StoredIncrement[] }[] {
   const small = logs.filter(({ isFinal }) => !isFinal);
   let from = 0;
-  return mergedBefore(logs, nowMs - limits.backupPartsMs).flatMap((final) => {
+  return mergedBefore(logs, nowMs - limits.backupMergedGraceMs).flatMap((final) => {
     while ((small[from]?.first ?? final.first) < final.first) from++;
     const parts: StoredIncrement[] = [];
     for (let at = from; at < small.length; at++) {

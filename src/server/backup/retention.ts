@@ -83,7 +83,7 @@ export function findPrunable(
     oldFulls.every((old) => old !== base && !(old.isWhole && old.full === verified)),
     'B1: retention must keep the verified full copy and the one that the retained log starts from',
   );
-  const merged = new Set(coveredBy(mergedBefore(logs, nowMs - limits.backupPartsMs), logs));
+  const merged = new Set(coveredBy(mergedBefore(logs, nowMs - limits.backupMergedGraceMs), logs));
   const isOld = (log: StoredIncrement) =>
     (log.last <= through && log.storedMs <= thenMs) || (merged.has(log) && !log.isFinal);
   return [...oldFulls.flatMap(({ names }) => names), ...logs.filter(isOld).map(({ name }) => name)];

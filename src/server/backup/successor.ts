@@ -139,7 +139,7 @@ export async function startNextEpoch(
   const succession = await claimNextEpoch(deps, cluster, before, claimant);
   const { lineage } = succession.claim;
   if (!claimant.isForced)
-    await new Promise<void>((resolve) => clock.after(limits.backupWordMs, resolve));
+    await new Promise<void>((resolve) => clock.after(limits.backupObjectionWaitMs, resolve));
   // Do not upload a full copy for an abandoned claim.
   if ((await readEpochState(backupStore, lineage)) !== 'given up') {
     const state = firstState(succession);

@@ -20,7 +20,7 @@ const peerSlackMs = 400;
 
 /**
  * Watches the store for attempts to restore this cluster while it is running. A node that believes
- * the cluster is dead claims its next epoch and waits `backupWordMs` for an objection, so the store
+ * the cluster is dead claims its next epoch and waits `backupObjectionWaitMs` for an objection, so the store
  * is checked every `backupCheckMs`. It is enough for one member to check. The others start checking
  * as soon as that member's report is overdue.
  */

@@ -189,7 +189,7 @@ export class CopierProcess {
    * Sets a deadline for the next report, so that the last report of a hung or crashing copier is
    * not mistaken for the current state.
    */
-  #expectReport(silentMs: number = limits.backupSilentMs, delayMs = silentMs): void {
+  #expectReport(silentMs: number = limits.backupReportTimeoutMs, delayMs = silentMs): void {
     this.#watchdog?.cancel();
     if (this.#isStopped) return;
     this.#watchdog = this.#deps.clock.after(delayMs, () => {

@@ -29,7 +29,7 @@ export type SystemEnvironment = Environment & {
 export function createSystemEnvironment(
   listen: string,
   host: ProcessHost,
-  places: ConnectionLimiter,
+  limiter: ConnectionLimiter,
   tls: ListenerTls | null,
   browsers: BrowserRules,
   memory: MemoryBudget,
@@ -63,10 +63,10 @@ export function createSystemEnvironment(
         server,
         clock,
         logger,
-        limiter: places,
+        limiter,
         browsers,
-        unsentTogetherBytesMax: memory.unsentBytes,
-        unfinishedBytesMax: memory.unfinishedBytes,
+        unsentTotalBytesMax: memory.unsentBytes,
+        partialMessageBytesMax: memory.unfinishedBytes,
         meters: { links, saveSeconds, ofProcess: true },
         // Peers connect on the same port as clients.
         peers: (...upgrade) => transport?.handleUpgrade(...upgrade) ?? null,

@@ -80,18 +80,13 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const tls = openTls(options.tls, address, logger, host);
   setOpenFilesAlarms(host.alarms);
   const budgeted = withMemoryBudget(options, logger);
-  const places = new ConnectionLimiter({
+  const limiter = new ConnectionLimiter({
     connectionsMax: budgeted.memory.connections,
     openFilesMax: openFilesMax(),
     alarms: host.alarms,
     perAddressMax: options.clientsPerAddress,
   });
-  const daemon = new RunningDaemon(
-    budgeted,
-    { logger, host, limiter: places, tls },
-    listen,
-    address,
-  );
+  const daemon = new RunningDaemon(budgeted, { logger, host, limiter, tls }, listen, address);
   await daemon.start();
   return daemon;
 }
@@ -175,14 +170,14 @@ class RunningDaemon implements Daemon {
 
   constructor(
     options: BudgetedOptions,
-    { logger, host, limiter: places, tls }: ProcessResources,
+    { logger, host, limiter, tls }: ProcessResources,
     listen: string,
     address: string,
   ) {
     this.#options = options;
     this.#logger = logger;
     this.#host = host;
-    this.#connectionLimiter = places;
+    this.#connectionLimiter = limiter;
     this.#listen = listen;
     this.address = address;
     this.#tls = tls;

@@ -14,7 +14,7 @@ export async function keepAddressCurrent(
   isOver: () => boolean,
 ): Promise<void> {
   if (isOver()) return;
-  const { env: world, address, options, logger } = deps;
+  const { env, address, options, logger } = deps;
   const { addresses: members } = node.status().raft.membership;
   const before = members.get(node.id);
   if (before !== undefined && before !== address && mayUpdateAddress(node)) {
@@ -30,7 +30,7 @@ export async function keepAddressCurrent(
       logger.debug({ error: String(error) }, 'failed to update the address, will retry');
     }
   }
-  world.clock.after(checkIntervalMs, () => void keepAddressCurrent(node, deps, isOver));
+  env.clock.after(checkIntervalMs, () => void keepAddressCurrent(node, deps, isOver));
 }
 
 /**

@@ -56,9 +56,9 @@ export async function attach(
   plan: AttachPlan,
   signal: AbortSignal,
 ): Promise<Members> {
-  const { env: world, options, logger } = deps;
+  const { env, options, logger } = deps;
   const { through, withinMs } = plan;
-  const { clock } = world;
+  const { clock } = env;
   const errorPrefix = `Cannot attach to cluster "${options.clusterName}" through ${through.join(', ')}`;
   const deadlineMs = clock.now() + withinMs;
   let isLogged = false;

@@ -94,9 +94,9 @@ export class BackupSearch {
   }
 
   async #readBackup(): Promise<RestorableCluster | null> {
-    const { logger, options, env: world } = this.#context.deps;
-    if (world.backup === undefined) return null;
-    const backupStore = await world.backup.backupStore();
+    const { logger, options, env } = this.#context.deps;
+    if (env.backup === undefined) return null;
+    const backupStore = await env.backup.backupStore();
     const { holdsClaims } = await checkStore(backupStore);
     // A cluster that is restored by its id without -replace becomes an additional cluster with this
     // name.
@@ -114,7 +114,7 @@ export class BackupSearch {
     if (isSame && (await isStoredEnd(backupStore, lineage, found.back.restored.place))) {
       return { ...found.back, cluster };
     }
-    const { clock } = world;
+    const { clock } = env;
     const restored = await withProgressLog(clock, logger, 'reading the backup', (progress) =>
       restore({ ...backupStore, clock, progress }, lineage, { kind: 'newest' }),
     ).catch(withCommand('ERR_BACKUP_CORRUPT', restoreCommand(backupStore, options.clusterName)));
@@ -174,11 +174,11 @@ async function wasRecentlyRejected({
  */
 export async function restoreCluster(
   { backupStore, cluster, restored }: RestorableCluster,
-  { address, logger, stopping, env: world }: InstanceDeps,
+  { address, logger, stopping, env }: InstanceDeps,
   store: NodeStore,
 ): Promise<Recovered | null> {
-  const epochId = encodeBase32(world.random.bytes(idBytes));
-  const { clock, host } = world;
+  const epochId = encodeBase32(env.random.bytes(idBytes));
+  const { clock, host } = env;
   const claimant = { epochId, address, isForced: false, ...(host && { wallMs: host.clockMs() }) };
   const firstState = ({ claim, keys }: Succession) =>
     nextEpoch(restored.state, {

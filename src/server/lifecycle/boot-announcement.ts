@@ -8,7 +8,7 @@ import type { BootClaim, InstanceDeps } from './types.ts';
 
 /** Returns `null` if no boot cluster is configured. */
 export function createAnnouncer(
-  { options, env: world, address, logger }: InstanceDeps,
+  { options, env, address, logger }: InstanceDeps,
   node: Node,
   lineage: () => Lineage | null,
   claim: BootClaim | null,
@@ -17,7 +17,7 @@ export function createAnnouncer(
   const boot = parseBootCluster(options);
   if (boot === null) return null;
   const connect = (signal: AbortSignal) =>
-    world.connect({ ...boot, signal, client: `doozerd ${node.id}` });
+    env.connect({ ...boot, signal, client: `doozerd ${node.id}` });
   const own = () => {
     const { members, raft } = node.status();
     const clusterId = lineage()?.clusterId;
@@ -33,5 +33,5 @@ export function createAnnouncer(
       members: raft.established ? new Set<string>(members.addresses.keys()) : null,
     };
   };
-  return new Announcer({ connect, clock: world.clock, logger, own, found: onAddresses }, claim);
+  return new Announcer({ connect, clock: env.clock, logger, own, found: onAddresses }, claim);
 }

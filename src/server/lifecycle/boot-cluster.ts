@@ -60,12 +60,12 @@ export async function discoverByBootCluster(
   attachOnly: boolean,
   signal: AbortSignal,
 ): Promise<BootstrapPermission | null> {
-  const { deps: life, nodeId } = newcomer;
+  const { deps, nodeId } = newcomer;
   const identity = { signal, client: `doozerd ${nodeId}` };
   let client = null as Client | null;
   const poll = async (): Promise<DiscoveryResult> => {
     try {
-      client ??= await life.env.connect({ ...boot, ...identity, openTimeoutMs: connectTimeoutMs });
+      client ??= await deps.env.connect({ ...boot, ...identity, openTimeoutMs: connectTimeoutMs });
       return await pollBootCluster(client, newcomer, attachOnly, signal);
     } catch (error) {
       throwIfAborted(signal);
@@ -74,7 +74,7 @@ export async function discoverByBootCluster(
       // reject it as the wrong cluster.
       await client?.close();
       client = null;
-      return waitDecision(describeUnreachable(boot, life.address, error));
+      return waitDecision(describeUnreachable(boot, deps.address, error));
     }
   };
   let permission: BootstrapPermission | null = null;
@@ -92,10 +92,10 @@ async function pollBootCluster(
   attachOnly: boolean,
   signal: AbortSignal,
 ): Promise<DiscoveryResult> {
-  const { deps: life, nodeId, belongs, mayBootstrap } = newcomer;
-  const { env: world, address, options } = life;
+  const { deps, nodeId, belongs, mayBootstrap } = newcomer;
+  const { env, address, options } = deps;
   const { clusterName, dataDirectory } = options;
-  const startMs = world.clock.now();
+  const startMs = env.clock.now();
   const names = await readBootRecords(client, clusterName, { signal });
   const others = [...names.announced, ...names.kept].flatMap(({ address: at }) => at ?? []);
   const asked = others.filter((other) => other !== address);
@@ -107,7 +107,7 @@ async function pollBootCluster(
     responses,
   );
   if (decision.kind === 'attach' || decision.kind === 'wait') return decision;
-  if (world.clock.now() - startMs > responseAgeMsMax || !mayBootstrap()) return { kind: 'again' };
+  if (env.clock.now() - startMs > responseAgeMsMax || !mayBootstrap()) return { kind: 'again' };
   if (decision.kind === 'found') return { kind: 'found', permission: { isGood: () => true } };
   const candidate = { name: clusterName, id: nodeId, address, keepsData: dataDirectory !== null };
   const claim = await claimBootstrap(client, candidate, decision.gone, { signal });

@@ -80,7 +80,7 @@ async function waitForBackup(
         `to be started with -a ${back.through[0]}, where its cluster is running`,
         true,
       );
-    await pause(clock, limits.backupLookMs, deps.stopping);
+    await pause(clock, limits.backupStandbyPollMs, deps.stopping);
   }
 }
 
@@ -140,15 +140,12 @@ export function proposeBootstrap(
  * Builds the tree's first command: revisions 1 to 6 as the legacy doozerd wrote them, plus any
  * additional voter slots.
  */
-function createBootstrapCommand(
-  id: NodeId,
-  { env: world, options, address }: InstanceDeps,
-): Command {
+function createBootstrapCommand(id: NodeId, { env, options, address }: InstanceDeps): Command {
   const { clusterName: name, founders, seeds = [], bootUri, version } = options;
   const files = [
     { path: clusterNameFile, body: utf8(name) },
     { path: nodeFile(id, 'addr'), body: utf8(address) },
-    { path: nodeFile(id, 'hostname'), body: utf8(world.hostname) },
+    { path: nodeFile(id, 'hostname'), body: utf8(env.hostname) },
     { path: nodeFile(id, 'version'), body: utf8(version) },
     { path: slotPath('0'), body: utf8(id) },
   ];
@@ -161,7 +158,7 @@ function createBootstrapCommand(
   return {
     kind: 'found',
     lineage: {
-      clusterId: clusterId(encodeBase32(world.random.bytes(idBytes))),
+      clusterId: clusterId(encodeBase32(env.random.bytes(idBytes))),
       epoch: 1,
       epochId: '',
     },

@@ -5,27 +5,27 @@ import type { InstanceDeps } from './types.ts';
 
 /** Creates the server that handles a node's client requests. */
 export const createServer = (
-  { address, logger, options, env: world }: InstanceDeps,
+  { address, logger, options, env }: InstanceDeps,
   node: Node,
   home: NonNullable<NodeInfo['home']>,
   links?: Pick<PeerLinks, 'oldSecretPeers'>,
 ): Server =>
   new Server({
     node,
-    clock: world.clock,
-    random: world.random,
+    clock: env.clock,
+    random: env.random,
     logger,
     secrets: options.secrets,
     audit: options.audit,
     ...(options.serverLimits && { limits: options.serverLimits }),
     ...(options.memory && { limits: { watchersMax: options.memory.watches } }),
-    rethrows: world.rethrows,
-    ...(world.sha256 && { sha256: world.sha256 }),
+    rethrows: env.rethrows,
+    ...(env.sha256 && { sha256: env.sha256 }),
     about: {
       address: () => address,
       version: options.version,
       home,
       oldSecretPeers: () => links?.oldSecretPeers?.() ?? [],
-      ...(world.host && { host: world.host }),
+      ...(env.host && { host: env.host }),
     },
   });

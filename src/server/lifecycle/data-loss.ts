@@ -29,8 +29,8 @@ export async function prepareRejoinAfterLoss(
 ): Promise<RejoinNote> {
   const { identity } = wal;
   if (identity === null) throw cause;
-  const { env: world, options, logger } = deps;
-  const { clock } = world;
+  const { env, options, logger } = deps;
+  const { clock } = env;
   const { nodeId: was } = identity;
   const addresses = [
     ...new Set([...configuredAddresses(options), ...(await wal.knownAddresses())]),

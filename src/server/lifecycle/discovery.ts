@@ -86,12 +86,12 @@ const startupGraceMs = 10_000;
  * signal aborts.
  */
 export async function discover(
-  { deps: life, attach, findBackup }: DiscoveryContext,
+  { deps, attach, findBackup }: DiscoveryContext,
   poll: () => Promise<DiscoveryResult>,
   signal: AbortSignal,
 ): Promise<BootstrapPermission | null> {
-  const { clock } = life.env;
-  const waitLogger = new WaitLogger(clock, life.logger);
+  const { clock } = deps.env;
+  const waitLogger = new WaitLogger(clock, deps.logger);
   let backupAtMs = clock.now() + startupGraceMs;
   for (;;) {
     let result = await poll();
@@ -101,15 +101,15 @@ export async function discover(
       if (fromBackup === null) return result.permission;
       if ('restored' in fromBackup) return { ...result.permission, back: fromBackup };
       result = fromBackup;
-      pauseMs = limits.backupLookMs;
+      pauseMs = limits.backupStandbyPollMs;
     } else if (result.kind === 'wait' && result.isSilent && clock.now() >= backupAtMs) {
       // The backup store also records the cluster's current address, and can tell the operator how
       // to restore it.
       const fromBackup = await findBackup();
       if (fromBackup !== null && !('restored' in fromBackup)) {
         result = fromBackup;
-        pauseMs = limits.backupLookMs;
-      } else backupAtMs = clock.now() + limits.backupLookMs;
+        pauseMs = limits.backupStandbyPollMs;
+      } else backupAtMs = clock.now() + limits.backupStandbyPollMs;
     }
     switch (result.kind) {
       case 'belongs':
@@ -154,7 +154,7 @@ export function throwIfAborted(signal: AbortSignal): void {
 
 /** Asks the nodes at all `addresses`, in parallel, which cluster they belong to. */
 export async function queryHomes(
-  { deps: life, nodeId }: Pick<DiscoveryContext, 'deps' | 'nodeId'>,
+  { deps, nodeId }: Pick<DiscoveryContext, 'deps' | 'nodeId'>,
   addresses: Iterable<string>,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, DiscoveryResponse>> {
@@ -162,7 +162,7 @@ export async function queryHomes(
   const queries = [...new Set(addresses)].map(
     async (address): Promise<[string, DiscoveryResponse]> => {
       try {
-        const home = await queryNode(life, nodeId, address, timeoutMs, signal, (client) =>
+        const home = await queryNode(deps, nodeId, address, timeoutMs, signal, (client) =>
           client.home({ timeoutMs, signal }),
         );
         return [address, { kind: 'home', ...home }];

@@ -36,17 +36,16 @@ async function flushBackup(
 }
 
 async function giveUpLeadership(node: Node, deps: InstanceDeps): Promise<void> {
-  const { options, env: world } = deps;
+  const { options, env } = deps;
   const { id } = node;
   const { raft } = node.status();
   const members = node.otherAddresses();
   // A node that has just attached may not know the members yet.
   const addresses = members.length > 0 ? members : configuredAddresses(options);
   if (addresses.length === 0) return;
-  if (raft.role === 'leader')
-    await runWithTimeout(world.clock, () => node.transferLeadership(null));
+  if (raft.role === 'leader') await runWithTimeout(env.clock, () => node.transferLeadership(null));
   if (options.dataDirectory !== null) return;
-  await runWithTimeout(world.clock, (signal) =>
+  await runWithTimeout(env.clock, (signal) =>
     queryCluster(deps, id, { addresses, signal }, (client) =>
       client.changeMembership({ kind: 'remove', id }, null, { signal }),
     ),

@@ -90,8 +90,8 @@ export class NodeInstance {
     });
     this.ended.catch(() => {});
     forwardAbort(this.#lifetime, deps.stopping);
-    const { env: world, options, address, logger } = deps;
-    const { clock } = world;
+    const { env, options, address, logger } = deps;
+    const { clock } = env;
     const linkOptions = {
       nodeId: store.nodeId,
       boot: store.recovered.boot,
@@ -108,8 +108,8 @@ export class NodeInstance {
       oldSecret: options.secrets.oldRw ?? '',
       logger,
     };
-    this.#links = world.links(linkOptions);
-    const log = world.observeLog?.(store.log, linkOptions) ?? store.log;
+    this.#links = env.links(linkOptions);
+    const log = env.observeLog?.(store.log, linkOptions) ?? store.log;
     this.#node = this.#createNode(state, log);
     // The node now owns the recovered entries. Drop this reference so that they can be
     // garbage-collected.
@@ -128,18 +128,18 @@ export class NodeInstance {
     });
     const { version } = options;
     this.server = createServer(deps, node, () => this.#home(), this.#links);
-    this.#listener = world.entrance({ server: this.server, logger });
+    this.#listener = env.entrance({ server: this.server, logger });
     this.#controller = new MembershipController(
       { node, clock, logger },
       { promoteAfterMs: limits.promoteAfterMs, ...options },
     );
-    this.#alarmWatch = world.host ? new AlarmMonitor({ node, clock, host: world.host }) : null;
+    this.#alarmWatch = env.host ? new AlarmMonitor({ node, clock, host: env.host }) : null;
     this.#publisher = new NodeFilePublisher({
       node,
       clock,
       pulseMs: options.pulseMs,
       address,
-      hostname: world.hostname,
+      hostname: env.hostname,
       version,
       memory: options.memory,
     });
@@ -211,7 +211,7 @@ export class NodeInstance {
   }
 
   #createNode(state: TreeState, log: LogStore): Node {
-    const { env: world, options, logger } = this.#deps;
+    const { env, options, logger } = this.#deps;
     const { nodeId, recovered, snapshots, starts } = this.#store;
     const hasHints = configuredAddresses(options).some((other) => other !== this.#deps.address);
     // A cluster or epoch that is only starting now has no other members yet.
@@ -220,16 +220,16 @@ export class NodeInstance {
     return new Node(
       { ...defaultNodeOptions, ...options, id: nodeId, hasPeerAddresses },
       {
-        clock: world.clock,
-        random: world.random,
+        clock: env.clock,
+        random: env.random,
         logger,
         log,
         snapshots,
         // An in-memory node has no previous runs in which it could have acknowledged entries.
         ...(options.dataDirectory !== null && { starts }),
         links: this.#links,
-        ...(world.host && { wallMs: world.host.clockMs }),
-        ...(world.backup && { copier: world.backup.copier }),
+        ...(env.host && { wallMs: env.host.clockMs }),
+        ...(env.backup && { copier: env.backup.copier }),
         recovered,
         state,
         events: {

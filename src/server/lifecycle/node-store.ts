@@ -82,12 +82,12 @@ function createMemoryStore({
 }
 
 async function openDirectoryStore(directory: string, deps: InstanceDeps): Promise<NodeStore> {
-  const { env: world, options, logger } = deps;
+  const { env, options, logger } = deps;
   const { wal: sizes } = options;
-  const disk = await world.disk(directory);
+  const disk = await env.disk(directory);
   let wal: Wal | null = null;
   try {
-    wal = await openWal({ disk, logger, clock: world.clock, ...(sizes && { options: sizes }) });
+    wal = await openWal({ disk, logger, clock: env.clock, ...(sizes && { options: sizes }) });
     await checkRole(wal, options.isReplica === true);
     return await recoverOrReset(wal, deps);
   } catch (error) {

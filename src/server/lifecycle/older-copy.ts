@@ -32,8 +32,8 @@ export async function resolveOlderCopy(
   known: Lineage | null,
   signal: AbortSignal,
 ): Promise<OlderCopyOutcome | null> {
-  const { env: world, logger } = deps;
-  const waitLogger = new WaitLogger(world.clock, logger);
+  const { env, logger } = deps;
+  const waitLogger = new WaitLogger(env.clock, logger);
   let isOnlyInstance = false;
   let attempts = 0;
   while (!signal.aborted) {
@@ -48,7 +48,7 @@ export async function resolveOlderCopy(
         if (!isOnlyInstance) {
           // The original node may still be running under this id. Give the other members time to
           // report it.
-          await pause(world.clock, limits.startConfirmMs, signal);
+          await pause(env.clock, limits.startConfirmMs, signal);
           const { kind } = node.olderCopyPlan();
           isOnlyInstance = kind !== 'wait' && kind !== 'yield';
           if (!isOnlyInstance) break;
@@ -70,7 +70,7 @@ export async function resolveOlderCopy(
         } else if (plan.for.length > 0)
           waitLogger.report(`for ${plan.for.join(', ')} to report their state`, false);
     }
-    await pause(world.clock, pollIntervalMs, signal);
+    await pause(env.clock, pollIntervalMs, signal);
   }
   return null;
 }

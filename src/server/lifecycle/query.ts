@@ -20,17 +20,17 @@ const connect = (deps: QueryDeps, self: NodeId, target: QueryTarget): Promise<Cl
  */
 export async function connectAs(
   client: string,
-  { env: world, options }: QueryDeps,
+  { env, options }: QueryDeps,
   target: QueryTarget,
 ): Promise<Client> {
   const { clusterName, secrets } = options;
   const { rw, oldRw = '' } = secrets;
   try {
-    return await world.connect({ clusterName, secret: rw, client, ...target });
+    return await env.connect({ clusterName, secret: rw, client, ...target });
   } catch (error) {
     const isRefused = error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED';
     if (!isRefused || oldRw === '') throw error;
-    return world.connect({ clusterName, secret: oldRw, client, ...target });
+    return env.connect({ clusterName, secret: oldRw, client, ...target });
   }
 }
 

@@ -49,12 +49,12 @@ export const confirmRemoved = (
 
 /** Creates the record that a removed node needs to rejoin its cluster under a new id. */
 export const createRejoinNote = (
-  { options, env: world }: InstanceDeps,
+  { options, env }: InstanceDeps,
   lineage: Lineage,
   addresses: readonly string[],
 ): RejoinNote => ({
   lineage,
   clusterName: options.clusterName,
   addresses: addresses.slice(0, 255),
-  nodeId: generateNodeId(world.random),
+  nodeId: generateNodeId(env.random),
 });

@@ -9,14 +9,14 @@ import type { InstanceDeps } from './types.ts';
  * lost. The backup copier repeats the check later.
  */
 export async function checkForSuccessor(
-  { logger, options, env: world }: InstanceDeps,
+  { logger, options, env }: InstanceDeps,
   node: Pick<Node, 'superseded'>,
   lineage: Lineage,
 ): Promise<void> {
-  if (world.backup === undefined) return;
+  if (env.backup === undefined) return;
   try {
     const successor = await describeSuccessor(
-      await world.backup.backupStore(),
+      await env.backup.backupStore(),
       options.clusterName,
       lineage,
     );

@@ -87,7 +87,7 @@ export class ReplicaFeed implements PeerLinks {
    * How long a source may be without a leader before the feed switches. Grows each time, because
    * the whole cluster may be leaderless.
    */
-  #leaderlessMs: number = limits.replicaAgainMsMax;
+  #leaderlessMs: number = limits.replicaRetryMsMax;
   readonly #rejections = new Map<string, ClusterError>();
   /** A better source, already connected, to switch to next. */
   #nextSource: { readonly address: string; readonly client: Client } | null = null;
@@ -177,7 +177,7 @@ export class ReplicaFeed implements PeerLinks {
       // within one backoff period.
       const count = Math.max(1, sources.all.length);
       const roundMs = backoffMsMin * 2 ** Math.min(Math.floor(failures++ / count), 16);
-      const longestMs = Math.max(backoffMsMin, Math.min(limits.replicaAgainMsMax, roundMs) / count);
+      const longestMs = Math.max(backoffMsMin, Math.min(limits.replicaRetryMsMax, roundMs) / count);
       await pause(clock, longestMs / 2 + prng.below(longestMs / 2), signal);
     }
   }
@@ -263,26 +263,26 @@ export class ReplicaFeed implements PeerLinks {
       served();
       if (response.leader !== null) {
         leaderSeenMs = atMs;
-        this.#leaderlessMs = limits.replicaAgainMsMax;
+        this.#leaderlessMs = limits.replicaRetryMsMax;
       } else if (atMs - leaderSeenMs >= this.#leaderlessMs) {
         // This source may be partitioned while others are not.
-        this.#leaderlessMs = Math.min(2 * this.#leaderlessMs, limits.replicaLookMs);
+        this.#leaderlessMs = Math.min(2 * this.#leaderlessMs, limits.replicaSourceCheckMs);
         throw unusableSource(`${address} knows no leader`);
       }
       await this.#waitUntil(
         () => this.#durableIndex >= from.index && !this.#deps.node().status().isLogFull,
       );
       if (isReplicaFull(this.#deps.node())) throw tooLargeFor(this.#deps.node());
-      // The source responds within `replicaAskMs`. A later response was delayed, for example by a
+      // The source responds within `replicaPollMs`. A later response was delayed, for example by a
       // system suspend, so its data may be older than its arrival time suggests.
-      const freshAtMs = Math.min(atMs, requestedMs + limits.replicaAskMs);
+      const freshAtMs = Math.min(atMs, requestedMs + limits.replicaPollMs);
       from = this.#deliver(response, from, address, freshAtMs);
       if (sources.recordSuccess(address, response, clock.now()) === 'look') {
         this.#probing = this.#probing.then(() => this.#probeBetterSource(address));
       }
       if (this.#nextSource !== null) return;
       // Pause between requests to batch the entries of a busy cluster.
-      await pause(clock, Math.max(0, requestedMs + limits.replicaPauseMs - clock.now()), signal);
+      await pause(clock, Math.max(0, requestedMs + limits.replicaPollMsMin - clock.now()), signal);
       requestedMs = clock.now();
       pending = this.#requestEntries(client, from);
     }
@@ -291,7 +291,7 @@ export class ReplicaFeed implements PeerLinks {
   #requestEntries(client: Client, after: Position): Promise<LogEntries> {
     const { address: replica } = this.#deps;
     const epochId = this.#deps.cluster()?.epochId ?? '';
-    const options = { waitMs: limits.replicaAskMs, replica, signal: this.#lifetime.signal };
+    const options = { waitMs: limits.replicaPollMs, replica, signal: this.#lifetime.signal };
     const pending = client.admin.entries({ epochId, ...after }, options);
     // The caller awaits the promise later. Avoid an unhandled rejection until then.
     pending.catch(() => {});
@@ -411,7 +411,7 @@ export class ReplicaFeed implements PeerLinks {
    */
   async #waitUntil(isDone: () => boolean, send: () => void = () => {}): Promise<void> {
     const { clock } = this.#deps;
-    const endMs = clock.now() + limits.feedQuietMs;
+    const endMs = clock.now() + limits.feedIdleTimeoutMs;
     let sentMs = Number.NEGATIVE_INFINITY;
     while (!isDone()) {
       const nowMs = clock.now();

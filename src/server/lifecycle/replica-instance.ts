@@ -54,8 +54,8 @@ export class ReplicaInstance {
       this.#onStateLoaded = resolve;
     });
     forwardAbort(this.#lifetime, deps.stopping);
-    const { address, logger, options, env: world } = deps;
-    const { clock, random } = world;
+    const { address, logger, options, env } = deps;
+    const { clock, random } = env;
     const replicaPrng = createPrng(random.seed());
     const sources = new SourceSelector(options.attach, address, replicaPrng);
     sources.setMembers(store.note?.addresses ?? []);
@@ -92,7 +92,7 @@ export class ReplicaInstance {
         log,
         snapshots,
         links: this.#feed,
-        ...(world.host && { wallMs: world.host.clockMs }),
+        ...(env.host && { wallMs: env.host.clockMs }),
         recovered,
         state,
         events: {
@@ -106,9 +106,9 @@ export class ReplicaInstance {
     );
     this.node.onDiverged(() => this.#reload("its state differs from the majority's"));
     this.server = createServer(deps, this.node, () => ({ belongs: true, seeds: [] }));
-    this.#listener = world.entrance({ server: this.server, logger });
-    this.#alarmWatch = world.host
-      ? new AlarmMonitor({ node: this.node, clock, host: world.host })
+    this.#listener = env.entrance({ server: this.server, logger });
+    this.#alarmWatch = env.host
+      ? new AlarmMonitor({ node: this.node, clock, host: env.host })
       : null;
   }
 

@@ -17,7 +17,7 @@ const queryTimeoutMs = 2000;
  */
 export async function checkSameCluster(
   deps: InstanceDeps,
-  node: Pick<Node, 'id' | 'status' | 'toldMembers'>,
+  node: Pick<Node, 'id' | 'status' | 'setReportedMembers'>,
   lineage: Lineage,
   signal: AbortSignal,
 ): Promise<void> {
@@ -40,7 +40,7 @@ export async function checkSameCluster(
         `${at} belongs to cluster "${clusterName}" with the id ${theirs.clusterId}`,
       );
     }
-    if (!signal.aborted) node.toldMembers(membership.addresses);
+    if (!signal.aborted) node.setReportedMembers(membership.addresses);
   };
   const others = configuredAddresses(options).filter((at) => at !== address);
   const errors: unknown[] = await Promise.any(others.map(checkAddress)).then(

@@ -32,12 +32,12 @@ export function discoverBySeeds(
   newcomer: DiscoveryContext,
   signal: AbortSignal,
 ): Promise<BootstrapPermission | null> {
-  const { deps: life, nodeId, belongs, mayBootstrap } = newcomer;
-  const { env: world, address, options } = life;
+  const { deps, nodeId, belongs, mayBootstrap } = newcomer;
+  const { env, address, options } = deps;
   const { seeds = [] } = options;
   const others = seeds.filter((seed) => seed !== address.toLowerCase());
   const poll = async () => {
-    const startMs = world.clock.now();
+    const startMs = env.clock.now();
     const responses = await queryHomes(newcomer, others, signal);
     throwIfAborted(signal);
     if (belongs()) return { kind: 'belongs' } as const;
@@ -45,7 +45,7 @@ export function discoverBySeeds(
     if (decision.kind !== 'found') return decision;
     if (!mayBootstrap())
       return waitDecision('for the cluster that has already contacted this node');
-    const isGood = () => world.clock.now() < startMs + responseAgeMsMax;
+    const isGood = () => env.clock.now() < startMs + responseAgeMsMax;
     return { kind: 'found', permission: { isGood } } as const;
   };
   return discover(newcomer, poll, signal);

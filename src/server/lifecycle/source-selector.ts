@@ -76,7 +76,7 @@ export class SourceSelector {
     const becameLeader = leads && !known.leads;
     known.leads = leads;
     known.failedAtMs = null;
-    if (!becameLeader && nowMs - this.#checkedMs < limits.replicaLookMs) return 'stay';
+    if (!becameLeader && nowMs - this.#checkedMs < limits.replicaSourceCheckMs) return 'stay';
     this.#checkedMs = nowMs;
     const rank = this.#rank(address, nowMs);
     return this.all.some((at) => this.#rank(at, nowMs) < rank) ? 'look' : 'stay';
@@ -84,7 +84,8 @@ export class SourceSelector {
 
   #rank(address: string, nowMs: number): number {
     const { failedAtMs, leads } = this.#getState(address);
-    if (failedAtMs !== null && nowMs - failedAtMs < limits.replicaLookMs) return ranks.failed;
+    if (failedAtMs !== null && nowMs - failedAtMs < limits.replicaSourceCheckMs)
+      return ranks.failed;
     if (leads) return ranks.leader;
     return this.#configured.includes(address) ? ranks.given : ranks.member;
   }

@@ -82,7 +82,7 @@ export class BootHistory {
   tick(nowMs: number, isActive: boolean, onDurable: () => void): void {
     if (nowMs < this.#nextHeartbeatMs) return;
     const isFirst = this.#nextHeartbeatMs === 0;
-    this.#nextHeartbeatMs = nowMs + limits.startBeatMs;
+    this.#nextHeartbeatMs = nowMs + limits.startHeartbeatMs;
     const running = this.#own.at(-1);
     if (isFirst || running === undefined || !isActive) return;
     const start = { ...running, beats: running.beats + 1 };

@@ -26,7 +26,7 @@ export class DiskSpaceMonitor {
 
   constructor(deps: DiskSpaceMonitorDeps) {
     this.#deps = deps;
-    this.#checkAtMs = deps.clock.now() + limits.diskLookMs;
+    this.#checkAtMs = deps.clock.now() + limits.diskCheckMs;
   }
 
   get isFull(): boolean {
@@ -45,7 +45,7 @@ export class DiskSpaceMonitor {
     const { upkeep } = this.#deps.log;
     if (upkeep === undefined || this.#stopped) return;
     if (nowMs < this.#checkAtMs || this.#checking !== null) return;
-    this.#checkAtMs = nowMs + limits.diskLookMs;
+    this.#checkAtMs = nowMs + limits.diskCheckMs;
     this.#checking = upkeep
       .checkSpace()
       .then((space) => this.#onChecked(space))

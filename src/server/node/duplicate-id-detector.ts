@@ -2,7 +2,7 @@ import { limits, type NodeId } from '../../base/index.ts';
 import type { StartsReport } from '../../protocol/index.ts';
 
 /** For how long a link to a machine that has disappeared can still look alive. */
-const staleLinkMs = (limits.peerQuietTimesMax + 1) * limits.peerQuietMs + limits.peerRedialMsMax;
+const staleLinkMs = (limits.peerIdleIntervalsMax + 1) * limits.peerIdleMs + limits.peerRedialMsMax;
 
 /** Detects that another process runs under this node's id, from a copy of its data directory. */
 export class DuplicateIdDetector {

@@ -129,7 +129,7 @@ export class Feed {
    * Records the commit time of newly committed entries, if it is known. A node that is catching up
    * may not know it.
    */
-  heardCommitted(entries: readonly Entry[]): void {
+  recordCommitted(entries: readonly Entry[]): void {
     const { age, clock, core, wallMs } = this.#deps;
     const last = entries.at(-1);
     if (last === undefined || wallMs === null) return;
@@ -156,7 +156,7 @@ export class Feed {
 }
 
 /** The part of the feed that request handlers use. */
-export type LogFeed = Omit<Feed, 'heardCommitted' | 'progressed'>;
+export type LogFeed = Omit<Feed, 'recordCommitted' | 'progressed'>;
 
 const emptyChunk = (outcome: FeedChunk['outcome']): FeedChunk => ({
   outcome,

@@ -292,7 +292,7 @@ export class Loop {
       age.caughtUp.committed(committed, clock.now());
     applier.push(committed);
     snapshotWriter.committed(committed);
-    feed.heardCommitted(committed);
+    feed.recordCommitted(committed);
     if (results.length === 0) return;
     for (const { ref, index } of results) {
       reads.result(ref, index);

@@ -48,7 +48,7 @@ type LifecycleMethod =
   | 'drain'
   | 'olderCopyPlan'
   | 'otherAddresses'
-  | 'toldMembers';
+  | 'setReportedMembers';
 
 /**
  * A cluster node: its public operations and its periodic work. Everything runs on one event loop,
@@ -282,8 +282,8 @@ export class Node {
    * Returns the members that may not support the latest behaviour version, because they run an
    * older release or are unreachable.
    */
-  behindRelease(): ReturnType<Peers['notSpeaking']> {
-    return this.#components.peers.notSpeaking(peerVersionFor(newestVersion));
+  membersOnOlderRelease(): ReturnType<Peers['membersWithoutVersion']> {
+    return this.#components.peers.membersWithoutVersion(peerVersionFor(newestVersion));
   }
 
   /**
@@ -347,7 +347,7 @@ export class Node {
   }
 
   /** Records the member addresses that other nodes of this cluster have reported. */
-  toldMembers(addresses: ReadonlyMap<NodeId, string>): void {
+  setReportedMembers(addresses: ReadonlyMap<NodeId, string>): void {
     this.#components.peers.reported(addresses);
   }
 

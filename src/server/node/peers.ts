@@ -59,7 +59,7 @@ export class Peers {
    * Returns the members that may not support `version`. `isThere` is true if a member is connected
    * with an older version, and false if it is not connected.
    */
-  notSpeaking(version: number): { readonly id: NodeId; readonly isThere: boolean }[] {
+  membersWithoutVersion(version: number): { readonly id: NodeId; readonly isThere: boolean }[] {
     return [...this.#members.keys()].flatMap((id) => {
       const spoken = this.#links.versionOf(id);
       return spoken !== null && spoken >= version ? [] : [{ id, isThere: spoken !== null }];

@@ -147,7 +147,8 @@ export class RollbackDetector {
       this.#confirmation.revoke(peer);
       return 'data directory: a duplicate of this node is already connected to the peer';
     }
-    if (report?.isOlderCopy === true) return `data directory: node ${peer} runs on an outdated copy`;
+    if (report?.isOlderCopy === true)
+      return `data directory: node ${peer} runs on an outdated copy`;
     this.#confirmation.confirm(peer);
     this.#olderPeers.delete(peer);
     if (newest !== undefined) {

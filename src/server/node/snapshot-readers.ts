@@ -28,7 +28,7 @@ export class SnapshotReaders {
    * time.
    */
   async open(isWaiting: () => boolean): Promise<SnapshotSource> {
-    const { feedStatesMax: max } = limits;
+    const { feedSnapshotsMax: max } = limits;
     if (this.#open >= max) {
       throw new ClusterError(
         'ERR_OVERLOADED',
@@ -54,7 +54,7 @@ export class SnapshotReaders {
 
   async #newest(isWaiting: () => boolean): Promise<SnapshotSource> {
     const { clock, snapshotStore, snapshotWriter } = this.#deps;
-    const endMs = clock.now() + limits.feedStateMs;
+    const endMs = clock.now() + limits.feedSnapshotTimeoutMs;
     for (;;) {
       let cause: unknown;
       try {

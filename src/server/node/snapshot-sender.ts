@@ -21,7 +21,7 @@ export type SnapshotSenderDeps = CommonDeps & {
 };
 
 /** The maximum of unacknowledged bytes per stream. */
-const windowBytes = 8 * limits.snapshotPieceBytesMax;
+const windowBytes = 8 * limits.snapshotChunkBytesMax;
 /**
  * Unacknowledged chunks are resent after this long without a response, since links can lose
  * messages.
@@ -245,7 +245,7 @@ export class SnapshotSender {
     source: SnapshotSource,
     position: number,
   ): Promise<number> {
-    const bytes = await source.read(position, limits.snapshotPieceBytesMax);
+    const bytes = await source.read(position, limits.snapshotChunkBytesMax);
     if (stream.ended) return 0;
     const { meta, bytes: size } = source;
     const { index, term } = meta;

@@ -215,7 +215,7 @@ export class Writes {
       return;
     }
     if (reason === 'diskFull') {
-      this.#fullUntilMs = nowMs + limits.diskLookMs;
+      this.#fullUntilMs = nowMs + limits.diskCheckMs;
       this.#proposals.failBatch(batch, diskFull(), bytesGrow);
     }
     if (reason === 'quota')

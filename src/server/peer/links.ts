@@ -34,7 +34,7 @@ export type LinksDeps = {
     events: LinkEvents,
   ) => Link | null;
   /** Overrides for tests. Each defaults to `limits.<name>`. */
-  readonly peerQuietMs?: number;
+  readonly peerIdleMs?: number;
   readonly unsentPeerBytesMax?: number;
 };
 
@@ -331,7 +331,7 @@ export class Links implements PeerLinks {
     if (this.#isSearching) {
       if (this.#formerAddress !== null) candidates.add(this.#formerAddress);
       for (const other of elsewhere()) {
-        if (candidates.size < limits.peerPlacesMax) candidates.add(other);
+        if (candidates.size < limits.peerAddressesMax) candidates.add(other);
       }
     }
     candidates.delete(address);
@@ -452,7 +452,7 @@ export class Links implements PeerLinks {
   }
 
   #scheduleHeartbeat(): void {
-    const everyMs = this.#deps.peerQuietMs ?? limits.peerQuietMs;
+    const everyMs = this.#deps.peerIdleMs ?? limits.peerIdleMs;
     this.#heartbeatTimer = this.#deps.clock.after(everyMs, () => {
       for (const dialler of this.#diallers.values()) dialler.beat();
       for (const link of this.#inbound) link.checkLiveness();

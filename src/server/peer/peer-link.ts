@@ -132,7 +132,7 @@ export class PeerLink implements Link {
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
     this.#missedHeartbeats = this.#hasReceived ? 0 : this.#missedHeartbeats + 1;
     this.#hasReceived = false;
-    if (this.#missedHeartbeats >= limits.peerQuietTimesMax) {
+    if (this.#missedHeartbeats >= limits.peerIdleIntervalsMax) {
       this.end(`no response to ${this.#missedHeartbeats} heartbeats`);
     } else {
       // Ping even while messages arrive: a peer that is sending a lot may receive nothing else from

@@ -74,7 +74,7 @@ export class Scrubber {
 
   async #run(): Promise<void> {
     for (;;) {
-      await this.#pause(limits.scrubRestMs);
+      await this.#pause(limits.scrubPassIntervalMs);
       if (this.#stopped) return;
       await this.#pass();
     }

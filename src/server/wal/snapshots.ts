@@ -104,7 +104,7 @@ export class DiskSnapshotStore implements SnapshotStore {
     await disk.makeDirectory(names.damaged);
     const kept = (await disk.list(names.damaged)).filter(isDivergedStateName);
     const path = divergedStatePath(meta.index, meta.term);
-    if (kept.length >= limits.evidenceMax || (await disk.exists(path))) return null;
+    if (kept.length >= limits.divergedStatesMax || (await disk.exists(path))) return null;
     const file = await this.#create(path, meta);
     const finish = async () => {
       await file.finish(false);

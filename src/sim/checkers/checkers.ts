@@ -57,7 +57,7 @@ export type CheckersDeps = {
    * Whether this client guarantees monotonic revisions across all its connections, as the native
    * client does.
    */
-  readonly keepsFloor: (workload: string) => boolean;
+  readonly hasMonotonicRevisions: (workload: string) => boolean;
   /** Whether this client numbers its writes within a session. */
   readonly hasSession: (workload: string) => boolean;
   /**

@@ -49,12 +49,12 @@ export class RollbackChecker implements Witness {
   readonly #copied = new Set<NodeId>();
   readonly #instances = new Set<InstanceId>();
   /** When each node last reported that its log may have lost entries. */
-  readonly #doubtedMs = new Map<NodeId, number>();
+  readonly #suspectedLossAtMs = new Map<NodeId, number>();
   /**
    * The machine on which each node first ran. An instance with the same id on another machine runs
    * on a copy.
    */
-  readonly #homes = new Map<NodeId, string | undefined>();
+  readonly #originalMachines = new Map<NodeId, string | undefined>();
   /**
    * The machines that hold a copy of another machine's data directory, with the state of the
    * instance started there.
@@ -68,7 +68,7 @@ export class RollbackChecker implements Witness {
   /** The copy placed on each machine, until a node starts there. */
   readonly #copyOn = new Map<InstanceId['on'], KnownCopy>();
   /** Instances that reported at startup that they may have lost acknowledged entries. */
-  readonly #inDoubt = new WeakSet<InstanceId>();
+  readonly #instancesSuspectingLoss = new WeakSet<InstanceId>();
   /** Describes the permanent data loss, or is `null` if there was none. */
   loss: string | null = null;
   #mayLeadTwice = false;
@@ -99,7 +99,7 @@ export class RollbackChecker implements Witness {
     this.#copied.add(id);
     this.#present.set(machine, id);
     this.#starts.recordCopy(machine, id, atMs);
-    if (this.#homes.get(id) !== machine) {
+    if (this.#originalMachines.get(id) !== machine) {
       this.#duplicates.set(machine, { id, log, status: null, view: null });
       this.#checkers.putBack(id, null);
       return;
@@ -139,7 +139,7 @@ export class RollbackChecker implements Witness {
     const hasVote = this.#checkers.cluster.votersInForce().flat().includes(node);
     const isNeeded =
       (isDuplicate && !hasVote) ||
-      this.#inDoubt.has(instanceId) ||
+      this.#instancesSuspectingLoss.has(instanceId) ||
       !this.#checkers.cluster.hasQuorumWithout(this.#getUnreliableNodes());
     if (detector !== null && !isNeeded) {
       throw new Violation(
@@ -162,7 +162,7 @@ export class RollbackChecker implements Witness {
    */
   #getUnreliableNodes(): ReadonlySet<NodeId> {
     const sinceMs = this.#now() - handshakeWithinMs;
-    const doubted = [...this.#doubtedMs].filter(([, atMs]) => atMs >= sinceMs);
+    const doubted = [...this.#suspectedLossAtMs].filter(([, atMs]) => atMs >= sinceMs);
     return new Set([...this.#copied, ...doubted.map(([id]) => id)]);
   }
 
@@ -187,13 +187,13 @@ export class RollbackChecker implements Witness {
     if (duplicate === undefined || !this.#mayMove(instanceId)) return false;
     const { status, view } = duplicate;
     if (status === null || view === null) return false;
-    const before = this.#homes.get(node);
+    const before = this.#originalMachines.get(node);
     if (before !== undefined) {
       // The previous machine now holds the outdated copy.
       this.#starts.movedFrom(before, node);
       this.#duplicates.set(before, { id: node, log: log.copy(), status: null, view: null });
     }
-    this.#homes.set(node, on);
+    this.#originalMachines.set(node, on);
     this.#duplicates.delete(on);
     if (log.alive) this.#checkers.ended(instanceId);
     log.rollBack(duplicate.log);
@@ -212,12 +212,12 @@ export class RollbackChecker implements Witness {
   }
 
   #isDuplicate({ node, on }: InstanceId): boolean {
-    return this.#homes.get(node) !== on;
+    return this.#originalMachines.get(node) !== on;
   }
 
   readonly started = (instanceId: InstanceId, status: NodeStatus, view: TreeState): void => {
     const { node, on } = instanceId;
-    if (!this.#homes.has(node)) this.#homes.set(node, on);
+    if (!this.#originalMachines.has(node)) this.#originalMachines.set(node, on);
     this.#present.set(on, node);
     const log = this.#checkers.cluster.node(node);
     const copy = this.#copyOn.get(on);
@@ -234,7 +234,7 @@ export class RollbackChecker implements Witness {
         this.#starts.putBack(node, new Map());
       }
     }
-    if (status.raft.suspect !== null) this.#inDoubt.add(instanceId);
+    if (status.raft.suspect !== null) this.#instancesSuspectingLoss.add(instanceId);
     this.#starts.started(instanceId);
     const duplicate = this.#getDuplicate(on, node);
     if (duplicate !== undefined) this.#duplicates.set(on, { ...duplicate, status, view });
@@ -291,7 +291,7 @@ export class RollbackChecker implements Witness {
   };
 
   readonly status = (instanceId: InstanceId, status: NodeStatus): void => {
-    if (status.raft.suspect !== null) this.#doubtedMs.set(instanceId.node, this.#now());
+    if (status.raft.suspect !== null) this.#suspectedLossAtMs.set(instanceId.node, this.#now());
     if (this.isChecked(instanceId)) this.#checkers.status(instanceId, status);
   };
 

@@ -9,7 +9,7 @@ export type OutcomesDeps = ReadsDeps & {
   readonly history: Pick<History, 'operations'>;
   readonly counts: Counts;
   readonly writes: WriteChecker;
-  readonly keepsFloor: (workload: string) => boolean;
+  readonly hasMonotonicRevisions: (workload: string) => boolean;
   readonly hasSession: (workload: string) => boolean;
 };
 
@@ -98,7 +98,7 @@ export class OutcomeChecker {
       told.kind === 'revision' ? told.revision : (getReadRevision(told) ?? linearizedAt);
     const seen = this.#seenAtBegin[n] ?? 0;
     const mayBeOld = told.kind !== 'revision' && (!isNear || getReadRevision(told) === null);
-    if (!mayBeOld && revision < seen && this.#deps.keepsFloor(workload)) {
+    if (!mayBeOld && revision < seen && this.#deps.hasMonotonicRevisions(workload)) {
       throw new Violation(
         'session',
         `${workload} had seen revision ${seen}: ${formatOperation(operation)}`,

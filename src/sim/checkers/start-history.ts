@@ -28,7 +28,7 @@ const progressKnownWithinMs = 25_000;
  * that both are running. A connection that closes sooner may already have been dead.
  */
 const staleLinkMs =
-  (limits.peerQuietTimesMax + 1) * limits.peerQuietMs + 2 * limits.peerRedialMsMax;
+  (limits.peerIdleIntervalsMax + 1) * limits.peerIdleMs + 2 * limits.peerRedialMsMax;
 
 /**
  * Determines which peers can detect that a node's data directory is an outdated copy: those that

@@ -30,7 +30,7 @@ export type DiskRequest<T> = {
   /** Performs the operation, and returns or throws its result. */
   readonly apply: () => T;
   /** True for read-only operations. */
-  readonly onlyLooks?: boolean;
+  readonly isReadOnly?: boolean;
   /** Performs part of the operation, if it is not atomic. */
   readonly applyPart?: () => void;
   readonly after?: () => void;
@@ -57,7 +57,7 @@ export class SimDisk {
   /** The number of upcoming writes that will be misdirected. */
   #misdirected = 0;
   /** The process that holds the lock on the data directory. */
-  #holder: SimProcess | null = null;
+  #lockHolder: SimProcess | null = null;
   /** The operations in flight, oldest first. */
   readonly #inFlight = new Set<DiskRequest<unknown>>();
   /** Incremented when a process ends, which invalidates its open files. */
@@ -78,7 +78,7 @@ export class SimDisk {
    */
   processEnded(): void {
     this.life++;
-    this.#holder = null;
+    this.#lockHolder = null;
     for (const { apply, applyPart = apply } of this.#inFlight) {
       this.counts.inFlight++;
       const fate = this.prng.below(3);
@@ -146,7 +146,7 @@ export class SimDisk {
    */
   begin<T>(process: SimProcess, ms: number, request: DiskRequest<T>): Promise<T> {
     const { life } = this;
-    if (request.onlyLooks !== true) this.#inFlight.add(request);
+    if (request.isReadOnly !== true) this.#inFlight.add(request);
     return new Promise((resolve, reject) => {
       this.world.after(ms, () => {
         // The process has ended, and `processEnded` has already decided the outcome.
@@ -225,7 +225,7 @@ export class SimDisk {
    * @throws ERR_LOCKED  if a live process holds the lock.
    */
   take(process: SimProcess): void {
-    const holder = this.#holder;
+    const holder = this.#lockHolder;
     if (holder !== null && holder.state !== 'ended') {
       throw new ClusterError(
         'ERR_LOCKED',
@@ -233,11 +233,11 @@ export class SimDisk {
       );
     }
     assert(process.state !== 'ended', 'an ended process must not take the lock');
-    this.#holder = process;
+    this.#lockHolder = process;
   }
 
   unlock(process: SimProcess): void {
-    if (this.#holder === process) this.#holder = null;
+    if (this.#lockHolder === process) this.#lockHolder = null;
   }
 
   say(text: () => string): void {

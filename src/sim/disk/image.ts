@@ -76,7 +76,7 @@ export class FileImage {
    * real contents on disk. A failed sync leaves this state on ext4 and XFS (Rebello et al., "Can
    * Applications Recover from fsync Failures?", ATC 2020).
    */
-  #ghosts: Map<number, Uint8Array> | null = null;
+  #droppedSectors: Map<number, Uint8Array> | null = null;
 
   /** The numbers of pages that are unreadable until they are completely overwritten. */
   readonly unreadable = new Set<number>();
@@ -86,7 +86,9 @@ export class FileImage {
   }
 
   get isDirty(): boolean {
-    return this.#undo.length > 0 || this.#size !== this.#durableSize || this.#ghosts !== null;
+    return (
+      this.#undo.length > 0 || this.#size !== this.#durableSize || this.#droppedSectors !== null
+    );
   }
 
   read(position: number, length: number): Uint8Array {
@@ -113,7 +115,7 @@ export class FileImage {
     if (part.length === 0) return;
     const end = at + part.length;
     this.#reserve(end);
-    this.#redirtyGhosts(at, end);
+    this.#redirtyDroppedSectors(at, end);
     this.#undo.push({
       from: at,
       to: end,
@@ -128,7 +130,7 @@ export class FileImage {
 
   resize(size: number): void {
     if (size < this.#size) {
-      this.#redirtyGhosts(size, this.#size);
+      this.#redirtyDroppedSectors(size, this.#size);
       this.#undo.push({ from: size, to: this.#size, old: this.#bytes.slice(size, this.#size) });
       this.#bytes.fill(0, size, this.#size);
     }
@@ -152,8 +154,8 @@ export class FileImage {
       const written = this.#sector(sector).slice();
       this.#rollBack(sector, undos, 0);
       if (prng.below(2) === 0) continue;
-      this.#ghosts ??= new Map();
-      this.#ghosts.set(sector, this.#sector(sector).slice());
+      this.#droppedSectors ??= new Map();
+      this.#droppedSectors.set(sector, this.#sector(sector).slice());
       this.#sector(sector).set(written);
     }
     this.#bytes.fill(0, this.#size);
@@ -167,12 +169,12 @@ export class FileImage {
     if (size !== this.#size) counts.sizesLost++;
     for (const [sector, undos] of this.#dirtySectors())
       this.#decide(sector, undos, prng, mode, counts);
-    for (const [sector, held] of this.#ghosts ?? []) this.#sector(sector).set(held);
+    for (const [sector, held] of this.#droppedSectors ?? []) this.#sector(sector).set(held);
     this.#bytes.fill(0, size);
     this.#size = size;
     this.#durableSize = size;
     this.#undo = [];
-    this.#ghosts = null;
+    this.#droppedSectors = null;
   }
 
   /** Returns the file as it would be on disk after a power cut at this moment. */
@@ -182,7 +184,7 @@ export class FileImage {
     copy.#size = this.#size;
     copy.#durableSize = this.#durableSize;
     copy.#undo = [...this.#undo];
-    copy.#ghosts = this.#ghosts;
+    copy.#droppedSectors = this.#droppedSectors;
     copy.powerCut(prng, mode, createTally(diskCountNames));
     return copy;
   }
@@ -269,8 +271,8 @@ export class FileImage {
   cut(size: number): void {
     this.resize(size);
     this.sync();
-    for (const sector of this.#ghosts?.keys() ?? [])
-      if (sector * sectorBytes >= size) this.#ghosts?.delete(sector);
+    for (const sector of this.#droppedSectors?.keys() ?? [])
+      if (sector * sectorBytes >= size) this.#droppedSectors?.delete(sector);
   }
 
   flip(at: number, bit: number): void {
@@ -284,7 +286,7 @@ export class FileImage {
     const sectors: number[] = [];
     const end = Math.min(this.#size, this.#durableSize);
     for (let sector = 0; sector * sectorBytes < end; sector++) {
-      if (dirty?.has(sector) === true || this.#ghosts?.has(sector) === true) continue;
+      if (dirty?.has(sector) === true || this.#droppedSectors?.has(sector) === true) continue;
       if (this.lastUsed(sector) >= 0) sectors.push(sector);
     }
     return sectors;
@@ -320,15 +322,15 @@ export class FileImage {
    * Makes dropped sectors in this range dirty again. A write dirties the whole sector, so the next
    * sync writes all of it.
    */
-  #redirtyGhosts(from: number, to: number): void {
-    if (this.#ghosts === null) return;
+  #redirtyDroppedSectors(from: number, to: number): void {
+    if (this.#droppedSectors === null) return;
     for (let sector = Math.floor(from / sectorBytes); sector * sectorBytes < to; sector++) {
-      const old = this.#ghosts.get(sector);
+      const old = this.#droppedSectors.get(sector);
       if (old === undefined) continue;
-      this.#ghosts.delete(sector);
+      this.#droppedSectors.delete(sector);
       this.#undo.push({ from: sector * sectorBytes, to: (sector + 1) * sectorBytes, old });
     }
-    if (this.#ghosts.size === 0) this.#ghosts = null;
+    if (this.#droppedSectors.size === 0) this.#droppedSectors = null;
   }
 
   #reserve(end: number): void {

@@ -121,7 +121,7 @@ export class MountedDisk implements Disk {
   #query<T>(read: () => T): Promise<T> {
     if (this.#isStale) return never();
     const ms = this.#disk.time(readShare);
-    if (ms > 0) return this.#disk.begin(this.#process, ms, { apply: read, onlyLooks: true });
+    if (ms > 0) return this.#disk.begin(this.#process, ms, { apply: read, isReadOnly: true });
     try {
       return Promise.resolve(read());
     } catch (error) {

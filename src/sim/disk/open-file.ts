@@ -23,12 +23,12 @@ type Deps = {
 type FileOperation = {
   readonly share: number;
   /** Whether it may complete immediately when the disk has no latency. */
-  readonly onTheSpot: boolean;
-  readonly onlyLooks?: boolean;
+  readonly mayCompleteAtOnce: boolean;
+  readonly isReadOnly?: boolean;
   readonly applyPart?: () => void;
 };
 
-const reading: FileOperation = { share: readShare, onTheSpot: true, onlyLooks: true };
+const reading: FileOperation = { share: readShare, mayCompleteAtOnce: true, isReadOnly: true };
 
 export class OpenFile implements DiskFile {
   readonly #disk: SimDisk;
@@ -64,14 +64,14 @@ export class OpenFile implements DiskFile {
     this.#enqueue(
       {
         share: writeShare,
-        onTheSpot: this.#disk.prng.below(4) > 0,
+        mayCompleteAtOnce: this.#disk.prng.below(4) > 0,
         applyPart: () => this.#writePart(position, parts),
       },
       () => this.#write(position, parts),
     );
 
   readonly truncate = (size: number): Promise<void> =>
-    this.#enqueue({ share: writeShare, onTheSpot: false }, () => {
+    this.#enqueue({ share: writeShare, mayCompleteAtOnce: false }, () => {
       this.#disk.failIfInjected('write', 'truncate', this.#path);
       const freeBytes = this.#disk.free() ?? Number.POSITIVE_INFINITY;
       if (size - this.#image.size > freeBytes) throw this.#disk.full('truncate', this.#path);
@@ -79,7 +79,7 @@ export class OpenFile implements DiskFile {
     });
 
   readonly sync = (): Promise<void> =>
-    this.#enqueue({ share: 1, onTheSpot: false }, () => {
+    this.#enqueue({ share: 1, mayCompleteAtOnce: false }, () => {
       const { counts, prng } = this.#disk;
       this.#disk.failIfInjected('sync', 'sync', this.#path, () =>
         this.#image.failSync(prng, counts),
@@ -111,7 +111,7 @@ export class OpenFile implements DiskFile {
 
   #begin<T>(step: FileOperation, apply: () => T): Promise<T> {
     const ms = this.#disk.time(step.share);
-    if (ms === 0 && step.onTheSpot) {
+    if (ms === 0 && step.mayCompleteAtOnce) {
       // Complete synchronously, then start the next queued operation.
       try {
         return Promise.resolve(apply());

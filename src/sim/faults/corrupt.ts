@@ -50,7 +50,7 @@ function mayLose({ checkers, hits, machines }: SimCluster, victim: Machine): boo
     machines.some(
       (candidate) =>
         candidate !== victim &&
-        candidate.folderOf === id &&
+        candidate.dataDirectoryOwner === id &&
         !hits.has(candidate) &&
         !candidate.isInDoubt,
     );

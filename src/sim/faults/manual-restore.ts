@@ -54,7 +54,7 @@ export async function restoreManually(
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     world.say(() => `-- the manual restore failed: ${error.message}`);
-    machine.loseFolder();
+    machine.loseDataDirectory();
     return;
   } finally {
     process.end();

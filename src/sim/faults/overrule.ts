@@ -28,7 +28,7 @@ export function overrule(cluster: SimCluster, _: Machine, step: PlanStep): void 
   if (bad === null || first === null || first === bad) return;
   const { electionTimeoutTicks, tickMs } = plan.shape.timing;
   const waitMs = electionsMax * electionTimeoutTicks * tickMs;
-  cluster.netTouched = true;
+  cluster.hadNetworkFault = true;
   happened.partitions += 2;
   const cut = ({ address }: Machine) => net.cut(split(cluster.addresses, [address]));
   /**

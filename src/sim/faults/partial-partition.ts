@@ -8,7 +8,7 @@ import { clientsAddress } from '../net/network.ts';
  */
 export function partitionPartly(cluster: SimCluster, machine: Machine): void {
   const { net, machines, world } = cluster;
-  cluster.netTouched = true;
+  cluster.hadNetworkFault = true;
   // Use the same mode for all machines. In the single-peer mode, two machines may be connected to
   // different peers, only one of which can be leader.
   const mode = world.prng('half cut').below(3);

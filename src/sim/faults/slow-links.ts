@@ -11,7 +11,7 @@ const kib = 1024;
 
 /** Limits all traffic to and from one machine, and writes enough to fill its links for a while. */
 export function throttle(cluster: SimCluster, machine: Machine, { choice, forMs }: PlanStep): void {
-  cluster.netTouched = true;
+  cluster.hadNetworkFault = true;
   cluster.happened.throttles++;
   const bytesPerSecond = (64 * kib) << (choice % 3);
   cluster.world.after(forMs, cluster.net.throttle(machine.address, bytesPerSecond));
@@ -45,7 +45,7 @@ export async function checkSlowLink(cluster: SimCluster, core: readonly Machine[
   const slow = core.find(({ id }) => followers.some((follower) => follower.id === id));
   if (leader === null || slow === undefined) return;
   world.say(() => `-- the links of ${slow.name} are slow`);
-  cluster.netTouched = true;
+  cluster.hadNetworkFault = true;
   cluster.happened.slowLinkChecks++;
   net.throttle(slow.address, checkBytesPerSecond);
   const way = net.way(leader.address, slow.address);

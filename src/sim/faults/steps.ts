@@ -144,17 +144,17 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     cluster.partition(drawPartition(cluster.addresses, choice, address), forMs),
   heal: ({ net }) => net.healAll(),
   clog: (cluster, { address }, step) => {
-    cluster.netTouched = true;
+    cluster.hadNetworkFault = true;
     cluster.net.clog(address, pickMachine(cluster, step).address, step.forMs);
   },
   reset: (cluster, { address }, step) => {
-    cluster.netTouched = true;
+    cluster.hadNetworkFault = true;
     cluster.happened.resets++;
     const side = (['both', 'a', 'b'] as const)[step.choice % 3] ?? 'both';
     cluster.net.reset(address, pickMachine(cluster, step).address, side);
   },
   resetClients: (cluster, { address }) => {
-    cluster.netTouched = true;
+    cluster.hadNetworkFault = true;
     cluster.happened.resets++;
     cluster.net.resetClients(address);
   },
@@ -205,10 +205,10 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   loseName: (cluster) => corruptDisk(cluster, loseName),
   loseSector: (cluster) => corruptDisk(cluster, loseSector),
   truncateSnapshot: (cluster) => corruptDisk(cluster, truncateSnapshot),
-  loseFolder: (cluster, _, { forMs }) =>
+  loseDataDirectory: (cluster, _, { forMs }) =>
     corrupt(cluster, (machine) => {
       cluster.restart(machine, 'kill', forMs);
-      machine.loseFolder();
+      machine.loseDataDirectory();
       cluster.happened.foldersLost++;
       return 'everything';
     }),

@@ -36,7 +36,7 @@ const lockedWithinMs = 15_000;
 const restartedMs = 3000;
 const startedWithinMs = 4000;
 /** How long a surviving machine stays up. */
-const leftMs = 8000;
+const survivorUptimeMs = 8000;
 /** The maximum age of a lost write. An upload takes a few calls of up to 40 ms each. */
 const lossMsMax = 1300;
 
@@ -341,7 +341,7 @@ export class TotalLoss {
     const { voters } = checkers.membership;
     const votes = survivors.some(({ ids }) => voters.some((id) => ids.has(id)));
     // A survivor eventually joins the new machines.
-    const untilMs = world.nowMs + apartMs + leftMs;
+    const untilMs = world.nowMs + apartMs + survivorUptimeMs;
     while (world.nowMs < untilMs && this.#restoreChecker.first === null) await sleep(world, 25);
     if (this.#restoreChecker.first !== null) {
       if (isAlive && votes && after.length === 0) {

@@ -160,8 +160,8 @@ async function perform(
     default: {
       if (!isSingle(asked))
         throw new TypeError(`the legacy protocol does not support ${asked.kind}`);
-      const response = await connection.ask(requestOf(asked));
-      return response === null ? nobody(asked) : toldBy(asked, response);
+      const response = await connection.ask(toLegacyRequest(asked));
+      return response === null ? nobody(asked) : legacyToClientResponse(asked, response);
     }
   }
 }
@@ -175,7 +175,7 @@ type SingleRequest = Extract<
 export const isSingle = (asked: ClientRequest): asked is SingleRequest =>
   ['set', 'delete', 'nop', 'get', 'stat', 'rev', 'wait'].includes(asked.kind);
 
-export function requestOf(asked: SingleRequest): Partial<DoozerRequest> & { verb: number } {
+export function toLegacyRequest(asked: SingleRequest): Partial<DoozerRequest> & { verb: number } {
   switch (asked.kind) {
     case 'set':
       return {
@@ -220,7 +220,10 @@ const codes: Readonly<Record<number, ErrorCode>> = {
   [doozerErrors.NOENT]: 'ERR_NO_ENTRY',
 };
 
-export function toldBy(asked: SingleRequest, response: DoozerResponse): ClientResponse {
+export function legacyToClientResponse(
+  asked: SingleRequest,
+  response: DoozerResponse,
+): ClientResponse {
   const { errCode, rev, value, len } = response;
   if (errCode !== null && errCode !== 0) {
     const hadNoEffect = noEffectPattern.test(response.errDetail ?? '');

@@ -1,6 +1,6 @@
 import type { Client, Lease } from '../../client/index.ts';
 import { ask } from './library-requests.ts';
-import { toldOf } from './requester.ts';
+import { errorToClientResponse } from './requester.ts';
 import { getDisconnection, type Task } from './tasks.ts';
 import type { Workload } from './workload.ts';
 
@@ -28,7 +28,7 @@ export async function runTasks(
     const cut = getDisconnection(task);
     if (cut !== null) process.after(cut.afterMs, () => cutOff(cut.forMs));
     const asking = { workload, client, history, leases, signal: timeout.signal };
-    const told = await ask(asking, asked).catch(toldOf);
+    const told = await ask(asking, asked).catch(errorToClientResponse);
     timer?.cancel();
     requester.ended(operation, told);
     // Sample each lease's deadline, like an application that checks whether it still holds the

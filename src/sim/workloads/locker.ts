@@ -10,7 +10,7 @@ import {
 import type { ClientResponse, LockHold, RequestedCompare, RequestedOperation } from '../history.ts';
 import { registerHolder } from './library-requests.ts';
 import { getGuardedPath, lockDirectories, lockLeaseMs } from './locks.ts';
-import { toldOf } from './requester.ts';
+import { errorToClientResponse } from './requester.ts';
 import type { Workload } from './workload.ts';
 
 /** The upper bound on the random part of the wait for a lock. */
@@ -109,7 +109,10 @@ class Locker {
     const operation = history.began(name, asked);
     history.guarded.push({ operation, folder, token });
     const transaction = { compares: [when.absent(mark), guard], ifTrue: [put(path, utf8(body))] };
-    history.ended(operation, await this.#client.transact(transaction).then(decided, toldOf));
+    history.ended(
+      operation,
+      await this.#client.transact(transaction).then(decided, errorToClientResponse),
+    );
   }
 }
 

@@ -216,7 +216,7 @@ const isUnlock = ({ ifTrue: [first] }: Extract<ClientRequest, { kind: 'transact'
  * Converts a cluster error to a response with either no effect or an unknown outcome. Any other
  * error is a bug and is rethrown.
  */
-export function toldOf(error: unknown): ClientResponse {
+export function errorToClientResponse(error: unknown): ClientResponse {
   if (!(error instanceof ClusterError)) throw error;
   const { code, effect } = error;
   return effect === 'none' ? { kind: 'refused', code } : { kind: 'unknown', code };

@@ -8,11 +8,11 @@ import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { encodeQuery, formatAnswers, readMessage } from '../../support/dns.ts';
 import { lineLogger } from '../../support/line-logger.ts';
 
-const town = new TestNodes();
+const testNodes = new TestNodes();
 const gateways = new Set<Gateway>();
 afterAll(async () => {
   await Promise.all([...gateways].map((gateway) => gateway.stop()));
-  await town.end();
+  await testNodes.end();
 });
 
 async function started(address: string, options = {}) {
@@ -24,7 +24,7 @@ async function started(address: string, options = {}) {
     trusted: [],
     dns: ['127.0.0.1:0'],
     admin: '127.0.0.1:0',
-    tableFile: `${town.folder}/table`,
+    tableFile: `${testNodes.folder}/table`,
     domain: 'doozer',
     logForm: 'json',
     logger: lineLogger(lines),
@@ -59,8 +59,8 @@ async function get(admin: string, path: string, host = admin): Promise<string> {
 }
 
 test('resolves names from the cluster, and keeps doing so during an outage', async () => {
-  const node = await town.start('0');
-  const client = await town.client(node);
+  const node = await testNodes.start('0');
+  const client = await testNodes.client(node);
   const one = JSON.stringify({ address: '10.0.0.5:80', static: true });
   await client.set('/service/web/a', one, 0);
   // A file in a subdirectory of /route is not a route.
@@ -90,8 +90,8 @@ test('resolves names from the cluster, and keeps doing so during an outage', asy
   // A web page could send this host after DNS rebinding.
   expect(await get(second.admin, '/services', 'stranger.example')).toMatch(/^403 /);
 
-  const again = await town.start('0', { listen: node.address });
-  const other = await town.client(again);
+  const again = await testNodes.start('0', { listen: node.address });
+  const other = await testNodes.client(again);
   await other.set('/service/db/a', one.replace('.5:', '.7:'), -1);
   await expect
     .poll(() => ask(second.dns, 'db.service.doozer'), { timeout: 20_000 })
@@ -99,8 +99,8 @@ test('resolves names from the cluster, and keeps doing so during an outage', asy
 });
 
 test('the admin port rejects requests through the gateway, and -implicit none hides services', async () => {
-  const node = await town.start('1');
-  const client = await town.client(node);
+  const node = await testNodes.start('1');
+  const client = await testNodes.client(node);
   const usual = await started(node.address);
   const strict = await started(node.address, { implicit: ['none'] });
   await client.set('/service/spy/a', JSON.stringify({ address: usual.admin, static: true }));
@@ -115,7 +115,7 @@ test('the admin port rejects requests through the gateway, and -implicit none hi
 });
 
 test('falls back to a free admin port only if the port is the default', async () => {
-  const { address } = await town.start('2');
+  const { address } = await testNodes.start('2');
   await expect(started(address, { admin: address })).rejects.toThrow('the address is in use');
   const { admin, lines } = await started(address, { admin: address, adminFallback: true });
   expect(admin).toMatch(/^127\.0\.0\.1:/);

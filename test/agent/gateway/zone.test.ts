@@ -56,11 +56,11 @@ test.each([
 ])('a query for %s %s returns %s %j', (name, type, code, records) => {
   const answer = createZone().ask(name, type);
   expect([answer.rcode, formatAnswers(answer)]).toEqual([code, records]);
-  const isNothing = records.length === 0 && code !== 'REFUSED';
+  const isNegativeAnswer = records.length === 0 && code !== 'REFUSED';
   // Negative responses are also cached for one second.
   expect(
     answer.authorities.map(({ data, ttl }) => [ttl, (data as { minimum: number }).minimum]),
-  ).toEqual(isNothing ? [[1, 1]] : []);
+  ).toEqual(isNegativeAnswer ? [[1, 1]] : []);
   expect(answer.flag_aa).toBe(code !== 'REFUSED');
 });
 

@@ -53,8 +53,8 @@ describe('the hang detector', () => {
       over.abort();
       rmSync(folder, { recursive: true });
     });
-    const judged = { ageMs: 0, pace, signal: over.signal };
-    return { file, over, verdict: untilUntouched(file, 40, startMs, judged) };
+    const detectorContext = { ageMs: 0, pace, signal: over.signal };
+    return { file, over, verdict: untilUntouched(file, 40, startMs, detectorContext) };
   };
 
   it('reports nothing while its own process is stalled', async () => {

@@ -45,7 +45,7 @@ it('stops on a signal even if the stop request cannot be written to its state fi
   const plan = {
     folder,
     program: ['sleep', '600'],
-    begunBy: { line: [], unit: null },
+    launchedBy: { line: [], unit: null },
     cwd: run.state,
     env: {},
     graceMs: 1000,
@@ -55,7 +55,7 @@ it('stops on a signal even if the stop request cannot be written to its state fi
     port: null,
     hangSigns: { ask: null, watchdogMs: null, startMs: 0 },
     join: null,
-    unwellMs: 60_000,
+    unhealthyHandoverMs: 60_000,
     kept: null,
   };
   const ended = supervise(plan, (it) => {

@@ -10,7 +10,7 @@ it('writes a heartbeat in every iteration of a slow event loop', async () => {
   const keeper = new Supervisor({
     folder,
     program: ['sleep', '1000'],
-    begunBy: { line: [], unit: null },
+    launchedBy: { line: [], unit: null },
     cwd: state,
     env: {},
     stopSignal: 'SIGTERM',
@@ -21,7 +21,7 @@ it('writes a heartbeat in every iteration of a slow event loop', async () => {
     watchHealth: null,
     port: null,
     join: null,
-    unwellMs: 60_000,
+    unhealthyHandoverMs: 60_000,
     kept: null,
   });
   const ended = keeper.run();

@@ -15,15 +15,15 @@ import type { Daemon } from '../../../src/server/daemon/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { until } from '../../support/until.ts';
 
-const town = new TestNodes();
+const testNodes = new TestNodes();
 let nodes: Daemon[] = [];
 let client: Client;
 
 beforeAll(async () => {
-  nodes = await town.voters(3);
-  client = await town.client(...nodes);
+  nodes = await testNodes.voters(3);
+  client = await testNodes.client(...nodes);
 });
-afterAll(() => town.end());
+afterAll(() => testNodes.end());
 
 const readText = async (path: string): Promise<string | null> => {
   const file = await client.get(path);
@@ -69,7 +69,7 @@ describe('a client of real nodes', () => {
   });
 
   it('issues distinct, increasing keys to two clients', async () => {
-    const other = await town.client(...nodes);
+    const other = await testNodes.client(...nodes);
     const [ours, theirs] = [client, other].map((each) => each.keys('rows', { form: 'uuid' }));
     const taken: string[][] = [[], []];
     for (let i = 0; i < 300; i++) {
@@ -109,7 +109,7 @@ describe('a client of real nodes', () => {
   });
 
   it('revokes its leases and its session on close', async () => {
-    const other = await town.client(...nodes);
+    const other = await testNodes.client(...nodes);
     const lease = await other.grant(60_000);
     await other.set('/other', 'x', 0, { lease });
     await other.close();
@@ -134,7 +134,7 @@ describe('a client of real nodes', () => {
   });
 
   it('registers an instance that other clients see, with its lease in the events', async () => {
-    const other = await town.client(...nodes);
+    const other = await testNodes.client(...nodes);
     const web = await client.service('web');
     expect(web.pick()).toBe(null);
     const watch = client.watch('/service/web/*');
@@ -170,7 +170,7 @@ describe('a client of real nodes', () => {
   });
 
   it('passes a lock between clients of different nodes with increasing tokens, and leaves no files', async () => {
-    const clients = await Promise.all([...nodes, ...nodes].map((node) => town.client(node)));
+    const clients = await Promise.all([...nodes, ...nodes].map((node) => testNodes.client(node)));
     const tokens: number[] = [];
     let inside = 0;
     const turns = clients.map(async (one) => {
@@ -193,13 +193,13 @@ describe('a client of real nodes', () => {
 
   it('applies every count exactly once while a node stops', async () => {
     const [victim] = nodes.slice(2);
-    const patient = await town.clientWith({
+    const longTimeoutClient = await testNodes.clientWith({
       addresses: [victim?.address ?? '', nodes[0]?.address ?? ''],
     });
     let done = 0;
     const counting = Array.from({ length: 8 }, async () => {
       for (let i = 0; i < 50; i++) {
-        await patient.count('/counter', 1);
+        await longTimeoutClient.count('/counter', 1);
         done += 1;
       }
     });

@@ -99,8 +99,8 @@ describe('connect()', () => {
 
   it('rejects an invalid URI or timeout', async () => {
     await expect(connect('http://127.0.0.1:8046')).rejects.toThrow('as in "doozer:?ca=HOST:PORT"');
-    const forEver = { addresses: ['127.0.0.1:1'], openTimeoutMs: Infinity };
-    await expect(connect(forEver)).rejects.toThrow(/^The openTimeoutMs must be/);
+    const infiniteTimeout = { addresses: ['127.0.0.1:1'], openTimeoutMs: Infinity };
+    await expect(connect(infiniteTimeout)).rejects.toThrow(/^The openTimeoutMs must be/);
   });
 
   it.each([

@@ -38,7 +38,7 @@ function open() {
   return { certificates, clock, log, changes, shown, standing };
 }
 const pem = (name: string) => readFileSync(pemFile(name), 'latin1');
-const poll = (clock: FakeClock) => clock.pass(limits.tlsLookMs);
+const poll = (clock: FakeClock) => clock.pass(limits.tlsReloadCheckMs);
 
 it('loads changed files at the next poll', () => {
   const { clock, log, changes, shown } = open();

@@ -83,7 +83,7 @@ const steady: NodeStatus = {
 /**
  * Returns the changes that the controller requests within one second on a node with this status.
  */
-async function asked(status: NodeStatus, answer: () => Promise<void>): Promise<unknown[]> {
+async function collectChanges(status: NodeStatus, answer: () => Promise<void>): Promise<unknown[]> {
   const changes: unknown[] = [];
   const clock = new FakeClock();
   const view = tree();
@@ -108,12 +108,12 @@ async function asked(status: NodeStatus, answer: () => Promise<void>): Promise<u
 const never = () => new Promise<void>(() => {});
 
 test('requests one change at a time, conditional on the membership that it saw', async () => {
-  expect(await asked(steady, never)).toEqual([[{ kind: 'promote', id: b }, at]]);
+  expect(await collectChanges(steady, never)).toEqual([[{ kind: 'promote', id: b }, at]]);
 });
 
 test('retries a rejected change', async () => {
   const refuse = () => Promise.reject(new ClusterError('ERR_MEMBERSHIP_REFUSED', 'no'));
-  expect((await asked(steady, refuse)).length).toBeGreaterThan(3);
+  expect((await collectChanges(steady, refuse)).length).toBeGreaterThan(3);
 });
 
 const { raft } = steady;
@@ -126,12 +126,14 @@ test.each<[string, NodeStatus]>([
   ['has slots older than the membership', { ...steady, appliedIndex: logIndex(8) }],
   ['goes', { ...steady, life: 'draining' }],
 ])('does nothing on a node that %s', async (_what, status) => {
-  expect(await asked(status, never)).toEqual([]);
+  expect(await collectChanges(status, never)).toEqual([]);
 });
 
 test('does not promote a lagging spare', async () => {
   const lagging = [{ ...raft.progress[0], caughtUp: false }] as typeof raft.progress;
-  expect(await asked({ ...steady, raft: { ...raft, progress: lagging } }, never)).toEqual([]);
+  expect(await collectChanges({ ...steady, raft: { ...raft, progress: lagging } }, never)).toEqual(
+    [],
+  );
 });
 
 /**
@@ -150,14 +152,14 @@ async function recordTransfers(answer: () => Promise<void>) {
     raft: { ...raft, membership: all, progress },
   };
   const clock = new FakeClock();
-  const asked: { to: unknown; atMs: number }[] = [];
+  const collectChanges: { to: unknown; atMs: number }[] = [];
   const view = tree({ '/ctl/cal/0': b, '/ctl/cal/1': c });
   const node = {
     leads: () => true,
     status: () => status,
     view: () => view,
     transferLeadership: (to: unknown) => {
-      asked.push({ to, atMs: clock.now() });
+      collectChanges.push({ to, atMs: clock.now() });
       return answer();
     },
   } as unknown as NodeHandle;
@@ -166,8 +168,13 @@ async function recordTransfers(answer: () => Promise<void>) {
   controller.start();
   await clock.advance(200_000);
   controller.stop();
-  const pausesMs = asked.slice(1).map(({ atMs }, i) => atMs - (asked[i]?.atMs ?? 0));
-  return { to: asked.map(({ to }) => to), pauses: pausesMs.map((ms) => Math.round(ms / 1000)) };
+  const pausesMs = collectChanges
+    .slice(1)
+    .map(({ atMs }, i) => atMs - (collectChanges[i]?.atMs ?? 0));
+  return {
+    to: collectChanges.map(({ to }) => to),
+    pauses: pausesMs.map((ms) => Math.round(ms / 1000)),
+  };
 }
 
 test.each([

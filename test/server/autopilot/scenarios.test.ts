@@ -36,8 +36,8 @@ class ClusterScenario {
   other(id: NodeId): OtherMember {
     const silentMs = this.silentMs.get(id);
     const acknowledges = silentMs === undefined && !this.quiet.has(id);
-    const keepsUpMs = acknowledges && !this.lagging.has(id) ? 60_000 : 0;
-    return { id, silentMs: silentMs === undefined ? 20 : silentMs, acknowledges, keepsUpMs };
+    const caughtUpForMs = acknowledges && !this.lagging.has(id) ? 60_000 : 0;
+    return { id, silentMs: silentMs === undefined ? 20 : silentMs, acknowledges, caughtUpForMs };
   }
 
   decide(): MembershipDecision | null {
@@ -45,7 +45,7 @@ class ClusterScenario {
     const { leadingForMs, sinceChangeMs } = this;
     const others = this.others();
     const members = { self: leader, voters, learners, parked, others };
-    const times = { leadingForMs, sinceChangeMs, handOvers: 0 };
+    const times = { leadingForMs, sinceChangeMs, transferAttempts: 0 };
     return decide({ ...members, slots, ...times, markedDown }, this.options);
   }
 }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { createBackupFixture, fullCopyNames, hourMs } from './fixture.ts';
 
 /** Writes once a second, and records the correct time shortly after each write. */
-async function clockStage() {
+async function createClockFixture() {
   const staged = await createBackupFixture();
   const { clock, fakeCluster, copier } = staged;
   const trueFromMs = fakeCluster.wallFrom;
@@ -34,7 +34,7 @@ async function clockStage() {
 test.each([3000, 3_600_000])(
   'a restore by time never selects a later state than requested after the clock was set back by %i ms for 8 s',
   async (backMs) => {
-    const { write, stepClock, at } = await clockStage();
+    const { write, stepClock, at } = await createClockFixture();
     const before = await write(5);
     await stepClock(-backMs);
     const during = await write(8);
@@ -52,7 +52,7 @@ test.each([3000, 3_600_000])(
 );
 
 test('a restore by time detects that the clock was set back, even if a full copy was stored while the clock was wrong', async () => {
-  const { clock, store, one, upkeep, write, stepClock, at } = await clockStage();
+  const { clock, store, one, upkeep, write, stepClock, at } = await createClockFixture();
   const before = await write(3);
   await stepClock(-60_000);
   await write(3);
@@ -68,7 +68,7 @@ test('a restore by time detects that the clock was set back, even if a full copy
 });
 
 test('after a clock that ran ahead is corrected, a restore warns only for times that the clock showed twice', async () => {
-  const { write, stepClock, at } = await clockStage();
+  const { write, stepClock, at } = await createClockFixture();
   await write(2);
   await stepClock(5000);
   await write(2);

@@ -17,7 +17,7 @@ const take = (space, form, asked = {}) => ({
  * Sets up a lost cluster that issued unique keys. `early` is its state after it issued the first
  * few.
  */
-async function keyStage() {
+async function createKeyFixture() {
   const { clock, fakeCluster, store, backupStore, copier, beginEpoch, busy } =
     await createBackupFixture();
   fakeCluster.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
@@ -56,7 +56,7 @@ const spaces = ({ files }) =>
   });
 
 test('each key space continues after all keys in the store, even when an older state is restored', async () => {
-  const { begin, early, fakeCluster } = await keyStage();
+  const { begin, early, fakeCluster } = await createKeyFixture();
   const second = await begin(early);
   expect(spaces(second)).toEqual([2, 121, 18]);
   expect(heldSpaces(second)).toEqual([]);
@@ -66,7 +66,7 @@ test('each key space continues after all keys in the store, even when an older s
 });
 
 test('a new epoch does not reissue keys from after the restored state, even if one merged increment contains the whole log', async () => {
-  const { begin, early, fakeCluster, store, backupStore } = await keyStage();
+  const { begin, early, fakeCluster, store, backupStore } = await createKeyFixture();
   const small = await listIncrements(store, fakeCluster.lineage);
   await mergeIncrements(backupStore, fakeCluster.lineage, small);
   await store.remove(small.map(({ name }) => name));
@@ -74,7 +74,7 @@ test('a new epoch does not reissue keys from after the restored state, even if o
 });
 
 test('a new epoch suspends issuing keys if the backup is too damaged to tell which keys were issued', async () => {
-  const { begin, early, store } = await keyStage();
+  const { begin, early, store } = await createKeyFixture();
   const { bytes } = store.objects.get(incrementNames(store).at(-1));
   bytes[40] ^= 1;
   expect(heldSpaces(await begin(early))).toEqual(['invoices', 'tickets']);

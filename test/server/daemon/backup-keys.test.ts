@@ -75,7 +75,7 @@ test('the backup is reported as failing if the copier process stops sending repo
   await until(async () => reports.length > 0, 'the copier has reported');
   clock.pass(limits.backupBehindMs);
   copier.stop();
-  expect(reports[1]).toMatchObject({ state: 'failing', behindMs: limits.backupSilentMs });
+  expect(reports[1]).toMatchObject({ state: 'failing', behindMs: limits.backupReportTimeoutMs });
   expect(alarms.active).toMatchObject([
     { name: 'backup-behind', cause: expect.stringContaining('does not respond') },
   ]);

@@ -25,7 +25,7 @@ class Machine {
   }
 }
 
-class World {
+class Scenario {
   readonly clock = new FakeClock();
   readonly boot = new FakeBoot();
   readonly random: Prng;
@@ -82,13 +82,13 @@ class World {
 
 /** A process that searches for its cluster. */
 class Candidate {
-  readonly #world: World;
+  readonly #world: Scenario;
   readonly #machine: Machine;
   readonly #client: FakeBootClient;
   isDead = false;
   certain: () => boolean = () => false;
 
-  constructor(world: World, machine: Machine) {
+  constructor(world: Scenario, machine: Machine) {
     this.#world = world;
     this.#machine = machine;
     this.#client = new FakeBootClient(world.boot, world.clock, () => this.hop());
@@ -159,7 +159,7 @@ class Candidate {
 }
 
 /** Injects faults for a while. Then starts all machines, which must converge on one cluster. */
-async function runScenario(world: World): Promise<void> {
+async function runScenario(world: Scenario): Promise<void> {
   const { random: prng, clock, machines } = world;
   const start = (machine: Machine): void => {
     const process = new Candidate(world, machine);
@@ -191,7 +191,7 @@ test.each([
   '%s: nodes that race through the boot cluster under random faults bootstrap exactly one cluster',
   async (_, keepsData) => {
     for (let seed = 1; seed <= 150; seed++) {
-      const world = new World(seed, keepsData);
+      const world = new Scenario(seed, keepsData);
       await runScenario(world);
       expect({ seed, violations: world.violations }).toEqual({ seed, violations: [] });
       if (!keepsData) continue;

@@ -141,13 +141,13 @@ describe('a replica', () => {
     const heal = scripted.cluster.net.cut([['b:1', 'x:1']]);
     await scripted.until(() => !['b:1', null].includes(sourceOf(replica)));
     let oldestMs = 0;
-    for (let ms = 0; ms < 2 * limits.replicaLookMs; ms += 100) {
+    for (let ms = 0; ms < 2 * limits.replicaSourceCheckMs; ms += 100) {
       await scripted.pass(100);
       oldestMs = Math.max(oldestMs, replica.node?.ageMs() ?? Number.POSITIVE_INFINITY);
     }
-    expect(oldestMs).toBeLessThan(2 * limits.replicaAskMs);
+    expect(oldestMs).toBeLessThan(2 * limits.replicaPollMs);
     heal();
-    await scripted.pass(limits.replicaLookMs);
+    await scripted.pass(limits.replicaSourceCheckMs);
     await scripted.until(() => sourceOf(replica) === 'b:1');
   });
 
@@ -158,7 +158,7 @@ describe('a replica', () => {
     // The replica has now requested new entries.
     await scripted.pass(100);
     replica.pause(false);
-    await scripted.pass(2 * limits.replicaAskMs);
+    await scripted.pass(2 * limits.replicaPollMs);
     for (const at of ['a:1', 'b:1', 'c:1']) scripted.cluster.net.block(at, 'x:1');
     await scripted.pass(10_000);
     replica.resume();
@@ -232,7 +232,7 @@ describe('a replica', () => {
     await scripted.until(() => replica.isUp);
     expect(replica.node?.status().raft.last.index).toBeGreaterThanOrEqual(index);
     replica.kill();
-    replica.loseFolder();
+    replica.loseDataDirectory();
     replica.start(['b:1']);
     await scripted.until(isCaughtUp(scripted, replica));
   });

@@ -12,7 +12,7 @@ test('a replica stops reading from its configured source while that node is the 
   expect(sources.recordSuccess('a:1', { leader: a, leads: true }, 0)).toBe('look');
   const other = sources.next(0) ?? '';
   expect(['b:1', 'c:1']).toContain(other);
-  const laterMs = limits.replicaLookMs;
+  const laterMs = limits.replicaSourceCheckMs;
   expect(sources.recordSuccess(other, { leader: a, leads: false }, laterMs)).toBe('stay');
   const leader = other === 'b:1' ? c : b;
   expect(sources.recordSuccess(other, { leader, leads: false }, 2 * laterMs)).toBe('look');

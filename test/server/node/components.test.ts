@@ -97,7 +97,7 @@ test('the age of a leader’s state is the time since its last majority contact,
 test('a follower’s state counts as fresh as of the leader’s last message that showed nothing newer was committed', () => {
   const caughtUp = new CommitTracker();
   const applied = (index: number) => ({ index: logIndex(index), term: term(1) });
-  const told = (newest: number, nowMs: number, of = 1) =>
+  const reportCommit = (newest: number, nowMs: number, of = 1) =>
     caughtUp.heard(
       {
         kind: 'heartbeat',
@@ -109,26 +109,26 @@ test('a follower’s state counts as fresh as of the leader’s last message tha
       nowMs,
     );
   expect(caughtUp.freshAtMs(applied(5))).toBe(null);
-  for (let n = 1; n <= 10; n++) told(n, n * 100);
+  for (let n = 1; n <= 10; n++) reportCommit(n, n * 100);
   expect(caughtUp.freshAtMs(applied(0))).toBe(null);
   expect(caughtUp.freshAtMs(applied(3))).toBe(300);
   // The leader sends nothing for ten seconds and then reports new commits, so the state is ten
   // seconds older.
-  told(10, 1100);
+  reportCommit(10, 1100);
   expect(caughtUp.freshAtMs(applied(10))).toBe(1100);
-  told(12, 11_000);
-  told(12, 11_100);
+  reportCommit(12, 11_000);
+  reportCommit(12, 11_100);
   expect(caughtUp.freshAtMs(applied(11))).toBe(1100);
   expect(caughtUp.freshAtMs(applied(12))).toBe(11_100);
   // While the leader reports commits continuously, the node has always applied a recently reported
   // index.
   for (let n = 0; n < 5000; n++) {
-    told(100 + n, 12_000 + n);
+    reportCommit(100 + n, 12_000 + n);
     if (n > 100) expect(caughtUp.freshAtMs(applied(n))).toBeGreaterThanOrEqual(11_850 + n - 100);
   }
   // When the node is far behind, some commit reports are dropped, but its state never looks fresher
   // than it is.
-  for (let n = 0; n < 5000; n++) told(10_000 + n, 20_000 + n * 100);
+  for (let n = 0; n < 5000; n++) reportCommit(10_000 + n, 20_000 + n * 100);
   for (const n of [0, 1, 2500, 4998]) {
     expect(caughtUp.freshAtMs(applied(10_000 + n)) ?? 0).toBeLessThanOrEqual(20_000 + n * 100);
   }
@@ -191,39 +191,39 @@ test('cluster time continues from the last timestamp in the log, advances only o
 
 test('accepts a forwarded batch once per sender, boot, term and batch number, in any order', () => {
   const forwards = new ForwardTracker();
-  const look = (from: NodeId, boot: number, batch: number, inTerm = 3) =>
+  const classify = (from: NodeId, boot: number, batch: number, inTerm = 3) =>
     forwards.classify(from, bootNumber(boot), {
       kind: 'forward',
       term: term(inTerm),
       batch,
       commands: [],
     });
-  expect(look(a, 1, 1)).toBe('new');
-  expect(look(a, 1, 1)).toBe('repeat');
+  expect(classify(a, 1, 1)).toBe('new');
+  expect(classify(a, 1, 1)).toBe('repeat');
   // The second batch was lost with its link, and arrives after the third.
-  expect(look(a, 1, 3)).toBe('new');
-  expect(look(a, 1, 2)).toBe('new');
-  expect(look(a, 1, 2)).toBe('repeat');
-  expect(look(b, 1, 2)).toBe('new');
-  expect(look(a, 1, 9, 4)).toBe('new');
-  expect(look(a, 1, 4, 3)).toBe('repeat');
-  expect(look(a, 2, 1, 4)).toBe('new');
-  expect(look(a, 1, 10, 4)).toBe('repeat');
+  expect(classify(a, 1, 3)).toBe('new');
+  expect(classify(a, 1, 2)).toBe('new');
+  expect(classify(a, 1, 2)).toBe('repeat');
+  expect(classify(b, 1, 2)).toBe('new');
+  expect(classify(a, 1, 9, 4)).toBe('new');
+  expect(classify(a, 1, 4, 3)).toBe('repeat');
+  expect(classify(a, 2, 1, 4)).toBe('new');
+  expect(classify(a, 1, 10, 4)).toBe('repeat');
   // A batch that is too old to be tracked counts as a duplicate.
-  expect(look(a, 2, 20_000, 4)).toBe('new');
-  expect(look(a, 2, 11_000, 4)).toBe('repeat');
-  expect(look(a, 2, 19_000, 4)).toBe('new');
+  expect(classify(a, 2, 20_000, 4)).toBe('new');
+  expect(classify(a, 2, 11_000, 4)).toBe('repeat');
+  expect(classify(a, 2, 19_000, 4)).toBe('new');
 });
 
 test('remembers recently forwarded batches with their rejections, and never accepts an old one again', () => {
   const forwards = new ForwardTracker();
-  const look = (batch: number) =>
+  const classify = (batch: number) =>
     forwards.classify(a, bootNumber(1), { kind: 'forward', term: term(3), batch, commands: [] });
   const seen = new Set();
   for (let batch = 1; batch <= 50_000; batch++) {
-    look(batch);
+    classify(batch);
     forwards.refused({ from: a, term: term(3), batch }, 'overloaded');
-    if (batch > 8192) seen.add(JSON.stringify([look(batch - 8191), look(batch - 8192)]));
+    if (batch > 8192) seen.add(JSON.stringify([classify(batch - 8191), classify(batch - 8192)]));
   }
   expect([...seen]).toEqual([JSON.stringify([{ refused: 'overloaded' }, 'repeat'])]);
 });
@@ -308,30 +308,30 @@ test('notifies a revision waiter when the revision is reached or skipped', () =>
   const viewAt = (r: number): View | 'compacted' | 'future' =>
     r > now ? 'future' : r < oldest ? 'compacted' : view;
   const waiters = new RevisionWaiters(viewAt);
-  const told: string[] = [];
+  const reportCommit: string[] = [];
   const add = (r: number) =>
     waiters.add(revision(r), {
-      ready: () => told.push(`${r}`),
-      failed: ({ code }) => told.push(`${r} ${code}`),
+      ready: () => reportCommit.push(`${r}`),
+      failed: ({ code }) => reportCommit.push(`${r} ${code}`),
     });
   add(5);
-  expect(told.splice(0)).toEqual(['5']);
+  expect(reportCommit.splice(0)).toEqual(['5']);
   add(7);
   add(8)();
   add(9);
   add(20);
   now = 6;
   waiters.reached(revision(6));
-  expect(told.splice(0)).toEqual([]);
+  expect(reportCommit.splice(0)).toEqual([]);
   now = 7;
   waiters.reached(revision(7));
-  expect(told.splice(0)).toEqual(['7']);
+  expect(reportCommit.splice(0)).toEqual(['7']);
   now = 15;
   oldest = 15;
   waiters.reached(revision(15));
-  expect(told.splice(0)).toEqual(['9 ERR_COMPACTED']);
+  expect(reportCommit.splice(0)).toEqual(['9 ERR_COMPACTED']);
   waiters.failAll(new ClusterError('ERR_STOPPED', 'stopping'));
-  expect(told).toEqual(['20 ERR_STOPPED']);
+  expect(reportCommit).toEqual(['20 ERR_STOPPED']);
 });
 
 test('keeps dialling a removed member briefly, so that it learns of its removal', () => {

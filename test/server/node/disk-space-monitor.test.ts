@@ -38,7 +38,7 @@ async function clusterWithFakeDisks(
   const cluster = await Cluster.of(letters, noController);
   const disks = new Map([...letters].map((letter) => [letter, new FakeDisk()]));
   for (const [letter, upkeep] of disks) Object.assign(cluster.store(letter).log, { upkeep });
-  await cluster.run(2 * limits.diskLookMs);
+  await cluster.run(2 * limits.diskCheckMs);
   return { cluster, gauges: disks };
 }
 
@@ -88,7 +88,7 @@ test('when all disks are full, every node rejects sets but accepts deletes and c
     expect(cluster.body(leader, `/${letter}`)).toBeNull();
   }
   // Within one batch, writes that add data are rejected and the others are accepted.
-  await cluster.run(2 * limits.diskLookMs);
+  await cluster.run(2 * limits.diskCheckMs);
   const [one, two] = [...'ABC'].filter((letter) => letter !== leader);
   for (const [letter, path] of [
     [leader, '/old'],
@@ -106,7 +106,7 @@ test('when all disks are full, every node rejects sets but accepts deletes and c
   expect(cluster.body(leader, '/older')).toBeNull();
   expect((await cluster.write('A', '/ctl/cal/7', '')).value?.kind).toBe('applied');
   for (const disk of disks.values()) disk.clear();
-  await cluster.run(3 * limits.diskLookMs);
+  await cluster.run(3 * limits.diskCheckMs);
   for (const letter of 'ABC') {
     expect((await cluster.write(letter, `/${letter}`, 'x')).value?.kind).toBe('applied');
   }
@@ -115,7 +115,7 @@ test('when all disks are full, every node rejects sets but accepts deletes and c
 test('a follower with a full disk does not block writes', async () => {
   const { cluster, gauges: disks } = await clusterWithFakeDisks('ABC');
   disks.get('B')?.fill();
-  await cluster.run(2 * limits.diskLookMs);
+  await cluster.run(2 * limits.diskCheckMs);
   for (const letter of 'ABC') {
     expect((await cluster.write(letter, `/${letter}`, 'x')).value?.kind).toBe('applied');
   }
@@ -125,9 +125,9 @@ test('a follower with a full disk does not block writes', async () => {
 test('logs once when the disk fills up and once when space is freed', async () => {
   const { cluster, gauges: disks } = await clusterWithFakeDisks('AB');
   disks.get('B')?.fill();
-  await cluster.run(5 * limits.diskLookMs);
+  await cluster.run(5 * limits.diskCheckMs);
   disks.get('B')?.clear();
-  await cluster.run(5 * limits.diskLookMs);
+  await cluster.run(5 * limits.diskCheckMs);
   const lines = cluster.life('B').logged.filter((line) => line.includes('disk'));
   expect(lines).toHaveLength(2);
   expect(lines[0]).toContain('disk is full');
@@ -138,7 +138,7 @@ test('a failing disk space check is fatal', async () => {
   const { cluster, gauges: disks } = await clusterWithFakeDisks('AB');
   const disk = disks.get('B');
   if (disk !== undefined) disk.failure = new Error('the disk is gone');
-  await cluster.run(2 * limits.diskLookMs).catch(() => {});
+  await cluster.run(2 * limits.diskCheckMs).catch(() => {});
   expect(cluster.life('B').fatal).toBe(disk?.failure);
 });
 
@@ -166,10 +166,10 @@ test('corruption in old data triggers an immediate snapshot, even at the same in
   await cluster.until(() => store.snapshotsWritten === before + 2, 'the snapshot is written again');
   // The snapshot waits until the index is applied.
   disks.get('A')?.rotten(logIndex(through + 1));
-  await cluster.run(3 * limits.diskLookMs);
+  await cluster.run(3 * limits.diskCheckMs);
   expect(store.snapshotsWritten).toBe(before + 2);
   await cluster.write('A', '/b', 'x');
   await cluster.until(() => store.snapshotsWritten === before + 3, 'a newer snapshot is written');
-  await cluster.run(5 * limits.diskLookMs);
+  await cluster.run(5 * limits.diskCheckMs);
   expect(store.snapshotsWritten).toBe(before + 3);
 });

@@ -22,7 +22,7 @@ test('N6: the boot history refuses to save a heartbeat count lower than the save
   const store = { found: { own: [start], peers: new Map() }, save: expect.unreachable };
   const history = new BootHistory(store as never, (error) => errors.push(error));
   history.tick(0, true, () => {});
-  history.tick(limits.startBeatMs, true, () => {});
+  history.tick(limits.startHeartbeatMs, true, () => {});
   start.beats = 5;
   await history.stop();
   expect(String(errors)).toContain('N6: ');

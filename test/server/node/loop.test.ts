@@ -91,7 +91,7 @@ class LoopHarness {
       },
       snapshotWriter: { due: false, applied: () => {}, committed: () => {} },
       revisions: { reached: () => {} },
-      feed: { heardCommitted: () => {}, progressed: () => {} },
+      feed: { recordCommitted: () => {}, progressed: () => {} },
       owner: { failed: (error: unknown) => this.failures.push(error) },
       quarantine: { settle: () => false, installed: () => {} },
       changes: { take: () => [] },

@@ -42,7 +42,7 @@ function started(
 const start = (letter) => ({ boot: bootNumber(1), nonce: letter.repeat(16), beats: 0 });
 
 /** Delivers a report from a peer whose data directory records only one start. */
-function greet(starts, from, letter, more = {}) {
+function deliverReport(starts, from, letter, more = {}) {
   const own = [start(letter)];
   const report = { ...decodeStartsReport(starts.report(peer, false)), own, yours: null, ...more };
   return starts.onReport(from, 'a:1', false, encodeStartsReport(report));
@@ -51,9 +51,9 @@ function greet(starts, from, letter, more = {}) {
 test('tells a node on an outdated data directory whether the original node is still running, even at the same address', () => {
   const { starts } = started();
   const isElsewhere = () => decodeStartsReport(starts.report(peer, false)).isElsewhere;
-  expect(greet(starts, peer, 'M')).toBe(null);
+  expect(deliverReport(starts, peer, 'M')).toBe(null);
   starts.acceptsFrames(peer);
-  expect(greet(starts, peer, 'N')).toContain('outdated copy');
+  expect(deliverReport(starts, peer, 'N')).toContain('outdated copy');
   expect(isElsewhere()).toBe(false);
   starts.acceptsFrames(peer);
   expect(isElsewhere()).toBe(true);
@@ -63,7 +63,7 @@ test('a node suspects that the original node is still running as soon as its dat
   const plans = [];
   const { starts } = started(() => plans.push(starts.plan()));
   const yours = { boot: bootNumber(1), nonce: 'L'.repeat(16), beats: 0 };
-  greet(starts, peer, 'M', { yours, isElsewhere: true });
+  deliverReport(starts, peer, 'M', { yours, isElsewhere: true });
   expect(plans).toEqual([{ kind: 'wait', for: [] }]);
 });
 
@@ -72,11 +72,11 @@ test('a sole voter stays inactive while a spare is connected to another node wit
   const addresses = new Map([...sole.addresses, [peer, 'b:1']]);
   const membership = { ...sole, learners: [peer], addresses };
   const { starts } = started(undefined, membership);
-  greet(starts, peer, 'M', { isElsewhere: true });
+  deliverReport(starts, peer, 'M', { isElsewhere: true });
   starts.tick(1);
   starts.tick(3000);
   expect(starts.takesPart).toBe(false);
-  greet(starts, peer, 'M');
+  deliverReport(starts, peer, 'M');
   starts.tick(3001);
   expect(starts.takesPart).toBe(true);
 });
@@ -86,13 +86,13 @@ test('a startup confirmation from a peer counts only while that peer stays conne
   const voters = [self, peer, nodeId('C'.repeat(16))];
   const addresses = new Map(voters.map((id) => [id, `${id[0]}:1`]));
   const { starts } = started(undefined, { ...emptyMembership, voters, addresses });
-  greet(starts, peer, 'M');
+  deliverReport(starts, peer, 'M');
   starts.tick(1);
   starts.unlinked(peer);
   starts.tick(60_000);
   expect(starts.takesPart).toBe(false);
   expect(starts.waitsFor).toContain(peer);
-  greet(starts, peer, 'M');
+  deliverReport(starts, peer, 'M');
   starts.tick(60_001);
   starts.tick(120_000);
   expect(starts.takesPart).toBe(true);
@@ -107,8 +107,8 @@ test('asks connected peers for their boot histories again, since new voters may 
     return { ...emptyMembership, voters, learners, addresses };
   };
   const { starts } = started(undefined, among([self, peer, c, d]));
-  greet(starts, peer, 'M');
-  greet(starts, e, 'M');
+  deliverReport(starts, peer, 'M');
+  deliverReport(starts, e, 'M');
   starts.tick(1);
   expect([1, 60_000, 60_001].map((nowMs) => starts.shouldAskAgain(nowMs))).toEqual([
     false,
@@ -117,7 +117,7 @@ test('asks connected peers for their boot histories again, since new voters may 
   ]);
   expect(starts.takesPart).toBe(false);
   const membershipAt = { index: 9, term: 1 };
-  greet(starts, peer, 'M', { membership: among([self, peer, d, e]), membershipAt });
+  deliverReport(starts, peer, 'M', { membership: among([self, peer, d, e]), membershipAt });
   starts.tick(60_002);
   expect(starts.shouldAskAgain(120_000)).toBe(false);
   starts.tick(120_000);
@@ -137,7 +137,7 @@ test('when two nodes with the same id both wait for startup confirmation, exactl
     );
     const waitingElsewhere = other === null ? null : start(other);
     for (; clock.ms < 60_000; clock.ms += 1000) {
-      greet(starts, peer, 'M', { isElsewhere: true, waitingElsewhere });
+      deliverReport(starts, peer, 'M', { isElsewhere: true, waitingElsewhere });
       starts.tick(clock.ms + 1);
     }
     return gaveWay;
@@ -156,7 +156,7 @@ test('a new node gives up its id to the node whose data directory it copied, but
     };
     const { starts } = started(olderCopy, emptyMembership, () => clock.ms, term);
     for (; clock.ms < 20_000; clock.ms += 1000) {
-      greet(starts, peer, 'M', { isElsewhere: true });
+      deliverReport(starts, peer, 'M', { isElsewhere: true });
       starts.tick(clock.ms + 1);
     }
     return plan;
@@ -179,7 +179,7 @@ test('reports to the core a later membership from a peer that could be leader', 
       1,
       (input) => inputs.push(input),
     );
-    greet(starts, peer, 'M', { membership: theirs, membershipAt, ...report });
+    deliverReport(starts, peer, 'M', { membership: theirs, membershipAt, ...report });
     return inputs;
   };
   expect(toldOf({})).toEqual([{ kind: 'toldOfMembership', at: membershipAt }]);
@@ -195,7 +195,7 @@ test('a sole voter detects that its data directory is outdated if other voters w
   const two = { ...own, voters: [...own.voters, peer], addresses };
   const isOlder = (membership, index) => {
     const { starts } = started(() => {}, own);
-    greet(starts, peer, 'M', { membership, membershipAt: { index, term: 0 } });
+    deliverReport(starts, peer, 'M', { membership, membershipAt: { index, term: 0 } });
     return starts.isOlderCopy;
   };
   expect(isOlder(two, 5)).toBe(true);
@@ -214,7 +214,7 @@ test('treats the confirmation of a peer that may have lost data as unreliable, s
   };
   const unsure = (isInDoubt) => {
     const { starts } = started(undefined, two, () => 0);
-    greet(starts, peer, 'M', { membership: two, isInDoubt });
+    deliverReport(starts, peer, 'M', { membership: two, isInDoubt });
     return starts.tick(1);
   };
   expect(unsure(false)).toBe(0);
@@ -238,8 +238,8 @@ test('reports only the heartbeat count that is saved on disk, since a higher cou
 test('does not record the start of a node on a copied data directory that connected but never participated', () => {
   const { starts } = started();
   const known = () => decodeStartsReport(starts.report(peer, false)).yours?.nonce[0];
-  greet(starts, peer, 'M');
-  greet(starts, peer, 'L', { own: [start('M'), start('L')], isWaiting: true });
+  deliverReport(starts, peer, 'M');
+  deliverReport(starts, peer, 'L', { own: [start('M'), start('L')], isWaiting: true });
   expect(known()).toBe('M');
   starts.acceptsFrames(peer);
   expect(known()).toBe('L');
@@ -247,9 +247,9 @@ test('does not record the start of a node on a copied data directory that connec
 
 test('saves nothing after stop, since the data directory may have been replaced', async () => {
   const { disk, starts } = started();
-  greet(starts, peer, 'M');
+  deliverReport(starts, peer, 'M');
   const stopped = starts.stop();
-  greet(starts, peer, 'N');
+  deliverReport(starts, peer, 'N');
   await stopped;
   await saved();
   expect(disk.saves).toBe(1);
@@ -257,6 +257,6 @@ test('saves nothing after stop, since the data directory may have been replaced'
 
 test('the known addresses include those from which peers sent their boot histories', () => {
   const { starts } = started();
-  greet(starts, peer, 'M');
+  deliverReport(starts, peer, 'M');
   expect(starts.addresses()).toContain('a:1');
 });

@@ -168,7 +168,7 @@ test('sends at most one window of unacknowledged bytes', async () => {
   await harness.clock.advance(500);
   expect(harness.pieces.length).toBe(8);
   const sent = harness.pieces.reduce((sum, { bytes }) => sum + bytes.length, 0);
-  expect(sent).toBeLessThanOrEqual(8 * limits.snapshotPieceBytesMax);
+  expect(sent).toBeLessThanOrEqual(8 * limits.snapshotChunkBytesMax);
 });
 
 test('sends each chunk only once over a slow link', async () => {

@@ -125,19 +125,19 @@ test('batches forwarded to a stalled leader are resent with backoff, and its que
 
   const lead = new WritesHarness(leader, 1);
   const commands = [new Uint8Array(limits.appendBytesMax)];
-  const max = limits.arrivedBytesMax / limits.appendBytesMax;
+  const max = limits.forwardedWriteBytesMax / limits.appendBytesMax;
   const forwards = Array.from({ length: max + 10 }, (_, i) => i + 1);
-  const hand = (batch: number): void => {
+  const deliver = (batch: number): void => {
     lead.writes.arrived(follower, before.boot, { kind: 'forward', term: inTerm, batch, commands });
   };
-  for (const batch of forwards) hand(batch);
+  for (const batch of forwards) deliver(batch);
   lead.submit('leader');
   expect(lead.proposed.length).toBe(max);
   // A dropped batch was never recorded, so it counts as new when it is resent.
-  for (const batch of forwards) hand(batch);
+  for (const batch of forwards) deliver(batch);
   lead.submit('leader');
   expect(lead.proposed.length).toBeLessThanOrEqual(forwards.length);
-  hand(max + 10);
+  deliver(max + 10);
   lead.submit('leader');
   expect(lead.proposed.length).toBe(max + 1);
 });
@@ -145,19 +145,19 @@ test('batches forwarded to a stalled leader are resent with backoff, and its que
 test('a leader delays a batch for up to a tick while more commands are in flight than queued', () => {
   const asking = new WritesHarness(follower, 1);
   const lead = new WritesHarness(leader, 1);
-  const hand = (): void => lead.writes.arrived(follower, asking.boot, asking.forward('x'));
-  hand();
+  const deliver = (): void => lead.writes.arrived(follower, asking.boot, asking.forward('x'));
+  deliver();
   lead.submit('leader', 0, 100);
   expect(lead.proposed.length).toBe(1);
   // Two commands are in flight and one is queued; then two are queued.
-  hand();
+  deliver();
   lead.submit('leader', 2, 101);
   expect(lead.proposed.length).toBe(1);
-  hand();
+  deliver();
   lead.submit('leader', 2, 102);
   expect(lead.proposed.length).toBe(3);
   // The commit never comes, so the queued command is appended anyway.
-  hand();
+  deliver();
   lead.submit('leader', 4, 103);
   expect(lead.proposed.length).toBe(3);
   lead.submit('leader', 4, 102 + limits.tickMs);

@@ -52,11 +52,11 @@ test('retains one diverged state per index, up to a limit', async () => {
   const { disk, wal } = await createMemoryWal();
   expect(await saveDivergedState(wal.snapshots, 5, 'one')).toBe(true);
   expect(await saveDivergedState(wal.snapshots, 5, 'two')).toBe(false);
-  for (let n = 1; n < limits.evidenceMax; n++) {
+  for (let n = 1; n < limits.divergedStatesMax; n++) {
     expect(await saveDivergedState(wal.snapshots, 5 + n, 'more')).toBe(true);
   }
   expect(await saveDivergedState(wal.snapshots, 50, 'too many')).toBe(false);
-  expect((await disk.list('damaged')).length).toBe(limits.evidenceMax);
+  expect((await disk.list('damaged')).length).toBe(limits.divergedStatesMax);
   await wal.stop();
 });
 

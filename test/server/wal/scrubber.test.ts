@@ -51,7 +51,7 @@ class ScrubFixture {
 
   /** Advances time through the idle interval and one scrub pass. */
   async pass(): Promise<void> {
-    await this.#advance(limits.scrubRestMs);
+    await this.#advance(limits.scrubPassIntervalMs);
     for (let i = 0; i < 200; i++) await this.#advance(limits.scrubPauseMs);
   }
 
@@ -149,7 +149,7 @@ test('stops serving a corrupt snapshot until a new one replaces it', async () =>
 test('stops scrubbing when the log stops', async () => {
   const fixture = new ScrubFixture();
   await fixture.open();
-  await fixture.clock.advance(limits.scrubRestMs);
+  await fixture.clock.advance(limits.scrubPassIntervalMs);
   await nextLoopIteration();
   await fixture.wal.stop();
   fixture.disk.rot('log/00000001.seg', 12_400);

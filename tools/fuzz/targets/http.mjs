@@ -79,10 +79,10 @@ export const parsers = [
       const headers = { [random.pick(['if-match', 'if-none-match'])]: text };
       const conditions = unlessRejected(problems, () => new Preconditions(headers));
       if (conditions === null) return false;
-      const { expectedRevision: likely } = conditions;
-      if (likely !== null)
+      const { expectedRevision } = conditions;
+      if (expectedRevision !== null)
         ensureEqual(
-          conditions.evaluate(likely),
+          conditions.evaluate(expectedRevision),
           'holds',
           'the preconditions must hold for their expectedRevision',
         );

@@ -22,7 +22,10 @@ export const recipes = [
         'this.#send([event]);\n        this.#next = revisionAfter(event);',
         'this.#send([event]);\n        this.#next = event.revision;',
       ],
-      ['assert(event.revision >= this.#next, \'W2: a watch must not receive a duplicate or older event\');\n        this.#next = event.revision;\n        if (this.#credits === 0 || !this.#deps.to.hasCapacity()) {', 'if (this.#credits === 0 || !this.#deps.to.hasCapacity()) {'],
+      [
+        "assert(event.revision >= this.#next, 'W2: a watch must not receive a duplicate or older event');\n        this.#next = event.revision;\n        if (this.#credits === 0 || !this.#deps.to.hasCapacity()) {",
+        'if (this.#credits === 0 || !this.#deps.to.hasCapacity()) {',
+      ],
     ],
   },
   {

@@ -82,7 +82,10 @@ export const watch = [
         'this.#live.start(this.#deps.node, this.#deps.glob, this.#next);',
         'this.#live.start(this.#deps.node, this.#deps.glob, Math.max(1, this.#next - 1));',
       ],
-      ['assert(event.revision >= this.#next, \'W2: a watch must not receive a duplicate or older event\');', ''],
+      [
+        "assert(event.revision >= this.#next, 'W2: a watch must not receive a duplicate or older event');",
+        '',
+      ],
     ],
     also: [
       {

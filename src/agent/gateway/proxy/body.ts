@@ -63,7 +63,7 @@ export class RequestBody {
     this.#isReading = true;
     this.#request.on('data', (chunk: Buffer) => {
       this.#bufferedBytes += chunk.length;
-      if (this.#bufferedBytes > limits.proxyBodyKeptBytesMax) this.#buffered = null;
+      if (this.#bufferedBytes > limits.proxyRetryBodyBytesMax) this.#buffered = null;
       this.#buffered?.push(chunk);
       const to = this.#upstream;
       if (to !== null && !to.destroyed && !to.write(chunk)) this.#request.pause();

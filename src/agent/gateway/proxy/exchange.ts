@@ -73,7 +73,7 @@ export class Exchange {
     const { body } = deps.head;
     this.#body =
       body === 'none' ? null : new RequestBody(deps.request, (error) => this.#onException(error));
-    const isShort = typeof body === 'number' ? body <= limits.proxyBodyKeptBytesMax : true;
+    const isShort = typeof body === 'number' ? body <= limits.proxyRetryBodyBytesMax : true;
     this.#isRetryable = idempotentMethods.has(deps.request.method ?? '') && isShort;
   }
 

@@ -148,10 +148,10 @@ export class HttpProxy {
       // Uploads have no time limit.
       requestTimeout: 0,
       connectionsCheckingInterval: Math.min(this.#times.headMs, 5000),
-      keepAliveTimeout: limits.proxyKeptMs,
+      keepAliveTimeout: limits.proxyKeepAliveMs,
       // TCP keep-alive detects clients that vanished without closing.
       keepAlive: true,
-      keepAliveInitialDelay: limits.proxyKeptMs,
+      keepAliveInitialDelay: limits.proxyKeepAliveMs,
       requireHostHeader: false,
       // Newer Node versions call this to decide on an upgrade. Older ones emit `upgrade` for every
       // such request.

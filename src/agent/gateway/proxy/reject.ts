@@ -49,7 +49,7 @@ export function rejectSocket(socket: Duplex, rejection: ProxyRejection): void {
  * side.
  */
 export function endWith(socket: Duplex, finalBytes: string | Uint8Array): void {
-  const timer = setTimeout(() => socket.destroy(), limits.farewellMs);
+  const timer = setTimeout(() => socket.destroy(), limits.closeGraceMs);
   socket.once('close', () => clearTimeout(timer));
   socket.on('error', () => socket.destroy());
   socket.end(finalBytes);

@@ -16,7 +16,7 @@ export type ServicesDeps = {
   readonly times: ProxyTimes;
 };
 
-const retryBudgetMax = limits.proxyRepeatsMax * limits.proxyRequestsPerRepeat;
+const retryBudgetMax = limits.proxyRetryBurstMax * limits.proxyRequestsPerRetry;
 
 const noEndpoints: readonly Endpoint[] = [];
 
@@ -34,7 +34,7 @@ export class ProxiedService {
   #instances = new Map<string, ProxiedInstance>();
   #endpoints = noEndpoints;
   /**
-   * The retry budget. Each completed request adds 1, and each retry costs `proxyRequestsPerRepeat`.
+   * The retry budget. Each completed request adds 1, and each retry costs `proxyRequestsPerRetry`.
    */
   #retryBudget: number = retryBudgetMax;
 
@@ -110,8 +110,8 @@ export class ProxiedService {
 
   /** Charges one retry to the budget. Returns false if the budget is exhausted. */
   tryChargeRetry(): boolean {
-    if (this.#retryBudget < limits.proxyRequestsPerRepeat) return false;
-    this.#retryBudget -= limits.proxyRequestsPerRepeat;
+    if (this.#retryBudget < limits.proxyRequestsPerRetry) return false;
+    this.#retryBudget -= limits.proxyRequestsPerRetry;
     return true;
   }
 

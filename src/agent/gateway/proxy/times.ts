@@ -7,12 +7,12 @@ const defaults = {
   headMs: limits.proxyHeadMs,
   stalledMs: limits.proxyStalledMs,
   connectMs: limits.proxyConnectMs,
-  answerMs: limits.proxyAnswerMs,
+  answerMs: limits.proxyResponseTimeoutMs,
   idleMs: limits.proxyIdleMs,
   waitMs: limits.proxyWaitMs,
-  leftOutMsMin: limits.proxyLeftOutMsMin,
-  leftOutMsMax: limits.proxyLeftOutMsMax,
-  restMs: limits.proxyRestMs,
+  leftOutMsMin: limits.proxyEjectionMsMin,
+  leftOutMsMax: limits.proxyEjectionMsMax,
+  restMs: limits.proxyBodyDrainMs,
   stopMs: limits.proxyStopMs,
 };
 

@@ -52,7 +52,7 @@ export function copyWhilePaused(
   });
 }
 
-const buffer = Buffer.allocUnsafeSlow(limits.keptPartBytes);
+const buffer = Buffer.allocUnsafeSlow(limits.keptChunkBytes);
 
 /** Returns false if the copy did not finish by `endMs`. */
 function copyFile(from: string | Buffer, to: string, endMs: number): boolean {

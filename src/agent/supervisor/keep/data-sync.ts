@@ -244,7 +244,7 @@ export class DataSync {
         logged = problem;
         if (isDone) return undefined;
       }
-      const pauseMs = backoffMs(this.#retries, retryDelayMs, limits.keptPauseMsMax);
+      const pauseMs = backoffMs(this.#retries, retryDelayMs, limits.keptRetryMsMax);
       this.#isStuck = !(await this.#wait(pauseMs, signal));
       this.#retries++;
     }
@@ -278,7 +278,7 @@ export class DataSync {
     this.#saving.abort();
     const last = new AbortController();
     this.#saving = last;
-    const timer = setTimeout(() => last.abort(), limits.keptLeaveMs);
+    const timer = setTimeout(() => last.abort(), limits.keptFinalSaveMs);
     void aborted(hurry).then(() => last.abort());
     // Record the problem before saving, so that `-stop` reports the unsaved changes if this process
     // is killed during the save.

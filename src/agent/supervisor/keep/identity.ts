@@ -31,14 +31,14 @@ export async function readIdentity(
 ): Promise<KeptStoreIdentity | null> {
   const bytes = await store.read(identityName);
   if (bytes === null) return null;
-  const about = parseIdentity(store, bytes);
-  if (run !== null && about.run !== run) {
+  const storedIdentity = parseIdentity(store, bytes);
+  if (run !== null && storedIdentity.run !== run) {
     throw badArgument(
-      `${store.name} belongs to the run "${about.run}"; "${run}" needs a separate store`,
+      `${store.name} belongs to the run "${storedIdentity.run}"; "${run}" needs a separate store`,
     );
   }
-  checkKey(store, about, sealing.keyFingerprint);
-  return about;
+  checkKey(store, storedIdentity, sealing.keyFingerprint);
+  return storedIdentity;
 }
 
 /** Creates the identity and returns the stored one, which differs if another machine was faster. */
@@ -49,16 +49,23 @@ export async function createIdentity(
 ): Promise<KeptStoreIdentity> {
   const { sealing, store } = source;
   const { keyFingerprint } = sealing;
-  const about = { format: 1, id: randomUUID(), ...identity, run, keyFingerprint };
-  await store.claim(identityName, utf8(`${JSON.stringify(about)}\n`));
+  const storedIdentity = { format: 1, id: randomUUID(), ...identity, run, keyFingerprint };
+  await store.claim(identityName, utf8(`${JSON.stringify(storedIdentity)}\n`));
   const created = await readIdentity(source, run);
   if (created !== null) return created;
   throw new Error(`"${identityName}" disappeared from ${store.name} right after it was written`);
 }
 
-function checkKey(store: ObjectStore, about: IdentityObject, keyFingerprint: string | null): void {
-  if (about.keyFingerprint === keyFingerprint) return;
-  const key = about.keyFingerprint === null ? 'without a key' : `with key ${about.keyFingerprint}`;
+function checkKey(
+  store: ObjectStore,
+  storedIdentity: IdentityObject,
+  keyFingerprint: string | null,
+): void {
+  if (storedIdentity.keyFingerprint === keyFingerprint) return;
+  const key =
+    storedIdentity.keyFingerprint === null
+      ? 'without a key'
+      : `with key ${storedIdentity.keyFingerprint}`;
   throw badArgument(`${store.name} was created ${key}; -backup-key must match`);
 }
 

@@ -160,7 +160,7 @@ export class KeptDirectory implements KeptData {
     this.#isConfirmed = true;
     if (held.address !== store.name) this.#hold({ ...held, address: store.name });
     const saved = await this.#save(held, { processes, log });
-    if (performance.now() - this.#prunedAtMs > limits.keptTidyMs) {
+    if (performance.now() - this.#prunedAtMs > limits.keptPruneMs) {
       this.#prunedAtMs = performance.now();
       this.#unreferenced = await pruneSaves(this.#place, held.holder, saved, this.#unreferenced);
     }

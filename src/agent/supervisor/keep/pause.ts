@@ -5,7 +5,7 @@ import { hasProc, type ProcessInfo, signalIfAlive } from '../processes.ts';
 
 /**
  * A helper script that resumes the paused processes even if this process dies. Its delay is longer
- * than the pause limit, `runStillMs`.
+ * than the pause limit, `runPauseMsMax`.
  */
 const resumeScript = 'sleep 0.4 2>/dev/null || sleep 1; kill -CONT "$@"';
 
@@ -22,7 +22,7 @@ export function whilePaused<T>(
   const resumers: ChildProcess[] = [];
   // Repeat the search below, to catch children that are forked before the pause takes effect.
   let found = find();
-  const endMs = performance.now() + limits.runStillMs;
+  const endMs = performance.now() + limits.runPauseMsMax;
   try {
     while (found.length > 0) {
       const pids = found.map(({ pid }) => String(pid));

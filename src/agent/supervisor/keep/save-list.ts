@@ -59,7 +59,7 @@ export function checkListSize(root: string, found: readonly ScannedFile[]): void
   let total = 0;
   for (const { bytes, path, target = '' } of found) {
     total += entryBytesMax + Buffer.byteLength(JSON.stringify(path + target));
-    total += partBytesMax * Math.ceil(bytes / limits.keptPartBytes);
+    total += partBytesMax * Math.ceil(bytes / limits.keptChunkBytes);
   }
   if (total <= limits.keptListBytesMax) return;
   const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;

@@ -260,7 +260,7 @@ async function uploadFile(
   const sums: string[] = [];
   try {
     for (let from = 0; from < scanned.bytes; ) {
-      const part = new Uint8Array(Math.min(limits.keptPartBytes, scanned.bytes - from));
+      const part = new Uint8Array(Math.min(limits.keptChunkBytes, scanned.bytes - from));
       const bytesRead = readSync(file, part, 0, part.length, from);
       if (bytesRead === 0) break;
       from += bytesRead;

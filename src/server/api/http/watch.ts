@@ -82,7 +82,7 @@ class HttpWatch {
     const { connection, response } = this.#exchange;
     const { clock } = connection;
     const end = this.#waitMs === null ? null : clock.after(this.#waitMs, () => this.#finish(null));
-    this.#heartbeatTimer = clock.after(limits.httpBeatMs, this.#sendHeartbeat);
+    this.#heartbeatTimer = clock.after(limits.httpHeartbeatMs, this.#sendHeartbeat);
     const cleanup = () => {
       end?.cancel();
       this.#heartbeatTimer?.cancel();
@@ -193,7 +193,7 @@ class HttpWatch {
     } catch (error) {
       return connection.abortWithError(error);
     }
-    this.#heartbeatTimer = connection.clock.after(limits.httpBeatMs, this.#sendHeartbeat);
+    this.#heartbeatTimer = connection.clock.after(limits.httpHeartbeatMs, this.#sendHeartbeat);
   };
 
   #write(text: string): Promise<void> | null {

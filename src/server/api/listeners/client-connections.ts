@@ -30,9 +30,9 @@ export type ClientConnectionsDeps = {
   readonly logger: Logger;
   /** Overrides for tests. */
   readonly unsentBytesMax?: number | undefined;
-  readonly unsentTogetherBytesMax?: number | undefined;
-  readonly unfinishedBytesMax?: number | undefined;
-  readonly unfinishedMs?: number | undefined;
+  readonly unsentTotalBytesMax?: number | undefined;
+  readonly partialMessageBytesMax?: number | undefined;
+  readonly partialMessageTimeoutMs?: number | undefined;
 };
 
 /** The native and legacy client connections of one port. */
@@ -53,11 +53,11 @@ export class ClientConnections {
 
   constructor(deps: ClientConnectionsDeps) {
     this.#deps = deps;
-    this.unsent = new UnsentBudget(deps.unsentTogetherBytesMax);
+    this.unsent = new UnsentBudget(deps.unsentTotalBytesMax);
     this.unfinished = new PartialFrameBudget({
       clock: deps.clock,
-      bytesMax: deps.unfinishedBytesMax,
-      lengthMs: deps.unfinishedMs,
+      bytesMax: deps.partialMessageBytesMax,
+      lengthMs: deps.partialMessageTimeoutMs,
     });
   }
 

@@ -33,9 +33,9 @@ export type ClientListenerDeps = {
   readonly limiter?: ConnectionLimiter;
   /** Overrides for tests. */
   readonly unsentBytesMax?: number;
-  readonly unsentTogetherBytesMax?: number;
-  readonly unfinishedBytesMax?: number;
-  readonly unfinishedMs?: number;
+  readonly unsentTotalBytesMax?: number;
+  readonly partialMessageBytesMax?: number;
+  readonly partialMessageTimeoutMs?: number;
 };
 
 /** Serves every protocol on the node's main address. */

@@ -85,7 +85,7 @@ export class ConnectionLimiter {
   constructor(deps: ConnectionLimiterDeps = {}) {
     this.#deps = deps;
     const open = deps.openFilesMax ?? Number.POSITIVE_INFINITY;
-    const own = Math.min(limits.openFilesOwn, open / 2);
+    const own = Math.min(limits.openFilesReserve, open / 2);
     const reserve = Math.floor(Math.min(limits.connectionsReserve, (open - own) / 2));
     const configuredMax = deps.connectionsMax ?? limits.connectionsMax;
     this.clientsMax = Math.min(configuredMax, Math.floor(open - own - reserve));
@@ -180,7 +180,7 @@ export class ConnectionLimiter {
     // would be rejected.
     this.#countAsOther(socket);
     const isLocal = socket.remoteAddress === socket.localAddress;
-    if (isLocal && this.#operators < limits.connectionsOperators) {
+    if (isLocal && this.#operators < limits.localConnectionsReserve) {
       this.#protect(socket);
       this.#operators += 1;
       socket.once('close', () => {

@@ -53,10 +53,10 @@ export function createHttpServer(deps: HttpServerDeps): Server {
   const server = createServer(options);
   const pending = new PendingResponses();
   // The idle timeout. It no longer applies after a WebSocket upgrade.
-  server.timeout = limits.httpQuietMs;
-  server.keepAliveTimeout = limits.httpKeptMs;
+  server.timeout = limits.httpIdleTimeoutMs;
+  server.keepAliveTimeout = limits.httpKeepAliveMs;
   // Limits clients that send their headers very slowly.
-  server.headersTimeout = limits.httpQuietMs;
+  server.headersTimeout = limits.httpIdleTimeoutMs;
   const guarded = (request: IncomingMessage, response: ServerResponse): void => {
     try {
       routeRequest(deps, request, response);
@@ -222,7 +222,7 @@ export function rejectSocket(socket: Duplex, status: string): void {
  * Closes the socket after flushing it, and destroys it if the other side does not close in time.
  */
 export function closeGracefully(socket: Duplex, finalData: string | Uint8Array = ''): void {
-  const timeout = setTimeout(() => socket.destroy(), limits.farewellMs);
+  const timeout = setTimeout(() => socket.destroy(), limits.closeGraceMs);
   socket.once('close', () => clearTimeout(timeout));
   socket.end(finalData);
   // Drain the input, or the other side's close would go unnoticed.

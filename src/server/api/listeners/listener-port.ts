@@ -240,18 +240,18 @@ export class ListenerPort {
   }
 
   #accept(socket: Socket): void {
-    const { clock, limiter: places } = this.#deps;
+    const { clock, limiter } = this.#deps;
     this.#sockets.set(socket, clock.now());
     this.#unowned.add(socket);
     // A client may stay idle for days, so TCP keep-alive detects dead machines.
     socket.setKeepAlive(true, limits.keepAliveMs);
     // Legacy clients may stay idle indefinitely, so only connections above the client limit have a
     // timeout.
-    const full = places.exceededLimit(socket);
+    const full = limiter.exceededLimit(socket);
     const timeout =
       full &&
       clock.after(limits.requestTimeoutMs, () => {
-        places.recordRejection(socket, full);
+        limiter.recordRejection(socket, full);
         socket.destroy();
       });
     socket.on('error', (error) => {

@@ -68,7 +68,7 @@ export class WebListener {
 
   constructor(deps: WebListenerDeps) {
     this.#deps = deps;
-    const { server, clock, logger, limiter: places = new ConnectionLimiter(), tls = null } = deps;
+    const { server, clock, logger, limiter = new ConnectionLimiter(), tls = null } = deps;
     const { errors } = server;
     this.#tickets = new TicketStore(clock);
     this.#live = new LiveView({
@@ -87,7 +87,7 @@ export class WebListener {
       live: this.#live,
       tickets: this.#tickets,
       isHostAllowed: (request) => this.#hostRefusal(request) === null,
-      limiter: places,
+      limiter,
       tls,
     });
     const http = createHttpServer({
@@ -105,7 +105,7 @@ export class WebListener {
       errors,
       doozer: null,
       http,
-      limiter: places,
+      limiter,
       tls,
       use: null,
     });

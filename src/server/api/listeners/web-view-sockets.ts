@@ -64,7 +64,7 @@ export class WebViewSockets {
     if (!path.startsWith(legacyPathPrefix)) return undefined;
     const directory = tryDecode(path.slice(legacyPathPrefix.length - 1));
     return this.#createUpgradeHandler(
-      this.#legacyCount - limits.webOldViewsMax + 1,
+      this.#legacyCount - limits.webLegacyViewsMax + 1,
       (socket, permissions) => this.#serveLegacy(socket, permissions, directory ?? ''),
       () => directory !== null && compileLegacyGlob(directory) !== null,
     );
@@ -88,13 +88,13 @@ export class WebViewSockets {
     isValid = () => true,
   ): UpgradeHandler {
     return (request, socket, head) => {
-      const { limiter: places, tls } = this.#deps;
+      const { limiter, tls } = this.#deps;
       const isFull = excess > 0 || this.#open.size >= limits.webViewsMax;
       if (tls?.clientsCertified === true && !isCertified(request.socket)) {
         rejectSocket(socket, `403 ${certificateRequiredMessage}`);
       } else if (!this.#deps.isHostAllowed(request)) {
         rejectSocket(socket, '403 Forbidden');
-      } else if (isFull || places.admitClient(request.socket) !== null) {
+      } else if (isFull || limiter.admitClient(request.socket) !== null) {
         rejectSocket(socket, '503 Service Unavailable');
       } else {
         this.#authenticate(request, socket, (permissions) => {

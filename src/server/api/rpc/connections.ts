@@ -60,7 +60,7 @@ const drainPollMs = 5;
 
 /**
  * Gives in-flight requests up to `limits.drainMs` to complete, then closes the connections. Open
- * waits do not delay this. Resolves when `isClosed` returns true or `limits.farewellMs` has passed.
+ * waits do not delay this. Resolves when `isClosed` returns true or `limits.closeGraceMs` has passed.
  */
 export async function drainAndClose(
   open: () => Iterable<Pick<Connection, 'idle' | 'quiesce' | 'end'>>,
@@ -70,7 +70,7 @@ export async function drainAndClose(
   for (const connection of open()) connection.quiesce();
   await until(clock, () => [...open()].every(({ idle }) => idle), limits.drainMs);
   for (const connection of open()) connection.end();
-  await until(clock, isClosed, limits.farewellMs);
+  await until(clock, isClosed, limits.closeGraceMs);
 }
 
 function until(clock: Clock, reached: () => boolean, withinMs: number): Promise<void> {

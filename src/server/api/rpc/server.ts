@@ -87,7 +87,7 @@ export class Server {
   /** The listeners that accept clients. */
   readonly ports = new Set<ClientPort>();
   /** Caches the positions of offset-based listings for all clients. */
-  readonly #cursors = new CursorCache(limits.cursorPlacesMax);
+  readonly #cursors = new CursorCache(limits.cursorPositionsMax);
 
   constructor(deps: ServerDeps) {
     this.#deps = deps;
@@ -165,7 +165,7 @@ export class Server {
     if (raft.leader === null) return 'no leader';
     const ageMs = node.ageMs();
     if (ageMs === null) return 'catching up';
-    return ageMs >= limits.memberQuietMs ? 'behind' : null;
+    return ageMs >= limits.memberUnresponsiveMs ? 'behind' : null;
   }
 
   /**

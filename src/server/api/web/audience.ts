@@ -131,14 +131,14 @@ export class Audience {
     const changed = new Set(this.#changedFiles);
     this.#changedFiles.clear();
     for (const viewer of this.#eligibleViewers(this.node.view())) {
-      const { selectedPath: looksAt, needsFile: owedFile } = viewer;
-      if (looksAt === null || !(owedFile || changed.has(looksAt))) continue;
+      const { selectedPath, needsFile } = viewer;
+      if (selectedPath === null || !(needsFile || changed.has(selectedPath))) continue;
       if (!viewer.hasCapacity || !this.node.serves()) {
         viewer.needsFile = true;
         continue;
       }
-      viewer.send(createFileCard(this.node.view(), looksAt));
-      if (owedFile) viewer.send(createFileHistory(this.node, looksAt));
+      viewer.send(createFileCard(this.node.view(), selectedPath));
+      if (needsFile) viewer.send(createFileHistory(this.node, selectedPath));
       viewer.needsFile = false;
       yield cardSteps;
     }

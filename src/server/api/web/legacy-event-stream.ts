@@ -67,7 +67,7 @@ export class LegacyEventStream {
       if (revision > 0 && node.viewAt(revision) === 'compacted')
         return this.#end('the client reads too slowly');
       const slice = new Slice(this.#deps.clock, limits.webScanFiles);
-      let left: number = limits.webOldFiles;
+      let left: number = limits.webLegacyBatchFiles;
       while (sink.unsentBytes() <= limits.webUnsentBytesMax) {
         if (left === 0 || slice.isOver) return this.#schedule(0, sendFiles);
         const { done, value } = steps.next();

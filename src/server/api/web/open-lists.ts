@@ -45,7 +45,7 @@ export class OpenLists {
       shared.users += 1;
       return shared.list;
     }
-    if (this.#open.count >= limits.webListsAllMax) return null;
+    if (this.#open.count >= limits.webListsTotalMax) return null;
     this.#open.count += 1;
     const list = this.#createList(name, pages);
     this.#shared.set(key, { list, users: 1 });

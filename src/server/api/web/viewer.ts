@@ -108,7 +108,7 @@ export class Viewer {
     }
     const list = this.#lists.open(name, pages);
     if (list === null) {
-      return `No more than ${limits.webListsAllMax} directories can be open at once in all pages of this node`;
+      return `No more than ${limits.webListsTotalMax} directories can be open at once in all pages of this node`;
     }
     this.#open.set(name.id, { name, pages, list });
     if (before !== undefined) this.#lists.close(before.name, before.pages);

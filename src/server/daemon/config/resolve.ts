@@ -55,7 +55,7 @@ function resolveHistory({
   if (historyRevisions !== undefined) return { historyRevisions };
   const { default: byDefault, max } = nodeOptions.historyRevisions;
   if (historyMs === undefined) {
-    return { historyRevisions: byDefault, eventSeconds: limits.historyEventSecondsUsual };
+    return { historyRevisions: byDefault, eventSeconds: limits.historyEventSecondsDefault };
   }
   const seconds = Math.round(historyMs / 1000);
   return { historyRevisions: max, historySeconds: seconds, eventSeconds: seconds };

@@ -38,6 +38,6 @@ export type PeerTransportOptions = {
   readonly logger: Logger;
   /** Overrides for tests. Each defaults to `limits.<name>`. */
   readonly peerHelloTimeoutMs?: number;
-  readonly peerQuietMs?: number;
+  readonly peerIdleMs?: number;
   readonly unsentPeerBytesMax?: number;
 };

@@ -37,7 +37,7 @@ export class PeerTransport extends Links {
         const offered = rejectedNewSecret.delete(address) ? proofs.slice(1) : proofs;
         const down: LinkEvents['down'] = (_, reason, isExpected) => {
           const hasFallback = link.isProofRefused && offered.length > 1;
-          if (hasFallback && rejectedNewSecret.size < limits.peerPlacesMax)
+          if (hasFallback && rejectedNewSecret.size < limits.peerAddressesMax)
             rejectedNewSecret.add(address);
           events.down(link, reason, isExpected || hasFallback);
         };

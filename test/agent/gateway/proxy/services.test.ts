@@ -19,7 +19,7 @@ it('limits retries to a fifth of the requests, plus an initial burst', () => {
   );
   let repeats = 0;
   while (service.tryChargeRetry()) repeats++;
-  expect(repeats).toBe(limits.proxyRepeatsMax);
-  for (let i = 0; i < 2 * limits.proxyRequestsPerRepeat; i++) service.recordCompletion();
+  expect(repeats).toBe(limits.proxyRetryBurstMax);
+  for (let i = 0; i < 2 * limits.proxyRequestsPerRetry; i++) service.recordCompletion();
   expect([1, 2, 3].map(() => service.tryChargeRetry())).toEqual([true, true, false]);
 });

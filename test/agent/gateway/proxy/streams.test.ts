@@ -24,18 +24,18 @@ const headers = { host: 'web.localhost' };
 const host = '127.0.0.1';
 
 it('forwards a streamed response without buffering', async () => {
-  let say = (_: string) => {};
+  let sendChunk = (_: string) => {};
   const { port } = await proxyFor((_, response) => {
     const name = Buffer.from('日').toString('latin1');
     response.writeHead(200, { 'content-type': 'text/event-stream', 'x-name': name });
     response.write('', 'latin1');
-    say = (text) => response.write(text);
+    sendChunk = (text) => response.write(text);
   });
   const sent = request({ port, host, headers }).end();
   const [answer] = (await once(sent, 'response')) as [IncomingMessage];
   expect(Buffer.from(String(answer.headers['x-name']), 'latin1').toString()).toBe('日');
   for (const event of ['data: 1\n\n', 'data: 2\n\n']) {
-    say(event);
+    sendChunk(event);
     expect(String((await once(answer, 'data'))[0])).toBe(event);
   }
   sent.destroy();

@@ -53,10 +53,10 @@ it('skips -load on the machine that ran last, and reports why -save fails', asyn
   for (const token of [1, 2, 3]) {
     const turn = { token, env: {}, ending: never, over: never };
     if (token === 3) note = 'another machine';
-    const keeping = new DataSync(folder, plan);
+    const dataSync = new DataSync(folder, plan);
     writeFileSync(join(state, 'data'), String(token));
-    expect(await keeping.prepare(turn, (line) => lines.push(line), never)).toBe(true);
-    await keeping.saveFinal((line) => lines.push(line), never);
+    expect(await dataSync.prepare(turn, (line) => lines.push(line), never)).toBe(true);
+    await dataSync.saveFinal((line) => lines.push(line), never);
   }
   expect(readFileSync(join(state, 'log'), 'utf8')).toBe('load\nload\n');
   expect(readKeptViews(folder)[0]?.problem).toBe('-save failed: no room (status 3)');
@@ -74,11 +74,11 @@ it('-before-save copies excluded data into the first save, and its failure after
   // The command succeeds only once, because it moves its input away.
   const beforeSave = 'mv live copy';
   const plan = { places, commands: null, beforeSave, cwd: root, env: {}, lastStart: null };
-  const keeping = new DataSync(run, plan);
+  const dataSync = new DataSync(run, plan);
   const lines: string[] = [];
   const log = (line: string) => lines.push(line);
-  await keeping.prepare(null, log, never);
-  await keeping.saveFinal(log, never);
+  await dataSync.prepare(null, log, never);
+  await dataSync.saveFinal(log, never);
   expect(lines.at(-1)).toContain('NOT SAVED: -before-save failed');
   const there = folder('there');
   await there.start();
@@ -90,9 +90,9 @@ it('reports the data as not saved until the final save has finished', async () =
   folder.make();
   const commands = { save: 'true', load: null };
   const plan = { places: [], commands, beforeSave: null, cwd: state, env: {}, lastStart: null };
-  const keeping = new DataSync(folder, plan);
-  await keeping.prepare(null, () => undefined, never);
-  const leaving = keeping.saveFinal(() => undefined, never);
+  const dataSync = new DataSync(folder, plan);
+  await dataSync.prepare(null, () => undefined, never);
+  const leaving = dataSync.saveFinal(() => undefined, never);
   expect(readKeptViews(folder)[0]?.problem).toBe('the final save has not finished');
   await leaving;
   expect(readKeptViews(folder)[0]?.problem).toBeNull();

@@ -12,7 +12,7 @@ import { memoryStore } from '../../../io/object-store/support/memory-store.ts';
 import { jsonLike } from '../../../support/json-shapes.ts';
 import { sealing } from './machines.ts';
 
-const about = { format: 1, id: 'id', run: 'shop', keyFingerprint: sealing.keyFingerprint };
+const storedIdentity = { format: 1, id: 'id', run: 'shop', keyFingerprint: sealing.keyFingerprint };
 
 test('an ownership claim in the store that contains arbitrary JSON is either usable or rejected with an error code', async () => {
   const rejected = (error: unknown) => {
@@ -20,7 +20,7 @@ test('an ownership claim in the store that contains arbitrary JSON is either usa
     return null;
   };
   const property = fc.asyncProperty(
-    jsonLike(about),
+    jsonLike(storedIdentity),
     jsonLike({ from: 'a' }),
     async (one, claim) => {
       const store = memoryStore();

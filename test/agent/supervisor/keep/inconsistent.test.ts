@@ -11,7 +11,7 @@ import { answer, expectQuestion, machines, never, sealing } from './machines.ts'
 /** Saves while the program runs, on a machine where every pause takes too long. */
 function saveSlowly(kept) {
   let ms = performance.now();
-  const spy = vi.spyOn(performance, 'now').mockImplementation(() => (ms += limits.runStillMs));
+  const spy = vi.spyOn(performance, 'now').mockImplementation(() => (ms += limits.runPauseMsMax));
   return kept.save(() => []).finally(() => spy.mockRestore());
 }
 
@@ -24,7 +24,7 @@ afterEach(() => void vi.useRealTimers());
 const contents = (root: string) => readFileSync(join(root, 'db'), 'utf8');
 
 /** A machine with one consistent save, followed by an inconsistent one after each delay. */
-async function torn(...delaysMs: number[]) {
+async function withInconsistentSaves(...delaysMs: number[]) {
   const { folder, store } = machines();
   const here = folder('here');
   await here.start();
@@ -41,14 +41,14 @@ async function torn(...delaysMs: number[]) {
 }
 
 it('loads a recent consistent save if the newest save is inconsistent, and logs how much time was lost', async () => {
-  const { folder } = await torn(60_000, 60_000);
+  const { folder } = await withInconsistentSaves(60_000, 60_000);
   const there = folder('there');
   expect(await there.start()).toContain('120 s of changes are LOST');
   expect(contents(there.root)).toBe('consistent');
 });
 
 it('a -from copy also loads the last consistent save if the newest save is inconsistent', async () => {
-  const { folder, store } = await torn(60_000);
+  const { folder, store } = await withInconsistentSaves(60_000);
   const { root } = folder('copy');
   expect(await new CopiedDirectory({ root, store, sealing }).prepare(never, false, {})).toContain(
     'LOST',
@@ -62,8 +62,8 @@ it.each([
 ])(
   'keeps the last consistent save even if it is old, and waits for the operator to choose which save to load (%s)',
   async (choice, wanted) => {
-    const ms = limits.keptTidyMs + 60_000;
-    const { folder } = await torn(ms, ms, ms);
+    const ms = limits.keptPruneMs + 60_000;
+    const { folder } = await withInconsistentSaves(ms, ms, ms);
     const there = folder('there');
     const question = await expectQuestion(there.start());
     expect(question.options[0].effect).toContain('lose at least 93 min of changes');
@@ -73,14 +73,14 @@ it.each([
 );
 
 it('offers the operator only the newest save if the last consistent save has missing objects', async () => {
-  const { folder, good, store } = await torn(60_000);
+  const { folder, good, store } = await withInconsistentSaves(60_000);
   store.objects.delete(`packs/${good.known[0].parts[0][0]}`);
   const { options } = await expectQuestion(folder('there').start());
   expect(options.map(({ choice }) => choice)).toEqual(['newest']);
 });
 
 it('finds the last consistent save in a store written by release 0.2.0', async () => {
-  const { folder, saved, store } = await torn(60_000, 60_000);
+  const { folder, saved, store } = await withInconsistentSaves(60_000, 60_000);
   const {
     lastConsistent: _,
     root: __,
@@ -93,7 +93,7 @@ it('finds the last consistent save in a store written by release 0.2.0', async (
 });
 
 it('makes a consistent save once the program is idle, and does not count idle time as lost changes', async () => {
-  const { folder, here, store } = await torn(60_000);
+  const { folder, here, store } = await withInconsistentSaves(60_000);
   vi.setSystemTime(vi.getRealSystemTime() + 60_000);
   expect((await saveSlowly(here.kept)).isConsistent).toBe(true);
   vi.advanceTimersByTime(86_400_000);

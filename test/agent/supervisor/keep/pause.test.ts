@@ -45,8 +45,8 @@ it('resumes the program if the supervisor is killed during the pause', async () 
     stdio: 'ignore',
   });
   onTestFinished(() => void keeper.kill('SIGKILL'));
-  const isStill = () => / T /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
-  await until(isStill, 'the program to pause');
+  const isProgramPaused = () => / T /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
+  await until(isProgramPaused, 'the program to pause');
   keeper.kill('SIGKILL');
-  await until(() => !isStill(), 'the program to resume');
+  await until(() => !isProgramPaused(), 'the program to resume');
 });

@@ -20,7 +20,7 @@ async function running() {
   /** Keeps saving until everything that can be pruned has been. */
   const saveForLong = async () => {
     for (let i = 0; i < 3; i++) {
-      vi.advanceTimersByTime(limits.keptTidyMs + 1);
+      vi.advanceTimersByTime(limits.keptPruneMs + 1);
       await save();
     }
     return save();

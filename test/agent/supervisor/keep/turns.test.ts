@@ -51,27 +51,27 @@ class Cluster {
 
 /** Draws the point at which a process stalls, and whether it can reach the store. */
 function drawFaults(random: Prng) {
-  const isAway = random.below(4) === 0;
+  const isStoreUnreachable = random.below(4) === 0;
   let callsLeft = random.below(3) === 0 ? random.below(25) : Number.POSITIVE_INFINITY;
   // The worst point is just before the start becomes visible to other machines.
   const worst = random.below(3) === 0 ? 'started/0' : 'none';
-  let stand = (): void => undefined;
+  let markStalled = (): void => undefined;
   let wake = (): void => undefined;
-  const still = new Promise<'still'>((resolve) => {
-    stand = () => resolve('still');
+  const untilStalled = new Promise<'still'>((resolve) => {
+    markStalled = () => resolve('still');
   });
   const woken = new Promise<void>((resolve) => {
     wake = resolve;
   });
   const gate: Gate = async (object) => {
     if (callsLeft-- <= 0 || object?.startsWith(worst)) {
-      stand();
+      markStalled();
       await woken;
     }
-    if (object !== null && isAway)
+    if (object !== null && isStoreUnreachable)
       throw new ClusterError('ERR_STORE_UNREACHABLE', 'The store is away');
   };
-  return { gate, still, stand, wake, isAway };
+  return { gate, still: untilStalled, stand: markStalled, wake, isAway: isStoreUnreachable };
 }
 
 describe('a directory that machines take turns with', () => {
@@ -99,17 +99,23 @@ describe('a directory that machines take turns with', () => {
       const run = new RunDirectory(join(root, '..', `state of ${machine}`), 'shop');
       run.make();
       mkdirSync(root, { recursive: true });
-      const { gate, isAway, stand, still, wake } = drawFaults(random);
+      const {
+        gate,
+        isAway: isStoreUnreachable,
+        stand: markStalled,
+        still: untilStalled,
+        wake,
+      } = drawFaults(random);
       const over = new AbortController();
       const { signal } = over;
       const turn = { token: ++cluster.token, env: {}, ending: signal, over: signal };
       const place = { root, store: gated(store, gate), sealing, isCopy: false };
       const lastStart = cluster.lastStart(gate);
       const plan = { places: [place], commands: null, beforeSave: null, cwd: root, env: {} };
-      const keeping = new DataSync(run, { ...plan, lastStart });
+      const dataSync = new DataSync(run, { ...plan, lastStart });
       const noteBefore = cluster.note;
-      const say = (line: string) => line.includes('waiting for') && stand();
-      const isReady = await Promise.race([keeping.prepare(turn, say, signal), still]);
+      const onLogLine = (line: string) => line.includes('waiting for') && markStalled();
+      const isReady = await Promise.race([dataSync.prepare(turn, onLogLine, signal), untilStalled]);
       sleepers.set(machine, () => {
         wake();
         over.abort();
@@ -127,13 +133,13 @@ describe('a directory that machines take turns with', () => {
       expect(has, where).toBeGreaterThanOrEqual(last.saved);
       const isSame = machine === last.machine;
       if (isSame && last.isOnly) expect(has, where).toBe(last.had);
-      if (!isSame && last.isOnly) expect(isAway, where).toBe(false);
+      if (!isSame && last.isOnly) expect(isStoreUnreachable, where).toBe(false);
       writeFileSync(file, String(++version));
       last = { machine, had: version, saved: isSame ? last.saved : has, isOnly: true };
       if (random.below(3) === 0) continue;
-      await Promise.race([keeping.saveFinal(() => undefined, never), still]);
-      if (readKeptViews(run)[0]?.problem === null && !isAway) {
-        const isSaved = (await Promise.race([still, Promise.resolve('moves')])) === 'moves';
+      await Promise.race([dataSync.saveFinal(() => undefined, never), untilStalled]);
+      if (readKeptViews(run)[0]?.problem === null && !isStoreUnreachable) {
+        const isSaved = (await Promise.race([untilStalled, Promise.resolve('moves')])) === 'moves';
         if (isSaved) last = { ...last, saved: version };
       }
     }

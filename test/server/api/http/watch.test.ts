@@ -151,7 +151,7 @@ test('keeps a slow reader, and disconnects a client that reads nothing for three
   const clock = {
     ...realClock,
     after: (ms: number, then: () => void) => {
-      if (ms !== limits.httpBeatMs) return realClock.after(ms, then);
+      if (ms !== limits.httpHeartbeatMs) return realClock.after(ms, then);
       beat = then;
       return { cancel: () => {} };
     },

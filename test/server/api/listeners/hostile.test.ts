@@ -109,7 +109,7 @@ describe('random requests', () => {
 
 describe('an incomplete frame', () => {
   test('times out and closes its connection, but idle time between frames does not', async () => {
-    const served = await ServedNode.open({ unfinishedMs: 50 });
+    const served = await ServedNode.open({ partialMessageTimeoutMs: 50 });
     const silent = await served.dial();
     silent.write(encodeDoozerRequest(request('SELF', { tag: 1 })));
     await silent.got(1);
@@ -132,7 +132,7 @@ describe('an incomplete frame', () => {
   });
 
   test('does not time out while frames keep completing, even if one is always incomplete', async () => {
-    const served = await ServedNode.open({ unfinishedMs: 60 });
+    const served = await ServedNode.open({ partialMessageTimeoutMs: 60 });
     const client = await served.dial();
     const frame = encodeDoozerRequest(request('SELF', { tag: 1 }));
     const startMs = performance.now();
@@ -148,7 +148,7 @@ describe('an incomplete frame', () => {
   });
 
   test('is dropped when incomplete frames exceed their total budget, while small ones continue', async () => {
-    const served = await ServedNode.open({ unfinishedBytesMax: 100_000 });
+    const served = await ServedNode.open({ partialMessageBytesMax: 100_000 });
     const small = await served.dial();
     const frame = encodeDoozerRequest(request('SELF', { tag: 1 }));
     small.write(frame.subarray(0, 6));

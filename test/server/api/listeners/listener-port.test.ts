@@ -102,7 +102,7 @@ test('destroys a rejected upgrade after a timeout if the client never closes it'
     const socket = await accepted;
     await once(client.resume(), 'end');
     expect(socket.destroyed).toBe(false);
-    vi.advanceTimersByTime(limits.farewellMs);
+    vi.advanceTimersByTime(limits.closeGraceMs);
     expect(socket.destroyed).toBe(true);
     client.destroy();
   } finally {

@@ -24,8 +24,8 @@ test.each([
 });
 
 test.each([
-  [{ unfinishedMs: 20 }, 'a frame was not completed within'],
-  [{ unfinishedBytesMax: 500 }, 'partial frames hold more than 500 bytes'],
+  [{ partialMessageTimeoutMs: 20 }, 'a frame was not completed within'],
+  [{ partialMessageBytesMax: 500 }, 'partial frames hold more than 500 bytes'],
 ])('an incomplete WebSocket message is bounded by %o', async (options, reason) => {
   const served = await ServedNode.open(options);
   const socket = new WebSocket(`ws://${served.listener.address()}/client`);

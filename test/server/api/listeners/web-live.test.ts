@@ -248,7 +248,7 @@ test('sends no-op events to a legacy dashboard of the root directory, and reject
 test('limits the number of streams, with a lower limit for legacy dashboards', async () => {
   const { at } = await openWeb();
   const old = Array.from(
-    { length: limits.webOldViewsMax },
+    { length: limits.webLegacyViewsMax },
     () => new StreamClient(`${at}/$events/`),
   );
   await Promise.all(old.map((client) => client.outcome()));

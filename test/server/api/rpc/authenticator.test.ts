@@ -59,7 +59,7 @@ test('delays the response to a wrong secret with exponential backoff and stalls 
       before + 1,
     ]);
   }
-  conversation.clock.pass(limits.wrongSecretForgottenMs + 1);
+  conversation.clock.pass(limits.wrongSecretResetMs + 1);
   conversation.ask('ACCESS', { value: 'guess' });
   conversation.clock.pass(limits.wrongSecretMsMin);
   expect(

@@ -110,10 +110,10 @@ test('ends the waits of a revoked secret and rejects its further requests', () =
   const conversation = connectAsApp({ read: ['/**'] });
   conversation.ask(request('watch', { tag: 1, glob: '/**', from: 1000 }));
   conversation.ask(request('wait', { tag: 2, glob: '/x', rev: 1000 }));
-  conversation.clock.pass(limits.accessLookMs);
+  conversation.clock.pass(limits.accessCheckMs);
   expect(conversation.takeReplies()).toEqual([]);
   conversation.node.set('/ctl/access/app', accessFile({ read: ['/**'] }, 'app.two'));
-  conversation.clock.pass(limits.accessLookMs);
+  conversation.clock.pass(limits.accessCheckMs);
   expect(conversation.takeReplies()).toEqual(['1 ERR_ACCESS_DENIED', '2 ERR_ACCESS_DENIED']);
   expect(conversation.ask(get('/x'))).toBe('9 ERR_ACCESS_DENIED');
   expect(conversation.ask(request('rev'))).toMatch(/^1 revision/);
@@ -137,7 +137,7 @@ test('revokes anonymous access once the first account exists', () => {
   expect(conversation.ask(request('rev'))).toMatch(/^1 revision/);
   expect(conversation.ask(request('self'))).toMatch(/^1 self/);
   conversation.takeReplies();
-  conversation.clock.pass(limits.accessLookMs);
+  conversation.clock.pass(limits.accessCheckMs);
   expect(conversation.takeReplies()).toEqual(['1 ERR_ACCESS_DENIED']);
 });
 
@@ -145,9 +145,9 @@ test('rejects account secrets after a long time without a leader', () => {
   const conversation = connectAsApp({ read: ['/**'] });
   conversation.ask(request('watch', { glob: '/**', from: 1000 }));
   conversation.node.age = null;
-  conversation.clock.pass(limits.accessQuietMs);
+  conversation.clock.pass(limits.accessLeaderlessMs);
   expect(conversation.takeReplies()).toEqual([]);
-  conversation.clock.pass(limits.accessLookMs);
+  conversation.clock.pass(limits.accessCheckMs);
   expect(conversation.takeReplies()).toEqual(['1 ERR_NO_LEADER']);
   expect(conversation.ask(get('/x'))).toBe('9 ERR_NO_LEADER');
   const open = () =>
@@ -179,7 +179,7 @@ test('applies account permissions to a legacy client', () => {
   expect(conversation.ask('WALK', { path: '/**', offset: 1 })).toBe('RANGE');
   expect(conversation.ask('SET', { path: '/config/a', rev: -1 })).toMatch(/^rev=/);
   conversation.node.apply({ kind: 'delete', path: '/ctl/access/app' as never, guard: -1 });
-  conversation.clock.pass(limits.accessLookMs);
+  conversation.clock.pass(limits.accessCheckMs);
   expect(conversation.answers.at(-1)).toMatch(/^dropped: permission denied/);
 });
 
@@ -214,13 +214,13 @@ test('records when and from where an account was last seen, at most every ten mi
   expect(seen()).toBe('{"at":"2026-12-23T14:05:07Z","address":"h"}');
   const { revision } = node.state;
   open();
-  clock.pass(limits.accessSeenMs - 1);
+  clock.pass(limits.lastSeenUpdateMs - 1);
   expect(node.state.revision, 'another node would not write it either').toBe(revision);
-  clock.pass(limits.accessSeenMs / 10);
+  clock.pass(limits.lastSeenUpdateMs / 10);
   expect(seen()).toMatch(/^{"at":"2026-12-23T14:15/);
   node.apply({ kind: 'delete', path: path('/ctl/access/app'), guard: -1 });
   node.apply({ kind: 'delete', path: path('/ctl/seen/app'), guard: -1 });
-  clock.pass(2 * limits.accessSeenMs);
+  clock.pass(2 * limits.lastSeenUpdateMs);
   expect(seen()).toBeUndefined();
 });
 
@@ -236,15 +236,15 @@ test('records the use of an old secret immediately, and then at most every minut
   const longLived = open('app.one', 'a');
   expect(seen()).toEqual({ at: '2026-12-23T14:05:07Z', address: 'a' });
   node.set('/ctl/access/app', accessFile({ read: ['/**'] }, 'app.one', 'app.two'));
-  clock.pass(2 * limits.accessLookMs);
+  clock.pass(2 * limits.accessCheckMs);
   const old = { at: '2026-12-23T14:05:08Z', address: 'a' };
   expect(seen()).toEqual({ ...old, old });
   open('app.two', 'b').session.close();
   expect(seen()).toEqual({ at: '2026-12-23T14:05:08Z', address: 'b', old });
   const { revision } = node.state;
-  clock.pass(limits.accessOldSeenMs / 2);
+  clock.pass(limits.oldSecretLastSeenUpdateMs / 2);
   expect(node.state.revision).toBe(revision);
-  clock.pass(limits.accessOldSeenMs);
+  clock.pass(limits.oldSecretLastSeenUpdateMs);
   expect(seen().old.at).toMatch(/^2026-12-23T14:06/);
   longLived.session.close();
 });

@@ -201,12 +201,12 @@ test('times out a stalled snapshot reader, so that it no longer counts towards t
   const { cluster, node } = await startCluster();
   const body = 'x'.repeat(500_000);
   for (let i = 0; i < 6; i++) await cluster.write('A', `/large/${i}`, body);
-  const clients = Array.from({ length: limits.feedStatesMax + 1 }, () => node.client());
+  const clients = Array.from({ length: limits.feedSnapshotsMax + 1 }, () => node.client());
   const open = clients.slice(1).map((client) => client.admin.state());
   for (const state of open) await node.settle(state);
   const refused = clients[0]?.admin.state() ?? Promise.reject(new Error('no client'));
   await expect(node.settle(refused)).rejects.toMatchObject({ code: 'ERR_OVERLOADED' });
-  await cluster.run(limits.feedQuietMs + 1000);
+  await cluster.run(limits.feedIdleTimeoutMs + 1000);
   const [stalled] = await Promise.all(open);
   const readAll = async () => {
     for await (const piece of stalled?.pieces ?? []) expect(piece.length).toBeGreaterThan(0);
@@ -219,12 +219,12 @@ test('times out a stalled snapshot reader, so that it no longer counts towards t
 test('releases a snapshot that the reader abandons', async () => {
   const { cluster, node, client } = await startCluster();
   await cluster.write('A', '/large', 'x'.repeat(900_000));
-  for (let i = 0; i < 2 * limits.feedStatesMax; i++) {
+  for (let i = 0; i < 2 * limits.feedSnapshotsMax; i++) {
     const { pieces } = await node.settle(client.admin.state());
     const first = async () => {
       for await (const piece of pieces) return piece.length;
     };
-    expect(await node.settle(first())).toBe(limits.snapshotPieceBytesMax);
+    expect(await node.settle(first())).toBe(limits.snapshotChunkBytesMax);
     await cluster.run(100);
   }
   expect(node.server.waiting.waits).toBe(0);

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { NativeConversation, request } from './support/native.ts';
 
-const { progressMarkMs, progressMarkRevisions, progressMarkLooks } = limits;
+const { watchProgressCheckMs, watchProgressRevisions, watchProgressChecks } = limits;
 
 const watch = (tag: number, glob: string, from: number, credits = 100) =>
   request('watch', { tag, glob, from, credits });
@@ -23,14 +23,14 @@ describe('a progress notification', () => {
   test('is sent to an idle watch after many revisions, and events continue from there', () => {
     const conversation = new NativeConversation();
     conversation.ask(watch(1, '/quiet', 1));
-    busy(conversation, progressMarkRevisions - 1);
-    conversation.clock.pass(progressMarkMs);
+    busy(conversation, watchProgressRevisions - 1);
+    conversation.clock.pass(watchProgressCheckMs);
     expect(conversation.takeReplies()).toEqual([]);
     busy(conversation, 1);
-    conversation.clock.pass(progressMarkMs);
-    expect(conversation.takeReplies()).toEqual([`1 events  progress=${progressMarkRevisions}`]);
+    conversation.clock.pass(watchProgressCheckMs);
+    expect(conversation.takeReplies()).toEqual([`1 events  progress=${watchProgressRevisions}`]);
     conversation.node.set('/quiet', 'x');
-    const next = progressMarkRevisions + 1;
+    const next = watchProgressRevisions + 1;
     expect(conversation.takeReplies()).toEqual([`1 events set /quiet@${next} progress=${next}`]);
   });
 
@@ -39,32 +39,32 @@ describe('a progress notification', () => {
     conversation.ask(watch(1, '/quiet', 1));
     const state = { isDelayed: true };
     for (const { watcher } of conversation.node.watches) watcher.subscribed(state);
-    busy(conversation, progressMarkRevisions);
-    conversation.clock.pass(progressMarkMs);
+    busy(conversation, watchProgressRevisions);
+    conversation.clock.pass(watchProgressCheckMs);
     expect(conversation.takeReplies()).toEqual([]);
     state.isDelayed = false;
-    conversation.clock.pass(progressMarkMs);
-    expect(conversation.takeReplies()).toEqual([`1 events  progress=${progressMarkRevisions}`]);
+    conversation.clock.pass(watchProgressCheckMs);
+    expect(conversation.takeReplies()).toEqual([`1 events  progress=${watchProgressRevisions}`]);
   });
 
   test('is eventually sent after a few revisions, but never if nothing changes', () => {
     const conversation = new NativeConversation();
     conversation.ask(watch(1, '/quiet', 1));
     busy(conversation, 1);
-    conversation.clock.pass(progressMarkMs * progressMarkLooks);
+    conversation.clock.pass(watchProgressCheckMs * watchProgressChecks);
     expect(conversation.takeReplies()).toEqual(['1 events  progress=1']);
-    conversation.clock.pass(progressMarkMs * progressMarkLooks * 10);
+    conversation.clock.pass(watchProgressCheckMs * watchProgressChecks * 10);
     expect(conversation.takeReplies()).toEqual([]);
   });
 
   test('is ordered with the events and consumes no credit', () => {
     const conversation = new NativeConversation();
     conversation.ask(watch(1, '/quiet', 1, 1));
-    busy(conversation, progressMarkRevisions);
-    conversation.clock.pass(progressMarkMs);
+    busy(conversation, watchProgressRevisions);
+    conversation.clock.pass(watchProgressCheckMs);
     conversation.node.set('/quiet', 'x');
-    busy(conversation, progressMarkRevisions);
-    conversation.clock.pass(progressMarkMs);
+    busy(conversation, watchProgressRevisions);
+    conversation.clock.pass(watchProgressCheckMs);
     expect(conversation.takeReplies()).toEqual([
       '1 events  progress=500',
       '1 events set /quiet@501 progress=501',
@@ -78,13 +78,13 @@ describe('a progress notification', () => {
     conversation.node.set('/quiet', '1');
     conversation.node.set('/quiet', '2');
     conversation.takeReplies();
-    busy(conversation, progressMarkRevisions * 2);
+    busy(conversation, watchProgressRevisions * 2);
     // The watch is paused at revision 2, because it has no credit.
-    conversation.clock.pass(progressMarkMs * progressMarkLooks);
+    conversation.clock.pass(watchProgressCheckMs * watchProgressChecks);
     expect(conversation.takeReplies()).toEqual([]);
     conversation.ask(request('credit', { more: 1 }));
     conversation.clock.runAll();
-    conversation.clock.pass(progressMarkMs);
+    conversation.clock.pass(watchProgressCheckMs);
     expect(conversation.takeReplies()).toEqual([
       '1 events set /quiet@2 progress=2',
       '1 events  progress=1002',
@@ -94,20 +94,20 @@ describe('a progress notification', () => {
   test('waits for space in the send buffer', () => {
     const conversation = new NativeConversation();
     conversation.ask(watch(1, '/quiet', 1));
-    busy(conversation, progressMarkRevisions);
+    busy(conversation, watchProgressRevisions);
     conversation.hasCapacity = false;
-    conversation.clock.pass(progressMarkMs);
+    conversation.clock.pass(watchProgressCheckMs);
     expect(conversation.takeReplies()).toEqual([]);
     conversation.hasCapacity = true;
-    conversation.clock.pass(progressMarkMs);
+    conversation.clock.pass(watchProgressCheckMs);
     expect(conversation.takeReplies()).toEqual(['1 events  progress=500']);
   });
 
   test('is not sent to a watch that starts at a future revision', () => {
     const conversation = new NativeConversation();
     conversation.ask(watch(1, '/quiet', 5000));
-    busy(conversation, progressMarkRevisions);
-    conversation.clock.pass(progressMarkMs * progressMarkLooks);
+    busy(conversation, watchProgressRevisions);
+    conversation.clock.pass(watchProgressCheckMs * watchProgressChecks);
     expect(conversation.takeReplies()).toEqual([]);
   });
 
@@ -119,7 +119,7 @@ describe('a progress notification', () => {
     expect(conversation.clock.timers).toBe(1);
     conversation.ask(request('cancel'));
     conversation.ask(request('cancel', { tag: 2 }));
-    conversation.clock.pass(progressMarkMs);
+    conversation.clock.pass(watchProgressCheckMs);
     expect(conversation.clock.timers).toBe(0);
     conversation.ask(watch(3, '/quiet', 1));
     conversation.session.close();

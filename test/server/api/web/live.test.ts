@@ -203,7 +203,7 @@ test('rejects invalid and excessive requests with a reason', async () => {
 
 test('limits the open lists across all pages', async () => {
   const served = new LiveViewFixture();
-  const count = limits.webListsAllMax / limits.webListsMax;
+  const count = limits.webListsTotalMax / limits.webListsMax;
   const pages = Array.from({ length: count }, () => served.page());
   for (const [p, page] of pages.entries()) {
     for (let i = 0; i < limits.webListsMax; i++) {

@@ -10,7 +10,7 @@ import { until } from '../../../support/until.ts';
 import { frameOf, listLogger, nodeA, nodeB, peersOf, realClock, TestPeer } from './support.ts';
 
 /** Starts a node with this certificate and CA, or with plain TCP if `name` is `null`. */
-async function station(
+async function startTlsPeer(
   id: TestPeer['id'],
   name: string | null,
   ca: string | undefined,
@@ -41,8 +41,8 @@ function secured(
 }
 
 test('nodes with certificates from the same CA connect in both directions and exchange frames', async () => {
-  const a = await station(nodeA, 'node', 'ca', { secret: 's' });
-  const b = await station(nodeB, 'node-b', 'ca', { secret: 's' });
+  const a = await startTlsPeer(nodeA, 'node', 'ca', { secret: 's' });
+  const b = await startTlsPeer(nodeB, 'node-b', 'ca', { secret: 's' });
   for (const each of [a, b]) each.links.setPeers(peersOf(a, b));
   await until(() => a.links.linked().length === 1 && b.links.linked().length === 1);
   a.links.send(nodeB, frameOf(7));
@@ -50,11 +50,11 @@ test('nodes with certificates from the same CA connect in both directions and ex
 });
 
 test('without a CA, nodes trust only the certificate that they share', async () => {
-  const a = await station(nodeA, 'alone', undefined);
-  const b = await station(nodeB, 'alone', undefined);
+  const a = await startTlsPeer(nodeA, 'alone', undefined);
+  const b = await startTlsPeer(nodeB, 'alone', undefined);
   a.links.setPeers(peersOf(b));
   await until(() => a.links.linked().length === 1);
-  const other = await station(nodeA, 'node', undefined);
+  const other = await startTlsPeer(nodeA, 'node', undefined);
   other.links.setPeers(peersOf(b));
   await until(() => other.closed.length > 0);
   expect(other.log[0]).toContain('its certificate is not signed by a trusted CA');
@@ -94,8 +94,8 @@ test.each<[string, string | null, string, string, string, RegExp, RegExp | null]
 ])(
   'rejects a node %s and logs the reason',
   async (_, mine, myCa, theirs, theirCa, diallerLog, listenerLog) => {
-    const a = await station(nodeA, mine, myCa);
-    const b = await station(nodeB, theirs, theirCa);
+    const a = await startTlsPeer(nodeA, mine, myCa);
+    const b = await startTlsPeer(nodeB, theirs, theirCa);
     a.links.setPeers(peersOf(b));
     await until(() => a.closed.length > 0 && (listenerLog === null || b.log.length > 0));
     expect(a.log[0]).toMatch(diallerLog);
@@ -105,8 +105,8 @@ test.each<[string, string | null, string, string, string, RegExp, RegExp | null]
 );
 
 test('rejects a client certificate on a peer link, even from the right CA', async () => {
-  const b = await station(nodeB, 'node', 'ca');
-  const client = await station(nodeA, null, undefined, {
+  const b = await startTlsPeer(nodeB, 'node', 'ca');
+  const client = await startTlsPeer(nodeA, null, undefined, {
     tls: { dialTexts: clientTls(pemFiles('client', 'ca')), mutual: false },
   });
   client.links.setPeers(peersOf(b));
@@ -116,8 +116,8 @@ test('rejects a client certificate on a peer link, even from the right CA', asyn
 });
 
 test('rejects a listener whose certificate is for another address', async () => {
-  const a = await station(nodeA, 'node', 'ca');
-  const b = await station(nodeB, 'elsewhere', 'ca');
+  const a = await startTlsPeer(nodeA, 'node', 'ca');
+  const b = await startTlsPeer(nodeB, 'elsewhere', 'ca');
   a.links.setPeers(peersOf(b));
   await until(() => a.closed.length > 0);
   expect(a.log[0]).toContain('its certificate is for IP Address:192.0.2.1, DNS:elsewhere.example');

@@ -57,11 +57,11 @@ describe('frames', () => {
 
   test('arrive at the maximum chunk size, as plain Uint8Arrays', async () => {
     const { a, b } = await pair();
-    a.links.send(nodeB, largeFrame(limits.snapshotPieceBytesMax));
+    a.links.send(nodeB, largeFrame(limits.snapshotChunkBytesMax));
     await until(() => b.heard.length === 1);
     const message = b.heard[0]?.frame.nodeMessages[0];
     if (message?.kind !== 'snapshotPiece') throw new Error('expected a snapshot chunk');
-    expect(message.bytes.length).toBe(limits.snapshotPieceBytesMax);
+    expect(message.bytes.length).toBe(limits.snapshotChunkBytesMax);
     expect(message.bytes.constructor).toBe(Uint8Array);
   });
 
@@ -69,7 +69,7 @@ describe('frames', () => {
     const { a, b } = await pair();
     const nodeMessages = Array.from(
       { length: 40 },
-      () => largeFrame(limits.snapshotPieceBytesMax).nodeMessages,
+      () => largeFrame(limits.snapshotChunkBytesMax).nodeMessages,
     ).flat();
     a.links.send(nodeB, { messages: [], nodeMessages });
     await until(() => b.heard.flatMap(({ frame }) => frame.nodeMessages).length === 40);
@@ -86,7 +86,7 @@ describe('frames', () => {
 
   test('are dropped while the send buffer is full, and flow again once it drains', async () => {
     const { a, b } = await pair({ unsentPeerBytesMax: 1024 * 1024 });
-    const size = limits.snapshotPieceBytesMax;
+    const size = limits.snapshotChunkBytesMax;
     // Send everything in one event loop iteration, so that the kernel takes some and the rest stays
     // buffered.
     for (let n = 0; n < 200; n++) a.links.send(nodeB, largeFrame(size));
@@ -186,7 +186,7 @@ describe('links', () => {
   test('keeps one link to a peer that has two host names, while redialling another peer that is missing', async () => {
     const b = await startPeer(nodeB);
     const elsewhere = () => [`localhost:${b.port}`];
-    const a = await startPeer(nodeA, { elsewhere, peerQuietMs: 20 });
+    const a = await startPeer(nodeA, { elsewhere, peerIdleMs: 20 });
     const ups = () => b.log.filter((line) => line.startsWith('link up')).length;
     a.links.setPeers(new Map([...peersOf(b), [nodeC, '127.0.0.1:1']]));
     await until(() => ups() === 2 && linked(a, b));
@@ -213,16 +213,16 @@ describe('links', () => {
   });
 
   test('heartbeats keep an idle link open', async () => {
-    const { a, b } = await pair({ peerQuietMs: 5 }, { peerQuietMs: 5 });
+    const { a, b } = await pair({ peerIdleMs: 5 }, { peerIdleMs: 5 });
     let beats = 0;
     const timer = setInterval(() => beats++, 5);
-    await until(() => beats > limits.peerQuietTimesMax * 3);
+    await until(() => beats > limits.peerIdleIntervalsMax * 3);
     clearInterval(timer);
     expect([a.closed, b.closed]).toEqual([[], []]);
   });
 
   test('closes a link after the maximum number of missed heartbeats', async () => {
-    const a = await startPeer(nodeA, { peerQuietMs: 5 });
+    const a = await startPeer(nodeA, { peerIdleMs: 5 });
     // This peer sends its hello and then never responds, not even to pings.
     const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`, { autoPong: false });
     socket.on('open', () => socket.send(encodePeerHello(helloOfC)));
@@ -252,7 +252,7 @@ describe('links', () => {
     };
     const gone = await startPeer(nodeB);
     await gone.stop();
-    const a = await startPeer(nodeA, { clock, peerQuietMs: 5000, peerHelloTimeoutMs: 6000 });
+    const a = await startPeer(nodeA, { clock, peerIdleMs: 5000, peerHelloTimeoutMs: 6000 });
     a.links.setPeers(peersOf(gone));
     await until(() => delays.length >= 12);
     delays.slice(0, 12).forEach((pause, i) => {
@@ -378,10 +378,10 @@ describe('hellos', () => {
 
   test('and proofs cannot be replayed on another link', async () => {
     const { a, b } = await pair({ secret: 's' }, { secret: 's' });
-    const said: Buffer[] = [];
+    const captured: Buffer[] = [];
     const tap = createTcpServer((from) => {
       const onward = dialTcp(Number(b.port), '127.0.0.1');
-      from.on('data', (bytes) => said.push(bytes)).pipe(onward);
+      from.on('data', (bytes) => captured.push(bytes)).pipe(onward);
       onward.pipe(from);
       for (const socket of [from, onward]) socket.on('error', () => socket.destroy());
     }).listen(0, '127.0.0.1');
@@ -390,10 +390,10 @@ describe('hellos', () => {
     const c = await startPeer(nodeC, { secret: 's' });
     c.links.setPeers(new Map([[nodeB, `127.0.0.1:${port}`]]));
     await until(() => c.links.linked().includes(nodeB));
-    expect(Buffer.concat(said).includes(Buffer.from('dzq1'))).toBe(true);
+    expect(Buffer.concat(captured).includes(Buffer.from('dzq1'))).toBe(true);
 
     // Replay exactly the same bytes to the same node.
-    const replayed = dialTcp(b.port, '127.0.0.1', () => replayed.write(Buffer.concat(said)));
+    const replayed = dialTcp(b.port, '127.0.0.1', () => replayed.write(Buffer.concat(captured)));
     const answers: Buffer[] = [];
     replayed.on('data', (bytes) => answers.push(bytes));
     await until(() => Buffer.concat(answers).includes('secret: peer has a different secret'));
@@ -423,9 +423,9 @@ describe('hellos', () => {
     };
     let answered = 0;
     const guesses = Array.from({ length: 32 }, async () => {
-      const said = await guess();
+      const captured = await guess();
       answered++;
-      return said;
+      return captured;
     });
     const b = await startPeer(nodeB, { secret: 's' });
     await until(() => answered > 0);

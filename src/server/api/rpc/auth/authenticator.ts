@@ -207,7 +207,7 @@ export class Authenticator {
     }
     const { followers } = group;
     followers.add(listener);
-    this.#timer ??= this.#clock.after(limits.accessLookMs, this.#poll);
+    this.#timer ??= this.#clock.after(limits.accessCheckMs, this.#poll);
     return () => {
       followers.delete(listener);
       if (followers.size === 0) this.#listenerGroups.delete(permissions);
@@ -223,7 +223,7 @@ export class Authenticator {
   }
 
   readonly #poll = (): void => {
-    this.#timer = this.#clock.after(limits.accessLookMs, this.#poll);
+    this.#timer = this.#clock.after(limits.accessCheckMs, this.#poll);
     for (const [rights, group] of [...this.#listenerGroups]) {
       const [error, scope] = [rights.refusal(), rights.scope()];
       const isRefused = error !== null;

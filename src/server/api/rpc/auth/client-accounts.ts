@@ -70,7 +70,7 @@ export class ClientAccounts {
     const nowMs = clock.now();
     const ageMs = node.ageMs();
     if (ageMs !== null) this.#leaderContactMs = Math.max(this.#leaderContactMs, nowMs - ageMs);
-    return nowMs - this.#leaderContactMs > limits.accessQuietMs;
+    return nowMs - this.#leaderContactMs > limits.accessLeaderlessMs;
   }
 
   /**
@@ -101,8 +101,8 @@ export class ClientAccounts {
     const key = `${name} ${hash.sha256}`;
     const known = this.#permissionsCache.get(key);
     if (known !== undefined) return known;
-    for (const [old, { isRevoked: isOver }] of this.#permissionsCache)
-      if (isOver) this.#permissionsCache.delete(old);
+    for (const [old, { isRevoked }] of this.#permissionsCache)
+      if (isRevoked) this.#permissionsCache.delete(old);
     const permissions = new AccountPermissions(name, hash, this.#deps, this);
     this.#permissionsCache.set(key, permissions);
     return permissions;
@@ -168,7 +168,7 @@ class AccountPermissions implements ClientPermissions {
     const { clock, node, wallMs } = this.#deps;
     const nowMs = clock.now();
     if (wallMs === undefined || nowMs < this.#nextRecordMs) return;
-    this.#nextRecordMs = nowMs + limits.accessOldSeenMs;
+    this.#nextRecordMs = nowMs + limits.oldSecretLastSeenUpdateMs;
     const note = () =>
       recordLastSeen(node, { name: this.name, address, isOld: this.#isOld }, wallMs());
     this.#deps.errors.guard('file', joinPath(seenDirectory, this.name), note, () => {});
@@ -213,5 +213,5 @@ const getAccountPath = (name: string): Path => joinPath(accessDirectory, name);
 const staleAccountsError = (): ClusterError =>
   new ClusterError(
     'ERR_NO_LEADER',
-    `This node has had no contact with a leader for ${limits.accessQuietMs} ms, so it cannot verify that the secret is still valid`,
+    `This node has had no contact with a leader for ${limits.accessLeaderlessMs} ms, so it cannot verify that the secret is still valid`,
   );

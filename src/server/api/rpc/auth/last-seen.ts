@@ -49,6 +49,6 @@ function isRecentlyRecorded({ at, old }: LastSeen, isOld: boolean, wallMs: numbe
     Math.abs(wallMs - parseTimestamp(recordedAt)) < ms;
   // During a rotation, operators watch for the last use of the old secret and the first use of the
   // new one.
-  if (isOld) return old !== null && isWithin(limits.accessOldSeenMs, old.at);
-  return isWithin(limits.accessSeenMs, at) && at !== old?.at;
+  if (isOld) return old !== null && isWithin(limits.oldSecretLastSeenUpdateMs, old.at);
+  return isWithin(limits.lastSeenUpdateMs, at) && at !== old?.at;
 }

@@ -108,7 +108,7 @@ async function finishUpgrade(node: NodeHandle): Promise<void> {
   const status = node.status();
   if (status.replica !== null) checkIsLeader(status, 'finish the upgrade');
   if (node.view().behaviourVersion >= newestVersion) return;
-  const behind = node.behindRelease();
+  const behind = node.membersOnOlderRelease();
   if (behind.length > 0) {
     const { addresses } = node.status().raft.membership;
     const reasons = behind.map(

@@ -54,7 +54,8 @@ export function getNodeHealth(
       trouble: backup.trouble?.slice(0, textLengthMax) ?? null,
       proofTrouble: backup.proofTrouble?.slice(0, textLengthMax) ?? null,
     },
-    upgradeWaits: node.view().behaviourVersion < newestVersion && node.behindRelease().length === 0,
+    upgradeWaits:
+      node.view().behaviourVersion < newestVersion && node.membersOnOlderRelease().length === 0,
     replica: status.replica && { source: status.replica.source, ageMs: roundMs(node.ageMs()) },
     replicas: [...replicas.values()].slice(0, limits.replicasShownMax),
     oldSecrets: null,

@@ -33,8 +33,8 @@ export class PartialFrameBudget {
 
   constructor({ clock, bytesMax, lengthMs }: PartialFrameBudgetDeps) {
     this.clock = clock;
-    this.bytesMax = bytesMax ?? limits.unfinishedBytesMax;
-    this.lengthMs = lengthMs ?? limits.unfinishedMs;
+    this.bytesMax = bytesMax ?? limits.partialMessageBytesMax;
+    this.lengthMs = lengthMs ?? limits.partialMessageTimeoutMs;
   }
 }
 

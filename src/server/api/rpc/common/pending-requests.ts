@@ -77,19 +77,21 @@ function submit(
   pending: Required<ErrorBoundary> & ProposalWaiter,
   inSession?: InSession,
 ): void {
-  const { author, operatorNode: operated } = client;
+  const { author, operatorNode } = client;
   const malformed = command.kind === 'takeKeys' ? checkKeySpace(command, client.node.view()) : null;
   if (malformed !== null) return pending.failed(malformed);
-  if (operated === null || !changesControl(command)) {
+  if (operatorNode === null || !changesControl(command)) {
     const waiter = changesAny(command, client.audited)
       ? withAudit(client.logger, author, command, pending, client.audited)
       : pending;
     return client.node.propose(command, waiter, inSession, author);
   }
-  const missing = changesAccounts(command) ? getMissingAccountPrerequisite(operated, author) : null;
+  const missing = changesAccounts(command)
+    ? getMissingAccountPrerequisite(operatorNode, author)
+    : null;
   if (missing !== null) return pending.failed(permissionDenied(missing));
   const waiter = withAudit(client.logger, author, command, pending, client.audited);
-  operated.propose(command, waiter, inSession, author);
+  operatorNode.propose(command, waiter, inSession, author);
 }
 
 /**

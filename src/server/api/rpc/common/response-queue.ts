@@ -6,7 +6,7 @@ export class UnsentBudget {
   readonly bytesMax: number;
   bytes = 0;
 
-  constructor(bytesMax: number = limits.unsentTogetherBytesMax) {
+  constructor(bytesMax: number = limits.unsentTotalBytesMax) {
     this.bytesMax = bytesMax;
   }
 }

@@ -24,7 +24,7 @@ export class ProgressNotifier {
 
   /** Starts the timer unless it is running. Call this after adding a watch. */
   start(): void {
-    this.#timer ??= this.#clock.after(limits.progressMarkMs, () => this.#tick());
+    this.#timer ??= this.#clock.after(limits.watchProgressCheckMs, () => this.#tick());
   }
 
   stop(): void {
@@ -35,9 +35,9 @@ export class ProgressNotifier {
   #tick(): void {
     this.#timer = null;
     if (this.#watches.size === 0) return;
-    const { progressMarkLooks, progressMarkRevisions } = limits;
+    const { watchProgressChecks, watchProgressRevisions } = limits;
     this.#ticks += 1;
-    const revisionsMin = this.#ticks % progressMarkLooks === 0 ? 1 : progressMarkRevisions;
+    const revisionsMin = this.#ticks % watchProgressChecks === 0 ? 1 : watchProgressRevisions;
     let latest: Revision | null = null;
     for (const watch of this.#watches.values()) {
       try {

@@ -75,7 +75,7 @@ export class SnapshotStream implements Abandonable {
     for (let position = 0; position < size; ) {
       await this.#waitForReader();
       if (this.#isDone) return;
-      const bytes = await read(position, limits.snapshotPieceBytesMax);
+      const bytes = await read(position, limits.snapshotChunkBytesMax);
       if (this.#isDone) return;
       this.#credits -= 1;
       const encodedMeta = position === 0 ? encodeSnapshotMeta(meta) : null;
@@ -89,22 +89,22 @@ export class SnapshotStream implements Abandonable {
   /**
    * Resolves when a chunk can be sent or the stream has ended.
    *
-   * @throws ERR_TIMEOUT after `limits.feedQuietMs`.
+   * @throws ERR_TIMEOUT after `limits.feedIdleTimeoutMs`.
    */
   #waitForReader(): Promise<void> {
     return new Promise((resolve, reject) => {
-      const { clock, hasCapacity: room } = this.#deps;
-      const { feedQuietMs } = limits;
-      const timer = clock.after(feedQuietMs, () => {
+      const { clock, hasCapacity } = this.#deps;
+      const { feedIdleTimeoutMs } = limits;
+      const timer = clock.after(feedIdleTimeoutMs, () => {
         reject(
           new ClusterError(
             'ERR_TIMEOUT',
-            `The reader accepted no snapshot chunk for ${feedQuietMs} ms`,
+            `The reader accepted no snapshot chunk for ${feedIdleTimeoutMs} ms`,
           ),
         );
       });
       this.#recheck = () => {
-        if (!this.#isDone && (this.#credits === 0 || !room())) return;
+        if (!this.#isDone && (this.#credits === 0 || !hasCapacity())) return;
         this.#recheck = null;
         timer.cancel();
         resolve();

@@ -35,8 +35,8 @@ export type ServedNodeOptions = Partial<
     | 'peers'
     | 'places'
     | 'unsentBytesMax'
-    | 'unfinishedBytesMax'
-    | 'unfinishedMs'
+    | 'partialMessageBytesMax'
+    | 'partialMessageTimeoutMs'
     | 'meters'
   >
 > &
@@ -78,10 +78,12 @@ export class ServedNode {
       ...(options.browsers && { browsers: options.browsers }),
       ...(options.limiter && { limiter: options.limiter }),
       ...(options.unsentBytesMax !== undefined && { unsentBytesMax: options.unsentBytesMax }),
-      ...(options.unfinishedBytesMax !== undefined && {
-        unfinishedBytesMax: options.unfinishedBytesMax,
+      ...(options.partialMessageBytesMax !== undefined && {
+        partialMessageBytesMax: options.partialMessageBytesMax,
       }),
-      ...(options.unfinishedMs !== undefined && { unfinishedMs: options.unfinishedMs }),
+      ...(options.partialMessageTimeoutMs !== undefined && {
+        partialMessageTimeoutMs: options.partialMessageTimeoutMs,
+      }),
     });
   }
 

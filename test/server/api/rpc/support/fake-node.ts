@@ -133,7 +133,7 @@ export class FakeNode implements NodeHandle {
   /** The members that run an older release or are unreachable. */
   behind: { id: NodeId; isThere: boolean }[] = [];
 
-  behindRelease() {
+  membersOnOlderRelease() {
     return this.behind;
   }
 
