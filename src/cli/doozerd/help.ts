@@ -103,7 +103,7 @@ const flags: readonly (readonly [name: string, value: string | null, text: strin
   [
     'hist',
     'time',
-    `how much history to retain: a duration such as 12h or 7d, or a number of revisions (default ${limits.historyRevisions} revisions, and changes for a day)`,
+    `how much history to retain: a duration such as 12h or 7d, or a number of revisions (by default ${limits.historyRevisions} revisions stay readable, and change events are kept for a day)`,
   ],
   [
     'data',

@@ -76,8 +76,8 @@ export class BootHistory {
   }
 
   /**
-   * Increments the heartbeat count of this node's current start, if a heartbeat is due and the node
-   * is active. Calls `onDurable` once the count is saved.
+   * Increments the heartbeat count in the record of the running process, if a heartbeat is due and
+   * the node is active. Calls `onDurable` once the count is saved.
    */
   tick(nowMs: number, isActive: boolean, onDurable: () => void): void {
     if (nowMs < this.#nextHeartbeatMs) return;

@@ -36,7 +36,10 @@ type HeldReply = {
   readonly deadlineMs: number;
   readonly release: () => void;
   readonly failed: ProposalWaiter['failed'];
-  /** False for a postponed request, which has consumed no keys. */
+  /**
+   * True if the request was applied and only its reply is delayed. False if the request itself is
+   * delayed, and has not drawn any unique keys yet.
+   */
   readonly isApplied: boolean;
 };
 
@@ -252,8 +255,8 @@ export class KeyGuard {
   }
 
   #expediteIfNeeded(): void {
-    // Until the backup's progress is first reported after startup, no key space appears to be
-    // backed up.
+    // After startup, every key space looks at risk until the first backup report arrives. Do not
+    // request an early upload for that reason alone.
     const isInformed = this.#storedIndex > 0 || this.#hasHeld;
     if (this.#waitingSinceMs !== null || this.#low.size === 0 || !isInformed) return;
     this.#waitingSinceMs = this.#deps.clock.now();

@@ -652,7 +652,10 @@ describe('a suspect node, which may have lost entries', () => {
     expect(core.view).toMatchObject({ role: 'follower', leader: '2', term: 2 });
   });
 
-  /** Creates a suspect voter that has started a campaign and received these pre-vote replies. */
+  /**
+   * Creates a voter that may have lost acknowledged log entries, has started a campaign, and has
+   * received these pre-vote replies.
+   */
   function candidate(answers: Readonly<Record<number, VoteAnswer>>, voters = [1, 2, 3]): Core {
     const core = new Core({ voters, terms: [1, 2], more: { suspect } });
     for (let i = 0; i < 300 && core.view.role === 'follower'; i++) core.tick(1);

@@ -66,7 +66,8 @@ test('a heartbeat from a new leader does not refresh the state until the node ha
     ({ kind: 'appendRequest', term: term(of), commit }) as never;
   age.heard(a, append(2, 5), 100, 100);
   expect(age.followerAgeMs(term(2), at(5, 2), 200)).toBe(100);
-  // The node waits for its disk and is still in term 2, whose leader may have committed index 6.
+  // A heartbeat for term 3 arrives while the node is still in term 2. The old leader may have
+  // committed further entries, so the age of the state is unknown.
   age.heard(b, { kind: 'heartbeat', term: term(3), newest: 5 } as never, 300, 300);
   expect(age.followerAgeMs(term(2), at(5, 2), 310)).toBe(null);
   expect(age.followerAgeMs(term(3), at(7, 3), 310)).toBe(null);

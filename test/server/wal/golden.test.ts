@@ -61,7 +61,7 @@ describe('version 1 on disk', () => {
     `);
   });
 
-  test('the identity from behaviour version 3 on, which the previous release rejects', async () => {
+  test('behaviour version 3 writes an identity file in a format that 0.1.0 rejects', async () => {
     const { disk, wal } = await writeSampleLog();
     await wal.updateIdentity({ behaviourVersion: 3 });
     expect(toHexLines(disk.peek('node'))).toMatchInlineSnapshot(`

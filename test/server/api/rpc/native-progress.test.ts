@@ -145,7 +145,7 @@ describe('the previous value', () => {
     ]);
   });
 
-  test('is not included in the event of a wait', () => {
+  test('is omitted from the event that a wait request returns', () => {
     const conversation = new NativeConversation();
     conversation.node.set('/a', '1');
     conversation.node.set('/a', '2');

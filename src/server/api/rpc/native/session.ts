@@ -411,6 +411,7 @@ export class NativeSession implements Responder<NativeRequest> {
 
   // Responses
 
+  /** Acknowledges a write to the client, once it is committed and applied on this node. */
   onWrite(request: NativeRequest, reply: Reply): void {
     assert('session' in request, 'only write requests may be proposed');
     this.#respond(toWriteReply(request, reply));
