@@ -8,7 +8,7 @@ import {
 } from '../base/index.ts';
 import { compileGlob } from '../core/paths/index.ts';
 import type { TreeState } from '../core/tree/index.ts';
-import type { Logger } from '../io/interfaces/index.ts';
+import type { Logger, LogStore, PeerLinks } from '../io/interfaces/index.ts';
 import { type Copier, type CopyReport, knowsSuccessor } from '../server/backup/index.ts';
 import {
   type Environment,
@@ -28,8 +28,6 @@ import type { Endpoint } from './net/connection.ts';
 import { SimLinks } from './net/links.ts';
 import { SimListener } from './net/listener.ts';
 import type { SimNet } from './net/net.ts';
-import { observedLinks } from './observed-links.ts';
-import { observedLog } from './observed-log.ts';
 import { type ClockPace, SimProcess } from './process.ts';
 import type { SimStore } from './store.ts';
 import { type InstanceId, Violation, type Witness } from './witness.ts';
@@ -440,3 +438,51 @@ export class Machine {
     return logger;
   }
 }
+
+/**
+ * Wraps a node's peer links so that the checkers observe every frame that the node sends or
+ * receives.
+ */
+function observedLinks(
+  links: PeerLinks,
+  name: InstanceId,
+  witness: Witness,
+  process: SimProcess,
+): PeerLinks {
+  return {
+    start: (events) =>
+      links.start({
+        ...events,
+        frame: (from, boot, frame) => {
+          witness.onReceive(name, from, process.cameMs);
+          events.frame(from, boot, frame);
+        },
+        reported: (peer, ...what) => {
+          witness.met(name, peer);
+          return events.reported(peer, ...what);
+        },
+      }),
+    setPeers: (addresses) => links.setPeers(addresses),
+    versionOf: (peer) => links.versionOf(peer),
+    unsentBytes: (to) => links.unsentBytes(to),
+    stop: () => links.stop(),
+    send: (to, frame) => {
+      // Without a link the frame is dropped.
+      if (links.versionOf(to) !== null) witness.sent(name, to, frame);
+      links.send(to, frame);
+    },
+  };
+}
+
+/** Wraps a node's log store so that the checkers observe every write to it. */
+const observedLog = (log: LogStore, name: InstanceId, witness: Witness): LogStore => ({
+  save: async (batch) => {
+    witness.saving(name, batch);
+    await log.save(batch);
+    witness.saved(name);
+  },
+  compact: (through) => log.compact(through),
+  stop: () => log.stop(),
+  ...(log.upkeep && { upkeep: log.upkeep }),
+  ...(log.read && { read: log.read.bind(log) }),
+});

@@ -4,7 +4,6 @@ import { baseName, heldKeysFile, isInKeys, keysDirectory, type Path } from '../p
 import type { Draft } from './draft.ts';
 import { badMutation, type Refusal } from './guards.ts';
 import { emptyTree, type TreeState } from './state.ts';
-import { stringifyDeep } from './stringify-deep.ts';
 import { authorsVersion, type File } from './types.ts';
 
 /** The JSON contents of `/ctl/keys/SPACE`. */
@@ -177,4 +176,25 @@ function inEpoch(epoch: number, space: KeySpace): KeySpace {
     return { ...space, next: Math.min(space.next + space.skip, Number.MAX_SAFE_INTEGER) };
   }
   return { ...space, epoch: Math.max(epoch, space.epoch + 1), next: 1 };
+}
+
+/** `JSON.stringify` without recursion, for values that came from `JSON.parse` at any depth. */
+function stringifyDeep(root: unknown): string {
+  let text = '';
+  // A string on the stack is finished output. Items are processed from the end.
+  const stack: (string | { readonly value: unknown })[] = [{ value: root }];
+  for (let item = stack.pop(); item !== undefined; item = stack.pop()) {
+    if (typeof item === 'string') text += item;
+    else if (typeof item.value !== 'object' || item.value === null)
+      text += JSON.stringify(item.value);
+    else {
+      const isList = Array.isArray(item.value);
+      text += isList ? '[' : '{';
+      stack.push(isList ? ']' : '}');
+      for (const [i, [key, value]] of [...Object.entries(item.value).entries()].reverse()) {
+        stack.push({ value }, `${i > 0 ? ',' : ''}${isList ? '' : `${JSON.stringify(key)}:`}`);
+      }
+    }
+  }
+  return text;
 }

@@ -1,4 +1,6 @@
+import { lookup } from 'node:dns';
 import type { ClientRequestArgs } from 'node:http';
+import type { LookupFunction } from 'node:net';
 import {
   type ConnectionOptions,
   checkServerIdentity,
@@ -8,7 +10,6 @@ import {
 import { limits } from '../../base/index.ts';
 import type { TlsTexts } from '../interfaces/index.ts';
 import { publicAuthorities } from './authorities.ts';
-import { lookupRoundRobin } from './lookup.ts';
 import type { TlsMaterial } from './material.ts';
 
 /** The minimum TLS version for both servers and clients. */
@@ -77,3 +78,22 @@ export function connectionOptions(texts: TlsTexts | null): ConnectionOptions & C
     rejectUnauthorized: true,
   };
 }
+
+/** The number of lookups of each name. The map is cleared when it reaches `namesMax`. */
+const lookupCounts = new Map<string, number>();
+const namesMax = 1024;
+
+/**
+ * Resolves a name and rotates its addresses on each call. Otherwise every retry would reach the
+ * same server, even one that accepts connections but never responds.
+ */
+const lookupRoundRobin: LookupFunction = (name, options, done) => {
+  lookup(name, { ...options, all: true }, (error, addresses) => {
+    if (error !== null) return done(error, []);
+    const count = lookupCounts.get(name) ?? 0;
+    if (lookupCounts.size >= namesMax) lookupCounts.clear();
+    lookupCounts.set(name, count + 1);
+    const first = count % addresses.length;
+    done(null, [...addresses.slice(first), ...addresses.slice(0, first)]);
+  });
+};

@@ -1,10 +1,24 @@
 // The marker object that `doozer backup init` writes to identify a backup store. Without it, nodes
 // neither upload nor bootstrap a cluster, because an unmounted directory or a mistyped name also
 // looks like an empty store. Data can be read without the marker, since it may have expired.
-import { ClusterError, decodeUtf8, lineForShell, parseRecord, utf8 } from '../../base/index.ts';
-import { type BackupStore, clustersWithData } from './catalogue.ts';
-import { markerName } from './names.ts';
-import { detectEncryption } from './stored-key.ts';
+import {
+  ClusterError,
+  type ClusterId,
+  decodeUtf8,
+  lineForShell,
+  parseRecord,
+  utf8,
+} from '../../base/index.ts';
+import { unlessArchived } from './archived.ts';
+import {
+  type BackupStore,
+  clustersWithData,
+  listDataLineages,
+  listFullCopies,
+  listIncrements,
+} from './catalogue.ts';
+import { endName, markerName } from './names.ts';
+import { isCorrupt, isEncrypted, isUnencrypted, unseal } from './seal.ts';
 
 export type StoreMarker = {
   /** The format version of all objects in the store. */
@@ -118,3 +132,53 @@ function parseMarker(bytes: Uint8Array): StoreMarker | null {
 
 const unusableStoreError = (reason: string): ClusterError =>
   new ClusterError('ERR_STORE_REFUSED', `Cannot use the store: ${reason}`);
+
+/**
+ * The number of objects to sample of each kind. It is more than one, so that a damaged object does
+ * not make the correct key look wrong.
+ */
+const samplesPerKind = 2;
+
+/**
+ * `locked` means encrypted with a key other than the given one, if any. `unknown` means that no
+ * sample is readable.
+ */
+type Encryption = 'opens' | 'locked' | 'unencrypted' | 'unknown';
+
+/** Samples the latest objects of each cluster. */
+async function detectEncryption(
+  backupStore: BackupStore,
+  clusters: readonly ClusterId[],
+): Promise<Encryption> {
+  const { store } = backupStore;
+  let found: Encryption = 'unknown';
+  for (const cluster of clusters) {
+    const lineage = (await listDataLineages(store, cluster)).at(-1);
+    if (lineage === undefined) continue;
+    const ends = (await listFullCopies(store, lineage)).map(({ full }) => endName(full));
+    const logs = (await listIncrements(store, lineage)).map(({ name }) => name);
+    for (const name of [...ends.slice(-samplesPerKind), ...logs.slice(-samplesPerKind)]) {
+      const sample = await detectObjectEncryption(backupStore, name);
+      if (sample === 'opens') return sample;
+      if (sample !== 'unknown' && found !== 'locked') found = sample;
+    }
+  }
+  return found;
+}
+
+async function detectObjectEncryption(
+  { store, key }: BackupStore,
+  name: string,
+): Promise<Encryption> {
+  const bytes = await unlessArchived(store.read(name));
+  if (bytes === null || bytes === 'archived') return 'unknown';
+  if (isUnencrypted(bytes)) return 'unencrypted';
+  if (!isEncrypted(bytes)) return 'unknown';
+  try {
+    unseal(name, bytes, key);
+    return 'opens';
+  } catch (error) {
+    if (isCorrupt(error)) return 'locked';
+    throw error;
+  }
+}

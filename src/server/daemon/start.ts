@@ -1,7 +1,14 @@
-import { diagnoseSecret } from '../../base/index.ts';
+import {
+  diagnoseSecret,
+  formatByteSize,
+  type MemoryBudget,
+  memoryBudget,
+} from '../../base/index.ts';
+import type { Logger } from '../../io/interfaces/index.ts';
 import {
   hostOf,
   LogOutput,
+  memoryLimits,
   openFilesMax,
   type ProcessLogger,
   pinoLogger,
@@ -32,7 +39,6 @@ import { CopierProcess, type CopierReportMessage } from './copier-process.ts';
 import { explainSuspiciousName, rejectParentDirectory } from './data-directory.ts';
 import { createSystemEnvironment, type SystemEnvironment } from './environment.ts';
 import { ProcessHost } from './host.ts';
-import { type BudgetedOptions, withMemoryBudget } from './memory.ts';
 import type { Daemon, DaemonOptions, DaemonTls } from './options.ts';
 
 /**
@@ -370,4 +376,28 @@ class RunningDaemon implements Daemon {
     this.#logger.info({ web: webListener.address(), default: !webExplicit }, 'web view');
     return webListener;
   }
+}
+
+type BudgetedOptions = DaemonOptions & { readonly memory: MemoryBudget };
+
+/** Adds the memory budget to `options`, and sizes the in-memory log from it. */
+function withMemoryBudget(options: DaemonOptions, logger: Logger): BudgetedOptions {
+  const { quotaBytes, memoryLimits: available = memoryLimits() } = options;
+  const isDiskless = options.dataDirectory === null;
+  const memory = memoryBudget(available, { quotaBytes, isDiskless });
+  const { quotaBytes: safeBytes } = memoryBudget(available, { isDiskless });
+  if (memory.quotaBytes > safeBytes) {
+    const sizes = {
+      quota: formatByteSize(memory.quotaBytes),
+      default: formatByteSize(safeBytes),
+      heap: formatByteSize(available.heapBytes),
+      memory: formatByteSize(available.processBytes),
+    };
+    logger.info(
+      sizes,
+      'the quota is above the default: this node may run out of memory before it is reached',
+    );
+  }
+  const { snapshotEveryBytes, logKeptBytes } = memory;
+  return { snapshotEveryBytes, logKeptBytes, ...options, memory };
 }

@@ -10,7 +10,7 @@ import {
   soleMembership,
 } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
-import type { Recovered } from '../../io/interfaces/index.ts';
+import type { Clock, Logger, Recovered } from '../../io/interfaces/index.ts';
 import {
   checkNoData,
   checkStore,
@@ -31,7 +31,6 @@ import {
 } from './discovery.ts';
 import { nextEpoch, saveState } from './epoch.ts';
 import type { NodeStore } from './node-store.ts';
-import { withProgressLog } from './restore-progress.ts';
 import type { InstanceDeps, RestorableCluster } from './types.ts';
 
 const idBytes = 10;
@@ -203,4 +202,30 @@ export async function restoreCluster(
   const { revision, files } = restored.state;
   logger.info({ revision, files: files.size }, 'cluster restored from its backup');
   return { ...store.recovered, ...saved, entries: [] };
+}
+
+const logEveryMs = 5000;
+
+/** Runs one phase of an automatic restore, and logs its latest step at intervals, also while a transfer stalls. */
+async function withProgressLog<T>(
+  clock: Clock,
+  logger: Logger,
+  firstStep: string,
+  run: (progress: (step: string) => void) => Promise<T>,
+): Promise<T> {
+  const startMs = clock.now();
+  let step = firstStep;
+  const log = () => {
+    const seconds = Math.round((clock.now() - startMs) / 1000);
+    logger.info({ step, seconds }, 'restoring the cluster from its backup');
+    timer = clock.after(logEveryMs, log);
+  };
+  let timer = clock.after(logEveryMs, log);
+  try {
+    return await run((next) => {
+      step = next;
+    });
+  } finally {
+    timer.cancel();
+  }
 }

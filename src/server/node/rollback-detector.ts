@@ -4,6 +4,7 @@
 // part in Raft until enough peers have confirmed that they know of no later start.
 import {
   type BootNumber,
+  ClusterError,
   isMember,
   isVoter,
   limits,
@@ -14,12 +15,16 @@ import {
 } from '../../base/index.ts';
 import { comparePositions, hasQuorum, type Position } from '../../core/raft/index.ts';
 import type { StartsStore } from '../../io/interfaces/index.ts';
-import { encodeStartsReport, type NodeStart, type StartsReport } from '../../protocol/index.ts';
+import {
+  decodeStartsReport,
+  encodeStartsReport,
+  type NodeStart,
+  type StartsReport,
+} from '../../protocol/index.ts';
 import { BootHistory } from './boot-history.ts';
 import type { CommonDeps } from './common.ts';
 import { DuplicateIdDetector } from './duplicate-id-detector.ts';
 import type { OlderCopyPlan } from './older-copy-plan.ts';
-import { lacksStart, mergeStarts, parseStartsReport, ranLast } from './start-lists.ts';
 import { StartupConfirmation } from './startup-confirmation.ts';
 
 /**
@@ -392,3 +397,49 @@ export const startsInMemory = (boot: BootNumber, nonce: string): StartsStore => 
   found: { own: [{ boot, nonce, beats: 0 }], peers: new Map() },
   save: async () => {},
 });
+
+/**
+ * Returns true if the boot history `own` does not include the start `known`, which means that the
+ * data directory is an outdated copy.
+ */
+function lacksStart(own: readonly NodeStart[], known: NodeStart): boolean {
+  const [oldest] = own;
+  if (oldest === undefined || known.boot < oldest.boot) return false;
+  const { boot, nonce, beats } = known;
+  return !own.some((start) => start.boot === boot && start.nonce === nonce && start.beats >= beats);
+}
+
+/** Returns true if `own` contains an earlier start that `theirs` lacks. */
+const ranSinceCopy = (own: readonly NodeStart[], theirs: readonly NodeStart[]): boolean =>
+  own.slice(0, -1).some((start) => lacksStart(theirs, start));
+
+/**
+ * Decides between two copies of a data directory. Returns true if the one with the boot history
+ * `own` should keep the node id: it has run since the copy was made, or it wins the tie-break by
+ * nonce.
+ */
+function ranLast(own: readonly NodeStart[], theirs: readonly NodeStart[]): boolean {
+  const hasRunSinceCopy = ranSinceCopy(own, theirs);
+  if (hasRunSinceCopy !== ranSinceCopy(theirs, own)) return hasRunSinceCopy;
+  return (theirs.at(-1)?.nonce ?? '') < (own.at(-1)?.nonce ?? '');
+}
+
+/** Merges two lists of node starts, sorted by boot number. */
+function mergeStarts(own: readonly NodeStart[], known: readonly NodeStart[]): NodeStart[] {
+  const all = new Map<string, NodeStart>();
+  for (const start of [...own, ...known]) {
+    const before = all.get(start.nonce);
+    if (before === undefined || before.beats < start.beats) all.set(start.nonce, start);
+  }
+  return [...all.values()].sort((a, b) => a.boot - b.boot);
+}
+
+/** Decodes a start report. Returns the error message if it is malformed. */
+function parseStartsReport(bytes: Uint8Array): StartsReport | string {
+  try {
+    return decodeStartsReport(bytes);
+  } catch (error) {
+    if (error instanceof ClusterError) return error.message;
+    throw error;
+  }
+}

@@ -24,7 +24,7 @@ import type {
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
 import { corruptError } from './corrupt.ts';
-import { examine, readLatestMembership } from './examine.ts';
+import { type ExaminedDataDir, examine, readLatestMembership } from './examine.ts';
 import { openExisting, writeAtomically } from './files.ts';
 import { clearForRestore, rejectForeignFiles } from './foreign.ts';
 import { createHardState, type HardStateFile, openHardState } from './hard-state.ts';
@@ -40,7 +40,6 @@ import {
   writeRejoinNote,
 } from './rejoin.ts';
 import { repair } from './repair.ts';
-import { logRecoveryFindings } from './report.ts';
 import { finishTailRewrite, rewriteTail } from './rewrite-tail.ts';
 import { SegmentPreallocator } from './segment-preallocator.ts';
 import { activateSegment, writeNextMarker } from './segments.ts';
@@ -402,4 +401,28 @@ export class Wal {
     for (const name of [names.hardState, names.log, names.snapshots]) await disk.remove(name);
     await disk.syncDirectory('');
   }
+}
+
+function logRecoveryFindings(logger: Logger, { image, suspect }: ExaminedDataDir): void {
+  const { dirtyTo, last, mark, covered, damage } = image;
+  for (const { resumedAt, ...location } of covered) {
+    const fields = { ...location, ...(resumedAt !== null && { goodFrom: resumedAt }) };
+    logger.error(fields, 'log is damaged in a range covered by a snapshot: nothing is lost');
+  }
+  const isLost = image.suspect !== null && suspect !== null;
+  if (isLost && damage !== null) {
+    const fields = { ...damage, copies: names.damaged };
+    logger.error(fields, 'log is damaged: durable entries cannot be read');
+  } else if (damage !== null) {
+    logger.error(
+      { ...damage, copies: names.damaged },
+      'log is damaged, but its end is known from other records',
+    );
+  } else if (dirtyTo > mark.offset) {
+    const fields = { file: last.path, offset: mark.offset, bytes: dirtyTo - mark.offset };
+    logger.info(fields, 'torn end of the log was truncated');
+  }
+  if (suspect === null) return;
+  const fields = { suspectIndex: suspect.index, suspectTerm: suspect.term };
+  logger.error(fields, 'node is suspect until its log catches up to the lost entries');
 }

@@ -17,7 +17,6 @@ import { Violation } from '../witness.ts';
 import { writeUntilAcknowledged } from '../write-until-acknowledged.ts';
 import type { LossPlan } from './loss.ts';
 import { restoreManually } from './manual-restore.ts';
-import { pickSurvivor } from './pick-survivor.ts';
 
 /** Allows for a copier's backoff after many failures, and for another copier taking over. */
 const copiedWithinMs = 60_000;
@@ -474,4 +473,19 @@ export class TotalLoss {
       `${missing.length} acknowledged writes are missing, the oldest was ${oldest.toFixed(0)} ms old`,
     );
   }
+}
+
+/**
+ * Picks a surviving voter that is not a majority by itself. Returns an empty list if there is none.
+ */
+function pickSurvivor({ checkers, machines }: SimCluster, choice: number): readonly Machine[] {
+  const inForce = checkers.cluster.votersInForce();
+  const candidates = machines.filter(({ ids }) =>
+    inForce.every((voters) => {
+      const own = voters.filter((id) => ids.has(id)).length;
+      return own > 0 && own * 2 <= voters.length;
+    }),
+  );
+  const survivor = candidates[choice % candidates.length];
+  return survivor === undefined ? [] : [survivor];
 }

@@ -1,9 +1,15 @@
 import { assert, ClusterError, limits } from '../../../base/index.ts';
 import type { ProcessInfo } from '../processes.ts';
 import type { Answers } from './choices.ts';
-import { claimHolder, hasLaterClaim, readSaveCount, recordStarted } from './holders.ts';
+import {
+  claimHolder,
+  hasLaterClaim,
+  readBaseSave,
+  readSaveCount,
+  recordStarted,
+} from './holders.ts';
 import type { KeptData } from './kept-data.ts';
-import { loadSave } from './load.ts';
+import { loadSave, readSaveList, type SaveSource } from './load.ts';
 import {
   createMetadataDirectory,
   type DirectoryMark,
@@ -19,14 +25,27 @@ import {
   syncDisk,
   writeMark,
 } from './metadata.ts';
-import { holderName, saveName } from './names.ts';
+import {
+  holderName,
+  holdersPrefix,
+  packsPrefix,
+  parseHolder,
+  saveName,
+  savesPrefix,
+  startedPrefix,
+} from './names.ts';
 import { finalPermissions, permissionsWarning } from './permissions.ts';
-import { pruneSaves } from './prune.ts';
-import { readSaveRecord, type SaveRecord, writeSaveRecord } from './save-record.ts';
+import {
+  readSaveRecord,
+  referencedObjects,
+  referencedPacks,
+  type SaveRecord,
+  writeSaveRecord,
+} from './save-record.ts';
 import { type KeptLocation, type SaveRequest, save } from './saver.ts';
 import { type SelectedSave, selectSave } from './select-save.ts';
 import { assertIdentity, confirmStore, inspectStore } from './store-check.ts';
-import { Verifier } from './verify.ts';
+import { unlessCorrupt, Verifier } from './verify.ts';
 
 type Holder = Omit<DirectoryMark, 'state'>;
 type SaveOptions = { readonly answers?: Answers; readonly log?: (line: string) => void };
@@ -260,4 +279,39 @@ export class KeptDirectory implements KeptData {
     const aside = isReplacing ? `; its previous contents are in "${replacedDirectory(root)}"` : '';
     return `"${root}" was loaded from ${store.name}${aside}${warning}${permissionsWarning(root, list)}`;
   }
+}
+
+/**
+ * Removes objects that are unused now and were already unused at the previous call (`before`),
+ * since another machine may be loading an older save. Returns the objects that are unused now.
+ */
+async function pruneSaves(
+  source: SaveSource,
+  holder: number,
+  saved: SaveRecord,
+  before: ReadonlySet<string>,
+): Promise<ReadonlySet<string>> {
+  const { store } = source;
+  const needed = referencedObjects(saved);
+  // Another machine that has claimed a later holder number may still load the save that its claim
+  // refers to, so keep that save.
+  for await (const { name } of store.list(holdersPrefix, holderName(holder))) {
+    const from = await readBaseSave(store, name);
+    // That machine starts from its local data, and may be uploading objects that no save references
+    // yet, so delete nothing.
+    if (from === null) return new Set();
+    if (needed.has(from)) continue;
+    needed.add(from);
+    const list = await unlessCorrupt(readSaveList(source, from));
+    for (const pack of referencedPacks(list?.entries ?? [])) needed.add(packsPrefix + pack);
+  }
+  const unreferenced = new Set<string>();
+  for (const prefix of [savesPrefix, packsPrefix, holdersPrefix, startedPrefix]) {
+    const isNumbered = prefix === holdersPrefix || prefix === startedPrefix;
+    for await (const { name } of store.list(prefix)) {
+      if (isNumbered ? parseHolder(name) < holder : !needed.has(name)) unreferenced.add(name);
+    }
+  }
+  await store.remove([...unreferenced].filter((name) => before.has(name)));
+  return unreferenced;
 }

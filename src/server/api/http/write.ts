@@ -6,10 +6,17 @@ import {
   noSession,
   sameBytes,
 } from '../../../base/index.ts';
+import { parsePath } from '../../../core/paths/index.ts';
+import {
+  checkServiceName,
+  parseInstance,
+  parseServicePath,
+  parseWeight,
+  servicesDirectory,
+} from '../../../core/services/index.ts';
 import type { NativeOperation } from '../../../protocol/native/index.ts';
 import { readBody } from './body.ts';
 import type { Exchange } from './exchange.ts';
-import { checkInstance } from './instance.ts';
 import { Preconditions } from './preconditions.ts';
 import { Problem } from './problem.ts';
 import { preconditionFailed } from './read.ts';
@@ -208,4 +215,34 @@ async function writeIf(
 async function getRevision(session: HttpSession, path: string): Promise<number> {
   const request = { kind: 'stat', tag: session.nextTag(), path, rev: null, least: null } as const;
   return (await session.request(request)).revision;
+}
+
+/**
+ * Validates a leased file under /service as a service instance. Discovery would silently ignore an
+ * invalid instance, so it is rejected here with the reason.
+ *
+ * @throws Problem ERR_BAD_ARGUMENT
+ */
+function checkInstance(path: string, body: Uint8Array): void {
+  const file = parsePath(path);
+  if (file === null || !path.startsWith(`${servicesDirectory}/`)) return;
+  const reason = validateInstance(parseServicePath(file), body);
+  if (reason === null) return;
+  const detail = `"${path}" is not a valid service instance: ${reason}`;
+  throw new Problem('ERR_BAD_ARGUMENT', detail);
+}
+
+function validateInstance(
+  place: ReturnType<typeof parseServicePath>,
+  body: Uint8Array,
+): string | null {
+  if (place === null) return `the path must be ${servicesDirectory}/NAME/INSTANCE`;
+  for (const name of [place.service, place.id]) {
+    const reason = checkServiceName(name);
+    if (reason !== null) return `"${name}" is not a valid name: ${reason}`;
+  }
+  if (place.isWeight)
+    return parseWeight(body) === null ? 'the weight must be from 0 to 1000' : null;
+  const instance = parseInstance(body);
+  return typeof instance === 'string' ? instance : null;
 }

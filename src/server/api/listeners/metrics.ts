@@ -1,10 +1,16 @@
-import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import {
+  Counter,
+  collectDefaultMetrics,
+  Gauge,
+  type GaugeConfiguration,
+  type MetricObjectWithValues,
+  Registry,
+} from 'prom-client';
 import { type HistogramView, isVoter, listMembers } from '../../../base/index.ts';
 import type { BackupHealth } from '../../../protocol/native/index.ts';
 import type { NodeCounts, NodeStatus } from '../../node/index.ts';
 import { readSlots, type Server } from '../rpc/index.ts';
 import type { LimitScope } from './connection-limiter.ts';
-import { ScrapedHistogram } from './scraped-histogram.ts';
 
 /** Statistics of the client connections. The byte counts include closed connections. */
 export type ConnectionCounts = {
@@ -279,4 +285,40 @@ export const metricRows: readonly string[] = [
 function formatRow({ name, help, labels = [] }: Omit<Metric, 'read'>, kind: string): string {
   const shown = labels.map((label) => `\`${label}\``).join(', ');
   return `| \`${name}\` | ${kind} | ${shown} | ${help} |`.replaceAll(' |  | ', ' | | ');
+}
+
+type Value = {
+  readonly metricName: string;
+  readonly labels: { le?: string | number };
+  readonly value: number;
+};
+
+/**
+ * Exports a histogram that is recorded elsewhere. The library's own Histogram can export only what
+ * it records itself.
+ */
+class ScrapedHistogram extends Gauge {
+  readonly #config: GaugeConfiguration<string>;
+  readonly #view: () => HistogramView;
+
+  constructor(config: GaugeConfiguration<string>, view: () => HistogramView) {
+    super(config);
+    this.#config = config;
+    this.#view = view;
+  }
+
+  override async get(): Promise<MetricObjectWithValues<never>> {
+    const { name, help } = this.#config;
+    const { bounds, counts, sum, count } = this.#view();
+    let cumulative = 0;
+    const values: Value[] = bounds.map((le, i) => {
+      cumulative += counts[i] ?? 0;
+      return { metricName: `${name}_bucket`, labels: { le }, value: cumulative };
+    });
+    values.push({ metricName: `${name}_bucket`, labels: { le: '+Inf' }, value: count });
+    values.push({ metricName: `${name}_sum`, labels: {}, value: sum });
+    values.push({ metricName: `${name}_count`, labels: {}, value: count });
+    const metric = { name, help, type: 'histogram', values, aggregator: 'sum' };
+    return metric as unknown as MetricObjectWithValues<never>;
+  }
 }

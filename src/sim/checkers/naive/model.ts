@@ -1,14 +1,16 @@
 // A reference model of sessions and leases, written from the data model page. It predicts the reply
 // to each command.
 import {
+  decodeUtf8,
   type ErrorCode,
   fileLeaseWindow,
   type Revision,
   unreachable,
+  utf8,
 } from '../../../base/index.ts';
+import { path } from '../../../core/paths/index.ts';
 import type { Command, CommandEnvelope, Reply } from '../../../core/tree/index.ts';
 import { recordRejection, transact, write } from './commands.ts';
-import { takeKeys } from './keys.ts';
 import { NaiveTree } from './tree.ts';
 
 export type NaiveLease = {
@@ -201,4 +203,29 @@ const isForOneFile = ({ window, ackedBelow, answers }: NaiveLease): boolean =>
 function isInWindow(session: NaiveLease, seq: number, ackedBelow: number): boolean {
   const { window, ackedBelow: known } = session;
   return seq >= known && seq >= ackedBelow && seq < Math.max(known, ackedBelow) + window;
+}
+
+/**
+ * Takes keys from an existing key space, or from a new one with the default start value. It assumes
+ * that the cluster was never restored from backup.
+ */
+function takeKeys(
+  tree: NaiveTree,
+  { space, form, count, random }: Extract<Command, { kind: 'takeKeys' }>,
+): Reply {
+  const at = path(`/ctl/keys/${space}`);
+  const before = tree.fileAt(at);
+  const known = JSON.parse(before === null ? '{}' : decodeUtf8(before.body));
+  const { sets = 0, next = 1 } = known;
+  const keyForm = known.form ?? form ?? 'uuid';
+  const more = { uuid: '', number: ',"epoch":1', short: '' }[keyForm as 'uuid'];
+  const counted = keyForm === 'uuid' ? '' : `,"next":${next + count}`;
+  const end = keyForm === 'short' ? ',"start":1,"skip":10000' : '';
+  tree.set(at, utf8(`{"form":"${keyForm}","sets":${sets + 1}${more}${counted}${end}}`), 0);
+  const { revision } = tree;
+  const first = { uuid: revision, number: 1_000_000_000_000 + next, short: next }[
+    keyForm as 'uuid'
+  ];
+  const drawn = keyForm === 'uuid' ? random : 0;
+  return { kind: 'keys', revision, form: keyForm, first, random: drawn, count } as Reply;
 }

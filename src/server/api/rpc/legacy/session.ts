@@ -1,4 +1,11 @@
-import { ClusterError, type Effect, internalError, noBytes, utf8 } from '../../../../base/index.ts';
+import {
+  ClusterError,
+  type Effect,
+  type ErrorCode,
+  internalError,
+  noBytes,
+  utf8,
+} from '../../../../base/index.ts';
 import { parsePath } from '../../../../core/paths/index.ts';
 import type { CursorCache, Event, Reply, View } from '../../../../core/tree/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
@@ -7,13 +14,13 @@ import {
   type DoozerResponse,
   doozerVerbs,
 } from '../../../../protocol/legacy/index.ts';
-import type { Cancel } from '../../../node/index.ts';
+import type { Cancel, ViewWaiter } from '../../../node/index.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
 import { permissionDenied } from '../auth/scope.ts';
 import type { ClientConnection, Responder } from '../common/client-connection.ts';
 import { awaitEvent, isLatest, propose, readAt } from '../common/pending-requests.ts';
 import { ReadQueue } from '../common/read-queue.ts';
-import { ReplySequencer } from '../common/reply-sequencer.ts';
+import { ReplySequencer, type ReplySlot } from '../common/reply-sequencer.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
 import { checkBody, checkGlob, checkPath } from '../common/validation.ts';
 import { divergedError } from '../native/answers.ts';
@@ -29,7 +36,6 @@ import {
 } from './answers.ts';
 import { createLegacyError } from './errors.ts';
 import { getLegacyPage, scanLegacyRead } from './reads.ts';
-import { PendingRev } from './rev.ts';
 
 /** Receives a session's responses. Its callbacks must not re-enter the session. */
 export type LegacySink = {
@@ -356,4 +362,57 @@ function toWriteResponse(request: DoozerRequest, reply: Reply): DoozerResponse {
   return request.verb === doozerVerbs.SET
     ? revResponse(request.tag, reply.revision)
     : okResponse(request.tag);
+}
+
+/** The errors that indicate a lost quorum. REV still responds after these. */
+const noQuorumCodes: readonly ErrorCode[] = ['ERR_NO_LEADER', 'ERR_NOT_LEADER', 'ERR_TIMEOUT'];
+
+/**
+ * A REV request that is waiting for its read barrier. If the barrier fails for lack of a quorum, it
+ * responds with the local revision, because legacy clients start every read with REV and have no
+ * fallback.
+ */
+class PendingRev implements ViewWaiter {
+  readonly #client: ClientConnection;
+  readonly #sequencer: ReplySequencer<DoozerResponse>;
+  readonly #slot: ReplySlot<DoozerResponse>;
+  readonly #tag: number | null;
+
+  constructor(
+    client: ClientConnection,
+    ordered: ReplySequencer<DoozerResponse>,
+    request: DoozerRequest,
+  ) {
+    this.#client = client;
+    this.#sequencer = ordered;
+    this.#slot = ordered.reserve(null);
+    this.#tag = request.tag;
+  }
+
+  ready(view: View): void {
+    this.#fill(() => revResponse(this.#tag, view.revision));
+  }
+
+  failed(error: ClusterError): void {
+    const local = noQuorumCodes.includes(error.code) && !this.#client.closed;
+    this.#fill(() =>
+      local
+        ? revResponse(this.#tag, this.#client.node.view().revision)
+        : errorResponse(this.#tag, error),
+    );
+  }
+
+  threw(error: unknown): void {
+    this.#client.errors.report('doozer', error, 'REV');
+    if (this.#slot.answer !== null) return;
+    this.#sequencer.fill(this.#slot, errorResponse(this.#tag, internalError('none')));
+  }
+
+  #fill(response: () => DoozerResponse): void {
+    try {
+      this.#sequencer.fill(this.#slot, response());
+    } catch (error) {
+      this.threw(error);
+    }
+  }
 }
