@@ -75,8 +75,8 @@ export async function drill(
 }
 
 /** Writes a doozerd that takes frequent snapshots. It loads dist/src, because the bundle does not export the limits. */
-function writeLauncher(folder: string, everyBytes: number): string {
-  const release = join(folder, 'release');
+function writeLauncher(directoryPath: string, everyBytes: number): string {
+  const release = join(directoryPath, 'release');
   const urlOf = (name: string) =>
     JSON.stringify(new URL(`../../src/${name}/index.js`, import.meta.url));
   const lines = [

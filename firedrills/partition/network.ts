@@ -3,7 +3,7 @@ import { CannotRun } from '../support/cannot-run.ts';
 import { hasExited, requireRoot, run } from '../support/root.ts';
 
 const prefix = 'doozer-drill-';
-const namespaceFolder = '/run/netns';
+const namespaceDirectory = '/run/netns';
 /** No interface has this MAC address, so packets sent to it are silently dropped. */
 const blackholeMac = '02:00:00:00:ff:ff';
 const port = 8046;
@@ -120,7 +120,7 @@ export class Network {
 
 function namespaces(): string[] {
   try {
-    return readdirSync(namespaceFolder);
+    return readdirSync(namespaceDirectory);
   } catch {
     return [];
   }

@@ -64,9 +64,9 @@ async function loseVoter(campaign: Campaign, client: Client): Promise<void> {
   const nodeIndexes = campaign.nodeIndexes.filter((nodeIndex) =>
     value.voters.includes(campaign.cluster.address(nodeIndex)),
   );
-  const place = campaign.pick(nodeIndexes);
-  const address = campaign.cluster.address(place);
-  const node = campaign.node(place);
+  const index = campaign.pick(nodeIndexes);
+  const address = campaign.cluster.address(index);
+  const node = campaign.node(index);
   const resumes = campaign.random.below(2) === 0;
   if (resumes) node.signal('SIGSTOP');
   else await node.kill();
@@ -82,5 +82,5 @@ async function loseVoter(campaign: Campaign, client: Client): Promise<void> {
     await campaign.sleep(300, 1500);
     await node.kill();
   }
-  retireNode(campaign, place);
+  retireNode(campaign, index);
 }

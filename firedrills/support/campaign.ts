@@ -156,8 +156,8 @@ export class Campaign {
   /** Returns the index of the leader, or `null` if no node reports one in time. */
   async leader(withinMs = 1500): Promise<number | null> {
     const slow = pause(withinMs).then(() => null);
-    const asked = this.cluster.leader(this.nodeIndexes).catch(() => null);
-    return Promise.race([asked, slow]);
+    const query = this.cluster.leader(this.nodeIndexes).catch(() => null);
+    return Promise.race([query, slow]);
   }
 
   node(nodeIndex: number): Doozerd {
@@ -217,8 +217,8 @@ export class Campaign {
       let last = 0;
       for (let n = 0; last === 0; n++) {
         const body = `lib-end.${n}`;
-        const asked = { kind: 'set', path, body, guard: -1 } as const;
-        const told = await this.recorder.record('lib-end', asked, async () => {
+        const query = { kind: 'set', path, body, guard: -1 } as const;
+        const told = await this.recorder.record('lib-end', query, async () => {
           return { kind: 'wrote', revision: await client.set(path, body, -1) };
         });
         if (told.kind === 'wrote') last = told.revision ?? 0;

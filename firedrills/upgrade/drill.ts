@@ -123,11 +123,13 @@ async function startProgram(released: string, addresses: readonly string[]) {
  * one-second timeout.
  */
 function expectNoFailures({ recorder, reporter }: Campaign): void {
-  const asked = recorder.operations.filter(({ workload }) => /^lib-\d/.test(workload));
-  const failed = asked.filter(
+  const libraryOperations = recorder.operations.filter(({ workload }) => /^lib-\d/.test(workload));
+  const failed = libraryOperations.filter(
     ({ told }) =>
       told?.kind === 'unknown' || (told?.kind === 'refused' && told.code !== 'ERR_REV_MISMATCH'),
   );
-  reporter.result(`${asked.length} requests of the current library, ${failed.length} failed`);
+  reporter.result(
+    `${libraryOperations.length} requests of the current library, ${failed.length} failed`,
+  );
   expect(failed.length === 0, `no request fails: ${JSON.stringify(failed.slice(0, 3))}`);
 }

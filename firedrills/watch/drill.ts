@@ -26,11 +26,11 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
 
   const load = new WriteLoad(cluster.addresses, writers, 2000);
   for (let round = 0; round < rounds; round++) {
-    for (const place of nodeIndexes) {
-      await nodes[place]?.kill();
+    for (const nodeIndex of nodeIndexes) {
+      await nodes[nodeIndex]?.kill();
       await pause(500);
-      nodes[place] = cluster.start(place);
-      await cluster.waitUntilReady(place);
+      nodes[nodeIndex] = cluster.start(nodeIndex);
+      await cluster.waitUntilReady(nodeIndex);
     }
     reporter.log(`killed and restarted each of the three nodes, round ${round + 1} of ${rounds}`);
   }
@@ -41,7 +41,7 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
     /no node has/.test(watch.err()) ? true : null,
   );
   reporter.log(watch.err().trim());
-  for (const place of nodeIndexes) nodes[place] = cluster.start(place);
+  for (const nodeIndex of nodeIndexes) nodes[nodeIndex] = cluster.start(nodeIndex);
   await cluster.waitUntilReady(0);
   const { stdout } = await cluster.doozer([0], ['set', '/the/end', '-1'], 'x');
   const end = Number(stdout);

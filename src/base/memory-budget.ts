@@ -18,7 +18,7 @@ export type MemoryBudget = {
   /** A replica stops reading the log once its tree is this large. */
   readonly replicaBytes: number;
   /** The limit for the combined size of the current tree and a snapshot that is being received. */
-  readonly twoTreesBytes: number;
+  readonly treeAndSnapshotBytes: number;
   readonly historyBytes: number;
   readonly historyEventBytes: number;
   readonly snapshotEveryBytes: number;
@@ -76,7 +76,7 @@ export function memoryBudget(
   return {
     quotaBytes: quota,
     replicaBytes: 2 * Math.max(quota, defaultQuota),
-    twoTreesBytes: Math.max(3 * quota, 0.75 * buffers),
+    treeAndSnapshotBytes: Math.max(3 * quota, 0.75 * buffers),
     historyBytes: share(Math.min(heap / 8, buffers / 12), limits.historyBytesMax, writeBytes),
     historyEventBytes: share(both / 32, limits.historyEventBytesMax),
     snapshotEveryBytes: share(both / 16, limits.snapshotEveryBytes, 2 * mib),

@@ -7,7 +7,7 @@ import { createDoozerProgram, subcommandHelp, takesArguments, usageText } from '
 import { errorJson, errorText, exitStatusFor, formatErrorLine } from './errors.ts';
 import { escaping } from './escaping.ts';
 import { toFlagKinds } from './flag-table.ts';
-import { isOn, lastGiven, type ParsedFlags, parseGoFlags } from './go-flags.ts';
+import { isFlagOn, lastGiven, type ParsedFlags, parseGoFlags } from './go-flags.ts';
 import { getNumberFlag } from './numbers.ts';
 import { jsonLine } from './output.ts';
 import { hideSecrets, nameProcess } from './process-name.ts';
@@ -63,13 +63,13 @@ export async function doozer(argv: readonly string[], raw: Terminal): Promise<nu
 async function dispatch(argv: readonly string[], terminal: Terminal): Promise<number> {
   const program = createDoozerProgram(verbs);
   const before = readFlags(argv);
-  if (isOn(before, 'h')) {
+  if (isFlagOn(before, 'h')) {
     terminal.printError(usageText(program).trimEnd());
     return status.done;
   }
-  if (isOn(before, 'v')) {
+  if (isFlagOn(before, 'v')) {
     const version = releaseVersion();
-    const asJson = isOn(before, 'json');
+    const asJson = isFlagOn(before, 'json');
     await terminal.write(asJson ? jsonLine({ program: 'doozer', version }) : `doozer ${version}\n`);
     return status.done;
   }
@@ -89,7 +89,7 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
   }
   const after = readFlags(words, verb);
   const flags = { ...after, given: [...before.given, ...after.given] };
-  if (isOn(flags, 'h')) {
+  if (isFlagOn(flags, 'h')) {
     await terminal.write(subcommandHelp(verbs, name));
     return status.done;
   }
@@ -133,7 +133,7 @@ function asksForJson(argv: readonly string[]): boolean {
     words,
     verbs.find((known) => known.name === name),
   );
-  return isOn({ given: [...before.given, ...after.given] }, 'json');
+  return isFlagOn({ given: [...before.given, ...after.given] }, 'json');
 }
 
 const parseFlags = (words: readonly string[], verb: Subcommand | undefined) =>
@@ -165,11 +165,11 @@ async function withClient(
 ): Promise<number> {
   let client: Client | null = null;
   const revision = getNumberFlag(flags, 'r') ?? -1;
-  const isJson = isOn(flags, 'json');
+  const isJson = isFlagOn(flags, 'json');
   const context: CommandContext = {
     terminal,
     isJson,
-    isForced: isOn(flags, 'force'),
+    isForced: isFlagOn(flags, 'force'),
     print: (plain, value) => terminal.write(isJson ? jsonLine(value) : plain),
     note: (what) => {
       const isLine = typeof what === 'string';
@@ -194,7 +194,7 @@ async function withClient(
     lengthMs: getNumberFlag(flags, 'length'),
     graceMs: getNumberFlag(flags, 'grace'),
     verbs,
-    helpOf: (name) => subcommandHelp(verbs, name),
+    formatHelp: (name) => subcommandHelp(verbs, name),
   };
   try {
     return (await orInterrupted(terminal, work(context))) ?? status.interrupted;

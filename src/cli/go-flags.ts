@@ -134,4 +134,5 @@ export const allGiven = (flags: GivenFlags, name: string): string[] =>
   flags.given.flatMap(([key, value]) => (key === name ? [value] : []));
 
 /** Returns true if the switch `name` is on. */
-export const isOn = (flags: GivenFlags, name: string): boolean => lastGiven(flags, name) === 'true';
+export const isFlagOn = (flags: GivenFlags, name: string): boolean =>
+  lastGiven(flags, name) === 'true';

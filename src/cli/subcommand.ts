@@ -52,7 +52,7 @@ export type CommandContext = {
   /** All subcommands. */
   readonly verbs: readonly Subcommand[];
   /** Returns the help text of the subcommand `name`. */
-  readonly helpOf: (name: string) => string;
+  readonly formatHelp: (name: string) => string;
 };
 
 /** A subcommand of `doozer`. */

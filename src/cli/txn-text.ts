@@ -158,7 +158,7 @@ export function parseTransaction(text: string, make: TransactionBuilders): Parse
   const compares: Compare[] = [];
   const ifTrue: Operation[] = [];
   const ifFalse: Operation[] = [];
-  let part: 'if' | 'then' | 'else' = 'if';
+  let section: 'if' | 'then' | 'else' = 'if';
   let number = 0;
   // Old editors end lines with a carriage return alone.
   for (const content of text.split(text.includes('\n') ? '\n' : '\r')) {
@@ -166,14 +166,14 @@ export function parseTransaction(text: string, make: TransactionBuilders): Parse
     const line = new LineReader(content, number);
     if (line.isEmpty) continue;
     const word = line.plain('a word');
-    if (word === 'then' && part === 'if') part = 'then';
-    else if (word === 'else' && part === 'then') part = 'else';
+    if (word === 'then' && section === 'if') section = 'then';
+    else if (word === 'else' && section === 'then') section = 'else';
     else if (word === 'then' || word === 'else') line.fail(`unexpected "${word}"`);
-    else if (part === 'if') compares.push(readCompare(word, line, make));
-    else (part === 'then' ? ifTrue : ifFalse).push(readOperation(word, line, make));
+    else if (section === 'if') compares.push(readCompare(word, line, make));
+    else (section === 'then' ? ifTrue : ifFalse).push(readOperation(word, line, make));
     line.end();
   }
-  if (part === 'if') {
+  if (section === 'if') {
     throw new CliError(`Error: line ${number}, column 1: missing "then" line`);
   }
   return { compares, ifTrue, ifFalse };

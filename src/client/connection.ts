@@ -345,8 +345,8 @@ const unreachable = (address: string, reason: string): ClusterError =>
 /** Returns a hint at a likely mistake in a rejected secret, or an empty string. */
 function secretHint(secret: string): string {
   const blank = 'it contains a space (in a URI, "+" means a space; write "%2B" for a plus)';
-  const oddity = diagnoseSecret(secret) ?? (secret.includes(' ') ? blank : null);
-  return oddity === null ? '' : `; check the secret: ${oddity}`;
+  const secretProblem = diagnoseSecret(secret) ?? (secret.includes(' ') ? blank : null);
+  return secretProblem === null ? '' : `; check the secret: ${secretProblem}`;
 }
 
 function readHello(address: string, bytes: Uint8Array, secret: string): Welcome | ClusterError {

@@ -13,7 +13,7 @@ export type RenewableLease = {
   readonly goodUntilMs: number;
   readonly renewed: (goodUntilMs: number, sentAtMs: number) => void;
   /** Keeps renewing the lease after its expiry time, until the cluster responds. */
-  readonly isLasting?: boolean;
+  readonly renewsAfterExpiry?: boolean;
   /**
    * Called when the cluster reports that the lease is gone or does not respond for its whole
    * length, or when the client gives it up.
@@ -169,7 +169,7 @@ export class KeepAlives {
       if (state.renewal !== renewal) continue;
       state.renewal = null;
       state.dueMs = atMs;
-      if (state.goodUntilMs <= nowMs && state.lease.isLasting !== true) this.#drop(state);
+      if (state.goodUntilMs <= nowMs && state.lease.renewsAfterExpiry !== true) this.#drop(state);
       else this.#wakeAt(atMs);
     }
   }

@@ -323,17 +323,17 @@ export class QueueEntry implements Lock {
 const isDeletion = ({ kind }: Event): boolean => kind === 'delete';
 
 /**
- * Returns the next event that `matters` accepts, or `null` if the start revision was compacted or
+ * Returns the next event that `isRelevant` accepts, or `null` if the start revision was compacted or
  * the signal is aborted.
  */
 export async function waitForEvent(
   client: Pick<QueueClient, 'watch'>,
   glob: string,
   options: WatchOptions,
-  matters: (event: Event) => boolean,
+  isRelevant: (event: Event) => boolean,
 ): Promise<Event | null> {
   try {
-    for await (const event of client.watch(glob, options)) if (matters(event)) return event;
+    for await (const event of client.watch(glob, options)) if (isRelevant(event)) return event;
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_COMPACTED') throw error;
   }

@@ -307,7 +307,7 @@ export class ActiveRegistration implements Registration {
       id,
       lengthMs,
       goodUntilMs: clock.now() + granted.leftMs(),
-      isLasting: true,
+      renewsAfterExpiry: true,
       // A lease from an earlier epoch expires despite keep-alives. The comparison allows for a
       // millisecond of rounding.
       renewed: (goodUntilMs, sentAtMs) => {

@@ -150,8 +150,8 @@ const leaseIdForWrite = (path: string, lease: Lease | number | undefined): Lease
  */
 function rejectIfRevision(path: string, terms: object): void {
   if (!('ifRevision' in Object(terms))) return;
-  const instead = `when.changed(${checkString(path, 'path')}, '=', revision)`;
-  throw new TypeError(`A transaction uses a compare instead of "ifRevision": ${instead}`);
+  const suggestion = `when.changed(${checkString(path, 'path')}, '=', revision)`;
+  throw new TypeError(`A transaction uses a compare instead of "ifRevision": ${suggestion}`);
 }
 
 /** Returns a transaction operation that writes a file. */

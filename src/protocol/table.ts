@@ -13,14 +13,14 @@ export type FieldCodec<T, To, From> = {
 
 /** A trailing field of a record, which may be omitted. */
 export type TrailingFieldCodec<T, To, From> = FieldCodec<T, To, From> & {
-  readonly isLeftOut: (value: T, to: To) => boolean;
+  readonly isOmitted: (value: T, to: To) => boolean;
 };
 
 type Fields = {
   readonly [name: string]: {
     readonly write: (to: never, value: never) => void;
     readonly read: (from: never) => unknown;
-    readonly isLeftOut?: (value: never, to: never) => boolean;
+    readonly isOmitted?: (value: never, to: never) => boolean;
   };
 };
 
@@ -46,7 +46,7 @@ type RecordWriter = {
   /** Announces a record of `length` fields. */
   readonly list: (length: number) => void;
   /** Writes the kind or magic string that starts a record. */
-  readonly first: (it: number | string) => void;
+  readonly first: (item: number | string) => void;
 };
 type RecordReader = {
   readonly list: <T>(read: () => T) => T;
@@ -68,10 +68,10 @@ export function createTableHelpers<To extends RecordWriter, From extends RecordR
       ...(part as unknown as FieldCodec<unknown, To, From> &
         Partial<TrailingFieldCodec<unknown, To, From>>),
     }));
-    const last = parts.filter(({ isLeftOut }) => isLeftOut !== undefined).reverse();
+    const last = parts.filter(({ isOmitted }) => isOmitted !== undefined).reverse();
     /** Returns the number of trailing fields to omit. */
     const countOmitted = (value: RecordOf<F>, to: To): number => {
-      const first = last.findIndex(({ name, isLeftOut }) => isLeftOut?.(value[name], to) !== true);
+      const first = last.findIndex(({ name, isOmitted }) => isOmitted?.(value[name], to) !== true);
       return first < 0 ? last.length : first;
     };
     return {

@@ -56,9 +56,9 @@ export class Writer extends OutputBuffer {
   list(): void {}
 
   /** Writes the kind or magic string that starts a record. */
-  first(it: number | string): void {
-    if (typeof it === 'string') this.ascii(it);
-    else this.u8(it);
+  first(item: number | string): void {
+    if (typeof item === 'string') this.ascii(item);
+    else this.u8(item);
   }
 }
 

@@ -28,11 +28,11 @@ export function isBlockedByChange(core: readonly Machine[], wereRolledBack = fal
     const { voters, outgoing } = candidate.raft.membership;
     const grants = (voter: NodeId): boolean =>
       views.some(({ id, raft }) => id === voter && !isNewer(raft, candidate.raft));
-    const isSure = (voter: NodeId): boolean =>
+    const hasNoDoubt = (voter: NodeId): boolean =>
       views.some(({ id, raft }) => id === voter && !mayHaveLostNewerEntries(raft, candidate.raft));
     const wins = (half: readonly NodeId[]): boolean => {
       const granted = half.filter(grants);
-      return granted.length === half.length || granted.filter(isSure).length * 2 > half.length;
+      return granted.length === half.length || granted.filter(hasNoDoubt).length * 2 > half.length;
     };
     // A node also campaigns if it is a voter in the last committed membership.
     const campaigns = [candidate.raft.membership, candidate.members].some((m) =>

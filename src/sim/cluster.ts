@@ -354,12 +354,14 @@ export class SimCluster {
     const { cluster } = this.checkers;
     // After a permanent loss the checkers no longer track the voters, so query the nodes.
     const isWhole = this.oldCopies.loss === null;
-    const inForce = isWhole ? cluster.votersInForce() : votersInNewestLog(this.machines);
-    if (!inForce.flat().some((id) => gone.has(id))) return false;
+    const effectiveVoters = isWhole
+      ? cluster.effectiveVoterSets()
+      : votersInNewestLog(this.machines);
+    if (!effectiveVoters.flat().some((id) => gone.has(id))) return false;
     for (const machine of this.machines) {
       if (machine.id !== null && machine.isInDoubt) gone.add(machine.id);
     }
-    return !cluster.hasQuorumWithout(gone, inForce);
+    return !cluster.hasQuorumWithout(gone, effectiveVoters);
   }
 
   /** Records that the machine is about to lose durable data. */
@@ -370,9 +372,9 @@ export class SimCluster {
   }
 
   /** Copies the machine's data directory, even while its node is running. */
-  copy({ disk, dataDirectoryOwner, name }: Machine, mood: PowerCutMode = 'all kept'): OldCopy {
+  copy({ disk, dataDirectoryOwner, name }: Machine, mode: PowerCutMode = 'all kept'): OldCopy {
     const known = this.oldCopies.copy(dataDirectoryOwner, name);
-    return { disk: disk.names.copy(disk.prng, mood), known };
+    return { disk: disk.names.copy(disk.prng, mode), known };
   }
 
   /**

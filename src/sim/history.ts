@@ -309,17 +309,17 @@ export class History {
     return operation;
   }
 
-  ended(operation: HistoryOperation, told: ClientResponse): void {
+  ended(operation: HistoryOperation, response: ClientResponse): void {
     assert(operation.told === null, 'a request must have only one outcome');
     operation.endedAt = this.moment();
-    operation.told = told;
+    operation.told = response;
     operation.tookMs = this.#nowMs() - operation.beganMs;
     operation.ceiling = this.ceiling;
     const { asked, workload } = operation;
-    if (asked.kind === 'keys' && told.kind === 'keys') {
-      this.keys.take(asked.form, told.keys, workload);
+    if (asked.kind === 'keys' && response.kind === 'keys') {
+      this.keys.take(asked.form, response.keys, workload);
     }
-    const revision = getHighestRevision(told);
+    const revision = getHighestRevision(response);
     if (revision > this.#floor) this.#floor = revision;
   }
 
@@ -348,15 +348,15 @@ export class History {
  * Returns the highest revision in a response, or 0. A rejection by the tree consumes a revision
  * that the client does not see.
  */
-export function getHighestRevision(told: ClientResponse): number {
-  switch (told.kind) {
+export function getHighestRevision(response: ClientResponse): number {
+  switch (response.kind) {
     case 'value':
-      return told.file?.revision ?? 0;
+      return response.file?.revision ?? 0;
     case 'files':
-      return told.files.reduce((highest, { revision }) => Math.max(highest, revision), 0);
+      return response.files.reduce((highest, { revision }) => Math.max(highest, revision), 0);
     case 'event':
-      return told.event.revision;
+      return response.event.revision;
     default:
-      return 'revision' in told ? (told.revision ?? 0) : 0;
+      return 'revision' in response ? (response.revision ?? 0) : 0;
   }
 }

@@ -30,6 +30,11 @@ export type { RunOptions, RunOutcome } from './run.ts';
 export { Run } from './run.ts';
 export { shrink, whole } from './shrink.ts';
 export { Violation } from './witness.ts';
-export { isSingle, legacyToClientResponse, nobody, toLegacyRequest } from './workloads/doozer.ts';
+export {
+  isSingle,
+  legacyToClientResponse,
+  toLegacyRequest,
+  toUnansweredResponse,
+} from './workloads/doozer.ts';
 export { ask, shown } from './workloads/library-requests.ts';
 export { errorToClientResponse } from './workloads/requester.ts';

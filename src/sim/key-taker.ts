@@ -32,19 +32,19 @@ export function takeKeys(
  * Checks that a restored cluster issues keys.
  *
  * @param first  the restored state.
- * @param isAnother  true if it was restored as a new cluster, which knows nothing of the old one.
+ * @param isNewCluster  true if it was restored as a new cluster, which knows nothing of the old one.
  */
 export async function checkIssuesKeys(
   cluster: SimCluster,
   net: SimNet,
   first: TreeState,
-  isAnother: boolean,
+  isNewCluster: boolean,
 ): Promise<void> {
   // Skip the key formats whose counters restart: those whose key space is too recent to be in the
   // backup, and all counters of a new cluster.
   const isKnown = (form: KeyForm): boolean =>
     form === 'uuid' ||
-    (!isAnother && (form === 'number' || first.files.has(path('/ctl/keys/short'))));
+    (!isNewCluster && (form === 'number' || first.files.has(path('/ctl/keys/short'))));
   const pending = new Set(keyForms.filter(isKnown));
   takeKeys(cluster, net, [...pending], (form) => pending.delete(form));
   await until(cluster.world, () => pending.size === 0, 'keys are issued', issueTimeoutMs);

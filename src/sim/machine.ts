@@ -184,9 +184,9 @@ export class Machine {
   terminate(): void {
     const process = this.#process;
     this.#deps.world.say(() => `${this.name} sigterm`);
-    const life = this.#instance;
-    if (process === null || life === null) return this.kill();
-    process.run('signals', () => void life.stop());
+    const instance = this.#instance;
+    if (process === null || instance === null) return this.kill();
+    process.run('signals', () => void instance.stop());
   }
 
   /** Sends SIGKILL. */
@@ -265,11 +265,11 @@ export class Machine {
           stopping: new AbortController().signal,
         };
         const isReplica = this.#deps.options.isReplica === true;
-        const life = await (isReplica ? ReplicaInstance.start(deps) : NodeInstance.start(deps));
+        const instance = await (isReplica ? ReplicaInstance.start(deps) : NodeInstance.start(deps));
         if (this.#process !== process) return;
-        this.#instance = life;
+        this.#instance = instance;
         sidecar?.copier.start();
-        const end: InstanceEnd = await life.ended;
+        const end: InstanceEnd = await instance.ended;
         if (end.kind === 'removed' && this.#watched !== null) {
           this.#deps.witness.setsAside(this.#watched.name);
         }
@@ -373,10 +373,10 @@ export class Machine {
         }
         this.#watch(process, name, server.node);
         const peer = (end: Endpoint): boolean => links?.open(end) === true;
-        const life = name;
+        const instance = name;
         const listening = (): void => {
           try {
-            if (this.#process === process) witness.listening?.(life, server.node.view());
+            if (this.#process === process) witness.listening?.(instance, server.node.view());
           } catch (violation) {
             this.#deps.failed(violation);
           }

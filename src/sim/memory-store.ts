@@ -15,7 +15,7 @@ export type MemoryStore = ObjectStore & {
    */
   fault: (call: StoreCall, name: string) => StoreFault | Promise<StoreFault>;
   /** The total capacity in bytes. */
-  roomBytes: number;
+  capacityBytes: number;
   /**
    * If true, `claim` (create only if absent) overwrites an existing object, as it does on some
    * servers.
@@ -43,7 +43,7 @@ export function memoryStore(clock: () => number): MemoryStore {
   const put = (name: string, bytes: Uint8Array) => {
     let used = bytes.length;
     for (const [other, object] of objects) if (other !== name) used += object.bytes.length;
-    if (used > store.roomBytes)
+    if (used > store.capacityBytes)
       throw new ClusterError('ERR_STORE_REFUSED', 'The in-memory store is full');
     objects.set(name, { bytes: bytes.slice(), storedMs: clock() });
   };
@@ -52,7 +52,7 @@ export function memoryStore(clock: () => number): MemoryStore {
     name: 'memory',
     objects,
     fault: () => null,
-    roomBytes: Number.POSITIVE_INFINITY,
+    capacityBytes: Number.POSITIVE_INFINITY,
     overwrites: false,
     create: (name, bytes) => call('create', name, () => put(name, bytes)),
     claim: (name, bytes) =>

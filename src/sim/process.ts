@@ -109,9 +109,9 @@ export class SimProcess implements Clock {
   run(source: string, then: () => void): void {
     if (this.#state === 'ended') return;
     if (this.#state === 'paused') {
-      const cameMs = this.localMs;
+      const arrivedMs = this.localMs;
       const read = (): void => {
-        this.#arrivedMs = cameMs;
+        this.#arrivedMs = arrivedMs;
         then();
         this.#arrivedMs = null;
       };

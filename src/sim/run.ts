@@ -352,8 +352,8 @@ export class Run {
   async #checkProgress(core: readonly Machine[]): Promise<boolean> {
     const { tickMs, electionTimeoutTicks } = this.#plan.shape.timing;
     const settleMs = this.#cluster.happened.clones > 0 ? duplicateResolvedMs : 0;
-    const askingMs = this.#plan.replicas ? replicaAddresses.length * replicaMs : 0;
-    const withinMs = 10 * 2 * electionTimeoutTicks * tickMs + settleMs + askingMs;
+    const replicaAttemptsMs = this.#plan.replicas ? replicaAddresses.length * replicaMs : 0;
+    const withinMs = 10 * 2 * electionTimeoutTicks * tickMs + settleMs + replicaAttemptsMs;
     const process = new SimProcess(this.#world);
     const client = this.#cluster.client(process, 'progress');
     let alive = false;

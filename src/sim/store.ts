@@ -49,8 +49,8 @@ export class SimStore {
   readonly wallMs = (): number => Math.floor(wallStartMs + this.#world.nowMs);
 
   /** Schedules faults relative to the current time. */
-  scheduleFaults(troubles: readonly ScheduledStoreFault[]): void {
-    for (const problem of troubles) {
+  scheduleFaults(faults: readonly ScheduledStoreFault[]): void {
+    for (const problem of faults) {
       const { kind, who, atMs, forMs } = problem;
       this.#world.after(atMs, () => {
         this.#world.say(() => `store ${kind} for ${who ?? 'all'}, ${forMs} ms`);

@@ -29,10 +29,10 @@ export class World {
   }
 
   /** Returns a separate PRNG for the named component, so that its draws do not affect any other. */
-  prng(part: string): Prng {
+  prng(component: string): Prng {
     let hash = this.seed >>> 0;
-    for (let i = 0; i < part.length; i++) {
-      hash = Math.imul(hash ^ part.charCodeAt(i), 0x01000193) >>> 0;
+    for (let i = 0; i < component.length; i++) {
+      hash = Math.imul(hash ^ component.charCodeAt(i), 0x01000193) >>> 0;
       hash = (hash ^ (hash >>> 15)) >>> 0;
     }
     return createPrng(hash);

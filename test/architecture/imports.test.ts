@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, expect, test } from 'vitest';
 
 const top = fileURLToPath(new URL('../../', import.meta.url));
-const folder = mkdtempSync(join(tmpdir(), 'doozer-architecture-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), 'doozer-architecture-'));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 test('the architecture check rejects a forbidden import and names the rule', () => {
   const tools = ['files', 'architecture', 'check-architecture'].map((name) => `tools/${name}.mjs`);
@@ -18,20 +18,20 @@ test('the architecture check rejects a forbidden import and names the rule', () 
     '.dependency-cruiser.mjs',
     ...tools,
   ]) {
-    cpSync(join(top, file), join(folder, file));
+    cpSync(join(top, file), join(directory, file));
   }
-  symlinkSync(join(top, 'node_modules'), join(folder, 'node_modules'));
+  symlinkSync(join(top, 'node_modules'), join(directory, 'node_modules'));
   const sources = {
     'src/core/raft/types.ts': 'export type Term = number;\n',
     'src/core/raft/index.ts': "export type { Term } from './types.ts';\n",
     'src/base/index.ts': "export type { Term } from '../core/raft/index.ts';\n",
   };
   for (const [file, text] of Object.entries(sources)) {
-    mkdirSync(dirname(join(folder, file)), { recursive: true });
-    writeFileSync(join(folder, file), text);
+    mkdirSync(dirname(join(directory, file)), { recursive: true });
+    writeFileSync(join(directory, file), text);
   }
   const { status, stderr } = spawnSync(process.execPath, ['tools/check-architecture.mjs'], {
-    cwd: folder,
+    cwd: directory,
     encoding: 'utf8',
   });
   const rules = stderr.split('\n').filter((line) => /^\S+: src/.test(line));

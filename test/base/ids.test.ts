@@ -25,7 +25,7 @@ import {
   term,
 } from '../../src/base/index.ts';
 
-const makers = {
+const constructors = {
   logIndex,
   term,
   revision,
@@ -35,7 +35,7 @@ const makers = {
   sessionId,
 };
 
-describe.each(Object.entries(makers))('%s()', (_name, make) => {
+describe.each(Object.entries(constructors))('%s()', (_name, make) => {
   test('accepts integers from 0 to 2^53 - 1', () => {
     for (const n of [0, 1, 2 ** 32, Number.MAX_SAFE_INTEGER]) expect(make(n)).toBe(n);
   });

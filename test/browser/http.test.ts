@@ -36,9 +36,9 @@ async function otherPage(): Promise<{ page: Page; origin: string }> {
 const putAndGet = (page: Page, url: string) =>
   page.evaluate(async (at) => {
     const put = { method: 'PUT', body: 'x', headers: { 'if-none-match': '*' } };
-    const asked = [await fetch(at, put).catch(() => null), await fetch(at).catch(() => null)];
-    const [first, second] = asked.map((answer) => answer?.headers.get('etag'));
-    return [...asked.map((answer) => answer?.status ?? null), first === second && first];
+    const responses = [await fetch(at, put).catch(() => null), await fetch(at).catch(() => null)];
+    const [first, second] = responses.map((answer) => answer?.headers.get('etag'));
+    return [...responses.map((answer) => answer?.status ?? null), first === second && first];
   }, url);
 
 describe.runIf(hasBrowser)('HTTP in a browser', () => {

@@ -31,12 +31,12 @@ function register(node: FakeNode): void {
 /** Two minutes after the files above were written. */
 const clockMs = 1_798_034_707_000 + 120_000;
 
-async function openPage(place: string, options: Parameters<Chromium['page']>[0] = null) {
+async function openPage(urlPath: string, options: Parameters<Chromium['page']>[0] = null) {
   const host = { ...quietHost(), clockMs: () => clockMs };
   const { served, at } = await openWeb({ host });
   register(served.node);
   const page = await chromium.page(options);
-  await page.goto(at + place);
+  await page.goto(at + urlPath);
   return { node: served.node, page, at };
 }
 

@@ -44,7 +44,7 @@ async function openPage(urlPath = '/', options: Parameters<Chromium['page']>[0] 
 
 const textAt = (page: Page, selector: string) => page.locator(selector).first().textContent();
 /** Waits until the displayed body starts with this text. */
-const bodyIs = (page: Page, wanted: string) =>
+const waitForBody = (page: Page, wanted: string) =>
   page.waitForFunction(
     (text) => document.querySelector('.body')?.textContent?.startsWith(text),
     wanted,
@@ -89,16 +89,16 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector('.body');
     expect(await textAt(page, '.body')).toBe('{\n  "a": 1,\n  "b": [\n    2\n  ]\n}');
     await page.click('text=Text');
-    await bodyIs(page, '{"a":1,"b":[2]}');
+    await waitForBody(page, '{"a":1,"b":[2]}');
     await page.click('text=Hex');
-    await bodyIs(page, '000000  7b 22 61 22 3a 31');
+    await waitForBody(page, '000000  7b 22 61 22 3a 31');
     expect((await texts(page, '.facts dd')).at(-1)).toBe('none');
     await page.click('text=Text');
     const granted = node.apply({ kind: 'grant', lengthMs: 9000, window: 0 });
     if (granted.kind !== 'granted') throw new Error('the lease was not granted');
     const { lease } = granted;
     node.apply({ kind: 'set', path: path('/config'), body: utf8('new'), guard: -1, lease });
-    await bodyIs(page, 'new');
+    await waitForBody(page, 'new');
     expect((await texts(page, '.facts dd')).at(-1)).toContain('9.0 s after each renewal');
     expect(await texts(page, '.past tbody td.n:first-child')).toEqual(['5', '3']);
     // A link to a file expands only its ancestors.
@@ -243,10 +243,10 @@ describe.runIf(hasBrowser)('in a browser', () => {
   test('requires the secret if one is set, and then shows live updates', async () => {
     const { served, at } = await openWeb({ secrets: { rw: 'w:1', ro: 'r' } });
     served.node.set('/hidden', 'x');
-    const stranger = await chromium.page();
+    const otherPage = await chromium.page();
     // Headless Chromium cannot prompt for credentials, so the navigation fails.
-    await expect(stranger.goto(`${at}/`)).rejects.toThrow('ERR_INVALID_AUTH_CREDENTIALS');
-    expect(await stranger.locator(item('/hidden')).count()).toBe(0);
+    await expect(otherPage.goto(`${at}/`)).rejects.toThrow('ERR_INVALID_AUTH_CREDENTIALS');
+    expect(await otherPage.locator(item('/hidden')).count()).toBe(0);
     const client = await chromium.page({ httpCredentials: { username: 'me', password: 'r' } });
     await client.goto(`${at}/`);
     await client.waitForSelector(item('/hidden'));
@@ -257,22 +257,23 @@ describe.runIf(hasBrowser)('in a browser', () => {
   test('shows a banner when there is no leader, the node is partitioned or its state is condemned', async () => {
     const { node, page } = await openPage();
     const title = () => textAt(page, '.banner strong');
-    const says = (text: string) => page.waitForSelector(`.banner strong:has-text("${text}")`);
+    const waitForBanner = (text: string) =>
+      page.waitForSelector(`.banner strong:has-text("${text}")`);
     expect(await title()).toBe('');
     node.leader = null;
     node.isLeading = false;
-    await says('No leader.');
+    await waitForBanner('No leader.');
     node.leader = node.id;
     await page.waitForSelector('.banner.none', { state: 'attached' });
     node.age = 4000;
-    await says('This node cannot reach the leader');
+    await waitForBanner('This node cannot reach the leader');
     expect(await textAt(page, '.age')).toMatch(/^4\.\d s old$/);
     node.age = null;
-    await says('This node is catching up');
+    await waitForBanner('This node is catching up');
     node.age = 0;
     await page.waitForSelector('.banner.none', { state: 'attached' });
     node.diverge();
-    await says('The state of this node is condemned.');
+    await waitForBanner('The state of this node is condemned.');
   });
 
   test('the cluster page shows members, the leader, the timeline, three charts and alarms with their next command', async () => {

@@ -15,7 +15,7 @@ import { FakeClock } from '../support/fake-clock.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 const odd = Uint8Array.of(32, 34, 92, 0, 255, 10);
-const folder = mkdtempSync(join(tmpdir(), 'doozer-backup-'));
+const directory = mkdtempSync(join(tmpdir(), 'doozer-backup-'));
 const at = (ms: number) => new Date(Date.UTC(2025, 0, 2, 10) + ms).toISOString();
 
 /**
@@ -34,7 +34,7 @@ beforeAll(async () => {
   await createBackup('two', 'C', async () => {});
   await createBackup('two', 'D', async () => {});
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 async function createBackup(
   name: string,
@@ -42,26 +42,26 @@ async function createBackup(
   populate: (sourceCluster: FakeLogCluster, clock: FakeClock) => Promise<void>,
 ) {
   const clock = new FakeClock();
-  const living = new FakeLogCluster(clock, cluster);
-  living.wallFrom = Date.UTC(2025, 0, 2, 10);
+  const runningCluster = new FakeLogCluster(clock, cluster);
+  runningCluster.wallFrom = Date.UTC(2025, 0, 2, 10);
   const backupStore = { store: memoryStore(), key: null };
   await initStore(backupStore, true);
   const copier = new Copier({
     ...backupStore,
-    node: living.node(),
+    node: runningCluster.node(),
     clock,
     logger: silentLogger,
-    wallMs: () => living.wallFrom + clock.now(),
+    wallMs: () => runningCluster.wallFrom + clock.now(),
     everyMs: 1000,
     address: 'a:1',
     onReport: () => {},
   });
   copier.start();
   await clock.advance(1000);
-  await populate(living, clock);
+  await populate(runningCluster, clock);
   await clock.advance(1000);
-  mkdirSync(join(folder, name), { recursive: true });
-  const store = await openStore(join(folder, name), {});
+  mkdirSync(join(directory, name), { recursive: true });
+  const store = await openStore(join(directory, name), {});
   await initStore({ store, key: null }, true);
   for (const [object, { bytes }] of backupStore.store.objects) {
     if (object.includes('/')) await store.create(object, bytes);
@@ -77,7 +77,7 @@ beforeEach(async () => {
 
 async function run(words: string, input: string | Uint8Array = '') {
   const terminal = new FakeTerminal(input, { DOOZER_URI: `doozer:?ca=${server.address}` });
-  const given = words.split(' ').map((word) => word.replace(/^:/, `${folder}/`));
+  const given = words.split(' ').map((word) => word.replace(/^:/, `${directory}/`));
   const status = await doozer(['backup', ...given], terminal);
   return { status, output: terminal.output, errors: terminal.errors };
 }
@@ -96,7 +96,7 @@ describe('doozer backup', () => {
   });
 
   it('ignores unrelated directories in the store', async () => {
-    const others = join(folder, 'one', 'others');
+    const others = join(directory, 'one', 'others');
     mkdirSync(others);
     // A symlink loop is unreadable, like another user's directory.
     symlinkSync('loop', join(others, 'loop'));
@@ -181,24 +181,24 @@ describe('doozer backup', () => {
 describe('doozerd restore', () => {
   const restore = async (words: string) => {
     const terminal = new FakeTerminal();
-    const given = words.split(' ').map((word) => word.replace(/^:/, `${folder}/`));
+    const given = words.split(' ').map((word) => word.replace(/^:/, `${directory}/`));
     const status = await doozerd(['restore', ...given], terminal, async () => {});
     return { status, output: terminal.output, errors: terminal.errors };
   };
 
   it('rejects a non-empty directory or a file, and leaves it unchanged', async () => {
-    writeFileSync(join(folder, 'file'), 'x');
+    writeFileSync(join(directory, 'file'), 'x');
     expect(await restore(':one -from :one -c prod')).toMatchObject({
       status: 1,
       errors: expect.stringContaining('choose an empty directory'),
     });
     expect(await restore(':file -from :one -c prod')).toMatchObject({ status: 1 });
-    expect(readFileSync(join(folder, 'file'), 'utf8')).toBe('x');
+    expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('x');
   });
 
   it.each(['', '"copy"', ' copy'])('does not create a directory named %j', async (name) => {
     const terminal = new FakeTerminal();
-    const words = ['restore', name, '-from', join(folder, 'one'), '-c', 'prod'];
+    const words = ['restore', name, '-from', join(directory, 'one'), '-c', 'prod'];
     expect(await doozerd(words, terminal, async () => {})).toBeGreaterThan(0);
     expect(terminal.errors).toMatch(/a directory, -from and -c are required|correct the name/);
   });
@@ -212,6 +212,6 @@ describe('doozerd restore', () => {
 
   it('quotes the suggested command for the shell', async () => {
     const { output } = await restore(':a&b -from :one -c prod');
-    expect(output).toContain(`-data '${folder}/a&b' -l`);
+    expect(output).toContain(`-data '${directory}/a&b' -l`);
   });
 });

@@ -122,11 +122,11 @@ const hasShell = (name: string): boolean => spawnSync(name, ['-c', 'exit 0']).st
  * A directory with a stub `doozer` for the shell to find. The stub forwards to this process,
  * because Node starts slowly.
  */
-let folder: string;
+let directory: string;
 let stubServer: Server;
 function withProgram(): void {
   beforeEach(async () => {
-    folder = mkdtempSync(join(tmpdir(), 'doozer-completion-'));
+    directory = mkdtempSync(join(tmpdir(), 'doozer-completion-'));
     stubServer = createServer((socket) => {
       let asked = '';
       socket.on('data', async (chunk) => {
@@ -146,17 +146,17 @@ function withProgram(): void {
       `printf '%s\\0' "$#" "$@" >&3`,
       'cat <&3',
     ];
-    writeFileSync(join(folder, 'doozer'), `${lines.join('\n')}\n`, { mode: 0o755 });
+    writeFileSync(join(directory, 'doozer'), `${lines.join('\n')}\n`, { mode: 0o755 });
   });
   afterEach(() => {
     stubServer.close();
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   });
 }
 
 /** Runs a shell with the stub `doozer` in its PATH, and returns its output lines. */
 async function runShell(shell: string, words: readonly string[]): Promise<string[]> {
-  const env = { ...process.env, PATH: `${folder}:${process.env['PATH']}`, HOME: folder };
+  const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}`, HOME: directory };
   const { stderr, stdout } = await promisify(execFile)(shell, words, { env });
   expect(stderr).toBe('');
   return stdout.split('\n').slice(0, -1);
@@ -187,9 +187,9 @@ done`;
         'doozer get /ct',
         'doozer get /a:',
         'doozerd -min',
-        `doozerd check ${folder.slice(0, -1)}`,
+        `doozerd check ${directory.slice(0, -1)}`,
       ),
-    ).toEqual(['wait watch', '/ctl/name', '/ctl/', 'b', '-min-voters', folder]);
+    ).toEqual(['wait watch', '/ctl/name', '/ctl/', 'b', '-min-voters', directory]);
   });
 });
 

@@ -301,10 +301,10 @@ describe('doozerd', () => {
       { DOOZER_RWSECRET: 'w', DOOZER_RWSECRET_OLD: 'hush', DOOZER_ROSECRET: 'hush' },
       'choose another DOOZER_ROSECRET',
     ],
-  ])('rejects an invalid combination of old secrets: %j', async (env, why) => {
+  ])('rejects an invalid combination of old secrets: %j', async (env, reason) => {
     const { errors, status } = await run([], env);
     expect(status).toBe(1);
-    expect(errors).toContain(why);
+    expect(errors).toContain(reason);
     expect(errors).not.toContain('hush');
   });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isOn, lastGiven, parseGoBoolean, parseGoFlags } from '../../src/cli/go-flags.ts';
+import { isFlagOn, lastGiven, parseGoBoolean, parseGoFlags } from '../../src/cli/go-flags.ts';
 
 const kinds = {
   a: 'value',
@@ -70,8 +70,8 @@ describe('parseGoFlags()', () => {
     if (flags.kind === 'bad') throw new Error(flags.reason);
     expect(lastGiven(flags, 'a')).toBe('2');
     expect(lastGiven(flags, 'timeout')).toBe(null);
-    expect(isOn(flags, 'v')).toBe(false);
-    expect(isOn(flags, 'h')).toBe(false);
+    expect(isFlagOn(flags, 'v')).toBe(false);
+    expect(isFlagOn(flags, 'h')).toBe(false);
   });
 
   it('accepts the same booleans as Go', () => {

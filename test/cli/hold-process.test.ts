@@ -16,13 +16,13 @@ import { launcher, startProgram } from './program.ts';
 
 let server: FakeServer;
 let client: Client;
-let folder: string;
+let directory: string;
 beforeEach(async () => {
   server = await serve(new FakeCluster());
   client = await connected({ addresses: [server.address] });
-  folder = mkdtempSync(join(tmpdir(), 'doozer-hold-'));
+  directory = mkdtempSync(join(tmpdir(), 'doozer-hold-'));
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 /** Starts `doozer lock` as a separate process. */
 const start = (...words: string[]) =>
@@ -123,7 +123,7 @@ describe('the program under a lock', () => {
   });
 
   it('is terminated with all its descendants when the lock is lost', async () => {
-    const file = join(folder, 'pids');
+    const file = join(directory, 'pids');
     const stubborn = 'sh -c "trap \'\' TERM; while :; do sleep 0.02; done"';
     const script = `${stubborn} & echo $! $$ > ${file}.new; mv ${file}.new ${file}; wait; sleep 60`;
     const ended = run('-grace', '100ms', 'a', '--', 'sh', '-c', script);

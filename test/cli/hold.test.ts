@@ -38,9 +38,9 @@ function startCommand(...words: string[]) {
   return { terminal, ended, child };
 }
 
-const listLockFiles = async (folder: string): Promise<string[]> => {
+const listLockFiles = async (directory: string): Promise<string[]> => {
   const found: string[] = [];
-  for await (const { path } of client.walk(`${folder}/*`)) found.push(path);
+  for await (const { path } of client.walk(`${directory}/*`)) found.push(path);
   return found;
 };
 
@@ -165,8 +165,10 @@ describe('doozer lock', () => {
     await client.delete(path, -1);
     expect(await ended).toBe(123);
     expect(program.signals[0]).toBe('SIGTERM');
-    const why = `The lock or leadership "${path}" is lost: its file was deleted`;
-    expect(terminal.errors).toBe(`doozer: lock "/lock/a" was lost: ${why}; terminating "work"\n`);
+    const explanation = `The lock or leadership "${path}" is lost: its file was deleted`;
+    expect(terminal.errors).toBe(
+      `doozer: lock "/lock/a" was lost: ${explanation}; terminating "work"\n`,
+    );
   });
 
   it('kills a program that does not exit within the grace period', async () => {
@@ -232,9 +234,9 @@ describe('doozer locks', () => {
     const one = await first.child();
     const second = startCommand('lock', 'a', '--', 'two');
     await pollUntil('two lock files', async () => (await listLockFiles('/lock/a')).length === 2);
-    const asked = startCommand('locks');
-    expect(await asked.ended).toBe(0);
-    expect(asked.terminal.output).toMatch(
+    const query = startCommand('locks');
+    expect(await query.ended).toBe(0);
+    expect(query.terminal.output).toMatch(
       /^PATH .*\n\/lock\/a\/\d+ +held .* \d+ .*\n\/lock\/a\/\d+ +waits .*\n$/,
     );
     const named = startCommand('-json', 'locks', 'a');
@@ -258,9 +260,9 @@ describe('doozer elect', () => {
       DOOZER_LEADER_PATH: leader?.path,
       DOOZER_LEADER_TOKEN: String(leader?.token),
     });
-    const asked = startCommand('elect', 'web');
-    expect(await asked.ended).toBe(0);
-    expect(asked.terminal.output).toBe('10.0.0.1:80\n');
+    const query = startCommand('elect', 'web');
+    expect(await query.ended).toBe(0);
+    expect(query.terminal.output).toBe('10.0.0.1:80\n');
     program.end(0);
     expect(await ended).toBe(0);
     const late = startCommand('elect', 'web');

@@ -225,12 +225,14 @@ test('status explains why a node does not respond and how to bring it back', () 
   ]);
   // The node lost its data directory and rejoined under a new id.
   const rejoined = member(idD, 2, { part: 'spare', slot: null });
-  const itself = health(2, { nodeId: idD });
+  const ownHealth = health(2, { nodeId: idD });
   for (const members of [
     [...silent, rejoined],
     [...three, rejoined],
   ]) {
-    const { problems } = summariseCluster(createSurvey(health(0, { members }), health(1), itself));
+    const { problems } = summariseCluster(
+      createSurvey(health(0, { members }), health(1), ownHealth),
+    );
     expect(problems).toMatchObject([
       { next: `if it is permanently lost, run \`doozer kick ${idC}\`` },
     ]);

@@ -64,11 +64,11 @@ describe('the doozer process', () => {
   });
 
   it('reports unreadable input in one line', async () => {
-    const folder = openSync('/', 'r');
-    const { exit, said } = startWith('pipe', ['doozer', 'add', '/a'], folder);
+    const directory = openSync('/', 'r');
+    const { exit, said } = startWith('pipe', ['doozer', 'add', '/a'], directory);
     expect(await exit).toEqual({ code: 2, signal: null });
     expect(said.errors).toBe('Error: Cannot read standard input: it is a directory\n');
-    closeSync(folder);
+    closeSync(directory);
   });
 
   it('sets its process name, keeps its arguments visible, and exits silently on SIGTERM', async () => {

@@ -19,7 +19,7 @@ const endMs = 15_000;
 
 let testNodes: TestNodes;
 let uri: string;
-let folder: string;
+let directory: string;
 /** The working directory, since any argument may name a file to write. */
 let home: string;
 const cwd = process.cwd();
@@ -27,14 +27,14 @@ beforeAll(async () => {
   testNodes = new TestNodes();
   const { address } = await testNodes.start('node', { dataDirectory: null });
   uri = `doozer:?ca=${address}`;
-  folder = mkdtempSync(join(tmpdir(), 'doozer-lines-'));
+  directory = mkdtempSync(join(tmpdir(), 'doozer-lines-'));
   home = mkdtempSync(join(tmpdir(), 'doozer-lines-home-'));
   process.chdir(home);
 });
 afterAll(async () => {
   process.chdir(cwd);
   await testNodes.end();
-  for (const made of [folder, home]) rmSync(made, { recursive: true, force: true });
+  for (const made of [directory, home]) rmSync(made, { recursive: true, force: true });
 });
 
 /** Matches warnings, which may accompany an error. */
@@ -118,7 +118,7 @@ describe('random command lines', () => {
       const tally = new Tally();
       const began = performance.now();
       const before = readdirSync('.');
-      const lines = fc.asyncProperty(doozerdLines(folder), async (words) => {
+      const lines = fc.asyncProperty(doozerdLines(directory), async (words) => {
         const terminal = new FakeTerminal();
         let started = 0;
         const status = await doozerd(words, terminal, async () => {
@@ -134,7 +134,7 @@ describe('random command lines', () => {
         expect(terminal.errorMessages.length === 1 || terminal.output !== '').toBe(true);
       });
       await fc.assert(lines, { numRuns });
-      expect(readdirSync(folder)).toEqual([]);
+      expect(readdirSync(directory)).toEqual([]);
       expect(readdirSync('.')).toEqual(before);
       tally.print('doozerd', began);
     },

@@ -152,8 +152,8 @@ function argumentArbitrary(verb: Subcommand, name: string): fc.Arbitrary<string>
   return fc.oneof({ weight: 9, arbitrary: known }, anything, number);
 }
 
-/** Generates `doozerd` command lines whose directories are inside the empty directory `folder`. */
-export function doozerdLines(folder: string): fc.Arbitrary<string[]> {
+/** Generates `doozerd` command lines whose directories are inside the empty directory `directory`. */
+export function doozerdLines(directory: string): fc.Arbitrary<string[]> {
   const addresses = '127.0.0.1:0 :8046 h h:1 [::1]:1 h:99999 false a:1,b:2 ,'.split(' ');
   const address = fc.constantFrom(...addresses);
   const flag = flagArbitrary(doozerdFlagTable, ({ value }) =>
@@ -161,8 +161,8 @@ export function doozerdLines(folder: string): fc.Arbitrary<string[]> {
   );
   const pathInDirectory = fc
     .constantFrom('x', 'y/z', '.', 'a b')
-    .map((name) => `${folder}/${name}`);
-  const folderCommand = fc
+    .map((name) => `${directory}/${name}`);
+  const directoryCommand = fc
     .tuple(
       fc.constantFrom(...dataDirectoryCommands),
       fc.array(fc.oneof(fc.constantFrom('-h', '--json', '--yes', '-x', ''), pathInDirectory), {
@@ -175,7 +175,7 @@ export function doozerdLines(folder: string): fc.Arbitrary<string[]> {
     .map(([given, rest]) => [...given, ...rest]);
   // A random argument could name a subcommand, followed by a directory outside the test's own.
   const isSafe = ([first = '']: readonly string[]): boolean => !dataDirectoryCommands.has(first);
-  return fc.oneof({ weight: 4, arbitrary: line.filter(isSafe) }, folderCommand).map(asArgv);
+  return fc.oneof({ weight: 4, arbitrary: line.filter(isSafe) }, directoryCommand).map(asArgv);
 }
 
 /** Matches signs of a bug, such as a stack trace, which users must never see. */

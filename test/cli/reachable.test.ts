@@ -10,11 +10,11 @@ import { FakeTerminal } from './fake-terminal.ts';
 describe('reachability reports during a watch', () => {
   it('reports an outage once and the recovery once', async () => {
     const notes: string[] = [];
-    let asked = 0;
+    let requestCount = 0;
     let isReachable = true;
     const client = {
       open: async () => {
-        asked += 1;
+        requestCount += 1;
         if (!isReachable) throw new ClusterError('ERR_UNREACHABLE', 'Cannot reach h:1: refused');
       },
     };
@@ -23,8 +23,8 @@ describe('reachability reports during a watch', () => {
     const reporting = reportReachability({ client, note, everyMs: 1 }, over.signal);
     /** Waits for enough checks that a repeated report would have appeared. */
     const waitForChecks = async (): Promise<void> => {
-      const then = asked;
-      await until(() => asked > then + 3, 'more checks');
+      const then = requestCount;
+      await until(() => requestCount > then + 3, 'more checks');
     };
     await waitForChecks();
     expect(notes).toEqual([]);
@@ -55,9 +55,9 @@ describe('watch and wait during node failures', () => {
   });
 
   /** Stops the connected node and returns the other one, after setting it to `mood`. */
-  async function stopConnectedNode(mood: 'up' | 'down' = 'up'): Promise<FakeServer> {
+  async function stopConnectedNode(state: 'up' | 'down' = 'up'): Promise<FakeServer> {
     const [lost, left] = first.node.sessions.size > 0 ? [first, second] : [second, first];
-    left.node.mood = mood;
+    left.node.mood = state;
     await lost.stop();
     return left;
   }

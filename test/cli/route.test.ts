@@ -48,7 +48,7 @@ xn--bcher-kva.example  /%C3%A9  web
 
 it('loses no route when commands write concurrently', async () => {
   const hosts = Array.from({ length: 6 }, (_, i) => `shop.example/${i}`);
-  await Promise.all(hosts.map((place) => run(`${place} web`)));
+  await Promise.all(hosts.map((host) => run(`${host} web`)));
   expect((await run('')).output.match(/shop.example/g)).toHaveLength(6);
 });
 
@@ -61,9 +61,9 @@ it.each([
   ['shop.example', 'missing service'],
   ['shop.example Web_1', 'invalid service name "Web_1": it may contain only a-z'],
   ['-remove shop.example web', '-remove takes only a host and path'],
-])('rejects "%s" and explains why', async (line, why) => {
+])('rejects "%s" and explains why', async (line, reason) => {
   const { errors, status } = await run(line);
-  expect(errors).toContain(why);
+  expect(errors).toContain(reason);
   expect(status).toBeGreaterThan(1);
 });
 

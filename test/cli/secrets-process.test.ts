@@ -17,14 +17,14 @@ const readSecret = 'S3same-peep_Ro';
 const wrong = 'S3same-wrong';
 const secrets = [secret, readSecret, wrong];
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'doozer-secrets-'));
+  directory = mkdtempSync(join(tmpdir(), 'doozer-secrets-'));
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 function start(words: readonly string[], env: Record<string, string> = {}) {
-  const program = startProgram(words, { cwd: folder, env });
+  const program = startProgram(words, { cwd: directory, env });
   program.input.end();
   return program;
 }
@@ -42,7 +42,7 @@ it.runIf(process.platform === 'linux')(
   'secrets never appear in logs, errors, files, the process list or the tree',
   async () => {
     const env = { DOOZER_RWSECRET: secret, DOOZER_ROSECRET: readSecret };
-    const words = ['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '-data', join(folder, 'data')];
+    const words = ['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '-data', join(directory, 'data')];
     const node = start(words, env);
     const found = () => /"address":"(127\.0\.0\.1:[0-9]+)"/.exec(node.said.errors)?.[1];
     await until(() => found() !== undefined, 'the address in the log');
@@ -87,7 +87,7 @@ it.runIf(process.platform === 'linux')(
     node.child.kill('SIGTERM');
     expect(await node.exit).toMatchObject({ code: 0 });
 
-    const files = filesIn(folder).map((file) => readFileSync(file, 'latin1'));
+    const files = filesIn(directory).map((file) => readFileSync(file, 'latin1'));
     const said = [node, watching, ...failing].flatMap(({ said }) => [said.output, said.errors]);
     const written = [...said, ...heard, ...files, processes].join('\n');
     expect(files.length).toBeGreaterThan(3);

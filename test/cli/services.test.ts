@@ -65,10 +65,10 @@ b         10.0.0.3:80  failing  -    100     -          a b
     [['-weight', '0', 'web', 'c'], 1, 'available: a, b'],
     [['-weight', '0', 'web'], 127, 'doozer services -weight 0 SERVICE INSTANCE'],
     [['-weight', '1001', 'web', 'a'], 2, '-weight must be from 0 to 1000, not "1001"'],
-  ])('%j exits with %i and explains why', async (words, status, why) => {
+  ])('%j exits with %i and explains why', async (words, status, reason) => {
     const ended = await run(...words);
     expect([ended.status, ended.output]).toEqual([status, '']);
-    expect(ended.errors).toContain(why);
+    expect(ended.errors).toContain(reason);
   });
 
   it('falls back to the gateway if the cluster does not respond, and reports the age of its data', async () => {

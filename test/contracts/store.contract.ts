@@ -107,8 +107,10 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     const names = new Set<string>();
     while (names.size < 40) {
       // Directory names get a distinct suffix, so that none collides with an object name.
-      const folders = Array.from({ length: random.below(3) }, () => `${word()}+`.replace('+', 'F'));
-      names.add([...folders, `${word()}o`].join('/'));
+      const directories = Array.from({ length: random.below(3) }, () =>
+        `${word()}+`.replace('+', 'F'),
+      );
+      names.add([...directories, `${word()}o`].join('/'));
     }
     for (const name of names) await store.create(name, utf8(name));
     const sorted = [...names].sort();

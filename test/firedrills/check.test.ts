@@ -30,8 +30,8 @@ class HistoryBuilder {
     return this.changes.push({ kind, path, body, revision: this.changes.length + 1 });
   }
 
-  record(asked: ClientRequest, told: ClientResponse, workload = 'lib-0'): void {
-    this.history.ended(this.history.began(workload, asked), told);
+  record(request: ClientRequest, response: ClientResponse, workload = 'lib-0'): void {
+    this.history.ended(this.history.began(workload, request), response);
   }
 
   final(node = 'a', changes: readonly ClientEvent[] = this.changes) {
@@ -83,14 +83,14 @@ describe('the history checker of the drills', () => {
 
   it('matches each delete to a revision, although a delete response contains no revision', () => {
     const builder = new HistoryBuilder();
-    for (const told of [wrote(null), unknown]) {
+    for (const response of [wrote(null), unknown]) {
       builder.addChange('delete');
-      builder.record(remove, told);
+      builder.record(remove, response);
     }
     expect(builder.violatedRule()).toBe(null);
     const lost = new HistoryBuilder();
     lost.addChange('delete');
-    for (const told of [wrote(null), wrote(null)]) lost.record(remove, told);
+    for (const response of [wrote(null), wrote(null)]) lost.record(remove, response);
     expect(lost.violatedRule()).toBe('durable');
     const extra = new HistoryBuilder();
     extra.addChange('delete');

@@ -38,7 +38,7 @@ const appendRequest = (...entries: ReturnType<typeof commandEntry>[]): Message =
   entries,
 });
 
-const piece: NodeMessage = {
+const chunk: NodeMessage = {
   kind: 'snapshotPiece',
   index: logIndex(50),
   term: three,
@@ -102,7 +102,7 @@ describe('peer frames', () => {
     const large = new Uint8Array(limits.frameBytesMax + 1);
     expect(captureError(() => decodePeerFrame(large))).toContain('exceed the limit of 8388608');
     const bytes = new Uint8Array(limits.snapshotChunkBytesMax + 1);
-    const tooLarge = { ...piece, size: bytes.length, bytes };
+    const tooLarge = { ...chunk, size: bytes.length, bytes };
     expect(captureError(() => received({ messages: [], nodeMessages: [tooLarge] }))).toContain(
       'snapshot chunk too large',
     );
@@ -116,7 +116,7 @@ describe('peer frames', () => {
     expect(captureError(() => received({ messages: [], nodeMessages: [many] }))).toContain(
       `exceed the limit of ${limits.digestPointsMax}`,
     );
-    const tooFar = { ...piece, position: 6 };
+    const tooFar = { ...chunk, position: 6 };
     expect(captureError(() => received({ messages: [], nodeMessages: [tooFar] }))).toContain(
       'chunk extends past the end of the snapshot',
     );
@@ -124,7 +124,7 @@ describe('peer frames', () => {
 
   test('splits a frame between messages, in order', () => {
     const messages = [appendRequest(), appendRequest(commandEntry(11, 2, 'one'))];
-    const frame = { messages, nodeMessages: [piece, digest] };
+    const frame = { messages, nodeMessages: [chunk, digest] };
     const parts = splitPeerFrame(frame);
     expect(parts.length).toBe(4);
     expect(parts.flatMap((part) => part.messages)).toEqual(frame.messages);

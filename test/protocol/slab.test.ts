@@ -19,7 +19,7 @@ test('four small values share a buffer, and none retains more than 1 KiB', () =>
   );
   const buffers = new Set(values.map(({ buffer }) => buffer));
   expect(Math.max(...[...buffers].map(({ byteLength }) => byteLength))).toBeLessThanOrEqual(1024);
-  const alike = Array.from({ length: 4000 }, (_, i) => copyLongLived(some(100, i), 0, 100));
-  expect(new Set(alike.map(({ buffer }) => buffer)).size).toBeLessThanOrEqual(1001);
+  const sameSized = Array.from({ length: 4000 }, (_, i) => copyLongLived(some(100, i), 0, 100));
+  expect(new Set(sameSized.map(({ buffer }) => buffer)).size).toBeLessThanOrEqual(1001);
   expect(copyLongLived(some(300, 0), 0, 300).buffer.byteLength).toBe(300);
 });

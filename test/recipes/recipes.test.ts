@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../src/client/connect/index.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { until } from '../support/until.ts';
-import { addJobs, folder, startRecipe } from './run.ts';
+import { addJobs, directory, startRecipe } from './run.ts';
 
 const testNodes = new TestNodes();
 let client: Client;
@@ -31,8 +31,8 @@ async function withBacklog(program: ReturnType<typeof run>, path: string, last: 
 }
 
 test('recipes.md links to every recipe', () => {
-  const page = readFileSync(new URL('../recipes.md', folder), 'utf8');
-  for (const name of readdirSync(folder)) expect(page).toContain(`(recipes/${name})`);
+  const page = readFileSync(new URL('../recipes.md', directory), 'utf8');
+  for (const name of readdirSync(directory)) expect(page).toContain(`(recipes/${name})`);
 });
 
 test('the configuration recipe follows changes, and survives an invalid value', async () => {
@@ -62,8 +62,8 @@ test('the second candidate takes over when the leader dies', async () => {
   await one.prints('one leads');
   const two = run('leader', 'two');
   await until(async () => {
-    const places = await client.list('/leader/report').toArray();
-    return places.length === 2;
+    const entries = await client.list('/leader/report').toArray();
+    return entries.length === 2;
   }, 'the second candidate has joined');
   // A long queue of later candidates must not delay the takeover.
   const lease = await client.grant(60_000);

@@ -3,11 +3,11 @@ import { onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/connect/index.ts';
 import { until } from '../support/until.ts';
 
-export const folder = new URL('../../docs/guides/recipes/', import.meta.url);
+export const directory = new URL('../../docs/guides/recipes/', import.meta.url);
 
 /** Starts a recipe, which is killed when the test ends. `ended` resolves with its output and exit status. */
 export function startRecipe(address: string, name: string, ...args: string[]) {
-  const program = new URL(`${name}.mjs`, folder);
+  const program = new URL(`${name}.mjs`, directory);
   const env = { ...process.env, DOOZER_URI: `doozer:?ca=${address}` };
   const child = spawn(process.execPath, [program.pathname, ...args], { env });
   let output = '';

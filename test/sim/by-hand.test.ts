@@ -3,13 +3,13 @@ import { expect, test } from 'vitest';
 import { ScriptedCluster } from './by-hand.ts';
 
 test('a sole voter continues from an outdated copy of its data directory, and the checkers record an undetectable data loss', async () => {
-  const hand = await ScriptedCluster.of(1);
-  await hand.write('before');
-  const copy = hand.copy('A');
-  await hand.write('after');
-  hand.stop('A');
-  hand.putBack('A', copy);
-  hand.start('A');
-  expect([await hand.read('before'), await hand.read('after')]).toEqual(['before', null]);
-  expect(hand.cluster.oldCopies.loss).toMatch('no peer could detect');
+  const scripted = await ScriptedCluster.of(1);
+  await scripted.write('before');
+  const copy = scripted.copy('A');
+  await scripted.write('after');
+  scripted.stop('A');
+  scripted.putBack('A', copy);
+  scripted.start('A');
+  expect([await scripted.read('before'), await scripted.read('after')]).toEqual(['before', null]);
+  expect(scripted.cluster.oldCopies.loss).toMatch('no peer could detect');
 });

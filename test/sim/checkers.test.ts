@@ -119,8 +119,8 @@ test('lock: detects overlapping holders and decreasing tokens', () => {
 test('outcome: allows an unknown outcome in a session only if the session was lost or the client gave up', () => {
   const checkResponse = (code: 'ERR_OUTCOME_UNKNOWN' | 'ERR_SESSION_LOST', hasSession = true) => {
     const history = new History();
-    const asked = { kind: 'set', path: '/a', body: 'one', guard: -1 } as const;
-    history.ended(history.began('ann', asked), { kind: 'unknown', code });
+    const request = { kind: 'set', path: '/a', body: 'one', guard: -1 } as const;
+    history.ended(history.began('ann', request), { kind: 'unknown', code });
     const tree = new NaiveTree();
     new OutcomeChecker({
       history,
@@ -195,16 +195,16 @@ test('oldCopy: does not expect a peer to detect an outdated data directory befor
       () => 0,
     );
     const [a, b] = [id('A'), id('B')];
-    const life = (boot: number, openedMs: number) => ({
+    const createInstanceId = (boot: number, openedMs: number) => ({
       node: a,
       boot: bootNumber(boot),
       on: 'A',
       openedMs,
     });
-    starts.started(life(1, 1));
+    starts.started(createInstanceId(1, 1));
     for (nowMs of heardMs) starts.heard(b, a);
     starts.recordCopy('A', a, 0);
-    const onCopy = life(1, 20);
+    const onCopy = createInstanceId(1, 20);
     starts.started(onCopy);
     starts.met(onCopy, b);
     return starts.findDetector(onCopy);

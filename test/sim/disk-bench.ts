@@ -31,11 +31,11 @@ export class DiskBench extends Stage {
   /** Creates a file and makes both its contents and its name durable. */
   async durable(path: string, bytes: Uint8Array | string): Promise<DiskFile> {
     const slash = path.lastIndexOf('/');
-    const folder = slash < 0 ? '' : path.slice(0, slash);
-    if (folder !== '') await this.done(this.disk.makeDirectory(folder));
+    const directory = slash < 0 ? '' : path.slice(0, slash);
+    if (directory !== '') await this.done(this.disk.makeDirectory(directory));
     const file = await this.create(path, bytes);
     await this.done(file.sync());
-    await this.done(this.disk.syncDirectory(folder));
+    await this.done(this.disk.syncDirectory(directory));
     return file;
   }
 

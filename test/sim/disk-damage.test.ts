@@ -4,7 +4,7 @@ import { flipBit, loseName, truncateSnapshot } from '../../src/sim/disk/damage.t
 import { DiskBench, filled, sector } from './disk-bench.ts';
 
 describe('damage to durable data', () => {
-  const folder = async (seed: number): Promise<DiskBench> => {
+  const createBench = async (seed: number): Promise<DiskBench> => {
     const bench = new DiskBench(seed);
     await bench.durable('node', filled(40, 1));
     await bench.durable('state', filled(40, 2));
@@ -20,7 +20,7 @@ describe('damage to durable data', () => {
   test('flips exactly one bit, permanently, in any file that holds data', async () => {
     const files = new Set<string>();
     for (let seed = 1; seed <= 40; seed++) {
-      const bench = await folder(seed);
+      const bench = await createBench(seed);
       const before = new Map(image(bench));
       expect(flipBit(bench.sim)).not.toBe(null);
       bench.powerCut();
@@ -41,7 +41,7 @@ describe('damage to durable data', () => {
   });
 
   test('removes a directory entry permanently', async () => {
-    const bench = await folder(1);
+    const bench = await createBench(1);
     const before = bench.paths();
     const lost = must(loseName(bench.sim), 'a file was lost');
     bench.powerCut();
@@ -51,7 +51,7 @@ describe('damage to durable data', () => {
   });
 
   test('truncates the latest snapshot', async () => {
-    const bench = await folder(2);
+    const bench = await createBench(2);
     expect(truncateSnapshot(bench.sim)).toContain('snapshots/2-1.snap');
     bench.powerCut();
     expect(bench.peek('snapshots/2-1.snap')?.length).toBeLessThan(600);
@@ -62,7 +62,7 @@ describe('damage to durable data', () => {
   test('misdirects a write to another location and leaves the intended one unchanged', async () => {
     let otherFile = 0;
     for (let seed = 1; seed <= 60; seed++) {
-      const bench = await folder(seed);
+      const bench = await createBench(seed);
       const before = image(bench);
       const file = must(
         await bench.done(bench.disk.open('log/00000001.seg', 'write')),

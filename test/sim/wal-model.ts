@@ -365,10 +365,10 @@ export class WalModel {
     if (held === undefined || held === null) return;
     const bytesMax = 1 + this.prng.below(3000);
     const after = at(index, held.term);
-    const piece = await wal.log.read?.(after, logIndex(log.length), bytesMax);
-    if (piece?.kind === 'compacted') return;
-    if (piece?.kind !== 'entries') throw new Error(`a read at ${index} returned ${piece?.kind}`);
-    const got = piece.entries.map((bytes) => keyOf(decodeEntry(bytes)));
+    const chunk = await wal.log.read?.(after, logIndex(log.length), bytesMax);
+    if (chunk?.kind === 'compacted') return;
+    if (chunk?.kind !== 'entries') throw new Error(`a read at ${index} returned ${chunk?.kind}`);
+    const got = chunk.entries.map((bytes) => keyOf(decodeEntry(bytes)));
     const expected = log.slice(index, index + got.length).map((one) => one && keyOf(one));
     expect(got).toEqual(expected);
     expect(got.length > 0).toBe(index < log.length);

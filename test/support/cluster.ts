@@ -214,11 +214,11 @@ export class Cluster {
   }
 
   start(letter: string): Node {
-    const life = new TestNodeInstance(this, letter, this.store(letter));
-    this.#instances.set(letter, life);
-    life.node.start();
-    life.controller?.start();
-    return life.node;
+    const instance = new TestNodeInstance(this, letter, this.store(letter));
+    this.#instances.set(letter, instance);
+    instance.node.start();
+    instance.controller?.start();
+    return instance.node;
   }
 
   /** Kills a node. Its saved data remains. */
@@ -233,9 +233,9 @@ export class Cluster {
   }
 
   life(letter: string): TestNodeInstance {
-    const life = this.#instances.get(letter);
-    if (life === undefined) throw new Error(`node ${letter} is not running`);
-    return life;
+    const instance = this.#instances.get(letter);
+    if (instance === undefined) throw new Error(`node ${letter} is not running`);
+    return instance;
   }
 
   node(letter: string): Node {
@@ -382,14 +382,15 @@ export class Cluster {
     return found;
   }
 
-  async newLeader(but = ''): Promise<string> {
+  async newLeader(except = ''): Promise<string> {
     let found = '';
     await this.until(() => {
       const leader = this.leader();
-      if (leader === null || leader === but || !this.status(leader).raft.established) return false;
+      if (leader === null || leader === except || !this.status(leader).raft.established)
+        return false;
       found = leader;
       return true;
-    }, `a leader other than "${but}"`);
+    }, `a leader other than "${except}"`);
     return found;
   }
 

@@ -4,16 +4,16 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type Directive, type Handlers, runScenario } from './datadriven.ts';
 
-let folder: string;
+let directory: string;
 let file: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'doozer-scenario-'));
-  file = join(folder, 'story.txt');
+  directory = mkdtempSync(join(tmpdir(), 'doozer-scenario-'));
+  file = join(directory, 'story.txt');
   vi.stubEnv('REWRITE', '');
 });
 afterEach(() => {
   vi.unstubAllEnvs();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 const handlers: Handlers = {

@@ -136,9 +136,9 @@ export class FakeBootClient {
 
   async *#walk(glob: string, revision: number | undefined) {
     await this.#hop();
-    const folder = glob.slice(0, -1);
+    const directory = glob.slice(0, -1);
     for (const [path, file] of [...this.#boot.files(revision)].sort()) {
-      if (!path.startsWith(folder) || path.slice(folder.length).includes('/')) continue;
+      if (!path.startsWith(directory) || path.slice(directory.length).includes('/')) continue;
       yield { path, ...file };
     }
     await this.#hop();

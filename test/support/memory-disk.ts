@@ -113,9 +113,9 @@ export function memoryDisk(name = 'memory'): MemoryDisk {
   /** Incremented on each crash, to invalidate the files opened before it. */
   let generation = 0;
 
-  const change = (folders: readonly string[], apply: (names: DirectoryTree) => void): void => {
+  const change = (directories: readonly string[], apply: (names: DirectoryTree) => void): void => {
     apply(now);
-    changes.push({ apply, waiting: new Set(folders) });
+    changes.push({ apply, waiting: new Set(directories) });
   };
 
   const settle = (): void => {
@@ -131,17 +131,18 @@ export function memoryDisk(name = 'memory'): MemoryDisk {
       names.files.delete(path);
       names.files.set(move(path), inode);
     }
-    for (const folder of [...names.folders]) {
-      if (!within(folder)) continue;
-      names.folders.delete(folder);
-      names.folders.add(move(folder));
+    for (const directory of [...names.folders]) {
+      if (!within(directory)) continue;
+      names.folders.delete(directory);
+      names.folders.add(move(directory));
     }
   };
 
   const remove = (names: DirectoryTree, path: string): void => {
     const within = (other: string) => other === path || other.startsWith(`${path}/`);
     for (const file of [...names.files.keys()]) if (within(file)) names.files.delete(file);
-    for (const folder of [...names.folders]) if (within(folder)) names.folders.delete(folder);
+    for (const directory of [...names.folders])
+      if (within(directory)) names.folders.delete(directory);
   };
 
   const inodeAt = (path: string): Inode => {
@@ -168,17 +169,17 @@ export function memoryDisk(name = 'memory'): MemoryDisk {
       const opened = generation;
       return memoryFile(inode, disk, () => opened === generation);
     },
-    list: async (folder) => {
+    list: async (directory) => {
       const inside = [...now.files.keys(), ...now.folders].filter(
-        (path) => path !== '' && parentDirectory(path) === folder,
+        (path) => path !== '' && parentDirectory(path) === directory,
       );
-      return inside.map((path) => path.slice(folder === '' ? 0 : folder.length + 1)).sort();
+      return inside.map((path) => path.slice(directory === '' ? 0 : directory.length + 1)).sort();
     },
     exists: async (path) => now.files.has(path) || now.folders.has(path),
-    makeDirectory: async (folder) => {
-      if (now.folders.has(folder)) return;
-      disk.watch(`makeDirectory ${folder}`);
-      const steps = folder.split('/').map((_, i, all) => all.slice(0, i + 1).join('/'));
+    makeDirectory: async (directory) => {
+      if (now.folders.has(directory)) return;
+      disk.watch(`makeDirectory ${directory}`);
+      const steps = directory.split('/').map((_, i, all) => all.slice(0, i + 1).join('/'));
       for (const names of [now, durable]) for (const step of steps) names.folders.add(step);
     },
     rename: async (from, to) => {
@@ -194,9 +195,9 @@ export function memoryDisk(name = 'memory'): MemoryDisk {
       disk.watch(`remove ${path}`);
       change([parentDirectory(path)], (names) => remove(names, path));
     },
-    syncDirectory: async (folder) => {
-      disk.watch(`syncDirectory ${folder === '' ? '.' : folder}`);
-      for (const { waiting } of changes) waiting.delete(folder);
+    syncDirectory: async (directory) => {
+      disk.watch(`syncDirectory ${directory === '' ? '.' : directory}`);
+      for (const { waiting } of changes) waiting.delete(directory);
       settle();
     },
     lock: async (path) => {

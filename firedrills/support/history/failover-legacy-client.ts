@@ -5,8 +5,8 @@ import {
   type ClientResponse,
   isSingle,
   legacyToClientResponse,
-  nobody,
   toLegacyRequest,
+  toUnansweredResponse,
 } from '../../../src/sim/index.ts';
 import { DoozerClient } from '../doozer-client.ts';
 import { pause } from '../wait.ts';
@@ -31,19 +31,21 @@ export class FailoverLegacyClient {
   }
 
   /** @throws ERR_UNREACHABLE if nothing was sent. */
-  readonly ask = async (asked: ClientRequest): Promise<ClientResponse> => {
-    if (!isSingle(asked)) throw new TypeError(`the legacy protocol does not support ${asked.kind}`);
+  readonly ask = async (request: ClientRequest): Promise<ClientResponse> => {
+    if (!isSingle(request))
+      throw new TypeError(`the legacy protocol does not support ${request.kind}`);
     const client = await this.#connected();
-    const withinMs = asked.kind === 'wait' ? waitTimeoutMs : timeoutMs;
-    const response = await client.request(toLegacyRequest(asked), withinMs).catch(() => null);
-    const told = response === null ? nobody(asked) : legacyToClientResponse(asked, response);
+    const withinMs = request.kind === 'wait' ? waitTimeoutMs : timeoutMs;
+    const response = await client.request(toLegacyRequest(request), withinMs).catch(() => null);
+    const clientResponse =
+      response === null ? toUnansweredResponse(request) : legacyToClientResponse(request, response);
     const hasAnswer = response !== null && response.errCode !== doozerErrors.OTHER;
-    if (hasAnswer) return told;
+    if (hasAnswer) return clientResponse;
     // This node cannot serve the request, so use another one next time.
     client.close();
     if (this.#client === client) this.#client = null;
     this.#at++;
-    return told;
+    return clientResponse;
   };
 
   async #connected(): Promise<DoozerClient> {

@@ -143,10 +143,10 @@ export class CheckedLoad {
         guard: n < freshFiles && n % 2 === 0 ? 0 : -1,
       } as const;
       const asked = i % 3 === 0 ? fresh : this.#pickHotOperation(random, knownRevisions, body);
-      const told = await this.#recorder.record(name, asked, ask);
+      const response = await this.#recorder.record(name, asked, ask);
       if ('path' in asked) {
-        if (told.kind === 'wrote') knownRevisions.set(asked.path, told.revision ?? 0);
-        if (told.kind === 'value') knownRevisions.set(asked.path, told.file?.revision ?? 0);
+        if (response.kind === 'wrote') knownRevisions.set(asked.path, response.revision ?? 0);
+        if (response.kind === 'value') knownRevisions.set(asked.path, response.file?.revision ?? 0);
       }
       await pause(random.below(this.#plan.thinkMsMax));
     }
@@ -192,13 +192,13 @@ export class CheckedLoad {
   async #followLegacy(name: string, old: FailoverLegacyClient): Promise<void> {
     const watch = this.#recorder.watching(name, '/**', this.#plan.baseline + 1);
     for (let next = this.#plan.baseline + 1; !this.#cancelWatches.signal.aborted; ) {
-      const told = await old
+      const response = await old
         .ask({ kind: 'wait', glob: '/**', from: next })
         .catch(errorToClientResponse);
-      if (told.kind === 'event') {
-        this.#recordEvent(watch, told.event);
-        next = told.event.revision + 1;
-      } else if (told.kind === 'refused' && told.code === 'ERR_COMPACTED') {
+      if (response.kind === 'event') {
+        this.#recordEvent(watch, response.event);
+        next = response.event.revision + 1;
+      } else if (response.kind === 'refused' && response.code === 'ERR_COMPACTED') {
         this.#recorder.noted(watch, { kind: 'compacted', oldest: null });
         return;
       } else await pause(20);

@@ -24,21 +24,21 @@ export class Recorder extends History {
    */
   async record(
     client: string,
-    asked: ClientRequest,
-    execute: (asked: ClientRequest) => Promise<ClientResponse>,
+    request: ClientRequest,
+    execute: (request: ClientRequest) => Promise<ClientResponse>,
   ): Promise<ClientResponse> {
-    const operation = this.began(client, asked);
-    const told = await execute(asked).catch(errorToClientResponse);
-    this.ended(operation, told);
-    if (isQuorumSuccess(asked, told)) this.lastSuccessMs = nowMs();
-    return told;
+    const operation = this.began(client, request);
+    const response = await execute(request).catch(errorToClientResponse);
+    this.ended(operation, response);
+    if (isQuorumSuccess(request, response)) this.lastSuccessMs = nowMs();
+    return response;
   }
 }
 
 /** Returns true if the operation succeeded and needed a quorum. */
-export const isQuorumSuccess = (asked: ClientRequest, told: ClientResponse | null): boolean =>
-  told !== null &&
-  told.kind !== 'refused' &&
-  told.kind !== 'unknown' &&
-  asked.kind !== 'rev' &&
-  !('at' in asked && asked.at !== null);
+export const isQuorumSuccess = (request: ClientRequest, response: ClientResponse | null): boolean =>
+  response !== null &&
+  response.kind !== 'refused' &&
+  response.kind !== 'unknown' &&
+  request.kind !== 'rev' &&
+  !('at' in request && request.at !== null);

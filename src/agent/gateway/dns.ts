@@ -204,6 +204,8 @@ function withAdvice(text: string, error: unknown): unknown {
     });
   }
   if (systemErrorCode(cause) !== 'EACCES') return error;
-  const why = `this user may not bind that port; give the program CAP_NET_BIND_SERVICE, or ${advice}`;
-  return new ClusterError('ERR_BAD_ARGUMENT', `Cannot serve DNS on "${text}": ${why}`, { cause });
+  const explanation = `this user may not bind that port; give the program CAP_NET_BIND_SERVICE, or ${advice}`;
+  return new ClusterError('ERR_BAD_ARGUMENT', `Cannot serve DNS on "${text}": ${explanation}`, {
+    cause,
+  });
 }

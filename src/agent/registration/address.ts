@@ -51,9 +51,9 @@ export function parseServiceAddress(input: string, localOnly = false): string {
 
 const defaultPorts: Readonly<Record<string, string>> = { http: ':80', https: ':443' };
 
-/** Parses the value of -advertise. The port defaults to that of `place`. @throws TypeError. */
-export function parseAdvertisedAddress(input: string, place: string): string {
-  const address = parseAddress(input, portOf(place));
+/** Parses the value of -advertise. The port defaults to that of `hostPort`. @throws TypeError. */
+export function parseAdvertisedAddress(input: string, hostPort: string): string {
+  const address = parseAddress(input, portOf(hostPort));
   if (address !== null && !isWildcard(hostOf(address))) return address;
   throw new TypeError(
     `Cannot advertise ${JSON.stringify(truncateForMessage(input))}: expected the HOST or HOST:PORT at which clients reach the service`,
@@ -65,9 +65,12 @@ export function parseAdvertisedAddress(input: string, place: string): string {
  *
  * @throws Error if the host does not resolve.
  */
-export async function resolveAddress(place: string, last: string | null = null): Promise<string> {
-  const host = bareHost(hostOf(place));
-  if (isIP(host) !== 0) return place;
+export async function resolveAddress(
+  hostPort: string,
+  last: string | null = null,
+): Promise<string> {
+  const host = bareHost(hostOf(hostPort));
+  if (isIP(host) !== 0) return hostPort;
   const { checkTimeoutMs } = limits;
   const timeout = new AbortController();
   const result = await Promise.race([
@@ -78,7 +81,7 @@ export async function resolveAddress(place: string, last: string | null = null):
   if (result instanceof Error) {
     throw new Error(result.code === 'ENOTFOUND' ? `host ${host} was not found` : result.message);
   }
-  const all = result.map(({ address }) => formatHostPort(address, portOf(place)));
+  const all = result.map(({ address }) => formatHostPort(address, portOf(hostPort)));
   const [first] = all;
   if (first === undefined) throw new Error(`${host} has no address`);
   return last !== null && all.includes(last) ? last : first;

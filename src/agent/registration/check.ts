@@ -29,7 +29,7 @@ export function parseCheck(text: string): HealthCheck | null {
   const [, kind, rest = ''] = /^(https?)(?::(.*))?$/s.exec(given) ?? [];
   if (kind !== 'http' && kind !== 'https') {
     if (/^https?:/i.test(given))
-      throw invalid(`use ${given.replace(/^\w+/, (it) => it.toLowerCase())}`);
+      throw invalid(`use ${given.replace(/^\w+/, (scheme) => scheme.toLowerCase())}`);
     if (given.startsWith('/')) throw invalid(`use http:${given}`);
     if (/^tcp:/i.test(given))
       throw invalid('a check always uses the service\'s address; use "tcp" alone');
@@ -62,8 +62,8 @@ export async function runCheck(
 ): Promise<string | null> {
   const failure = await attemptCheck(check, address, options);
   if (failure === null) return null;
-  const { code, reason: why } = failure;
-  if (code !== 'ECONNREFUSED' || !isOwnAddress(address)) return why;
+  const { code, reason: explanation } = failure;
+  if (code !== 'ECONNREFUSED' || !isOwnAddress(address)) return explanation;
   // Add a hint for a service that listens only on loopback, because a manual test on this machine
   // would succeed.
   const loopbackFailure = await attemptCheck(
@@ -72,8 +72,8 @@ export async function runCheck(
     options,
   );
   return loopbackFailure === null
-    ? `${why}; it listens only on 127.0.0.1, so make it listen on 0.0.0.0`
-    : why;
+    ? `${explanation}; it listens only on 127.0.0.1, so make it listen on 0.0.0.0`
+    : explanation;
 }
 
 async function attemptCheck(

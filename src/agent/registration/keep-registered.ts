@@ -42,8 +42,8 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
     address: await resolveAddress(advertised),
   };
   let checkAddress = await resolveAddress(plan.place);
-  const why = reachabilityWarning(current.address);
-  if (why !== null) note(why);
+  const explanation = reachabilityWarning(current.address);
+  if (explanation !== null) note(explanation);
   let registration: Registration | null = null;
   let wasRegistered = false;
   const rejected = new AbortController();

@@ -12,36 +12,36 @@ const sharedParents = ['/var/run', '/tmp'];
 const pointer = 'alive-path';
 
 /** Returns the value of `$DOOZER_ALIVE` for the latest start. */
-export const aliveFile = (folder: RunDirectory): string =>
-  folder.read(pointer) || join(folder.path, 'alive');
+export const aliveFile = (runDirectory: RunDirectory): string =>
+  runDirectory.read(pointer) || join(runDirectory.path, 'alive');
 
 /**
  * Creates the file that a program touches under `-watchdog`, and returns its path. A program
  * started by root may switch to a user who cannot enter the run directory. Its file is therefore
  * writable by all, under a random name in a directory that only root can list.
  */
-export function createAliveFile(folder: RunDirectory): string {
-  removeAliveFile(folder);
+export function createAliveFile(runDirectory: RunDirectory): string {
+  removeAliveFile(runDirectory);
   for (const parent of process.getuid?.() === 0 ? sharedParents : []) {
     try {
       const file = join(mkdtempSync(join(parent, 'doozer-alive-')), randomUUID());
       writeFileSync(file, '');
       chmodSync(file, 0o622);
       chmodSync(dirname(file), 0o711);
-      if (folder.write(pointer, file)) return file;
+      if (runDirectory.write(pointer, file)) return file;
       remove(file);
     } catch {
       // The directory is missing or read-only, so try the next one.
     }
   }
-  folder.write('alive', '');
-  return aliveFile(folder);
+  runDirectory.write('alive', '');
+  return aliveFile(runDirectory);
 }
 
-export function removeAliveFile(folder: RunDirectory): void {
-  const file = folder.read(pointer);
+export function removeAliveFile(runDirectory: RunDirectory): void {
+  const file = runDirectory.read(pointer);
   if (!file) return;
-  folder.write(pointer, '');
+  runDirectory.write(pointer, '');
   remove(file);
 }
 

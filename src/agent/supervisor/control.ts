@@ -48,13 +48,13 @@ export function readRunView(runDirectory: RunDirectory): RunView | null {
   const record = readRecord(runDirectory);
   if (record === null && !runDirectory.read('keeper')) return null;
   const main = findMainProcess(runDirectory.mark());
-  const keepers = findSupervisors(runDirectory);
-  const all = main === null ? keepers : [main, ...keepers];
+  const supervisors = findSupervisors(runDirectory);
+  const all = main === null ? supervisors : [main, ...supervisors];
   return {
     name: runDirectory.name,
     record,
     program: main && { pid: main.pid, ageMs: ageMs(main) },
-    keepers: keepers.map(({ pid }) => pid),
+    keepers: supervisors.map(({ pid }) => pid),
     stopped: all.flatMap(({ isStopped, pid }) => (isStopped ? [pid] : [])),
     isDiskFull: statfsSync(runDirectory.path).bavail === 0,
     kept: readKeptViews(runDirectory),

@@ -137,7 +137,7 @@ export const findShellChild = (shell: ProcessInfo): ProcessInfo | null =>
 async function stopMain(
   { shell, signal }: MainStop,
   timeoutMs: number,
-  hurry?: AbortSignal,
+  expediteSignal?: AbortSignal,
 ): Promise<number | undefined> {
   const endMs = performance.now() + timeoutMs;
   let main: ProcessInfo | null = null;
@@ -147,7 +147,7 @@ async function stopMain(
       main = findShellChild(shell);
       if (main !== null) sendSignal(main.pid, signal);
     }
-    if (performance.now() >= endMs || hurry?.aborted === true) break;
+    if (performance.now() >= endMs || expediteSignal?.aborted === true) break;
     await sleep(pauseMs);
   }
   return main?.pid;
@@ -155,12 +155,12 @@ async function stopMain(
 
 /**
  * Ends the processes that `find` returns, until it returns none: `first` is asked to exit, then the others get SIGTERM, and all
- * get SIGKILL after `graceMs` or when `hurry` aborts. Resolves with those that survive.
+ * get SIGKILL after `graceMs` or when `expediteSignal` aborts. Resolves with those that survive.
  */
 async function terminateProcesses(
   find: (known: readonly ProcessInfo[]) => readonly ProcessInfo[],
   graceMs: number,
-  hurry?: AbortSignal,
+  expediteSignal?: AbortSignal,
   first?: MainStop | null,
 ): Promise<readonly ProcessInfo[]> {
   const startedAtMs = performance.now();
@@ -172,7 +172,7 @@ async function terminateProcesses(
     if (first) {
       // The main process may be a script that waits for a child without forwarding the signal.
       const reservedMs = Math.min(limits.runLeftoverGraceMs, graceMs / 5);
-      main = await stopMain(first, graceMs - reservedMs, hurry);
+      main = await stopMain(first, graceMs - reservedMs, expediteSignal);
       remaining = find(remaining);
     }
     for (const { pid } of remaining) if (pid !== main) sendSignal(pid, 'SIGTERM');
@@ -180,7 +180,7 @@ async function terminateProcesses(
   let killedAt: number | null = null;
   for (let pauseMs = 2; remaining.length > 0; pauseMs = Math.min(100, pauseMs * 1.5)) {
     const now = performance.now();
-    if (killedAt === null && (now - startedAtMs >= graceMs || hurry?.aborted === true)) {
+    if (killedAt === null && (now - startedAtMs >= graceMs || expediteSignal?.aborted === true)) {
       killedAt = now;
       pauseMs = 2;
     }
@@ -204,15 +204,15 @@ export async function terminateRun(
     readonly first?: MainStop | null;
   },
   graceMs: number,
-  hurry?: AbortSignal,
+  expediteSignal?: AbortSignal,
 ): Promise<readonly ProcessInfo[]> {
   const { first, leader, mark, name } = run;
   const find = (known: readonly ProcessInfo[]) => findProgramProcesses(mark, leader, known);
-  const remaining = await terminateProcesses(find, graceMs, hurry, first);
+  const remaining = await terminateProcesses(find, graceMs, expediteSignal, first);
   const restMs = Math.min(graceMs, limits.runLeftoverGraceMs);
   return remaining.length > 0
     ? remaining
-    : terminateProcesses(() => findSocketHolders(name), restMs, hurry);
+    : terminateProcesses(() => findSocketHolders(name), restMs, expediteSignal);
 }
 
 /** Signals a process, unless it has exited or its pid has been reused. */

@@ -106,7 +106,7 @@ export class Supervisor {
   readonly #stallDetector = new StallDetector();
   readonly #self = readProcess(process.pid);
   /** Aborted to skip the grace period of a stop. */
-  readonly #hurry = new AbortController();
+  readonly #expedite = new AbortController();
   #record: RunRecord;
   /** Aborted when a stop or restart is requested. */
   #ordered = new AbortController();
@@ -164,7 +164,7 @@ export class Supervisor {
   stop(): void {
     // The terminal and an intermediate shell may both deliver the same Ctrl-C.
     this.#stoppedAtMs ??= performance.now();
-    if (performance.now() - this.#stoppedAtMs > duplicateStopMs) this.#hurry.abort();
+    if (performance.now() - this.#stoppedAtMs > duplicateStopMs) this.#expedite.abort();
     this.#plan.folder.write('order', 'stop');
     this.#ordered.abort();
   }
@@ -176,7 +176,7 @@ export class Supervisor {
     let status = 0;
     try {
       status = await this.#keepAlive().catch(crashSupervisor);
-      await this.#plan.kept?.saveFinal(this.#note, this.#hurry.signal);
+      await this.#plan.kept?.saveFinal(this.#note, this.#expedite.signal);
       return status;
     } finally {
       await this.#cluster?.close();
@@ -220,7 +220,7 @@ export class Supervisor {
       if (over.kind === 'turn') {
         this.#output.note(`${folder.name} must stop on this machine: ${over.why}`);
         await this.#terminate(shell, graceMs);
-        await this.#plan.kept?.saveFinal(this.#note, this.#hurry.signal);
+        await this.#plan.kept?.saveFinal(this.#note, this.#expedite.signal);
         continue;
       }
       await this.#recordDeath(over.ending, shell);
@@ -386,7 +386,7 @@ export class Supervisor {
   async #drain(): Promise<void> {
     if (this.#cluster === null) return;
     this.#cluster.tell('draining');
-    await sleep(drainMs, null, { signal: this.#hurry.signal }).catch(() => null);
+    await sleep(drainMs, null, { signal: this.#expedite.signal }).catch(() => null);
   }
 
   /** Terminates all processes of the run. */
@@ -396,8 +396,11 @@ export class Supervisor {
     const leader = this.#stallDetector.isOnTimeSince(performance.now() - 2000) ? shell : null;
     const first = shell && { shell, signal: this.#plan.stopSignal };
     const run = { leader, first, mark: this.#mark, name: programClaimName(this.#mark) };
-    const hurry = [this.#hurry.signal, ...(this.#tenure === null ? [] : [this.#tenure.over])];
-    const survivors = await terminateRun(run, graceMs, AbortSignal.any(hurry));
+    const expediteSignals = [
+      this.#expedite.signal,
+      ...(this.#tenure === null ? [] : [this.#tenure.over]),
+    ];
+    const survivors = await terminateRun(run, graceMs, AbortSignal.any(expediteSignals));
     markExitRecorded(this.#plan.folder);
     await this.#output.settle();
     if (survivors.length > 0) this.#logSurvivors(survivors);

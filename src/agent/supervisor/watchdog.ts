@@ -91,15 +91,15 @@ type ProcessId = Pick<ProcessInfo, 'pid' | 'start'>;
 
 /** The supervisor's handle on the watchdog, which it starts and monitors. */
 export class Watchdog {
-  readonly #folder: RunDirectory;
+  readonly #runDirectory: RunDirectory;
   readonly #env: Readonly<Record<string, string | undefined>>;
   #process: ProcessId | null;
   #heartbeat = '';
   #missedHeartbeats = 0;
 
   /** `restartCommand` is the command that starts this supervisor. */
-  constructor(folder: RunDirectory, restartCommand: readonly string[], cwd: string) {
-    this.#folder = folder;
+  constructor(runDirectory: RunDirectory, restartCommand: readonly string[], cwd: string) {
+    this.#runDirectory = runDirectory;
     this.#env = {
       ...supervisorShellEnvironment(),
       DOOZER_RUN_AGAIN: toShellLine(restartCommand),
@@ -107,7 +107,7 @@ export class Watchdog {
       DOOZER_RUN_LOOP: script,
     };
     const starter = parseProcessId(process.env['DOOZER_RUN_SECOND'] ?? '');
-    const before = parseProcessId(folder.read('second') ?? '');
+    const before = parseProcessId(runDirectory.read('second') ?? '');
     this.#process = starter !== null && isAlive(starter) ? starter : null;
     // A leftover watchdog would restart the supervisor with an outdated command line.
     if (before !== null && before.pid !== this.#process?.pid) signalIfAlive(before, 'SIGKILL');
@@ -116,7 +116,7 @@ export class Watchdog {
   /** Call twice a second. */
   check(isOnTime: boolean): void {
     if (this.#process === null || !isAlive(this.#process)) return this.#start();
-    const heartbeat = this.#folder.read('second') ?? '';
+    const heartbeat = this.#runDirectory.read('second') ?? '';
     if (heartbeat !== this.#heartbeat || !isOnTime) this.#missedHeartbeats = 0;
     else this.#missedHeartbeats += 1;
     this.#heartbeat = heartbeat;
@@ -130,9 +130,9 @@ export class Watchdog {
 
   #start(): void {
     // Pass the script in the environment to keep it out of the process list.
-    const title = `doozer run ${this.#folder.name}: watchdog`;
+    const title = `doozer run ${this.#runDirectory.name}: watchdog`;
     const child = trySpawn(['/bin/sh', '-c', 'eval "$DOOZER_RUN_LOOP"', title], {
-      cwd: this.#folder.path,
+      cwd: this.#runDirectory.path,
       env: this.#env,
       detached: true,
       stdio: ['ignore', 'inherit', 'inherit'],
@@ -144,8 +144,8 @@ export class Watchdog {
     child.unref();
     const startedAtMs = performance.now();
     child.once('exit', () => {
-      const isSoon = performance.now() - startedAtMs < 1000;
-      if (this.#process?.pid === child.pid && !isSoon) this.#start();
+      const exitedQuickly = performance.now() - startedAtMs < 1000;
+      if (this.#process?.pid === child.pid && !exitedQuickly) this.#start();
     });
   }
 }

@@ -119,11 +119,12 @@ function parsePattern(right: 'read' | 'write', word: string): string[] {
   }
   const isDirectory = text.endsWith('/');
   const path = isDirectory ? text.slice(0, -1) : text;
-  const isIn = (folder: string): boolean => path === folder || path.startsWith(`${folder}/`);
+  const isWithin = (directory: string): boolean =>
+    path === directory || path.startsWith(`${directory}/`);
   const isReserved =
     right === 'read'
-      ? isIn(accessDirectory) || isIn(seenDirectory)
-      : isIn(controlDirectory) && !isIn(keysDirectory);
+      ? isWithin(accessDirectory) || isWithin(seenDirectory)
+      : isWithin(controlDirectory) && !isWithin(keysDirectory);
   if (isReserved) {
     throw invalidArgument(
       `cannot grant permission to ${right} ${path}: it requires DOOZER_RWSECRET`,

@@ -1,6 +1,6 @@
 import type { BackupStore } from '../../server/backup/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { isOn } from '../go-flags.ts';
+import { isFlagOn } from '../go-flags.ts';
 import { type BackupAction, openBackupStoreAt } from './action.ts';
 
 /** Lists the unencrypted objects of an encrypted store. With `-yes`, encrypts them. */
@@ -12,7 +12,7 @@ export const encrypt: BackupAction = {
     if (key === null) throw new CliError('Error: encrypt needs -backup-key FILE', status.usage);
     const { encryptObject, unencryptedObjects } = await import('../../server/backup/index.ts');
     const { keptObjectBytesMax } = await import('../../agent/supervisor/index.ts');
-    const isConfirmed = isOn(context.flags, 'yes');
+    const isConfirmed = isFlagOn(context.flags, 'yes');
     let remaining = 0;
     for await (const name of unencryptedObjects(store, await dataPrefixes(backupStore))) {
       const outcome = isConfirmed

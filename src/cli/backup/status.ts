@@ -99,16 +99,17 @@ function findProblems(
     .map(({ address }) => address);
   const isWaiting = healths.every(({ life }) => life === 'joining');
   // Several nodes may report the same problem.
-  const troubles = new Map<string, string[]>();
+  const addressesByProblem = new Map<string, string[]>();
   for (const { address, trouble, proofTrouble } of copiers) {
     for (const what of [trouble, proofTrouble]) {
-      if (what !== null) troubles.set(what, [...(troubles.get(what) ?? []), address]);
+      if (what !== null)
+        addressesByProblem.set(what, [...(addressesByProblem.get(what) ?? []), address]);
     }
   }
   const hasNoCopier = !copiers.some(({ state }) => state === 'copying');
   const found: BackupStatus['problems'][number][] = [];
   const add = (what: string, at: readonly string[] = []) => found.push({ at, what });
-  for (const [what, at] of troubles) add(what, at);
+  for (const [what, at] of addressesByProblem) add(what, at);
   if (healths.length === 0) add('no member responds; for the next step, run `doozer status`');
   else if (isWaiting) add('no cluster yet: the log of each node shows what it is waiting for');
   else if (copiers.length === 0 && idle.length === 0) {
@@ -122,7 +123,7 @@ function findProblems(
       'started without -backup, so it cannot restore if all data directories are lost; start it with the same -backup as the others',
       idle,
     );
-  } else if (hasNoCopier && troubles.size === 0)
+  } else if (hasNoCopier && addressesByProblem.size === 0)
     add('no node is writing the backup yet; check again in ten seconds');
   if (stores.size > 1)
     add(`the nodes use different stores (${[...stores].join(', ')}); give them all the same one`);

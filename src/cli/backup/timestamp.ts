@@ -18,13 +18,13 @@ export function parseTimestamp(text: string): ParsedTimestamp | null {
   if (year === undefined) return null;
   const numbers = [year, month, day, hour, minute, second].map((digits) => Number(digits ?? 0));
   const [y = 0, m = 0, d = 0, h = 0, min = 0, s = 0] = numbers;
-  const part = Number(fraction.padEnd(3, '0'));
-  const asUtc = new Date(Date.UTC(y, m - 1, d, h, min, s, part));
+  const milliseconds = Number(fraction.padEnd(3, '0'));
+  const asUtc = new Date(Date.UTC(y, m - 1, d, h, min, s, milliseconds));
   const isValidDate =
-    asUtc.toISOString() === `${formatFields(numbers)}.${String(part).padStart(3, '0')}Z`;
+    asUtc.toISOString() === `${formatFields(numbers)}.${String(milliseconds).padStart(3, '0')}Z`;
   if (!isValidDate) return null;
   if (zone !== undefined) return { ms: asUtc.getTime() - offsetMs(zone), zone: null };
-  const local = new Date(y, m - 1, d, h, min, s, part);
+  const local = new Date(y, m - 1, d, h, min, s, milliseconds);
   const minutes = -local.getTimezoneOffset();
   const pad = (n: number) => String(n).padStart(2, '0');
   const offset = `${minutes < 0 ? '-' : '+'}${pad(Math.floor(Math.abs(minutes) / 60))}:${pad(Math.abs(minutes) % 60)}`;

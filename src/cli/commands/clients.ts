@@ -1,7 +1,7 @@
 import { isIP, SocketAddress } from 'node:net';
 import { formatByteSize, plainAddress, truncateForMessage } from '../../base/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { isOn } from '../go-flags.ts';
+import { isFlagOn } from '../go-flags.ts';
 import {
   type ClientConnection,
   type ClientGroup,
@@ -44,7 +44,7 @@ With -json, each line is {"address", "port", "node", "protocol", "program", "nam
 "requests".`,
   run: async (context, [text = null]) => {
     const from = text === null ? null : parseSelector(text);
-    if (isOn(context.flags, 'close')) return close(context, from);
+    if (isFlagOn(context.flags, 'close')) return close(context, from);
     const { found, isWhole } = await onAllNodes(context, sampleConnections);
     const exitStatus = isWhole ? status.done : status.failed;
     if (from === null) {

@@ -2,7 +2,7 @@
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { isOn } from '../go-flags.ts';
+import { isFlagOn } from '../go-flags.ts';
 import { checkPathArgument } from '../path-argument.ts';
 import { withProgress } from '../progress.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -117,7 +117,7 @@ async function confirm(
   path: string,
   count: number,
 ): Promise<void> {
-  if (isOn(flags, 'yes')) return;
+  if (isFlagOn(flags, 'yes')) return;
   const parts = Math.ceil(count / limits.transactionOperationsMax);
   const how = parts === 1 ? '' : `, in ${parts} steps`;
   if (terminal.ask === undefined) {

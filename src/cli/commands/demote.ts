@@ -6,7 +6,7 @@ import {
   getVoters,
   isVoterIn,
   printChange,
-  slotsFolder,
+  slotsDirectory,
   targetHelp,
   waitUntil,
 } from '../operators/members.ts';
@@ -35,10 +35,10 @@ With -json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.`
     if (slot === null) {
       throw new CliError(`Error: ${id} has no slot, so it is already being demoted`);
     }
-    const staying = getVoters(before).filter((voter) => voter.id !== id);
-    checkQuorum(`demote ${id}`, staying, context.isForced);
+    const remaining = getVoters(before).filter((voter) => voter.id !== id);
+    checkQuorum(`demote ${id}`, remaining, context.isForced);
     const client = await context.connect();
-    const path = `${slotsFolder}/${slot}`;
+    const path = `${slotsDirectory}/${slot}`;
     const held = await client.get(path);
     if (held === null || Buffer.from(held.body).toString() !== id) {
       throw new CliError(`Error: slot ${slot} is no longer held by ${id}; try again`);

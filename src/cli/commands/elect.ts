@@ -37,14 +37,14 @@ The program's environment contains:
 
 ${holdHelp.replace('as above', 'as "doozer help lock" shows')}`,
   run: async (context, [name = '', ...words]) => {
-    const folder = resolveHoldDirectory(name, '/election');
-    if (words.length === 0) return printLeader(context, folder);
+    const directory = resolveHoldDirectory(name, '/election');
+    if (words.length === 0) return printLeader(context, directory);
     const value = lastGiven(context.flags, 'value') ?? describeThisProcess();
     return runWithHold(context, words, {
       verb: 'elect',
-      name: `leadership "${folder}"`,
+      name: `leadership "${directory}"`,
       prefix: 'DOOZER_LEADER',
-      take: (client, options) => client.campaign(folder, value, options),
+      take: (client, options) => client.campaign(directory, value, options),
       release: (leadership) => leadership.resign(),
     });
   },
@@ -52,12 +52,12 @@ ${holdHelp.replace('as above', 'as "doozer help lock" shows')}`,
 
 async function printLeader(
   { connect, note, print }: CommandContext,
-  folder: string,
+  directory: string,
 ): Promise<number> {
   const client = await connect();
-  const leader = await client.leader(folder);
+  const leader = await client.leader(directory);
   if (leader === null) {
-    note(`doozer: ${folder} has no leader`);
+    note(`doozer: ${directory} has no leader`);
     return status.not;
   }
   const { path, token, value } = leader;

@@ -75,11 +75,11 @@ async function* walkTree(
     return yield { path, kind, revision: last, size, ...writtenByField(by) };
   }
   yield { path, kind: 'directory' };
-  const folder = path === '/' ? '' : path;
+  const directoryPath = path === '/' ? '' : path;
   let previousPath = '';
-  for await (const file of client.walk(`${folder}/**`, { revision })) {
+  for await (const file of client.walk(`${directoryPath}/**`, { revision })) {
     const directories = file.path.split('/').slice(0, -1);
-    for (let depth = folder.split('/').length; depth < directories.length; depth++) {
+    for (let depth = directoryPath.split('/').length; depth < directories.length; depth++) {
       const directory = directories.slice(0, depth + 1).join('/');
       // The walk is depth-first, so a directory is new unless it contains the previous file.
       if (!previousPath.startsWith(`${directory}/`)) yield { path: directory, kind: 'directory' };

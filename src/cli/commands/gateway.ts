@@ -114,13 +114,13 @@ function parseTlsFlags(flags: CommandContext['flags']) {
 }
 
 function defaultTableFile({
-  STATE_DIRECTORY: ofUnit,
-  XDG_STATE_HOME: ofUser,
+  STATE_DIRECTORY: unitStateDirectory,
+  XDG_STATE_HOME: userStateDirectory,
 }: Terminal['env']): string {
   // systemd separates multiple directories with colons.
-  const folder = ofUnit ? ofUnit.split(':', 1)[0] : null;
+  const directory = unitStateDirectory ? unitStateDirectory.split(':', 1)[0] : null;
   return join(
-    folder ?? join(ofUser || join(homedir(), '.local', 'state'), 'doozer'),
+    directory ?? join(userStateDirectory || join(homedir(), '.local', 'state'), 'doozer'),
     'gateway-table',
   );
 }

@@ -5,7 +5,7 @@ export const help: Subcommand = {
   args: ['[command]'],
   summary: 'show help for a command',
   help: 'Describes <command> and its options. Without an argument, lists all commands.',
-  run: async ({ helpOf, terminal }, [name = '']) => {
-    await terminal.write(helpOf(name));
+  run: async ({ formatHelp, terminal }, [name = '']) => {
+    await terminal.write(formatHelp(name));
   },
 };

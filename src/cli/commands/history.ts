@@ -112,7 +112,9 @@ function createEventFilter({ flags }: CommandContext): (event: Event) => boolean
   return ({ by }) => {
     isRecent ||= (by?.time ?? 0) >= sinceMs;
     return (
-      isRecent && (names.length === 0 || names.some((it) => it === by?.name || it === by?.address))
+      isRecent &&
+      (names.length === 0 ||
+        names.some((candidate) => candidate === by?.name || candidate === by?.address))
     );
   };
 }

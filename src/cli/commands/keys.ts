@@ -3,7 +3,7 @@ import type { Client, WalkedFile } from '../../client/index.ts';
 import { heldKeysFile, keysDirectory } from '../../core/paths/index.ts';
 import { parseKeySpace, peekNextKey, remainingKeys } from '../../protocol/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { isOn, lastGiven } from '../go-flags.ts';
+import { isFlagOn, lastGiven } from '../go-flags.ts';
 import { getNumberFlag, numberValidator } from '../numbers.ts';
 import { formatTable } from '../operators/table.ts';
 import { type Json, jsonLine } from '../output.ts';
@@ -66,7 +66,7 @@ no keys until an operator sets where it resumes:
 With -json: {"keys": [KEY, ...]}; with -status, {"space", "form", "sets", "next", "left", "held"} for each space.`,
   run: async (context, [space]) => {
     const { flags } = context;
-    if (space === undefined || isOn(flags, 'status')) return print(context, space);
+    if (space === undefined || isFlagOn(flags, 'status')) return print(context, space);
     const [begin, count] = [getNumberFlag(flags, 'begin'), getNumberFlag(flags, 'n')];
     const { keysPerSetMax: max } = limits;
     if (count !== null && (count < 1 || count > max)) {

@@ -38,8 +38,8 @@ With -json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "voter
       requireNoPendingChange,
     );
     const target = findMember(text, before.members);
-    const staying = getVoters(before).filter(({ id }) => id !== target.id);
-    if (target.part === 'voter') checkQuorum(`kick ${target.id}`, staying, context.isForced);
+    const remaining = getVoters(before).filter(({ id }) => id !== target.id);
+    if (target.part === 'voter') checkQuorum(`kick ${target.id}`, remaining, context.isForced);
     if (target.id === before.nodeId) await transferAndWait(context, before.nodeId, null);
     await remove(context, target);
     const after = await waitUntil(

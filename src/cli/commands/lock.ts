@@ -24,12 +24,13 @@ The program's environment contains:
 
 ${holdHelp}`,
   run: (context, [name = '', ...words]) => {
-    const folder = resolveHoldDirectory(name, '/lock');
+    const directory = resolveHoldDirectory(name, '/lock');
     return runWithHold(context, words, {
       verb: 'lock',
-      name: `lock "${folder}"`,
+      name: `lock "${directory}"`,
       prefix: 'DOOZER_LOCK',
-      take: (client, options) => client.lock(folder, { ...options, body: describeThisProcess() }),
+      take: (client, options) =>
+        client.lock(directory, { ...options, body: describeThisProcess() }),
       release: (held) => held.release(),
     });
   },

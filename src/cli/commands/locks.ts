@@ -27,12 +27,12 @@ Exit status 1 if no lock is held.
 With -json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
 "by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known.`,
   run: async ({ connect, isJson, note, print }, [name]) => {
-    const folder = name === undefined ? '/lock' : resolveHoldDirectory(name, '/lock');
+    const directory = name === undefined ? '/lock' : resolveHoldDirectory(name, '/lock');
     const client = await connect();
     const rows: string[][] = [];
     let last = '';
     let count = 0;
-    for await (const file of client.walk(`${folder}/**`)) {
+    for await (const file of client.walk(`${directory}/**`)) {
       const lock = lockFilePattern.exec(file.path)?.[1];
       if (lock === undefined) continue;
       const isHeld = lock !== last;
@@ -44,7 +44,7 @@ With -json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value
       } else rows.push(toRow(file, isHeld));
     }
     if (count === 0) {
-      note(`doozer: no locks are held below ${folder}`);
+      note(`doozer: no locks are held below ${directory}`);
       return status.not;
     }
     if (!isJson)

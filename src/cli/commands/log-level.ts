@@ -16,16 +16,16 @@ export const logLevel: Subcommand = {
 On the node's machine, SIGUSR2 toggles debug logging. Exit status 2 if a node did not respond.
 
 Prints the id, address and level of each node. With -json: {"node": ID, "address": ADDRESS, "level": LEVEL}.`,
-  run: async (context, [text = null, where = null]) => {
+  run: async (context, [text = null, nodeArgument = null]) => {
     const level = text === null ? null : parseLevelArgument(text);
-    if (where === null) {
+    if (nodeArgument === null) {
       const client = await context.connect();
       const { nodeId, address } = await client.status();
       await show(context, { id: nodeId, address }, await client.logLevel(level));
       return status.done;
     }
     const { members } = (await survey(context)).best;
-    const targets = where === 'all' ? members : [findMember(where, members)];
+    const targets = nodeArgument === 'all' ? members : [findMember(nodeArgument, members)];
     let worst: number = status.done;
     for (const target of targets) {
       if (!(await setLevelAt(context, target, level))) worst = status.failed;

@@ -10,7 +10,7 @@ import {
   printChange,
   RetryableCliError,
   retryWithLeaderView,
-  slotsFolder,
+  slotsDirectory,
   targetHelp,
   waitUntil,
 } from '../operators/members.ts';
@@ -48,7 +48,7 @@ With -json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or 
     const others = getVoters(before).filter(({ id }) => id !== former?.id && id !== target.id);
     checkQuorum(`promote ${target.id}`, [...others, target], context.isForced);
     if (target.slot !== slot) {
-      const path = `${slotsFolder}/${slot}`;
+      const path = `${slotsDirectory}/${slot}`;
       const held = await client.stat(path);
       // The guard prevents overwriting a concurrent change to the slot.
       await client.set(path, target.id, held?.kind === 'file' ? held.revision : 0);
@@ -112,8 +112,8 @@ function checkMayVote(
 /** Returns an empty slot, or the lowest unused slot number. */
 async function findFreeSlot(client: Client): Promise<string> {
   const taken = new Set<string>();
-  for await (const { path, body } of client.walk(`${slotsFolder}/*`)) {
-    const name = path.slice(slotsFolder.length + 1);
+  for await (const { path, body } of client.walk(`${slotsDirectory}/*`)) {
+    const name = path.slice(slotsDirectory.length + 1);
     if (body.length === 0) return name;
     taken.add(name);
   }

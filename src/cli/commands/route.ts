@@ -23,7 +23,7 @@ import {
   serviceDirectory,
 } from '../../core/services/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { isOn, lastGiven } from '../go-flags.ts';
+import { isFlagOn, lastGiven } from '../go-flags.ts';
 import { formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output.ts';
 import { tagFlag } from '../shared-flags.ts';
@@ -49,10 +49,10 @@ Changes apply immediately to new requests. For private clients, NAME.localhost a
 NAME without a route.
 
 Without arguments, lists all routes. With -json, each line is {"host", "path", "service", "tag"}.`,
-  run: async (context, [place, service]) => {
-    if (place === undefined) return print(context);
-    const { host, prefix } = parseHostAndPath(place);
-    const isRemoval = isOn(context.flags, 'remove');
+  run: async (context, [hostAndPath, service]) => {
+    if (hostAndPath === undefined) return print(context);
+    const { host, prefix } = parseHostAndPath(hostAndPath);
+    const isRemoval = isFlagOn(context.flags, 'remove');
     const to = isRemoval ? null : parseTarget(service, lastGiven(context.flags, 'tag'));
     if (isRemoval && service !== undefined) {
       throw new CliError(

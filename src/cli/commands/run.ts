@@ -14,7 +14,7 @@ import {
 import { checkServiceName } from '../../core/services/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { durationText } from '../durations.ts';
-import { allGiven, isOn, lastGiven } from '../go-flags.ts';
+import { allGiven, isFlagOn, lastGiven } from '../go-flags.ts';
 import { formatTable } from '../operators/table.ts';
 import { formatTitledRows } from '../operators/wrap-text.ts';
 import { maskSecrets } from '../process-name.ts';
@@ -259,7 +259,11 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
   const [file] = program;
   if (separator !== '--' || file === undefined) {
     const typed = separator === undefined || separator === '--' ? 'PROGRAM' : words.join(' ');
-    const how = isOn(flags, 'local') ? '-local ' : isOn(flags, 'one') ? '-one ' : '-port 8080 ';
+    const how = isFlagOn(flags, 'local')
+      ? '-local '
+      : isFlagOn(flags, 'one')
+        ? '-one '
+        : '-port 8080 ';
     throw runUsageError(
       `missing "--" and program; for example: doozer run ${how}${folder.name} -- ${truncateForMessage(typed)}`,
     );
@@ -267,7 +271,7 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
   const times = parseStopTimes(context);
   const { graceMs } = times;
   const stopSignal = parseStopSignal(flags);
-  const cluster = isOn(flags, 'local')
+  const cluster = isFlagOn(flags, 'local')
     ? localOnly
     : await createClusterPlan(context, folder, times);
   const checks = await createChecks(flags, cluster.place);
@@ -284,8 +288,8 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
   const cwd = getWorkingDirectory(terminal.env);
   if (!isSuccessor()) {
     checkProgram(file, terminal.env['PATH'], cwd);
-    if (isOn(flags, 'unit')) return printUnit(context, folder, cwd, times.stopMs);
-    if (isOn(flags, 'one')) await checkCluster(context);
+    if (isFlagOn(flags, 'unit')) return printUnit(context, folder, cwd, times.stopMs);
+    if (isFlagOn(flags, 'one')) await checkCluster(context);
   }
   const restartCommand = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   createStateDirectory(folder);
@@ -332,8 +336,8 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
   // The watchdog started this supervisor, but another one took over first.
   if (isSuccessor()) return status.done;
   const what = `${folder.name} is already running on this machine`;
-  const way = `"doozer run ${folder.name}" shows it, and "doozer run -stop ${folder.name}" stops it`;
-  throw new CliError(`Error: ${what}: ${way}`);
+  const usageHint = `"doozer run ${folder.name}" shows it, and "doozer run -stop ${folder.name}" stops it`;
+  throw new CliError(`Error: ${what}: ${usageHint}`);
 }
 
 async function printUnit(
@@ -475,10 +479,10 @@ async function restartEverywhere(
 
 async function list(context: CommandContext, state: string): Promise<number> {
   const runs = await import('../../agent/supervisor/index.ts');
-  const folders = runs.runNames(state).map((name) => new runs.RunDirectory(state, name));
-  const others = folders.filter((folder) => folder.belongsToOtherUser());
+  const runDirectories = runs.runNames(state).map((name) => new runs.RunDirectory(state, name));
+  const others = runDirectories.filter((folder) => folder.belongsToOtherUser());
   for (const { name } of others) context.note(`${name} belongs to another user`);
-  const views = folders.flatMap((one) =>
+  const views = runDirectories.flatMap((one) =>
     others.includes(one) ? [] : (runs.readRunView(one) ?? []),
   );
   if (views.length === 0)

@@ -93,8 +93,8 @@ async function loadServices(
 async function readServices(client: Client, service: string | undefined): Promise<Services> {
   const table = new ServiceTable();
   const files = [];
-  const folder = service === undefined ? `${servicesDirectory}/*` : serviceDirectory(service);
-  for await (const file of client.walk(`${folder}/*`)) files.push(file);
+  const directory = service === undefined ? `${servicesDirectory}/*` : serviceDirectory(service);
+  for await (const file of client.walk(`${directory}/*`)) files.push(file);
   applyServiceChange(table, { kind: 'all', files }, 0);
   return new Map([...table.names()].sort().map((name) => [name, table.instances(name)]));
 }
@@ -109,7 +109,7 @@ async function fetchGatewayTable(
     if (!answer.ok) return null;
     const { ageMs, services: listed } = (await answer.json()) as GatewayTable;
     const all = Object.entries(listed).map(
-      ([name, its]) => [name, its.map(listedFromJson)] as const,
+      ([name, serviceInstances]) => [name, serviceInstances.map(listedFromJson)] as const,
     );
     return { ageMs, services: new Map(all) };
   } catch {

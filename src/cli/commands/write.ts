@@ -3,7 +3,7 @@
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { isOn } from '../go-flags.ts';
+import { isFlagOn } from '../go-flags.ts';
 import { getNumberFlag, parseRevisionArgument } from '../numbers.ts';
 import { checkPathArgument } from '../path-argument.ts';
 import { leaseFlag, yesFlag } from '../shared-flags.ts';
@@ -104,7 +104,7 @@ are kept and listed on standard error, and the exit status is 1.
 
 With -json, -recursive prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]}.`,
   run: async (context, [path = '', rev = null]) => {
-    if (isOn(context.flags, 'recursive')) {
+    if (isFlagOn(context.flags, 'recursive')) {
       return deleteTree(context, path, rev === null ? -1 : parseRevisionArgument(rev));
     }
     if (rev === null) {

@@ -41,28 +41,28 @@ export async function runDataDirectoryCommand(
   // As with all flags, a single dash also works.
   const isOption = (word: string) => word === option || `-${word}` === option;
   const isGiven = words.some(isOption);
-  const [folder, ...more] = words.filter((word) => !isOption(word));
-  if (folder === undefined || folder === '' || folder.startsWith('-') || more.length > 0) {
+  const [directory, ...more] = words.filter((word) => !isOption(word));
+  if (directory === undefined || directory === '' || directory.startsWith('-') || more.length > 0) {
     terminal.printError(`doozerd: usage: ${usage}`);
     return checkStatus.unusable;
   }
   try {
-    if (command === 'check') return await check(folder, isGiven, terminal);
-    await startNewEpoch(folder, isGiven, terminal, values);
+    if (command === 'check') return await check(directory, isGiven, terminal);
+    await startNewEpoch(directory, isGiven, terminal, values);
     return 0;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    const what = error.code === 'ERR_LOCKED' ? `a node is running on "${folder}": ` : '';
+    const what = error.code === 'ERR_LOCKED' ? `a node is running on "${directory}": ` : '';
     terminal.printError(`doozerd: ${what}${error.message}`);
     return checkStatus.unusable;
   }
 }
 
-async function check(folder: string, isJson: boolean, terminal: Terminal): Promise<number> {
+async function check(directory: string, isJson: boolean, terminal: Terminal): Promise<number> {
   const { checkDataDirectory } = await import('../../server/daemon/index.ts');
   let bytes = 0;
   const report = await withProgress(terminal, (show) =>
-    checkDataDirectory(folder, (more) => {
+    checkDataDirectory(directory, (more) => {
       bytes += more;
       show(() => `${formatByteSize(bytes)} read`);
     }),
@@ -87,7 +87,7 @@ function splitValueOptions(all: readonly string[]): { words: string[]; values: V
 }
 
 async function startNewEpoch(
-  folder: string,
+  directory: string,
   isSure: boolean,
   terminal: Terminal,
   { backup: url, 'backup-key': keyFile }: Values,
@@ -97,7 +97,7 @@ async function startNewEpoch(
   const { newEpoch } = await import('../../server/daemon/index.ts');
   const { env } = terminal;
   const tls = tlsVariables(env);
-  const { plan, others } = await newEpoch(folder, {
+  const { plan, others } = await newEpoch(directory, {
     isSure,
     secret: readEnvVariable(env, 'DOOZER_RWSECRET') ?? '',
     tls: tls.caFile === undefined ? null : tls,
@@ -105,7 +105,7 @@ async function startNewEpoch(
   });
   const store = url === undefined ? [] : ['-backup', url];
   const key = keyFile === undefined ? [] : ['-backup-key', keyFile];
-  const command = lineForShell(['doozerd', 'new-epoch', '--yes', ...store, ...key, folder]);
+  const command = lineForShell(['doozerd', 'new-epoch', '--yes', ...store, ...key, directory]);
   const isRefused = others.some(({ answers }) => answers !== null);
   const last = isSure
     ? `this node is now the only voter; start it as before, and the others with empty data directories and -a`

@@ -6,7 +6,7 @@ import { CliError } from '../cli-error.ts';
 import { ignoreDebugSignal } from '../debug-signal.ts';
 import { oneLine } from '../errors.ts';
 import { escaping } from '../escaping.ts';
-import { isOn, parseGoFlags } from '../go-flags.ts';
+import { isFlagOn, parseGoFlags } from '../go-flags.ts';
 import { hideSecrets, nameProcess } from '../process-name.ts';
 import { noSignals } from '../signals.ts';
 import { suggestName } from '../suggest-name.ts';
@@ -57,11 +57,11 @@ export async function doozerd(
       return await runDataDirectoryCommand(argv, terminal);
     const flags = parseGoFlags(argv, doozerdFlags);
     if (flags.kind === 'bad') throw badFlag(flags.reason);
-    if (isOn(flags, 'h')) {
+    if (isFlagOn(flags, 'h')) {
       terminal.printError(doozerdUsage().trimEnd());
       return 0;
     }
-    if (isOn(flags, 'v')) {
+    if (isFlagOn(flags, 'v')) {
       await terminal.write(`doozerd ${releaseVersion()}\n`);
       return 0;
     }

@@ -12,7 +12,7 @@ import {
 import type { DaemonOptions } from '../../server/daemon/index.ts';
 import { CliError, formatUsageError } from '../cli-error.ts';
 import { parseSpan } from '../durations.ts';
-import { allGiven, isOn, lastGiven, type ParsedFlags, parseGoBoolean } from '../go-flags.ts';
+import { allGiven, isFlagOn, lastGiven, type ParsedFlags, parseGoBoolean } from '../go-flags.ts';
 import { readEnvVariable } from '../variables.ts';
 import { formatFlagNumber } from './help.ts';
 
@@ -34,12 +34,12 @@ export function daemonOptions(
     optionEntries.map(([name, spec]) => [name, readOption(name, spec, flags, env)]),
   );
   const config = resolveConfig(values, createFrontEnd(flags), process.argv[1] ?? '');
-  const place = config.listen.replace(/^\[(.*)\]/, '$1').replace(/:([0-9]+)$/, '-$1');
+  const addressName = config.listen.replace(/^\[(.*)\]/, '$1').replace(/:([0-9]+)$/, '-$1');
   return {
     ...config,
     ...(lastGiven(flags, 'w') === null && { web: 'default', webExplicit: false }),
     ...(lastGiven(flags, 'data') === null && {
-      dataDirectory: `./${config.clusterName}.doozer/${place}`,
+      dataDirectory: `./${config.clusterName}.doozer/${addressName}`,
     }),
     version,
   };
@@ -89,12 +89,12 @@ function readOption(
   env: Environment,
 ): OptionValues[OptionName] {
   const { flag = '' } = spec;
-  if (spec.type === 'boolean') return isOn(flags, flag);
+  if (spec.type === 'boolean') return isFlagOn(flags, flag);
   if (spec.type === 'list') return readList(name, allGiven(flags, flag));
   const text = lastGiven(flags, flag) ?? undefined;
   if (spec.type === 'string') {
     // A replica does not use the boot cluster, so it ignores a URI that is set for the whole machine.
-    const isIgnored = name === 'bootUri' && isOn(flags, 'replica');
+    const isIgnored = name === 'bootUri' && isFlagOn(flags, 'replica');
     const inherited =
       spec.variable === undefined || isIgnored ? null : readEnvVariable(env, spec.variable);
     const value = text ?? inherited ?? undefined;

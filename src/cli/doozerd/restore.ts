@@ -5,7 +5,7 @@ import type { RestoreSummary } from '../../server/daemon/index.ts';
 import { parseRestorePoint, throttleProgress } from '../backup/restore-point.ts';
 import { CliError } from '../cli-error.ts';
 import { type Flag, toFlagKinds } from '../flag-table.ts';
-import { isOn, lastGiven, type ParsedFlags, parseInterspersedFlags } from '../go-flags.ts';
+import { isFlagOn, lastGiven, type ParsedFlags, parseInterspersedFlags } from '../go-flags.ts';
 import { describeHeldSpaces } from '../held-keys.ts';
 import type { Terminal } from '../terminal.ts';
 import { readEnvVariable, tlsVariables } from '../variables.ts';
@@ -36,7 +36,7 @@ const usageError = (reason: string): CliError =>
 /** Resolves with the exit status. */
 export async function runRestore(words: readonly string[], terminal: Terminal): Promise<number> {
   const { folder, flags } = parseArguments(words);
-  if (isOn(flags, 'h')) {
+  if (isFlagOn(flags, 'h')) {
     const lines = restoreFlags.map(({ name, value, text }) => {
       return `  -${`${name} ${value ?? ''}`.padEnd(18)} ${text}\n`;
     });
@@ -45,7 +45,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
   }
   const [url, cluster] = [lastGiven(flags, 'from'), lastGiven(flags, 'c')];
   if (!folder || !url || !cluster) throw usageError('a directory, -from and -c are required');
-  const [replaces, isForced] = [isOn(flags, 'replace'), isOn(flags, 'force')];
+  const [replaces, isForced] = [isFlagOn(flags, 'replace'), isFlagOn(flags, 'force')];
   // Otherwise a hurried operator could start a second cluster with the same name.
   if (isForced && !replaces) throw usageError('-force needs -replace');
   const report = (line: string) => terminal.printError(`doozerd: ${line}`);

@@ -350,7 +350,7 @@ function summaryReasons(
   judged: readonly ClusterAlarm[],
 ): string[] {
   const silent = members.filter(({ reason }) => reason !== null);
-  const unheard = members.filter(
+  const silentMembers = members.filter(
     ({ reason, part, silentMs }) =>
       hasLeader &&
       reason === null &&
@@ -367,7 +367,7 @@ function summaryReasons(
       .filter(({ name }) => !summarisedAlarms.includes(name))
       .map(({ cause }) => cause.split(': ', 1)[0] ?? cause),
     ...silent.map(({ node }) => `${node} does not respond`),
-    ...unheard.map(({ node }) => `the leader has not heard from ${node}`),
+    ...silentMembers.map(({ node }) => `the leader has not heard from ${node}`),
     ...other.map(({ node, state }) => `${node} is ${state}`),
     ...emptySlots.map((slot) => `slot ${slot} is empty`),
     ...own.map(({ node, names }) => `${node} has ${names.map(({ name }) => name).join(', ')}`),

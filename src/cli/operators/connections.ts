@@ -33,7 +33,7 @@ export async function onAllNodes<T>(
   const { answers } = await survey(context);
   // Close our own connection, which would otherwise appear in the list.
   await (await context.connect()).close();
-  const asked = new Set<string>();
+  const queried = new Set<string>();
   let isWhole = true;
   const skip = (address: string, reason: string): readonly T[] => {
     isWhole = false;
@@ -43,8 +43,8 @@ export async function onAllNodes<T>(
   const all = [...answers].map(async ([address, answer]) => {
     if (answer.kind === 'none') return skip(address, answer.reason);
     // One node may be known by two addresses.
-    if (asked.has(answer.health.nodeId)) return [];
-    asked.add(answer.health.nodeId);
+    if (queried.has(answer.health.nodeId)) return [];
+    queried.add(answer.health.nodeId);
     try {
       return await withNodeClient(context, address, (client) => work(client, address));
     } catch (error) {

@@ -15,7 +15,7 @@ the change may still take effect.
 `;
 
 /** The directory of voter slots. */
-export const slotsFolder = '/ctl/cal';
+export const slotsDirectory = '/ctl/cal';
 
 /** The default of -t for membership changes. */
 const defaultChangeTimeoutMs = 15_000;
@@ -53,7 +53,9 @@ async function queryLeader(context: CommandContext, client: Client): Promise<Hea
     );
   }
   try {
-    const view = await withNodeClient(context, leader.address, (there) => there.health());
+    const view = await withNodeClient(context, leader.address, (leaderClient) =>
+      leaderClient.health(),
+    );
     if (view.role === 'leader') return view;
   } catch (error) {
     if (error instanceof ClusterError) return error;

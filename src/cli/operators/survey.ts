@@ -65,10 +65,10 @@ export async function survey(context: CommandContext): Promise<Survey> {
     const known = [...named.map(({ address }) => address), ...uriAddresses(context.uri)];
     const unqueried = new Set(known.filter((address) => !answers.has(address)));
     if (unqueried.size === 0) break;
-    const asked = [...unqueried].map(
+    const queries = [...unqueried].map(
       async (address) => [address, await queryNode(context, address)] as const,
     );
-    for (const [address, answer] of await Promise.all(asked)) answers.set(address, answer);
+    for (const [address, answer] of await Promise.all(queries)) answers.set(address, answer);
   }
   const members = collectHealth(answers).filter(({ replica }) => !replica);
   return { best: mostUpToDate(members, first), answers };

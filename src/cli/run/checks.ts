@@ -1,27 +1,28 @@
 import type { RunPlan } from '../../agent/supervisor/index.ts';
 import { errorMessage, parseDuration, truncateForMessage } from '../../base/index.ts';
-import { allGiven, isOn, lastGiven, type ParsedFlags } from '../go-flags.ts';
+import { allGiven, isFlagOn, lastGiven, type ParsedFlags } from '../go-flags.ts';
 import { runUsageError } from './usage-error.ts';
 
 const defaultStartMs = 300_000;
 
 /** Returns the program's main `-port`, ignoring the NAME=PORT values that are only registered. */
 export const mainPort = (flags: Pick<ParsedFlags, 'given'>): string | null =>
-  allGiven(flags, 'port').findLast((port) => isOn(flags, 'local') || !port.includes('=')) ?? null;
+  allGiven(flags, 'port').findLast((port) => isFlagOn(flags, 'local') || !port.includes('=')) ??
+  null;
 
 /** Returns `-start`, or `null` if it was not given. @throws CliError */
 export const givenStartMs = (flags: Pick<ParsedFlags, 'given'>): number | null =>
   getDurationFlag(flags, 'start');
 
 /**
- * Builds the health checks from `-port`, `-check`, `-alive`, `-watchdog` and `-start`. `place` is
+ * Builds the health checks from `-port`, `-check`, `-alive`, `-watchdog` and `-start`. `address` is
  * the HOST:PORT of a registered program.
  *
  * @throws CliError
  */
 export async function createChecks(
   flags: Pick<ParsedFlags, 'given'>,
-  place: string | null,
+  address: string | null,
 ): Promise<Pick<RunPlan, 'watchHealth' | 'hangSigns' | 'port'>> {
   const [check, alive] = ['check', 'alive'].map((name) => lastGiven(flags, name));
   const port = mainPort(flags);
@@ -50,7 +51,7 @@ export async function createChecks(
       throw runUsageError(errorMessage(error));
     }
   };
-  const readinessProbe = createProbe(check ?? 'tcp', place ?? here);
+  const readinessProbe = createProbe(check ?? 'tcp', address ?? here);
   return {
     watchHealth:
       readinessProbe &&

@@ -10,20 +10,20 @@ import { runUsageError } from './usage-error.ts';
  */
 export async function choose(
   context: CommandContext,
-  folder: RunDirectory,
+  runDirectory: RunDirectory,
   given: string,
 ): Promise<number> {
   const { choiceNames, isSupervised, readRunView, writeAnswer } = await import(
     '../../agent/supervisor/index.ts'
   );
-  const { name } = folder;
+  const { name } = runDirectory;
   const choice = choiceNames.find((one) => one === given);
   if (choice === undefined) {
     throw runUsageError(
       `-choose ${truncateForMessage(given)}: expected one of ${choiceNames.join(', ')}`,
     );
   }
-  const views = isSupervised(folder) ? (readRunView(folder)?.kept ?? []) : [];
+  const views = isSupervised(runDirectory) ? (readRunView(runDirectory)?.kept ?? []) : [];
   const questions = views.flatMap(({ question }) => question ?? []);
   if (questions.length === 0) {
     throw new CliError(`Error: ${name} is not waiting for a choice on this machine`, status.not);
@@ -31,8 +31,8 @@ export async function choose(
   const effects = questions.flatMap((question) => {
     const option = question.options.find((one) => one.choice === choice);
     if (option === undefined) return [];
-    if (writeAnswer(folder, question, choice)) return [option.effect];
-    throw new CliError(`Error: cannot write to ${folder.path}: is the disk full?`);
+    if (writeAnswer(runDirectory, question, choice)) return [option.effect];
+    throw new CliError(`Error: cannot write to ${runDirectory.path}: is the disk full?`);
   });
   if (effects.length === 0) {
     const offered = new Set(questions.flatMap(({ options }) => options.map((one) => one.choice)));

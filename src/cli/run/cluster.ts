@@ -3,7 +3,7 @@ import type { RegisterPlan, SingletonLockOptions } from '../../agent/registratio
 import type { RunCluster, RunDirectory, RunPlan } from '../../agent/supervisor/index.ts';
 import { ClusterError } from '../../base/index.ts';
 import { CliError } from '../cli-error.ts';
-import { allGiven, isOn, lastGiven } from '../go-flags.ts';
+import { allGiven, isFlagOn, lastGiven } from '../go-flags.ts';
 import { describeThisProcess, validateLeaseLength } from '../hold.ts';
 import { parseInstanceFlags, withUsageErrors } from '../instance.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -24,14 +24,14 @@ const retryDelayMs = 5000;
  */
 export async function createClusterPlan(
   context: CommandContext,
-  folder: RunDirectory,
+  runDirectory: RunDirectory,
   times: { readonly graceMs: number; readonly stopMs: number },
 ): Promise<Pick<RunPlan, 'env' | 'join'> & { readonly place: string | null }> {
   const { bootUri, flags, lengthMs, uri } = context;
-  const { name } = folder;
-  const isOne = isOn(flags, 'one');
+  const { name } = runDirectory;
+  const isSingleton = isFlagOn(flags, 'one');
   const port = mainPort(flags);
-  if (port === null && !isOne) {
+  if (port === null && !isSingleton) {
     throw runUsageError(
       `registering "${name}" needs a port, such as -port 8080; to supervise it on this machine only, use -local`,
     );
@@ -42,10 +42,10 @@ export async function createClusterPlan(
   const service = port === null ? null : await parseService(context, name, port);
   const place = service?.place ?? null;
   const { sendOrder } = await import('../../agent/supervisor/index.ts');
-  const restart = () => sendOrder(folder, 'restart', times);
+  const restart = () => sendOrder(runDirectory, 'restart', times);
   const beside: RegisterPlan['beside'] = (client, id, over) =>
     void handleRestartRequests(client, { name, id }, restart, over);
-  if (!isOne) {
+  if (!isSingleton) {
     if (service === null) throw new Error('a run without -one must have a port');
     return { place, join: (note) => startRegistration({ ...service, cluster, beside, note }), env };
   }
@@ -56,7 +56,10 @@ export async function createClusterPlan(
     lengthMs: validateLeaseLength(lengthMs ?? singletonLeaseMs),
     body: describeThisProcess(),
     service: service && { name, ...service },
-    notes: { read: () => folder.read('lock'), write: (line: string) => folder.write('lock', line) },
+    notes: {
+      read: () => runDirectory.read('lock'),
+      write: (line: string) => runDirectory.write('lock', line),
+    },
   };
   const join = (note: SingletonLockOptions['note']): RunCluster => {
     const one = new registrar.SingletonLock({ ...plan, note });
@@ -109,14 +112,15 @@ function startRegistration(plan: Omit<RegisterPlan, 'check' | 'watch'>): RunClus
       report = lastMessage;
       if (last !== null) lastMessage(...last);
     };
-    let told = '';
+    let lastLoggedMessage = '';
     while (!signal.aborted) {
       try {
         return await keepRegistered({ ...plan, check: null, watch }, signal);
       } catch (error) {
         const { message } = error as Error;
-        if (message !== told) plan.note(`${plan.service} is not registered: ${message}`);
-        told = message;
+        if (message !== lastLoggedMessage)
+          plan.note(`${plan.service} is not registered: ${message}`);
+        lastLoggedMessage = message;
         // The host name may resolve later.
         await sleep(retryDelayMs, null, { signal }).catch(() => null);
       }

@@ -10,7 +10,7 @@ import type {
 } from '../../agent/supervisor/index.ts';
 import { type Lineage, truncateForMessage } from '../../base/index.ts';
 import { put, when } from '../../client/index.ts';
-import { allGiven, isOn, lastGiven } from '../go-flags.ts';
+import { allGiven, isFlagOn, lastGiven } from '../go-flags.ts';
 import { describeThisProcess } from '../hold.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { withTemporaryClient } from './cluster-state.ts';
@@ -22,13 +22,13 @@ import { runUsageError } from './usage-error.ts';
  */
 export async function createDataSync(
   context: CommandContext,
-  folder: RunDirectory,
+  runDirectory: RunDirectory,
   env: Readonly<Record<string, string>>,
 ): Promise<DataSync | null> {
   const { flags, terminal } = context;
   const copied = allGiven(flags, 'from');
   const given = [...allGiven(flags, 'keep'), ...copied];
-  if (copied.length > 0 && (given.length > copied.length || !isOn(flags, 'local'))) {
+  if (copied.length > 0 && (given.length > copied.length || !isFlagOn(flags, 'local'))) {
     throw runUsageError(
       '-from starts an additional instance, so it needs -local and cannot be combined with -keep',
     );
@@ -40,13 +40,15 @@ export async function createDataSync(
   if (excluded.length > 0 && given.length === copied.length) {
     throw runUsageError(`-exclude needs -keep, as in: ${example}`);
   }
-  const { DataSync: Keeping, keptObjectBytesMax } = await import('../../agent/supervisor/index.ts');
+  const { DataSync: DataSyncClass, keptObjectBytesMax } = await import(
+    '../../agent/supervisor/index.ts'
+  );
   const cwd = terminal.env['DOOZER_RUN_CWD'] ?? process.cwd();
-  const lastStart = isOn(flags, 'one') ? createLastStart(context, folder.name) : null;
+  const lastStart = isFlagOn(flags, 'one') ? createLastStart(context, runDirectory.name) : null;
   const plan = { places: [], commands, beforeSave, cwd, env, lastStart };
   if (given.length === 0) {
     const stray = beforeSave !== null ? '-before-save' : keyFile !== null ? '-backup-key' : null;
-    if (stray === null) return commands && new Keeping(folder, plan);
+    if (stray === null) return commands && new DataSyncClass(runDirectory, plan);
     throw runUsageError(`${stray} needs -keep, as in: ${example}`);
   }
   const [{ parseBackupKey, seal, unseal }, { openStore }] = await Promise.all([
@@ -85,8 +87,8 @@ export async function createDataSync(
       };
     }),
   );
-  checkKeptDirectories(places, folder);
-  return new Keeping(folder, { ...plan, places });
+  checkKeptDirectories(places, runDirectory);
+  return new DataSyncClass(runDirectory, { ...plan, places });
 }
 
 /**
@@ -108,10 +110,10 @@ function parseSaveCommands(flags: CommandContext['flags'], isStored: boolean) {
   const [save, load] = ['save', 'load'].map((name) => lastGiven(flags, name) || null);
   if (!save && !load) return null;
   if (isStored) throw runUsageError('-save and -load cannot be combined with -keep or -from');
-  if (load && !isOn(flags, 'one')) {
+  if (load && !isFlagOn(flags, 'one')) {
     throw runUsageError('-load needs -one, which records the machine that has the latest data');
   }
-  if (!save || (!load && isOn(flags, 'one'))) {
+  if (!save || (!load && isFlagOn(flags, 'one'))) {
     throw runUsageError(
       '-save and -load must be used together, so that the next machine can load the saved data',
     );
@@ -123,8 +125,11 @@ function parseSaveCommands(flags: CommandContext['flags'], isStored: boolean) {
  * Checks that no `-keep` directory contains another one, its own store or the run's state, and that
  * no two share a store.
  */
-function checkKeptDirectories(places: readonly KeptDirectorySpec[], folder: RunDirectory): void {
-  const stateDirectory = resolveExisting(folder.path);
+function checkKeptDirectories(
+  places: readonly KeptDirectorySpec[],
+  runDirectory: RunDirectory,
+): void {
+  const stateDirectory = resolveExisting(runDirectory.path);
   for (const [i, { root, store }] of places.entries()) {
     if (isWithin(stateDirectory, root)) {
       throw runUsageError(

@@ -1,4 +1,4 @@
-import { isOn, type ParsedFlags } from '../go-flags.ts';
+import { isFlagOn, type ParsedFlags } from '../go-flags.ts';
 import { runUsageError } from './usage-error.ts';
 
 /** The options that apply only when starting a program. */
@@ -25,7 +25,7 @@ export function parseRunAction(
   flags: Pick<ParsedFlags, 'given'>,
 ): 'start' | 'stop' | 'restart' | 'choose' | 'look' {
   const given = new Set(flags.given.flatMap(([name, value]) => (value === 'false' ? [] : [name])));
-  const [order, other] = (['stop', 'restart'] as const).filter((name) => isOn(flags, name));
+  const [order, other] = (['stop', 'restart'] as const).filter((name) => isFlagOn(flags, name));
   const start = startOptions.find((name) => given.has(name));
   if (other !== undefined) throw runUsageError('-stop and -restart cannot be combined');
   if (flags.given.some(([name]) => name === 'choose')) {
@@ -40,8 +40,8 @@ export function parseRunAction(
       `-${order} takes no -${start}; to change the options, stop the run and start it again`,
     );
   }
-  if (isOn(flags, 'local')) {
-    if (isOn(flags, 'one')) {
+  if (isFlagOn(flags, 'local')) {
+    if (isFlagOn(flags, 'one')) {
       throw runUsageError(
         '-one and -local cannot be combined: -one needs a cluster, and -local uses none',
       );

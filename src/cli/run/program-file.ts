@@ -16,8 +16,8 @@ const interpreters: Readonly<Record<string, string>> = {
 /** @throws CliError with a suggested fix if `program` cannot be started. */
 export function checkProgram(program: string, path: string | undefined, cwd: string): void {
   const isPath = program.includes('/');
-  const folders = isPath ? [cwd] : (path ?? '/usr/bin:/bin').split(delimiter);
-  const files = folders.map((folder) => resolve(cwd, folder, program));
+  const directories = isPath ? [cwd] : (path ?? '/usr/bin:/bin').split(delimiter);
+  const files = directories.map((directory) => resolve(cwd, directory, program));
   const kinds = files.map(classifyFile);
   const start = `doozer: cannot start "${truncateForMessage(program)}"`;
   const found = files[kinds.indexOf('program')];
@@ -34,14 +34,14 @@ export function checkProgram(program: string, path: string | undefined, cwd: str
     throw new CliError(`${start}: no such program${shellSyntaxHint(program)}`, status.notFound);
   }
   const interpreter = interpreters[program.split('.').at(-1) ?? ''];
-  const instead =
+  const suggestion =
     interpreter === undefined
       ? `use ./${program}`
       : `use "${interpreter} ${truncateForMessage(program)}"`;
   if (here === 'program' || here === 'folder') {
-    throw new CliError(`${start}: it is not in PATH; ${instead}`, status.notFound);
+    throw new CliError(`${start}: it is not in PATH; ${suggestion}`, status.notFound);
   }
-  const hint = interpreter === undefined ? `chmod +x ${truncateForMessage(program)}` : instead;
+  const hint = interpreter === undefined ? `chmod +x ${truncateForMessage(program)}` : suggestion;
   throw new CliError(`${start}: it is not executable; ${hint}`, status.cannotRun);
 }
 

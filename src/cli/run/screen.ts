@@ -138,10 +138,10 @@ function formatKeptDirectory({
     ? `the last consistent save is ${formatElapsed(sinceMs(consistentAt))} old`
     : 'there is no consistent save';
   const torn = isConsistent ? '' : `, NOT CONSISTENT: the directory changes too fast; ${fallback}`;
-  const trouble = problem === null ? '' : `; PROBLEM: ${problem}`;
+  const problemSuffix = problem === null ? '' : `; PROBLEM: ${problem}`;
   if (isCopy) return `${folder}, a copy from ${store}; it is not saved`;
-  if (isCommand) return `${age} by -save${trouble}`;
-  return `${folder}, ${age} in ${store}${torn}${trouble}`;
+  if (isCommand) return `${age} by -save${problemSuffix}`;
+  return `${folder}, ${age} in ${store}${torn}${problemSuffix}`;
 }
 
 function formatLastExit({ at, ranMs }: ProgramExit, count: number): string {

@@ -79,7 +79,8 @@ export function evaluateCluster(view: ClusterView): ClusterEvaluation {
   const needed = majority(voters.length);
   const healthy = voters.filter((voter) => isResponsive(voter) && !isBehind(voter));
   const commits = view.leaderAddress !== null && (view.uncommittedMs ?? 0) < limits.uncommittedMs;
-  const has = (wanted: string): boolean => view.alarms.some(({ name }) => name === wanted);
+  const has = (missingVoters: string): boolean =>
+    view.alarms.some(({ name }) => name === missingVoters);
   const writes = commits && !has('disk-full') && !has('memory-full');
   if (!commits) {
     return { writes, failureTolerance: 0, alarms: [createBlockedAlarm(view, voters, needed)] };
@@ -138,7 +139,7 @@ export const formatRestartAdvice = (addresses: string): string =>
 const formatAddresses = (members: readonly MemberHealth[]): string =>
   members.map(({ address }) => address).join(', ');
 
-const isAre = (count: number): string => (count === 1 ? 'is' : 'are');
+const isOrAre = (count: number): string => (count === 1 ? 'is' : 'are');
 
 /**
  * Returns the alarm for a cluster that cannot commit. New members cannot be added in this state, so
@@ -161,7 +162,7 @@ function createBlockedAlarm(
   const behind = voters.filter((voter) => isResponsive(voter) && isBehind(voter));
   const count = voters.length - missing.length - behind.length;
   const cause = [
-    `${count} of ${voters.length} voters ${isAre(count)} up to date, ${needed} ${isAre(needed)} needed`,
+    `${count} of ${voters.length} voters ${isOrAre(count)} up to date, ${needed} ${isOrAre(needed)} needed`,
     ...(missing.length === 0 ? [] : [`missing: ${formatMissingMembers(missing)}`]),
     ...(behind.length === 0 ? [] : [`behind: ${formatMembers(behind)}`]),
   ].join('; ');
@@ -206,7 +207,7 @@ function checkUnresponsiveVoters(
   return [
     {
       name: 'voter-silent',
-      cause: `voter ${formatMissingMembers(silent)} ${isAre(silent.length)} unresponsive`,
+      cause: `voter ${formatMissingMembers(silent)} ${isOrAre(silent.length)} unresponsive`,
       next: `${formatRestartAdvice(formatAddresses(silent))}; if a machine is permanently lost, ${formatNewNodeAdvice(view)}`,
       forMs: Math.max(...silent.map(({ silentMs }) => silentMs ?? 0)),
     },
@@ -223,7 +224,7 @@ function checkLaggingVoters(voters: readonly MemberHealth[]): readonly ClusterAl
   return [
     {
       name: 'voter-behind',
-      cause: `voter ${formatMembers(behind)} ${isAre(behind.length)} reachable but missing committed entries: ${reason}`,
+      cause: `voter ${formatMembers(behind)} ${isOrAre(behind.length)} reachable but missing committed entries: ${reason}`,
       next: isReceivingSnapshot
         ? 'wait; if the transfer does not finish, check the network'
         : `wait if the lag is shrinking; otherwise, at ${formatAddresses(behind)}: \`systemctl restart doozerd\``,
@@ -243,7 +244,7 @@ function emptySlots(view: ClusterView, voters: number): readonly ClusterAlarm[] 
   return [
     {
       name: 'slot-empty',
-      cause: `slot ${empty.join(', ')} ${isAre(empty.length)} empty: the cluster has ${voters} of ${voters + empty.length} voters`,
+      cause: `slot ${empty.join(', ')} ${isOrAre(empty.length)} empty: the cluster has ${voters} of ${voters + empty.length} voters`,
       next:
         spares.length < empty.length
           ? `${take}; or, to run with fewer voters: \`doozer del /ctl/cal/${slot} -1\``
@@ -257,15 +258,17 @@ function emptySlots(view: ClusterView, voters: number): readonly ClusterAlarm[] 
 function checkVoterCount(view: ClusterView, voters: number): readonly ClusterAlarm[] {
   const { members, emptySlots: empty } = view;
   if (voters >= recommendedVoters || members.length < 2 || empty.length > 0) return [];
-  const wanted = recommendedVoters - voters;
+  const missingVoters = recommendedVoters - voters;
   const spares = members.filter((member) => member.part !== 'voter' && isResponsive(member));
-  const promote = spares.slice(0, wanted).map(({ address }) => `\`doozer promote ${address}\``);
+  const promote = spares
+    .slice(0, missingVoters)
+    .map(({ address }) => `\`doozer promote ${address}\``);
   const start = `${formatNewNodeAdvice(view)}, and then \`doozer promote HOST:8046\``;
   return [
     {
       name: 'few-voters',
       cause: `${voters} of ${members.length} members ${voters === 1 ? 'votes' : 'vote'}: writes stop if ${voters === 1 ? 'it' : 'either'} fails`,
-      next: [...promote, ...(promote.length < wanted ? [start] : [])].join('; '),
+      next: [...promote, ...(promote.length < missingVoters ? [start] : [])].join('; '),
       forMs: null,
     },
   ];

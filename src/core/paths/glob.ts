@@ -41,12 +41,12 @@ export class Glob {
   }
 
   /** Returns true if a matching path could start with `text`. */
-  mayBegin(text: string): boolean {
+  mayStartWith(text: string): boolean {
     const { head } = this;
     if (text.length <= head.length) return head.startsWith(text);
     if (this.exact !== null || !text.startsWith(head)) return false;
     this.#rest ??= new Wildcards(this.text.slice(head.length));
-    return this.#rest.mayBegin(text, head.length);
+    return this.#rest.mayStartWith(text, head.length);
   }
 
   /**

@@ -161,7 +161,7 @@ export class Wildcards {
   }
 
   /** Returns true if a match could start with all of `text` from position `from` on. */
-  mayBegin(text: string, from: number): boolean {
+  mayStartWith(text: string, from: number): boolean {
     const pattern = this.#pattern;
     const end = text.length;
     if (pattern.startsWith('**')) return true;

@@ -175,7 +175,7 @@ export function onPreVoteRequest(
   const isOpen = m.term > raft.term && !hasLiveLeader(raft, from);
   const answer = isOpen ? evaluateCandidateLog(raft, m.last) : rejectedVote;
   if (isOpen && !answer.granted && isVoter(effectiveMembership(raft).membership, from))
-    raft.timesSought++;
+    raft.stalePreVoteCount++;
   // A rejection carries this node's term, so that a stale candidate can catch up (canonical#279).
   const term = answer.granted ? m.term : raft.term;
   queueReply(raft, from, { kind: 'preVoteReply', term, ...answer });
@@ -213,9 +213,9 @@ type VoteAnswers = Extract<RaftState['role'], { kind: 'candidate' }>['answers'];
  * a regular quorum, or one of those voters becomes leader.
  */
 function tallyVotes(raft: RaftState, answers: VoteAnswers): VoteOutcome {
-  const { reportedMembershipAt: toldAt, log } = raft;
+  const { reportedMembershipAt: reportedAt, log } = raft;
   const outcome = voteOutcome(effectiveMembership(raft).membership, answers);
-  const isOutdated = toldAt !== null && comparePositions(log.last, toldAt) < 0;
+  const isOutdated = reportedAt !== null && comparePositions(log.last, reportedAt) < 0;
   return outcome === 'wonByAll' && isOutdated ? 'open' : outcome;
 }
 

@@ -249,7 +249,8 @@ function isReady(raft: RaftState, leader: Leader, id: NodeId): boolean {
 
 const notAMember = (id: NodeId): ChangePlan =>
   refused('notAMember', `${id} is not a member, or does not have the required role`);
-const without = (ids: readonly NodeId[], id: NodeId): NodeId[] => ids.filter((it) => it !== id);
+const without = (ids: readonly NodeId[], id: NodeId): NodeId[] =>
+  ids.filter((other) => other !== id);
 
 // --- appending changes ---
 

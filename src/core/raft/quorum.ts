@@ -56,17 +56,20 @@ function majorityIndex(voters: readonly NodeId[], getMatched: (id: NodeId) => Lo
  * A sole voter never overrides its own doubt (R12).
  */
 export function voteOutcome(m: Membership, answers: ReadonlyMap<NodeId, VoteAnswer>): VoteOutcome {
-  const isSure = (id: NodeId) => {
+  const isGrantedWithoutDoubt = (id: NodeId) => {
     const answer = answers.get(id);
     return answer?.granted === true && answer.doubt === null;
   };
   const isGranted = (id: NodeId) => answers.get(id)?.granted === true;
-  if (hasQuorum(m, isGranted) && intersectsEveryQuorum(m, isSure)) return 'won';
+  if (hasQuorum(m, isGranted) && intersectsEveryQuorum(m, isGrantedWithoutDoubt)) return 'won';
   const voters = listVoters(m);
   const areAll = (agrees: (id: NodeId) => boolean) => voters.length > 1 && voters.every(agrees);
   if (areAll(isGranted)) return 'wonByAll';
   const mayBeAll = areAll((id) => answers.get(id)?.granted !== false);
-  const mayBe = (agrees: (id: NodeId) => boolean) => (id: NodeId) => !answers.has(id) || agrees(id);
-  const mayWin = hasQuorum(m, mayBe(isGranted)) && intersectsEveryQuorum(m, mayBe(isSure));
+  const orUnanswered = (agrees: (id: NodeId) => boolean) => (id: NodeId) =>
+    !answers.has(id) || agrees(id);
+  const mayWin =
+    hasQuorum(m, orUnanswered(isGranted)) &&
+    intersectsEveryQuorum(m, orUnanswered(isGrantedWithoutDoubt));
   return mayBeAll || mayWin ? 'open' : 'lost';
 }

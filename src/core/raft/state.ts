@@ -158,7 +158,7 @@ export type RaftState = {
    * The number of pre-vote requests from voters with a less up-to-date log since the last contact
    * with a leader.
    */
-  timesSought: number;
+  stalePreVoteCount: number;
   /**
    * The position of the latest membership that a peer has reported. See the `toldOfMembership`
    * input.
@@ -209,7 +209,7 @@ export function createRaftState(options: RaftOptions): RaftState {
     suspect: isSuspect ? suspect : null,
     termsToSkip: 0,
     hasReportedAlone: false,
-    timesSought: 0,
+    stalePreVoteCount: 0,
     reportedMembershipAt: null,
     isDiverged: false,
     outbox: createOutbox(log.lastIndex),
@@ -314,7 +314,7 @@ export function mayCampaign(raft: RaftState): boolean {
   const { membership } = effectiveMembership(raft);
   return (
     isVoter(membership, raft.id) ||
-    raft.timesSought >= preVoteRequestsMin ||
+    raft.stalePreVoteCount >= preVoteRequestsMin ||
     isVoter(committedMembership(raft).membership, raft.id)
   );
 }

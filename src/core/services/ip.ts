@@ -23,9 +23,12 @@ export function formatIp(bytes: readonly number[]): string {
   for (let i = 0; i < 16; i += 2) groups.push(((bytes[i] ?? 0) << 8) | (bytes[i + 1] ?? 0));
   const words = groups.map((group) => group.toString(16)).join(':');
   const zeros = [...words.matchAll(/(?<![0-9a-f])0(?::0)+(?![0-9a-f])/g)];
-  const longest = zeros.reduce<string>((best, [it]) => (it.length > best.length ? it : best), '');
+  const longest = zeros.reduce<string>(
+    (best, [run]) => (run.length > best.length ? run : best),
+    '',
+  );
   if (longest === '') return words;
-  const at = zeros.find(([it]) => it === longest)?.index ?? 0;
+  const at = zeros.find(([run]) => run === longest)?.index ?? 0;
   return `${words.slice(0, at).replace(/:$/, '')}::${words.slice(at + longest.length).replace(/^:/, '')}`;
 }
 

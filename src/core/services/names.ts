@@ -16,8 +16,8 @@ export function checkServiceName(name: string): string | null {
   if (name.length > 63)
     return `it has ${name.length} characters, but a DNS label allows at most 63`;
   if (!/^[a-z0-9-]+$/.test(name)) {
-    const like = toServiceName(name);
-    return `it may contain only a-z, 0-9 and "-"${like && `, as in "${like}"`}`;
+    const suggestion = toServiceName(name);
+    return `it may contain only a-z, 0-9 and "-"${suggestion && `, as in "${suggestion}"`}`;
   }
   return /^-|-$/.test(name) ? 'it may not begin or end with "-"' : null;
 }

@@ -69,9 +69,9 @@ type EndpointSet = {
 type ServiceRecord = {
   readonly entries: Map<string, InstanceEntry>;
   readonly weights: Map<string, ServiceFile>;
-  /** Cached endpoints by tag. They are valid until `answerUntilMs`, unless a file changes. */
+  /** Cached endpoints by tag. They are valid until `answersValidUntilMs`, unless a file changes. */
   readonly answers: Map<string | null, EndpointSet>;
-  answerUntilMs: number;
+  answersValidUntilMs: number;
 };
 
 const never = Number.POSITIVE_INFINITY;
@@ -224,7 +224,8 @@ export class ServiceTable {
     const service = this.#services.get(name);
     if (service === undefined) return null;
     const { answers, entries } = service;
-    if (answers.size === 0 || nowMs >= service.answerUntilMs) this.#evictExpired(service, nowMs);
+    if (answers.size === 0 || nowMs >= service.answersValidUntilMs)
+      this.#evictExpired(service, nowMs);
     this.#dropEmpty(name, service);
     if (entries.size === 0) return null;
     const answer = answers.get(tag) ?? computeEndpoints(service, tag);
@@ -234,7 +235,7 @@ export class ServiceTable {
 
   /** Returns the time at which `endpoints` will change without a file change, or infinity. */
   changesAtMs(name: string): number {
-    return this.#services.get(name)?.answerUntilMs ?? never;
+    return this.#services.get(name)?.answersValidUntilMs ?? never;
   }
 
   /** Returns all known instances of a service, sorted by id. */
@@ -266,7 +267,7 @@ export class ServiceTable {
       }
     }
     answers.clear();
-    service.answerUntilMs = untilMs;
+    service.answersValidUntilMs = untilMs;
   }
 
   #dropEmpty(name: string, { entries, weights }: ServiceRecord): void {
@@ -287,7 +288,7 @@ const newService = (): ServiceRecord => ({
   entries: new Map(),
   weights: new Map(),
   answers: new Map(),
-  answerUntilMs: never,
+  answersValidUntilMs: never,
 });
 
 function validateInstance(

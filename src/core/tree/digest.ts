@@ -217,15 +217,15 @@ class Mixer {
   }
 
   finish(): void {
-    this.#mingle();
+    this.#mixState();
     this.a = avalanche(this.a);
     this.b = avalanche(this.b);
     this.c = avalanche(this.c);
     this.d = avalanche(this.d);
-    this.#mingle();
+    this.#mixState();
   }
 
-  #mingle(): void {
+  #mixState(): void {
     this.a = (this.a + this.b + this.c + this.d) | 0;
     this.b = (this.b + this.a) | 0;
     this.c = (this.c + this.a) | 0;

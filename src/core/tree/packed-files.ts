@@ -94,7 +94,7 @@ export class PackedFiles implements PackedValues<File> {
     return file;
   }
 
-  isWorn(nth: number): boolean {
+  shouldUnpack(nth: number): boolean {
     const { left, authors } = this.#block(nth);
     return 2 * left < authors.length;
   }

@@ -31,7 +31,7 @@ export type PackedValues<V> = {
   /** Removes and returns a value. */
   readonly take: (nth: number) => V;
   /** Returns true if so many neighbouring values were removed that the rest should be unpacked. */
-  readonly isWorn: (nth: number) => boolean;
+  readonly shouldUnpack: (nth: number) => boolean;
   /** Removes and returns the remaining neighbours. */
   readonly unpack: (nth: number) => Iterable<[Path, V]>;
 };
@@ -94,7 +94,7 @@ class LatestVersion<V> {
     const nth = packed?.find(path) ?? -1;
     if (packed === null || nth < 0) return undefined;
     const value = packed.take(nth);
-    if (packed.isWorn(nth)) {
+    if (packed.shouldUnpack(nth)) {
       order.open(path);
       for (const [each, unpacked] of packed.unpack(nth)) values.set(each, unpacked);
     }

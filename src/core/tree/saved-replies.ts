@@ -97,8 +97,8 @@ export class SavedReplies {
     if (from === to) return SavedReplies.of([added]);
     const detailBytes =
       this.detailBytes + estimateDetailBytes(added.reply) - sumDetailBytes(evicted);
-    const isLean = from <= to - from + ackedSlack && evicted.every(hasNoValues);
-    if (isLean && at === to && to === this.#shared.length) {
+    const canShareArray = from <= to - from + ackedSlack && evicted.every(hasNoValues);
+    if (canShareArray && at === to && to === this.#shared.length) {
       this.#shared.push(added);
       return new SavedReplies(this.#shared, from, to + 1, detailBytes);
     }

@@ -75,10 +75,10 @@ function checkInSlots(
  * must still contain a voter. Outgoing voters do not count, because they are about to lose their
  * slots.
  */
-function checkVacating(files: PathMap<File>, inForce: Membership, path: Path): Refusal | null {
+function checkVacating(files: PathMap<File>, membership: Membership, path: Path): Refusal | null {
   const body = files.get(path)?.body;
   if (body === undefined || body.length === 0) return null;
-  const voters: readonly string[] = inForce.voters;
+  const voters: readonly string[] = membership.voters;
   const hasOtherVoter = listSlots(files).some(
     (slot) => slot.path !== path && voters.includes(slot.holder),
   );

@@ -71,7 +71,7 @@ export class SortedPaths<V> {
     const nth = this.#findChunk(position);
     const chunk = this.#chunks[nth] ?? [];
     const at = lowerBound(chunk, position);
-    return new PathCursor(this.#chunks, nth, after && isAt(chunk, at, position) ? at + 1 : at);
+    return new PathCursor(this.#chunks, nth, after && isPathAt(chunk, at, position) ? at + 1 : at);
   }
 
   /** Returns the last path before `position`. */
@@ -100,7 +100,7 @@ export class SortedPaths<V> {
       return [nth, first];
     }
     const at = lowerBound(chunk, path);
-    const [before, paths, after] = chunk.open(isAt(chunk, at, path) ? at : Math.max(0, at - 1));
+    const [before, paths, after] = chunk.open(isPathAt(chunk, at, path) ? at : Math.max(0, at - 1));
     const opened = [before, paths, after].filter(({ length }) => length > 0);
     chunks.splice(nth, 1, ...opened);
     return [nth + opened.indexOf(paths), paths];
@@ -125,7 +125,7 @@ export class SortedPaths<V> {
 const compareAt = <V>(chunk: PathChunk<V>, nth: number, path: Path): number =>
   Array.isArray(chunk) ? comparePaths(chunk[nth] as Path, path) : chunk.compare(nth, path);
 
-const isAt = <V>(chunk: PathChunk<V>, nth: number, path: Path): boolean =>
+const isPathAt = <V>(chunk: PathChunk<V>, nth: number, path: Path): boolean =>
   nth < chunk.length && compareAt(chunk, nth, path) === 0;
 
 /** Returns the index of the first path that is not before `path`. */

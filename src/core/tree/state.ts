@@ -81,7 +81,7 @@ export type VisibleFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
    * also yields paths that the reader may not see, to report its position, so the caller must check
    * each path with `get` or `has`.
    */
-  readonly scan: (place: Path, isAfter: boolean, within: string) => Iterable<Path | null>;
+  readonly scan: (from: Path, isAfter: boolean, within: string) => Iterable<Path | null>;
 };
 
 export type VisibleDirectories = Pick<Directories, 'index'> & {

@@ -136,9 +136,9 @@ function existingSpace({ body }: File, command: TakeKeys): KeySpace | Refusal {
   if (space.form !== 'short') return onlyShort(space.form);
   const isSame = (start ?? space.start) === space.start && (skip ?? space.skip) === space.skip;
   if (isSame || begin !== null) return space;
-  const why = `"${name}" began at ${space.start} with a skip of ${space.skip}`;
+  const explanation = `"${name}" began at ${space.start} with a skip of ${space.skip}`;
   const least = `${formatSpaceFlags(command)}-begin ${space.next}`;
-  return badMutation(`${why}: an operator can change it, with ${least} or higher`);
+  return badMutation(`${explanation}: an operator can change it, with ${least} or higher`);
 }
 
 /** Formats the flags with which an operator can give the space the requested start and skip. */

@@ -43,17 +43,17 @@ export type Disk = {
    */
   readonly open: (path: string, how: 'create' | 'write' | 'read') => Promise<DiskFile | null>;
   /** Returns the sorted names in a directory, or an empty list if the directory does not exist. */
-  readonly list: (folder: string) => Promise<readonly string[]>;
+  readonly list: (directory: string) => Promise<readonly string[]>;
   /** Returns true if a file or directory exists at `path`. */
   readonly exists: (path: string) => Promise<boolean>;
   /** Durably creates the directory and its parents. */
-  readonly makeDirectory: (folder: string) => Promise<void>;
+  readonly makeDirectory: (directory: string) => Promise<void>;
   /** Atomically replaces `to`. Durable once both directories have been synced. */
   readonly rename: (from: string, to: string) => Promise<void>;
   /** Removes a file, or a directory recursively. Does nothing if the path does not exist. */
   readonly remove: (path: string) => Promise<void>;
   /** Makes a directory's entries durable. Pass `''` for the root directory. */
-  readonly syncDirectory: (folder: string) => Promise<void>;
+  readonly syncDirectory: (directory: string) => Promise<void>;
   /** Returns the free space in bytes, or `null` if it is unknown. */
   readonly free?: () => Promise<number | null>;
   /**

@@ -12,10 +12,10 @@ export type PeerEvents = {
   /** A link to `peer` closed or could not be opened. Another link to it may still be up. */
   readonly closed: (peer: NodeId) => void;
   /**
-   * Returns the handshake report to send to `peer` on a new link, before any frame. `isElsewhere`
+   * Returns the handshake report to send to `peer` on a new link, before any frame. `isLinkedElsewhere`
    * is true if a link to that peer already exists at another address.
    */
-  readonly report: (peer: NodeId, isElsewhere: boolean) => Uint8Array;
+  readonly report: (peer: NodeId, isLinkedElsewhere: boolean) => Uint8Array;
   /**
    * Handles the handshake report from `peer` at `address`. `report` is `null` if the peer's version
    * does not send one. Returns a reason to reject the link, or `null` to accept it.
@@ -23,7 +23,7 @@ export type PeerEvents = {
   readonly reported: (
     peer: NodeId,
     address: string,
-    isElsewhere: boolean,
+    isLinkedElsewhere: boolean,
     report: Uint8Array | null,
   ) => string | null;
 };

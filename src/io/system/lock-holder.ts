@@ -37,10 +37,10 @@ export function lockedError(path: string, holder: string | null): ClusterError {
   const pid = readField(holder, 'pid');
   const [host, since] = [readField(holder, 'host'), readField(holder, 'since')];
   const where = host && `, on host "${host}" since ${since}`;
-  const isThis = pid === String(process.pid) && host === hostname();
+  const isThisProcess = pid === String(process.pid) && host === hostname();
   // The lock file is empty while it is being created.
   const holderName = pid === '' ? 'another process' : `process ${pid}`;
-  const stopTarget = isThis ? 'the other node in this process' : 'that process';
+  const stopTarget = isThisProcess ? 'the other node in this process' : 'that process';
   return new ClusterError(
     'ERR_LOCKED',
     `Cannot use directory "${directory}": ${holderName} holds it${where}; stop ${stopTarget} or choose another directory`,

@@ -169,10 +169,10 @@ function checkMutual(
     throw tlsFileError(cert.path, `${reason}: it needs extendedKeyUsage=serverAuth,clientAuth`);
   }
   if (isSigned(leaf, chain, authorities)) return;
-  const why = `no CA in "${ca.path}" has signed its certificate (issuer ${oneLine(leaf.issuer)})`;
+  const explanation = `no CA in "${ca.path}" has signed its certificate (issuer ${oneLine(leaf.issuer)})`;
   throw tlsFileError(
     cert.path,
-    `${why}: add the issuing CA to that file, along with the CAs of the other nodes`,
+    `${explanation}: add the issuing CA to that file, along with the CAs of the other nodes`,
   );
 }
 

@@ -75,9 +75,9 @@ export class DoozerFramer {
   #append(chunk: Uint8Array, from: number, to: number): void {
     const size = this.#size + to - from;
     if (size > this.#partial.length) {
-      const room = new Uint8Array(this.#capacityFor(size, chunk, from));
-      room.set(this.#partial.subarray(0, this.#size));
-      this.#partial = room;
+      const allocation = new Uint8Array(this.#capacityFor(size, chunk, from));
+      allocation.set(this.#partial.subarray(0, this.#size));
+      this.#partial = allocation;
     }
     this.#partial.set(chunk.subarray(from, to), this.#size);
     this.#size = size;
@@ -91,11 +91,11 @@ export class DoozerFramer {
    * Doubles the capacity, up to the frame's size, so that a frame is not copied for every chunk.
    */
   #capacityFor(size: number, chunk: Uint8Array, from: number): number {
-    const room = Math.max(bufferBytesMin, size * 2);
-    if (size < lengthBytes || (this.#size > 0 && this.#size < lengthBytes)) return room;
+    const allocation = Math.max(bufferBytesMin, size * 2);
+    if (size < lengthBytes || (this.#size > 0 && this.#size < lengthBytes)) return allocation;
     const length =
       this.#size === 0 ? this.#lengthAt(chunk, from) : this.#lengthAt(this.#partial, 0);
-    return Math.max(size, Math.min(room, lengthBytes + length));
+    return Math.max(size, Math.min(allocation, lengthBytes + length));
   }
 
   #lengthAt(bytes: Uint8Array, at: number): number {

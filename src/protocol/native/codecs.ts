@@ -79,7 +79,7 @@ export const withDefault = <T>(
 ): TrailingMsgpackCodec<T> => ({
   write,
   read: (from) => (from.left === 0 ? defaultValue : read(from)),
-  isLeftOut: (value) => value === defaultValue,
+  isOmitted: (value) => value === defaultValue,
 });
 
 /** A trailing field that is omitted before protocol version `since`. */
@@ -88,7 +88,7 @@ export const sinceVersion = <T>(
   part: MsgpackCodec<T>,
 ): TrailingMsgpackCodec<T | null> => ({
   ...withDefault(null, orNull(part)),
-  isLeftOut: (_, { version }) => version < since,
+  isOmitted: (_, { version }) => version < since,
 });
 
 export const list = <T>(

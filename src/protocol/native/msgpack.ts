@@ -61,8 +61,8 @@ export class Packer {
   }
 
   /** Writes the kind or magic string that starts a record. */
-  first(it: number | string): void {
-    this.#add(it);
+  first(item: number | string): void {
+    this.#add(item);
   }
 
   /** Starts a list. The next `length` values become its items. */

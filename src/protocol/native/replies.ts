@@ -81,7 +81,7 @@ const value = kind(
 
 /** Hand-written, because the table-driven encoder takes 5 % of the time of a `get`. */
 const writeValue: typeof value.write = (to, reply) => {
-  const author = by.isLeftOut(reply.by, to) ? null : reply.by;
+  const author = by.isOmitted(reply.by, to) ? null : reply.by;
   to.list(author === null ? 8 : 9);
   to.number(value.number);
   to.number(reply.tag);

@@ -44,7 +44,7 @@ const tag = whole;
 /** The last item that the client received. It replaces `offset`, which only older nodes use. */
 const after: TrailingMsgpackCodec<string | null> = {
   ...withDefault(null, orNull(text)),
-  isLeftOut: (value, { version }) => (value ?? null) === null || version < resumablePagesVersion,
+  isOmitted: (value, { version }) => (value ?? null) === null || version < resumablePagesVersion,
 };
 
 /**

@@ -109,7 +109,10 @@ export const membership: MsgpackCodec<Membership> = {
   },
   read(from) {
     const { addresses, ...lists } = memberships.read(from);
-    const read = { ...lists, addresses: new Map(addresses.map((it) => [it.id, it.address])) };
+    const read = {
+      ...lists,
+      addresses: new Map(addresses.map((member) => [member.id, member.address])),
+    };
     const named = listMembers(read);
     if (named.length !== read.addresses.size || !named.every((id) => read.addresses.has(id))) {
       from.fail('a membership must have one address per member');
@@ -172,13 +175,13 @@ const writtenBy: MsgpackCodec<WrittenBy> = {
 /** Omitted before version 7, and if the author is unknown. */
 export const by: TrailingMsgpackCodec<WrittenBy | null> = {
   ...sinceVersion(7, writtenBy),
-  isLeftOut: (value, { version }) => version < 7 || !value,
+  isOmitted: (value, { version }) => version < 7 || !value,
 };
 
 /** Omitted before version 8, and if the file has no lease. */
 const leaseOfEvent: TrailingMsgpackCodec<LeaseId> = {
   ...withDefault(noLease, leaseId),
-  isLeftOut: (value, { version }) => version < 8 || !value,
+  isOmitted: (value, { version }) => version < 8 || !value,
 };
 
 /*

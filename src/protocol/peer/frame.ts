@@ -19,8 +19,8 @@ export const encodePeerFrame = ({ messages, nodeMessages }: PeerFrame): Uint8Arr
   encode((to) => {
     to.u32(messages.length);
     to.u32(nodeMessages.length);
-    for (const it of messages) message.write(to, it);
-    for (const it of nodeMessages) nodeMessage.write(to, it);
+    for (const item of messages) message.write(to, item);
+    for (const item of nodeMessages) nodeMessage.write(to, item);
   });
 
 /**
@@ -45,6 +45,6 @@ export const decodePeerFrame = (bytes: Uint8Array): PeerFrame =>
 
 /** Splits a frame into one frame per message, in the same order. */
 export const splitPeerFrame = ({ messages, nodeMessages }: PeerFrame): readonly PeerFrame[] => [
-  ...messages.map((it) => ({ messages: [it], nodeMessages: [] })),
-  ...nodeMessages.map((it) => ({ messages: [], nodeMessages: [it] })),
+  ...messages.map((item) => ({ messages: [item], nodeMessages: [] })),
+  ...nodeMessages.map((item) => ({ messages: [], nodeMessages: [item] })),
 ];

@@ -67,8 +67,8 @@ const hello = fields({
 });
 export type PeerHello = ReturnType<typeof hello.read>;
 
-export const encodePeerHello = (it: PeerHello): Uint8Array =>
-  encode((to) => hello.write(to, it, magic));
+export const encodePeerHello = (value: PeerHello): Uint8Array =>
+  encode((to) => hello.write(to, value, magic));
 
 /** @throws ERR_BAD_FRAME if `bytes` is not a hello. */
 export const decodePeerHello = (bytes: Uint8Array): PeerHello =>

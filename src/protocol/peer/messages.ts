@@ -37,11 +37,11 @@ const voteReply = (number: number) => ({
     if (doubt !== null) position.write(to, doubt);
   },
   read(from: Reader, kind: object): Vote {
-    const ofTerm = term.read(from);
+    const entryTerm = term.read(from);
     const answer = from.u8();
     if (answer > 2) from.fail(`invalid vote result ${answer}`, from.at - 1);
     const doubt = answer === 2 ? position.read(from) : null;
-    return { ...kind, term: ofTerm, granted: answer > 0, doubt };
+    return { ...kind, term: entryTerm, granted: answer > 0, doubt };
   },
 });
 
@@ -68,7 +68,7 @@ const appendRequest = {
   },
   /** Checks that the entries are consecutive, so that Raft can rely on it. */
   read(from: Reader): Append {
-    const ofTerm = term.read(from);
+    const entryTerm = term.read(from);
     const previous = position.read(from);
     const commit = logIndex.read(from);
     const count = from.count(from.u32(), 36);
@@ -80,13 +80,13 @@ const appendRequest = {
       if (entry.index !== before.index + 1) {
         from.fail(`entry ${entry.index} follows ${before.index}`, at);
       }
-      if (entry.term < before.term || entry.term > ofTerm) {
-        from.fail(`entry term ${entry.term} is not between ${before.term} and ${ofTerm}`, at);
+      if (entry.term < before.term || entry.term > entryTerm) {
+        from.fail(`entry term ${entry.term} is not between ${before.term} and ${entryTerm}`, at);
       }
       entries.push(entry);
       before = entry;
     }
-    return { kind: 'appendRequest', term: ofTerm, previous, commit, entries };
+    return { kind: 'appendRequest', term: entryTerm, previous, commit, entries };
   },
 };
 

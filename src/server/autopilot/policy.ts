@@ -206,9 +206,9 @@ const formatSilence = ({ silentMs }: OtherMember): string =>
 function unmark(view: MembershipView, options: ControllerOptions): MembershipDecision | null {
   for (const id of view.markedDown) {
     const member = view.others.get(id);
-    const isBack =
+    const hasRecovered =
       acknowledges(view, id) && member !== undefined && !isUnresponsive(view, member, options);
-    if (id === view.self || isBack)
+    if (id === view.self || hasRecovered)
       return { kind: 'clearMark', id, why: 'the voter responds again' };
   }
   return null;

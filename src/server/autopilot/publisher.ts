@@ -35,7 +35,7 @@ export class NodeFilePublisher {
   #timer: Timer | null = null;
   #busy = false;
   #stopped = false;
-  #pulseAtMs = 0;
+  #heartbeatAtMs = 0;
   /** The revision that was last published in `applied`, or 0 if it must be published again. */
   #publishedRevision = 0;
   /** True if all files are up to date, apart from `applied`. */
@@ -75,7 +75,7 @@ export class NodeFilePublisher {
     const nowMs = clock.now();
     const missing = files.map(({ name }) => name).join();
     this.#complete = missing === '';
-    const isDue = nowMs >= this.#pulseAtMs && status.workRevision > this.#publishedRevision;
+    const isDue = nowMs >= this.#heartbeatAtMs && status.workRevision > this.#publishedRevision;
     if (!isDue && missing === this.#lastMissing) return;
     this.#lastMissing = missing;
     if (isDue && isVoter(status.raft.membership, status.id)) {
@@ -83,7 +83,7 @@ export class NodeFilePublisher {
       this.#publishedRevision = status.revision;
     }
     if (files.length === 0) return;
-    this.#pulseAtMs = nowMs + pulseMs;
+    this.#heartbeatAtMs = nowMs + pulseMs;
     this.#propose({ kind: 'publish', node: status.id, files });
   }
 

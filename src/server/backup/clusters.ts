@@ -200,7 +200,9 @@ async function readFirstTime(
 ): Promise<number | null> {
   const log = await firstObject(store.list(`${logPrefix(claim.lineage)}/`));
   const [full] = await listFullCopies(store, claim.lineage);
-  const times = [log && parseIncrementName(log.name), full].flatMap((place) => place?.wallMs ?? []);
+  const times = [log && parseIncrementName(log.name), full].flatMap(
+    (position) => position?.wallMs ?? [],
+  );
   return times.length === 0 ? null : Math.min(...times);
 }
 

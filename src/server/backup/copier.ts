@@ -62,7 +62,7 @@ export class Copier {
   #isStopped = false;
   readonly #lifetime = new AbortController();
   /** Aborted to interrupt any wait when there is urgent work. */
-  #hurry = new AbortController();
+  #expedite = new AbortController();
   /** Aborted to interrupt only the pause between rounds. */
   #wake = new AbortController();
   /** The epoch being copied, or `null` before the first round. */
@@ -135,14 +135,14 @@ export class Copier {
     return new Promise((resolve) => {
       this.#onFlushed = resolve;
       this.#isCopying = true;
-      this.#hurry.abort();
+      this.#expedite.abort();
     });
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#lifetime.abort();
-    this.#hurry.abort();
+    this.#expedite.abort();
     await this.#running;
   }
 
@@ -195,7 +195,7 @@ export class Copier {
 
   async #run(): Promise<void> {
     while (!this.#isStopped) {
-      this.#hurry = new AbortController();
+      this.#expedite = new AbortController();
       this.#wake = new AbortController();
       const pauseMs = await this.#round();
       this.#deps.onReport(this.report());
@@ -232,7 +232,7 @@ export class Copier {
       this.#failingSinceMs = null;
       return pauseMs;
     } catch (error) {
-      if (this.#hurry.signal.aborted) return 0;
+      if (this.#expedite.signal.aborted) return 0;
       if (!(error instanceof ClusterError)) throw error;
       // A superseded cluster cannot upload, so there is nothing to flush.
       if (this.#successor !== null) this.#endFlush();
@@ -252,7 +252,7 @@ export class Copier {
   // --- choosing the active copier ---
 
   async #standBy(): Promise<number> {
-    const response = await this.#node.status(this.#hurry.signal);
+    const response = await this.#node.status(this.#expedite.signal);
     // The node may have just started. Poll again soon so that its first writes are copied in time.
     if (response === null) return this.#deps.everyMs / 2;
     await this.#enterEpoch(response);
@@ -385,7 +385,7 @@ export class Copier {
 
   async #copy(): Promise<number> {
     const { clock, everyMs } = this.#deps;
-    const { signal } = this.#hurry;
+    const { signal } = this.#expedite;
     const end = this.#end ?? (await this.#resume());
     if (end === null) return everyMs / 2;
     const isFlushing = this.#onFlushed !== null;
@@ -445,7 +445,7 @@ export class Copier {
 
   /** Reads the end of the stored log and checks that the node's log continues it. */
   async #resume(): Promise<StoredEnd | null> {
-    const { signal } = this.#hurry;
+    const { signal } = this.#expedite;
     const nodeState = await this.#node.status(signal);
     if (nodeState === null) return null;
     await this.#enterEpoch(nodeState);
@@ -458,7 +458,7 @@ export class Copier {
   async #checkNoFork(nodeState: NodeResponse, end: StoredEnd): Promise<void> {
     // A stopping node that is behind the store has nothing to copy, and no time for a full listing.
     if (nodeState.committed.index < end.place.index && this.#onFlushed !== null) return;
-    await checkNoFork(this.#deps, this.#node, nodeState, end, this.#hurry.signal);
+    await checkNoFork(this.#deps, this.#node, nodeState, end, this.#expedite.signal);
   }
 
   async #upload(end: StoredEnd, response: NodeResponse): Promise<void> {
@@ -477,7 +477,7 @@ export class Copier {
    */
   async #storeSnapshot(lineage: Lineage): Promise<void> {
     const { wallMs, logger } = this.#deps;
-    const state = await this.#node.state(this.#hurry.signal);
+    const state = await this.#node.state(this.#expedite.signal);
     const { appliedIndex: index, appliedTerm: term, clusterTime } = state;
     const atMs = this.#node.wallMsAt(clusterTime) ?? wallMs();
     const origin = { wallMs: atMs, entryHash: noHash, isRestored: false };
@@ -492,6 +492,6 @@ export class Copier {
   }
 
   async #pause(ms: number): Promise<void> {
-    if (ms > 0) await pause(this.#deps.clock, ms, this.#hurry.signal, this.#wake.signal);
+    if (ms > 0) await pause(this.#deps.clock, ms, this.#expedite.signal, this.#wake.signal);
   }
 }

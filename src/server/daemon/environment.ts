@@ -46,7 +46,7 @@ export function createSystemEnvironment(
     random,
     hostname: readHostname(),
     sha256: (text) => createHash('sha256').update(text).digest('hex'),
-    disk: (folder) => openDisk(resolve(folder)),
+    disk: (directory) => openDisk(resolve(directory)),
     links: (identity) => {
       transport = new PeerTransport({
         ...identity,

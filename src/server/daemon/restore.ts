@@ -92,9 +92,9 @@ export async function restoreInto(
     );
     return { restored, state };
   };
-  const oddity = explainSuspiciousName(directory);
-  if (oddity !== null) {
-    const message = `Cannot restore into "${directory}": ${oddity}; correct the name, or create the directory first`;
+  const nameProblem = explainSuspiciousName(directory);
+  if (nameProblem !== null) {
+    const message = `Cannot restore into "${directory}": ${nameProblem}; correct the name, or create the directory first`;
     throw new ClusterError('ERR_BAD_ARGUMENT', message);
   }
   try {
@@ -135,8 +135,8 @@ async function checkClusterStopped(
   const answers = await Promise.all(
     addresses.map(async (address) => [address, await probeMember(address, clusterName, request)]),
   );
-  const running = answers.flatMap(([address, who]) =>
-    who === null ? [] : [`${address} (${who})`],
+  const running = answers.flatMap(([address, answer]) =>
+    answer === null ? [] : [`${address} (${answer})`],
   );
   if (running.length > 0 && !request.isForced) {
     throw clusterRunningError(clusterName, `members are still responding: ${running.join(', ')}`);

@@ -18,7 +18,7 @@ export type Announcement = {
   readonly isVoter: boolean;
   readonly keepsData: boolean;
   /** True if this node knows the current leader. */
-  readonly isLed: boolean;
+  readonly knowsLeader: boolean;
   /** All member ids if this node is the leader, and `null` otherwise. */
   readonly members: ReadonlySet<string> | null;
 };
@@ -133,7 +133,8 @@ export class Announcer {
     const isNew = this.#lease === null || this.#lease.isLost;
     if (this.#lease === null || isNew) this.#lease = await client.grant(nameLeaseMs, { signal });
     const text = [announcement.address, announcement.clusterId, announcement.isVoter].join(' ');
-    const isDue = clock.now() - this.#comparedAtMs >= (announcement.isLed ? compareMs : searchMs);
+    const isDue =
+      clock.now() - this.#comparedAtMs >= (announcement.knowsLeader ? compareMs : searchMs);
     if (!isNew && text === this.#published && !isDue) return;
     const { announced, kept } = await readBootRecords(client, announcement.name, { signal });
     this.#deps.found(
@@ -192,9 +193,9 @@ function planUpdates(
     operations.push(put(ns, address, { lease }));
   }
   const mark = kept.find((each) => each.id === id);
-  const isRight =
+  const isUpToDate =
     mark?.address === address && mark.clusterId === clusterId && mark.isLeased === !keepsData;
-  if (!isRight || (isNew && !keepsData)) {
+  if (!isUpToDate || (isNew && !keepsData)) {
     const body = `${address} ${clusterId}`;
     operations.push(put(dataHolderFile(name, id), body, keepsData ? {} : { lease }));
   }

@@ -47,8 +47,8 @@ export class BackupSearch {
   /** The state last read from the backup. It is reused until more data is added to the backup. */
   #cached: { readonly lineage: Lineage; readonly back: RestorableCluster } | null = null;
 
-  constructor(newcomer: Pick<DiscoveryContext, 'deps' | 'nodeId'>, signal: AbortSignal) {
-    this.#context = newcomer;
+  constructor(context: Pick<DiscoveryContext, 'deps' | 'nodeId'>, signal: AbortSignal) {
+    this.#context = context;
     this.#signal = signal;
   }
 

@@ -28,7 +28,7 @@ export function createAnnouncer(
       address,
       clusterId,
       isVoter: isVoter(raft.membership, node.id),
-      isLed: raft.leader !== null,
+      knowsLeader: raft.leader !== null,
       keepsData: options.dataDirectory !== null,
       members: raft.established ? new Set<string>(members.addresses.keys()) : null,
     };

@@ -55,18 +55,18 @@ const responseAgeMsMax = 5000;
  * ERR_CANCELLED.
  */
 export async function discoverByBootCluster(
-  newcomer: DiscoveryContext,
+  context: DiscoveryContext,
   boot: BootCluster,
   attachOnly: boolean,
   signal: AbortSignal,
 ): Promise<BootstrapPermission | null> {
-  const { deps, nodeId } = newcomer;
+  const { deps, nodeId } = context;
   const identity = { signal, client: `doozerd ${nodeId}` };
   let client = null as Client | null;
   const poll = async (): Promise<DiscoveryResult> => {
     try {
       client ??= await deps.env.connect({ ...boot, ...identity, openTimeoutMs: connectTimeoutMs });
-      return await pollBootCluster(client, newcomer, attachOnly, signal);
+      return await pollBootCluster(client, context, attachOnly, signal);
     } catch (error) {
       throwIfAborted(signal);
       if (!isTransient(error)) throw toBootClusterError(boot, error);
@@ -79,7 +79,7 @@ export async function discoverByBootCluster(
   };
   let permission: BootstrapPermission | null = null;
   try {
-    permission = await discover(newcomer, poll, signal);
+    permission = await discover(context, poll, signal);
     return permission;
   } finally {
     if (permission?.boot === undefined) await client?.close();
@@ -88,18 +88,18 @@ export async function discoverByBootCluster(
 
 async function pollBootCluster(
   client: Client,
-  newcomer: DiscoveryContext,
+  context: DiscoveryContext,
   attachOnly: boolean,
   signal: AbortSignal,
 ): Promise<DiscoveryResult> {
-  const { deps, nodeId, belongs, mayBootstrap } = newcomer;
+  const { deps, nodeId, belongs, mayBootstrap } = context;
   const { env, address, options } = deps;
   const { clusterName, dataDirectory } = options;
   const startMs = env.clock.now();
   const names = await readBootRecords(client, clusterName, { signal });
   const others = [...names.announced, ...names.kept].flatMap(({ address: at }) => at ?? []);
-  const asked = others.filter((other) => other !== address);
-  const responses = await queryHomes(newcomer, asked, signal);
+  const addressesToQuery = others.filter((other) => other !== address);
+  const responses = await queryHomes(context, addressesToQuery, signal);
   if (belongs()) return { kind: 'belongs' };
   const decision = evaluateBootEntries(
     { nodeId, address, clusterName, attachOnly },

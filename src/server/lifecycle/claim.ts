@@ -80,9 +80,9 @@ async function claimUnder(
     { compares: [when.absent(boot)], ifTrue: [put(boot, id, { lease })] },
     options,
   );
-  const [made] = won.results;
-  if (!won.succeeded || made === undefined) return false;
-  const ownsBootFile = when.created(boot, '=', made.revision);
+  const [firstResult] = won.results;
+  if (!won.succeeded || firstResult === undefined) return false;
+  const ownsBootFile = when.created(boot, '=', firstResult.revision);
   // If another node won the claim earlier, its entry is visible by now, because it was written
   // while that node's boot file existed.
   const { announced, kept } = await readBootRecords(client, name, options);

@@ -228,8 +228,8 @@ function lastMemberships({ snapshot, entries }: Recovered): Membership[] {
  * to later changes that this node never saw.
  */
 function isInEveryMajority({ voters, outgoing }: Membership, nodeId: NodeId): boolean {
-  const inAll = (set: readonly NodeId[]) => set.includes(nodeId) && set.length <= 2;
-  return inAll(voters) || (outgoing !== null && inAll(outgoing));
+  const isRequiredIn = (set: readonly NodeId[]) => set.includes(nodeId) && set.length <= 2;
+  return isRequiredIn(voters) || (outgoing !== null && isRequiredIn(outgoing));
 }
 
 function listOtherMembers(recovered: Recovered, nodeId: NodeId): EpochPlan['others'] {

@@ -64,7 +64,7 @@ export class Joiner {
     const isKnown = store.lineage !== null;
     const boot = parseBootCluster(options);
     const backup = new BackupSearch({ deps, nodeId: node.id }, over);
-    const newcomer = {
+    const context = {
       deps,
       nodeId: node.id,
       attach: (through: readonly string[]) => this.#attach(attachAttemptMs, through),
@@ -78,7 +78,7 @@ export class Joiner {
       await this.#attach(Number.POSITIVE_INFINITY);
       return null;
     }
-    if (hasSeeds) return discoverBySeeds(newcomer, over);
+    if (hasSeeds) return discoverBySeeds(context, over);
     if (boot === null) {
       await this.#attach(attachTimeoutMs);
       return null;
@@ -86,7 +86,7 @@ export class Joiner {
     const isAttached =
       options.attach.length > 0 &&
       (await tryAttach(() => this.#attach(attachTimeoutMs), over)) === null;
-    return isAttached ? null : discoverByBootCluster(newcomer, boot, isKnown, over);
+    return isAttached ? null : discoverByBootCluster(context, boot, isKnown, over);
   }
 
   /**

@@ -119,7 +119,7 @@ export class NodeInstance {
       deps,
       store: this.#store,
       node,
-      belongs: () => this.#belongs(),
+      belongs: () => this.#belongsToCluster(),
       // A node that does not know its cluster's id and epoch cannot tell whether it is querying its
       // own cluster.
       checkIfRemoved: () => void (this.#lineage !== null && this.#checkRemoved()),
@@ -298,14 +298,14 @@ export class NodeInstance {
 
   #home() {
     const { seeds = [] } = this.#deps.options;
-    return { belongs: this.#belongs(), seeds };
+    return { belongs: this.#belongsToCluster(), seeds };
   }
 
   /**
    * Returns true if the node belongs to a cluster, even if it has only recorded the cluster's id
    * and epoch or received the first log entries.
    */
-  #belongs(): boolean {
+  #belongsToCluster(): boolean {
     const { last, membership } = this.#node.status().raft;
     const holdsAny = last.index > 0 || membership.addresses.size > 0;
     return holdsAny || this.#lineage !== null || this.#store.note !== null;
@@ -340,8 +340,8 @@ export class NodeInstance {
    * Bootstraps with several initial voters. The first campaigns as soon as the others are reachable
    * and initialises the tree.
    */
-  async #bootstrapTogether(founders: ReadonlyMap<NodeId, string>): Promise<void> {
-    const [first] = founders.keys();
+  async #bootstrapTogether(initialVoters: ReadonlyMap<NodeId, string>): Promise<void> {
+    const [first] = initialVoters.keys();
     const isFirst = first === this.#node.id;
     if (isFirst) proposeBootstrap(this.#node, this.#deps, () => this.#stopping !== null);
     while (this.#lineage === null) {

@@ -378,15 +378,21 @@ export class ReplicaFeed implements PeerLinks {
       pieces,
     } = await client.admin.state({ signal: this.#lifetime.signal });
     const meta = decodeSnapshotMeta(about);
-    const { index, term: ofTerm } = meta;
-    this.#term = term(Math.max(this.#term, ofTerm, this.#deps.node().status().raft.term));
+    const { index, term: snapshotTerm } = meta;
+    this.#term = term(Math.max(this.#term, snapshotTerm, this.#deps.node().status().raft.term));
     const from = this.#anyVoter(listVoters(membership));
     const frame = (one: Partial<PeerFrame>) =>
       this.#events?.frame(from, anyBoot, { messages: [], nodeMessages: [], ...one });
     let position = 0;
     this.#ackedSnapshotBytes = 0;
     for await (const bytes of pieces) {
-      const chunk = { term: ofTerm, index, position, size, meta: position === 0 ? meta : null };
+      const chunk = {
+        term: snapshotTerm,
+        index,
+        position,
+        size,
+        meta: position === 0 ? meta : null,
+      };
       position += bytes.length;
       const send = () => frame({ nodeMessages: [{ kind: 'snapshotPiece', ...chunk, bytes }] });
       await this.#waitUntil(() => this.#ackedSnapshotBytes >= position, send);
@@ -396,7 +402,7 @@ export class ReplicaFeed implements PeerLinks {
       () => this.#durableIndex >= index,
       () => frame({ messages: [install] }),
     );
-    return { index, term: ofTerm };
+    return { index, term: snapshotTerm };
   }
 
   /** Picks a voter to present to the core as the sender when no leader is known. */

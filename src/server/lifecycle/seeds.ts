@@ -29,16 +29,16 @@ const responseAgeMsMax = 5000;
  * Polls the seeds until this node has joined a cluster, or all of them allow it to bootstrap one.
  */
 export function discoverBySeeds(
-  newcomer: DiscoveryContext,
+  context: DiscoveryContext,
   signal: AbortSignal,
 ): Promise<BootstrapPermission | null> {
-  const { deps, nodeId, belongs, mayBootstrap } = newcomer;
+  const { deps, nodeId, belongs, mayBootstrap } = context;
   const { env, address, options } = deps;
   const { seeds = [] } = options;
   const others = seeds.filter((seed) => seed !== address.toLowerCase());
   const poll = async () => {
     const startMs = env.clock.now();
-    const responses = await queryHomes(newcomer, others, signal);
+    const responses = await queryHomes(context, others, signal);
     throwIfAborted(signal);
     if (belongs()) return { kind: 'belongs' } as const;
     const decision = evaluateSeeds({ nodeId, address, seeds }, responses);
@@ -48,7 +48,7 @@ export function discoverBySeeds(
     const isGood = () => env.clock.now() < startMs + responseAgeMsMax;
     return { kind: 'found', permission: { isGood } } as const;
   };
-  return discover(newcomer, poll, signal);
+  return discover(context, poll, signal);
 }
 
 /**
@@ -105,10 +105,10 @@ function findOwnEntry(
   responses: ReadonlyMap<string, DiscoveryResponse>,
 ): string | null {
   const { seeds, address, nodeId } = plan;
-  const mine = address.toLowerCase();
+  const ownAddress = address.toLowerCase();
   const isSelf = (response: DiscoveryResponse | undefined) =>
     response?.kind === 'home' && response.nodeId === nodeId;
-  return seeds.find((seed) => seed === mine || isSelf(responses.get(seed))) ?? null;
+  return seeds.find((seed) => seed === ownAddress || isSelf(responses.get(seed))) ?? null;
 }
 
 function findMisconfiguration(

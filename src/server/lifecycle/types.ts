@@ -144,7 +144,7 @@ export type Environment = {
    */
   readonly rethrows?: boolean;
   /** Opens the data directory. Called once per instance. @throws ERR_DISK_FAILED */
-  readonly disk: (folder: string) => Promise<Disk>;
+  readonly disk: (directory: string) => Promise<Disk>;
   readonly links: (of: LinkIdentity) => PeerLinks;
   readonly entrance: (of: { readonly server: Server; readonly logger: Logger }) => Listener;
   /** Wraps the node's log so that an observer can monitor it. */
@@ -157,7 +157,7 @@ export type Environment = {
    * Resolves to a client once a node responds. @throws ERR_UNREACHABLE, ERR_WRONG_CLUSTER,
    * ERR_ACCESS_DENIED
    */
-  readonly connect: (wanted: NodeClientOptions) => Promise<Client>;
+  readonly connect: (options: NodeClientOptions) => Promise<Client>;
 };
 
 /**

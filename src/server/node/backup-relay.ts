@@ -8,7 +8,7 @@ import type { Peers } from './peers.ts';
 
 export type BackupRelayDeps = CommonDeps & {
   readonly applier: { readonly state: TreeState };
-  readonly starts: { readonly takesPart: boolean };
+  readonly starts: { readonly participates: boolean };
   readonly peers: Peers;
   readonly keyGuard: KeyGuard;
   /**
@@ -74,7 +74,7 @@ export class BackupRelay {
 
   #broadcast(progress: BackupProgress | null, isUrgent: boolean): void {
     const { copier, core, links, outbox, owner, peers, starts } = this.#deps;
-    if (!starts.takesPart) return;
+    if (!starts.participates) return;
     const hasCopier = copier !== null;
     for (const peer of peers.ids()) {
       if ((links.versionOf(peer) ?? 0) < backupPeerVersion) continue;

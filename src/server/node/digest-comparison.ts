@@ -118,8 +118,8 @@ function splitVoters(
 ): DigestSplit {
   const ofVoters = new Map<string, readonly NodeId[]>();
   for (const [digest, holders] of groups) {
-    const among = holders.filter((id) => voters.has(id)).sort();
-    if (among.length > 0) ofVoters.set(digest, among);
+    const votingHolders = holders.filter((id) => voters.has(id)).sort();
+    if (votingHolders.length > 0) ofVoters.set(digest, votingHolders);
   }
   return { index, groups: ofVoters };
 }

@@ -54,8 +54,8 @@ export class GroupCommit {
     const isComplete =
       this.#concurrency < concurrencyMin || waiting >= completeFraction * this.#concurrency;
     const isEnough = isFull || isComplete || bytes >= fullBatchBytes;
-    const goes = isEnough && (isFull || waiting >= inFlight);
-    if (!goes && !this.#isLate(inFlight, nowMs)) return false;
+    const isReadyToFlush = isEnough && (isFull || waiting >= inFlight);
+    if (!isReadyToFlush && !this.#isLate(inFlight, nowMs)) return false;
     // The wait timed out, so lower the expected concurrency instead of waiting again for clients
     // that sent no further request.
     if (!isEnough) this.#concurrency = all;

@@ -257,8 +257,8 @@ export class KeyGuard {
   #expediteIfNeeded(): void {
     // After startup, every key space looks at risk until the first backup report arrives. Do not
     // request an early upload for that reason alone.
-    const isInformed = this.#storedIndex > 0 || this.#hasHeld;
-    if (this.#waitingSinceMs !== null || this.#low.size === 0 || !isInformed) return;
+    const isProgressKnown = this.#storedIndex > 0 || this.#hasHeld;
+    if (this.#waitingSinceMs !== null || this.#low.size === 0 || !isProgressKnown) return;
     this.#waitingSinceMs = this.#deps.clock.now();
     this.#expedite();
   }

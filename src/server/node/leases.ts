@@ -152,16 +152,16 @@ export class Leases {
   /** Renews the leases and reports their remaining time. With `renew` false, only reports it. */
   keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
     const requestedMs = this.#deps.awakeMs();
-    const asked = this.#current();
+    const tenureOnArrival = this.#current();
     // Renew on arrival, so that the lease cannot expire while a slow disk delays the barrier.
-    if (asked !== null && renew) this.#renew(asked, leases, requestedMs);
+    if (tenureOnArrival !== null && renew) this.#renew(tenureOnArrival, leases, requestedMs);
     this.#deps.owner.read({
       ready: () => {
         const leadership = this.#current();
-        if (leadership === null || (asked !== null && leadership !== asked)) {
+        if (leadership === null || (tenureOnArrival !== null && leadership !== tenureOnArrival)) {
           return waiter.failed(leaderChanged());
         }
-        if (asked === null && renew) this.#renew(leadership, leases, requestedMs);
+        if (tenureOnArrival === null && renew) this.#renew(leadership, leases, requestedMs);
         const ends = this.#toRecord(leadership, leases, renew);
         const respond = (error: ClusterError | null): void => {
           if (error !== null) waiter.failed(toRetryableError(error));

@@ -23,7 +23,7 @@ type PendingChange = {
   /** The log position of the change, once the core has appended it. */
   at: { readonly first: LogIndex; readonly term: Term } | null;
   /** True once the Raft core has accepted the leadership transfer. */
-  underWay: boolean;
+  isInProgress: boolean;
 };
 
 /** Tracks pending membership changes and leadership transfers. There are only a few at a time. */
@@ -49,7 +49,7 @@ export class MembershipChanges {
     // Use negative references, since positive ones identify proposals.
     const ref = --this.#ref;
     const done = new Promise<void>((resolve, reject) => {
-      const state = { input: createInput(ref), at: null, underWay: false };
+      const state = { input: createInput(ref), at: null, isInProgress: false };
       this.#waiting.set(ref, { kind, deadlineMs, resolve, reject, ...state });
     });
     return { ref, done };
@@ -75,7 +75,7 @@ export class MembershipChanges {
       this.#waiting.delete(receipt.ref);
       waiting.reject(refusalError(receipt.reason, receipt.detail, core));
     } else if (waiting.kind === 'transfer') {
-      waiting.underWay = true;
+      waiting.isInProgress = true;
     } else {
       this.#waiting.delete(receipt.ref);
       waiting.resolve();
@@ -102,8 +102,8 @@ export class MembershipChanges {
    * core aborted the transfer.
    */
   transfersEnded(led: 'on' | 'no more'): void {
-    for (const [ref, { kind, underWay, resolve, reject }] of this.#waiting) {
-      if (kind !== 'transfer' || !underWay) continue;
+    for (const [ref, { kind, isInProgress, resolve, reject }] of this.#waiting) {
+      if (kind !== 'transfer' || !isInProgress) continue;
       this.#waiting.delete(ref);
       if (led === 'no more') resolve();
       else

@@ -109,7 +109,7 @@ export class Node {
       },
       progress: (peer, direction) => this.#loop.linkProgress(peer, direction),
       closed: (peer) => this.#loop.linkClosed(peer),
-      report: (peer, isElsewhere) => starts.report(peer, isElsewhere),
+      report: (peer, isLinkedElsewhere) => starts.report(peer, isLinkedElsewhere),
       reported: (peer, ...what) => starts.onReport(peer, ...what),
     });
     this.#notifications.membershipAppended(core.membership);
@@ -430,7 +430,7 @@ export class Node {
       const unknown = unconfirmed > 0 ? 1 + prng.below(termsToSkipMax) : 0;
       this.#loop.offer({ kind: 'skipTerms', count: known + unknown });
     }
-    if (!starts.takesPart) return;
+    if (!starts.participates) return;
     if (digests.beat(nowMs, applier.state)) quarantine.beat();
     diskSpace.tick(nowMs);
     this.#loop.tick();
@@ -444,7 +444,7 @@ export class Node {
     reads.expire(nowMs, () => unavailableError('quorum'));
     if (core.role === 'leader' && !core.transferring) changes.transfersEnded('on');
     changes.expire(nowMs);
-    parts.peers.expire(nowMs, parts.starts.shouldAskAgain(nowMs));
+    parts.peers.expire(nowMs, parts.starts.shouldQueryAgain(nowMs));
     parts.keepAlives.expire(nowMs);
     parts.keyGuard.expire(nowMs);
     if (this.serves()) parts.leases.expire();

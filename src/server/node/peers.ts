@@ -61,8 +61,10 @@ export class Peers {
    */
   membersWithoutVersion(version: number): { readonly id: NodeId; readonly isThere: boolean }[] {
     return [...this.#members.keys()].flatMap((id) => {
-      const spoken = this.#links.versionOf(id);
-      return spoken !== null && spoken >= version ? [] : [{ id, isThere: spoken !== null }];
+      const peerVersion = this.#links.versionOf(id);
+      return peerVersion !== null && peerVersion >= version
+        ? []
+        : [{ id, isThere: peerVersion !== null }];
     });
   }
 

@@ -63,10 +63,10 @@ export class Reads {
    * `index` is `null`.
    */
   result(ref: number, index: LogIndex | null): void {
-    const asked = this.#inFlight.at(ref);
-    if (asked === null) return;
+    const pendingRead = this.#inFlight.at(ref);
+    if (pendingRead === null) return;
     this.#close(ref);
-    const { waiting } = asked;
+    const { waiting } = pendingRead;
     if (index === null) {
       this.#waiting = [...waiting, ...this.#waiting];
       return;
@@ -95,10 +95,10 @@ export class Reads {
     const expired: PendingRead[] = [];
     this.#waiting = this.#filterExpired(this.#waiting, nowMs, expired) as PendingRead[];
     for (let ref = this.#inFlight.first; ref < this.#inFlight.end; ref++) {
-      const asked = this.#inFlight.at(ref);
-      if (asked === null) continue;
-      asked.waiting = this.#filterExpired(asked.waiting, nowMs, expired);
-      if (asked.waiting.length === 0) this.#close(ref);
+      const pendingRead = this.#inFlight.at(ref);
+      if (pendingRead === null) continue;
+      pendingRead.waiting = this.#filterExpired(pendingRead.waiting, nowMs, expired);
+      if (pendingRead.waiting.length === 0) this.#close(ref);
     }
     if (this.#confirmed.length > 0) {
       this.#confirmed = this.#confirmed
@@ -115,9 +115,10 @@ export class Reads {
   }
 
   #close(ref: number): void {
-    const asked = this.#inFlight;
-    asked.clear(ref);
-    while (asked.first < asked.end && asked.at(asked.first) === null) asked.shift();
+    const pendingRead = this.#inFlight;
+    pendingRead.clear(ref);
+    while (pendingRead.first < pendingRead.end && pendingRead.at(pendingRead.first) === null)
+      pendingRead.shift();
   }
 
   /**

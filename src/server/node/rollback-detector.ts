@@ -62,7 +62,7 @@ export class RollbackDetector {
    * True once enough peers have confirmed that the data directory is current, so that the Raft core
    * may send and receive.
    */
-  get takesPart(): boolean {
+  get participates(): boolean {
     return this.#confirmation.phase === 'active';
   }
 
@@ -75,7 +75,7 @@ export class RollbackDetector {
     if (this.#olderPeers.has(peer)) this.#olderPeers.set(peer, true);
     const start = this.#history.pendingStart(peer);
     if (start !== null) this.#history.record(peer, start);
-    return this.takesPart && !this.#history.isUnsaved(peer);
+    return this.participates && !this.#history.isUnsaved(peer);
   }
 
   /**
@@ -91,14 +91,14 @@ export class RollbackDetector {
    * Encodes the report to send to `peer` on a new link. `isElsewhere` is true if its id is already
    * connected from another address.
    */
-  report(peer: NodeId, isElsewhere: boolean): Uint8Array {
+  report(peer: NodeId, isLinkedElsewhere: boolean): Uint8Array {
     const { term, membership, membershipAt, suspect } = this.#deps.core.view();
     return encodeStartsReport({
       own: this.#history.own,
       yours: this.#history.peers.get(peer) ?? null,
       // A node on a copied data directory may use the same address as the original node.
-      isElsewhere: isElsewhere || this.#olderPeers.get(peer) === true,
-      waitingElsewhere: isElsewhere ? this.#history.pendingStart(peer) : null,
+      isElsewhere: isLinkedElsewhere || this.#olderPeers.get(peer) === true,
+      waitingElsewhere: isLinkedElsewhere ? this.#history.pendingStart(peer) : null,
       isOlderCopy: this.isOlderCopy,
       isInDoubt: suspect !== null,
       isWaiting: this.#confirmation.isUnconfirmed,
@@ -115,7 +115,7 @@ export class RollbackDetector {
   onReport(
     peer: NodeId,
     address: string,
-    isElsewhere: boolean,
+    isLinkedElsewhere: boolean,
     bytes: Uint8Array | null,
   ): string | null {
     const report = bytes === null ? null : parseStartsReport(bytes);
@@ -147,7 +147,8 @@ export class RollbackDetector {
       }
     }
     if (this.isOlderCopy) return 'data directory: this node runs on an outdated copy';
-    if (isElsewhere) return `data directory: a duplicate of node ${peer} is already connected`;
+    if (isLinkedElsewhere)
+      return `data directory: a duplicate of node ${peer} is already connected`;
     if (report?.isElsewhere === true) {
       this.#confirmation.revoke(peer);
       return 'data directory: a duplicate of this node is already connected to the peer';
@@ -181,7 +182,7 @@ export class RollbackDetector {
    * number of members that gave no reliable confirmation; otherwise returns `null`.
    */
   tick(nowMs: number): number | null {
-    this.#history.tick(nowMs, this.takesPart, () => this.#sendHeartbeat());
+    this.#history.tick(nowMs, this.participates, () => this.#sendHeartbeat());
     if (this.isOlderCopy) return null;
     // A new node waits for no confirmation, but peers may have mistaken it for the node whose data
     // directory it copied.
@@ -212,8 +213,8 @@ export class RollbackDetector {
    * Returns true if connected peers should be asked for their reports again. Voters that were added
    * since their last reports may complete a quorum.
    */
-  shouldAskAgain(nowMs: number): boolean {
-    return this.#confirmation.shouldAskAgain(nowMs);
+  shouldQueryAgain(nowMs: number): boolean {
+    return this.#confirmation.shouldQueryAgain(nowMs);
   }
 
   /** Decides how to recover when the data directory is an outdated copy. */
@@ -239,9 +240,9 @@ export class RollbackDetector {
     // into the same conflict again.
     if (this.#confirmation.isOverruled || !isMember(membership, id) || !isNeeded)
       return { kind: 'leave' };
-    const unheard = voters.filter((other) => !this.#reports.has(other));
+    const unreportedVoters = voters.filter((other) => !this.#reports.has(other));
     if (voters.length === 0) return { kind: 'wait', for: null };
-    if (unheard.length > 0) return { kind: 'wait', for: unheard };
+    if (unreportedVoters.length > 0) return { kind: 'wait', for: unreportedVoters };
     const known = reports.flatMap(({ yours }) => (yours === null ? [] : [yours]));
     return {
       kind: 'resume',
@@ -317,8 +318,8 @@ export class RollbackDetector {
     const { core, id } = this.#deps;
     const { outgoing, voters } = core.membership;
     // A node that knows it may have lost entries already relies on the other voters' logs.
-    const isSure = core.view().suspect === null;
-    const isAlone = isSure && outgoing === null && voters.length === 1 && voters[0] === id;
+    const isLogTrusted = core.view().suspect === null;
+    const isAlone = isLogTrusted && outgoing === null && voters.length === 1 && voters[0] === id;
     const areOthers =
       membership.outgoing === null && membership.voters.some((candidate) => candidate !== id);
     return isAlone && areOthers && isLater(membershipAt, core.last);
@@ -381,12 +382,12 @@ export class RollbackDetector {
     if (this.#reports.size < limits.peerLinksMax && this.#history.peers.size < limits.peerLinksMax)
       return;
     const { membership } = this.#deps.core;
-    const isStranger = (id: NodeId) => !isMember(membership, id);
+    const isNonMember = (id: NodeId) => !isMember(membership, id);
     for (const map of [this.#reports, this.#reportedFrom, this.#olderPeers]) {
-      for (const id of map.keys()) if (isStranger(id)) map.delete(id);
+      for (const id of map.keys()) if (isNonMember(id)) map.delete(id);
     }
     for (const part of [this.#history, this.#confirmation, this.#duplicates])
-      part.evict(isStranger);
+      part.evict(isNonMember);
   }
 }
 

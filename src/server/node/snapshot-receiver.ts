@@ -59,7 +59,7 @@ export class SnapshotReceiver {
    */
   #input: Input | null = null;
   /** True if the snapshot's Raft message was passed to the core in the current loop iteration. */
-  #isStepped = false;
+  #wasPassedToCore = false;
   /** True from just before a transfer starts until its sink is finished or aborted. */
   #active = false;
   #progressAtMs = 0;
@@ -124,12 +124,12 @@ export class SnapshotReceiver {
    */
   take(): Input | null {
     assert(
-      !this.#isStepped,
+      !this.#wasPassedToCore,
       'the previous snapshot must be settled before another is passed to the core',
     );
     const input = this.#input;
     this.#input = null;
-    this.#isStepped = input !== null;
+    this.#wasPassedToCore = input !== null;
     return input;
   }
 
@@ -137,7 +137,7 @@ export class SnapshotReceiver {
   install(index: LogIndex): ReceivedSnapshot {
     const received = this.#received;
     assert(
-      received !== null && this.#isStepped,
+      received !== null && this.#wasPassedToCore,
       'the core must only install a snapshot that was received',
     );
     assert(
@@ -156,8 +156,8 @@ export class SnapshotReceiver {
    * it was installed.
    */
   settle(): void {
-    if (this.#isStepped && this.#input === null) this.#received = null;
-    this.#isStepped = false;
+    if (this.#wasPassedToCore && this.#input === null) this.#received = null;
+    this.#wasPassedToCore = false;
   }
 
   /**
@@ -177,7 +177,7 @@ export class SnapshotReceiver {
    * True if the core is about to be notified of the snapshot, or may install it in this iteration.
    */
   get #isAwaited(): boolean {
-    return this.#input !== null || this.#isStepped;
+    return this.#input !== null || this.#wasPassedToCore;
   }
 
   /**
@@ -269,7 +269,7 @@ export class SnapshotReceiver {
 
   #fits({ decoder, meta: { index } }: IncomingTransfer): boolean {
     const { applier, logger, memory } = this.#deps;
-    const freeBytes = Math.max(0, memory.twoTreesBytes - treeUsage(applier.state));
+    const freeBytes = Math.max(0, memory.treeAndSnapshotBytes - treeUsage(applier.state));
     if (decoder.usage() <= freeBytes) return true;
     this.#tooLarge = index;
     logger.error({ index, freeBytes }, 'snapshot rejected: it does not fit into memory');

@@ -99,7 +99,7 @@ export class StartupConfirmation {
   }
 
   /** Returns true at intervals while the node waits without a quorum. */
-  shouldAskAgain(nowMs: number): boolean {
+  shouldQueryAgain(nowMs: number): boolean {
     const phase = this.#phase;
     if (phase.kind !== 'waiting' || phase.quorumAtMs !== null) return false;
     phase.requestedAtMs ??= nowMs;

@@ -13,7 +13,7 @@ import type { Entry, Message, Position, RaftView } from '../../core/raft/index.t
  * Returns the time since a peer's last message in ms, including this node's own stalls, or `null`
  * for an unknown peer.
  */
-type UnheardMs = (peer: NodeId) => number | null;
+type GetSilenceMs = (peer: NodeId) => number | null;
 
 /**
  * Of the leader's messages with a new commit index, only the first within this window is recorded.
@@ -50,12 +50,12 @@ export class CommitTracker {
 
   /**
    * Records the commit index in a leader's message, which is processed at `nowMs` and arrived at
-   * `cameMs` or later.
+   * `arrivedMs` or later.
    */
-  heard(message: Message, nowMs: number, cameMs = nowMs): void {
+  heard(message: Message, nowMs: number, arrivedMs = nowMs): void {
     if (message.kind !== 'appendRequest' && message.kind !== 'heartbeat') return;
     if (this.#term !== null && message.term < this.#term) return;
-    this.#report(message.kind === 'heartbeat' ? message.newest : message.commit, nowMs, cameMs);
+    this.#report(message.kind === 'heartbeat' ? message.newest : message.commit, nowMs, arrivedMs);
     // A new leader may not yet know everything its predecessor committed, so its reports cannot
     // prove that a state from an earlier term is fresh.
     if (message.term !== this.#term) this.#initialCommit = null;
@@ -112,15 +112,15 @@ export class CommitTracker {
     return applied.term === term;
   }
 
-  #report(index: LogIndex, nowMs: number, cameMs = nowMs): void {
+  #report(index: LogIndex, nowMs: number, arrivedMs = nowMs): void {
     const last = this.#reports.at(-1);
     if (last !== undefined && index <= last.index) {
-      if (index === last.index) last.lastMs = cameMs;
+      if (index === last.index) last.lastMs = arrivedMs;
       return;
     }
     // Dropping a report can only make the state look older, never fresher.
     if (last !== undefined && nowMs - last.firstMs < reportWindowMs) return;
-    this.#reports.push({ index, firstMs: nowMs, lastMs: cameMs });
+    this.#reports.push({ index, firstMs: nowMs, lastMs: arrivedMs });
     if (this.#reports.length > reportsMax)
       this.#reports = this.#reports.filter((_, i) => i % 2 === 0);
   }
@@ -134,7 +134,7 @@ export class CommitTracker {
 export function unheardMajorityMs(
   { voters, outgoing }: Pick<Membership, 'voters' | 'outgoing'>,
   self: NodeId,
-  unheardMs: UnheardMs,
+  unheardMs: GetSilenceMs,
 ): number | null {
   let maxMs = 0;
   for (const ids of outgoing === null ? [voters] : [voters, outgoing]) {
@@ -183,12 +183,12 @@ export class StateAge {
   readonly #contact = new LeaderContact();
 
   /**
-   * `cameMs` is the earliest possible arrival time. A message that was queued during a stall does
+   * `arrivedMs` is the earliest possible arrival time. A message that was queued during a stall does
    * not prove freshness now.
    */
-  heard(from: NodeId, message: Message, nowMs: number, cameMs: number): void {
-    this.caughtUp.heard(message, nowMs, cameMs);
-    this.#contact.heard(from, message, cameMs);
+  heard(from: NodeId, message: Message, nowMs: number, arrivedMs: number): void {
+    this.caughtUp.heard(message, nowMs, arrivedMs);
+    this.#contact.heard(from, message, arrivedMs);
   }
 
   /**

@@ -47,8 +47,10 @@ export function checkHellos(mine: PeerHello, theirs: PeerHello): string | null {
   const lineage = checkLineages(mine, theirs);
   if (lineage !== null) return lineage;
   if (hasSecret(mine) !== hasSecret(theirs)) {
-    const [they, we] = [theirs, mine].map((hello) => (hasSecret(hello) ? 'has one' : 'has none'));
-    return `secret: peer ${they}, this node ${we}`;
+    const [peerSecretText, ownSecretText] = [theirs, mine].map((hello) =>
+      hasSecret(hello) ? 'has one' : 'has none',
+    );
+    return `secret: peer ${peerSecretText}, this node ${ownSecretText}`;
   }
   return null;
 }

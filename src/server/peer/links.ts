@@ -99,12 +99,12 @@ export class Links implements PeerLinks {
     progress: ({ peer }, direction) => {
       if (peer !== null && this.#stopped === null) this.#events?.progress(peer.nodeId, direction);
     },
-    report: (peer) => this.#events?.report(peer.nodeId, this.#isElsewhere(peer)) ?? noBytes,
+    report: (peer) => this.#events?.report(peer.nodeId, this.#isLinkedElsewhere(peer)) ?? noBytes,
     reported: (peer, report) => {
       if (this.#stopped !== null) return 'stopping';
-      const isElsewhere = this.#isElsewhere(peer);
+      const isLinkedElsewhere = this.#isLinkedElsewhere(peer);
       const refusal =
-        this.#events?.reported(peer.nodeId, peer.address, isElsewhere, report) ?? null;
+        this.#events?.reported(peer.nodeId, peer.address, isLinkedElsewhere, report) ?? null;
       const { nodeId } = this.#deps;
       // Reject a peer with this node's id only after processing its boot history, so that the node
       // on the copied data directory learns that it must give up the id.
@@ -271,7 +271,7 @@ export class Links implements PeerLinks {
    * Returns true if this id is already connected from another address. A node has only one address,
    * so the two must run on copies of one data directory.
    */
-  #isElsewhere({ nodeId, address }: PeerHello): boolean {
+  #isLinkedElsewhere({ nodeId, address }: PeerHello): boolean {
     const other = this.#linkTo(nodeId)?.peer ?? null;
     return other !== null && other.address !== address;
   }
@@ -325,8 +325,8 @@ export class Links implements PeerLinks {
     const { address, elsewhere } = this.#deps;
     const candidates = new Set(this.#peers.values());
     for (const [peer, { peer: hello }] of this.#inboundByPeer) {
-      const isSought = this.#peers.has(peer) && !this.#outboundByPeer.has(peer);
-      if (isSought && hello !== null) candidates.add(hello.address);
+      const needsLink = this.#peers.has(peer) && !this.#outboundByPeer.has(peer);
+      if (needsLink && hello !== null) candidates.add(hello.address);
     }
     if (this.#isSearching) {
       if (this.#formerAddress !== null) candidates.add(this.#formerAddress);
@@ -443,8 +443,9 @@ export class Links implements PeerLinks {
       return;
     }
     // Do not log failures at a peer's old address while it is connected at its new one.
-    const isElsewhere = link.peer === null && peer !== null && this.#outboundByPeer.has(peer);
-    if (!expected && !isElsewhere) this.linkLogger.down(peer, reason, from, link.isUnreachable);
+    const isLinkedElsewhere = link.peer === null && peer !== null && this.#outboundByPeer.has(peer);
+    if (!expected && !isLinkedElsewhere)
+      this.linkLogger.down(peer, reason, from, link.isUnreachable);
     if (peer === null || expected) return;
     // Always report the loss of an established link: when a peer is killed both links close, and
     // the first is the earliest signal. Report a failed dial only if there is no other link.

@@ -201,8 +201,8 @@ export class PeerLink implements Link {
     assert(!this.#closed, 'a link must close only once');
     this.#closed = true;
     this.#deadline.cancel();
-    const isTheirs = this.#reason === null && code === closeCodes.refused;
-    this.#isProofRefused = this.dialled && this.#unproven !== null && isTheirs;
+    const isRejectedByPeer = this.#reason === null && code === closeCodes.refused;
+    this.#isProofRefused = this.dialled && this.#unproven !== null && isRejectedByPeer;
     const closeReason = theirReason === '' ? `closed (${code})` : `closed by peer: ${theirReason}`;
     const expected = this.#expected || code === closeCodes.replaced;
     this.#deps.events.down(this, this.#reason ?? closeReason, expected);

@@ -54,15 +54,15 @@ export class EntryReader {
 
   async #read(after: Position, upTo: LogIndex, bytesMax: number): Promise<LogReadResult> {
     const { stretches } = this.#deps;
-    let passage = stretches.findRangeAfter(after.index, bytesMax);
-    if (passage?.isRead === false) {
-      await this.#indexSegment(passage);
-      passage = stretches.findRangeAfter(after.index, bytesMax);
+    let range = stretches.findRangeAfter(after.index, bytesMax);
+    if (range?.isRead === false) {
+      await this.#indexSegment(range);
+      range = stretches.findRangeAfter(after.index, bytesMax);
     }
-    if (passage === null || !passage.isRead) return compacted;
-    const { segment, start, through } = passage;
+    if (range === null || !range.isRead) return compacted;
+    const { segment, start, through } = range;
     const replay = new Replay(start, start, after.index);
-    const isIntact = await this.#scan(passage, (records) => {
+    const isIntact = await this.#scan(range, (records) => {
       for (const record of records) replay.apply(record, segment.path);
     });
     const term = replay.extent.termAt(after.index);
@@ -76,15 +76,15 @@ export class EntryReader {
    * Indexes a segment that was written before the node started, when it is first read. An
    * unreadable segment is dropped from the index.
    */
-  #indexSegment(passage: ReadRange): Promise<void> {
+  #indexSegment(range: ReadRange): Promise<void> {
     const { stretches } = this.#deps;
-    const { segment, from, start, through } = passage;
+    const { segment, from, start, through } = range;
     const buildIndex = async () => {
       if (this.#stopped || stretches.isRead(segment)) return;
       const segmentIndex = new SparseIndex();
       segmentIndex.begin(segment, from, start);
       const replay = new Replay(start, start, through);
-      const isIntact = await this.#scan(passage, (records, mark) => {
+      const isIntact = await this.#scan(range, (records, mark) => {
         for (const record of records) replay.apply(record, segment.path);
         segmentIndex.addSync(records, mark, replay.extent.last);
       });

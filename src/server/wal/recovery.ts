@@ -336,14 +336,14 @@ export function chooseSnapshot(
   held: readonly StoredSnapshot[],
   replay: Replay,
 ): { readonly chosen: StoredSnapshot | null; readonly unwanted: readonly StoredSnapshot[] } {
-  const belongs = ({ meta, confirmed }: StoredSnapshot): boolean =>
+  const belongsToLog = ({ meta, confirmed }: StoredSnapshot): boolean =>
     confirmed ||
     (meta.index === replay.base.index && meta.term === replay.base.term) ||
     replay.extent.contains(meta);
-  const chosen = held.findLast(belongs) ?? null;
+  const chosen = held.findLast(belongsToLog) ?? null;
   // A snapshot from a leader is ignored if it arrived completely but the log was never restarted
   // from it.
-  return { chosen, unwanted: held.filter((snapshot) => !belongs(snapshot)) };
+  return { chosen, unwanted: held.filter((snapshot) => !belongsToLog(snapshot)) };
 }
 
 /**

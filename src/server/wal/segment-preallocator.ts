@@ -30,9 +30,9 @@ export async function createZeroFilled(
   size: number,
   isStopped: () => boolean,
 ): Promise<DiskFile | null> {
-  const part = `${path}.part`;
-  await disk.remove(part);
-  const file = await createFile(disk, part);
+  const partialPath = `${path}.part`;
+  await disk.remove(partialPath);
+  const file = await createFile(disk, partialPath);
   try {
     for (let at = 0; at < size && !isStopped(); at += chunkBytes) {
       const end = Math.min(at + chunkBytes, size);
@@ -41,14 +41,14 @@ export async function createZeroFilled(
     }
   } catch (error) {
     await file.close().catch(() => undefined);
-    if (isDiskFull(error)) await disk.remove(part);
+    if (isDiskFull(error)) await disk.remove(partialPath);
     throw error;
   }
   if (isStopped()) {
     await file.close();
     return null;
   }
-  await disk.rename(part, path);
+  await disk.rename(partialPath, path);
   // Make this rename durable before the next one, so that an earlier file of the same name cannot
   // take its place after a crash.
   await disk.syncDirectory(parentDirectory(path));

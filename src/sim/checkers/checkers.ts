@@ -105,13 +105,13 @@ export class Checkers implements Omit<Witness, 'met'> {
   }
 
   /**
-   * Returns true if some voter still has every committed entry, and all members except `asker` know
-   * that it is a voter. (`asker` has already been informed.) Members with an older membership could
+   * Returns true if some voter still has every committed entry, and all members except `requester` know
+   * that it is a voter. (`requester` has already been informed.) Members with an older membership could
    * decide without that voter.
    */
-  isCommittedHeld(asker: NodeId): boolean {
+  isCommittedHeld(requester: NodeId): boolean {
     const { cluster, membership } = this;
-    const others = listMembers(membership).filter((id) => id !== asker);
+    const others = listMembers(membership).filter((id) => id !== requester);
     const members = others.map((id) => cluster.node(id));
     const isKnown = (id: NodeId): boolean =>
       members.every(({ tip }) =>

@@ -91,10 +91,10 @@ export class ClusterModel {
    * Once the joint membership is committed, the leader appends the final one and counts with it
    * before saving it.
    */
-  #isHeldByNext(made: SeenEntry, { tip }: NodeLog): boolean {
+  #isHeldByNext(entry: SeenEntry, { tip }: NodeLog): boolean {
     const membership = findMembershipEntry(tip)?.membership ?? null;
     if (membership === null || membership.outgoing === null) return false;
-    return this.isHeldBy(made, { ...membership, outgoing: null });
+    return this.isHeldBy(entry, { ...membership, outgoing: null });
   }
 
   #leaderIn(term: number): NodeLog | null {
@@ -105,30 +105,30 @@ export class ClusterModel {
   }
 
   /**
-   * Records that `node` has applied the log through `made`, and returns the entries that no node
+   * Records that `node` has applied the log through `entry`, and returns the entries that no node
    * had applied before.
    */
-  commit(node: NodeLog, made: SeenEntry): SeenEntry[] {
+  commit(node: NodeLog, entry: SeenEntry): SeenEntry[] {
     const { tip, committed } = this;
     const by = this.#committedBy;
-    if (made.index > (by.get(node.term) ?? 0)) by.set(node.term, made.index);
-    if (made.index <= tip.index) {
-      const other = committed[made.index];
-      if (other !== made) {
+    if (entry.index > (by.get(node.term) ?? 0)) by.set(node.term, entry.index);
+    if (entry.index <= tip.index) {
+      const other = committed[entry.index];
+      if (other !== entry) {
         throw new Violation(
           'stateMachine',
-          `${node.id} applied ${formatPosition(made)}, but other nodes applied ${formatPosition(other ?? tip)}`,
+          `${node.id} applied ${formatPosition(entry)}, but other nodes applied ${formatPosition(other ?? tip)}`,
         );
       }
       return [];
     }
     const fresh: SeenEntry[] = [];
-    let at: SeenEntry | null = made;
+    let at: SeenEntry | null = entry;
     for (; at !== null && at.index > tip.index; at = at.previous) fresh.push(at);
     if (at !== tip) {
       throw new Violation(
         'stateMachine',
-        `${node.id} applied ${formatPosition(made)} from a log without ${formatPosition(tip)}, which other nodes applied`,
+        `${node.id} applied ${formatPosition(entry)} from a log without ${formatPosition(tip)}, which other nodes applied`,
       );
     }
     fresh.reverse();
@@ -140,22 +140,22 @@ export class ClusterModel {
   }
 
   /**
-   * Returns true if `made` was at some time durable on a majority of `membership` (on both
+   * Returns true if `entry` was at some time durable on a majority of `membership` (on both
    * majorities, if it is joint).
    */
-  isHeldBy(made: SeenEntry, { voters, outgoing }: Membership): boolean {
+  isHeldBy(entry: SeenEntry, { voters, outgoing }: Membership): boolean {
     return (
-      this.#isMajority(made, voters) && (outgoing === null || this.#isMajority(made, outgoing))
+      this.#isMajority(entry, voters) && (outgoing === null || this.#isMajority(entry, outgoing))
     );
   }
 
   /**
-   * Returns true if `made` reached a quorum of any membership in force between `made` and `upto`.
+   * Returns true if `entry` reached a quorum of any membership in force between `entry` and `upto`.
    */
-  isHeld(made: SeenEntry, upto: SeenEntry): boolean {
-    const oldest = findMembershipEntry(made);
+  isHeld(entry: SeenEntry, upto: SeenEntry): boolean {
+    const oldest = findMembershipEntry(entry);
     for (let config = findMembershipEntry(upto); config !== null; ) {
-      if (config.membership !== null && this.isHeldBy(made, config.membership)) return true;
+      if (config.membership !== null && this.isHeldBy(entry, config.membership)) return true;
       if (config === oldest || config.previous === null) return false;
       config = findMembershipEntry(config.previous);
     }
@@ -166,7 +166,7 @@ export class ClusterModel {
    * Returns the voter sets of every membership that may be in force: two sets for a joint
    * membership.
    */
-  votersInForce(): (readonly NodeId[])[] {
+  effectiveVoterSets(): (readonly NodeId[])[] {
     const lists: (readonly NodeId[])[] = [];
     const add = ({ voters, outgoing }: Membership): void => {
       lists.push(voters);
@@ -184,20 +184,20 @@ export class ClusterModel {
   }
 
   /** Returns true if every membership that may be in force keeps its quorum without these nodes. */
-  hasQuorumWithout(gone: ReadonlySet<NodeId>, lists = this.votersInForce()): boolean {
+  hasQuorumWithout(gone: ReadonlySet<NodeId>, lists = this.effectiveVoterSets()): boolean {
     return lists.length > 0 && lists.every((voters) => keepsMajority(voters, gone));
   }
 
-  /** Lists the nodes that hold `made`, for a violation message. */
-  formatHolders(made: SeenEntry): string {
-    const ids = [...this.nodes.values()].filter((node) => node.held(made)).map(({ id }) => id);
+  /** Lists the nodes that hold `entry`, for a violation message. */
+  formatHolders(entry: SeenEntry): string {
+    const ids = [...this.nodes.values()].filter((node) => node.held(entry)).map(({ id }) => id);
     return ids.length === 0 ? 'no node' : ids.join(', ');
   }
 
-  #isMajority(made: SeenEntry, voters: readonly NodeId[]): boolean {
+  #isMajority(entry: SeenEntry, voters: readonly NodeId[]): boolean {
     let count = 0;
     for (const id of voters) {
-      if (this.nodes.get(id)?.held(made) === true) count++;
+      if (this.nodes.get(id)?.held(entry) === true) count++;
     }
     return count * 2 > voters.length;
   }

@@ -45,12 +45,12 @@ export class ElectionChecker {
     const term = node.leadsIn;
     if (term === null || node.term > term) return;
     const index = this.#cluster.committedBefore(term);
-    const made = this.#cluster.committed[index];
-    if (made === undefined || node.holds(made)) return;
+    const committedEntry = this.#cluster.committed[index];
+    if (committedEntry === undefined || node.holds(committedEntry)) return;
     const actual = node.at(index);
     throw new Violation(
       'election',
-      `${node.id} is leader in term ${term} without the previously committed entry ${formatPosition(made)}; ${actual === null ? `its log ends at ${formatPosition(node.tip)}` : `it holds ${formatPosition(actual)} at that index`}`,
+      `${node.id} is leader in term ${term} without the previously committed entry ${formatPosition(committedEntry)}; ${actual === null ? `its log ends at ${formatPosition(node.tip)}` : `it holds ${formatPosition(actual)} at that index`}`,
     );
   }
 

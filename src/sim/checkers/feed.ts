@@ -40,9 +40,10 @@ export class FeedChecker {
 
   check(committed: readonly SeenEntry[]): void {
     for (const [text, entry] of this.#served) {
-      const made = committed[entry.index];
+      const committedEntry = committed[entry.index];
       const isSame =
-        made?.term === entry.term && (made.payload === null || samePayload(made.payload, entry));
+        committedEntry?.term === entry.term &&
+        (committedEntry.payload === null || samePayload(committedEntry.payload, entry));
       if (!isSame)
         throw new Violation('feed', `${text} was served as committed, but is not committed`);
     }

@@ -91,11 +91,11 @@ export class LeaseChecker {
     if (sign === null) return;
     this.#counts.leasesOutlived++;
     const { nowMs } = this.#history;
-    const leastMs = this.#earliestExpiryMs(sign);
-    if (nowMs >= leastMs) return;
+    const earliestMs = this.#earliestExpiryMs(sign);
+    if (nowMs >= earliestMs) return;
     throw new Violation(
       'lease',
-      `entry ${formatPosition(at)} expires lease ${lease} of ${workload} at ${nowMs.toFixed(1)}, but its renewal at ${sign.sentMs.toFixed(1)} was granted ${sign.holdsMs} ms, so it must last until ${leastMs.toFixed(1)}`,
+      `entry ${formatPosition(at)} expires lease ${lease} of ${workload} at ${nowMs.toFixed(1)}, but its renewal at ${sign.sentMs.toFixed(1)} was granted ${sign.holdsMs} ms, so it must last until ${earliestMs.toFixed(1)}`,
     );
   }
 
@@ -140,11 +140,11 @@ export class LeaseChecker {
     if (end === undefined) return;
     // A renewal's remaining time counts from the response, but a fast clock has been counting since
     // the request.
-    const leastMs = this.#earliestExpiryMs({
+    const earliestMs = this.#earliestExpiryMs({
       sentMs: beganMs,
       holdsMs: isQuestion ? leftMs : leftMs + tookMs,
     });
-    if (beganMs <= end.atMs && !(end.isByTime && end.atMs < leastMs)) return;
+    if (beganMs <= end.atMs && !(end.isByTime && end.atMs < earliestMs)) return;
     throw new Violation(
       'lease',
       `the lease ended at ${end.atMs.toFixed(1)}, which contradicts the request sent at ${beganMs.toFixed(1)}: ${formatOperation(operation)}`,

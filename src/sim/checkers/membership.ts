@@ -53,33 +53,33 @@ export class MembershipChecker {
   }
 
   /** A new membership entry was appended. */
-  appended(node: NodeLog, made: SeenEntry): void {
-    const { membership, previous } = made;
+  appended(node: NodeLog, entry: SeenEntry): void {
+    const { membership, previous } = entry;
     if (membership === null || previous === null) return;
-    this.#checkSizes(node, made, membership);
+    this.#checkSizes(node, entry, membership);
     const before = findMembershipEntry(previous);
     if (before === null || before.membership === null) return;
-    this.#checkStep(node, made, membership, before.membership);
-    this.#checkAdmitted(made, membership, before.membership);
-    const { termStart } = made;
-    if (termStart === made || !this.#cluster.isHeld(termStart, previous)) {
+    this.#checkStep(node, entry, membership, before.membership);
+    this.#checkAdmitted(entry, membership, before.membership);
+    const { termStart } = entry;
+    if (termStart === entry || !this.#cluster.isHeld(termStart, previous)) {
       throw new Violation(
         'membership',
-        `${node.id} appends the membership ${formatPosition(made)} before any entry of term ${made.term} is committed: ${formatPosition(termStart)} is held by ${this.#cluster.formatHolders(termStart)}`,
+        `${node.id} appends the membership ${formatPosition(entry)} before any entry of term ${entry.term} is committed: ${formatPosition(termStart)} is held by ${this.#cluster.formatHolders(termStart)}`,
       );
     }
     if (before.index > termStart.index && !this.#cluster.isHeldBy(before, before.membership)) {
       throw new Violation(
         'membership',
-        `${node.id} appends the membership ${formatPosition(made)} while ${formatPosition(before)} is not committed: held by ${this.#cluster.formatHolders(before)}`,
+        `${node.id} appends the membership ${formatPosition(entry)} while ${formatPosition(before)} is not committed: held by ${this.#cluster.formatHolders(before)}`,
       );
     }
   }
 
   /** Called when `node` is the first to apply an entry. */
-  committed(node: NodeLog, made: SeenEntry): void {
+  committed(node: NodeLog, entry: SeenEntry): void {
     this.#counts.committed++;
-    const { membership } = made;
+    const { membership } = entry;
     if (membership === null) return;
     for (const id of listMembers(membership)) {
       if (!this.#left.has(id)) continue;
@@ -88,13 +88,13 @@ export class MembershipChecker {
       if (this.#rules.wasCopied(id) && !isVoter(membership, id)) continue;
       throw new Violation(
         'membership',
-        `${id} is a member again at ${formatPosition(made)}, although it was removed and set its data aside`,
+        `${id} is a member again at ${formatPosition(entry)}, although it was removed and set its data aside`,
       );
     }
     if (membership.outgoing !== null) return;
     const before = this.#final;
     this.#final = membership;
-    if (before !== null) this.#changed(node, made, before, membership);
+    if (before !== null) this.#changed(node, entry, before, membership);
   }
 
   /** Checks that the log through `tip` was durable on a majority before it was applied. */
@@ -126,7 +126,7 @@ export class MembershipChecker {
     );
   }
 
-  #changed(node: NodeLog, made: SeenEntry, before: Membership, after: Membership): void {
+  #changed(node: NodeLog, entry: SeenEntry, before: Membership, after: Membership): void {
     const counts = this.#counts;
     counts.membershipChanges++;
     const membersBefore = listMembers(before);
@@ -134,7 +134,7 @@ export class MembershipChecker {
     const removed = membersBefore.filter((id) => !membersAfter.includes(id));
     const promoted = after.voters.filter((id) => !before.voters.includes(id));
     const left = before.voters.filter((id) => !after.voters.includes(id));
-    for (const id of left) this.#checkDemotion(made, id);
+    for (const id of left) this.#checkDemotion(entry, id);
     counts.removals += removed.length;
     counts.additions += membersAfter.filter((id) => !membersBefore.includes(id)).length;
     if (promoted.length > 0 && left.length > 0) counts.replacements++;
@@ -146,7 +146,7 @@ export class MembershipChecker {
     if (after.voters.length >= minVoters || operatorShrinks() || left.some(wasCopied)) return;
     throw new Violation(
       'membership',
-      `${node.id} applied ${formatPosition(made)}, which leaves ${after.voters.length} of ${before.voters.length} voters without an operator's request; the minimum is ${minVoters}`,
+      `${node.id} applied ${formatPosition(entry)}, which leaves ${after.voters.length} of ${before.voters.length} voters without an operator's request; the minimum is ${minVoters}`,
     );
   }
 
@@ -154,12 +154,12 @@ export class MembershipChecker {
    * Checks that a reachable voter is not demoted. A leader that was itself stalled must not treat
    * its peers as unresponsive.
    */
-  #checkDemotion(made: SeenEntry, id: NodeId): void {
+  #checkDemotion(entry: SeenEntry, id: NodeId): void {
     const { operatorShrinks, isAlwaysReachable } = this.#rules;
     if (operatorShrinks() || !isAlwaysReachable(id)) return;
     throw new Violation(
       'membership',
-      `${id} loses its vote at ${formatPosition(made)} without an operator's request, although it was always reachable`,
+      `${id} loses its vote at ${formatPosition(entry)} without an operator's request, although it was always reachable`,
     );
   }
 
@@ -167,19 +167,19 @@ export class MembershipChecker {
    * Checks that every new voter has stored at least one entry. A node that has stored nothing may
    * be dead.
    */
-  #checkAdmitted(made: SeenEntry, { voters }: Membership, before: Membership): void {
+  #checkAdmitted(entry: SeenEntry, { voters }: Membership, before: Membership): void {
     for (const id of voters) {
       if (before.voters.includes(id)) continue;
       const log = this.#cluster.nodes.get(id);
       if (log !== undefined && (log.everDurable > 0 || log.installed > 0)) continue;
       throw new Violation(
         'membership',
-        `${id} becomes a voter at ${formatPosition(made)}, but has never stored an entry`,
+        `${id} becomes a voter at ${formatPosition(entry)}, but has never stored an entry`,
       );
     }
   }
 
-  #checkStep(node: NodeLog, made: SeenEntry, after: Membership, before: Membership): void {
+  #checkStep(node: NodeLog, entry: SeenEntry, after: Membership, before: Membership): void {
     const { voters, outgoing } = before;
     const isValidStep =
       outgoing === null
@@ -188,15 +188,15 @@ export class MembershipChecker {
     if (isValidStep) return;
     throw new Violation(
       'membership',
-      `${node.id} appends ${formatPosition(made)}: ${formatMembership(after)}, after ${formatMembership(before)}: their quorums may not intersect`,
+      `${node.id} appends ${formatPosition(entry)}: ${formatMembership(after)}, after ${formatMembership(before)}: their quorums may not intersect`,
     );
   }
 
-  #checkSizes(node: NodeLog, made: SeenEntry, { voters, addresses }: Membership): void {
+  #checkSizes(node: NodeLog, entry: SeenEntry, { voters, addresses }: Membership): void {
     if (voters.length <= limits.votersMax && addresses.size <= limits.membersMax) return;
     throw new Violation(
       'bounds',
-      `${node.id} appends ${formatPosition(made)} with ${voters.length} voters and ${addresses.size} members`,
+      `${node.id} appends ${formatPosition(entry)} with ${voters.length} voters and ${addresses.size} members`,
     );
   }
 }

@@ -127,16 +127,16 @@ export class RollbackChecker implements Witness {
     if (this.#isDuplicate(instanceId) && !isVisible && !this.#mayMove(instanceId)) return;
     const { node } = instanceId;
     const log = this.#checkers.cluster.node(node);
-    const isYoung = this.#starts.isRecentCopy(instanceId);
+    const isRecent = this.#starts.isRecentCopy(instanceId);
     const detector = this.#starts.findDetector(instanceId);
-    this.#starts.takesPart(instanceId);
+    this.#starts.participates(instanceId);
     const isDuplicate = this.#isDuplicate(instanceId);
     const isHome = !isDuplicate || this.#movesTo(instanceId);
     if (isHome && !log.forgot) return;
     log.forgot = false;
     // A non-voter on a copied data directory does not wait for its peers to confirm that its data
     // is current.
-    const hasVote = this.#checkers.cluster.votersInForce().flat().includes(node);
+    const hasVote = this.#checkers.cluster.effectiveVoterSets().flat().includes(node);
     const isNeeded =
       (isDuplicate && !hasVote) ||
       this.#instancesSuspectingLoss.has(instanceId) ||
@@ -148,7 +148,7 @@ export class RollbackChecker implements Witness {
       );
     }
     if (detector !== null && !isDuplicate && this.#checkers.isCommittedHeld(node)) return;
-    this.#mayLeadTwice = isYoung;
+    this.#mayLeadTwice = isRecent;
     this.#checkers.forgetTerms(new Set(this.#present.values()));
     this.loss =
       detector === null

@@ -33,8 +33,8 @@ export const formatPosition = ({
 }) => `${index}@${term}`;
 
 /** The last entry at or before `made` that changes the membership. */
-export function findMembershipEntry(made: SeenEntry): SeenEntry | null {
-  let at: SeenEntry | null = made;
+export function findMembershipEntry(seenEntry: SeenEntry): SeenEntry | null {
+  let at: SeenEntry | null = seenEntry;
   while (at !== null && at.membership === null) at = at.previous;
   return at;
 }
@@ -42,7 +42,7 @@ export function findMembershipEntry(made: SeenEntry): SeenEntry | null {
 export const root: SeenEntry = makeRoot();
 
 function makeRoot(): SeenEntry {
-  const made = {
+  const seenEntry = {
     index: 0,
     term: 0,
     previous: null,
@@ -50,7 +50,7 @@ function makeRoot(): SeenEntry {
     membership: null,
     holders: 0,
   };
-  return Object.assign(made, { termStart: made as unknown as SeenEntry });
+  return Object.assign(seenEntry, { termStart: seenEntry as unknown as SeenEntry });
 }
 
 /**
@@ -70,7 +70,7 @@ export class SeenEntries {
     if (index === 0) return root;
     const candidates = this.#byIndex[index];
     if (candidates === undefined) return null;
-    for (const made of candidates) if (made.term === term) return made;
+    for (const seenEntry of candidates) if (seenEntry.term === term) return seenEntry;
     return null;
   }
 
@@ -101,9 +101,9 @@ export class SeenEntries {
 
   /** Registers the bootstrap entry of a cluster, which is written before observation starts. */
   first(at: Position, membership: Membership): SeenEntry {
-    const made = this.#make(at, null, root, 'the bootstrap node');
-    made.membership = membership.voters.length > 0 ? membership : null;
-    return made;
+    const seenEntry = this.#make(at, null, root, 'the bootstrap node');
+    seenEntry.membership = membership.voters.length > 0 ? membership : null;
+    return seenEntry;
   }
 
   #make(
@@ -118,7 +118,7 @@ export class SeenEntries {
         `${nodeName} appends ${formatPosition({ index, term })} after ${formatPosition(previous)}`,
       );
     }
-    const made = {
+    const seenEntry = {
       index,
       term,
       previous,
@@ -126,7 +126,7 @@ export class SeenEntries {
       membership: payload?.kind === 'membership' ? payload.membership : null,
       holders: 0,
     };
-    const whole = made as typeof made & { termStart: SeenEntry };
+    const whole = seenEntry as typeof seenEntry & { termStart: SeenEntry };
     whole.termStart = previous.term === term ? previous.termStart : whole;
     const candidates = this.#byIndex[index];
     if (candidates === undefined) this.#byIndex[index] = [whole];

@@ -133,9 +133,9 @@ export class StartHistory {
 
   #provesRollback({ start, untilMs }: PeerContact, older: OlderCopy): boolean {
     if (start.openedMs >= older.copiedMs) return true;
-    const besideMs = untilMs - (older.start?.atMs ?? untilMs);
+    const overlapMs = untilMs - (older.start?.atMs ?? untilMs);
     return (
-      (!this.#ended.has(start) && besideMs > staleLinkMs) ||
+      (!this.#ended.has(start) && overlapMs > staleLinkMs) ||
       untilMs - older.copiedMs > progressKnownWithinMs
     );
   }
@@ -149,7 +149,7 @@ export class StartHistory {
   }
 
   /** Records that the copy is now the node's real data directory. */
-  takesPart({ node, on }: InstanceId): void {
+  participates({ node, on }: InstanceId): void {
     const start = this.#older.get(on)?.start ?? null;
     if (start !== null) this.#last.set(node, start.life);
     this.#older.delete(on);

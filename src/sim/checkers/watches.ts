@@ -30,9 +30,9 @@ export function findEventMismatch(
  * @param isDrained true if the cluster had time to settle, so outstanding events will never arrive.
  */
 export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: boolean): void {
-  const { workload, glob, from: asked, floor, notes } = record;
+  const { workload, glob, from: requestedFrom, floor, notes } = record;
   const fail = (problem: string): never => {
-    const from = asked ?? `now (${floor} or later)`;
+    const from = requestedFrom ?? `now (${floor} or later)`;
     throw new Violation('watch', `watch of ${workload} on ${glob} from ${from} ${problem}`);
   };
   const received: ClientEvent[] = [];
@@ -44,7 +44,7 @@ export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: bool
     } else if (i < notes.length - 1) fail('continues after it ended');
   }
   // A watch without a start revision may begin anywhere.
-  const from = asked ?? received[0]?.revision ?? tree.revision + 1;
+  const from = requestedFrom ?? received[0]?.revision ?? tree.revision + 1;
   const last = received.at(-1)?.revision ?? from - 1;
   const end = notes.at(-1);
   const isOver = end !== undefined && end.kind !== 'event';
@@ -52,7 +52,7 @@ export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: bool
   const fault = findEventMismatch(received, tree, { glob, from, to });
   if (fault !== null) fail(fault);
   if (end?.kind !== 'compacted' || end.oldest === null) return;
-  const next = received.length > 0 ? last + 1 : Math.max(1, asked ?? 1);
+  const next = received.length > 0 ? last + 1 : Math.max(1, requestedFrom ?? 1);
   if (end.oldest > next && end.oldest <= tree.revision) return;
   fail(
     `fails as compacted up to ${end.oldest}, but the next revision is ${next} of ${tree.revision}`,

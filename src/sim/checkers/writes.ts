@@ -197,8 +197,8 @@ export class WriteChecker {
     }
     if (told?.kind === 'wrote' && told.revision !== null && told.revision !== at) return false;
     const { kind, path } = asked;
-    const isThis = matchesPartially({ kind, path }, tree.shown(at));
-    return isThis && this.#findError(asked, at - 1) === null;
+    const isMatch = matchesPartially({ kind, path }, tree.shown(at));
+    return isMatch && this.#findError(asked, at - 1) === null;
   }
 
   /**

@@ -134,9 +134,9 @@ export function misdirect(
   }
   const length = parts.reduce((sum, part) => sum + part.length, 0);
   const inSector = position % sectorBytes;
-  const places = Math.floor((target.size - inSector - length) / sectorBytes) + 1;
-  if (places < 1 || length === 0) return false;
-  const sector = prng.below(places);
+  const positions = Math.floor((target.size - inSector - length) / sectorBytes) + 1;
+  if (positions < 1 || length === 0) return false;
+  const sector = prng.below(positions);
   const at = sector * sectorBytes + inSector;
   if (target === own && at === position) return false;
   let next = at;

@@ -73,14 +73,14 @@ export class DirectoryTree {
   remove(from: EntryLocation, entriesMax = Number.POSITIVE_INFINITY): void {
     let left = entriesMax;
     // Syncing the top-level parent makes the removal of all contents durable.
-    const removeIn = (place: EntryLocation): void => {
-      const node = place.folder.names.get(place.name);
+    const removeIn = (location: EntryLocation): void => {
+      const node = location.folder.names.get(location.name);
       assert(node !== undefined, 'the entry to remove must exist');
       if (node instanceof SimDirectory)
         for (const name of [...node.names.keys()]) removeIn({ folder: node, name });
       if (left-- <= 0) return;
-      place.folder.names.delete(place.name);
-      this.#recordChange(node, place, null, [from.folder]);
+      location.folder.names.delete(location.name);
+      this.#recordChange(node, location, null, [from.folder]);
     };
     removeIn(from);
   }
@@ -89,7 +89,7 @@ export class DirectoryTree {
    * Creates a directory and its parents. They are durable at once, as the `Disk` interface
    * promises.
    */
-  makeFolders(path: string): void {
+  makeDirectories(path: string): void {
     let folder = this.#root;
     for (const name of path.split('/')) {
       let next = folder.names.get(name);
@@ -119,14 +119,14 @@ export class DirectoryTree {
     if (done > 0) this.#changes = this.#changes.slice(done);
   }
 
-  powerCut(prng: Prng, mood: PowerCutMode, counts: DiskCounts): void {
+  powerCut(prng: Prng, mode: PowerCutMode, counts: DiskCounts): void {
     // Most file systems have a journal, so they lose only the most recent changes.
-    const journal = mood === 'each for itself' && prng.below(3) === 0;
+    const journal = mode === 'each for itself' && prng.below(3) === 0;
     const whole = journal ? prng.below(this.#changes.length + 1) : 0;
     const lost: DirectoryChange[] = [];
     for (const [i, change] of this.#changes.entries()) {
       const isKept =
-        mood === 'all kept' || (mood !== 'all lost' && (journal ? i < whole : prng.below(2) === 0));
+        mode === 'all kept' || (mode !== 'all lost' && (journal ? i < whole : prng.below(2) === 0));
       const synced = change.waiting.size === 0;
       if (synced || (isKept && !lost.some((other) => conflicts(change, other)))) {
         apply(change);
@@ -161,9 +161,9 @@ export class DirectoryTree {
    * Returns the tree as it would be after a power cut at this moment. Unsynced directory changes
    * are either all kept or all lost.
    */
-  copy(prng: Prng, mood: PowerCutMode): SimDirectory {
-    const keepsNames = mood === 'all kept' || (mood !== 'all lost' && prng.below(2) === 0);
-    return copyDirectory(this.#root, keepsNames, (file) => file.copy(prng, mood));
+  copy(prng: Prng, mode: PowerCutMode): SimDirectory {
+    const keepsNames = mode === 'all kept' || (mode !== 'all lost' && prng.below(2) === 0);
+    return copyDirectory(this.#root, keepsNames, (file) => file.copy(prng, mode));
   }
 
   /** Replaces the whole tree with a copy. */
@@ -225,7 +225,7 @@ function copyDirectory(
 /** Calls `each` for every file, in the order in which the entries were created. */
 export function eachFile(
   folder: SimDirectory,
-  each: (path: string, file: FileImage, place: EntryLocation) => void,
+  each: (path: string, file: FileImage, location: EntryLocation) => void,
   prefix = '',
 ): void {
   for (const [name, node] of folder.names) {

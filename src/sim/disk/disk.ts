@@ -81,10 +81,10 @@ export class SimDisk {
     this.#lockHolder = null;
     for (const { apply, applyPart = apply } of this.#inFlight) {
       this.counts.inFlight++;
-      const fate = this.prng.below(3);
-      if (fate === 0) continue;
+      const outcome = this.prng.below(3);
+      if (outcome === 0) continue;
       try {
-        if (fate === 1) applyPart();
+        if (outcome === 1) applyPart();
         else apply();
       } catch (error) {
         // The process is gone, so there is no caller to report the failure to.
@@ -100,12 +100,12 @@ export class SimDisk {
     this.processEnded();
     counts.powerCuts++;
     const draw = prng.below(8);
-    const mood: PowerCutMode =
+    const mode: PowerCutMode =
       draw === 0 ? 'all lost' : draw === 1 ? 'all kept' : 'each for itself';
-    names.powerCut(prng, mood, counts);
-    eachFile(names.root, (_, file) => file.powerCut(prng, mood, counts));
+    names.powerCut(prng, mode, counts);
+    eachFile(names.root, (_, file) => file.powerCut(prng, mode, counts));
     world.mark(counts.sectorsLost * 31 + counts.sectorsKept);
-    this.say(() => `loses power, ${mood}`);
+    this.say(() => `loses power, ${mode}`);
   }
 
   /** Cancels pending faults and removes the capacity limit. Lost data stays lost. */
@@ -164,7 +164,7 @@ export class SimDisk {
   }
 
   /**
-   * Fails the operation if a fault is pending. Call it once per operation. `partly` applies the
+   * Fails the operation if a fault is pending. Call it once per operation. `applyPartially` applies the
    * partial effect of the failed operation.
    *
    * @throws ERR_DISK_FAILED  if this operation must fail.
@@ -173,7 +173,7 @@ export class SimDisk {
     kind: FailingOperation,
     operation: string,
     path: string,
-    partly?: () => void,
+    applyPartially?: () => void,
   ): void {
     if (kind === 'read' && this.#failedReadPath === path) {
       // Let the retry succeed: this fault is transient, and a second failure would count as
@@ -186,7 +186,7 @@ export class SimDisk {
     this.#failing[kind]--;
     this.counts[`${kind}sFailed`]++;
     this.say(() => `fails a ${kind}`);
-    partly?.();
+    applyPartially?.();
     throw createDiskError(operation, path, 'EIO');
   }
 

@@ -193,12 +193,12 @@ export class FileImage {
     const [size, durable] = [this.#size, this.#durableSize];
     if (size === durable || mode === 'all kept') return size;
     if (mode === 'all lost') return durable;
-    const fate = prng.below(3);
-    if (fate === 2 && size > durable) {
+    const outcome = prng.below(3);
+    if (outcome === 2 && size > durable) {
       const sectors = Math.ceil((size - durable) / sectorBytes);
       return Math.min(size, roundUp(durable) + prng.below(sectors) * sectorBytes);
     }
-    return fate === 0 ? durable : size;
+    return outcome === 0 ? durable : size;
   }
 
   #decide(
@@ -208,16 +208,16 @@ export class FileImage {
     mode: PowerCutMode,
     counts: DiskCounts,
   ): void {
-    const fate = mode === 'all kept' ? 0 : mode === 'all lost' ? 7 : prng.below(16);
-    if (fate < 7) {
+    const outcome = mode === 'all kept' ? 0 : mode === 'all lost' ? 7 : prng.below(16);
+    if (outcome < 7) {
       counts.sectorsKept++;
       // The disk may have received only an earlier version of the sector.
       if (mode === 'each for itself' && undos.length > 1 && prng.below(4) === 0)
         this.#rollBack(sector, undos, 1 + prng.below(undos.length - 1));
-    } else if (fate < 13) {
+    } else if (outcome < 13) {
       counts.sectorsLost++;
       this.#rollBack(sector, undos, 0);
-    } else if (fate < 15) {
+    } else if (outcome < 15) {
       counts.sectorsTorn++;
       this.#tear(sector, undos, prng);
     } else {

@@ -43,15 +43,15 @@ export class MountedDisk implements Disk {
 
   readonly list = (path: string): Promise<readonly string[]> =>
     this.#query(() => {
-      const folder = this.#disk.names.find(path);
-      return folder instanceof SimDirectory ? [...folder.names.keys()].sort() : [];
+      const directory = this.#disk.names.find(path);
+      return directory instanceof SimDirectory ? [...directory.names.keys()].sort() : [];
     });
 
   readonly exists = (path: string): Promise<boolean> =>
     this.#query(() => this.#disk.names.find(path) !== null);
 
   readonly makeDirectory = (path: string): Promise<void> =>
-    this.#change(() => this.#disk.names.makeFolders(path));
+    this.#change(() => this.#disk.names.makeDirectories(path));
 
   readonly rename = (from: string, to: string): Promise<void> =>
     this.#change(() => {
@@ -64,8 +64,9 @@ export class MountedDisk implements Disk {
 
   readonly remove = (path: string): Promise<void> => {
     const remove = (entriesMax?: number): void => {
-      const place = this.#disk.names.place(path);
-      if (place?.folder.names.has(place.name) === true) this.#disk.names.remove(place, entriesMax);
+      const location = this.#disk.names.place(path);
+      if (location?.folder.names.has(location.name) === true)
+        this.#disk.names.remove(location, entriesMax);
     };
     // An interrupted removal may delete only part of a directory.
     return this.#change(
@@ -78,11 +79,12 @@ export class MountedDisk implements Disk {
     // The sync does not cover changes made while it is in flight.
     const mark = this.#disk.names.mark;
     return this.#change(() => {
-      const folder = this.#disk.names.find(path);
-      if (!(folder instanceof SimDirectory)) throw createDiskError('sync folder', path, 'ENOENT');
+      const directory = this.#disk.names.find(path);
+      if (!(directory instanceof SimDirectory))
+        throw createDiskError('sync folder', path, 'ENOENT');
       this.#disk.failIfInjected('sync', 'sync folder', path);
       this.#disk.counts.syncs++;
-      this.#disk.names.sync(folder, mark);
+      this.#disk.names.sync(directory, mark);
     });
   };
 
@@ -102,12 +104,12 @@ export class MountedDisk implements Disk {
 
   #create(path: string): Promise<DiskFile> {
     return this.#change(() => {
-      const place = this.#disk.names.place(path);
-      if (place === null) throw createDiskError('create', path, 'ENOENT');
-      if (place.folder.names.has(place.name)) throw createDiskError('create', path, 'EEXIST');
+      const location = this.#disk.names.place(path);
+      if (location === null) throw createDiskError('create', path, 'ENOENT');
+      if (location.folder.names.has(location.name)) throw createDiskError('create', path, 'EEXIST');
       if (this.#disk.free() === 0) throw this.#disk.full('create', path);
       const image = new FileImage();
-      this.#disk.names.create(place, image);
+      this.#disk.names.create(location, image);
       return this.#opened(image, path);
     });
   }

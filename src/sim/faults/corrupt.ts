@@ -55,7 +55,7 @@ function mayLose({ checkers, hits, machines }: SimCluster, victim: Machine): boo
         !candidate.isInDoubt,
     );
   return checkers.cluster
-    .votersInForce()
+    .effectiveVoterSets()
     .every(
       (voters) =>
         !voters.some((id) => victim.ids.has(id)) ||

@@ -19,7 +19,7 @@ const restartMsMax = 120;
 export function lastHolder(cluster: SimCluster, _: Machine, step: PlanStep): void {
   const { bad, world, plan, checkers } = cluster;
   const leader = cluster.leader();
-  const voters = checkers.cluster.votersInForce().at(-1) ?? [];
+  const voters = checkers.cluster.effectiveVoterSets().at(-1) ?? [];
   const available = cluster.machines.filter(
     ({ id, isUp }) => isUp && id !== null && voters.includes(id),
   );

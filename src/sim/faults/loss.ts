@@ -48,7 +48,7 @@ export function drawLoss(
 ): LossPlan {
   const { below } = createPrng(seed ^ 0x10557a11);
   const pick = <T>(...values: T[]): T => values[below(values.length)] as T;
-  const troubles = (withinMs: number): ScheduledStoreFault[] =>
+  const drawStoreFaults = (withinMs: number): ScheduledStoreFault[] =>
     Array.from({ length: pick(0, 1, 1, 2, 4) }, () => ({
       kind: pick('away', 'refuses', 'slow', 'forgets', 'forgets', 'full', 'late'),
       atMs: below(4) === 0 ? 0 : below(withinMs),
@@ -66,8 +66,8 @@ export function drawLoss(
       atMs: below(3000),
       who: below(voters),
     })),
-    before: troubles(lengthMs),
-    after: troubles(2000),
+    before: drawStoreFaults(lengthMs),
+    after: drawStoreFaults(2000),
     isTwice: below(3) === 0,
     oldPercent: below(3) === 0 ? below(101) : null,
   };

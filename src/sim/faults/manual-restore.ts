@@ -37,17 +37,22 @@ export async function restoreManually(
     const revision = Math.max(1, Math.floor((restored.state.revision * percent) / 100));
     const found = await restoreCluster(deps, 'sim', { kind: 'revision', revision });
     const { state } = found.restored;
-    const folder = { disk: new MountedDisk(disk, process), random, logger: silentLogger };
-    const heir = { epochId: encodeBase32(random.bytes(10)), address, isForced: true };
-    await restoreDataDirectory(folder, async (nodeId) => ({
-      state: await startNextEpoch(deps, found.cluster, found.restored, heir, ({ claim, keys }) =>
-        nextEpoch(state, {
-          term: state.appliedTerm,
-          membership: soleMembership(nodeId, address),
-          lineage: claim.lineage,
-          after: claim,
-          keys,
-        }),
+    const directoryDeps = { disk: new MountedDisk(disk, process), random, logger: silentLogger };
+    const successor = { epochId: encodeBase32(random.bytes(10)), address, isForced: true };
+    await restoreDataDirectory(directoryDeps, async (nodeId) => ({
+      state: await startNextEpoch(
+        deps,
+        found.cluster,
+        found.restored,
+        successor,
+        ({ claim, keys }) =>
+          nextEpoch(state, {
+            term: state.appliedTerm,
+            membership: soleMembership(nodeId, address),
+            lineage: claim.lineage,
+            after: claim,
+            keys,
+          }),
       ),
     }));
     world.say(() => `-- revision ${revision} of ${restored.state.revision} was restored`);

@@ -48,8 +48,8 @@ export async function checkSlowLink(cluster: SimCluster, core: readonly Machine[
   cluster.hadNetworkFault = true;
   cluster.happened.slowLinkChecks++;
   net.throttle(slow.address, checkBytesPerSecond);
-  const way = net.way(leader.address, slow.address);
-  const sentBefore = way.sentBytes;
+  const route = net.way(leader.address, slow.address);
+  const sentBefore = route.sentBytes;
   write(cluster, leader, checkValues, checkValueBytes);
   await sleep(world, 500);
   const { last, term } = leader.node?.status().raft ?? {};
@@ -57,7 +57,7 @@ export async function checkSlowLink(cluster: SimCluster, core: readonly Machine[
   const hasAll = (): boolean => (slow.node?.view().appliedIndex ?? 0) >= (last?.index ?? 0);
   const description = `${slow.name} catches up over a slow link`;
   await until(world, hasAll, description, (1000 * bytesMax) / checkBytesPerSecond);
-  const sentBytes = way.sentBytes - sentBefore;
+  const sentBytes = route.sentBytes - sentBefore;
   if (sentBytes > bytesMax) {
     throw new Violation('progress', `${slow.name} was sent ${sentBytes} bytes, over ${bytesMax}`);
   }

@@ -28,7 +28,7 @@ const refusedWithinMs = 60_000;
  * The directory of the lock that is held while the cluster is lost. Like the workloads' locks, it
  * is under `/turns` and has an odd lease length.
  */
-const lockFolder = '/turns/kept';
+const lockDirectory = '/turns/kept';
 const lockMs = 3333;
 /** The old lease runs for its full length again once there is a leader, and clocks may be slow. */
 const lockedWithinMs = 15_000;
@@ -41,8 +41,8 @@ const lossMsMax = 1300;
 
 type Acknowledged = { readonly revision: number; readonly atMs: number };
 
-const getEndMs = (troubles: readonly ScheduledStoreFault[]): number =>
-  Math.max(0, ...troubles.map(({ atMs, forMs }) => atMs + forMs));
+const getEndMs = (faults: readonly ScheduledStoreFault[]): number =>
+  Math.max(0, ...faults.map(({ atMs, forMs }) => atMs + forMs));
 
 export class TotalLoss {
   readonly #cluster: SimCluster;
@@ -59,7 +59,7 @@ export class TotalLoss {
   #revision = 0;
   /** True if an operator chose to restore an older state. */
   #isOlderRestore = false;
-  #troubledUntilMs = 0;
+  #storeFaultsUntilMs = 0;
   /** The backup progress reports of the cluster that will be lost next. */
   #stored: BackupProgress[];
 
@@ -84,9 +84,9 @@ export class TotalLoss {
     this.#scheduleStoreFaults(before);
   }
 
-  #scheduleStoreFaults(troubles: readonly ScheduledStoreFault[]): void {
-    this.#store.scheduleFaults(troubles);
-    this.#troubledUntilMs = this.#cluster.world.nowMs + getEndMs(troubles);
+  #scheduleStoreFaults(faults: readonly ScheduledStoreFault[]): void {
+    this.#store.scheduleFaults(faults);
+    this.#storeFaultsUntilMs = this.#cluster.world.nowMs + getEndMs(faults);
   }
 
   /** @param isAlive  true if the cluster was healed and accepts writes. */
@@ -145,7 +145,7 @@ export class TotalLoss {
     const take = async (): Promise<void> => {
       while (!isTaken) {
         try {
-          await client.lock(lockFolder, { lengthMs: lockMs });
+          await client.lock(lockDirectory, { lengthMs: lockMs });
           isTaken = true;
         } catch (error) {
           if (!(error instanceof ClusterError)) throw error;
@@ -191,7 +191,7 @@ export class TotalLoss {
   async #awaitBackup(): Promise<void> {
     const { checkers, stored, world } = this.#cluster;
     // A copier may still be waiting for a lost response.
-    await sleep(world, this.#troubledUntilMs + 2 * slowMs - world.nowMs);
+    await sleep(world, this.#storeFaultsUntilMs + 2 * slowMs - world.nowMs);
     const { index } = checkers.cluster.tip;
     const isStored = (): boolean => stored.some((one) => one.index >= index);
     await until(world, isStored, `the backup is complete through index ${index}`, copiedWithinMs);
@@ -242,7 +242,7 @@ export class TotalLoss {
 
   async #acquireLock(net: SimNet): Promise<void> {
     const { client } = createVisitor(this.#cluster, net);
-    this.#lock = await client.lock(lockFolder, { lengthMs: lockMs }).catch((error: unknown) => {
+    this.#lock = await client.lock(lockDirectory, { lengthMs: lockMs }).catch((error: unknown) => {
       // The leader can change even without faults.
       if (error instanceof ClusterError) return null;
       throw error;
@@ -357,7 +357,7 @@ export class TotalLoss {
 
   async #awaitRestore(net: SimNet): Promise<void> {
     const { heirs, world } = this.#cluster;
-    await sleep(world, Math.max(this.#loss.apartMs, this.#troubledUntilMs - world.nowMs));
+    await sleep(world, Math.max(this.#loss.apartMs, this.#storeFaultsUntilMs - world.nowMs));
     const { client, process } = createVisitor(this.#cluster, net);
     let isBack = false;
     const done = (): void => {
@@ -479,7 +479,7 @@ export class TotalLoss {
  * Picks a surviving voter that is not a majority by itself. Returns an empty list if there is none.
  */
 function pickSurvivor({ checkers, machines }: SimCluster, choice: number): readonly Machine[] {
-  const inForce = checkers.cluster.votersInForce();
+  const inForce = checkers.cluster.effectiveVoterSets();
   const candidates = machines.filter(({ ids }) =>
     inForce.every((voters) => {
       const own = voters.filter((id) => ids.has(id)).length;

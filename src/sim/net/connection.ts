@@ -60,7 +60,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   /** The owner sets the handlers before any event can occur. */
   events: EndEvents = { message: () => {}, closed: () => {} };
   /** If true, data that arrives after this endpoint is gone does not trigger a reset. */
-  isMute = false;
+  suppressesReset = false;
   readonly #deps: EndDeps;
   readonly #meter = new TransferMeter(() => this.#deps.process.localMs);
   #lane: Lane | null = null;
@@ -212,7 +212,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     if (this.isClosed) return;
     this.#dead = true;
     this.#state = 'closed';
-    this.isMute = silently;
+    this.suppressesReset = silently;
     if (!silently) this.#other?.deliverReset();
   }
 
@@ -231,7 +231,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     const other = this.#other;
     if (other === null || !this.way.open || !other.way.open) return false;
     if (!other.#isGone) return other.#deps.process.state === 'runs' && !other.#isBacklogged;
-    if (!other.isMute) this.deliverReset();
+    if (!other.suppressesReset) this.deliverReset();
     return false;
   }
 
@@ -240,7 +240,7 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   arrived(take: () => void): boolean {
     if (this.#isGone) {
       // No reset is needed after a clean close.
-      if (this.#dead && !this.isMute) this.#other?.deliverReset();
+      if (this.#dead && !this.suppressesReset) this.#other?.deliverReset();
       return false;
     }
     this.#deps.process.run(this.#deps.name, take);

@@ -35,7 +35,7 @@ const sizeOf = (parcel: Parcel): number => ('bytes' in parcel ? parcel.bytes.len
  */
 export class Lane {
   readonly #network: Network;
-  readonly #way: NetworkRoute;
+  readonly #route: NetworkRoute;
   readonly #to: Receiver;
   /** Called after a message is delivered. */
   readonly #onDelivered: () => void;
@@ -50,9 +50,9 @@ export class Lane {
   /** The total size of all undelivered messages. */
   bytes = 0;
 
-  constructor(network: Network, way: NetworkRoute, to: Receiver, onDelivered: () => void) {
+  constructor(network: Network, route: NetworkRoute, to: Receiver, onDelivered: () => void) {
     this.#network = network;
-    this.#way = way;
+    this.#route = route;
     this.#to = to;
     this.#onDelivered = onDelivered;
   }
@@ -62,7 +62,7 @@ export class Lane {
     const slot = { parcel };
     const size = sizeOf(parcel);
     const delayMs = this.#network.delayMs();
-    const msPerByte = 1000 / this.#way.bytesPerSecond;
+    const msPerByte = 1000 / this.#route.bytesPerSecond;
     const startMs = Math.max(this.#sentAtMs, world.nowMs);
     for (let sent = chunkBytes; msPerByte > 0 && sent < size; sent += chunkBytes) {
       world.at(startMs + sent * msPerByte + delayMs, () => this.#arriveChunk(slot));
@@ -71,14 +71,14 @@ export class Lane {
     this.#lastAtMs = Math.max(this.#lastAtMs, this.#sentAtMs + delayMs);
     this.#inTransit.push(slot);
     this.bytes += size;
-    this.#way.sentBytes += size;
+    this.#route.sentBytes += size;
     if (parcel.kind === 'frame') this.#evict();
     world.at(this.#lastAtMs, this.#arrive);
   }
 
   /** True if a ping or pong sent now would wait behind more than one chunk of data. */
   get isBacklogged(): boolean {
-    const chunkMs = (1000 * chunkBytes) / this.#way.bytesPerSecond;
+    const chunkMs = (1000 * chunkBytes) / this.#route.bytesPerSecond;
     return this.#sentAtMs > this.#network.world.nowMs + chunkMs;
   }
 
@@ -97,14 +97,14 @@ export class Lane {
   }
 
   readonly #arrive = (): void => {
-    const way = this.#way;
+    const route = this.#route;
     const [next] = this.#inTransit;
     if (next === undefined) return;
-    if (way.blocked && way.drops && next.parcel?.kind === 'frame') {
+    if (route.blocked && route.drops && next.parcel?.kind === 'frame') {
       this.#network.counts.blocked++;
       this.#release(next);
     }
-    if (next.parcel !== null && !way.admits(this.#arrive)) return;
+    if (next.parcel !== null && !route.admits(this.#arrive)) return;
     this.#inTransit.shift();
     if (next.parcel === null) return;
     this.#arrived.push(next);
@@ -114,7 +114,7 @@ export class Lane {
   };
 
   #arriveChunk(slot: Slot): void {
-    if (this.#inTransit[0] !== slot || slot.parcel === null || !this.#way.open) return;
+    if (this.#inTransit[0] !== slot || slot.parcel === null || !this.#route.open) return;
     if (this.#to.reads()) this.#to.arrived(() => this.#to.takeChunk(chunkBytes));
   }
 

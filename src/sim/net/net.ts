@@ -31,7 +31,7 @@ export class SimNet extends Network {
     const before = this.#silent.get(address) ?? [];
     this.#silent.delete(address);
     for (const end of before) {
-      end.isMute = false;
+      end.suppressesReset = false;
       end.other?.deliverReset();
     }
   }
@@ -99,7 +99,7 @@ export class SimNet extends Network {
       }
       this.counts.resets++;
       end.cutFromOutside('connection reset');
-      end.isMute = this.prng.below(2) === 0;
+      end.suppressesReset = this.prng.below(2) === 0;
     }
   }
 

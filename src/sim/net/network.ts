@@ -181,12 +181,12 @@ export class Network {
 
   way(from: string, to: string): NetworkRoute {
     const name = `${from} ${to}`;
-    let way = this.#routes.get(name);
-    if (way === undefined) {
-      way = new NetworkRoute(this, from, to);
-      this.#routes.set(name, way);
+    let route = this.#routes.get(name);
+    if (route === undefined) {
+      route = new NetworkRoute(this, from, to);
+      this.#routes.set(name, route);
     }
-    return way;
+    return route;
   }
 
   /**
@@ -194,10 +194,10 @@ export class Network {
    * healing. Peer frames are either all lost or all delayed, chosen at random for each block.
    */
   block(from: string, to: string): void {
-    const way = this.way(from, to);
-    if (way.blocked) return;
-    way.blocked = true;
-    way.drops = this.prng.below(2) === 0;
+    const route = this.way(from, to);
+    if (route.blocked) return;
+    route.blocked = true;
+    route.drops = this.prng.below(2) === 0;
   }
 
   /** Blocks all directions in `shape`, and returns a function that unblocks them. */
@@ -224,12 +224,12 @@ export class Network {
    */
   healAll(): void {
     this.#bandwidths.clear();
-    for (const way of this.#routes.values()) way.unblock();
+    for (const route of this.#routes.values()) route.unblock();
   }
 
   /** Delays all arrivals on the route until `forMs` has passed. */
   clog(from: string, to: string, forMs: number): void {
-    const way = this.way(from, to);
-    way.clogUntilMs = Math.max(way.clogUntilMs, this.world.nowMs + forMs);
+    const route = this.way(from, to);
+    route.clogUntilMs = Math.max(route.clogUntilMs, this.world.nowMs + forMs);
   }
 }

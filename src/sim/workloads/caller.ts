@@ -34,17 +34,17 @@ export async function runCallerTasks(
   const open = new Set<Promise<void>>();
   for (const task of tasks) {
     await process.sleep(task.pauseMs);
-    const asked = requester.request(task);
-    const command = requestToCommand(asked);
+    const request = requester.request(task);
+    const command = requestToCommand(request);
     if (command === null) continue;
-    const operation = requester.began(asked);
+    const operation = requester.began(request);
     const waitMaxMs = task.waitMaxMs ?? 20_000;
-    const done = caller.perform(asked, command, waitMaxMs).then((told) => {
-      requester.ended(operation, told);
+    const done = caller.perform(request, command, waitMaxMs).then((response) => {
+      requester.ended(operation, response);
       open.delete(done);
     });
     open.add(done);
-    const isAlone = asked.kind !== 'count' && asked.kind !== 'create';
+    const isAlone = request.kind !== 'count' && request.kind !== 'create';
     if (isAlone || task.choice % 3 > 0) await done;
     if (task.choice % 16 === 0) caller.sendBeyondWindow();
     if (task.choice % 16 === 8) caller.revokeForeignLease(task.choice);
@@ -63,7 +63,7 @@ class Caller {
   }
 
   async perform(
-    asked: ClientRequest,
+    request: ClientRequest,
     command: Command,
     waitMaxMs: number,
   ): Promise<ClientResponse> {
@@ -84,7 +84,7 @@ class Caller {
         continue;
       }
       if (prng.below(6) === 0) this.#repeatLate(session, seq, command);
-      return this.#toResponse(asked, reply, startMs);
+      return this.#toResponse(request, reply, startMs);
     }
   }
 
@@ -277,11 +277,11 @@ class Caller {
     return below(12) === 0 ? below(1000) : 0.2 + below(30) / 10;
   }
 
-  #toResponse(asked: ClientRequest, reply: Reply, startMs: number): ClientResponse {
-    if (reply.kind === 'granted' && asked.kind === 'grant') {
-      this.#granted(asked, reply.lease, startMs);
+  #toResponse(request: ClientRequest, reply: Reply, startMs: number): ClientResponse {
+    if (reply.kind === 'granted' && request.kind === 'grant') {
+      this.#granted(request, reply.lease, startMs);
     }
-    return replyToResponse(asked, reply);
+    return replyToResponse(request, reply);
   }
 
   #granted(

@@ -54,10 +54,10 @@ async function pinRevision(
 ): Promise<ClientRequest | null> {
   if ((asked.kind !== 'list' && asked.kind !== 'walk') || asked.at !== null) return asked;
   const operation = requester.began({ kind: 'rev' });
-  const told = await perform(connection, operation.asked);
-  requester.ended(operation, told);
-  if (told.kind !== 'revision' || told.revision < 1) return null;
-  return { ...asked, at: told.revision };
+  const clientResponse = await perform(connection, operation.asked);
+  requester.ended(operation, clientResponse);
+  if (clientResponse.kind !== 'revision' || clientResponse.revision < 1) return null;
+  return { ...asked, at: clientResponse.revision };
 }
 
 /** Follows all events with repeated WAIT requests. */
@@ -68,14 +68,16 @@ export async function followByWait(workload: Workload): Promise<void> {
   while (!cluster.calm) {
     const asked: ClientRequest = { kind: 'wait', glob: '/**', from };
     const operation = requester.began(asked);
-    const told = await perform(connection, asked);
-    requester.ended(operation, told);
-    if (told.kind === 'event') {
-      from = told.event.revision + 1;
+    const clientResponse = await perform(connection, asked);
+    requester.ended(operation, clientResponse);
+    if (clientResponse.kind === 'event') {
+      from = clientResponse.event.revision + 1;
     } else {
       await process.sleep(redialMs);
       const now =
-        told.kind === 'refused' && told.code === 'ERR_COMPACTED' ? await rev(connection) : null;
+        clientResponse.kind === 'refused' && clientResponse.code === 'ERR_COMPACTED'
+          ? await rev(connection)
+          : null;
       if (now !== null) from = now;
     }
   }
@@ -161,7 +163,9 @@ async function perform(
       if (!isSingle(asked))
         throw new TypeError(`the legacy protocol does not support ${asked.kind}`);
       const response = await connection.ask(toLegacyRequest(asked));
-      return response === null ? nobody(asked) : legacyToClientResponse(asked, response);
+      return response === null
+        ? toUnansweredResponse(asked)
+        : legacyToClientResponse(asked, response);
     }
   }
 }
@@ -202,7 +206,7 @@ export function toLegacyRequest(asked: SingleRequest): Partial<DoozerRequest> & 
 const isWrite = ({ kind }: ClientRequest): boolean =>
   kind === 'set' || kind === 'delete' || kind === 'nop';
 
-export const nobody = (asked: ClientRequest): ClientResponse =>
+export const toUnansweredResponse = (asked: ClientRequest): ClientResponse =>
   isWrite(asked)
     ? { kind: 'unknown', code: 'ERR_OUTCOME_UNKNOWN' }
     : { kind: 'refused', code: 'ERR_UNREACHABLE' };
@@ -228,7 +232,7 @@ export function legacyToClientResponse(
   if (errCode !== null && errCode !== 0) {
     const hadNoEffect = noEffectPattern.test(response.errDetail ?? '');
     const code = codes[errCode] ?? (hadNoEffect ? 'ERR_UNREACHABLE' : undefined);
-    return code === undefined ? nobody(asked) : { kind: 'refused', code };
+    return code === undefined ? toUnansweredResponse(asked) : { kind: 'refused', code };
   }
   const body = decodeUtf8(value ?? noBytes);
   switch (asked.kind) {
@@ -275,7 +279,7 @@ async function browse(
         ? { verb: doozerVerbs.GETDIR, path: asked.path, rev: at, offset }
         : { verb: doozerVerbs.WALK, path: asked.glob, rev: at, offset },
     );
-    if (response === null) return nobody(asked);
+    if (response === null) return toUnansweredResponse(asked);
     const { errCode, path, value, rev: revision } = response;
     if (errCode === doozerErrors.RANGE) break;
     if (errCode !== null && errCode !== 0) {

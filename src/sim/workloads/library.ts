@@ -19,18 +19,18 @@ export async function runTasks(
   };
   for (const task of tasks) {
     await process.sleep(task.pauseMs);
-    const asked = requester.request(task);
-    const operation = requester.began(asked);
+    const request = requester.request(task);
+    const operation = requester.began(request);
     const timeout = new AbortController();
     // A wait may never be satisfied, so it always gets a timeout.
-    const waitMaxMs = task.waitMaxMs ?? (asked.kind === 'wait' ? 1500 : null);
+    const waitMaxMs = task.waitMaxMs ?? (request.kind === 'wait' ? 1500 : null);
     const timer = waitMaxMs === null ? null : process.after(waitMaxMs, () => timeout.abort());
     const cut = getDisconnection(task);
     if (cut !== null) process.after(cut.afterMs, () => cutOff(cut.forMs));
-    const asking = { workload, client, history, leases, signal: timeout.signal };
-    const told = await ask(asking, asked).catch(errorToClientResponse);
+    const requestContext = { workload, client, history, leases, signal: timeout.signal };
+    const response = await ask(requestContext, request).catch(errorToClientResponse);
     timer?.cancel();
-    requester.ended(operation, told);
+    requester.ended(operation, response);
     // Sample each lease's deadline, like an application that checks whether it still holds the
     // lease.
     for (const id of leases.keys()) history.holders.get(id)?.sign();

@@ -14,10 +14,10 @@ import { errorToClientResponse } from './requester.ts';
 import type { Workload } from './workload.ts';
 
 /** The upper bound on the random part of the wait for a lock. */
-const patienceMsMax = 2500;
+const waitMsMax = 2500;
 
 /** A held lock or leadership, which behave alike for the holder. */
-type HeldLock = { readonly held: Omit<Lock, 'release'>; readonly letGo: () => Promise<void> };
+type HeldLock = { readonly held: Omit<Lock, 'release'>; readonly releaseHold: () => Promise<void> };
 
 /**
  * Competes for the library's locks and elections in a loop: acquires, makes guarded writes, and
@@ -53,7 +53,7 @@ class Locker {
     const n = prng.below(lockDirectories.length);
     const folder = lockDirectories[n] as string;
     const timeout = new AbortController();
-    const timer = process.after(200 + prng.below(patienceMsMax), () => timeout.abort());
+    const timer = process.after(200 + prng.below(waitMsMax), () => timeout.abort());
     const options = { lengthMs: lockLeaseMs(prng.below(200)), signal: timeout.signal };
     const taken =
       n === 0 ? client.lock(folder, options) : client.campaign(folder, requester.name, options);
@@ -61,7 +61,7 @@ class Locker {
     await this.#use(folder, toHeldLock(held));
   }
 
-  async #use(folder: string, { held, letGo }: HeldLock): Promise<void> {
+  async #use(folder: string, { held, releaseHold }: HeldLock): Promise<void> {
     const { prng, cluster, process, requester } = this.#workload;
     const { history, name } = requester;
     const holder = registerHolder(history, name, held.lease);
@@ -91,7 +91,7 @@ class Locker {
     }
     holder.sign();
     hold.releasedMs = history.nowMs;
-    await letGo();
+    await releaseHold();
   }
 
   /** Writes with the guard that the library gives the holder. */
@@ -105,8 +105,8 @@ class Locker {
     if (guard.kind !== 'created')
       throw new TypeError('a lock guard must compare the creation revision');
     const compares = [always, guard];
-    const asked = { kind: 'transact', mark, compares, ifTrue, ifFalse: [] } as const;
-    const operation = history.began(name, asked);
+    const request = { kind: 'transact', mark, compares, ifTrue, ifFalse: [] } as const;
+    const operation = history.began(name, request);
     history.guarded.push({ operation, folder, token });
     const transaction = { compares: [when.absent(mark), guard], ifTrue: [put(path, utf8(body))] };
     history.ended(
@@ -128,5 +128,5 @@ const decided = ({
 
 const toHeldLock = (held: Lock | Leadership): HeldLock => ({
   held,
-  letGo: () => ('release' in held ? held.release() : held.resign()),
+  releaseHold: () => ('release' in held ? held.release() : held.resign()),
 });

@@ -4,7 +4,7 @@ import type { Command } from '../../core/tree/index.ts';
 
 export const lockDirectories = ['/turns/a', '/turns/b'] as const;
 /** Returns the file that only the holder of this lock may write. */
-export const getGuardedPath = (folder: string): string => `/turned${folder}`;
+export const getGuardedPath = (directory: string): string => `/turned${directory}`;
 
 const isLockPath = (path: string | undefined): boolean => path?.startsWith('/turns/') === true;
 

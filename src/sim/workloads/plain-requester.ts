@@ -79,17 +79,17 @@ export class PlainRequester {
   }
 
   /** Records a response in the history, and remembers it for later requests. */
-  ended(operation: HistoryOperation, told: ClientResponse): void {
-    this.history.ended(operation, told);
+  ended(operation: HistoryOperation, response: ClientResponse): void {
+    this.history.ended(operation, response);
     const { asked } = operation;
-    this.#seen = Math.max(this.#seen, getHighestRevision(told));
+    this.#seen = Math.max(this.#seen, getHighestRevision(response));
     const isNewest = asked.kind === 'get' && asked.at === null && asked.least === undefined;
-    if (told.kind === 'wrote' && asked.kind === 'set') {
-      this.#known.set(asked.path, told.revision ?? 0);
-    } else if (told.kind === 'wrote' && asked.kind === 'delete') {
+    if (response.kind === 'wrote' && asked.kind === 'set') {
+      this.#known.set(asked.path, response.revision ?? 0);
+    } else if (response.kind === 'wrote' && asked.kind === 'delete') {
       this.#known.delete(asked.path);
-    } else if (told.kind === 'value' && isNewest) {
-      this.#known.set(asked.path, told.file?.revision ?? 0);
+    } else if (response.kind === 'value' && isNewest) {
+      this.#known.set(asked.path, response.file?.revision ?? 0);
     }
   }
 

@@ -83,23 +83,23 @@ export class Requester extends PlainRequester {
     this.#hold = null;
   }
 
-  override ended(operation: HistoryOperation, told: ClientResponse): void {
-    super.ended(operation, told);
+  override ended(operation: HistoryOperation, response: ClientResponse): void {
+    super.ended(operation, response);
     const { asked } = operation;
     if (asked.kind === 'revoke') this.#lease = 0;
-    if (told.kind === 'granted') this.#lease = told.lease;
-    if (told.kind === 'left' && told.leftMs === null) this.#lease = 0;
-    if (told.kind === 'refused' && told.code === 'ERR_NO_LEASE') this.#lease = 0;
-    if (asked.kind === 'transact' && told.kind === 'decided') this.#locked(asked, told);
+    if (response.kind === 'granted') this.#lease = response.lease;
+    if (response.kind === 'left' && response.leftMs === null) this.#lease = 0;
+    if (response.kind === 'refused' && response.code === 'ERR_NO_LEASE') this.#lease = 0;
+    if (asked.kind === 'transact' && response.kind === 'decided') this.#locked(asked, response);
   }
 
   #locked(
     { ifTrue: [first] }: Extract<ClientRequest, { kind: 'transact' }>,
-    told: Extract<ClientResponse, { kind: 'decided' }>,
+    response: Extract<ClientResponse, { kind: 'decided' }>,
   ): void {
     const { history, name } = this;
-    const [result] = told.results;
-    if (first?.kind !== 'set' || !isLock(first.path) || !told.succeeded) return;
+    const [result] = response.results;
+    if (first?.kind !== 'set' || !isLock(first.path) || !response.succeeded) return;
     const holder = history.holders.get(first.lease ?? 0);
     if (holder === undefined || result?.kind !== 'written') return;
     this.#hold = {

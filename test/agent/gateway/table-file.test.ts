@@ -119,14 +119,14 @@ test.each([
     (text: string) => text.replace('"version":1', '"version":2'),
     'the file has version 2',
   ],
-])('logs and ignores a file that is %s', async (_what, change, why) => {
+])('logs and ignores a file that is %s', async (_what, change, reason) => {
   const { path } = await written();
   writeFileSync(path, change(readFileSync(path, 'utf8')));
   const { clock, end, lines, table } = await started(path);
   await clock.advance(limits.tableWaitMs);
   expect(table.isKnown).toBe(false);
   expect(lines[0]).toContain(`ignoring the saved table`);
-  expect(lines[0]).toContain(why);
+  expect(lines[0]).toContain(reason);
   expect(lines[1]).toContain('there is no table yet');
   await end();
 });

@@ -10,8 +10,8 @@ describe('the address of a service', () => {
     [' 10.0.0.5:8080 ', '10.0.0.5:8080'],
     ['db.example:5432', 'db.example:5432'],
     ['[fd00::1]:80', '[fd00::1]:80'],
-  ])('%j is %s', (input, place) => {
-    expect(parseServiceAddress(input)).toBe(place);
+  ])('%j is %s', (input, expected) => {
+    expect(parseServiceAddress(input)).toBe(expected);
   });
 
   it.each(['8080', ':8080', '0.0.0.0:8080', '[::]:8080'])('%s means this machine', (input) => {

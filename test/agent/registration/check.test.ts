@@ -52,14 +52,14 @@ describe('runCheck()', () => {
     [404, 'GET /health: status 404'],
     [503, 'GET /health: status 503'],
   ])('with status %i: %j', async (status, reason) => {
-    const asked: unknown[] = [];
+    const requests: unknown[] = [];
     const address = await httpService(({ headers, url }, response) => {
-      asked.push(url, headers.host);
+      requests.push(url, headers.host);
       response.writeHead(status, { location: 'http://192.0.2.1/' }).end('x');
     });
     const check = { kind: 'http', path: '/health' } as const;
     expect(await runCheck(check, address, { name: 'web.example:80' })).toBe(reason);
-    expect(asked).toEqual(['/health', 'web.example:80']);
+    expect(requests).toEqual(['/health', 'web.example:80']);
   });
 
   it('stops reading an endless response', async () => {

@@ -69,8 +69,8 @@ describe("the reported cause of a program's exit", () => {
     ['exit 137', 'exited with status 137'],
     ['kill -9 $$', 'was killed by SIGKILL, either manually or for lack of memory'],
     ['exit 130', 'exited with status 130, or was killed by SIGINT'],
-  ])('distinguishes an exit status from a signal: %s', async (script, why) => {
-    expect((await firstDeath(['sh', '-c', script])).why).toBe(why);
+  ])('distinguishes an exit status from a signal: %s', async (script, reason) => {
+    expect((await firstDeath(['sh', '-c', script])).why).toBe(reason);
   });
 
   it("includes Node's out-of-memory message", async () => {

@@ -45,13 +45,13 @@ describe('a program that hangs', () => {
 
 describe('the hang detector', () => {
   const startDetector = (pace: StallDetector, startMs = 0) => {
-    const folder = mkdtempSync(join(tmpdir(), 'doozer-run-'));
-    const file = join(folder, 'alive');
+    const directory = mkdtempSync(join(tmpdir(), 'doozer-run-'));
+    const file = join(directory, 'alive');
     writeFileSync(file, '');
     const over = new AbortController();
     onTestFinished(() => {
       over.abort();
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     });
     const detectorContext = { ageMs: 0, pace, signal: over.signal };
     return { file, over, verdict: untilUntouched(file, 40, startMs, detectorContext) };

@@ -90,9 +90,9 @@ it.runIf(hasScript)('forwards neither a resize nor the hang-up of its terminal',
   onTestFinished(() => void terminal.kill('SIGKILL'));
   const [device = ''] = String(await once(terminal.stdout, 'data')).split(/\s/);
   await run.untilEvent('ready');
-  const [keeper = Number.NaN] = run.now()?.keepers ?? [];
+  const [supervisor = Number.NaN] = run.now()?.keepers ?? [];
   expect(spawnSync('stty', ['-F', device, 'cols', '123']).status).toBe(0);
-  process.kill(keeper, 'SIGHUP');
+  process.kill(supervisor, 'SIGHUP');
   await run.untilEvent('HUP');
   terminal.kill('SIGKILL');
   // The heartbeat counter advances every 100 ms, and the supervisor decides on SIGHUP within 300
@@ -101,7 +101,7 @@ it.runIf(hasScript)('forwards neither a resize nor the hang-up of its terminal',
   const before = beat();
   await until(() => beat() > before + 20, 'the supervisor to continue');
   expect(run.events()).toEqual(['ready', 'HUP']);
-  process.kill(keeper, 'SIGHUP');
+  process.kill(supervisor, 'SIGHUP');
   await until(() => run.events().length === 3, 'a SIGHUP after the hang-up');
 });
 

@@ -41,10 +41,10 @@ describe('a program that one of several machines runs', () => {
     await until(() => other.now()?.record?.state === 'standby', 'the standby');
     const pid = one.pid();
     const { token } = readStoredLock(one);
-    const [keeper = 0] = one.now()?.keepers ?? [];
-    process.kill(keeper, 'SIGKILL');
+    const [supervisor = 0] = one.now()?.keepers ?? [];
+    process.kill(supervisor, 'SIGKILL');
     const isReplaced = () =>
-      one.now()?.keepers.length === 2 && !one.now()?.keepers.includes(keeper);
+      one.now()?.keepers.length === 2 && !one.now()?.keepers.includes(supervisor);
     await until(isReplaced, 'a new supervisor');
     expect([one.pid(), readStoredLock(one).token, other.pid()]).toEqual([pid, token, 0]);
     destroy(one);

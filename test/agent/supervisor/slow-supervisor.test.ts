@@ -7,7 +7,7 @@ it('writes a heartbeat in every iteration of a slow event loop', async () => {
   folder.make();
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
-  const keeper = new Supervisor({
+  const supervisor = new Supervisor({
     folder,
     program: ['sleep', '1000'],
     launchedBy: { line: [], unit: null },
@@ -24,17 +24,17 @@ it('writes a heartbeat in every iteration of a slow event loop', async () => {
     unhealthyHandoverMs: 60_000,
     kept: null,
   });
-  const ended = keeper.run();
-  const beats = new Set();
+  const ended = supervisor.run();
+  const heartbeats = new Set();
   const start = performance.now();
   for (let turn = 1; turn <= 4; turn++) {
     const clock = vi.spyOn(performance, 'now').mockReturnValue(start + turn * 1500);
     vi.advanceTimersToNextTimer();
     clock.mockRestore();
-    beats.add(folder.read('keeper'));
+    heartbeats.add(folder.read('keeper'));
   }
   vi.useRealTimers();
-  keeper.stop();
+  supervisor.stop();
   await ended;
-  expect(beats.size).toBe(4);
+  expect(heartbeats.size).toBe(4);
 });

@@ -50,8 +50,8 @@ describe('a supervised program', () => {
     run.start(sleeper);
     await until(() => run.now()?.keepers.length === 2 && run.pid() > 0, 'the program');
     const pid = run.pid();
-    for (const keeper of run.now()?.keepers ?? []) process.kill(keeper, 'SIGSTOP');
-    for (const keeper of run.now()?.keepers ?? []) process.kill(keeper, 'SIGKILL');
+    for (const supervisor of run.now()?.keepers ?? []) process.kill(supervisor, 'SIGSTOP');
+    for (const supervisor of run.now()?.keepers ?? []) process.kill(supervisor, 'SIGKILL');
     await until(() => run.now()?.keepers.length === 0, 'the supervisor and watchdog to exit');
     expect(run.pid()).toBe(pid);
     const { said } = run.start(sleeper);
@@ -113,7 +113,7 @@ describe('a supervised program', () => {
     ['exit 78', 'its configuration is invalid'],
     ['exit 0', 'must stay in the foreground'],
     ['sleep 0.3; exit 4', 'it exited with status 4'],
-  ])('fails -restart immediately if it dies again: %s', async (end, why) => {
+  ])('fails -restart immediately if it dies again: %s', async (end, reason) => {
     const run = createTestRun();
     const script = '[ -e "$0" ] || exec sleep 1000; eval "$1"';
     const file = join(run.state, 'new version');
@@ -123,6 +123,6 @@ describe('a supervised program', () => {
     const restart = run.doozer('-restart', '-stop-time', '1h', 'web');
     expect((await restart.exit).code).toBe(2);
     expect(restart.said.errors).toContain('web is unhealthy after its restart: ');
-    expect(restart.said.errors).toContain(why);
+    expect(restart.said.errors).toContain(reason);
   });
 });

@@ -123,10 +123,10 @@ describe('a client of real nodes', () => {
     expect(local.at).toBeGreaterThanOrEqual(revision);
     expect(local.file?.revision).toBe(revision);
     expect(local.ageMs).toBeLessThan(5000);
-    const coming = client.read('/fresh', { atLeast: revision + 1 });
+    const pendingRead = client.read('/fresh', { atLeast: revision + 1 });
     const next = await client.set('/fresh', '2', -1);
     // A node's own status write may have taken that revision.
-    expect((await coming).at).toBeGreaterThan(revision);
+    expect((await pendingRead).at).toBeGreaterThan(revision);
     expect(await client.read('/none')).toMatchObject({ file: null, ageMs: null });
     const listing = client.list('/', { local: true });
     await listing.next();

@@ -138,7 +138,7 @@ describe('matches()', () => {
     return ends;
   }
 
-  test('matches() and mayBegin() agree with a dynamic-programming matcher on long patterns', () => {
+  test('matches() and mayStartWith() agree with a dynamic-programming matcher on long patterns', () => {
     const pairs = [
       ['a', 'a'],
       ['aaaaaaaa', 'aaaaaaaa'],
@@ -160,7 +160,7 @@ describe('matches()', () => {
         outcomes[Number(isMatch)]++;
         expect(isMatch).toBe(byTable(pattern, text).at(-1));
         const start = text.slice(0, 1 + (cut % text.length));
-        expect(glob(pattern).mayBegin(start)).toBe(byTable(pattern, start).includes(true));
+        expect(glob(pattern).mayStartWith(start)).toBe(byTable(pattern, start).includes(true));
       }),
       { numRuns: 500 },
     );

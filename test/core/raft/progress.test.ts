@@ -24,9 +24,9 @@ function streaming(matched: number): Progress {
   return p;
 }
 
-function inFlight(p: Progress, ...lasts: number[]): void {
+function inFlight(p: Progress, ...lastIndexes: number[]): void {
   if (p.flow.mode !== 'replicate') throw new Error('the follower is not in replicate mode');
-  for (const last of lasts) {
+  for (const last of lastIndexes) {
     p.flow.inFlight.push({ last: logIndex(last), bytes: 10 });
     p.flow.inFlightBytes += 10;
     p.next = logIndex(last + 1);

@@ -165,7 +165,7 @@ class RandomRun {
     for (const name of this.cluster.nodes.keys()) this.#clockSpeeds.set(name, 1 + this.#roll(4));
     // Each run draws its own fault weights: some never crash, and some do little else. A fixed mix
     // would only reach the states that are likely under that mix.
-    const swing = (weight: number) => weight * ([0, 1, 1, 3, 8][this.#roll(5)] ?? 0);
+    const varyWeight = (weight: number) => weight * ([0, 1, 1, 3, 8][this.#roll(5)] ?? 0);
     // Some runs have unreliable disks.
     const hasBadDisks = this.#roll(3) === 0;
     this.#lossPercent = [0, 3, 10, 30][this.#roll(4)] ?? 0;
@@ -175,16 +175,19 @@ class RandomRun {
       { weight: 350, act: () => this.#tickSome() },
       { weight: 80, act: () => this.#propose() },
       { weight: 30, act: () => this.#read() },
-      { weight: swing(15), act: () => this.#change() },
-      { weight: swing(8), act: () => this.#crashOrStart() },
-      { weight: swing(10), act: () => this.#disturb() },
-      { weight: swing(10), act: () => this.cluster.compact(this.#someNode(), this.#roll(5)) },
-      { weight: swing(4), act: () => this.#transfer() },
-      { weight: swing(10), act: () => this.#linkClosed() },
-      { weight: swing(4), act: () => this.cluster.step(this.#someNode(), { kind: 'campaign' }) },
-      { weight: swing(15), act: () => this.#holdOrPersist() },
-      { weight: hasBadDisks ? 40 : swing(4), act: () => this.#corrupt() },
-      { weight: hasBadDisks ? 20 : swing(2), act: () => this.#blackout() },
+      { weight: varyWeight(15), act: () => this.#change() },
+      { weight: varyWeight(8), act: () => this.#crashOrStart() },
+      { weight: varyWeight(10), act: () => this.#disturb() },
+      { weight: varyWeight(10), act: () => this.cluster.compact(this.#someNode(), this.#roll(5)) },
+      { weight: varyWeight(4), act: () => this.#transfer() },
+      { weight: varyWeight(10), act: () => this.#linkClosed() },
+      {
+        weight: varyWeight(4),
+        act: () => this.cluster.step(this.#someNode(), { kind: 'campaign' }),
+      },
+      { weight: varyWeight(15), act: () => this.#holdOrPersist() },
+      { weight: hasBadDisks ? 40 : varyWeight(4), act: () => this.#corrupt() },
+      { weight: hasBadDisks ? 20 : varyWeight(2), act: () => this.#blackout() },
     ];
     this.#total = this.#actions.reduce((sum, { weight }) => sum + weight, 0);
   }

@@ -102,8 +102,8 @@ it.each([
   ['{"/":{"service":"web","tag":1}}', 'must map to a service'],
   ['{"/":"Web"}', '"Web" is not a valid service name: it may contain only a-z'],
   [`{"/":"${'x'.repeat(65_536)}"}`, 'more than 65536 bytes'],
-])('explains why %.30s is not a valid route file', (text, why) => {
-  expect(parseRoutes(utf8(text))).toContain(why);
+])('explains why %.30s is not a valid route file', (text, reason) => {
+  expect(parseRoutes(utf8(text))).toContain(reason);
 });
 
 it('round-trips routes', () => {

@@ -156,10 +156,10 @@ describe('instance file validation', () => {
     ['web/a', at(1, { state: 'up' }), '"state" must be one of'],
     ['web/Big', at(1), '"Big" is not a valid name: it may contain only a-z'],
     ['web/a', { ...at(1), meta: { x: 'y'.repeat(17_000) } }, 'it has more than'],
-  ])('ignores %s containing %j and gives the reason', (name, content, why) => {
+  ])('ignores %s containing %j and gives the reason', (name, content, reason) => {
     const { answering, table } = tableOf({ [name]: content });
     expect(answering()).toEqual([]);
-    expect(table.instances('web')[0]?.trouble).toContain(why);
+    expect(table.instances('web')[0]?.trouble).toContain(reason);
   });
 
   it('accepts a byte order mark and Windows line endings', () => {

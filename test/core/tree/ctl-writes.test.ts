@@ -62,10 +62,11 @@ test('arbitrary client writes to /ctl never trigger an assertion or corrupt the 
             expect(after).toEqual(before);
           }
           const voters: readonly string[] = driver.state.membershipInForce.voters;
-          const stands = (slots: typeof after) =>
+          const hasVoterInSlot = (slots: typeof after) =>
             slots.some(({ holder }) => voters.includes(holder));
           // The last voter can lose its slot only if another member is assigned to it.
-          if (stands(before) && !stands(after)) expect(kind === 'set' && body !== '').toBe(true);
+          if (hasVoterInSlot(before) && !hasVoterInSlot(after))
+            expect(kind === 'set' && body !== '').toBe(true);
         };
         for (const step of steps) {
           if (step.kind === 'members') {
@@ -82,10 +83,10 @@ test('arbitrary client writes to /ctl never trigger an assertion or corrupt the 
               (id) => !step.voters.includes(id) && !step.learners.includes(id),
             );
             for (const id of gone) {
-              const folder = `/ctl/node/${idOf(id)}/`;
-              if (events.some(({ path }) => path.startsWith(folder))) {
+              const directory = `/ctl/node/${idOf(id)}/`;
+              if (events.some(({ path }) => path.startsWith(directory))) {
                 expect(
-                  [...driver.state.files.entries()].some(([at]) => at.startsWith(folder)),
+                  [...driver.state.files.entries()].some(([at]) => at.startsWith(directory)),
                 ).toBe(false);
               }
             }

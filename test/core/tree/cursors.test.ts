@@ -35,8 +35,8 @@ function counted(view: View): { view: View; steps: () => number } {
   const { files } = view;
   const counting = Object.create(files, {
     scan: {
-      value: function* (place: Path, isAfter: boolean) {
-        for (const entry of files.scan(place, isAfter, '')) {
+      value: function* (from: Path, isAfter: boolean) {
+        for (const entry of files.scan(from, isAfter, '')) {
           steps++;
           yield entry;
         }

@@ -60,7 +60,7 @@ test('directory counts match the files at any depth, in old states and after a s
         }
         states.push(driver.state);
       }
-      const places = new Set(steps.flatMap(([, at]) => [at, ...ancestorPaths(at)]));
+      const paths = new Set(steps.flatMap(([, at]) => [at, ...ancestorPaths(at)]));
       for (const state of [
         ...states.filter((_, i) => i % 8 === 0),
         driver.state,
@@ -71,8 +71,8 @@ test('directory counts match the files at any depth, in old states and after a s
         const names = namesByDirectory(files);
         const above = (at) => ancestorPaths(at).find((each) => files.includes(each)) ?? null;
         expect(
-          [...places].map((at) => [at, state.directories.get(at), fileAbove(state, at)]),
-        ).toEqual([...places].map((at) => [at, names.get(at)?.size, above(at)]));
+          [...paths].map((at) => [at, state.directories.get(at), fileAbove(state, at)]),
+        ).toEqual([...paths].map((at) => [at, names.get(at)?.size, above(at)]));
       }
     }),
     { numRuns: 100 },

@@ -45,7 +45,7 @@ function keys(driver: Driver, space: string, request?: KeysRequest): readonly un
   const reply = ask(driver, space, request);
   if (reply.kind === 'refused') return reply.detail;
   const set = reply as KeySet;
-  return Array.from({ length: set.count }, (_, place) => createKeyGetter(set)(place));
+  return Array.from({ length: set.count }, (_, index) => createKeyGetter(set)(index));
 }
 
 const spaceAt = (state: TreeState, space: string): unknown =>
@@ -178,10 +178,10 @@ test('K5: rejects other writes to key space files, alone or in a transaction', (
   for (const by of [null, internAuthor('operator', '10.0.0.7')]) {
     driver.authorship = { by, wallSeconds: 0 };
     for (const write of writes) {
-      const why = { code: 'ERR_BAD_ARGUMENT', detail: expect.stringContaining('"doozer keys"') };
-      expect(driver.command(write).reply).toMatchObject(why);
+      const reason = { code: 'ERR_BAD_ARGUMENT', detail: expect.stringContaining('"doozer keys"') };
+      expect(driver.command(write).reply).toMatchObject(reason);
       const inside = { kind: 'transaction', compares: [], ifTrue: [write], ifFalse: [] };
-      expect(driver.command(inside as unknown as Command).reply).toMatchObject(why);
+      expect(driver.command(inside as unknown as Command).reply).toMatchObject(reason);
     }
   }
   expect(driver.state.files.get(file)).toBe(given);

@@ -25,8 +25,8 @@ function described({ reply, events }: ApplyResult): string {
       ? `${describeEvent(event)} "${decodeUtf8(event.body)}"`
       : describeEvent(event),
   );
-  const why = reply?.kind === 'refused' ? [`  ${reply.detail}`] : [];
-  return brief([reply === null ? [] : describeReply(reply), why, lines].flat().join('\n'));
+  const reason = reply?.kind === 'refused' ? [`  ${reply.detail}`] : [];
+  return brief([reply === null ? [] : describeReply(reply), reason, lines].flat().join('\n'));
 }
 
 describeScenarios(new URL('../../scenarios/tree/', import.meta.url), () => {

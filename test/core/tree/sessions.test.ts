@@ -35,7 +35,7 @@ function grant(driver: Driver, window = 0, lengthMs = 5000): number {
 
 const reloadFromSnapshot = (driver: Driver): Driver => {
   const decoder = createSnapshotDecoder();
-  for (const piece of encodeSnapshot(driver.state)) decoder.push(piece);
+  for (const chunk of encodeSnapshot(driver.state)) decoder.push(chunk);
   return new Driver(decoder.finish());
 };
 

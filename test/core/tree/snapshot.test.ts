@@ -177,9 +177,9 @@ describe('loading', () => {
             else driver.command({ kind: 'nop' });
           }
           const whole = encodeWhole(driver.state);
-          const places = [...new Set([0, ...cuts.filter((cut) => cut < whole.length)])];
-          places.sort((a, b) => a - b);
-          const loaded = load(...places.map((from, i) => whole.subarray(from, places[i + 1])));
+          const offsets = [...new Set([0, ...cuts.filter((cut) => cut < whole.length)])];
+          offsets.sort((a, b) => a - b);
+          const loaded = load(...offsets.map((from, i) => whole.subarray(from, offsets[i + 1])));
           checkTree(loaded);
           expect(everything(loaded)).toEqual(everything(driver.state));
           expect(formatStateDigest(loaded)).toBe(formatStateDigest(driver.state));

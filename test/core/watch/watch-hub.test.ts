@@ -310,11 +310,11 @@ describe('many watches', () => {
     for (let i = 0; i < 5000; i++) {
       hub.watch(glob('/a/*'), 1, { event: () => heard.push(i), compacted: () => {}, subscribed });
     }
-    const portions = [publish(driver.set('/a/b'))];
+    const batches = [publish(driver.set('/a/b'))];
     expect(state.isDelayed).toBe(true);
-    while (iterate()) portions.push(heard.splice(0));
-    expect(Math.max(...portions.map(({ length }) => length))).toBe(limits.watchDeliveries);
-    expect(portions.flat()).toEqual(Array.from({ length: 5000 }, (_, i) => i));
+    while (iterate()) batches.push(heard.splice(0));
+    expect(Math.max(...batches.map(({ length }) => length))).toBe(limits.watchDeliveries);
+    expect(batches.flat()).toEqual(Array.from({ length: 5000 }, (_, i) => i));
     expect(state.isDelayed).toBe(false);
   });
 

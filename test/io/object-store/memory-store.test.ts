@@ -18,11 +18,11 @@ describe('the in-memory test store', () => {
     });
     store.fault = () => null;
     expect(await store.read('a')).toEqual(utf8('x'));
-    store.roomBytes = 3;
+    store.capacityBytes = 3;
     await expect(store.create('b', utf8('xyz'))).rejects.toMatchObject({
       code: 'ERR_STORE_REFUSED',
     });
-    store.roomBytes = 100;
+    store.capacityBytes = 100;
     store.overwrites = true;
     expect(await supportsExclusiveClaims(store)).toBe(false);
   });

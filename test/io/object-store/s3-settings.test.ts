@@ -15,21 +15,21 @@ import { forwardProxy, tlsFront } from './support/network.ts';
 import { type S3Server, s3Server } from './support/s3-server.ts';
 
 let server: S3Server;
-let folder: string;
+let directory: string;
 beforeEach(async () => {
   server = await s3Server();
-  folder = mkdtempSync(join(tmpdir(), 'doozer-s3-'));
+  directory = mkdtempSync(join(tmpdir(), 'doozer-s3-'));
 });
 afterEach(async () => {
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
   await server.close();
 });
 
 const open = (more = {}, endpoint = server.endpoint) =>
   openStore('s3://backups/é +', s3Env(endpoint, more));
 const file = (name: string, content: string | Buffer) => {
-  writeFileSync(join(folder, name), content);
-  return join(folder, name);
+  writeFileSync(join(directory, name), content);
+  return join(directory, name);
 };
 const config = (text: string) => ({ AWS_CONFIG_FILE: file('config', `[default]\n${text}`) });
 const refusal = (text: string) => ({
@@ -85,7 +85,7 @@ describe('CA bundle', () => {
   });
 
   test('must be a readable file with certificates', async () => {
-    await expect(open({ AWS_CA_BUNDLE: join(folder, 'none') })).rejects.toThrow(
+    await expect(open({ AWS_CA_BUNDLE: join(directory, 'none') })).rejects.toThrow(
       'cannot be read (ENOENT)',
     );
     await expect(open({ AWS_CA_BUNDLE: pemFile('node-key') })).rejects.toThrow('no certificate');

@@ -10,25 +10,25 @@ import { memoryDisk } from '../../support/memory-disk.ts';
 const scratch = () => mkdtempSync(join(tmpdir(), 'doozer-disk-'));
 
 describeDisk('openDisk()', async () => {
-  const folder = scratch();
+  const directory = scratch();
   return {
-    disk: await openDisk(join(folder, 'made/on/the/way')),
-    dispose: async () => rmSync(folder, { recursive: true, force: true }),
+    disk: await openDisk(join(directory, 'made/on/the/way')),
+    dispose: async () => rmSync(directory, { recursive: true, force: true }),
   };
 });
 
 describeDisk('memoryDisk()', async () => ({ disk: memoryDisk(), dispose: async () => {} }));
 
 test('rejects a path that is a file or lies below one', async () => {
-  const folder = scratch();
-  const file = join(folder, 'file');
+  const directory = scratch();
+  const file = join(directory, 'file');
   writeFileSync(file, '');
   await expect(openDisk(file)).rejects.toMatchObject({
     code: 'ERR_DISK_FAILED',
     message: `Cannot use "${file}" as a directory: it is a file`,
   });
   await expect(openDisk(join(file, 'below'))).rejects.toMatchObject({ code: 'ERR_DISK_FAILED' });
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 test.runIf(process.platform === 'linux')('rejects a directory that cannot be created', async () => {

@@ -12,12 +12,12 @@ test('counts free space in fragments, even if Node does not report their size', 
   const found = { bavail: 1024, bsize: 1024 * 1024 };
   expect(await freeSpaceAt('/', async () => ({ ...found, frsize: 4096 }))()).toBe(4096 * 1024);
   const free = () => freeSpaceAt('/', async () => found)();
-  const folder = mkdtempSync(join(tmpdir(), 'doozer-stat-'));
-  writeFileSync(join(folder, 'stat'), '#!/bin/sh\necho 512\n');
-  chmodSync(join(folder, 'stat'), 0o755);
-  vi.stubEnv('PATH', folder);
+  const directory = mkdtempSync(join(tmpdir(), 'doozer-stat-'));
+  writeFileSync(join(directory, 'stat'), '#!/bin/sh\necho 512\n');
+  chmodSync(join(directory, 'stat'), 0o755);
+  vi.stubEnv('PATH', directory);
   if (process.platform === 'linux') expect(await free()).toBe(512 * 1024);
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
   expect(await free()).toBe(found.bavail * found.bsize);
 });
 

@@ -18,15 +18,15 @@ import { must } from '../../../src/base/index.ts';
 import { openDisk } from '../../../src/io/system/index.ts';
 import { lockFile } from '../../../src/io/system/lock.ts';
 
-let folder: string;
+let directory: string;
 let path: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'doozer-lock-'));
-  path = join(folder, 'lock');
+  directory = mkdtempSync(join(tmpdir(), 'doozer-lock-'));
+  path = join(directory, 'lock');
 });
 afterEach(() => {
   vi.restoreAllMocks();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 const fastTimes = { renewMs: 10, validMs: 20, silentMs: 60, settleMs: 40 };
@@ -61,20 +61,20 @@ describe('a locked directory', () => {
   test('cannot be locked again until it is released, and the error names the process that holds the lock', async () => {
     const lock = await lockFile(path);
     await expect(lockFile(path)).rejects.toThrow(`process ${process.pid} holds it, on host`);
-    expect(readdirSync(folder)).toEqual(['lock']);
+    expect(readdirSync(directory)).toEqual(['lock']);
     await lock.release();
-    expect(readdirSync(folder)).toEqual([]);
+    expect(readdirSync(directory)).toEqual([]);
   });
 
   test('cannot be locked, and is not modified, while a process on another machine renews the lock', async () => {
     writeFileSync(path, remoteHolder());
-    const before = statSync(folder, { bigint: true }).mtimeNs;
+    const before = statSync(directory, { bigint: true }).mtimeNs;
     const touching = setInterval(() => utimesSync(path, new Date(), new Date()), 10);
     await expect(lockFile(path, { ...fastTimes, silentMs: 5000 })).rejects.toThrow(
-      `Cannot use directory "${folder}": process ${process.pid} holds it, on host "db-2" since 2026-01-02T03:04:05.000Z;`,
+      `Cannot use directory "${directory}": process ${process.pid} holds it, on host "db-2" since 2026-01-02T03:04:05.000Z;`,
     );
     clearInterval(touching);
-    expect(statSync(folder, { bigint: true }).mtimeNs).toBe(before);
+    expect(statSync(directory, { bigint: true }).mtimeNs).toBe(before);
     expect(readFileSync(path, 'utf8')).toBe(remoteHolder());
   });
 
@@ -91,7 +91,7 @@ describe('a locked directory', () => {
       writeFileSync(path, text);
       const lock = await lockFile(path, fastTimes);
       expect(readFileSync(path, 'utf8')).toContain(`pid ${process.pid}\n`);
-      expect(readdirSync(folder)).toEqual(['lock']);
+      expect(readdirSync(directory)).toEqual(['lock']);
       await lock.release();
     }
   });
@@ -108,17 +108,17 @@ describe('a locked directory', () => {
         );
         const taken = tries.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
         expect(taken).toHaveLength(1);
-        expect(readdirSync(folder)).toEqual(['lock']);
+        expect(readdirSync(directory)).toEqual(['lock']);
         await taken[0]?.release();
       }
     },
   );
 
   test('does not block a new directory that reuses its inode number', async () => {
-    const lost = await (await openDisk(join(folder, 'lost'))).lock('lock');
-    rmSync(join(folder, 'lost'), { recursive: true });
+    const lost = await (await openDisk(join(directory, 'lost'))).lock('lock');
+    rmSync(join(directory, 'lost'), { recursive: true });
     // ext4 reuses the inode number immediately. On other file systems this test proves little.
-    const next = Array.from({ length: 20 }, (_, i) => join(folder, String(i)));
+    const next = Array.from({ length: 20 }, (_, i) => join(directory, String(i)));
     for (const one of next) await (await (await openDisk(one)).lock('lock')).release();
     await lost.release();
   });
@@ -126,12 +126,12 @@ describe('a locked directory', () => {
 
 describe('a paused lock holder', () => {
   test('modifies nothing after another process has taken over', async () => {
-    const disk = await openDisk(folder);
+    const disk = await openDisk(directory);
     const lock = await disk.lock('lock');
     const file = must(await disk.open('file', 'create'), 'the file was created');
     await file.write(0, [new Uint8Array([1])]);
-    writeFileSync(join(folder, 'next'), remoteHolder());
-    renameSync(join(folder, 'next'), path);
+    writeFileSync(join(directory, 'next'), remoteHolder());
+    renameSync(join(directory, 'next'), path);
     const wakeUpMs = Date.now() + 10_000;
     vi.spyOn(Date, 'now').mockReturnValue(wakeUpMs);
     const changes = [
@@ -148,8 +148,8 @@ describe('a paused lock holder', () => {
       await expect(change()).rejects.toThrow('holds it, on host "db-2"');
     await file.close();
     await lock.release();
-    expect(readdirSync(folder)).toEqual(['file', 'lock']);
-    expect(readFileSync(join(folder, 'file'))).toEqual(Buffer.from([1]));
+    expect(readdirSync(directory)).toEqual(['file', 'lock']);
+    expect(readFileSync(join(directory, 'file'))).toEqual(Buffer.from([1]));
     expect(readFileSync(path, 'utf8')).toBe(remoteHolder());
   });
 

@@ -9,18 +9,18 @@ import { installPem, pemFile } from '../../support/certificates.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { lineLogger } from '../../support/line-logger.ts';
 
-let folder: string;
-const at = (name: string) => join(folder, name);
+let directory: string;
+const at = (name: string) => join(directory, name);
 const files = () => ({ certFile: at('cert'), keyFile: at('key'), caFile: at('ca') });
 let today: number;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'doozer-tls-'));
+  directory = mkdtempSync(join(tmpdir(), 'doozer-tls-'));
   installPem('node', at('cert'));
   installPem('node-key', at('key'));
   installPem('ca', at('ca'));
   today = Date.parse('2026-11-20');
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 function open() {
   const clock = new FakeClock();

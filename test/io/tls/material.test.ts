@@ -50,9 +50,9 @@ describe('TLS files', () => {
   });
 
   it('are accepted in the encodings that editors and PowerShell write', () => {
-    const folder = mkdtempSync(join(tmpdir(), 'pem-'));
+    const directory = mkdtempSync(join(tmpdir(), 'pem-'));
     const saved = (name: string, as: (pem: string) => Buffer) => {
-      const path = join(folder, name);
+      const path = join(directory, name);
       writeFileSync(path, as(readFileSync(pemFile(name), 'latin1')));
       return path;
     };
@@ -63,7 +63,7 @@ describe('TLS files', () => {
       caFile: saved('ca', (pem) => Buffer.from(`# f\xfcr uns\n\xef\xbb\xbf${pem}`, 'latin1')),
     };
     expect(validate(readTlsFiles(files))).toBe('fine');
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 
   it('are rejected with the path and the expected contents if they are invalid', () => {

@@ -96,9 +96,13 @@ export class Project {
   }
 }
 
-function command(folder: string, program: string, args: readonly string[]): Promise<CommandResult> {
+function command(
+  directory: string,
+  program: string,
+  args: readonly string[],
+): Promise<CommandResult> {
   return new Promise((resolve) => {
-    execFile(program, args, { cwd: folder }, (error, out, err) => {
+    execFile(program, args, { cwd: directory }, (error, out, err) => {
       resolve({ code: error === null ? 0 : Number(error.code ?? 1), out, err });
     });
   });

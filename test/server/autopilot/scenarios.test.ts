@@ -52,14 +52,14 @@ class ClusterScenario {
 
 function formatDecision(decision: MembershipDecision | null): string {
   if (decision === null) return 'nothing';
-  const why = `\nwhy: ${decision.why.replace(/[A-Z]{16}/g, (id) => letterOf(id))}`;
+  const reason = `\nwhy: ${decision.why.replace(/[A-Z]{16}/g, (id) => letterOf(id))}`;
   switch (decision.kind) {
     case 'transfer':
-      return `transfer to ${decision.to === null ? 'anyone' : letterOf(decision.to)}${why}`;
+      return `transfer to ${decision.to === null ? 'anyone' : letterOf(decision.to)}${reason}`;
     case 'markDown':
-      return `mark ${letterOf(decision.id)} as down${why}`;
+      return `mark ${letterOf(decision.id)} as down${reason}`;
     case 'clearMark':
-      return `clear the mark of ${letterOf(decision.id)}${why}`;
+      return `clear the mark of ${letterOf(decision.id)}${reason}`;
     case 'change':
       break;
   }
@@ -67,12 +67,12 @@ function formatDecision(decision: MembershipDecision | null): string {
   switch (change.kind) {
     case 'promote':
     case 'remove':
-      return `${change.kind} ${letterOf(change.id)}${why}`;
+      return `${change.kind} ${letterOf(change.id)}${reason}`;
     case 'demote':
-      return `demote ${letterOf(change.id)}${change.park ? ', parked' : ''}${why}`;
+      return `demote ${letterOf(change.id)}${change.park ? ', parked' : ''}${reason}`;
     case 'replace': {
       const rest = change.keep ? ', which stays as a spare' : ', which is removed';
-      return `replace ${letterOf(change.out)}${rest}, by ${letterOf(change.in)}${why}`;
+      return `replace ${letterOf(change.out)}${rest}, by ${letterOf(change.in)}${reason}`;
     }
     default:
       throw new Error(`the membership controller never requests ${change.kind}`);

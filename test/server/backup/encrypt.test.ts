@@ -13,9 +13,9 @@ it('rejects an unencrypted object when a key is given', () => {
 });
 
 it('encrypts only intact unencrypted objects', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'doozer-encrypt-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const store = await openStore(folder, {});
+  const directory = mkdtempSync(join(tmpdir(), 'doozer-encrypt-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const store = await openStore(directory, {});
   await store.create('plain', seal('plain', body, null));
   await store.create('moved', seal('plain', body, null));
   const outcomes = [];

@@ -38,10 +38,10 @@ test("a running cluster rejects another node's claim to the next epoch, unless t
 
 /** Claims and abandons `count` epochs after the first. */
 async function giveUpEpochs(backupStore, { clusterId }, count) {
-  const place = { index: 0, revision: 0, address: 'b:1', isForced: false };
+  const position = { index: 0, revision: 0, address: 'b:1', isForced: false };
   for (let epoch = 2; epoch < 2 + count; epoch++) {
     const lineage = { clusterId, epoch, epochId: 'E' };
-    await claimEpoch(backupStore, { clusterName: 'prod', lineage, ...place });
+    await claimEpoch(backupStore, { clusterName: 'prod', lineage, ...position });
     await settleEpoch(backupStore, lineage, false);
   }
 }

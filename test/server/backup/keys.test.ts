@@ -8,9 +8,9 @@ import { mergeIncrements } from '../../../src/server/backup/merge.ts';
 import { pathOf } from '../../support/cluster.ts';
 import { createBackupFixture, firstFrom, incrementNames } from './fixture.ts';
 
-const take = (space, form, asked = {}) => ({
+const take = (space, form, overrides = {}) => ({
   ...{ kind: 'takeKeys', space, form, count: 10, random: 5 },
-  ...{ start: null, skip: null, begin: null, ...asked },
+  ...{ start: null, skip: null, begin: null, ...overrides },
 });
 
 /**

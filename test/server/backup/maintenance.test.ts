@@ -213,8 +213,8 @@ test('prunes the full copy of an abandoned epoch after a day', async () => {
   const { clock, fakeCluster, store, backupStore, copied, upkeep } = await createBackupFixture();
   await copied(5);
   const lineage = { ...fakeCluster.lineage, epoch: 2, epochId: 'E' };
-  const place = { index: 0, revision: 0, address: 'b:1', isForced: false };
-  await claimEpoch(backupStore, { clusterName: 'prod', lineage, ...place });
+  const position = { index: 0, revision: 0, address: 'b:1', isForced: false };
+  await claimEpoch(backupStore, { clusterName: 'prod', lineage, ...position });
   const origin = { wallMs: fakeCluster.wallFrom, entryHash: noBytes, isRestored: false };
   await storeFullCopy(backupStore, lineage, fakeCluster.state, origin);
   await settleEpoch(backupStore, lineage, false);

@@ -69,8 +69,8 @@ describe('explainUnreachable()', () => {
     ['localhost:8046', 'localhost', ['[fd00::2]:8046'], own, /is on another machine/],
   ])(
     'warns about %s, configured as %s, with members at %j',
-    (address, configured, members, hosts, why) => {
-      expect(explainUnreachable(address, configured, members, hosts)).toMatch(why);
+    (address, configured, members, hosts, reason) => {
+      expect(explainUnreachable(address, configured, members, hosts)).toMatch(reason);
     },
   );
 

@@ -26,43 +26,45 @@ function startWriting(client: Client): () => Promise<number> {
 }
 
 test('rotates the secret of a running cluster node by node without a failed write', async () => {
-  const town = new TestNodes();
+  const testNodes = new TestNodes();
   try {
-    const nodes = await town.voters(3, { secrets: { rw: 'old', ro: '' } });
+    const nodes = await testNodes.voters(3, { secrets: { rw: 'old', ro: '' } });
     const addresses = nodes.map(({ address }) => address);
     const client = 'writer';
     /** Restarts a node and returns a client that is connected to that node only. */
     const restart = async (i: number, secrets: DaemonOptions['secrets']) => {
       await nodes[i]?.stop();
-      const node = await town.start(String(i), { listen: addresses[i] ?? '', secrets });
+      const node = await testNodes.start(String(i), { listen: addresses[i] ?? '', secrets });
       nodes[i] = node;
       const only = { addresses: [node.address], onlyThese: true, secret: secrets.rw };
-      const own = await town.clientWith(only);
+      const own = await testNodes.clientWith(only);
       // A linearizable read proves that the node has reconnected and caught up.
       expect(await own.get('/count')).not.toBeNull();
       return own;
     };
 
-    const first = await town.clientWith({ addresses, secret: 'old', client });
+    const first = await testNodes.clientWith({ addresses, secret: 'old', client });
     const stopFirst = startWriting(first);
     for (const i of nodes.keys()) await restart(i, { rw: 'new', ro: '', oldRw: 'old' });
     // Clients still use the old secret, but no node does.
     await until(async () => {
-      const told = (await first.health()).oldSecrets ?? [];
-      const users = told.flatMap((one) => one.users).filter(({ connections }) => connections > 0);
+      const reported = (await first.health()).oldSecrets ?? [];
+      const users = reported
+        .flatMap((one) => one.users)
+        .filter(({ connections }) => connections > 0);
       const programs = users.map(({ program }) => program);
       return programs.includes(client) && !programs.some((one) => one.startsWith('doozerd'));
     }, 'only clients use the old secret');
     expect(await stopFirst()).toBeGreaterThan(0);
 
-    const second = await town.clientWith({ addresses, secret: 'new', client });
+    const second = await testNodes.clientWith({ addresses, secret: 'new', client });
     const stopSecond = startWriting(second);
     const own = await restart(0, { rw: 'new', ro: '' });
     expect((await own.health()).oldSecrets).toBeNull();
     expect(await stopSecond()).toBeGreaterThan(0);
-    const late = town.clientWith({ addresses: addresses.slice(0, 1), secret: 'old' });
+    const late = testNodes.clientWith({ addresses: addresses.slice(0, 1), secret: 'old' });
     await expect(late).rejects.toMatchObject({ code: 'ERR_ACCESS_DENIED' });
   } finally {
-    await town.end();
+    await testNodes.end();
   }
 });

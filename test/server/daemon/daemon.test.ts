@@ -60,10 +60,10 @@ describe('a node without data and without an address to attach to', () => {
     expect(await after.get('/kept')).toMatchObject({ revision });
     expect(await after.rev()).toBeGreaterThanOrEqual(revision);
     // The node listens on a different port now and publishes it.
-    const places = [`/ctl/node/${self}/addr`, `/ctl/ns/test/${self}`];
+    const paths = [`/ctl/node/${self}/addr`, `/ctl/ns/test/${self}`];
     const published = async () => {
-      const told = await Promise.all(places.map((path) => read(after, path)));
-      return told.every((address) => address === second.address);
+      const values = await Promise.all(paths.map((path) => read(after, path)));
+      return values.every((address) => address === second.address);
     };
     await until(published, 'the new address is published');
   });

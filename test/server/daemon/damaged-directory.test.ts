@@ -26,10 +26,10 @@ function flip(path: string, ...offsets: number[]): void {
 }
 
 /** Returns one digest of all files under a directory. */
-function digestDirectory(folder: string): string {
+function digestDirectory(directory: string): string {
   const hash = createHash('sha256');
-  for (const name of readdirSync(folder, { recursive: true }).map(String).sort()) {
-    const path = join(folder, name);
+  for (const name of readdirSync(directory, { recursive: true }).map(String).sort()) {
+    const path = join(directory, name);
     hash.update(`${name}\0`);
     if (statSync(path).isFile()) hash.update(readFileSync(path));
   }

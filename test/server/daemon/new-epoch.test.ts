@@ -115,13 +115,13 @@ test('a replica follows its cluster into the new epoch and never returns to the 
 
 test('two survivors that use the same backup store start different epochs', async () => {
   await stopAll(await nodes.voters(2));
-  const folder = nodes.data('the store');
-  mkdirSync(folder);
-  await initStore({ store: await openStore(folder, {}), key: null }, true);
-  const dryRun = await newEpoch('-backup', folder, nodes.data('0'));
-  const command = `doozerd new-epoch --yes -backup '${folder}' ${nodes.data('0')}`;
+  const directory = nodes.data('the store');
+  mkdirSync(directory);
+  await initStore({ store: await openStore(directory, {}), key: null }, true);
+  const dryRun = await newEpoch('-backup', directory, nodes.data('0'));
+  const command = `doozerd new-epoch --yes -backup '${directory}' ${nodes.data('0')}`;
   expect(dryRun.output).toContain(`no epoch was started; run "${command}" to start it`);
-  const begin = (name: string) => newEpoch('--yes', '-backup', folder, nodes.data(name));
+  const begin = (name: string) => newEpoch('--yes', '-backup', directory, nodes.data(name));
   expect((await begin('0')).output).toMatch(/^becomes {3}epoch 2 /m);
   expect((await begin('1')).output).toMatch(/^becomes {3}epoch 3 /m);
 });
@@ -130,9 +130,9 @@ test('if the backup is ahead of the directory, suggests restoring the end of the
   const [node] = await nodes.voters(1);
   const { lineage } = await (await nodes.client(node!)).members();
   await stopAll([node!]);
-  const folder = nodes.data('the store');
-  mkdirSync(folder);
-  const backupStore = { store: await openStore(folder, {}), key: null };
+  const directory = nodes.data('the store');
+  mkdirSync(directory);
+  const backupStore = { store: await openStore(directory, {}), key: null };
   await initStore(backupStore, true);
   const fakeCluster = new FakeLogCluster(new FakeClock());
   for (let i = 0; i < 200; i++) fakeCluster.set('/a', `${i}`);
@@ -147,7 +147,7 @@ test('if the backup is ahead of the directory, suggests restoring the end of the
     await claimEpoch(backupStore, { ...about, lineage: next, index, revision });
     await settleEpoch(backupStore, next, true);
   }
-  const { errors } = await newEpoch('--yes', '-backup', folder, nodes.data('0'));
+  const { errors } = await newEpoch('--yes', '-backup', directory, nodes.data('0'));
   expect(errors).toContain(`-c test -replace -at ${revision}`);
 });
 

@@ -3,16 +3,16 @@ import { accessFile } from '../api/rpc/support/accounts.ts';
 import { TestNodes, textOf } from './support/test-nodes.ts';
 
 test('enforces permissions on every node and replica, including for forwarded locks, and applies their revocation', async () => {
-  const town = new TestNodes();
+  const testNodes = new TestNodes();
   try {
     const options = { dataDirectory: null, secrets: { rw: 'w', ro: '' } };
-    const first = await town.start('0', options);
-    const second = await town.start('1', { ...options, attach: [first.address] });
+    const first = await testNodes.start('0', options);
+    const second = await testNodes.start('1', { ...options, attach: [first.address] });
     const replica = { ...options, attach: [second.address], isReplica: true };
-    const third = await town.start('2', replica);
+    const third = await testNodes.start('2', replica);
     const nodes = [first, second, third];
     const clientOf = (secret: string, node = first) =>
-      town.clientWith({ addresses: [node.address], onlyThese: true, secret });
+      testNodes.clientWith({ addresses: [node.address], onlyThese: true, secret });
     const operator = await clientOf('w');
     const rights = { read: ['/config/**'], write: ['/locks/**'] };
     await operator.set('/ctl/access/app', accessFile(rights, 'app.one'), -1);
@@ -44,6 +44,6 @@ test('enforces permissions on every node and replica, including for forwarded lo
     const denied = expect.objectContaining({ code: 'ERR_ACCESS_DENIED' });
     expect(ends).toEqual(nodes.map(() => ({ status: 'rejected', reason: denied })));
   } finally {
-    await town.end();
+    await testNodes.end();
   }
 });

@@ -4,13 +4,13 @@ import { until } from '../../support/until.ts';
 import { read, TestNodes } from './support/test-nodes.ts';
 
 const mib = 1024 * 1024;
-const town = new TestNodes();
-afterEach(() => town.end());
+const nodes = new TestNodes();
+afterEach(() => nodes.end());
 
 const value = new Uint8Array(mib / 2);
 /** The default quota is 3 MiB, so a replica holds 6 MiB, and 2,048 watches fit. */
 const small = { memoryLimits: { heapBytes: 32 * mib, processBytes: 1024 * mib } };
-const only = ({ address }) => town.clientWith({ addresses: [address], onlyThese: true });
+const only = ({ address }) => nodes.clientWith({ addresses: [address], onlyThese: true });
 const hasAlarm = (client, wanted) => async () =>
   (await client.health()).alarms.some(({ name }) => name === wanted);
 
@@ -19,9 +19,9 @@ async function write(client, from, to) {
 }
 
 test('the smallest member sets the quota, and every interface reports it', async () => {
-  const large = await town.start('large');
+  const large = await nodes.start('large');
   const client = await only(large);
-  const spare = await town.start('small', { attach: [large.address], quotaBytes: 3 * mib });
+  const spare = await nodes.start('small', { attach: [large.address], quotaBytes: 3 * mib });
   await until(
     async () => (await client.health()).memory.quotaBytes === 3 * mib,
     'the quota applies',
@@ -45,21 +45,21 @@ test('the smallest member sets the quota, and every interface reports it', async
 });
 
 test('a member or replica that is too small for the data does not start', async () => {
-  const large = await town.start('large');
+  const large = await nodes.start('large');
   const client = await only(large);
   await write(client, 0, 14);
   const attach = [large.address];
   const refusal = { code: 'ERR_QUOTA_EXCEEDED', message: expect.stringContaining('7.0 MiB') };
-  await expect(town.start('member', { ...small, attach })).rejects.toMatchObject(refusal);
-  const replica = town.start('replica', { ...small, attach, isReplica: true });
+  await expect(nodes.start('member', { ...small, attach })).rejects.toMatchObject(refusal);
+  const replica = nodes.start('replica', { ...small, attach, isReplica: true });
   await expect(replica).rejects.toMatchObject(refusal);
   expect((await client.health()).members).toHaveLength(1);
 });
 
 test('a replica stops reading when the data outgrows it, and reloads once the data fits', async () => {
-  const large = await town.start('large');
+  const large = await nodes.start('large');
   const client = await only(large);
-  const replica = await town.start('replica', {
+  const replica = await nodes.start('replica', {
     ...small,
     attach: [large.address],
     isReplica: true,
@@ -82,7 +82,7 @@ test('a replica stops reading when the data outgrows it, and reloads once the da
 });
 
 test('the total number of watches across all connections is limited', async () => {
-  const node = await town.start('small', small);
+  const node = await nodes.start('small', small);
   const [first, second] = [await only(node), await only(node)];
   for (let i = 0; i < 2048; i++)
     first

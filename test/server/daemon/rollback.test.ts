@@ -8,11 +8,11 @@ import { doozer } from '../../../src/cli/doozer.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
 import { runOfflineCommand, TestNodes } from './support/test-nodes.ts';
 
-const town = new TestNodes();
-afterEach(() => town.end());
+const nodes = new TestNodes();
+afterEach(() => nodes.end());
 
 test("a cluster can be rolled back from its backup, and the rollback can be undone even after the store's marker object and epoch claims have expired", async () => {
-  const [url, keyFile] = [town.data('store'), town.data('backup.key')];
+  const [url, keyFile] = [nodes.data('store'), nodes.data('backup.key')];
   mkdirSync(url);
   writeFileSync(keyFile, randomBytes(32).toString('base64'));
   const backupCommand = async (action, ...words) => {
@@ -24,8 +24,8 @@ test("a cluster can be rolled back from its backup, and the rollback can be undo
   const program = join(import.meta.dirname, '../../../bin/doozerd.js');
   const backup = { url, keyFile, everyMs: 100, keep: { everyMs: 1e9, dailyMs: 1e9 }, program };
   const withNode = async (name, use) => {
-    const node = await town.start(name, { backup, minVoters: 1 });
-    const client = await town.client(node);
+    const node = await nodes.start(name, { backup, minVoters: 1 });
+    const client = await nodes.client(node);
     const result = await use(client);
     await expect
       .poll(async () => (await client.health()).backup.state, { timeout: 20_000 })
@@ -37,7 +37,12 @@ test("a cluster can be rolled back from its backup, and the rollback can be undo
   const restoreAt = async (name, revision) => {
     const from = ['-from', url, '-backup-key', keyFile, '-c', 'test', '-l', '127.0.0.1:1'];
     const how = ['-at', String(revision), '-replace', '-force'];
-    const { status, errors } = await runOfflineCommand('restore', town.data(name), ...from, ...how);
+    const { status, errors } = await runOfflineCommand(
+      'restore',
+      nodes.data(name),
+      ...from,
+      ...how,
+    );
     expect(status, errors).toBe(0);
   };
 

@@ -17,27 +17,29 @@ import { nodeTls, pemFile, pemFiles } from '../../support/certificates.ts';
 import { until } from '../../support/until.ts';
 import { read, slots, TestNodes } from './support/test-nodes.ts';
 
-const town = new TestNodes();
+const testNodes = new TestNodes();
 let nodes: Daemon[] = [];
 const addresses = () => nodes.map(({ address }) => `ca=${address}`).join('&');
 const uri = () => `doozers:?${addresses()}&tlsca=${pemFile('ca')}`;
 
 beforeAll(async () => {
-  const first = await town.start('0', { tls: nodeTls(), web: '127.0.0.1:0' });
+  const first = await testNodes.start('0', { tls: nodeTls(), web: '127.0.0.1:0' });
   nodes = [first];
-  const client = await town.clientWith({ uri: uri() });
+  const client = await testNodes.clientWith({ uri: uri() });
   for (const [i, name] of ['node-b', 'chained'].entries()) {
-    nodes.push(await town.start(String(i + 1), { tls: nodeTls(name), attach: [first.address] }));
+    nodes.push(
+      await testNodes.start(String(i + 1), { tls: nodeTls(name), attach: [first.address] }),
+    );
     await client.set(`/ctl/cal/${i + 1}`, '', 0);
   }
   await until(async () => (await slots(client)).every((id) => id !== ''), 'all slots are held');
 });
-afterAll(() => town.end());
+afterAll(() => testNodes.end());
 
 /** Returns a client's connection error and checks that it arrives in time. */
 async function connectError(options: Parameters<TestNodes['clientWith']>[0]): Promise<string> {
   const begin = performance.now();
-  const text = await town.clientWith({ openTimeoutMs: 3000, ...options }).then(
+  const text = await testNodes.clientWith({ openTimeoutMs: 3000, ...options }).then(
     () => 'it is connected',
     (error: Error) => error.message,
   );
@@ -47,7 +49,7 @@ async function connectError(options: Parameters<TestNodes['clientWith']>[0]): Pr
 
 describe('three nodes with mutual TLS', () => {
   it('serve writes, reads and watches through a doozers: URI', async () => {
-    const client = await town.clientWith({ uri: uri() });
+    const client = await testNodes.clientWith({ uri: uri() });
     const seen: string[] = [];
     const watching = (async () => {
       for await (const event of client.watch('/tls/*')) {
@@ -60,7 +62,7 @@ describe('three nodes with mutual TLS', () => {
     await watching;
     expect(seen).toEqual(['/tls/a', '/tls/b']);
     for (const { address } of nodes) {
-      const one = await town.clientWith({
+      const one = await testNodes.clientWith({
         addresses: [address],
         onlyThese: true,
         tls: { caFile: pemFile('ca') },
@@ -128,10 +130,10 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
   it.each([
     ['ca2', 'its certificate is not signed by a trusted CA: check the CA file'],
     [null, 'its certificate is not signed by a trusted CA: check the CA file'],
-  ])('when a client trusts the CA %s', async (ca, why) => {
+  ])('when a client trusts the CA %s', async (ca, reason) => {
     const [node] = nodes as [Daemon];
     const file = ca === null ? '' : `&tlsca=${pemFile(ca)}`;
-    expect(await connectError({ uri: `doozers:?ca=${node.address}${file}` })).toContain(why);
+    expect(await connectError({ uri: `doozers:?ca=${node.address}${file}` })).toContain(reason);
   });
 
   it('when a client connects by a name that the certificate does not list', async () => {
@@ -150,7 +152,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     );
     elsewhere.close();
     const own = (nodes[0] as Daemon).address.split(':')[1];
-    const named = await town.clientWith({
+    const named = await testNodes.clientWith({
       uri: `doozers:?ca=localhost:${own}&tlsca=${pemFile('ca')}`,
     });
     expect(await named.self()).not.toBe('');
@@ -167,7 +169,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
   });
 
   it('when a client with TLS connects to a node without TLS', async () => {
-    const plain = await town.start('plain');
+    const plain = await testNodes.start('plain');
     expect(
       await connectError({ uri: `doozers:?ca=${plain.address}&tlsca=${pemFile('ca')}` }),
     ).toMatch(
@@ -184,25 +186,30 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     ],
     ['an expired certificate', pemFiles('expired'), 'expired at 2021-01-01'],
     ["a certificate from the node's CA", pemFiles('client'), 'it is connected'],
-  ])('when a client with %s connects to a node started with -tlsclients', async (_, files, why) => {
-    demanding ??= town.start('demanding', { tls: nodeTls('node', 'ca', true) });
-    const { address } = await demanding;
-    const where = { addresses: [address], tls: { caFile: pemFile('ca'), ...files } };
-    const openTimeoutMs = why === 'it is connected' ? 30_000 : 3000;
-    expect(await connectError({ ...where, openTimeoutMs })).toContain(why);
-  });
-  let demanding: Promise<Daemon> | null = null;
+  ])(
+    'when a client with %s connects to a node started with -tlsclients',
+    async (_, files, reason) => {
+      mutualTlsNode ??= testNodes.start('demanding', { tls: nodeTls('node', 'ca', true) });
+      const { address } = await mutualTlsNode;
+      const where = { addresses: [address], tls: { caFile: pemFile('ca'), ...files } };
+      const openTimeoutMs = reason === 'it is connected' ? 30_000 : 3000;
+      expect(await connectError({ ...where, openTimeoutMs })).toContain(reason);
+    },
+  );
+  let mutualTlsNode: Promise<Daemon> | null = null;
 
   it('when an attaching node uses another CA or no TLS', async () => {
     const [node] = nodes as [Daemon];
-    const strangers = [
+    const cases = [
       ['another CA', { tls: nodeTls('node2', 'ca2') }, 'not signed by a trusted CA'],
       ['no TLS', {}, 'This node accepts only TLS'],
     ] as const;
     // Each attempt takes ten seconds, so run both at once.
-    const attempts = strangers.map(async ([name, options, why]) => {
-      const stranger = town.start(name, { ...options, attach: [node.address] });
-      await expect(stranger).rejects.toMatchObject({ message: expect.stringContaining(why) });
+    const attempts = cases.map(async ([name, options, reason]) => {
+      const untrustedNode = testNodes.start(name, { ...options, attach: [node.address] });
+      await expect(untrustedNode).rejects.toMatchObject({
+        message: expect.stringContaining(reason),
+      });
     });
     await Promise.all(attempts);
   });
@@ -224,10 +231,10 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
       'ca',
       /no CA in ".*ca\.pem" has signed its certificate \(issuer CN=doozer test ca2\)/,
     ],
-  ])('when a node fails to start with the certificate "%s"', async (name, ca, why) => {
-    await expect(town.start('never', { tls: nodeTls(name, ca) })).rejects.toMatchObject({
+  ])('when a node fails to start with the certificate "%s"', async (name, ca, reason) => {
+    await expect(testNodes.start('never', { tls: nodeTls(name, ca) })).rejects.toMatchObject({
       code: 'ERR_BAD_ARGUMENT',
-      message: expect.stringMatching(why),
+      message: expect.stringMatching(reason),
     });
   });
 });

@@ -33,7 +33,7 @@ beforeEach(() => {
     clusterId: 'C1',
     isVoter: true,
     keepsData: true,
-    isLed: true,
+    knowsLeader: true,
     members: new Set([id]),
   };
   const log = (_: unknown, message: string) => logLines.push(message);
@@ -82,7 +82,7 @@ describe('Announcer', () => {
   });
 
   test('reports the addresses of peers promptly while there is no leader', async () => {
-    announcement = announcement && { ...announcement, isLed: false, members: null };
+    announcement = announcement && { ...announcement, knowsLeader: false, members: null };
     announcer.start();
     await clock.advance(1000);
     write(`/ctl/ns/x/${other}`, 'o:2');

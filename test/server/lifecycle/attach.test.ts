@@ -34,8 +34,8 @@ describe('attach()', () => {
 
   it('stops immediately when aborted', async () => {
     const stop = new AbortController();
-    const patient = { ...plan, withinMs: Number.POSITIVE_INFINITY };
-    const attached = attach(createDeps([]), patient, stop.signal);
+    const planWithoutTimeout = { ...plan, withinMs: Number.POSITIVE_INFINITY };
+    const attached = attach(createDeps([]), planWithoutTimeout, stop.signal);
     stop.abort();
     const startedAt = Date.now();
     await expect(attached).rejects.toThrow();

@@ -14,9 +14,9 @@ function createSearch({ clock, backupStore }, { address = 'a:1', connect = null 
   };
   const search = new BackupSearch({ deps, nodeId: idOf('B') }, new AbortController().signal);
   return async () => {
-    const looked = search.poll();
+    const polled = search.poll();
     await clock.quiet();
-    return looked;
+    return polled;
   };
 }
 
@@ -66,10 +66,10 @@ test('an empty node backs off further each time a running member rejects its cla
   const poll = createSearch({ clock, backupStore });
   expect(await poll()).toHaveProperty('restored');
   const { clusterId } = fakeCluster.lineage;
-  const place = { index: 0, revision: 0, address: 'a:1', isForced: false };
+  const position = { index: 0, revision: 0, address: 'a:1', isForced: false };
   for (const epoch of [2, 3, 4]) {
     const lineage = { clusterId, epoch, epochId: 'E' };
-    await claimEpoch(backupStore, { clusterName: 'prod', lineage, ...place });
+    await claimEpoch(backupStore, { clusterName: 'prod', lineage, ...position });
     await settleEpoch(backupStore, lineage, false);
   }
   await clock.advance(2900);

@@ -113,7 +113,7 @@ class Candidate {
   async run(): Promise<void> {
     const { clock, keepsData } = this.#world;
     const machine = this.#machine;
-    const newcomer = {
+    const context = {
       deps: {
         env: { clock, connect: ({ addresses: [address] }) => this.#connect(address) },
         options: {
@@ -136,7 +136,7 @@ class Candidate {
     const boot = { addresses: ['boot'], secret: '' };
     const { signal } = new AbortController();
     while (machine.data === null) {
-      const permission = await discoverByBootCluster(newcomer as never, boot, false, signal);
+      const permission = await discoverByBootCluster(context as never, boot, false, signal);
       // Stopping the empty node takes time, during which any fault may occur.
       await this.hop();
       if (permission === null || !permission.isGood()) continue;

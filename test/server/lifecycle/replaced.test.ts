@@ -19,22 +19,31 @@ test('a starting node learns from the backup that its cluster was replaced', asy
     env: { backup: { backupStore: async () => backupStore } },
   };
   const reasons = [];
-  const node = { superseded: (why) => reasons.push(why) };
+  const node = { superseded: (reason) => reasons.push(reason) };
   const lineage = { clusterId: clusterId(idOf('C')), epoch: 1, epochId: '' };
   await checkForSuccessor(deps, node, lineage);
   expect(reasons).toEqual([]);
   const next = { clusterId: lineage.clusterId, epoch: 2, epochId: 'E' };
-  const place = { index: 5, revision: 5, address: 'b:1', isForced: true };
-  await claimEpoch(backupStore, { clusterName: 'prod', lineage: next, ...place });
+  const position = { index: 5, revision: 5, address: 'b:1', isForced: true };
+  await claimEpoch(backupStore, { clusterName: 'prod', lineage: next, ...position });
   await settleEpoch(backupStore, next, true);
   await checkForSuccessor(deps, node, lineage);
   expect(reasons).toEqual([expect.stringContaining('started at b:1')]);
   expect(reasons[0]).toContain("`doozerd new-epoch -backup '/mnt/our backup' DIR`");
   // If the successor was replaced too, the message names the latest one.
   const last = { ...next, epoch: 4, epochId: 'F' };
-  await claimEpoch(backupStore, { clusterName: 'prod', lineage: { ...next, epoch: 3 }, ...place });
+  await claimEpoch(backupStore, {
+    clusterName: 'prod',
+    lineage: { ...next, epoch: 3 },
+    ...position,
+  });
   await settleEpoch(backupStore, { ...next, epoch: 3 }, false);
-  await claimEpoch(backupStore, { clusterName: 'prod', lineage: last, ...place, address: 'c:1' });
+  await claimEpoch(backupStore, {
+    clusterName: 'prod',
+    lineage: last,
+    ...position,
+    address: 'c:1',
+  });
   await settleEpoch(backupStore, last, true);
   await checkForSuccessor(deps, node, lineage);
   expect(reasons.at(-1)).toContain('started at c:1');

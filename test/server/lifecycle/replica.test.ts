@@ -41,9 +41,9 @@ const isCaughtUp = (scripted: ScriptedCluster, replica: Machine) => () =>
   replica.isUp &&
   replica.node?.view().appliedIndex === scripted.cluster.leader()?.node?.view().appliedIndex;
 
-const corrupt = (piece: FeedChunk): FeedChunk => ({
-  ...piece,
-  entries: piece.entries.map((entry) => {
+const corrupt = (chunk: FeedChunk): FeedChunk => ({
+  ...chunk,
+  entries: chunk.entries.map((entry) => {
     const bytes = Buffer.from(entry);
     const at = bytes.indexOf('right');
     if (at >= 0) bytes.write('wrong', at);
@@ -285,8 +285,8 @@ describe('a replica', () => {
     );
     const { feed } = must(scripted.machine('B').node, 'B runs');
     const spy = vi.spyOn(feed, 'after').mockImplementation((...asked) => {
-      const piece = Feed.prototype.after.apply(feed, asked);
-      return piece === null || piece instanceof Promise ? piece : corrupt(piece);
+      const chunk = Feed.prototype.after.apply(feed, asked);
+      return chunk === null || chunk instanceof Promise ? chunk : corrupt(chunk);
     });
     // Disable the checkers, which would correctly report the corruption.
     const { replicas } = scripted.cluster.checkers;
@@ -328,9 +328,9 @@ describe('a replica', () => {
     scripted
       .machine('C')
       .disk.names.putBack(replica.disk.names.copy(replica.disk.prng, 'all kept'));
-    const complaint = vi.spyOn(scripted.cluster, 'startLater').mockImplementation(() => {});
+    const startLaterSpy = vi.spyOn(scripted.cluster, 'startLater').mockImplementation(() => {});
     scripted.start('C');
-    await scripted.until(() => complaint.mock.calls.length > 0);
+    await scripted.until(() => startLaterSpy.mock.calls.length > 0);
     expect(scripted.machine('C').isUp).toBe(false);
   });
 });

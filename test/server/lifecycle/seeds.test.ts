@@ -16,9 +16,12 @@ const empty = (address: string, seeds = list): DiscoveryResponse => ({
 });
 const member = (address: string): DiscoveryResponse =>
   ({ ...empty(address), belongs: true }) as DiscoveryResponse;
-const failed = (code: 'ERR_UNREACHABLE' | 'ERR_ACCESS_DENIED', why: string): DiscoveryResponse => ({
+const failed = (
+  code: 'ERR_UNREACHABLE' | 'ERR_ACCESS_DENIED',
+  reason: string,
+): DiscoveryResponse => ({
   kind: 'failed',
-  error: new ClusterError(code, why),
+  error: new ClusterError(code, reason),
 });
 
 /** Returns the decision of the node at `address`, given the other seeds' responses. */
@@ -125,7 +128,7 @@ test('attaches at the address from the backup if its seeds stay unresponsive', a
     address: 'a:1',
     logger: silentLogger,
   };
-  const newcomer = {
+  const context = {
     deps,
     nodeId: idAt('a:1'),
     attach: async (through: readonly string[]) => {
@@ -135,7 +138,7 @@ test('attaches at the address from the backup if its seeds stay unresponsive', a
     mayBootstrap: () => true,
     findBackup: async () => ({ kind: 'attach', through: ['z:1'] }),
   };
-  const found = discoverBySeeds(newcomer as never, new AbortController().signal);
+  const found = discoverBySeeds(context as never, new AbortController().signal);
   await clock.advance(9000);
   expect(attached).toEqual([]);
   await clock.advance(2000);
@@ -145,23 +148,23 @@ test('attaches at the address from the backup if its seeds stay unresponsive', a
 
 test('notices a late seed promptly if the backup has no record of the cluster', async () => {
   const clock = new FakeClock();
-  let [isThere, asked] = [false, 0];
+  let [hasBackup, queryCount] = [false, 0];
   const findBackup = async () => {
-    asked++;
+    queryCount++;
     return null;
   };
-  const newcomer = { deps: { env: { clock }, logger: silentLogger }, findBackup };
-  const look = async () =>
-    isThere
+  const context = { deps: { env: { clock }, logger: silentLogger }, findBackup };
+  const poll = async () =>
+    hasBackup
       ? ({ kind: 'belongs' } as const)
       : ({ kind: 'wait', why: 'for c:1', isWrong: false, isSilent: true } as const);
   let isOver = false;
-  const found = discover(newcomer as never, look, new AbortController().signal).then(() => {
+  const found = discover(context as never, poll, new AbortController().signal).then(() => {
     isOver = true;
   });
   await clock.advance(20_100);
-  expect(asked).toBeLessThan(5);
-  isThere = true;
+  expect(queryCount).toBeLessThan(5);
+  hasBackup = true;
   await clock.advance(300);
   expect(isOver).toBe(true);
   await found;

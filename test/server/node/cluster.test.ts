@@ -51,11 +51,11 @@ test('a write fails with no effect if there is no leader, and with an unknown ou
   const cluster = await Cluster.of('AB', noController);
   const [follower, leader] = cluster.leader() === 'A' ? ['B', 'A'] : ['A', 'B'];
   cluster.board.cut(idOf('A'), idOf('B'));
-  const handedOn = cluster.set(follower ?? '', '/x', '1');
+  const forwarded = cluster.set(follower ?? '', '/x', '1');
   await cluster.run(3000);
   const waiting = cluster.set(leader ?? '', '/y', '1');
   await cluster.run(6000);
-  expect(handedOn).toMatchObject({ calls: 1, error: { code: 'ERR_OUTCOME_UNKNOWN' } });
+  expect(forwarded).toMatchObject({ calls: 1, error: { code: 'ERR_OUTCOME_UNKNOWN' } });
   expect(waiting).toMatchObject({ calls: 1, error: { code: 'ERR_NO_LEADER' } });
 });
 
@@ -114,8 +114,10 @@ test('a membership change that times out during a disk stall is never started', 
 test('a follower rejects a membership change with the address of the leader', async () => {
   const cluster = await Cluster.of('AB', noController);
   const follower = cluster.leader() === 'A' ? 'B' : 'A';
-  const asked = cluster.node(follower).changeMembership({ kind: 'promote', id: idOf('A') }, null);
-  const error = asked.catch((e: unknown) => e);
+  const promotion = cluster
+    .node(follower)
+    .changeMembership({ kind: 'promote', id: idOf('A') }, null);
+  const error = promotion.catch((e: unknown) => e);
   await cluster.run(20);
   expect(await error).toMatchObject({
     code: 'ERR_NOT_LEADER',

@@ -77,12 +77,12 @@ test('a heartbeat from a new leader does not refresh the state until the node ha
 
 test('the age of a leader’s state is the time since its last majority contact, in both voter sets if joint', () => {
   const [c, d, e] = ['C', 'D', 'E'].map(idOf) as [typeof a, typeof a, typeof a];
-  const unheardOf = new Map([
+  const silenceMsByPeer = new Map([
     [b, 100],
     [c, 4000],
     [d, 300],
   ]);
-  const unheardMs = (peer: typeof a): number | null => unheardOf.get(peer) ?? null;
+  const unheardMs = (peer: typeof a): number | null => silenceMsByPeer.get(peer) ?? null;
   const age = (voters: (typeof a)[], outgoing: (typeof a)[] | null = null) =>
     unheardMajorityMs({ voters, outgoing }, a, unheardMs);
   expect(age([a])).toBe(0);
@@ -245,13 +245,13 @@ const outcome = (done: Promise<void>) =>
     () => 'made',
     (error: ClusterError) => error.code,
   );
-const asked = (ref: number) => ({ kind: 'transfer', ref, to: null }) as const;
+const transferInput = (ref: number) => ({ kind: 'transfer', ref, to: null }) as const;
 const appended = (ref: number) =>
   ({ ref, kind: 'appended', first: logIndex(5), count: 1, term: term(2) }) as const;
 
 test('a membership change succeeds when the final membership is applied in the term that started it', async () => {
   const changes = new MembershipChanges(8);
-  const first = changes.open('change', 1000, asked);
+  const first = changes.open('change', 1000, transferInput);
   changes.take();
   changes.receipt(appended(first.ref), noLeader);
   changes.applied(toFinalMembership(joint), at(4, 2));
@@ -260,7 +260,7 @@ test('a membership change succeeds when the final membership is applied in the t
   changes.applied(toFinalMembership(joint), at(6, 2));
   expect(await outcome(first.done)).toBe('made');
 
-  const second = changes.open('change', 1000, asked);
+  const second = changes.open('change', 1000, transferInput);
   changes.take();
   changes.receipt(appended(second.ref), noLeader);
   changes.applied(toFinalMembership(joint), at(6, 3));
@@ -269,11 +269,11 @@ test('a membership change succeeds when the final membership is applied in the t
 
 test('a membership change can be rejected, be complete already, or time out', async () => {
   const changes = new MembershipChanges(8);
-  const refused = changes.open('change', 1000, asked);
-  const done = changes.open('change', 1000, asked);
-  const begun = changes.open('change', 1000, asked);
+  const refused = changes.open('change', 1000, transferInput);
+  const done = changes.open('change', 1000, transferInput);
+  const begun = changes.open('change', 1000, transferInput);
   expect(changes.take().length).toBe(3);
-  const unbegun = changes.open('change', 1000, asked);
+  const notStarted = changes.open('change', 1000, transferInput);
   changes.receipt({ ref: refused.ref, kind: 'refused', reason: 'stale', detail: '' }, noLeader);
   changes.receipt({ ref: done.ref, kind: 'done' }, noLeader);
   changes.receipt(appended(begun.ref), noLeader);
@@ -281,14 +281,14 @@ test('a membership change can be rejected, be complete already, or time out', as
   expect(await outcome(refused.done)).toBe('ERR_MEMBERSHIP_REFUSED');
   expect(await outcome(done.done)).toBe('made');
   expect(await outcome(begun.done)).toBe('ERR_OUTCOME_UNKNOWN');
-  expect(await outcome(unbegun.done)).toBe('ERR_TIMEOUT');
+  expect(await outcome(notStarted.done)).toBe('ERR_TIMEOUT');
   expect(changes.take()).toEqual([]);
 });
 
 test('a membership change that times out after reaching the Raft core has an unknown outcome', async () => {
   const changes = new MembershipChanges(8);
-  const one = changes.open('change', 1000, asked);
-  expect(changes.take()).toEqual([asked(one.ref)]);
+  const one = changes.open('change', 1000, transferInput);
+  expect(changes.take()).toEqual([transferInput(one.ref)]);
   changes.expire(1000);
   expect(await outcome(one.done)).toBe('ERR_OUTCOME_UNKNOWN');
 });
@@ -296,7 +296,7 @@ test('a membership change that times out after reaching the Raft core has an unk
 test('N3: the number of pending membership changes is bounded', () => {
   const changes = new MembershipChanges(1);
   expect(changes.full).toBe(false);
-  changes.open('change', 1000, asked).done.catch(() => {});
+  changes.open('change', 1000, transferInput).done.catch(() => {});
   expect(changes.full).toBe(true);
   changes.failAll(new ClusterError('ERR_STOPPED', 'stopping'));
   expect(changes.full).toBe(false);

@@ -75,9 +75,9 @@ async function leadsA(): Promise<void> {
 
 async function recovered(letter: string): Promise<void> {
   await cluster.until(() => serves(letter), `${letter} serves again`);
-  const isAccused = (by: string) => digestsOf(by).outvoted.includes(idOf(letter));
+  const isOutvoted = (by: string) => digestsOf(by).outvoted.includes(idOf(letter));
   await cluster.until(
-    () => !cluster.running().some(isAccused),
+    () => !cluster.running().some(isOutvoted),
     'the other nodes no longer report it',
   );
   cluster.fail.delete(letter);
@@ -90,8 +90,8 @@ async function recovered(letter: string): Promise<void> {
 /** Drops all snapshot chunks for this node until the rules are cleared. */
 function withholdStates(from: string): void {
   cluster.board.rules.push((_, to, frame) => {
-    const isPiece = frame.nodeMessages.some(({ kind }) => kind === 'snapshotPiece');
-    return to === idOf(from) && isPiece ? { copies: 0, delayRounds: 0 } : null;
+    const hasSnapshotChunk = frame.nodeMessages.some(({ kind }) => kind === 'snapshotPiece');
+    return to === idOf(from) && hasSnapshotChunk ? { copies: 0, delayRounds: 0 } : null;
   });
 }
 
@@ -284,8 +284,8 @@ test('a replacement state that is ahead of the log waits for the log to catch up
   await make('ABC');
   let asks = false;
   cluster.board.rules.push((_, __, frame) => {
-    const wants = frame.nodeMessages.some(({ kind }) => kind === 'snapshotWanted');
-    return wants && !asks ? { copies: 0, delayRounds: 0 } : null;
+    const requestsSnapshot = frame.nodeMessages.some(({ kind }) => kind === 'snapshotWanted');
+    return requestsSnapshot && !asks ? { copies: 0, delayRounds: 0 } : null;
   });
   await corrupt('B');
   await diverged('B');

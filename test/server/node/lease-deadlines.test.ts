@@ -62,12 +62,12 @@ describe('a long lease', () => {
     const cluster = await start('ABC');
     const lease = await grant(cluster);
     await cluster.run(4000);
-    const askedMs = cluster.clock.now();
+    const requestedMs = cluster.clock.now();
     expect(await leftAt(cluster, 'A', lease, true)).toBe(lengthMs);
     await cluster.kill('A');
     const next = await cluster.newLeader('A');
     await cluster.until(() => stored(cluster, next, lease) === undefined, 'it expires');
-    expect(cluster.clock.now() - askedMs).toBeGreaterThanOrEqual(lengthMs);
+    expect(cluster.clock.now() - requestedMs).toBeGreaterThanOrEqual(lengthMs);
   });
 
   test('keeps its remaining time through a snapshot and an outage longer than the lease', async () => {

@@ -65,10 +65,10 @@ describe('a lease', () => {
     const cluster = await Cluster.of('ABC');
     const lease = await grant(cluster, 'A');
     await cluster.run(lengthMs / 2);
-    const asked = cluster.keepAlive('C', [lease, 999], false);
-    await cluster.until(() => asked.calls > 0, 'the query is answered');
-    expect(asked.value?.[0]).toBeLessThan(lengthMs / 2 + 100);
-    expect(asked.value?.[1]).toBe(0);
+    const renewal = cluster.keepAlive('C', [lease, 999], false);
+    await cluster.until(() => renewal.calls > 0, 'the query is answered');
+    expect(renewal.value?.[0]).toBeLessThan(lengthMs / 2 + 100);
+    expect(renewal.value?.[1]).toBe(0);
     await cluster.until(() => !fileExists(cluster, 'A'), 'it expires anyway', lengthMs / 2 + 500);
   });
 
@@ -104,10 +104,10 @@ describe('a lease', () => {
     const cluster = await Cluster.of('ABC');
     const lease = await grant(cluster, 'B');
     cluster.isolate('A');
-    const asked = cluster.keepAlive('A', [lease]);
+    const renewal = cluster.keepAlive('A', [lease]);
     const next = await cluster.newLeader('A');
-    await cluster.until(() => asked.calls > 0, 'the old leader gives up');
-    expect(asked.error?.code).toBe('ERR_NO_LEADER');
+    await cluster.until(() => renewal.calls > 0, 'the old leader gives up');
+    expect(renewal.error?.code).toBe('ERR_NO_LEADER');
     await cluster.until(() => !fileExists(cluster, next), 'it expires on the majority side', 9000);
   });
 
@@ -151,10 +151,10 @@ test('a keep-alive fails early if there is no leader', async () => {
   const lease = await grant(cluster, 'B');
   await cluster.kill('A');
   await cluster.kill('C');
-  const asked = cluster.keepAlive('B', [lease]);
+  const renewal = cluster.keepAlive('B', [lease]);
   // Failing early lets the client try another node.
-  await cluster.until(() => asked.calls > 0, 'the keep-alive fails', 2000);
-  expect(asked.error?.code).toBe('ERR_NO_LEADER');
+  await cluster.until(() => renewal.calls > 0, 'the keep-alive fails', 2000);
+  expect(renewal.error?.code).toBe('ERR_NO_LEADER');
 });
 
 describe('with a slow read barrier on the leader', () => {

@@ -12,19 +12,19 @@ import { entry, metaAt } from '../wal/support.ts';
 const entriesOf = (count: number): Entry[] =>
   Array.from({ length: count }, (_, i) => entry(i + 1, 1));
 
-const persist = (index: number, asked: Partial<Persist> = {}): Persist => ({
+const persist = (index: number, overrides: Partial<Persist> = {}): Persist => ({
   snapshot: null,
   hardState: null,
   truncateFrom: null,
   entries: [],
   through: { index: logIndex(index), term: term(1) },
-  ...asked,
+  ...overrides,
 });
 
 /** Creates a core output with one message to send immediately and one to send after the save. */
-const outputWith = (asked: Partial<Output>): Output => {
+const outputWith = (overrides: Partial<Output>): Output => {
   const to = (kind: string) => [{ to: idOf('B'), message: { kind } as never }];
-  return outputOf({ sendNow: to('send'), sendAfterPersist: to('promise'), ...asked });
+  return outputOf({ sendNow: to('send'), sendAfterPersist: to('promise'), ...overrides });
 };
 
 /** A loop with a scripted core, tree and disk, and a journal of all calls. */

@@ -18,11 +18,11 @@ class ProposalsHarness {
 
   add(deadlineMs = 5000, bytes = 10): number {
     const n = this.proposals.nextN;
-    const told: string[] = [];
-    this.outcomes.set(n, told);
+    const reported: string[] = [];
+    this.outcomes.set(n, reported);
     this.proposals.add(
       utf8(String(n).padEnd(bytes)),
-      { applied: ({ kind }) => told.push(kind), failed: ({ code }) => told.push(code) },
+      { applied: ({ kind }) => reported.push(kind), failed: ({ code }) => reported.push(code) },
       deadlineMs,
     );
     return n;
@@ -35,7 +35,7 @@ class ProposalsHarness {
   }
 
   all(): string {
-    return [...this.outcomes].map(([n, told]) => `${n}:${told.join('+')}`).join(' ');
+    return [...this.outcomes].map(([n, reported]) => `${n}:${reported.join('+')}`).join(' ');
   }
 }
 

@@ -129,7 +129,7 @@ test('a member rejects a snapshot that does not fit, and catches up once the dat
   Object.assign(options.node, { snapshotEveryBytes: 2 * mib, logKeptBytes: 0 });
   const cluster = await Cluster.of('A', options);
   for (let i = 0; i < 5; i++) await outcomeOf(cluster, 'A', set(`/f/${i}`, mib));
-  options.node.memory = budget({ twoTreesBytes: 3 * mib });
+  options.node.memory = budget({ treeAndSnapshotBytes: 3 * mib });
   cluster.start('B');
   await cluster.change({ kind: 'add', id: idOf('B'), address: 'B:8046' });
   await cluster.until(() => cluster.status('B').isSnapshotTooLarge, 'B rejects the snapshot');
@@ -210,12 +210,14 @@ test('a registered service instance can enlarge its file at the quota, up to a l
     expect(await outcomeOf(cluster, 'B', command)).toBe('ERR_QUOTA_EXCEEDED');
   }
   const quotaFile = `/ctl/node/${idOf('C')}/quota`;
-  const roomy = await Cluster.of('ABC', withQuota(100 * mib));
-  await outcomeOf(roomy, 'A', set('/service/web/a', 30));
-  for (let i = 0; i < 5; i++) await outcomeOf(roomy, 'A', set(`/f/${i}`, mib));
-  await roomy.write('A', quotaFile, String(100 * kib));
-  await roomy.run(100);
-  expect(await outcomeOf(roomy, 'A', set('/service/web/a', 50))).toBe('ERR_QUOTA_EXCEEDED');
+  const largeQuotaCluster = await Cluster.of('ABC', withQuota(100 * mib));
+  await outcomeOf(largeQuotaCluster, 'A', set('/service/web/a', 30));
+  for (let i = 0; i < 5; i++) await outcomeOf(largeQuotaCluster, 'A', set(`/f/${i}`, mib));
+  await largeQuotaCluster.write('A', quotaFile, String(100 * kib));
+  await largeQuotaCluster.run(100);
+  expect(await outcomeOf(largeQuotaCluster, 'A', set('/service/web/a', 50))).toBe(
+    'ERR_QUOTA_EXCEEDED',
+  );
 });
 
 /** Blocks the node's snapshots until the returned function is called. */

@@ -75,10 +75,10 @@ test('a sole voter stays inactive while a spare is connected to another node wit
   deliverReport(starts, peer, 'M', { isElsewhere: true });
   starts.tick(1);
   starts.tick(3000);
-  expect(starts.takesPart).toBe(false);
+  expect(starts.participates).toBe(false);
   deliverReport(starts, peer, 'M');
   starts.tick(3001);
-  expect(starts.takesPart).toBe(true);
+  expect(starts.participates).toBe(true);
 });
 
 test('a startup confirmation from a peer counts only while that peer stays connected', () => {
@@ -90,12 +90,12 @@ test('a startup confirmation from a peer counts only while that peer stays conne
   starts.tick(1);
   starts.unlinked(peer);
   starts.tick(60_000);
-  expect(starts.takesPart).toBe(false);
+  expect(starts.participates).toBe(false);
   expect(starts.waitsFor).toContain(peer);
   deliverReport(starts, peer, 'M');
   starts.tick(60_001);
   starts.tick(120_000);
-  expect(starts.takesPart).toBe(true);
+  expect(starts.participates).toBe(true);
 });
 
 test('asks connected peers for their boot histories again, since new voters may complete a quorum', () => {
@@ -110,27 +110,27 @@ test('asks connected peers for their boot histories again, since new voters may 
   deliverReport(starts, peer, 'M');
   deliverReport(starts, e, 'M');
   starts.tick(1);
-  expect([1, 60_000, 60_001].map((nowMs) => starts.shouldAskAgain(nowMs))).toEqual([
+  expect([1, 60_000, 60_001].map((nowMs) => starts.shouldQueryAgain(nowMs))).toEqual([
     false,
     true,
     false,
   ]);
-  expect(starts.takesPart).toBe(false);
+  expect(starts.participates).toBe(false);
   const membershipAt = { index: 9, term: 1 };
   deliverReport(starts, peer, 'M', { membership: among([self, peer, d, e]), membershipAt });
   starts.tick(60_002);
-  expect(starts.shouldAskAgain(120_000)).toBe(false);
+  expect(starts.shouldQueryAgain(120_000)).toBe(false);
   starts.tick(120_000);
-  expect(starts.takesPart).toBe(true);
+  expect(starts.participates).toBe(true);
 });
 
 test('when two nodes with the same id both wait for startup confirmation, exactly one gives up the id', () => {
   const yields = (other) => {
     const clock = { ms: 0 };
-    let gaveWay = false;
+    let hasYielded = false;
     const { starts } = started(
       () => {
-        gaveWay = starts.plan().kind === 'yield';
+        hasYielded = starts.plan().kind === 'yield';
       },
       soleMembership(peer, 'b:1'),
       () => clock.ms,
@@ -140,7 +140,7 @@ test('when two nodes with the same id both wait for startup confirmation, exactl
       deliverReport(starts, peer, 'M', { isElsewhere: true, waitingElsewhere });
       starts.tick(clock.ms + 1);
     }
-    return gaveWay;
+    return hasYielded;
   };
   expect(yields('Z')).toBe(true);
   expect(yields('A')).toBe(false);
@@ -148,7 +148,7 @@ test('when two nodes with the same id both wait for startup confirmation, exactl
 });
 
 test('a new node gives up its id to the node whose data directory it copied, but an established node does not', () => {
-  const givesWay = (term) => {
+  const yieldsTo = (term) => {
     const clock = { ms: 0 };
     let plan = null;
     const olderCopy = () => {
@@ -161,8 +161,8 @@ test('a new node gives up its id to the node whose data directory it copied, but
     }
     return plan;
   };
-  expect(givesWay(0)).toBe('yield');
-  expect(givesWay(1)).toBe(null);
+  expect(yieldsTo(0)).toBe('yield');
+  expect(yieldsTo(1)).toBe(null);
 });
 
 test('reports to the core a later membership from a peer that could be leader', () => {

@@ -101,8 +101,8 @@ class TransferHarness {
     if (this.bytesPerMs === Number.POSITIVE_INFINITY) {
       return this.clock.soon(() => this.deliver(letter, frame));
     }
-    const pieces = frame.nodeMessages as readonly Chunk[];
-    const bytes = pieces.reduce((sum, piece) => sum + piece.bytes.length, 0);
+    const chunks = frame.nodeMessages as readonly Chunk[];
+    const bytes = chunks.reduce((sum, chunk) => sum + chunk.bytes.length, 0);
     const nowMs = this.clock.now();
     this.#freeAtMs = Math.max(nowMs, this.#freeAtMs) + bytes / this.bytesPerMs;
     this.clock.after(this.#freeAtMs - nowMs, () => this.deliver(letter, frame));
@@ -110,9 +110,9 @@ class TransferHarness {
 
   deliver(letter: string, { messages, nodeMessages }: PeerFrame): void {
     const receiver = this.receivers.get(letter);
-    for (const piece of nodeMessages as Chunk[]) {
-      this.pieces.push(piece);
-      for (let i = this.copies(piece); i > 0; i--) receiver?.onChunk(leader, piece);
+    for (const chunk of nodeMessages as Chunk[]) {
+      this.pieces.push(chunk);
+      for (let i = this.copies(chunk); i > 0; i--) receiver?.onChunk(leader, chunk);
     }
     for (const message of messages) {
       void receiver?.arrived(leader, bootNumber(1), message as never);
@@ -138,8 +138,8 @@ function singleChunk(state: TreeState): Chunk {
   const bytes = joined([...encodeSnapshot(state)]);
   const meta = metaOf(state);
   const { index, term: inTerm } = meta;
-  const place = { index, term: inTerm, position: 0, size: bytes.length };
-  return { kind: 'snapshotPiece', ...place, meta, bytes };
+  const location = { index, term: inTerm, position: 0, size: bytes.length };
+  return { kind: 'snapshotPiece', ...location, meta, bytes };
 }
 
 test('a snapshot arrives complete and durable despite lost and duplicated chunks and acknowledgements', async () => {
@@ -179,8 +179,8 @@ test('sends each chunk only once over a slow link', async () => {
   harness.send('B', state);
   await harness.clock.advance(90_000);
   expect(harness.ended).toEqual(['B delivered']);
-  const places = harness.pieces.map(({ position }) => position);
-  expect(places).toEqual([...new Set(places)]);
+  const positions = harness.pieces.map(({ position }) => position);
+  expect(positions).toEqual([...new Set(positions)]);
 });
 
 test('a re-elected leader continues its running stream', async () => {
@@ -220,9 +220,9 @@ test('does not acknowledge a corrupt snapshot or one with the wrong index', asyn
   harness.send('B', state);
   await harness.clock.advance(10_000);
   expect(harness.ended).toEqual(['B given up']);
-  const piece = singleChunk(treeOf(3));
+  const chunk = singleChunk(treeOf(3));
   const meta = { ...metaOf(treeOf(3)), index: logIndex(4) };
-  receiver.onChunk(leader, { ...piece, index: logIndex(4), meta });
+  receiver.onChunk(leader, { ...chunk, index: logIndex(4), meta });
   await harness.clock.quiet();
   expect([harness.arrived, receiver.active]).toEqual([[], false]);
   expect(harness.stores.get('B')?.snapshotsWritten).toBe(0);

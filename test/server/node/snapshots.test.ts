@@ -17,7 +17,7 @@ async function fill(cluster: Cluster, count: number, prefix = '/k'): Promise<voi
   await cluster.converge();
 }
 
-const isPiece = (to: NodeId) => (_from: NodeId, receiver: NodeId, frame: Frame) =>
+const isChunkTo = (to: NodeId) => (_from: NodeId, receiver: NodeId, frame: Frame) =>
   receiver === to && frame.nodeMessages.some(({ kind }) => kind === 'snapshotPiece');
 type Frame = { readonly nodeMessages: readonly { readonly kind: string }[] };
 
@@ -37,7 +37,7 @@ test('the log is retained for a joining node, so one snapshot is enough', async 
   const leader = await cluster.newLeader();
   const { snapshotsWritten } = cluster.store(leader);
   // Drop all chunks while the leader writes its next snapshot.
-  const isHeld = isPiece(idOf('C'));
+  const isHeld = isChunkTo(idOf('C'));
   cluster.board.rules.push((from, to, frame) =>
     isHeld(from, to, frame) ? { copies: 0, delayRounds: 0 } : null,
   );
@@ -63,10 +63,10 @@ function delaySnapshots(cluster: Cluster, letter: string, ms: number): void {
   const beganMs = new Map<number, number>();
   const { clock, board } = cluster;
   board.rules.push((_, to, { nodeMessages }) => {
-    const piece = nodeMessages.find(({ kind }) => kind === 'snapshotPiece');
-    if (to !== idOf(letter) || piece?.kind !== 'snapshotPiece') return null;
-    const began = beganMs.get(piece.index) ?? clock.now();
-    beganMs.set(piece.index, began);
+    const chunk = nodeMessages.find(({ kind }) => kind === 'snapshotPiece');
+    if (to !== idOf(letter) || chunk?.kind !== 'snapshotPiece') return null;
+    const began = beganMs.get(chunk.index) ?? clock.now();
+    beganMs.set(chunk.index, began);
     return { copies: clock.now() - began < ms ? 0 : 1, delayRounds: 0 };
   });
 }

@@ -33,8 +33,8 @@ export function treeOf(count: number, bytes = 10): TreeState {
     const body = new Uint8Array(bytes).fill(i);
     const command = { kind: 'set', path: pathOf(`/f/${i}`), body, guard: -1 } as const;
     const envelope = envelopeOf(command, i);
-    const place = { index: i, term: term(2), time: i };
-    state = apply(state, { ...place, body: { kind: 'command', envelope } } as never).state;
+    const position = { index: i, term: term(2), time: i };
+    state = apply(state, { ...position, body: { kind: 'command', envelope } } as never).state;
   }
   return state;
 }

@@ -62,8 +62,8 @@ test('retains one diverged state per index, up to a limit', async () => {
 
 test('copies the readable parts of a damaged segment and starts', async () => {
   const disk = memoryDisk();
-  const roomy = { ...small, segmentBytes: 64 * 1024, firstSegmentBytes: 64 * 1024 };
-  const wal = await createWal(disk, roomy);
+  const largeSegments = { ...small, segmentBytes: 64 * 1024, firstSegmentBytes: 64 * 1024 };
+  const wal = await createWal(disk, largeSegments);
   for (let index = 1; index <= 4; index++) {
     const entries = [entry(index, 1, 'x'.repeat(5000))];
     await wal.log.save(persist({ hardState: index === 1 ? makeHardState(1) : null, entries }));
@@ -75,7 +75,7 @@ test('copies the readable parts of a damaged segment and starts', async () => {
   // sync would.
   makeUnreadable(disk, segment, 12_288, 16_384);
   disk.rot(segment, disk.peek(segment).lastIndexOf('x'.charCodeAt(0)));
-  const reopened = await open(disk, roomy);
+  const reopened = await open(disk, largeSegments);
   const { entries, snapshot, suspect } = await reopened.recover();
   expect([snapshot.index, entries.length, suspect]).toEqual([2, 1, at(4, 1)]);
   expect(disk.paths()).toContain('damaged/00000001.seg-after-sync-3');

@@ -84,7 +84,7 @@ class WalScenario {
     remove: async (d) => {
       this.#disk.watch = () => {};
       await this.#disk.remove(d.words[0] ?? '');
-      for (const folder of ['', 'log', 'snapshots']) await this.#disk.syncDirectory(folder);
+      for (const directory of ['', 'log', 'snapshots']) await this.#disk.syncDirectory(directory);
       return '';
     },
     /** `shorten snapshots/X at=0`: truncates the file. */
@@ -238,8 +238,8 @@ class WalScenario {
 /** Parses an entry: `3:x*100` has index 3 and a body of 100 x's. */
 function parseEntry(text: string, of: number): Entry {
   const [index = '', body = ''] = text.split(':');
-  const [piece = '', times = '1'] = body.split('*');
-  return entry(Number(index), of, piece.repeat(Number(times)));
+  const [unit = '', times = '1'] = body.split('*');
+  return entry(Number(index), of, unit.repeat(Number(times)));
 }
 
 function parsePosition(text = ''): [number, number] {

@@ -82,7 +82,10 @@ export const parsers = [
           );
           const start = path.slice(0, random.size(path.length));
           if (matches)
-            ensure(glob.mayBegin(start), 'mayBegin must accept every prefix of a matching path');
+            ensure(
+              glob.mayStartWith(start),
+              'mayStartWith must accept every prefix of a matching path',
+            );
           return matches;
         }).length > 0
       );

@@ -147,7 +147,7 @@ export const node = [
     edits: [
       [
         'this.#waiting.push({ waiter, deadlineMs });',
-        'const asked = [...this.#inFlight.values()].at(-1);\n        (asked ?? this.#waiting).push({ waiter, deadlineMs });',
+        'const pendingRead = [...this.#inFlight.values()].at(-1);\n        (pendingRead ?? this.#waiting).push({ waiter, deadlineMs });',
       ],
     ],
   },

@@ -29,29 +29,33 @@ const isCopy = (root: string): boolean => ['copy', 'copying'].includes(readMark(
  * loaded from the latest save in the backup store and is never saved back.
  */
 export class CopiedDirectory implements KeptData {
-  readonly #place: KeptLocation;
+  readonly #location: KeptLocation;
 
-  constructor(place: KeptLocation) {
-    this.#place = place;
+  constructor(location: KeptLocation) {
+    this.#location = location;
   }
 
   /**
    * Loads the latest save and resolves with a line for the log. Safe to retry. @throws
    * ERR_BAD_ARGUMENT if the operator must fix something.
    */
-  async prepare(signal: AbortSignal, _isElsewhere: boolean, answers: Answers): Promise<string> {
-    const { root, store } = this.#place;
+  async prepare(
+    signal: AbortSignal,
+    _lastRanElsewhere: boolean,
+    answers: Answers,
+  ): Promise<string> {
+    const { root, store } = this.#location;
     mkdirSync(root, { recursive: true });
     if (listContents(root).length > 0 && !isCopy(root)) {
       throw badArgument(`"${root}" is not empty: -from needs a dedicated directory`);
     }
-    const identity = await readIdentity(this.#place, null);
+    const identity = await readIdentity(this.#location, null);
     if (identity === null) throw badArgument(`${store.name} is not the store of a kept directory`);
     const { save, started } = await readLatestState(store);
     if (save === null) throw badArgument(`${store.name} has no saves yet`);
-    const { list, warning } = await selectSave(this.#place, save, answers);
+    const { list, warning } = await selectSave(this.#location, save, answers);
     createMetadataDirectory(root);
-    await loadSave(this.#place, list, recreateEmpty(stagingDirectory(root)), signal);
+    await loadSave(this.#location, list, recreateEmpty(stagingDirectory(root)), signal);
     const mark = { store: identity.id, holder: started };
     writeMark(root, { ...mark, state: 'copying' });
     const permissions = finalPermissions(root, list);
@@ -73,6 +77,6 @@ export class CopiedDirectory implements KeptData {
 
   /** Reuses the local copy. Returns false if there is no complete one. */
   resume(): boolean {
-    return readMark(this.#place.root)?.state === 'copy';
+    return readMark(this.#location.root)?.state === 'copy';
   }
 }

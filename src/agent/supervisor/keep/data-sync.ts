@@ -197,20 +197,20 @@ export class DataSync {
       orElse?: (error: unknown) => boolean,
     ) => this.#retry(items, work, signal, orElse);
     const last = (cluster && (await retry(all, cluster.read))) ?? null;
-    const isHere = ({ kept }: SyncItem): boolean => last !== null && kept.bears(last);
-    const isElsewhere = last !== null && !all.some(isHere);
+    const hasLatestData = ({ kept }: SyncItem): boolean => last !== null && kept.bears(last);
+    const lastRanElsewhere = last !== null && !all.some(hasLatestData);
     for (const item of all) {
-      if (isHere(item) && item.kept.resume()) continue;
+      if (hasLatestData(item) && item.kept.resume()) continue;
       const kept: KeptData = item.kept;
       const beforeSave = () => this.#beforeFirstSave(item, signal);
       const done = await retry(
         [item],
-        () => kept.prepare(signal, isElsewhere, readAnswers(this.#run), beforeSave),
+        () => kept.prepare(signal, lastRanElsewhere, readAnswers(this.#run), beforeSave),
         (error) => cluster === null && mayBeUnavailable(error) && item.kept.resume(),
       );
       if (typeof done === 'string') this.#log(done);
     }
-    const isRecorded = cluster === null || all.every(isHere);
+    const isRecorded = cluster === null || all.every(hasLatestData);
     const now = isRecorded ? last : ((await retry(all, cluster.write)) ?? null);
     for (const item of all) await retry([item], () => item.kept.start(now));
     clearAnswers(this.#run);
@@ -273,13 +273,13 @@ export class DataSync {
    * Runs the final save after the program has exited. Other machines may own the data until the
    * next `prepare`.
    */
-  async saveFinal(note: (line: string) => void, hurry: AbortSignal): Promise<void> {
+  async saveFinal(note: (line: string) => void, expediteSignal: AbortSignal): Promise<void> {
     if (this.#saving === null) return;
     this.#saving.abort();
     const last = new AbortController();
     this.#saving = last;
     const timer = setTimeout(() => last.abort(), limits.keptFinalSaveMs);
-    void aborted(hurry).then(() => last.abort());
+    void aborted(expediteSignal).then(() => last.abort());
     // Record the problem before saving, so that `-stop` reports the unsaved changes if this process
     // is killed during the save.
     const markUnfinished = () => {

@@ -9,14 +9,14 @@ export type KeptData = {
   readonly bears: (note: string) => boolean;
   /**
    * Fetches the latest data, and resolves with a line for the log or `null`. Safe to retry.
-   * `isElsewhere` means that the cluster records another machine as the last to start. `beforeSave`
+   * `lastRanElsewhere` means that the cluster records another machine as the last to start. `beforeSave`
    * is called if the data has to be saved before the program starts.
    *
    * @throws ERR_BAD_ARGUMENT if retrying cannot help, ChoiceNeeded if the operator has to decide.
    */
   readonly prepare: (
     signal: AbortSignal,
-    isElsewhere: boolean,
+    lastRanElsewhere: boolean,
     answers: Answers,
     beforeSave: () => Promise<void>,
   ) => Promise<string | null>;

@@ -52,7 +52,7 @@ type SaveOptions = { readonly answers?: Answers; readonly log?: (line: string) =
 
 /** A directory that follows its program from machine to machine through a store. */
 export class KeptDirectory implements KeptData {
-  readonly #place: KeptLocation;
+  readonly #location: KeptLocation;
   readonly #run: string;
   readonly #verifier: Verifier;
   /**
@@ -80,15 +80,15 @@ export class KeptDirectory implements KeptData {
   #prunedAtMs = performance.now();
 
   /** `before` is the instance that this one replaces in this process. */
-  constructor(place: KeptLocation, run: string, before: KeptDirectory | null = null) {
-    this.#place = place;
+  constructor(location: KeptLocation, run: string, before: KeptDirectory | null = null) {
+    this.#location = location;
     this.#run = run;
-    this.#verifier = new Verifier(place, place.root);
+    this.#verifier = new Verifier(location, location.root);
     this.#unused = before && (before.#claim?.holder ?? before.#unused);
   }
 
   bears(note: string): boolean {
-    const mark = readMark(this.#place.root);
+    const mark = readMark(this.#location.root);
     return mark?.state === 'held' && mark.note === note;
   }
 
@@ -99,10 +99,10 @@ export class KeptDirectory implements KeptData {
     answers: Answers = {},
     beforeSave?: () => Promise<void>,
   ): Promise<string | null> {
-    const { root, store } = this.#place;
+    const { root, store } = this.#location;
     createMetadataDirectory(root);
     const mark = this.#recoverMark();
-    const state = await inspectStore(this.#place, this.#run, { mark, isElsewhere, answers });
+    const state = await inspectStore(this.#location, this.#run, { mark, isElsewhere, answers });
     const { from, id, isOwn, started } = state;
     const isNewest = mark !== null && isOwn && started > 0 && mark.holder === started;
     this.#isConfirmed = true;
@@ -126,7 +126,7 @@ export class KeptDirectory implements KeptData {
         ? `${store.name} was empty, so "${root}" starts with its current contents`
         : `"${root}" is now the newest save in ${store.name}`;
     }
-    const selected = await selectSave(this.#place, from, answers);
+    const selected = await selectSave(this.#location, from, answers);
     if (mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
     const holder = await this.#claimHolder(selected.name, started);
     const next = { store: id, holder, address: store.name };
@@ -140,8 +140,8 @@ export class KeptDirectory implements KeptData {
     const { isStarted, mark } = this.#next;
     // Clear the claim first: the write may take effect even if no response arrives.
     this.#claim = null;
-    if (!isStarted) await recordStarted(this.#place.store, mark.holder);
-    this.#hold({ ...mark, address: this.#place.store.name, note });
+    if (!isStarted) await recordStarted(this.#location.store, mark.holder);
+    this.#hold({ ...mark, address: this.#location.store.name, note });
   }
 
   resume(): boolean {
@@ -159,10 +159,10 @@ export class KeptDirectory implements KeptData {
     processes: (() => readonly ProcessInfo[]) | null,
     { answers = {}, log }: SaveOptions = {},
   ): Promise<SaveRecord> {
-    const { root, store } = this.#place;
+    const { root, store } = this.#location;
     const held = this.#holder;
     if (held === null) throw new ClusterError('ERR_STOPPED', `"${root}" is not ready yet`);
-    const fresh = await confirmStore(this.#place, this.#run, {
+    const fresh = await confirmStore(this.#location, this.#run, {
       mark: { ...held, state: 'held' },
       saved: this.#saved,
       wasConfirmed: this.#isConfirmed,
@@ -181,7 +181,7 @@ export class KeptDirectory implements KeptData {
     const saved = await this.#save(held, { processes, log });
     if (performance.now() - this.#prunedAtMs > limits.keptPruneMs) {
       this.#prunedAtMs = performance.now();
-      this.#unreferenced = await pruneSaves(this.#place, held.holder, saved, this.#unreferenced);
+      this.#unreferenced = await pruneSaves(this.#location, held.holder, saved, this.#unreferenced);
     }
     return saved;
   }
@@ -192,7 +192,7 @@ export class KeptDirectory implements KeptData {
   }
 
   async #claimHolder(from: string | null, started: number): Promise<number> {
-    const { store } = this.#place;
+    const { store } = this.#location;
     this.#count = null;
     if (this.#claim === null || this.#claim.from !== from || this.#claim.holder <= started) {
       const unused = this.#claim?.holder ?? this.#unused;
@@ -211,31 +211,31 @@ export class KeptDirectory implements KeptData {
     request: Pick<SaveRequest, 'processes' | 'isForced' | 'log'>,
   ): Promise<SaveRecord> {
     const last = this.#saved;
-    const saved = await save(this.#place, {
+    const saved = await save(this.#location, {
       ...request,
       last,
       damaged: this.#verifier.damaged,
-      checkStore: () => assertIdentity(this.#place, this.#run, id),
+      checkStore: () => assertIdentity(this.#location, this.#run, id),
       nextName: async () => {
         // Read the count from the store, because a killed process may have made more saves than it
         // recorded locally.
-        this.#count ??= await readSaveCount(this.#place.store, holder);
+        this.#count ??= await readSaveCount(this.#location.store, holder);
         this.#count += 1;
         return saveName(holder, this.#count);
       },
     });
     this.#saved = saved;
-    if (saved.known !== last?.known) await writeSaveRecord(this.#place.root, saved);
+    if (saved.known !== last?.known) await writeSaveRecord(this.#location.root, saved);
     return saved;
   }
 
   #recoverMark(): DirectoryMark | null {
-    const mark = readMark(this.#place.root);
-    return mark && swapContents(this.#place.root, mark);
+    const mark = readMark(this.#location.root);
+    return mark && swapContents(this.#location.root, mark);
   }
 
   #hold(mark: Holder): void {
-    const { root } = this.#place;
+    const { root } = this.#location;
     writeMark(root, { ...mark, state: 'held' });
     this.#next = { mark, isStarted: true };
     this.#holder = mark;
@@ -252,7 +252,7 @@ export class KeptDirectory implements KeptData {
     isUnused: boolean,
     signal: AbortSignal,
   ): Promise<string> {
-    const { root, store } = this.#place;
+    const { root, store } = this.#location;
     const mount = findMountPoint(root);
     if (mount !== null) {
       const advice = 'mount it elsewhere and link to it';
@@ -260,11 +260,13 @@ export class KeptDirectory implements KeptData {
       throw new ClusterError('ERR_BAD_ARGUMENT', message);
     }
     const directory = recreateEmpty(stagingDirectory(root));
-    const known = await loadSave(this.#place, list, directory, signal).catch((error: unknown) => {
-      // Free the space again, in case the disk is too small.
-      removeTree(directory);
-      throw error;
-    });
+    const known = await loadSave(this.#location, list, directory, signal).catch(
+      (error: unknown) => {
+        // Free the space again, in case the disk is too small.
+        removeTree(directory);
+        throw error;
+      },
+    );
     await syncDisk(root);
     const asOf = new Date().toISOString();
     this.#saved = { name, isConsistent: list.isConsistent, asOf, root: list.root, known, fallback };
@@ -276,8 +278,10 @@ export class KeptDirectory implements KeptData {
     const isReplacing = listContents(root).length > 0;
     if (isReplacing) recreateEmpty(replacedDirectory(root));
     swapContents(root, { ...mark, state: 'leaving', permissions });
-    const aside = isReplacing ? `; its previous contents are in "${replacedDirectory(root)}"` : '';
-    return `"${root}" was loaded from ${store.name}${aside}${warning}${permissionsWarning(root, list)}`;
+    const replacedNote = isReplacing
+      ? `; its previous contents are in "${replacedDirectory(root)}"`
+      : '';
+    return `"${root}" was loaded from ${store.name}${replacedNote}${warning}${permissionsWarning(root, list)}`;
   }
 }
 

@@ -67,8 +67,8 @@ const preUploadCostMin = 16 * 1_048_576;
  * Uploads the changes since `last`, and anything that the store has lost. The result has the same
  * `known` array as `last` if there was nothing to do.
  */
-export async function save(place: KeptLocation, request: SaveRequest): Promise<SaveRecord> {
-  const { excluded, root, store } = place;
+export async function save(location: KeptLocation, request: SaveRequest): Promise<SaveRecord> {
+  const { excluded, root, store } = location;
   const { isForced = false, last, processes } = request;
   const asOf = new Date().toISOString();
   const { fallback, lost, lostObjects } = await findLosses(store, request);
@@ -81,13 +81,13 @@ export async function save(place: KeptLocation, request: SaveRequest): Promise<S
   await turn();
   checkListSize(root, found);
   await turn();
-  const { files, isConsistent } = await upload(place, processes, { found, known, lost });
+  const { files, isConsistent } = await upload(location, processes, { found, known, lost });
   await turn();
   const state = { isConsistent, asOf, root: permissions, known: files };
   if (isReusable && last.isConsistent === isConsistent && sameFiles(last.known, files)) {
     return { ...last, ...state };
   }
-  const saved = await publish(place, request, { ...state, ...(!isConsistent && { fallback }) });
+  const saved = await publish(location, request, { ...state, ...(!isConsistent && { fallback }) });
   if (lostObjects > 0) {
     request.log?.(
       `${store.name} had missing or damaged objects (${lostObjects}); "${root}" was saved again`,

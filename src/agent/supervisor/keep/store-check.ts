@@ -40,32 +40,32 @@ type InspectOptions = {
  * @throws ChoiceNeeded if the store has lost data.
  */
 export async function inspectStore(
-  place: KeptLocation,
+  location: KeptLocation,
   run: string,
   start: InspectOptions,
 ): Promise<StoreState> {
-  const { root, store } = place;
+  const { root, store } = location;
   const { answers, isElsewhere } = start;
   const mark = start.mark?.state === 'copy' || start.mark?.state === 'copying' ? null : start.mark;
   // A different address means that the operator switched stores on purpose.
   const expected = mark !== null && (mark.address ?? store.name) === store.name ? mark : null;
-  let identity = await readIdentity(place, run);
+  let identity = await readIdentity(location, run);
   const { save: from, started } = await readLatestState(store);
   if (from === null && isElsewhere && !(await hasLaterClaim(store, started))) {
     const advice = `to start with the local data, run: doozer del /run/${run}/data -1`;
     throw new Error(`${store.name} is empty, though another machine ran ${run} last; ${advice}`);
   }
   if (identity === null && from === null && expected !== null) {
-    emptyStore(place, expected).resolve(answers);
-    const { id } = await createIdentity(place, run, { replaces: expected.store });
+    emptyStore(location, expected).resolve(answers);
+    const { id } = await createIdentity(location, run, { replaces: expected.store });
     return { id, started, from, isOwn: false };
   }
   if (identity === null) {
     // A bucket's expiry rule deletes the store's identity object first, so verify the encryption
     // key by reading a save instead.
-    if (from !== null) await readSaveList(place, from);
-    const isSame = mark !== null && (await hasPackOf(place, readSaveRecord(root)));
-    identity = await createIdentity(place, run, isSame ? { id: mark.store } : {});
+    if (from !== null) await readSaveList(location, from);
+    const isSame = mark !== null && (await hasPackOf(location, readSaveRecord(root)));
+    identity = await createIdentity(location, run, isSame ? { id: mark.store } : {});
   }
   const { id, replaces } = identity;
   const isOwn = mark?.store === id;
@@ -75,11 +75,11 @@ export async function inspectStore(
   } else if (from === null && started > 0 && !(isOwn && mark.holder === started)) {
     problem = `${store.name} was in use, but all its saves are gone`;
   } else if (expected && !isOwn && replaces !== expected.store && listContents(root).length > 0) {
-    problem = replacedText(place);
+    problem = replacedText(location);
   }
   if (problem === null) return { id, started, from, isOwn };
   const effect = `load the store's data and move the contents of "${root}" aside`;
-  const options = [useLocal(place), ...(from ? [{ choice: 'store', effect } as const] : [])];
+  const options = [useLocal(location), ...(from ? [{ choice: 'store', effect } as const] : [])];
   const choice = new ChoiceNeeded(problem, { id: `differs ${root} ${id}`, options }).resolve(
     answers,
   );
@@ -104,21 +104,21 @@ type ConfirmOptions = {
  * @throws ChoiceNeeded if it is a different store, ERR_SUPERSEDED if another machine took over.
  */
 export async function confirmStore(
-  place: KeptLocation,
+  location: KeptLocation,
   run: string,
   { answers, mark, saved, wasConfirmed }: ConfirmOptions,
 ): Promise<KeptStoreIdentity | null> {
-  const { root, store } = place;
-  const identity = await readIdentity(place, run);
+  const { root, store } = location;
+  const identity = await readIdentity(location, run);
   if (identity === null) {
-    const canRefill = place.isBucket === true && wasConfirmed;
-    if (!canRefill && !(await hasPackOf(place, saved))) {
-      emptyStore(place, mark).resolve(answers);
-      return createIdentity(place, run, { replaces: mark.store });
+    const canRefill = location.isBucket === true && wasConfirmed;
+    if (!canRefill && !(await hasPackOf(location, saved))) {
+      emptyStore(location, mark).resolve(answers);
+      return createIdentity(location, run, { replaces: mark.store });
     }
   } else if (identity.id !== mark.store) {
-    const question = { id: `differs ${root} ${identity.id}`, options: [useLocal(place)] };
-    new ChoiceNeeded(replacedText(place), question).resolve(answers);
+    const question = { id: `differs ${root} ${identity.id}`, options: [useLocal(location)] };
+    new ChoiceNeeded(replacedText(location), question).resolve(answers);
     return identity;
   }
   if (await isReplaced(store, mark.holder)) {
@@ -129,14 +129,18 @@ export async function confirmStore(
   // Restore the ownership objects before the identity, because a store with an identity and no
   // owner looks new to other machines.
   await restoreHolder(store, mark.holder, saved?.name ?? null);
-  if (identity === null) await createIdentity(place, run, { id: mark.store });
+  if (identity === null) await createIdentity(location, run, { id: mark.store });
   return null;
 }
 
 /** @throws if the store no longer has the identity `id`. */
-export async function assertIdentity(place: KeptLocation, run: string, id: string): Promise<void> {
-  if ((await readIdentity(place, run))?.id === id) return;
-  throw new Error(`${place.store.name} was emptied or unmounted during the save`);
+export async function assertIdentity(
+  location: KeptLocation,
+  run: string,
+  id: string,
+): Promise<void> {
+  if ((await readIdentity(location, run))?.id === id) return;
+  throw new Error(`${location.store.name} was emptied or unmounted during the save`);
 }
 
 /**
@@ -154,9 +158,12 @@ const useLocal = ({ root }: KeptLocation) =>
 const replacedText = ({ root, store }: KeptLocation): string =>
   `${store.name} is not the store that "${root}" was saved to: it was emptied or replaced, and then used again`;
 
-function emptyStore(place: KeptLocation, mark: DirectoryMark): StoreEmpty {
-  const { root, store } = place;
-  const hint = place.isBucket ? '' : '; if it is a mount point, mount it';
+function emptyStore(location: KeptLocation, mark: DirectoryMark): StoreEmpty {
+  const { root, store } = location;
+  const hint = location.isBucket ? '' : '; if it is a mount point, mount it';
   const message = `${store.name} no longer contains the saves of "${root}"${hint}`;
-  return new StoreEmpty(message, { id: `empty ${root} ${mark.store}`, options: [useLocal(place)] });
+  return new StoreEmpty(message, {
+    id: `empty ${root} ${mark.store}`,
+    options: [useLocal(location)],
+  });
 }

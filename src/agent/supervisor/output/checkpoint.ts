@@ -14,8 +14,8 @@ export const formatCheckpoint = ({ logged, printed }: Checkpoint): string =>
  * Reads the checkpoint of the previous supervisor. Release 0.2.0 stored a single number, the printed
  * part of the file `output`. Returns null if there is none, or if that supervisor ended normally.
  */
-export function readCheckpoint(folder: RunDirectory): Checkpoint | number | null {
-  const [, , beat, word = ''] = folder.read('keeper')?.split(' ') ?? [];
+export function readCheckpoint(runDirectory: RunDirectory): Checkpoint | number | null {
+  const [, , beat, word = ''] = runDirectory.read('keeper')?.split(' ') ?? [];
   if (beat === 'end') return null;
   if (/^\d+$/.test(word)) return Number(word);
   if (!/^\d+(,\d+){3}$/.test(word)) return null;

@@ -18,13 +18,13 @@ const framesKept = 2;
 const fatalLine = /^(?:fatal error|fatal python error|panic):|OutOfMemoryError|out of memory/i;
 
 /** Returns the last lines of output, including the supervisor's own messages. */
-export const lastLines = (folder: RunDirectory): readonly string[] =>
-  readLines(folder).slice(-limits.runLinesKept).map(sanitize);
+export const lastLines = (runDirectory: RunDirectory): readonly string[] =>
+  readLines(runDirectory).slice(-limits.runLinesKept).map(sanitize);
 
 /** The last lines of the program's latest start, shortened so that the cause of a crash stays visible. */
-export function linesSinceStart(folder: RunDirectory): readonly string[] {
-  const all = readLines(folder);
-  const start = all.lastIndexOf(notePrefix + startNote(folder.name));
+export function linesSinceStart(runDirectory: RunDirectory): readonly string[] {
+  const all = readLines(runDirectory);
+  const start = all.lastIndexOf(notePrefix + startNote(runDirectory.name));
   const own = all.slice(start + 1).filter((line) => !line.startsWith(notePrefix));
   const lines = shortenStacks(own.map(sanitize).filter(Boolean));
   const last = lines.slice(-limits.runLinesKept);
@@ -43,17 +43,17 @@ function shortenStacks(lines: readonly string[]): readonly string[] {
   return kept;
 }
 
-function readLines(folder: RunDirectory): readonly string[] {
-  const texts = [new Log(folder.path).read(), ...readUnlogged(folder)];
+function readLines(runDirectory: RunDirectory): readonly string[] {
+  const texts = [new Log(runDirectory.path).read(), ...readUnlogged(runDirectory)];
   return texts.flatMap((text) => text.split('\n')).filter((line) => line.trim() !== '');
 }
 
 /** Output that is not in the log yet, because a line is unfinished or no supervisor runs. */
-function readUnlogged(folder: RunDirectory): readonly string[] {
-  const checkpoint = readCheckpoint(folder);
+function readUnlogged(runDirectory: RunDirectory): readonly string[] {
+  const checkpoint = readCheckpoint(runDirectory);
   if (checkpoint === null || typeof checkpoint === 'number') return [];
   return streams.map((stream) => {
-    const spool = new Spool(folder.path, stream);
+    const spool = new Spool(runDirectory.path, stream);
     const from = Math.max(checkpoint.logged[stream], spool.end - limits.runOutputKeptBytes);
     const text = spool.read(from, spool.end).toString();
     spool.close();

@@ -22,8 +22,8 @@ export class Log {
   /** The stream whose line is unfinished at the end of the file. */
   #midLine: Stream | null = null;
 
-  constructor(folder: string) {
-    this.path = join(folder, 'output');
+  constructor(directory: string) {
+    this.path = join(directory, 'output');
   }
 
   /** Returns true if the file reached its limit and was emptied. */

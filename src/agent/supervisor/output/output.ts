@@ -36,7 +36,7 @@ const settleMs = 300;
 const diskNoteMs = 60_000;
 
 export class Output {
-  readonly #folder: RunDirectory;
+  readonly #runDirectory: RunDirectory;
   readonly #titlePrefix: string;
   readonly #spools: Spools;
   readonly #log: Log;
@@ -53,14 +53,17 @@ export class Output {
   #diskNotedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Resumes where the previous supervisor stopped. `saveCheckpoint` must store `checkpoint`. */
-  constructor(folder: RunDirectory, print: Print, saveCheckpoint: () => void) {
-    this.#folder = folder;
-    this.#titlePrefix = `relay-${folder.mark().slice(-32)}`;
+  constructor(runDirectory: RunDirectory, print: Print, saveCheckpoint: () => void) {
+    this.#runDirectory = runDirectory;
+    this.#titlePrefix = `relay-${runDirectory.mark().slice(-32)}`;
     this.#saveCheckpoint = saveCheckpoint;
-    this.#log = new Log(folder.path);
-    const stored = readCheckpoint(folder);
+    this.#log = new Log(runDirectory.path);
+    const stored = readCheckpoint(runDirectory);
     const checkpoint = typeof stored === 'number' ? this.#adoptLog(stored) : stored;
-    const [stdout, stderr] = [new Spool(folder.path, 'stdout'), new Spool(folder.path, 'stderr')];
+    const [stdout, stderr] = [
+      new Spool(runDirectory.path, 'stdout'),
+      new Spool(runDirectory.path, 'stderr'),
+    ];
     this.#spools = { stdout, stderr };
     const ends = { stdout: stdout.end, stderr: stderr.end };
     const { logged, printed } = checkpoint ?? { logged: ends, printed: ends };
@@ -181,12 +184,14 @@ export class Output {
   #checkDisk(): void {
     if (performance.now() - this.#diskNotedAtMs < diskNoteMs) return;
     try {
-      if (statfsSync(this.#folder.path).bavail > 0) return;
+      if (statfsSync(this.#runDirectory.path).bavail > 0) return;
     } catch {
       return;
     }
     this.#diskNotedAtMs = performance.now();
-    this.note(`the disk of ${this.#folder.path} is full; output may be lost until it has space`);
+    this.note(
+      `the disk of ${this.#runDirectory.path} is full; output may be lost until it has space`,
+    );
   }
 
   /** Preallocates a file, so that output continues for a while on a full disk. Best effort. */
@@ -203,7 +208,7 @@ export class Output {
    * the stdout spool file.
    */
   #adoptLog(printed: number): Checkpoint | null {
-    const { path } = this.#folder;
+    const { path } = this.#runDirectory;
     try {
       const stale = readdirSync(path).filter((name) => /^std(out|err)(\.\d+)?$/.test(name));
       for (const name of stale) rmSync(join(path, name));

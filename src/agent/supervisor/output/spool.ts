@@ -37,9 +37,9 @@ export class Spool {
   readonly path: string;
   readonly #segments: Segment[] = [];
 
-  constructor(folder: string, stream: Stream) {
-    this.path = join(folder, stream);
-    const starts = readdirSync(folder)
+  constructor(directory: string, stream: Stream) {
+    this.path = join(directory, stream);
+    const starts = readdirSync(directory)
       .filter((name) => new RegExp(`^${stream}\\.\\d+$`).test(name))
       .map((name) => Number(name.slice(stream.length + 1)));
     for (const start of starts.sort((a, b) => a - b)) this.#open(start, true);

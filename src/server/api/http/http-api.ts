@@ -43,8 +43,8 @@ type MethodHandler = {
   readonly answer: (exchange: Exchange, path: string) => Promise<void>;
 };
 
-const authorizeRead: MethodHandler['authorize'] = (client) => client.refusalTo('read');
-const authorizeWrite: MethodHandler['authorize'] = (client, path) => client.refusalToWrite(path);
+const authorizeRead: MethodHandler['authorize'] = (client) => client.getRefusal('read');
+const authorizeWrite: MethodHandler['authorize'] = (client, path) => client.getWriteRefusal(path);
 
 const get: MethodHandler = {
   authorize: authorizeRead,
@@ -66,12 +66,12 @@ const watching: MethodHandlers = {
 };
 
 const transactions: MethodHandlers = {
-  POST: { authorize: (client) => client.refusalTo('write'), parameters: [], answer: transact },
+  POST: { authorize: (client) => client.getRefusal('write'), parameters: [], answer: transact },
 };
 
 const keys: MethodHandlers = {
   POST: {
-    authorize: (client, space) => client.refusalToTakeKeys(space),
+    authorize: (client, space) => client.getTakeKeysRefusal(space),
     parameters: ['n', 'form', 'start', 'skip'],
     answer: takeKeys,
   },

@@ -83,8 +83,8 @@ const notFound = (path: string, headers: Record<string, string | number>): Probl
 async function list(exchange: Exchange, path: string, freshness: Freshness): Promise<void> {
   const { request, response, session } = exchange;
   const ask = (after: string | null, { rev, least }: Freshness): Promise<Reply<'list'>> => {
-    const part = { path, offset: 0, limit: limits.pageEntriesMax, after };
-    return session.read({ kind: 'list', tag: session.nextTag(), ...part, rev, least });
+    const pageRequest = { path, offset: 0, limit: limits.pageEntriesMax, after };
+    return session.read({ kind: 'list', tag: session.nextTag(), ...pageRequest, rev, least });
   };
   let { at, more, names } = await ask(null, freshness);
   const next = (after: string | null) => ask(after, { rev: at, least: null });
@@ -140,11 +140,18 @@ export async function writePages(
 ): Promise<void> {
   let after: string | null = null;
   for (let more = true; more; ) {
-    const part = { glob, offset: 0, after, limit: limits.pageEntriesMax, rev: at, least: null };
+    const pageRequest = {
+      glob,
+      offset: 0,
+      after,
+      limit: limits.pageEntriesMax,
+      rev: at,
+      least: null,
+    };
     const page: Reply<'walk'> = await session.request({
       kind: 'walk',
       tag: session.nextTag(),
-      ...part,
+      ...pageRequest,
     });
     after = page.files.at(-1)?.path ?? after;
     more = page.more;

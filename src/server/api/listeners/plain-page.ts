@@ -136,6 +136,6 @@ function renderEntryRow(name: PageEntry): string {
 }
 
 function renderMemberRow(member: PageMember, data: PlainPageData): string {
-  const part = member.id === data.leader ? `${member.part}, leader` : member.part;
-  return `<tr><td><code>${escapeHtml(member.id)}</code></td><td>${escapeHtml(member.address)}</td><td>${escapeHtml(part)}</td></tr>`;
+  const role = member.id === data.leader ? `${member.part}, leader` : member.part;
+  return `<tr><td><code>${escapeHtml(member.id)}</code></td><td>${escapeHtml(member.address)}</td><td>${escapeHtml(role)}</td></tr>`;
 }

@@ -227,7 +227,7 @@ export class Server {
     const permissions = result.kind === 'right' ? result.rights : this.#authenticator.anonymous;
     const client = this.#createClient(permissions, onCapacity, address, hello.client);
     const { clock, about, random } = this.#deps;
-    const maySeeMembers = client.refusalTo('know') === null;
+    const maySeeMembers = client.getRefusal('know') === null;
     const members = maySeeMembers ? [...status.raft.membership.addresses] : [];
     return {
       hello: {
@@ -253,7 +253,7 @@ export class Server {
         requests: this.requests,
         ports: this.ports,
         replicas: this.#replicas,
-        refusalTo: (author, command) => this.#authenticator.refusalTo(author, command),
+        getRefusal: (author, command) => this.#authenticator.getRefusal(author, command),
         clock,
         random,
         about,

@@ -30,7 +30,7 @@ export class Audience {
   readonly lists: OpenLists;
   readonly viewers = new Set<Viewer>();
   readonly #errors: InternalErrors;
-  readonly #hurry: () => void;
+  readonly #expedite: () => void;
   readonly #changedFiles = new Set<Path>();
   readonly #lane: Lane;
   #cancelWatch: Cancel | null = null;
@@ -39,19 +39,19 @@ export class Audience {
   #passSinceMs: number | null = null;
   #pausedUntilMs = 0;
 
-  /** @param hurry Called when the tree changes. */
+  /** @param expedite Called when the tree changes. */
   constructor(
     node: ClientNode,
     openLists: { count: number },
     errors: InternalErrors,
     lane: Lane,
-    hurry: () => void,
+    expedite: () => void,
   ) {
     this.#lane = lane;
     this.node = node;
     this.lists = new OpenLists(openLists, errors);
     this.#errors = errors;
-    this.#hurry = hurry;
+    this.#expedite = expedite;
   }
 
   /**
@@ -161,7 +161,7 @@ export class Audience {
         try {
           this.lists.recordChange(path, revision);
           this.#recordFileChange(path);
-          this.#hurry();
+          this.#expedite();
         } catch (error) {
           this.#onError(error);
         }

@@ -5,7 +5,7 @@ import { fileAt, type View } from '../../../core/tree/index.ts';
 import type { MemberHealth, NodeHealth } from '../../../protocol/native/index.ts';
 import type { NodeHandle, NodeStatus } from '../../node/index.ts';
 import type { ClusterFacts, LiveStatus, MemberFacts } from './messages.ts';
-import type { ClusterScene } from './timeline.ts';
+import type { ClusterObservation } from './timeline.ts';
 
 /**
  * A voter that was heard from within this time counts as reachable. Without a leader, voters
@@ -21,7 +21,7 @@ export function toLiveStatus(node: NodeHandle, status: NodeStatus): LiveStatus {
   const { raft } = status;
   const { voters } = raft.membership;
   const silentMs = new Map(status.peers.map((peer) => [peer.id, peer.silentMs]));
-  const heard = voters.filter(
+  const responsiveVoters = voters.filter(
     (id) => id === status.id || (silentMs.get(id) ?? Number.POSITIVE_INFINITY) < reachableWithinMs,
   );
   const serves = node.serves();
@@ -35,7 +35,7 @@ export function toLiveStatus(node: NodeHandle, status: NodeStatus): LiveStatus {
     leader: raft.leader,
     serves,
     ageMs: rounded(node.ageMs()),
-    heard: heard.length,
+    heard: responsiveVoters.length,
     voters: voters.length,
   };
 }
@@ -130,7 +130,7 @@ function getLagRevisions(view: View, { id }: MemberHealth): number | null {
   return Number.isSafeInteger(applied) ? Math.max(0, file.changed - 1 - applied) : null;
 }
 
-export function toClusterScene(status: NodeStatus, health: NodeHealth): ClusterScene {
+export function toClusterScene(status: NodeStatus, health: NodeHealth): ClusterObservation {
   const { members: membership, raft } = status;
   const members = listMembers(membership).map((id) => {
     const part = isVoter(membership, id) ? 'voter' : toSpareKind(membership.parked.includes(id));

@@ -6,7 +6,7 @@ type HeartbeatRecord = {
   readonly revision: Revision;
   readonly atMs: number;
   /** Since when the member has had a committed change to report, or `null` if it is up to date. */
-  readonly owesSinceMs: number | null;
+  readonly behindSinceMs: number | null;
   /** How long the member took to report the previous change, or `null` if unknown. */
   readonly usualMs: number | null;
 };
@@ -28,12 +28,12 @@ export class MemberHeartbeats {
       const { body, changed: revision } = file;
       const before = this.#records.get(id);
       const isSame = before?.revision === revision;
-      const owedSinceMs = before?.owesSinceMs ?? null;
+      const owedSinceMs = before?.behindSinceMs ?? null;
       const isBehind = Number(decodeUtf8(body.subarray(0, 20))) < workRevision;
       next.set(id, {
         revision,
         atMs: isSame ? before.atMs : nowMs,
-        owesSinceMs: isBehind ? ((isSame ? owedSinceMs : null) ?? nowMs) : null,
+        behindSinceMs: isBehind ? ((isSame ? owedSinceMs : null) ?? nowMs) : null,
         usualMs: isSame || owedSinceMs === null ? (before?.usualMs ?? null) : nowMs - owedSinceMs,
       });
     }
@@ -47,9 +47,9 @@ export class MemberHeartbeats {
   get(id: NodeId, nowMs: number): { readonly sinceMs: number; readonly lateMs: number } | null {
     const record = this.#records.get(id);
     if (record === undefined) return null;
-    const { atMs, owesSinceMs, usualMs } = record;
-    const isKnown = owesSinceMs !== null && usualMs !== null;
-    const lateMs = isKnown ? Math.max(0, nowMs - owesSinceMs - usualMs) : 0;
+    const { atMs, behindSinceMs, usualMs } = record;
+    const isKnown = behindSinceMs !== null && usualMs !== null;
+    const lateMs = isKnown ? Math.max(0, nowMs - behindSinceMs - usualMs) : 0;
     return { sinceMs: nowMs - atMs, lateMs };
   }
 }

@@ -2,7 +2,7 @@ import { limits } from '../../../base/index.ts';
 import type { TimelineEntry } from './messages.ts';
 
 /** The cluster state whose changes the timeline records. */
-export type ClusterScene = {
+export type ClusterObservation = {
   readonly leader: string | null;
   readonly term: number;
   /** Keyed by node id. */
@@ -21,30 +21,31 @@ type RecordedEntry = Omit<TimelineEntry, 'agoMs'> & { readonly atMs: number };
 export class Timeline {
   readonly #startedMs: number;
   readonly #entries: RecordedEntry[] = [];
-  #scene: ClusterScene | null = null;
+  #observation: ClusterObservation | null = null;
   #sequence = 0;
 
   constructor(nowMs: number) {
     this.#startedMs = nowMs;
   }
 
-  /** Compares `scene` with the previous state, and returns true if that added an entry. */
-  observe(scene: ClusterScene, nowMs: number): boolean {
-    const before = this.#scene;
+  /** Compares `observation` with the previous state, and returns true if that added an entry. */
+  observe(observation: ClusterObservation, nowMs: number): boolean {
+    const before = this.#observation;
     const count = this.#sequence;
-    this.#scene = scene;
+    this.#observation = observation;
     if (before === null) {
-      if (scene.leader !== null) this.#record('leader', formatLeader(scene, scene.leader), nowMs);
+      if (observation.leader !== null)
+        this.#record('leader', formatLeader(observation, observation.leader), nowMs);
       return this.#sequence > count;
     }
-    this.#diffLeader(before, scene, nowMs);
-    this.#diffMembers(before, scene, nowMs);
-    this.#diffSlots(before, scene, nowMs);
-    for (const name of scene.alarms) {
+    this.#diffLeader(before, observation, nowMs);
+    this.#diffMembers(before, observation, nowMs);
+    this.#diffSlots(before, observation, nowMs);
+    for (const name of observation.alarms) {
       if (!before.alarms.includes(name)) this.#record('alarm', `alarm ${name} raised`, nowMs);
     }
     for (const name of before.alarms) {
-      if (!scene.alarms.includes(name)) this.#record('alarm', `alarm ${name} cleared`, nowMs);
+      if (!observation.alarms.includes(name)) this.#record('alarm', `alarm ${name} cleared`, nowMs);
     }
     return this.#sequence > count;
   }
@@ -60,7 +61,11 @@ export class Timeline {
     return Math.round(nowMs - this.#startedMs);
   }
 
-  #diffLeader(before: ClusterScene, { leader, term, ...rest }: ClusterScene, nowMs: number): void {
+  #diffLeader(
+    before: ClusterObservation,
+    { leader, term, ...rest }: ClusterObservation,
+    nowMs: number,
+  ): void {
     if (leader === before.leader && (leader === null || term === before.term)) return;
     if (leader === null) {
       this.#record(
@@ -73,34 +78,38 @@ export class Timeline {
     }
   }
 
-  #diffMembers(before: ClusterScene, scene: ClusterScene, nowMs: number): void {
-    for (const [id, { part }] of scene.members) {
+  #diffMembers(before: ClusterObservation, observation: ClusterObservation, nowMs: number): void {
+    for (const [id, { part }] of observation.members) {
       const previous = before.members.get(id)?.part;
       if (previous === part) continue;
-      const member = formatMember(scene, id);
+      const member = formatMember(observation, id);
       if (previous === undefined) this.#record('members', `${member} joined as a ${part}`, nowMs);
       else if (part === 'voter') this.#record('members', `${member} was promoted to voter`, nowMs);
       else
         this.#record('members', `${member} is now ${part === 'parked' ? part : 'a spare'}`, nowMs);
     }
     for (const id of before.members.keys()) {
-      if (!scene.members.has(id))
+      if (!observation.members.has(id))
         this.#record('members', `${formatMember(before, id)} was removed`, nowMs);
     }
   }
 
-  #diffSlots(before: ClusterScene, scene: ClusterScene, nowMs: number): void {
-    for (const [slot, holder] of scene.slots) {
+  #diffSlots(before: ClusterObservation, observation: ClusterObservation, nowMs: number): void {
+    for (const [slot, holder] of observation.slots) {
       const previous = before.slots.get(slot);
       if (previous === holder) continue;
       if (holder !== '')
-        this.#record('slot', `slot ${slot} was taken by ${formatMember(scene, holder)}`, nowMs);
+        this.#record(
+          'slot',
+          `slot ${slot} was taken by ${formatMember(observation, holder)}`,
+          nowMs,
+        );
       else if (previous === undefined)
         this.#record('slot', `empty slot ${slot} was created`, nowMs);
       else this.#record('slot', `slot ${slot} was emptied`, nowMs);
     }
     for (const slot of before.slots.keys()) {
-      if (!scene.slots.has(slot)) this.#record('slot', `slot ${slot} was deleted`, nowMs);
+      if (!observation.slots.has(slot)) this.#record('slot', `slot ${slot} was deleted`, nowMs);
     }
   }
 
@@ -110,11 +119,11 @@ export class Timeline {
   }
 }
 
-const formatLeader = (scene: ClusterScene, leader: string): string =>
-  `${formatMember(scene, leader)} is the leader in term ${scene.term}`;
+const formatLeader = (observation: ClusterObservation, leader: string): string =>
+  `${formatMember(observation, leader)} is the leader in term ${observation.term}`;
 
 /** Formats a member as its address and the start of its id. */
-function formatMember({ members }: ClusterScene, id: string): string {
+function formatMember({ members }: ClusterObservation, id: string): string {
   const address = members.get(id)?.address;
   return address === undefined ? id : `${address} (${id.slice(0, 4)})`;
 }

@@ -133,8 +133,9 @@ export class NaiveTree {
 
   /** Returns true if the last command removed the last file of this lease. */
   hasLostLastFile(lease: number): boolean {
-    const isOf = (path: Path, revision: number) => this.fileAt(path, revision)?.lease === lease;
-    const had = this.events.some(({ path, revision }) => isOf(path, revision - 1));
+    const isOwnedByLease = (path: Path, revision: number) =>
+      this.fileAt(path, revision)?.lease === lease;
+    const had = this.events.some(({ path, revision }) => isOwnedByLease(path, revision - 1));
     return had && this.filesOf(lease).length === 0;
   }
 

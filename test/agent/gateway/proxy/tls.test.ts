@@ -17,9 +17,12 @@ const hostPort = (address: string) => {
 };
 
 it('serves TLS, and uses a reloaded certificate for new connections', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'doozer-gateway-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const files = { certFile: join(folder, 'cert.pem'), keyFile: join(folder, 'key.pem') };
+  const directoryPath = mkdtempSync(join(tmpdir(), 'doozer-gateway-'));
+  onTestFinished(() => rmSync(directoryPath, { recursive: true }));
+  const files = {
+    certFile: join(directoryPath, 'cert.pem'),
+    keyFile: join(directoryPath, 'key.pem'),
+  };
   const put = (name: string) => {
     installPem(name, files.certFile);
     installPem(`${name}-key`, files.keyFile);
@@ -64,9 +67,12 @@ it('serves TLS, and uses a reloaded certificate for new connections', async () =
 });
 
 it('selects the certificate by server name, and reloads each one', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'doozer-gateway-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const files = { certFile: join(folder, 'cert.pem'), keyFile: join(folder, 'key.pem') };
+  const directoryPath = mkdtempSync(join(tmpdir(), 'doozer-gateway-'));
+  onTestFinished(() => rmSync(directoryPath, { recursive: true }));
+  const files = {
+    certFile: join(directoryPath, 'cert.pem'),
+    keyFile: join(directoryPath, 'key.pem'),
+  };
   const install = (name: string) => {
     installPem(name, files.certFile);
     installPem(`${name}-key`, files.keyFile);

@@ -26,7 +26,7 @@ export function createTable(files: Readonly<Record<string, unknown>> | null) {
   const logger = lineLogger(lines);
   const table = new GatewayTable({ clock, logger, domain: 'doozer' });
   const all = Object.entries(files ?? {}).map(([path, body]) => createWalkedFile(path, body));
-  const below = (folder: string) => all.filter(({ path }) => path.startsWith(folder));
+  const below = (directory: string) => all.filter(({ path }) => path.startsWith(directory));
   const tell = () => {
     table.setCluster(cluster);
     table.applyServices({ kind: 'all', files: below('/service/') });

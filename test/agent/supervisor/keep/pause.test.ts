@@ -41,12 +41,12 @@ it('resumes the program if the supervisor is killed during the pause', async () 
     import { readProcess } from '${built('processes.js')}';
     whilePaused(() => [readProcess(${pid})], () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0));
   `;
-  const keeper = spawn(process.execPath, ['--input-type=module', '-e', script], {
+  const supervisor = spawn(process.execPath, ['--input-type=module', '-e', script], {
     stdio: 'ignore',
   });
-  onTestFinished(() => void keeper.kill('SIGKILL'));
+  onTestFinished(() => void supervisor.kill('SIGKILL'));
   const isProgramPaused = () => / T /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
   await until(isProgramPaused, 'the program to pause');
-  keeper.kill('SIGKILL');
+  supervisor.kill('SIGKILL');
   await until(() => !isProgramPaused(), 'the program to resume');
 });

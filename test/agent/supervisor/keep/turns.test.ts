@@ -109,9 +109,9 @@ describe('a directory that machines take turns with', () => {
       const over = new AbortController();
       const { signal } = over;
       const turn = { token: ++cluster.token, env: {}, ending: signal, over: signal };
-      const place = { root, store: gated(store, gate), sealing, isCopy: false };
+      const location = { root, store: gated(store, gate), sealing, isCopy: false };
       const lastStart = cluster.lastStart(gate);
-      const plan = { places: [place], commands: null, beforeSave: null, cwd: root, env: {} };
+      const plan = { places: [location], commands: null, beforeSave: null, cwd: root, env: {} };
       const dataSync = new DataSync(run, { ...plan, lastStart });
       const noteBefore = cluster.note;
       const onLogLine = (line: string) => line.includes('waiting for') && markStalled();

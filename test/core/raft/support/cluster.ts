@@ -441,11 +441,11 @@ export class TestCluster {
     const { raft } = node;
     const before = this.packets.length;
     // A pre-candidate does not change role when it campaigns again.
-    const isAsking = raft?.view().role === 'preCandidate';
+    const isPreCandidate = raft?.view().role === 'preCandidate';
     const limit = 3 * defaults.electionTimeoutTicks;
     for (let i = 0; i < limit; i++) {
       this.tick(node);
-      const hasStarted = !isAsking && raft?.view().role !== 'follower';
+      const hasStarted = !isPreCandidate && raft?.view().role !== 'follower';
       if (hasStarted || this.packets.length > before) return;
     }
   }

@@ -29,7 +29,7 @@ export type S3Server = {
   readonly objects: Map<string, { bytes: Buffer; storedMs: number }>;
   readonly asked: S3Request[];
   /** Returns the fault to inject into this request, if any. */
-  fault: (asked: S3Request) => Fault | undefined;
+  fault: (req: S3Request) => Fault | undefined;
   /** A fixed response to every listing. If empty, the server lists its objects. */
   page: string;
   /** Lets a claim overwrite an existing object, as some servers do. */
@@ -50,7 +50,7 @@ const failure = (status: number, code: string, more = '') => ({ status, code, mo
 export async function s3Server(bucket = 'backups'): Promise<S3Server> {
   const objects: S3Server['objects'] = new Map();
 
-  const respond = (asked: S3Request, response: ServerResponse): void => {
+  const respond = (req: S3Request, response: ServerResponse): void => {
     const now = Date.now() + server.aheadMs;
     response.setHeader('date', new Date(now).toUTCString());
     const fail = ({ status, code, more = '', headers = {} }: Exclude<Fault, string>) => {
@@ -59,17 +59,17 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
         `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>${code}</Code><Message>It says ${code}</Message>${more}</Error>`,
       );
     };
-    const fault = server.fault(asked);
+    const fault = server.fault(req);
     if (fault === 'stall') return;
     if (typeof fault === 'object') return fail(fault);
-    const refusal = checkAuthorization(asked, now);
+    const refusal = checkAuthorization(req, now);
     if (refusal !== null) return fail(refusal);
     if (fault === 'lost') {
-      execute(asked, now);
+      execute(req, now);
       response.destroy();
       return;
     }
-    const done = execute(asked, now);
+    const done = execute(req, now);
     if ('code' in done) return fail(done);
     response.writeHead(done.status, { 'content-length': done.body.length, ...done.headers });
     if (fault === 'cut') {
@@ -94,8 +94,8 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
     return null;
   };
 
-  const execute = (asked: S3Request, now: number) => {
-    const { method, key, query, headers, body } = asked;
+  const execute = (req: S3Request, now: number) => {
+    const { method, key, query, headers, body } = req;
     const existing = objects.get(key);
     const ok = (status: number, bytes: Buffer, more: Record<string, string> = {}) => ({
       status,
@@ -166,15 +166,15 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
       const url = new URL(request.url ?? '', 'http://localhost');
       const isVirtualHosted = request.headers.host?.startsWith(`${bucket}.`);
       const path = (isVirtualHosted ? `/${bucket}` : '') + decodeURIComponent(url.pathname);
-      const asked: S3Request = {
+      const req: S3Request = {
         method: request.method ?? '',
         key: path.slice(bucket.length + 2),
         query: url.searchParams,
         headers: request.headers,
         body: Buffer.concat(chunks),
       };
-      server.asked.push(asked);
-      if (path.split('/')[1] === bucket) return respond(asked, response);
+      server.asked.push(req);
+      if (path.split('/')[1] === bucket) return respond(req, response);
       response.writeHead(404).end('<Error><Code>NoSuchBucket</Code></Error>');
     });
   });

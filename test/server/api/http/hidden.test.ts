@@ -12,7 +12,7 @@ import {
   randomPath,
 } from '../rpc/support/hidden.ts';
 
-async function openWorld() {
+async function openFixture() {
   const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   await served.listener.start();
   onTestFinished(() => served.listener.stop());
@@ -21,14 +21,14 @@ async function openWorld() {
 }
 
 test('gives identical responses for two trees that differ only in files the client cannot read', async () => {
-  const worlds = [await openWorld(), await openWorld()];
+  const fixtures = [await openFixture(), await openFixture()];
   const random = createPrng(1);
   const statuses = new Set<number>();
   for (let round = 0; round < 15; round++) {
     const permissions = { read: [randomGlob(random)], write: [randomGlob(random)] };
     const globs = [...permissions.read, ...permissions.write].map((text) => compileGlob(text));
     const mayRead = (at: Path) => globs.some((glob) => glob?.matches(at));
-    for (const { node } of worlds) {
+    for (const { node } of fixtures) {
       // Remove the previous round's files, which the new permissions could make visible.
       for (const [at] of node.state.files.entries()) {
         if (!at.startsWith('/ctl')) node.apply({ kind: 'delete', path: at, guard: -1 });
@@ -37,14 +37,14 @@ test('gives identical responses for two trees that differ only in files the clie
       node.set('/ctl/access/app', accessFile(permissions, 'app.one'));
     }
     for (let step = 0; step < 10; step++) {
-      for (const { node } of worlds) changeHidden(node, random, mayRead, false);
+      for (const { node } of fixtures) changeHidden(node, random, mayRead, false);
       const at = randomPath(random);
-      const isFree = worlds.every(({ node }) => isWritablePath(node, at));
-      if (isFree && mayRead(at)) for (const { node } of worlds) node.set(at, String(step));
+      const isFree = fixtures.every(({ node }) => isWritablePath(node, at));
+      if (isFree && mayRead(at)) for (const { node } of fixtures) node.set(at, String(step));
       const target = oneOf(random, [randomPath(random), '/', '/ctl/access', at]);
       const query = oneOf(random, ['', '?recursive', '?local', '/']);
       const method = isFree && target === at ? oneOf(random, ['PUT', 'DELETE', 'GET']) : 'GET';
-      const responses = worlds.map(async ({ http, web }) => {
+      const responses = fixtures.map(async ({ http, web }) => {
         const headers = { authorization: 'Bearer app.one' };
         const response = await fetch(`${http}${target}${query}`, { method, headers });
         const page = await fetch(`${web}${target}/?plain`.replace('//?', '/?'), { headers });
@@ -60,7 +60,7 @@ test('gives identical responses for two trees that differ only in files the clie
 });
 
 test('ends a watch when its secret is revoked', async () => {
-  const { node, http } = await openWorld();
+  const { node, http } = await openFixture();
   node.set('/ctl/access/app', accessFile({ read: ['/config/**'] }, 'app.one'));
   const headers = { authorization: 'Bearer app.one' };
   const watch = await fetch(http.replace('tree', 'watch?glob=/**&from=0'), { headers });

@@ -29,9 +29,9 @@ const short = jsonLike('x').map((text) => encodeURIComponent(text.slice(0, 200).
 async function expectHandled(
   served: ServedNode,
   what: string,
-  asked: Parameters<typeof sendRequest>[2],
+  request: Parameters<typeof sendRequest>[2],
 ) {
-  const { status } = await sendRequest(served, what, asked);
+  const { status } = await sendRequest(served, what, request);
   expect(status).toBeLessThan(500);
 }
 

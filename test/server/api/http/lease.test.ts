@@ -105,12 +105,12 @@ test.each([
   ['service/web/i-7.weight', 'less', 'the weight must be from 0 to 1000'],
   ['service/web', '{"address":"10.0.0.5:80"}', 'the path must be /service/NAME/INSTANCE'],
   ['service/web/i/7', '{"address":"10.0.0.5:80"}', 'the path must be /service/NAME/INSTANCE'],
-])('validates a service instance at %s with body %s: %s', async (path, body, why) => {
+])('validates a service instance at %s with body %s: %s', async (path, body, reason) => {
   const served = await ServedNode.open();
   served.node.found(2);
   const { json, status } = await sendRequest(served, `PUT /v1/tree/${path}?length=10s`, { body });
-  expect(status).toBe(why === null ? 201 : 400);
-  if (why !== null) expect(json.detail).toContain(why);
+  expect(status).toBe(reason === null ? 201 : 400);
+  if (reason !== null) expect(json.detail).toContain(reason);
   // Without `?length`, the file is not validated as a service instance.
   expect((await sendRequest(served, `PUT /v1/tree/${path}`, { body })).status).toBeLessThan(300);
 });

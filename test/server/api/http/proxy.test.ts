@@ -10,14 +10,14 @@ test('clients that share a proxy connection each get the permissions of their ow
   const served = await ServedNode.open({ secrets: { rw: 'w', ro: 'r' } });
   const proxy = await startProxy(served, { prefix: '/doozer' });
   const url = '/doozer/v1/tree/a%2Fb';
-  const asked = [
+  const pending = [
     sendRequest(proxy, `PUT ${url}`, { ...bearer('w'), body: 'x' }),
     sendRequest(proxy, `PUT ${url}`, { ...bearer('r'), body: 'y' }),
     sendRequest(proxy, `GET ${url}`),
     sendRequest(proxy, `GET ${url}`, bearer('r')),
     sendRequest(proxy, `DELETE ${url}`, bearer('w')),
   ];
-  const answers = await Promise.all(asked);
+  const answers = await Promise.all(pending);
   expect(answers.map(({ status }) => status)).toEqual([201, 403, 401, 200, 200]);
   expect(answers[3]?.text).toBe('x');
   expect(proxy.sockets.size).toBe(1);
@@ -40,10 +40,10 @@ test('"wait" delivers every change through a proxy that buffers responses', asyn
   const proxy = await startProxy(served, { buffers: true });
   const seen: string[] = [];
   for (let from = '0'; seen.length < 3; ) {
-    const asked = sendRequest(proxy, `GET /v1/watch?glob=/a&wait=30s&from=${from}`);
+    const pending = sendRequest(proxy, `GET /v1/watch?glob=/a&wait=30s&from=${from}`);
     if (from !== '0') await until(() => served.node.watches.size === 1);
     served.node.set('/a', String(seen.length));
-    const lines = (await asked).text.trimEnd().split('\n');
+    const lines = (await pending).text.trimEnd().split('\n');
     const values = lines.map((line) => JSON.parse(line));
     seen.push(...values.flatMap(({ body }) => body ?? []));
     from = values.at(-1).id;

@@ -56,16 +56,16 @@ describe('random requests', () => {
     const served = await ServedNode.open();
     const requests = fc.array(wellFormed, { minLength: 1, maxLength: 40 });
     await fc.assert(
-      fc.asyncProperty(requests, async (asked) => {
+      fc.asyncProperty(requests, async (req) => {
         const client = await served.dial();
-        const frames = asked.map((one, tag) => encodeDoozerRequest({ ...one, tag }));
+        const frames = req.map((one, tag) => encodeDoozerRequest({ ...one, tag }));
         client.write(Buffer.concat(frames));
-        const due = asked.flatMap((one, tag) => (mayWait(one) ? [] : [tag]));
+        const due = req.flatMap((one, tag) => (mayWait(one) ? [] : [tag]));
         const respondedTags = () => client.responses.map((response) => response.tag ?? -1);
         await client.until(
           () => client.closed || due.every((tag) => respondedTags().includes(tag)),
         );
-        const last = asked.length;
+        const last = req.length;
         client.write(encodeDoozerRequest({ ...emptyDoozerRequest, tag: last, verb: 20 }));
         await client.until(() => client.closed || respondedTags().includes(last));
         expect(client.closed).toBe(false);

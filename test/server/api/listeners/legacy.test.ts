@@ -6,8 +6,8 @@ import { ConnectionLimiter } from '../../../../src/server/api/listeners/index.ts
 import { type RequestFields, request } from '../rpc/support/doozer.ts';
 import { ServedNode, until } from './support/served.ts';
 
-const frame = (verb: Parameters<typeof request>[0], asked: RequestFields): Uint8Array =>
-  encodeDoozerRequest(request(verb, asked));
+const frame = (verb: Parameters<typeof request>[0], req: RequestFields): Uint8Array =>
+  encodeDoozerRequest(request(verb, req));
 
 test('parses requests that are split at any byte', async () => {
   const served = await ServedNode.open();

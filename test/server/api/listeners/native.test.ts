@@ -114,10 +114,10 @@ test("sends only the fields of the client's protocol version", async () => {
 
 test('rejects a hello with the reason and closes the connection', async () => {
   const served = await ServedNode.open({ secrets: { rw: 'w', ro: '' } });
-  const stranger = await Client.greet(served, { clusterName: 'prod' });
-  expect(stranger.hello).toMatchObject({ kind: 'refused', code: 'ERR_WRONG_CLUSTER' });
-  await until(() => stranger.closing !== null);
-  expect(stranger.closing).toBe('1008 This is cluster "test", not "prod"');
+  const foreignClient = await Client.greet(served, { clusterName: 'prod' });
+  expect(foreignClient.hello).toMatchObject({ kind: 'refused', code: 'ERR_WRONG_CLUSTER' });
+  await until(() => foreignClient.closing !== null);
+  expect(foreignClient.closing).toBe('1008 This is cluster "test", not "prod"');
   const guesser = await Client.greet(served, { secret: 'guess' });
   expect(guesser.hello).toMatchObject({ kind: 'refused', code: 'ERR_ACCESS_DENIED' });
   await until(() => served.listener.connections === 0);

@@ -115,7 +115,7 @@ test('every system file under /ctl has an explanation', async () => {
   const { explainPath } = await importUiModule('words');
   const id = nodeId('AAAABBBBCCCCDDDD');
   const own = nodeFileNames.map((name) => nodeFile(id, name));
-  const places = [
+  const paths = [
     controlDirectory,
     clusterNameFile,
     errorFile,
@@ -129,7 +129,7 @@ test('every system file under /ctl has an explanation', async () => {
     bootFile('c'),
     dataHolderFile('c', id),
   ];
-  for (const path of [...places, ...own, ...others]) expect(explainPath(path), path).not.toBeNull();
+  for (const path of [...paths, ...own, ...others]) expect(explainPath(path), path).not.toBeNull();
   expect(explainPath('/svc')).toBeNull();
 });
 

@@ -94,8 +94,8 @@ test('requires authentication if a secret is set, and accepts either secret', as
 test('limits concurrent failed authentication attempts from one address', async () => {
   const { at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   const headers = basic('guess');
-  const asked = Array.from({ length: 12 }, () => fetch(`${at}/`, { headers }));
-  const statuses = (await Promise.all(asked)).map(({ status }) => status);
+  const requests = Array.from({ length: 12 }, () => fetch(`${at}/`, { headers }));
+  const statuses = (await Promise.all(requests)).map(({ status }) => status);
   // On a slow machine, the first request may complete before the last one arrives.
   expect(statuses.filter((status) => status === 401).length).toBeGreaterThanOrEqual(8);
   expect(new Set(statuses)).toEqual(new Set([401, 429]));

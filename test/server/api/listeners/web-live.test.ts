@@ -20,10 +20,10 @@ const ticketFrom = async (at: string, headers: Record<string, string> = {}): Pro
 test('survives a client that resets its connection during the delay after a wrong secret', async () => {
   const { served, web } = await openWeb({ secrets: { rw: 'secret', ro: '' } });
   const judged = new Promise<void>((resolve) => {
-    const judge = served.server.authenticate.bind(served.server);
+    const authenticate = served.server.authenticate.bind(served.server);
     vi.spyOn(served.server, 'authenticate').mockImplementation((...secret) => {
       resolve();
-      return judge(...secret);
+      return authenticate(...secret);
     });
   });
   const accepted = nextAccepted();
@@ -42,8 +42,13 @@ test('survives a client that resets its connection during the delay after a wron
 
 test('loads all resources from this node, and escapes scripts in the path', async () => {
   const { at } = await openWeb();
-  for (const place of ['/', '/svc/web/', '/$cluster', "/%3Cscript%3Ealert(1)%3C/script%3E'%22/"]) {
-    const response = await fetch(at + place);
+  for (const urlPath of [
+    '/',
+    '/svc/web/',
+    '/$cluster',
+    "/%3Cscript%3Ealert(1)%3C/script%3E'%22/",
+  ]) {
+    const response = await fetch(at + urlPath);
     const html = await response.text();
     expect(response.status).toBe(200);
     const policy = response.headers.get('content-security-policy') ?? '';

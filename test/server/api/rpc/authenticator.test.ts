@@ -79,17 +79,18 @@ test('cancels the delay timer when the client disconnects', () => {
 test('throttles guesses per address, across connections, without affecting other addresses', () => {
   const clock = new FakeClock();
   const access = createAuthenticator('w', '', clock);
-  const judge = (secret: string, address: string) =>
+  const authenticate = (secret: string, address: string) =>
     access.authenticate(utf8(secret), address).kind;
-  const spent = Array.from({ length: 100 }, () => judge('guess', '10.0.0.9'));
+  const spent = Array.from({ length: 100 }, () => authenticate('guess', '10.0.0.9'));
   expect(spent.filter((kind) => kind === 'wrong')).toHaveLength(limits.wrongSecretsPendingMax);
-  expect(judge('w', '10.0.0.9'), 'a correct guess must be indistinguishable from a wrong one').toBe(
-    'unheard',
-  );
-  expect(judge('', '10.0.0.9'), 'an empty secret is not a guess').toBe('right');
-  expect(judge('w', '10.0.0.8')).toBe('right');
+  expect(
+    authenticate('w', '10.0.0.9'),
+    'a correct guess must be indistinguishable from a wrong one',
+  ).toBe('unheard');
+  expect(authenticate('', '10.0.0.9'), 'an empty secret is not a guess').toBe('right');
+  expect(authenticate('w', '10.0.0.8')).toBe('right');
   clock.pass(limits.wrongSecretMsMax);
-  expect(judge('w', '10.0.0.9')).toBe('right');
+  expect(authenticate('w', '10.0.0.9')).toBe('right');
 });
 
 test('counts guesses per machine and bounds the number of tracked machines', () => {

@@ -68,8 +68,8 @@ test.each([
 
 test('stops sending entries to an outdated replica, but not to a backup', () => {
   const conversation = connectAtVersion(4);
-  const piece = { outcome: 'entries', entries: [], clock: null } as const;
-  Object.assign(conversation.node.feed, { after: () => piece });
+  const chunk = { outcome: 'entries', entries: [], clock: null } as const;
+  Object.assign(conversation.node.feed, { after: () => chunk });
   const asked = { epochId: '', after: { index: 0, term: 0 }, waitMs: 0, bytesMax: 1000 };
   conversation.ask(request('entries', { ...asked, replica: 'r:1' }));
   expect(conversation.detail).toContain('install the release that the members run');

@@ -74,29 +74,29 @@ test('a scoped view contains exactly the matching files, for every query and sta
       all(listMatches(seen, compiled('/**'))).map((found) => found.path),
       context,
     ).toEqual(paths);
-    for (const place of [
+    for (const target of [
       path('/'),
       path('/ctl'),
       ...Array.from({ length: 20 }, () => randomPath(rng)),
     ]) {
-      const from = [...expected.state.files.entries(place)]
+      const from = [...expected.state.files.entries(target)]
         .map(([at]) => at)
-        .filter((at) => at !== place);
+        .filter((at) => at !== target);
       expect(
-        all(listMatches(seen, compiled('/**')), place).map((found) => found.path),
-        `${place}: ${context}`,
+        all(listMatches(seen, compiled('/**')), target).map((found) => found.path),
+        `${target}: ${context}`,
       ).toEqual(from);
-      expect(finish(scanIsDirectory(seen, place)), context).toBe(
-        expected.state.directories.has(place),
+      expect(finish(scanIsDirectory(seen, target)), context).toBe(
+        expected.state.directories.has(target),
       );
-      expect(seen.files.has(place), context).toBe(expected.state.files.has(place));
-      const { kind, ...details } = stat(expected.state, place);
+      expect(seen.files.has(target), context).toBe(expected.state.files.has(target));
+      const { kind, ...details } = stat(expected.state, target);
       for (const cursors of [null, new CursorCache(10)]) {
-        expect(finish(scanStat(seen, place, cursors)), `${place}: ${context}`).toMatchObject(
+        expect(finish(scanStat(seen, target, cursors)), `${target}: ${context}`).toMatchObject(
           kind === 'directory' ? { kind, ...details } : { kind },
         );
       }
-      expect(all(listNames(seen, place))).toEqual([...children(expected.state, place)]);
+      expect(all(listNames(seen, target))).toEqual([...children(expected.state, target)]);
     }
     const glob = compiled(randomGlob(rng));
     expect(
@@ -128,14 +128,14 @@ class Fixture {
   constructor(rights: Patterns) {
     this.node.found(3);
     this.node.set('/ctl/access/app', accessFile(rights, 'app.one'));
-    const hear = (what: unknown) => void this.heard.push(what);
+    const record = (what: unknown) => void this.heard.push(what);
     const hello = { version: 6, clusterName: null, secret: 'app.one', client: '' };
-    const sink = { answer: hear, hasCapacity: () => true };
+    const sink = { answer: record, hasCapacity: () => true };
     const { session } = this.#server.openNative(hello, sink, () => {});
     if (session === null) throw new Error('the secret was rejected');
     this.native = session;
-    const answer = (response: DoozerResponse) => hear(told(response));
-    this.doozer = this.#server.openLegacy({ answer, drop: hear }, () => {});
+    const answer = (response: DoozerResponse) => record(told(response));
+    this.doozer = this.#server.openLegacy({ answer, drop: record }, () => {});
     this.doozer.handle(asked('ACCESS', { value: 'app.one' }));
     const verdict = this.#server.authenticate('app.one', '');
     if (verdict.kind !== 'right') throw new Error('the secret was rejected');
@@ -143,9 +143,9 @@ class Fixture {
     const frames = (frame: Uint8Array) => {
       const messages: { kind?: string }[] = [JSON.parse(decodeUtf8(frame))].flat();
       // Cluster-wide totals are not confidential.
-      hear(messages.filter(({ kind }) => kind !== 'now'));
+      record(messages.filter(({ kind }) => kind !== 'now'));
     };
-    const web = { send: frames, unsentBytes: () => 0, close: hear };
+    const web = { send: frames, unsentBytes: () => 0, close: record };
     const live = new LiveView({
       scheduler: this.#server.scheduler,
       errors: strictErrors,
@@ -158,8 +158,8 @@ class Fixture {
     });
     live.start();
     this.page = live.open(web, node);
-    this.#look({ kind: 'hello', from: null, cluster: null });
-    for (const list of ['d/', 'd/a', 'g/**']) this.#look({ kind: 'open', list, pages: 1 });
+    this.#observe({ kind: 'hello', from: null, cluster: null });
+    for (const list of ['d/', 'd/a', 'g/**']) this.#observe({ kind: 'open', list, pages: 1 });
     new LegacyEventStream({
       node,
       errors: strictErrors,
@@ -169,13 +169,13 @@ class Fixture {
     }).start();
   }
 
-  #look(what: object): void {
+  #observe(what: object): void {
     this.page.receive(JSON.stringify(what));
   }
 
   ask(question: AnyRequest): void {
     if ('verb' in question) this.doozer.handle(question);
-    else if ('look' in question) this.#look({ kind: 'look', path: question.look });
+    else if ('look' in question) this.#observe({ kind: 'look', path: question.look });
     else this.native.handle(question);
     this.clock.pass(50);
     this.clock.runAll();
@@ -230,25 +230,27 @@ test('gives identical responses on two trees that differ only in unreadable data
     const rights = { read: [randomGlob(rng), ...some()], write: some() };
     const globs = [...rights.read, ...rights.write].map(compiled);
     const mayRead = (at: Path) => globs.some((glob) => glob.matches(at));
-    const worlds = [new Fixture(rights), new Fixture(rights)] as const;
-    const [one, other] = worlds;
+    const fixtures = [new Fixture(rights), new Fixture(rights)] as const;
+    const [one, other] = fixtures;
     const isSame = (context: () => string) => {
-      const [heard, otherHeard] = worlds.map((world) => JSON.stringify(world.heard.splice(0)));
+      const [heard, otherObserved] = fixtures.map((fixture) =>
+        JSON.stringify(fixture.heard.splice(0)),
+      );
       answers += 1;
-      if (heard === otherHeard) return true;
+      if (heard === otherObserved) return true;
       // A write that conflicts with a hidden file has to fail, so this difference is allowed.
-      if (!`${heard}${otherHeard}`.includes('read the conflicting path')) {
-        expect(heard, `seed ${seed}, ${JSON.stringify(rights)}: ${context()}`).toBe(otherHeard);
+      if (!`${heard}${otherObserved}`.includes('read the conflicting path')) {
+        expect(heard, `seed ${seed}, ${JSON.stringify(rights)}: ${context()}`).toBe(otherObserved);
       }
       conflicts += 1;
       return false;
     };
     for (let step = 1; step <= 60; step++) {
       const ofLeases = rng.below(4) === 0;
-      for (const { node } of worlds) changeHidden(node, rng, mayRead, ofLeases);
+      for (const { node } of fixtures) changeHidden(node, rng, mayRead, ofLeases);
       const at = randomPath(rng);
-      if (mayRead(at) && worlds.every(({ node }) => isWritablePath(node, at))) {
-        for (const { node } of worlds) node.set(at, String(step));
+      if (mayRead(at) && fixtures.every(({ node }) => isWritablePath(node, at))) {
+        for (const { node } of fixtures) node.set(at, String(step));
       }
       const { revision: newest, appliedIndex } = one.node.state;
       expect([newest, appliedIndex]).toEqual([
@@ -256,7 +258,7 @@ test('gives identical responses on two trees that differ only in unreadable data
         other.node.state.appliedIndex,
       ]);
       const question = randomRequest(rng, step, newest, appliedIndex);
-      for (const world of worlds) world.ask(question);
+      for (const fixture of fixtures) fixture.ask(question);
       if (!isSame(() => JSON.stringify(question))) break;
     }
   }

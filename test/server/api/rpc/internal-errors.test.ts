@@ -31,10 +31,10 @@ describe('the native protocol', () => {
     ],
   ] as const)(
     'fails the request in which %s throws, and leaks nothing',
-    async (method, asked, reply) => {
+    async (method, req, reply) => {
       const conversation = new NativeConversation({ rethrows: false });
       vi.spyOn(conversation.node, method).mockImplementationOnce(boom);
-      conversation.ask(asked);
+      conversation.ask(req);
       await conversation.clock.advance(1);
       expect(conversation.takeReplies()).toEqual([reply]);
       expect(conversation.server.errors.counts).toEqual([['native', 1]]);

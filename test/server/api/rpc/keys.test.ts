@@ -58,8 +58,8 @@ test("write permission on a key space's file allows taking its keys, but no othe
     [keys('orders', { begin: 5 }), 'the read-write secret of the nodes'],
     [request('delete', { path: '/ctl/keys/orders' }), 'the read-write secret of the nodes'],
   ];
-  for (const [asked, needed] of denied) {
-    expect(conversation.ask(asked as never)).toBe('1 ERR_ACCESS_DENIED');
+  for (const [req, needed] of denied) {
+    expect(conversation.ask(req as never)).toBe('1 ERR_ACCESS_DENIED');
     expect(conversation.detail).toBe(`permission denied: this needs ${needed}`);
   }
 });

@@ -137,10 +137,10 @@ test('defers responses to a client that is not reading', async () => {
   if (line === undefined) throw new Error('no connection');
   line.isFull = true;
   const after = { ...beginning, index: 1, term: 1 };
-  const asked = [1, 2, 3].map(() => client.admin.entries(after, { timeoutMs: 10_000 }));
+  const requests = [1, 2, 3].map(() => client.admin.entries(after, { timeoutMs: 10_000 }));
   await cluster.run(1000);
   line.drain();
-  for (const answer of asked)
+  for (const answer of requests)
     expect((await node.settle(answer)).entries.length).toBeGreaterThan(20);
 });
 
@@ -185,7 +185,7 @@ test('streams the complete latest snapshot, after which the log continues', asyn
   const decoder = createSnapshotDecoder();
   await node.settle(
     (async () => {
-      for await (const piece of state.pieces) decoder.push(piece);
+      for await (const chunk of state.pieces) decoder.push(chunk);
     })(),
   );
   const meta = decodeSnapshotMeta(state.meta);
@@ -209,7 +209,7 @@ test('times out a stalled snapshot reader, so that it no longer counts towards t
   await cluster.run(limits.feedIdleTimeoutMs + 1000);
   const [stalled] = await Promise.all(open);
   const readAll = async () => {
-    for await (const piece of stalled?.pieces ?? []) expect(piece.length).toBeGreaterThan(0);
+    for await (const chunk of stalled?.pieces ?? []) expect(chunk.length).toBeGreaterThan(0);
   };
   await expect(node.settle(readAll())).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
   const again = await node.settle(clients[0]?.admin.state() ?? refused);
@@ -222,7 +222,7 @@ test('releases a snapshot that the reader abandons', async () => {
   for (let i = 0; i < 2 * limits.feedSnapshotsMax; i++) {
     const { pieces } = await node.settle(client.admin.state());
     const first = async () => {
-      for await (const piece of pieces) return piece.length;
+      for await (const chunk of pieces) return chunk.length;
     };
     expect(await node.settle(first())).toBe(limits.snapshotChunkBytesMax);
     await cluster.run(100);

@@ -20,9 +20,9 @@ test.each([
   ['followers would decode without its byte order mark', '\ufeffnode:8046'],
   ['has a control character', 'node\u001b:8046'],
 ])('rejects a member address that %s', async (_, address) => {
-  for (const asked of requestsWith(address)) {
+  for (const req of requestsWith(address)) {
     const conversation = new NativeConversation();
-    conversation.ask(asked);
+    conversation.ask(req);
     await settled();
     expect(conversation.answers).toEqual([expect.stringContaining('ERR_BAD_ARGUMENT')]);
     expect(conversation.detail).toContain('Cannot use the address');

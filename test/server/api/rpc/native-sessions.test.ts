@@ -227,7 +227,7 @@ describe('a counter', () => {
 });
 
 test('requires write permission for changes and read permission for queries', () => {
-  const asked: { [needed: string]: NativeRequest[] } = {
+  const requestsByPermission: { [needed: string]: NativeRequest[] } = {
     write: [
       create('/q/'),
       count('/n', 1),
@@ -240,10 +240,10 @@ test('requires write permission for changes and read permission for queries', ()
   };
   const reader = connect({}, { rw: 'w', ro: 'r', secret: 'r' });
   const anonymous = connect({}, { rw: 'w', ro: 'r' });
-  for (const request of asked['write'] ?? []) {
+  for (const request of requestsByPermission['write'] ?? []) {
     expect(reader.ask(request), request.kind).toBe('1 ERR_ACCESS_DENIED');
   }
-  for (const request of asked['read'] ?? []) {
+  for (const request of requestsByPermission['read'] ?? []) {
     expect(reader.ask(request), request.kind).not.toContain('ERR_ACCESS_DENIED');
     expect(anonymous.ask(request), request.kind).toBe('1 ERR_ACCESS_DENIED');
   }

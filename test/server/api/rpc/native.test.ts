@@ -58,8 +58,8 @@ const rows: readonly (readonly [NativeRequest, string])[] = [
 
 test('returns the expected reply for each kind of request', () => {
   for (const [request, expected] of rows) {
-    const asked = JSON.stringify(request);
-    expect(`${asked} ${fixture().ask(request)}`).toBe(`${asked} ${expected}`);
+    const requestJson = JSON.stringify(request);
+    expect(`${requestJson} ${fixture().ask(request)}`).toBe(`${requestJson} ${expected}`);
   }
 });
 

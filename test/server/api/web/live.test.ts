@@ -69,10 +69,10 @@ test('a reconnecting page resumes and is sent nothing older than it has seen', a
   expect(ahead.last('listing').revision).toBe(revision + 3);
   expect(ahead.last('file').path).toBe('/a');
   // Revisions from another cluster are ignored.
-  const stranger = served.page(1_000_000, 'another');
-  stranger.ask({ kind: 'open', list: 'd/', pages: 1 });
+  const otherPage = served.page(1_000_000, 'another');
+  otherPage.ask({ kind: 'open', list: 'd/', pages: 1 });
   await served.pass();
-  expect(stranger.all('listing')).toHaveLength(1);
+  expect(otherPage.all('listing')).toHaveLength(1);
 });
 
 test('sends a file with its body, revisions and lease, and again when it changes', async () => {

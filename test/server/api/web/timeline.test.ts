@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { Histogram, limits } from '../../../../src/base/index.ts';
 import { SampleRing } from '../../../../src/server/api/web/samples.ts';
-import { type ClusterScene, Timeline } from '../../../../src/server/api/web/timeline.ts';
+import { type ClusterObservation, Timeline } from '../../../../src/server/api/web/timeline.ts';
 
-const initial: ClusterScene = {
+const initial: ClusterObservation = {
   leader: 'AAAA1111',
   term: 3,
   members: new Map([
@@ -19,7 +19,7 @@ const initial: ClusterScene = {
 
 test('records the replacement of a voter and a leader change', () => {
   const timeline = new Timeline(0);
-  const observe = (scene: ClusterScene, nowMs: number): string[] => {
+  const observe = (scene: ClusterObservation, nowMs: number): string[] => {
     const before = timeline.entries(nowMs).length;
     timeline.observe(scene, nowMs);
     return timeline
@@ -29,7 +29,7 @@ test('records the replacement of a voter and a leader change', () => {
   };
   expect(observe(initial, 0)).toEqual(['a:1 (AAAA) is the leader in term 3']);
   expect(observe(initial, 1000)).toEqual([]);
-  const alone: ClusterScene = {
+  const alone: ClusterObservation = {
     ...initial,
     members: new Map([...initial.members].slice(0, 1)),
     slots: new Map([...initial.slots, ['1', '']]),
@@ -40,12 +40,12 @@ test('records the replacement of a voter and a leader change', () => {
     'slot 1 was emptied',
     'alarm slot-empty raised',
   ]);
-  const joined: ClusterScene = {
+  const joined: ClusterObservation = {
     ...alone,
     members: new Map([...alone.members, ['CCCC3333', { part: 'spare', address: 'c:1' }]]),
   };
   expect(observe(joined, 3000)).toEqual(['c:1 (CCCC) joined as a spare']);
-  const filled: ClusterScene = {
+  const filled: ClusterObservation = {
     ...joined,
     members: new Map([...alone.members, ['CCCC3333', { part: 'voter', address: 'c:1' }]]),
     slots: new Map([...alone.slots, ['1', 'CCCC3333']]),

@@ -17,7 +17,7 @@ import { until } from '../../../support/until.ts';
  * directory that `end` removes.
  */
 export class TestNodes {
-  #folder: string | null = null;
+  #directory: string | null = null;
   readonly #daemons = new Set<Daemon>();
   readonly #clients = new Set<Client>();
 
@@ -61,8 +61,8 @@ export class TestNodes {
   }
 
   get folder(): string {
-    this.#folder ??= mkdtempSync(join(tmpdir(), 'doozer-daemon-'));
-    return this.#folder;
+    this.#directory ??= mkdtempSync(join(tmpdir(), 'doozer-daemon-'));
+    return this.#directory;
   }
 
   data(name: string): string {
@@ -86,8 +86,8 @@ export class TestNodes {
     await Promise.all([...this.#daemons].map((daemon) => daemon.stop()));
     this.#clients.clear();
     this.#daemons.clear();
-    if (this.#folder !== null) rmSync(this.#folder, { recursive: true, force: true });
-    this.#folder = null;
+    if (this.#directory !== null) rmSync(this.#directory, { recursive: true, force: true });
+    this.#directory = null;
   }
 }
 

@@ -178,5 +178,5 @@ export const lineageOf = (clusterIdText: string, epoch = 1): Lineage => ({
   epochId: '',
 });
 
-export const peersOf = (...stations: TestPeer[]) =>
-  new Map(stations.map((station) => [station.id, station.address]));
+export const peersOf = (...testPeers: TestPeer[]) =>
+  new Map(testPeers.map((testPeer) => [testPeer.id, testPeer.address]));

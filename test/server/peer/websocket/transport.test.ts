@@ -34,8 +34,8 @@ async function pair(
   a.links.setPeers(peersOf(a, b));
   b.links.setPeers(peersOf(a, b));
   // Both links are up at both ends once each node has logged it twice.
-  const ups = (s: TestPeer) => s.log.filter((line) => line.startsWith('link up')).length;
-  await until(() => ups(a) === 2 && ups(b) === 2);
+  const countLinkUps = (s: TestPeer) => s.log.filter((line) => line.startsWith('link up')).length;
+  await until(() => countLinkUps(a) === 2 && countLinkUps(b) === 2);
   return { a, b };
 }
 
@@ -187,13 +187,13 @@ describe('links', () => {
     const b = await startPeer(nodeB);
     const elsewhere = () => [`localhost:${b.port}`];
     const a = await startPeer(nodeA, { elsewhere, peerIdleMs: 20 });
-    const ups = () => b.log.filter((line) => line.startsWith('link up')).length;
+    const countLinkUps = () => b.log.filter((line) => line.startsWith('link up')).length;
     a.links.setPeers(new Map([...peersOf(b), [nodeC, '127.0.0.1:1']]));
-    await until(() => ups() === 2 && linked(a, b));
+    await until(() => countLinkUps() === 2 && linked(a, b));
     // The missing peer is redialled repeatedly; the second name must not be.
     const tries = () => a.closed.filter((id) => id === nodeC).length;
     await until(() => tries() > 3);
-    expect([ups(), a.closed.includes(nodeB), linked(a, b)]).toEqual([2, false, true]);
+    expect([countLinkUps(), a.closed.includes(nodeB), linked(a, b)]).toEqual([2, false, true]);
   });
 
   test('a node does not dial itself', async () => {
@@ -214,9 +214,9 @@ describe('links', () => {
 
   test('heartbeats keep an idle link open', async () => {
     const { a, b } = await pair({ peerIdleMs: 5 }, { peerIdleMs: 5 });
-    let beats = 0;
-    const timer = setInterval(() => beats++, 5);
-    await until(() => beats > limits.peerIdleIntervalsMax * 3);
+    let heartbeats = 0;
+    const timer = setInterval(() => heartbeats++, 5);
+    await until(() => heartbeats > limits.peerIdleIntervalsMax * 3);
     clearInterval(timer);
     expect([a.closed, b.closed]).toEqual([[], []]);
   });

@@ -28,7 +28,7 @@ export const changesControl = (command: Command): boolean => writes(command, isI
 
 /** Returns true if `command` may change client accounts or their last-seen records. */
 export const changesAccounts = (command: Command): boolean =>
-  writes(command, (path) => accountPrefixes.some((folder) => path.startsWith(folder)));
+  writes(command, (path) => accountPrefixes.some((directory) => path.startsWith(directory)));
 
 /** Returns true if `command` may change a file that matches one of `globs`. */
 export const changesAny = (command: Command, globs: readonly Glob[]): boolean =>
@@ -42,7 +42,7 @@ const isInControl: PathPredicate = (path) => path.startsWith(controlPrefix);
 const matchesAnyGlob =
   (globs: readonly Glob[]): PathPredicate =>
   (path, isPrefix) =>
-    globs.some((glob) => (isPrefix ? glob.mayBegin(path) : glob.matches(path as Path)));
+    globs.some((glob) => (isPrefix ? glob.mayStartWith(path) : glob.matches(path as Path)));
 
 function writes(change: Change, matches: PathPredicate): boolean {
   if (change.kind === 'transaction') {

@@ -164,7 +164,7 @@ export class Authenticator {
    * Authorises a command that a replica relays. Returns the error, or `null` if the command is
    * allowed. A `null` author is the replica itself.
    */
-  refusalTo(author: Author | null, command: Command): ClusterError | null {
+  getRefusal(author: Author | null, command: Command): ClusterError | null {
     if (!isClientCommand(command)) {
       return new ClusterError(
         'ERR_BAD_ARGUMENT',

@@ -74,14 +74,14 @@ export class Scope {
   /** Returns true if a path below `directory` may be readable. */
   mayReadBelow(directory: Path): boolean {
     const text = directory === rootPath ? '/' : `${directory}/`;
-    return this.#readable.some((glob) => glob.mayBegin(text)) && !isHidden(directory);
+    return this.#readable.some((glob) => glob.mayStartWith(text)) && !isHidden(directory);
   }
 
   /**
    * Returns true if the client may see every name in `directory`. One exception is not detected: in
    * the root, `/ctl` is invisible if it contains only hidden directories.
    */
-  readsAllIn(directory: Path): boolean {
+  mayReadAllIn(directory: Path): boolean {
     if (directory === controlDirectory) return false;
     const text = directory === rootPath ? '/' : `${directory}/`;
     return this.#readable.some(
@@ -138,7 +138,7 @@ export class Scope {
   #checkGlob(glob: Glob): ClusterError | null {
     if (glob.exact !== null) return this.checkRead(glob.exact);
     if (isHidden(glob.prefix)) return permissionDenied(operatorNeeded);
-    if (this.#readable.some((readable) => readable.mayBegin(glob.head))) return null;
+    if (this.#readable.some((readable) => readable.mayStartWith(glob.head))) return null;
     return permissionDenied(
       `permission to read a path that matches "${truncateForMessage(glob.text)}"`,
     );
@@ -227,12 +227,12 @@ function toReadableRanges(globs: readonly Glob[]): readonly ReadableRange[] {
     .map(({ head, exact }) => ({ head: head as Path, isExact: exact !== null }))
     // For equal heads, the prefix range comes first because it contains the exact one.
     .sort((a, b) => comparePaths(a.head, b.head) || Number(a.isExact) - Number(b.isExact));
-  const stretches: ReadableRange[] = [];
+  const readableRanges: ReadableRange[] = [];
   for (const range of all) {
-    const isCovered = stretches.some(({ head, isExact }) =>
+    const isCovered = readableRanges.some(({ head, isExact }) =>
       isExact ? range.isExact && range.head === head : range.head.startsWith(head),
     );
-    if (!isCovered) stretches.push(range);
+    if (!isCovered) readableRanges.push(range);
   }
-  return stretches;
+  return readableRanges;
 }

@@ -130,7 +130,7 @@ class DirectoriesInScope implements VisibleDirectories {
     const count = this.#view.directories.get(path);
     if (count === undefined || count === 'unknown') return count;
     if (!this.#scope.mayReadBelow(path)) return path === rootPath ? 0 : undefined;
-    if (!this.#scope.readsAllIn(path)) return 'unknown';
+    if (!this.#scope.mayReadAllIn(path)) return 'unknown';
     return path === rootPath && this.#hidesControl() ? count - 1 : count;
   }
 

@@ -153,11 +153,11 @@ function checkKeyBackup({ keysAtRisk }: NodeStatus): readonly AlarmCondition[] {
 
 /** Formats the errors of failed peer connections, which are usually the root cause of the alarm. */
 function formatPeerErrors({ peers }: NodeStatus): string {
-  const troubles = peers.flatMap((peer) => {
+  const peerErrors = peers.flatMap((peer) => {
     const problem = getPeerError(peer);
     return problem === null ? [] : [`; no link with ${peer.address}: ${problem}`];
   });
-  return troubles.slice(0, peerErrorsShownMax).join('');
+  return peerErrors.slice(0, peerErrorsShownMax).join('');
 }
 
 /**

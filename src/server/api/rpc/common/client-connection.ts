@@ -184,7 +184,7 @@ export class ClientConnection {
    * member list and node status, `read` and `write` need access to at least one path, and `operate`
    * is reserved for operators.
    */
-  refusalTo(what: 'know' | 'read' | 'write' | 'operate'): ClusterError | null {
+  getRefusal(what: 'know' | 'read' | 'write' | 'operate'): ClusterError | null {
     const { name, refusal } = this.#permissions;
     const error = refusal();
     const { scope } = this;
@@ -198,9 +198,9 @@ export class ClientConnection {
    * Returns the error if this client may not write the file at `text`. Returns `null` if it may, or
    * if the path is merely invalid. Lets a caller reject a request before it reads the body.
    */
-  refusalToWrite(text: string): ClusterError | null {
+  getWriteRefusal(text: string): ClusterError | null {
     const { scope } = this;
-    const error = this.refusalTo('write');
+    const error = this.getRefusal('write');
     if (error !== null || scope === null) return error;
     const path = parsePath(text);
     return path === null ? null : scope.checkCommand({ kind: 'delete', path, guard: -1 });
@@ -210,8 +210,8 @@ export class ClientConnection {
    * Returns the error if this client may not take keys from any space. The specific space is
    * checked when the command is proposed.
    */
-  refusalToTakeKeys(space: string): ClusterError | null {
-    const error = this.refusalTo('know');
+  getTakeKeysRefusal(space: string): ClusterError | null {
+    const error = this.getRefusal('know');
     if (error !== null || this.scope?.canWrite !== false) return error;
     return permissionDenied(`permission to write "${keysDirectory}/${truncateForMessage(space)}"`);
   }

@@ -71,12 +71,12 @@ export function evaluateClusterHealth(
   const { id, peers, raft } = node.status();
   if (raft.role !== 'leader') return null;
   const health = getNodeHealth(node, host);
-  const troubles = new Map(peers.map((peer) => [String(peer.id), getPeerError(peer)]));
+  const peerErrors = new Map(peers.map((peer) => [String(peer.id), getPeerError(peer)]));
   return evaluateCluster({
     ...health,
     members: health.members.map((member) => ({
       ...member,
-      trouble: troubles.get(member.id) ?? null,
+      trouble: peerErrors.get(member.id) ?? null,
     })),
     leaderAddress: raft.membership.addresses.get(id) ?? null,
   });
@@ -135,16 +135,16 @@ function getMembersHealth(
     return membership.parked.includes(id) ? 'parked' : 'spare';
   };
   return listMembers(membership).map((id) => {
-    const [peer, follower, isThis] = [peers.get(id), followers.get(id), id === status.id];
+    const [peer, follower, isSelf] = [peers.get(id), followers.get(id), id === status.id];
     return {
       id,
       address: membership.addresses.get(id) ?? '',
       part: getMemberRole(id),
       slot: holders.get(id) ?? null,
-      silentMs: isThis ? 0 : roundMs(peer?.silentMs),
+      silentMs: isSelf ? 0 : roundMs(peer?.silentMs),
       // 0 means that the follower has not responded in this term.
-      matchedIndex: isThis ? status.raft.last.index : follower?.matched || null,
-      behindMs: isThis ? 0 : roundMs(peer?.behindMs),
+      matchedIndex: isSelf ? status.raft.last.index : follower?.matched || null,
+      behindMs: isSelf ? 0 : roundMs(peer?.behindMs),
       flow: follower?.mode ?? null,
     };
   });

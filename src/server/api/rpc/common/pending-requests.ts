@@ -130,7 +130,7 @@ export function readAt<R>(
 }
 
 /**
- * Responds with this node's latest state as soon as it has reached revision `least`. There is no
+ * Responds with this node's latest state as soon as it has reached revision `minRevision`. There is no
  * read barrier, so the state may be stale, but a client that passes its last seen revision gets
  * monotonic reads. Unlike a read at a future revision, this times out after
  * `limits.requestTimeoutMs`.
@@ -141,11 +141,11 @@ export function readAtLeast<R>(
   responder: Responder<R>,
   clock: Clock,
   request: R,
-  least: number,
+  minRevision: number,
 ): Abandonable | null {
   const { node } = responder.client;
   const view = node.view();
-  if (view.revision >= least) {
+  if (view.revision >= minRevision) {
     responder.onRead(request, view);
     return null;
   }
@@ -157,8 +157,8 @@ export function readAtLeast<R>(
       failed: (error) => (error.code === 'ERR_COMPACTED' ? answer() : wait.failed(error)),
       threw: (error) => wait.threw(error),
     };
-    const cancel = node.whenRevision(clampRevision(least), waiter);
-    const expire = () => wait.failed(catchUpTimeoutError(node, least));
+    const cancel = node.whenRevision(clampRevision(minRevision), waiter);
+    const expire = () => wait.failed(catchUpTimeoutError(node, minRevision));
     const timer = clock.after(limits.requestTimeoutMs, () => wait.guard(expire));
     return () => {
       cancel();
@@ -167,10 +167,10 @@ export function readAtLeast<R>(
   });
 }
 
-const catchUpTimeoutError = (node: ClientNode, least: number): ClusterError =>
+const catchUpTimeoutError = (node: ClientNode, minRevision: number): ClusterError =>
   new ClusterError(
     'ERR_TIMEOUT',
-    `Cannot read at revision ${least} or later: this node is still at revision ${node.view().revision} after ${limits.requestTimeoutMs} ms`,
+    `Cannot read at revision ${minRevision} or later: this node is still at revision ${node.view().revision} after ${limits.requestTimeoutMs} ms`,
   );
 
 /**

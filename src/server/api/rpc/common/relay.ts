@@ -16,8 +16,8 @@ import { checkPath, checkPrefix } from './validation.ts';
 type RelayRequest = Extract<NativeRequest, { readonly kind: 'relay' }>;
 
 export type RelayDeps = {
-  /** See `Authenticator.refusalTo`. */
-  readonly refusalTo: (author: Author | null, command: Command) => ClusterError | null;
+  /** See `Authenticator.getRefusal`. */
+  readonly getRefusal: (author: Author | null, command: Command) => ClusterError | null;
   readonly sink: { readonly answer: (reply: NativeReply, pinBytes: number) => void };
 };
 
@@ -28,15 +28,15 @@ export type RelayDeps = {
 export function relay(
   responder: Responder<NativeRequest>,
   request: RelayRequest,
-  { refusalTo, sink }: RelayDeps,
+  { getRefusal, sink }: RelayDeps,
 ): void {
   const { client } = responder;
   const { operatorNode: node } = client;
-  const denial = client.refusalTo('operate');
+  const denial = client.getRefusal('operate');
   if (denial !== null || node === null)
     return responder.onError(request, denial ?? permissionDenied());
   const { ackedBelow, by, command, seq, session } = decodeEnvelope(request.command);
-  const reason = checkRelayed(command, request.command.length) ?? refusalTo(by, command);
+  const reason = checkRelayed(command, request.command.length) ?? getRefusal(by, command);
   if (reason !== null) return responder.onError(request, reason);
   const pending = new PendingRequest<NativeRequest>(responder, request, 'unknown');
   const waiter: ProposalWaiter = {

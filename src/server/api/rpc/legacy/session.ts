@@ -96,7 +96,7 @@ export class LegacySession implements Responder<DoozerRequest> {
       handler: {
         check: (request) =>
           this.client.node.serves()
-            ? (this.client.refusalTo('read') ?? this.#checkReadable(request))
+            ? (this.client.getRefusal('read') ?? this.#checkReadable(request))
             : divergedError(),
         scan: scanLegacyRead,
         pageOf: getLegacyPage,
@@ -286,7 +286,7 @@ export class LegacySession implements Responder<DoozerRequest> {
   }
 
   #authorize(request: DoozerRequest, what: 'read' | 'write'): boolean {
-    const error = this.client.refusalTo(what);
+    const error = this.client.getRefusal(what);
     if (error === null) return true;
     // The error is specific to this node, so make the client try another.
     if (error.retry === 'same') this.#sink.drop(error.message);

@@ -46,7 +46,7 @@ export class NativeReadQueue {
       handler: {
         check: (request) =>
           client.node.serves()
-            ? (client.refusalTo('read') ?? checkReadable(client.scope, request))
+            ? (client.getRefusal('read') ?? checkReadable(client.scope, request))
             : divergedError(),
         scan: (request, context) =>
           scanNativeRead(request, {

@@ -231,7 +231,7 @@ export class NativeSession implements Responder<NativeRequest> {
    */
   #pushMembers(): void {
     const { node } = this.client;
-    if (!node.serves() || this.client.refusalTo('know') !== null) return;
+    if (!node.serves() || this.client.getRefusal('know') !== null) return;
     this.#respond(membersReply(unsolicitedTag, node.status()));
   }
 
@@ -276,7 +276,9 @@ export class NativeSession implements Responder<NativeRequest> {
   #write(request: WriteRequest): void {
     const { client } = this;
     const reason =
-      request.kind === 'keys' ? client.refusalToTakeKeys(request.space) : client.refusalTo('write');
+      request.kind === 'keys'
+        ? client.getTakeKeysRefusal(request.space)
+        : client.getRefusal('write');
     if (reason !== null) return this.onError(request, reason);
     const { limits: tree } = this.client.node.view();
     const command = toCommand(request, { server: this.client.limits, tree }, this.#deps.random);
@@ -380,8 +382,8 @@ export class NativeSession implements Responder<NativeRequest> {
     else this.#respond(membersReply(request.tag, this.client.node.status()));
   }
 
-  #authorize(request: NativeRequest, what: Parameters<ClientConnection['refusalTo']>[0]): boolean {
-    const reason = this.client.refusalTo(what);
+  #authorize(request: NativeRequest, what: Parameters<ClientConnection['getRefusal']>[0]): boolean {
+    const reason = this.client.getRefusal(what);
     if (reason !== null) this.onError(request, reason);
     return reason === null;
   }

@@ -27,15 +27,15 @@ export type RequestFields = {
 
 export const request = (
   verb: keyof typeof doozerVerbs | null,
-  asked: RequestFields,
+  req: RequestFields,
 ): DoozerRequest => ({
   ...emptyDoozerRequest,
   verb: verb === null ? null : doozerVerbs[verb],
-  tag: asked.tag ?? null,
-  path: asked.path ?? null,
-  value: typeof asked.value === 'string' ? utf8(asked.value) : (asked.value ?? null),
-  offset: asked.offset ?? null,
-  rev: asked.rev ?? null,
+  tag: req.tag ?? null,
+  path: req.path ?? null,
+  value: typeof req.value === 'string' ? utf8(req.value) : (req.value ?? null),
+  offset: req.offset ?? null,
+  rev: req.rev ?? null,
 });
 
 /** Formats the present fields in wire order: `tag=1 rev=3 value="x"`. */
@@ -87,9 +87,9 @@ export class LegacyConversation {
   }
 
   /** Sends one request and returns the responses that it produced synchronously. */
-  ask(verb: keyof typeof doozerVerbs | null, asked: RequestFields = {}): string {
+  ask(verb: keyof typeof doozerVerbs | null, req: RequestFields = {}): string {
     const before = this.answers.length;
-    this.session.handle(request(verb, asked));
+    this.session.handle(request(verb, req));
     return this.answers.slice(before).join(' | ') || 'nothing';
   }
 }

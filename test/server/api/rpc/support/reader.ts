@@ -117,13 +117,13 @@ export class ServedNode {
   }
 
   /** Advances simulated time until the promise settles, and returns its result. */
-  async settle<T>(asked: Promise<T>): Promise<T> {
+  async settle<T>(promise: Promise<T>): Promise<T> {
     let isOver = false;
     const over = () => {
       isOver = true;
     };
-    asked.then(over, over);
+    promise.then(over, over);
     await this.#cluster.until(() => isOver, 'a response', 60_000);
-    return asked;
+    return promise;
   }
 }
