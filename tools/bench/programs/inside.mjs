@@ -5,13 +5,21 @@
 // SNAPSHOT_EVERY_BYTES sets the log bytes between snapshots, for machines on which writing 64 MiB
 // takes too long.
 import { openSync, readSync } from 'node:fs';
+import { register } from 'node:module';
 import { performance } from 'node:perf_hooks';
 import { loadModule } from '../dist.mjs';
 
 const { limits } = await loadModule('base');
 const everyMs = 100;
 const every = Number(process.env.SNAPSHOT_EVERY_BYTES ?? 0);
-if (every > 0) Object.assign(limits, { snapshotEveryBytes: every, logKeptBytes: every / 8 });
+if (every > 0) {
+  Object.assign(limits, { snapshotEveryBytes: every, logKeptBytes: every / 8 });
+  // The bundle has its own copy of the limits, so the node must run the unbundled build.
+  const redirect = "specifier.replace('/dist/lib/cli.js', '/dist/src/cli/index.js')";
+  register(
+    `data:text/javascript,export const resolve = (specifier, context, next) => next(${redirect}, context);`,
+  );
+}
 
 // The fields are nanoseconds on a CPU, nanoseconds waiting for one, and the number of time slices.
 const schedule = openSync(`/proc/self/task/${process.pid}/schedstat`, 'r');
