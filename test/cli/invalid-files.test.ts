@@ -1,5 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { limits } from '../../src/base/index.ts';
 import { doozer } from '../../src/cli/doozer.ts';
+import { connect, put } from '../../src/client/connect/index.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
@@ -75,4 +77,19 @@ it('ignores unrelated data under /route until a service is registered', async ()
   expect(await invalidFiles()).toEqual([]);
   await run('set /service/web/a -1', { input: '{"address":"127.0.0.1:1","static":true}' });
   expect(await invalidFiles()).toEqual(['/route/66']);
+});
+
+it('reports more hosts than a gateway loads, even if every route file is valid', async () => {
+  const client = await connect(`${uri}w`);
+  try {
+    for (let first = 0; first < limits.routeHostsMax; first += 100) {
+      const paths = Array.from({ length: 100 }, (_, i) => `/route/h${first + i}.example`);
+      await client.transact({ ifTrue: paths.map((path) => put(path, '{"/":"web"}')) });
+    }
+  } finally {
+    await client.close();
+  }
+  expect(await invalidFiles()).toEqual([]);
+  await run('route extra.example web');
+  expect(await invalidFiles()).toEqual(['/route']);
 });

@@ -71,6 +71,11 @@ async function invalidRoutes(client: Client): Promise<StatusProblem[]> {
   let usesRoutes = false;
   let count = 0;
   for await (const { path, body } of client.walk(`${routesDirectory}/*`, { timeoutMs })) {
+    if (++count > limits.routeHostsMax) {
+      const cause = `${routesDirectory} has more than ${limits.routeHostsMax} hosts, so gateways ignore the rest`;
+      problems.unshift(problem('invalid-routes', cause, 'delete the routes of unused hosts'));
+      break;
+    }
     const routes = parseRouteFile(path.slice(routesDirectory.length + 1), body);
     usesRoutes ||= /^\s*\{\s*\W?\//.test(decodeText(body.subarray(0, 64)) ?? '');
     if (typeof routes === 'string') {
@@ -78,7 +83,6 @@ async function invalidRoutes(client: Client): Promise<StatusProblem[]> {
       const next = 'correct the file, or delete it and add the routes again with `doozer route`';
       problems.push(problem('invalid-routes', cause, next));
     }
-    if (++count === limits.routeHostsMax) break;
   }
   if (usesRoutes || problems.length === 0) return problems;
   // /route is not reserved: a cluster without services may keep unrelated data there.
