@@ -1,4 +1,5 @@
 // Reads and formats the named clients, each of which has its own secret and permissions.
+import { editDistance } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { accessDirectory, seenDirectory } from '../../core/paths/index.ts';
 import {
@@ -86,20 +87,7 @@ export function formatPermissions({ read, write }: ClientPermissions): string {
 /** Returns the name with the smallest edit distance to `text`, or `null` if `names` is empty. */
 export function closestName(text: string, names: readonly string[]): string | null {
   const [first] = names
-    .map((name) => ({ name, changes: levenshteinDistance(text, name) }))
+    .map((name) => ({ name, changes: editDistance(text, name) }))
     .sort((a, b) => a.changes - b.changes);
   return first?.name ?? null;
-}
-
-function levenshteinDistance(a: string, b: string): number {
-  let previousRow = Array.from({ length: b.length + 1 }, (_, i) => i);
-  for (let i = 1; i <= a.length; i++) {
-    const row = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const replaced = (previousRow[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      row.push(Math.min(replaced, (previousRow[j] ?? 0) + 1, (row[j - 1] ?? 0) + 1));
-    }
-    previousRow = row;
-  }
-  return previousRow[b.length] ?? 0;
 }
