@@ -203,7 +203,7 @@ describe('doozer access renew and drop-old', () => {
     for (let i = 1; i < 8; i++) await access('renew', 'deploy');
     const { errors } = await access('renew', 'deploy');
     expect(errors).toContain('deploy already has the maximum of 8 secrets');
-    cluster.set('/ctl/access/odd', 'what somebody wrote');
+    cluster.set('/ctl/access/odd', 'not JSON');
     expect((await access('renew', 'odd')).errors).toContain('/ctl/access/odd is invalid');
   });
 });
@@ -225,7 +225,7 @@ describe('doozer access', () => {
     await access('add', 'deploy', '-read', '/**');
     const at = new Date(Date.now() - 7_500_000).toISOString();
     cluster.set('/ctl/seen/web', JSON.stringify({ at, address: '10.0.0.7' }));
-    cluster.set('/ctl/access/odd', 'what somebody wrote');
+    cluster.set('/ctl/access/odd', 'not JSON');
     const { output, errors } = await access();
     expect(output).toBe(`\
 NAME    READ        WRITE             LAST SEEN  FROM

@@ -279,7 +279,7 @@ describe('a lock holder', () => {
     const { guard } = held();
     expect(await client.transact({ compares: [guard] })).toMatchObject({ succeeded: true });
     cluster.delete(held().path);
-    cluster.set(held().path, 'somebody else, same name');
+    cluster.set(held().path, 'another holder, same name');
     expect(await client.transact({ compares: [guard] })).toMatchObject({ succeeded: false });
   });
 

@@ -53,7 +53,7 @@ export type EpochDeps = {
   readonly known?: (from: Lineage, last: Position) => Promise<KnownEpochs>;
 };
 
-/** What is known about a cluster's epochs outside this data directory. */
+/** Information about a cluster's epochs from sources other than this data directory. */
 export type KnownEpochs = {
   readonly epoch: number;
   readonly index: number;

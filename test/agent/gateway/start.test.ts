@@ -64,7 +64,7 @@ test('resolves names from the cluster, and keeps doing so during an outage', asy
   const one = JSON.stringify({ address: '10.0.0.5:80', static: true });
   await client.set('/service/web/a', one, 0);
   // A file in a subdirectory of /route is not a route.
-  await client.set('/route/old/shop.example', '{"/":"nobody"}', 0);
+  await client.set('/route/old/shop.example', '{"/":"missing"}', 0);
   const first = await started(node.address);
   await expect.poll(() => ask(first.dns, 'web.service.doozer')).toBe('NOERROR A 10.0.0.5');
   expect(await ask(first.dns, 'db.service.doozer')).toBe('NXDOMAIN');

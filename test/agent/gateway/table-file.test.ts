@@ -39,7 +39,7 @@ async function started(path: string, atMs = Date.now()) {
   if (saved !== null) of.table.load(saved, atMs);
   const end = new AbortController();
   const { clock, lines, table } = of;
-  const parts = { table, clock, logger: lineLogger(lines), reason: () => 'nobody is there' };
+  const parts = { table, clock, logger: lineLogger(lines), reason: () => 'connection refused' };
   const bridged = handleOutages(parts, end.signal);
   return {
     ...of,
@@ -64,7 +64,7 @@ test('falls back to the saved table when the cluster does not respond in time', 
   expect(table.route('shop.example', '/')).toEqual({ service: 'web', tag: null });
   expect(Math.round((table.ageMs ?? 0) / 1000)).toBe(62);
   expect(lines).toEqual([
-    'error the cluster is not responding; using the last known table {"ageSeconds":62,"reason":"nobody is there"}',
+    'error the cluster is not responding; using the last known table {"ageSeconds":62,"reason":"connection refused"}',
   ]);
   await end();
 });

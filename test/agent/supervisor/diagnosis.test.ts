@@ -1,4 +1,4 @@
-// What `doozer run` reports about a program's health and death.
+// Tests how `doozer run` reports a program's health and the cause of its exit.
 import { once } from 'node:events';
 import { appendFileSync, existsSync } from 'node:fs';
 import { createServer } from 'node:net';

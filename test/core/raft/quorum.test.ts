@@ -46,7 +46,7 @@ describe('quorumIndex()', () => {
       held: { 1: 9, 2: 9, 3: 9 },
       index: 0,
     },
-    { name: 'nobody', m: emptyMembership, held: { 1: 9 }, index: 0 },
+    { name: 'no voters', m: emptyMembership, held: { 1: 9 }, index: 0 },
     {
       name: 'a learner does not count',
       m: createMembership([1, 2], [3]),

@@ -34,7 +34,7 @@ describe('checkTree() detects violations', () => {
     [/T4: the lease/, () => changed({ lease: leaseId(5) })],
     [/fileBytes/, () => ({ ...state, fileBytes: 0 })],
     [/leaseBytes/, () => ({ ...state, leaseBytes: 1 })],
-    [/T7: a slot must be empty/, () => withBody('/ctl/cal/1', 'nobody')],
+    [/T7: a slot must be empty/, () => withBody('/ctl/cal/1', 'not-a-member')],
     [/T7: a slot must contain/, () => withBody('/ctl/cal/1', idOf('Z'))],
     [/T7: a member cannot occupy/, () => withBody('/ctl/cal/1', idOf('A'))],
   ];

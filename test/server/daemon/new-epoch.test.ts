@@ -170,9 +170,9 @@ test('changes nothing while another member responds or a node is using the direc
 });
 
 test('rejects an empty or missing directory with a reason', async () => {
-  const missing = await newEpoch('--yes', nodes.data('nobody'));
+  const missing = await newEpoch('--yes', nodes.data('missing'));
   expect(missing).toMatchObject({ status: 2, output: '' });
-  expect(missing.errors).toMatch(/"\S+nobody" as a data directory: it does not exist/);
+  expect(missing.errors).toMatch(/"\S+missing" as a data directory: it does not exist/);
   const empty = await newEpoch('--yes', nodes.folder);
   expect(empty).toMatchObject({ status: 2, output: '' });
   expect(empty.errors).toMatch(

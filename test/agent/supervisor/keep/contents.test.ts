@@ -1,4 +1,4 @@
-// What a save contains: permissions, exclusions and large file lists.
+// Tests the contents of a saved directory: permissions, exclusions and large file lists.
 import { execFile } from 'node:child_process';
 import {
   chmodSync,

@@ -304,7 +304,7 @@ test('responds with 504 only if the write may have been applied', async () => {
   expect(await put(new ClusterError('ERR_OUTCOME_UNKNOWN', 'late'))).toEqual([
     ...[504, 'ERR_OUTCOME_UNKNOWN', 'unknown', undefined],
   ]);
-  expect(await put(new ClusterError('ERR_NO_LEADER', 'nobody leads'))).toEqual([
+  expect(await put(new ClusterError('ERR_NO_LEADER', 'no leader'))).toEqual([
     ...[503, 'ERR_NO_LEADER', 'none', '1'],
   ]);
   expect((await put(new ClusterError('ERR_DISK_FULL', 'full')))[0]).toBe(507);

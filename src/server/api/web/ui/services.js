@@ -45,7 +45,7 @@ export function renderHealth(model, path) {
     return hasNoInstances ? html`<p>This service has no registered instances.</p>` : null;
   }
   const { hint, state } = getHealth(line.row);
-  return html`<p><span class=${`state ${state}`}>${stateLabel(state)}</span> ${hint}</p>`;
+  return html`<p><span class=${`state ${state}`}>${state}</span> ${hint}</p>`;
 }
 
 /**
@@ -59,13 +59,10 @@ function healthCells({ clockAheadMs }, { line: { row, goneAtMs } }, nowMs) {
   const isKnown = sinceMs !== null && clockAheadMs !== null && goneAtMs === null;
   return html`
     <span class="hint">${hint}</span>
-    <span class="size"><span class=${`state ${state}`}>${goneAtMs === null ? stateLabel(state) : 'gone'}</span></span>
+    <span class="size"><span class=${`state ${state}`}>${goneAtMs === null ? state : 'gone'}</span></span>
     <span class="rev"><span>${isKnown ? formatDuration(nowMs + clockAheadMs - sinceMs) : ''}</span></span>
   `;
 }
-
-/** @param {string} state */
-const stateLabel = (state) => (state === 'nobody' ? 'unavailable' : state);
 
 /** @param {ListRow} row */
 const getHealth = (row) =>
@@ -75,7 +72,7 @@ const getHealth = (row) =>
 function getServiceHealth(service) {
   const states = Object.entries(service?.states ?? {});
   const hint = states.map(([state, count]) => `${formatNumber(count)} ${state}`).join(', ');
-  return { hint, state: service?.state ?? 'nobody', sinceMs: null };
+  return { hint, state: service?.state ?? 'unavailable', sinceMs: null };
 }
 
 /** @param {InstanceHealth | undefined} instance */
