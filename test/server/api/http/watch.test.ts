@@ -157,30 +157,30 @@ test('keeps a slow reader, and disconnects a client that reads nothing for three
     },
   };
   const served = await ServedNode.open({ clock });
-  for (let i = 0; i < 40; i++) served.node.set(`/a/${i}`, 'x'.repeat(1_000_000));
   const client = await served.dial();
   const { socket } = client;
   const [port] = served.server.ports;
   const isFull = () => [...(port?.open() ?? [])].some(({ report }) => report.unsentBytes > 0);
-  let bytes = 0;
+  // The kernel enlarges the buffers of a socket that is read, so no fixed amount is sure to fill them.
+  const isFullOrWrite = () => {
+    if (isFull()) return true;
+    served.node.set('/a', 'x'.repeat(1_000_000));
+    return false;
+  };
   socket.removeAllListeners('data');
-  socket.on('data', (chunk: Buffer) => {
-    bytes += chunk.length;
-  });
-  socket.write('GET /v1/watch?from=0 HTTP/1.1\r\nhost: x\r\n\r\n');
-  for (let read = 4_000_000; read <= 24_000_000; read += 4_000_000) {
-    await until(() => bytes >= read || client.closed);
+  socket.write('GET /v1/watch HTTP/1.1\r\nhost: x\r\n\r\n');
+  await until(() => served.node.watches.size === 1);
+  for (let round = 0; round < 4; round++) {
     socket.pause();
-    await until(() => isFull() || client.closed);
+    await until(() => served.listener.connections === 0 || isFullOrWrite());
     beat();
     socket.resume();
+    await until(() => !isFull());
   }
-  await until(() => bytes > 40_000_000 || client.closed);
-  expect(client.closed).toBe(false);
+  expect(served.listener.connections).toBe(1);
   socket.pause();
-  for (let i = 0; i < 40; i++) served.node.set(`/a/${i}`, 'x'.repeat(1_000_000));
   await until(() => {
-    beat();
+    if (isFullOrWrite()) beat();
     return served.node.watches.size === 0 && served.listener.connections === 0;
   });
 });
