@@ -79,6 +79,7 @@ const flags: readonly (readonly [name: string, value: string | null, text: strin
     'addr',
     'the address of the web view, HOST or HOST:PORT, or "false" to disable it (default: the host of -l, port 8000 or the next free one)',
   ],
+  ['etcd', 'addr', 'serve the etcd v3 API at HOST or HOST:PORT; the default port is 2379'],
   [
     'origin',
     'url',

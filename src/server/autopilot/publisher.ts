@@ -12,6 +12,7 @@ export type PublisherDeps = {
   readonly hostname: string;
   readonly version: string;
   readonly memory?: Pick<MemoryBudget, 'quotaBytes'> | undefined;
+  readonly etcdUrl?: string | undefined;
 };
 
 type NamedBody = { readonly name: string; readonly body: Uint8Array };
@@ -25,8 +26,8 @@ const initialCheckMs = 100;
 const steadyCheckMs = 1000;
 
 /**
- * Publishes this node's files under /ctl/node/ID: `addr`, `hostname`, `version` and `quota` once it
- * is a member, and `writable` while it is a voter. Like the legacy doozerd, it also writes
+ * Publishes this node's files under /ctl/node/ID: `addr`, `hostname`, `version`, `quota` and `etcd`
+ * once it is a member, and `writable` while it is a voter. Like the legacy doozerd, it also writes
  * `applied` at a fixed interval (the pulse), but only if something other than `applied` files has
  * changed since the last write, so that an idle cluster writes nothing.
  */
@@ -87,10 +88,17 @@ export class NodeFilePublisher {
     this.#propose({ kind: 'publish', node: status.id, files });
   }
 
-  /** Deletes `writable` after a demotion. Returns false if there is nothing to delete. */
-  #retract(status: NodeStatus): boolean {
-    if (isVoter(status.raft.membership, status.id)) return false;
-    const path = nodeFile(status.id, 'writable');
+  /**
+   * Deletes `writable` after a demotion, and `etcd` after a restart without that API. Returns false
+   * if there is nothing to delete.
+   */
+  #retract({ id, raft }: NodeStatus): boolean {
+    if (!isVoter(raft.membership, id) && this.#deleteFile(id, 'writable')) return true;
+    return this.#deps.etcdUrl === undefined && this.#deleteFile(id, 'etcd');
+  }
+
+  #deleteFile(id: NodeStatus['id'], name: string): boolean {
+    const path = nodeFile(id, name);
     if (fileAt(this.#deps.node.view(), path) === null) return false;
     this.#propose({ kind: 'delete', path, guard: -1 });
     return true;
@@ -114,7 +122,7 @@ export class NodeFilePublisher {
 
   /** Returns the files that are missing or have different contents. */
   #missing(status: NodeStatus): NamedBody[] {
-    const { address, hostname, version, node, memory } = this.#deps;
+    const { address, hostname, version, node, memory, etcdUrl } = this.#deps;
     const expected: NamedBody[] = [
       { name: 'addr', body: utf8(address) },
       { name: 'hostname', body: utf8(hostname) },
@@ -123,6 +131,7 @@ export class NodeFilePublisher {
     const quotaBytes = memory?.quotaBytes;
     if (Number.isFinite(quotaBytes))
       expected.push({ name: 'quota', body: utf8(String(quotaBytes)) });
+    if (etcdUrl !== undefined) expected.push({ name: 'etcd', body: utf8(etcdUrl) });
     if (isVoter(status.raft.membership, status.id)) {
       expected.push({ name: 'writable', body: utf8('true') });
     }

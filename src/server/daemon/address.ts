@@ -84,6 +84,19 @@ export function advertisedAddress(configured: string, listen: string): string {
 }
 
 /**
+ * Returns the address to advertise for a second port, which was given as `configured` and is bound
+ * to `bound`. It has the node's advertised host, unless it listens on another interface.
+ */
+export function advertisedSecondAddress(
+  configured: string,
+  bound: string,
+  node: { readonly listen: string; readonly address: string },
+): string {
+  const isShared = isWildcard(hostOf(bound)) || hostOf(bound) === hostOf(node.listen);
+  return `${hostOf(isShared ? node.address : configured)}:${portOf(bound)}`;
+}
+
+/**
  * Explains why nodes on other machines cannot reach `address` and suggests flags to fix it. Returns
  * `null` if there is no known problem. `configured` is the address as the user gave it, and
  * `members` lists the other configured nodes.

@@ -19,6 +19,8 @@ export type DaemonOptions = InstanceOptions & {
   readonly web: string | null;
   /** True if the operator set `web`. A port conflict is then an error. */
   readonly webExplicit: boolean;
+  /** The host:port of the etcd API. If absent, the node does not serve it. */
+  readonly etcd?: string;
   /**
    * Additional origins that may use the HTTP API, and additional host names of this node that are
    * safe without a secret.
@@ -77,6 +79,8 @@ export type Daemon = {
   readonly address: string;
   /** The web view's host:port, or `null` if it is disabled. */
   readonly webAddress: string | null;
+  /** The advertised host:port of the etcd API, or `null` if it is disabled. */
+  readonly etcdAddress: string | null;
   /** Reloads the certificate files immediately. */
   readonly reload: () => void;
   readonly logLevel: () => LogLevel;

@@ -29,6 +29,7 @@ import {
 } from '../lifecycle/index.ts';
 import {
   advertisedAddress,
+  advertisedSecondAddress,
   claimAddresses,
   explainUnreachable,
   onNextFreePort,
@@ -69,9 +70,11 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
       logger.error({ data, oddity }, 'creating a new data directory with an unusual name');
     await rejectParentDirectory(data);
   }
-  const { web } = options;
+  const { etcd, web } = options;
   const webAddresses = web === null || web === 'default' ? [] : [web];
-  const [listen = options.listen] = await claimAddresses([options.listen, ...webAddresses]);
+  const etcdAddresses = etcd === undefined ? [] : [etcd];
+  const claimed = await claimAddresses([options.listen, ...etcdAddresses, ...webAddresses]);
+  const [listen = options.listen, etcdListen = ''] = claimed;
   const { advertise: configured } = options;
   const members = configuredAddresses(options);
   const address =
@@ -92,7 +95,12 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     alarms: host.alarms,
     perAddressMax: options.clientsPerAddress,
   });
-  const daemon = new RunningDaemon(budgeted, { logger, host, limiter, tls }, listen, address);
+  const etcdOptions = etcd !== undefined && {
+    etcd: etcdListen,
+    etcdUrl: `${tls === null ? 'http' : 'https'}://${advertisedSecondAddress(etcd, etcdListen, { listen, address })}`,
+  };
+  const resources = { logger, host, limiter, tls };
+  const daemon = new RunningDaemon({ ...budgeted, ...etcdOptions }, resources, listen, address);
   await daemon.start();
   return daemon;
 }
@@ -200,6 +208,10 @@ class RunningDaemon implements Daemon {
 
   get webAddress(): string | null {
     return this.#web?.address() ?? null;
+  }
+
+  get etcdAddress(): string | null {
+    return this.#options.etcdUrl?.replace(/^https?:\/\//, '') ?? null;
   }
 
   reload(): void {

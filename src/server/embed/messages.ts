@@ -21,7 +21,12 @@ export type MessageToNode = 'stop' | 'stop with all' | 'heard';
 
 export type MessageFromNode =
   | { readonly kind: 'began'; readonly id: string }
-  | { readonly kind: 'ready'; readonly address: string; readonly webAddress: string | null }
+  | {
+      readonly kind: 'ready';
+      readonly address: string;
+      readonly webAddress: string | null;
+      readonly etcdAddress: string | null;
+    }
   /** The reason why startup has not finished. */
   | { readonly kind: 'waits'; readonly why: string }
   | { readonly kind: 'log'; readonly line: LogLine }

@@ -54,8 +54,8 @@ async function runNode(
       writeLog: log.write,
       began: (id) => send({ kind: 'began', id }),
     });
-    const { address, webAddress, done } = daemon;
-    send({ kind: 'ready', address, webAddress });
+    const { address, webAddress, etcdAddress, done } = daemon;
+    send({ kind: 'ready', address, webAddress, etcdAddress });
     await done;
   } catch (error) {
     send({ kind: 'ended', error: packError(error) });

@@ -5,7 +5,7 @@ import { resolveNodeConfig } from './options.ts';
 import { startNodesInThread } from './start-node.ts';
 import { NodeThread } from './thread.ts';
 import type { ThreadNode } from './thread-node.ts';
-import type { RunningCluster, StartClusterOptions } from './types.ts';
+import type { RunningCluster, StartClusterOptions, StartNodeOptions } from './types.ts';
 
 /**
  * The thread of a stopped cluster, kept for reuse because loading the server into a thread is slow.
@@ -24,6 +24,13 @@ const singleNodeOptions = [
   'web',
 ];
 
+function toNodeOptions(options: StartClusterOptions): StartNodeOptions {
+  const { etcd, ...shared } = options;
+  if (etcd === undefined) return options as typeof shared;
+  if (typeof etcd === 'boolean') return { ...shared, ...(etcd && { etcd: '127.0.0.1:0' }) };
+  throw new TypeError('The option "etcd" of startCluster() must be true or false');
+}
+
 /**
  * Retries with other ports, because another process may take a free port before the node listens on
  * it.
@@ -31,7 +38,7 @@ const singleNodeOptions = [
 async function startWithRetries(
   count: number,
   config: EmbeddedNodeConfig,
-  options: StartClusterOptions,
+  options: StartNodeOptions,
   tries = 3,
 ): Promise<{ readonly nodes: readonly ThreadNode[]; readonly thread: NodeThread }> {
   const thread = idleThread ?? new NodeThread();
@@ -72,8 +79,9 @@ export async function startCluster(
       `startCluster() has no option "${name}": its nodes are in memory, on free ports`,
     );
   }
-  const config = resolveNodeConfig(options);
-  const { nodes, thread } = await startWithRetries(count, config, { ...options });
+  const nodeOptions = toNodeOptions(options);
+  const config = resolveNodeConfig(nodeOptions);
+  const { nodes, thread } = await startWithRetries(count, config, { ...nodeOptions });
   const addresses = nodes.map(({ address }) => address);
   let stopped: Promise<void> | null = null;
   const stopAll = async () => {

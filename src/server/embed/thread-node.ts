@@ -18,6 +18,7 @@ export class ThreadNode implements RunningNode {
   #id = '';
   #address = '';
   #webAddress: string | null = null;
+  #etcdAddress: string | null = null;
   /** The reason why startup has not finished. */
   #waitReason: string | null = null;
   readonly #started: Promise<void>;
@@ -57,6 +58,7 @@ export class ThreadNode implements RunningNode {
         case 'ready':
           this.#address = message.address;
           this.#webAddress = message.webAddress;
+          this.#etcdAddress = message.etcdAddress;
           ready();
           break;
         case 'waits':
@@ -121,6 +123,10 @@ export class ThreadNode implements RunningNode {
 
   get webAddress(): string | null {
     return this.#webAddress;
+  }
+
+  get etcdAddress(): string | null {
+    return this.#etcdAddress;
   }
 
   get uri(): string {

@@ -56,6 +56,8 @@ export type StartNodeOptions = {
   readonly tls?: NodeTls;
   /** The HOST or HOST:PORT of the web view, which is disabled by default. (-w) */
   readonly web?: string;
+  /** The HOST or HOST:PORT of the etcd v3 API, which is disabled by default. Default port: 2379. (-etcd) */
+  readonly etcd?: string;
   /** Browser origins that may use the HTTP API, such as `https://app.example`. (-origin) */
   readonly origins?: readonly string[];
   /** Host names of this node that HTTP requests without a secret may use. (-host) */
@@ -165,6 +167,8 @@ export type RunningNode = {
   readonly uri: string;
   /** The host:port of the web view, or `null` if it is disabled. */
   readonly webAddress: string | null;
+  /** The host:port at which clients reach the etcd API, or `null` if it is disabled. */
+  readonly etcdAddress: string | null;
   /**
    * Resolves when the node has exited: with `null` after `stop`, otherwise with the error that
    * stopped it. It never rejects.
@@ -200,7 +204,10 @@ export type StartClusterOptions = Pick<
   | 'silenceMs'
   | 'timeoutMs'
   | 'tls'
->;
+> & {
+  /** Serves the etcd v3 API on a free port of each node. See `RunningNode.etcdAddress`. */
+  readonly etcd?: boolean;
+};
 
 /** An in-memory cluster that runs in this program. */
 export type RunningCluster = {

@@ -142,6 +142,7 @@ export class NodeInstance {
       hostname: env.hostname,
       version,
       memory: options.memory,
+      etcdUrl: options.etcdUrl,
     });
     const claim = deps.permission?.boot ?? null;
     this.#announcer = createAnnouncer(

@@ -72,6 +72,8 @@ export type InstanceOptions = ComponentOptions & {
   readonly version: string;
   /** Globs of the files whose changes are logged, in addition to those under `/ctl`. */
   readonly audit?: readonly string[];
+  /** The advertised URL of this node's etcd API. If absent, the node does not serve that API. */
+  readonly etcdUrl?: string;
   /** Overrides for the log's segment sizes. */
   readonly wal?: Partial<WalOptions>;
 };

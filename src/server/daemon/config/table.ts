@@ -50,6 +50,7 @@ export type OptionSpec = (NumberSpec | StringSpec | ListSpec | { readonly type: 
   readonly requires?: Readonly<Record<string, string>>;
 };
 
+const defaultEtcdPort = 2379;
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 /** `startNode` accepts up to the longest delay of a timer, `doozerd` up to a year. */
@@ -166,6 +167,11 @@ export const nodeOptions = {
     type: 'string',
     flag: 'w',
     format: address((text) => parseListenAddress(text, defaultWebPort)),
+  },
+  etcd: {
+    type: 'string',
+    flag: 'etcd',
+    format: address((text) => parseListenAddress(text, defaultEtcdPort)),
   },
   origins: {
     type: 'list',
