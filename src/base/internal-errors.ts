@@ -7,6 +7,7 @@ export type ErrorSource =
   | 'native'
   | 'doozer'
   | 'http'
+  | 'etcd'
   | 'web'
   | 'connection'
   | 'file'

@@ -8,10 +8,11 @@
 export type { Secrets } from './auth/authenticator.ts';
 export type { ClientPermissions } from './auth/permissions.ts';
 export { AlarmMonitor } from './common/alarm-monitor.ts';
-export type { ServerLimits } from './common/client-connection.ts';
+export type { Abandonable, ClientConnection, ServerLimits } from './common/client-connection.ts';
 export { readSlots } from './common/health.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';
 export { PartialFrame, PartialFrameBudget } from './common/partial-frames.ts';
+export { submit } from './common/pending-requests.ts';
 export { RequestQueue } from './common/request-queue.ts';
 export { ResponseQueue, UnsentBudget } from './common/response-queue.ts';
 export { type Connection, type ConnectionUsage, drainAndClose, type Wire } from './connections.ts';

@@ -115,6 +115,11 @@ export class Server {
     return this.#deps.node;
   }
 
+  /** The services that request handlers in other modules share with this server. */
+  get environment(): Pick<ServerDeps, 'clock' | 'random' | 'logger'> {
+    return this.#deps;
+  }
+
   /** Returns the `health` response, for listeners that serve it themselves. */
   health(): NodeHealth {
     return getNodeHealth(this.#deps.node, this.host, this.#replicas);
@@ -136,6 +141,14 @@ export class Server {
   /** Authenticates a secret from `address`, for listeners that obtain it themselves. */
   authenticate(secret: string, address: string, program = ''): AuthResult {
     return this.#authenticator.authenticate(utf8(secret), address, program);
+  }
+
+  /** Verifies the credentials of protocols that send a token or a certificate with each call. */
+  get credentials(): Pick<
+    Authenticator,
+    'login' | 'authenticateToken' | 'authenticateCertificate'
+  > {
+    return this.#authenticator;
   }
 
   /** Subscribes to permission changes. See `Authenticator.follow`. */
@@ -177,7 +190,7 @@ export class Server {
    */
   openLegacy(sink: LegacySink, onCapacity: () => void, address = ''): LegacySession {
     return new LegacySession({
-      client: this.#createClient(this.#authenticator.anonymous, onCapacity, address),
+      client: this.createClient(this.#authenticator.anonymous, onCapacity, address),
       access: this.#authenticator,
       cursors: this.#cursors,
       requests: this.requests,
@@ -225,7 +238,7 @@ export class Server {
     }
     if (result.kind === 'unknown') return rejectHandshake(result.why.code, result.why.message);
     const permissions = result.kind === 'right' ? result.rights : this.#authenticator.anonymous;
-    const client = this.#createClient(permissions, onCapacity, address, hello.client);
+    const client = this.createClient(permissions, onCapacity, address, hello.client);
     const { clock, about, random } = this.#deps;
     const maySeeMembers = client.getRefusal('know') === null;
     const members = maySeeMembers ? [...status.raft.membership.addresses] : [];
@@ -278,7 +291,8 @@ export class Server {
     });
   }
 
-  #createClient(
+  /** Creates the state of a client with these permissions. The caller must close it. */
+  createClient(
     permissions: ClientPermissions,
     onCapacity: () => void,
     from: string,

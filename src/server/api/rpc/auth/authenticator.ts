@@ -18,6 +18,7 @@ import { ClientAccounts, type ClientAccountsDeps } from './client-accounts.ts';
 import { OldSecretUsers } from './old-secret-users.ts';
 import type { ClientPermissions } from './permissions.ts';
 import { emptyScope, permissionDenied, Scope } from './scope.ts';
+import { rootUser, signToken, userInToken } from './tokens.ts';
 
 /**
  * The secrets that a node is configured with. An empty secret counts as unset. The daemon refuses
@@ -48,6 +49,11 @@ export type AuthResult =
   | { readonly kind: 'unheard' }
   /** This node cannot verify the secret, but another node may be able to. */
   | { readonly kind: 'unknown'; readonly why: ClusterError };
+
+/** The result of logging in with a user name and a secret. */
+export type LoginResult =
+  | { readonly kind: 'right'; readonly token: string }
+  | Exclude<AuthResult, { kind: 'right' }>;
 
 export type AuthenticatorDeps = ClientAccountsDeps & {
   readonly secrets: Secrets;
@@ -86,6 +92,8 @@ type ListenerGroup = {
 export class Authenticator {
   readonly #rw: Uint8Array;
   readonly #ro: Uint8Array;
+  readonly #secrets: Secrets;
+  readonly #sha256: AuthenticatorDeps['sha256'];
   readonly #clock: Clock;
   readonly #errors: InternalErrors;
   readonly #throttle = new AuthThrottle();
@@ -102,6 +110,8 @@ export class Authenticator {
     const { secrets, node, clock } = deps;
     this.#rw = utf8(secrets.rw);
     this.#ro = utf8(secrets.ro);
+    this.#secrets = secrets;
+    this.#sha256 = deps.sha256;
     this.#clock = clock;
     this.#errors = deps.errors;
     this.#accounts = new ClientAccounts(deps);
@@ -148,10 +158,67 @@ export class Authenticator {
       const reads = rights.refusal() === null && rights.scope()?.canRead !== false;
       return reads ? { kind: 'right', rights } : { kind: 'wrong', afterMs: 0 };
     }
+    return this.#attempt(address, program, () => this.#findPermissions(given));
+  }
+
+  /** Returns a token for an account and its secret, or for `root` and the read-write secret. */
+  login(user: string, secret: string, address: string, program: string): LoginResult {
+    let token = '';
+    const result = this.#attempt(address, program, () => {
+      const sha256 = this.#sha256;
+      if (secret === '' || sha256 === undefined) return null;
+      const found = this.#findPermissions(utf8(secret));
+      if (found === null || found instanceof ClusterError) return found;
+      const hash = found.secretHash?.sha256;
+      if (hash !== undefined && user === found.name) {
+        token = signToken(sha256, this.#secrets.rw, user, hash);
+      } else if (found.operator !== null && user === rootUser) {
+        token = signToken(sha256, secret, user, '');
+      } else return null;
+      return found;
+    });
+    return result.kind === 'right' ? { kind: 'right', token } : result;
+  }
+
+  /**
+   * Authenticates a token from `login`. A wrong token is throttled like a wrong secret, because a
+   * token can be computed from a guessed secret.
+   */
+  authenticateToken(token: string, address: string, program: string): AuthResult {
+    return this.#attempt(address, program, () => {
+      const sha256 = this.#sha256;
+      const user = userInToken(token);
+      if (user === null || sha256 === undefined) return null;
+      const { rw, oldRw = '' } = this.#secrets;
+      const isSigned = (secret: string, hash: string): boolean =>
+        constantTimeEqual(utf8(signToken(sha256, secret, user, hash)), utf8(token));
+      if (user === rootUser) {
+        if (rw !== '' && isSigned(rw, '')) return this.#operator;
+        const old = this.#old.find(({ secret }) => secret === 'rw');
+        if (old !== undefined && isSigned(oldRw, '')) return old.rights;
+      }
+      return this.#accounts.findByHash(
+        user,
+        ({ sha256: hash }) => isSigned(rw, hash) || (oldRw !== '' && isSigned(oldRw, hash)),
+      );
+    });
+  }
+
+  /** Returns the permissions of the account that a verified client certificate names, if any. */
+  authenticateCertificate(commonName: string): ClientPermissions | null {
+    return this.#accounts.findByName(commonName);
+  }
+
+  /** Looks up a credential, subject to the throttle on wrong ones. */
+  #attempt(
+    address: string,
+    program: string,
+    find: () => ClientPermissions | ClusterError | null,
+  ): AuthResult {
     const now = this.#clock.now();
     const { guarded } = this;
     if (guarded && !this.#throttle.mayTry(address, now)) return { kind: 'unheard' };
-    const permissions = this.#findPermissions(given);
+    const permissions = find();
     if (permissions instanceof ClusterError) return { kind: 'unknown', why: permissions };
     if (permissions !== null) {
       permissions.oldUsers?.shown(address, program);

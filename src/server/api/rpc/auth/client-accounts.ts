@@ -17,6 +17,7 @@ import type { Clock } from '../../../../io/interfaces/index.ts';
 import {
   type AccessEntry,
   formatSeen,
+  isAccessName,
   type LastSeen,
   nameInSecret,
   parseAccess,
@@ -88,16 +89,36 @@ export class ClientAccounts {
    * is too stale to tell.
    */
   findPermissions(secret: Uint8Array): ClientPermissions | ClusterError | null {
-    const { sha256, node } = this.#deps;
+    const { sha256 } = this.#deps;
     const text = decodeText(secret);
     const name = text === null ? null : nameInSecret(text);
     if (text === null || name === null || sha256 === undefined) return null;
+    return this.findByHash(name, ({ salt, sha256: known }) => sha256(`${salt}${text}`) === known);
+  }
+
+  /** Like `findPermissions`, for the account's first secret whose stored hash satisfies `matches`. */
+  findByHash(
+    name: string,
+    matches: (hash: SecretHash) => boolean,
+  ): ClientPermissions | ClusterError | null {
     if (this.isStale) return staleAccountsError();
-    const file = this.hasAccounts ? node.view().files.get(getAccountPath(name)) : undefined;
-    const hashes =
-      file === undefined ? [] : (readAccessEntry(name, file, this.#deps)?.secrets ?? []);
-    const hash = hashes.find(({ salt, sha256: known }) => sha256(`${salt}${text}`) === known);
+    const hash = this.#findEntry(name)?.secrets.find(matches);
     return hash === undefined ? null : this.#getCachedPermissions(name, hash);
+  }
+
+  /**
+   * Returns the permissions of a client that has proved its name without a secret, or `null` if
+   * there is no such account.
+   */
+  findByName(name: string): ClientPermissions | null {
+    if (!isAccessName(name) || this.#findEntry(name) === null) return null;
+    return this.#getCachedPermissions(name, null);
+  }
+
+  #findEntry(name: string): AccessEntry | null {
+    if (!this.hasAccounts) return null;
+    const file = this.#deps.node.view().files.get(getAccountPath(name));
+    return file === undefined ? null : readAccessEntry(name, file, this.#deps);
   }
 
   /** Returns the paths that the account may read and write, according to this node's tree. */
@@ -107,8 +128,8 @@ export class ClientAccounts {
     return entry === null ? emptyScope : createAccountScope(name, entry);
   }
 
-  #getCachedPermissions(name: string, hash: SecretHash): ClientPermissions {
-    const key = `${name} ${hash.sha256}`;
+  #getCachedPermissions(name: string, hash: SecretHash | null): ClientPermissions {
+    const key = `${name} ${hash?.sha256 ?? ''}`;
     const known = this.#permissionsCache.get(key);
     if (known !== undefined) return known;
     for (const [old, { isRevoked }] of this.#permissionsCache)
@@ -137,7 +158,8 @@ class AccountPermissions implements ClientPermissions {
   readonly node: ClientNode;
   readonly isFixed = false;
   readonly #deps: ClientAccountsDeps;
-  readonly #hash: SecretHash;
+  /** `null` for a client that was identified by its certificate. */
+  readonly secretHash: SecretHash | null;
   readonly #accounts: ClientAccounts;
   #file: File | undefined;
   #scope: Scope = emptyScope;
@@ -146,9 +168,14 @@ class AccountPermissions implements ClientPermissions {
   #isOld = false;
   #nextRecordMs = Number.NEGATIVE_INFINITY;
 
-  constructor(name: string, hash: SecretHash, deps: ClientAccountsDeps, names: ClientAccounts) {
+  constructor(
+    name: string,
+    hash: SecretHash | null,
+    deps: ClientAccountsDeps,
+    names: ClientAccounts,
+  ) {
     this.name = name;
-    this.#hash = hash;
+    this.secretHash = hash;
     this.#deps = deps;
     this.#accounts = names;
     this.node = new AuthorizedNode(deps.node, this);
@@ -186,10 +213,12 @@ class AccountPermissions implements ClientPermissions {
 
   #read(file: File): Scope {
     const entry = readAccessEntry(this.name, file, this.#deps);
-    const { salt, sha256 } = this.#hash;
-    const secrets = entry?.secrets ?? [];
+    if (entry === null) return emptyScope;
+    if (this.secretHash === null) return createAccountScope(this.name, entry);
+    const { salt, sha256 } = this.secretHash;
+    const { secrets } = entry;
     const at = secrets.findIndex((hash) => hash.salt === salt && hash.sha256 === sha256);
-    if (entry === null || at === -1) return emptyScope;
+    if (at === -1) return emptyScope;
     const isOld = at < secrets.length - 1;
     if (isOld !== this.#isOld) this.#nextRecordMs = Number.NEGATIVE_INFINITY;
     this.#isOld = isOld;

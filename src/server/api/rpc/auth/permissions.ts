@@ -1,4 +1,5 @@
 import type { ClusterError } from '../../../../base/index.ts';
+import type { SecretHash } from '../../../../protocol/index.ts';
 import type { ClientNode, NodeHandle } from '../../../node/index.ts';
 import type { OldSecretUsers } from './old-secret-users.ts';
 import type { Scope } from './scope.ts';
@@ -28,6 +29,8 @@ export type ClientPermissions = {
   readonly seen?: (address?: string) => void;
   /** Present only for an old secret during a rotation. Tracks the clients that still use it. */
   readonly oldUsers?: OldSecretUsers;
+  /** The stored hash of the secret, if it belongs to an account. */
+  readonly secretHash?: SecretHash | null;
   /** True if the permissions cannot change while this node runs. */
   readonly isFixed: boolean;
 };

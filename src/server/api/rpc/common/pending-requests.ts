@@ -71,7 +71,8 @@ export function propose<R>(
   }
 }
 
-function submit(
+/** Proposes `command` with the client's permissions and name, and audits it if required. */
+export function submit(
   client: ClientConnection,
   command: Command,
   pending: Required<ErrorBoundary> & ProposalWaiter,
