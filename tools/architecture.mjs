@@ -21,7 +21,7 @@ export const modules = {
   'core/raft':              { kind: 'pure',   may: ['base'], npm: [] },
   'core/tree':              { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
   'core/watch':             { kind: 'pure',   may: ['base', 'core/paths', 'core/tree'], npm: [] },
-  protocol:                 { kind: 'pure',   may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree'], npm: ['msgpackr'] },
+  protocol:                 { kind: 'pure',   may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree'], npm: ['msgpackr', '@bufbuild/protobuf'] },
   'io/interfaces':          { kind: 'types',  may: ['base', 'core/health', 'core/raft', 'protocol'], npm: [] },
   'io/async':               { kind: 'ported', may: ['io/interfaces'], npm: [] },
   'io/system':              { kind: 'system', may: ['base', 'core/health', 'io/interfaces'], npm: ['pino'] },
@@ -67,7 +67,13 @@ export const areas = {
 const names = Object.keys(modules);
 
 /** The directories with a public index.ts. The extra ones let a program load a part without its whole module. */
-export const entryPoints = [...names, 'protocol/native', 'protocol/legacy', 'server/daemon/config'];
+export const entryPoints = [
+  ...names,
+  'protocol/native',
+  'protocol/legacy',
+  'protocol/etcd',
+  'server/daemon/config',
+];
 
 /** Browser code, which is served as is and has its own tsconfig. */
 export const webUi = 'src/server/api/web/ui';

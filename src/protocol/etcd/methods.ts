@@ -1,0 +1,124 @@
+import { truncateForMessage } from '../../base/index.ts';
+import { type EtcdError, grpcCodes } from './errors.ts';
+import * as m from './messages.ts';
+import type { MessageType } from './schema.ts';
+
+export interface Method<Name extends string = MethodName, Request = unknown, Response = unknown> {
+  readonly name: Name;
+  /** The gRPC path, such as `/etcdserverpb.KV/Range`. */
+  readonly path: string;
+  /** The paths of the JSON gateway, without the leading `/v3/`. */
+  readonly jsonPaths: readonly string[];
+  readonly streamsRequests: boolean;
+  readonly streamsResponses: boolean;
+  readonly request: MessageType<Request>;
+  readonly response: MessageType<Response>;
+}
+
+const define = <Name extends string, Request, Response>(
+  name: Name,
+  path: string,
+  jsonPaths: readonly string[],
+  request: MessageType<Request>,
+  response: MessageType<Response>,
+  streams?: 'responses' | 'both',
+): Method<Name, Request, Response> => ({
+  name,
+  path: `/${path}`,
+  jsonPaths,
+  streamsRequests: streams === 'both',
+  streamsResponses: streams !== undefined,
+  request,
+  response,
+});
+
+// biome-ignore format: one method per line is easier to read.
+export const methods = {
+  range: define('range', 'etcdserverpb.KV/Range', ['kv/range'], m.rangeRequest, m.rangeResponse),
+  put: define('put', 'etcdserverpb.KV/Put', ['kv/put'], m.putRequest, m.putResponse),
+  deleteRange: define('deleteRange', 'etcdserverpb.KV/DeleteRange', ['kv/deleterange'], m.deleteRangeRequest, m.deleteRangeResponse),
+  txn: define('txn', 'etcdserverpb.KV/Txn', ['kv/txn'], m.txnRequest, m.txnResponse),
+  compact: define('compact', 'etcdserverpb.KV/Compact', ['kv/compaction'], m.compactionRequest, m.headerResponse),
+  watch: define('watch', 'etcdserverpb.Watch/Watch', ['watch'], m.watchRequest, m.watchResponse, 'both'),
+  leaseGrant: define('leaseGrant', 'etcdserverpb.Lease/LeaseGrant', ['lease/grant'], m.leaseGrantRequest, m.leaseGrantResponse),
+  leaseRevoke: define('leaseRevoke', 'etcdserverpb.Lease/LeaseRevoke', ['lease/revoke', 'kv/lease/revoke'], m.leaseReference, m.headerResponse),
+  leaseKeepAlive: define('leaseKeepAlive', 'etcdserverpb.Lease/LeaseKeepAlive', ['lease/keepalive'], m.leaseReference, m.leaseKeepAliveResponse, 'both'),
+  leaseTimeToLive: define('leaseTimeToLive', 'etcdserverpb.Lease/LeaseTimeToLive', ['lease/timetolive', 'kv/lease/timetolive'], m.leaseTimeToLiveRequest, m.leaseTimeToLiveResponse),
+  leaseLeases: define('leaseLeases', 'etcdserverpb.Lease/LeaseLeases', ['lease/leases', 'kv/lease/leases'], m.empty, m.leaseLeasesResponse),
+  memberList: define('memberList', 'etcdserverpb.Cluster/MemberList', ['cluster/member/list'], m.memberListRequest, m.memberListResponse),
+  alarm: define('alarm', 'etcdserverpb.Maintenance/Alarm', ['maintenance/alarm'], m.alarmRequest, m.alarmResponse),
+  status: define('status', 'etcdserverpb.Maintenance/Status', ['maintenance/status'], m.empty, m.statusResponse),
+  defragment: define('defragment', 'etcdserverpb.Maintenance/Defragment', ['maintenance/defragment'], m.empty, m.headerResponse),
+  snapshot: define('snapshot', 'etcdserverpb.Maintenance/Snapshot', ['maintenance/snapshot'], m.empty, m.snapshotResponse, 'responses'),
+  authenticate: define('authenticate', 'etcdserverpb.Auth/Authenticate', ['auth/authenticate'], m.authenticateRequest, m.authenticateResponse),
+  authStatus: define('authStatus', 'etcdserverpb.Auth/AuthStatus', ['auth/status'], m.empty, m.authStatusResponse),
+  lock: define('lock', 'v3lockpb.Lock/Lock', ['lock/lock'], m.lockRequest, m.lockResponse),
+  unlock: define('unlock', 'v3lockpb.Lock/Unlock', ['lock/unlock'], m.unlockRequest, m.headerResponse),
+  campaign: define('campaign', 'v3electionpb.Election/Campaign', ['election/campaign'], m.campaignRequest, m.campaignResponse),
+  proclaim: define('proclaim', 'v3electionpb.Election/Proclaim', ['election/proclaim'], m.proclaimRequest, m.headerResponse),
+  leader: define('leader', 'v3electionpb.Election/Leader', ['election/leader'], m.leaderRequest, m.leaderResponse),
+  observe: define('observe', 'v3electionpb.Election/Observe', ['election/observe'], m.leaderRequest, m.leaderResponse, 'responses'),
+  resign: define('resign', 'v3electionpb.Election/Resign', ['election/resign'], m.resignRequest, m.headerResponse),
+};
+
+export type MethodName = keyof typeof methods;
+export type RequestOf<Name extends MethodName> = (typeof methods)[Name]['request']['empty'];
+export type ResponseOf<Name extends MethodName> = (typeof methods)[Name]['response']['empty'];
+
+const useAccess = 'use "doozer access"';
+const useSecrets = 'authentication is on if the nodes have secrets; see "doozer help access"';
+const useStatus = 'nodes compare their digests continuously; use "doozer status"';
+
+/** The gRPC method, its JSON path, and what to do instead. */
+const unsupported = [
+  ['KV/RangeStream', 'kv/rangestream', 'use Range with a limit'],
+  ['Cluster/MemberAdd', 'cluster/member/add', 'start the new node with "doozerd -a ADDRESS"'],
+  ['Cluster/MemberRemove', 'cluster/member/remove', 'use "doozer kick"'],
+  ['Cluster/MemberUpdate', 'cluster/member/update', 'restart the node with "doozerd -l ADDRESS"'],
+  ['Cluster/MemberPromote', 'cluster/member/promote', 'use "doozer promote"'],
+  ['Maintenance/MoveLeader', 'maintenance/transfer-leadership', 'use "doozer transfer"'],
+  ['Maintenance/Downgrade', 'maintenance/downgrade', 'see "doozer help finish-upgrade"'],
+  ['Maintenance/Hash', 'maintenance/hash', useStatus],
+  ['Maintenance/HashKV', 'maintenance/hashkv', useStatus],
+  ['Auth/AuthEnable', 'auth/enable', useSecrets],
+  ['Auth/AuthDisable', 'auth/disable', useSecrets],
+  ['Auth/UserAdd', 'auth/user/add', useAccess],
+  ['Auth/UserGet', 'auth/user/get', useAccess],
+  ['Auth/UserList', 'auth/user/list', useAccess],
+  ['Auth/UserDelete', 'auth/user/delete', useAccess],
+  ['Auth/UserChangePassword', 'auth/user/changepw', useAccess],
+  ['Auth/UserGrantRole', 'auth/user/grant', useAccess],
+  ['Auth/UserRevokeRole', 'auth/user/revoke', useAccess],
+  ['Auth/RoleAdd', 'auth/role/add', useAccess],
+  ['Auth/RoleGet', 'auth/role/get', useAccess],
+  ['Auth/RoleList', 'auth/role/list', useAccess],
+  ['Auth/RoleDelete', 'auth/role/delete', useAccess],
+  ['Auth/RoleGrantPermission', 'auth/role/grant', useAccess],
+  ['Auth/RoleRevokePermission', 'auth/role/revoke', useAccess],
+] as const;
+
+const byPath = new Map<string, Method | EtcdError>();
+const byJsonPath = new Map<string, Method | EtcdError>();
+for (const method of Object.values(methods)) {
+  byPath.set(method.path, method);
+  for (const path of method.jsonPaths) byJsonPath.set(path, method);
+}
+for (const [path, jsonPath, advice] of unsupported) {
+  const message = `doozer does not support ${path.slice(path.indexOf('/') + 1)}: ${advice}`;
+  const error = { code: grpcCodes.unimplemented, message };
+  byPath.set(`/etcdserverpb.${path}`, error);
+  byJsonPath.set(jsonPath, error);
+}
+
+/** Returns the method at a gRPC path, or the error for an unsupported or unknown method. */
+export const findMethod = (path: string): Method | EtcdError =>
+  byPath.get(path) ?? {
+    code: grpcCodes.unimplemented,
+    message: `unknown method ${truncateForMessage(path)}`,
+  };
+
+/** Like `findMethod` for a path of the JSON gateway, but returns `null` for an unknown path. */
+export function findJsonMethod(path: string): Method | EtcdError | null {
+  const prefix = /^\/v3(?:beta|alpha)?\//.exec(path);
+  return prefix === null ? null : (byJsonPath.get(path.slice(prefix[0].length)) ?? null);
+}
