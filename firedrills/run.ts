@@ -45,6 +45,7 @@ const excludedFromAll: ReadonlySet<string> = new Set([
   'immortal',
   'keys',
   'kill-in-snapshot',
+  'kubernetes',
   'memory',
   'registry-down',
   'replicas',

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Authority, requireOpenssl } from '../support/authority.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import { freePorts } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, until } from '../support/wait.ts';
-import { Authority, requireOpenssl } from './authority.ts';
 import { TlsLoad } from './load.ts';
 
 const rounds = 4;

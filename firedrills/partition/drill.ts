@@ -1,11 +1,11 @@
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
+import { Network, type Reachability } from '../support/network.ts';
 import { parseDrillOptions } from '../support/options.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { exitWithParent, runInside } from '../support/run-inside.ts';
 import { pause } from '../support/wait.ts';
-import { Network, type Reachability } from './network.ts';
 
 /** The environment variable that names the network namespace in which this process was started. */
 const insideVariable = 'DOOZER_DRILL_NETWORK';

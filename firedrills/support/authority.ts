@@ -1,10 +1,23 @@
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { CannotRun } from '../support/cannot-run.ts';
-import { run } from '../support/root.ts';
+import { dirname, join } from 'node:path';
+import { CannotRun } from './cannot-run.ts';
+import { run } from './root.ts';
 
 const ecKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
+
+/** The files that one end of a mutual TLS connection needs. */
+export type Credentials = {
+  readonly caFile: string;
+  readonly certFile: string;
+  readonly keyFile: string;
+};
+
+export const readCredentials = ({ caFile, certFile, keyFile }: Credentials) => ({
+  ca: readFileSync(caFile),
+  cert: readFileSync(certFile),
+  key: readFileSync(keyFile),
+});
 
 /** @throws CannotRun if openssl is not installed. */
 export function requireOpenssl(): void {
@@ -27,23 +40,38 @@ export class Authority {
   }
 
   /**
-   * Issues a certificate for a node at 127.0.0.1. Replaces the key file and then the certificate
-   * file, each atomically.
+   * Issues a certificate for a server at `ip`, or for a client if that is `null`. Replaces the key
+   * file and then the certificate file, each atomically.
    */
-  issue(certFile: string, keyFile: string): void {
+  issue(
+    certFile: string,
+    keyFile: string,
+    subject = '/CN=node',
+    ip: string | null = '127.0.0.1',
+  ): void {
     const base = `${this.file}.${this.#issued++}`;
     const [request, cert, key, extensions] = ['csr', 'pem', 'key', 'ext'].map(
       (ending) => `${base}.${ending}`,
     ) as [string, string, string, string];
     writeFileSync(
       extensions,
-      'subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n',
+      ip === null
+        ? 'extendedKeyUsage=clientAuth\n'
+        : `subjectAltName=IP:${ip}\nextendedKeyUsage=serverAuth,clientAuth\n`,
     );
-    run('openssl', 'req', ...ecKey, '-subj', '/CN=node', '-keyout', key, '-out', request);
+    run('openssl', 'req', ...ecKey, '-subj', subject, '-keyout', key, '-out', request);
     const by = ['-CA', this.file, '-CAkey', this.#key, '-days', '365', '-extfile', extensions];
     run('openssl', 'x509', '-req', '-in', request, ...by, '-out', cert);
     renameSync(key, keyFile);
     renameSync(cert, certFile);
+  }
+
+  /** Issues a certificate into files beside that of the CA. */
+  create(name: string, subject: string, ip: string | null): Credentials {
+    const base = join(dirname(this.file), name);
+    const [certFile, keyFile] = [`${base}.pem`, `${base}-key.pem`];
+    this.issue(certFile, keyFile, subject, ip);
+    return { caFile: this.file, certFile, keyFile };
   }
 
   /** Atomically writes a bundle of these CAs to `path`. */

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs';
-import { CannotRun } from '../support/cannot-run.ts';
-import { hasExited, requireRoot, run } from '../support/root.ts';
+import { CannotRun } from './cannot-run.ts';
+import { hasExited, requireRoot, run } from './root.ts';
 
 const prefix = 'doozer-drill-';
 const namespaceDirectory = '/run/netns';
@@ -11,7 +11,8 @@ const port = 8046;
 const ipAddress = (nodeIndex: number): string => `10.77.0.${nodeIndex + 1}`;
 const macAddress = (nodeIndex: number): string =>
   `02:00:00:00:00:${(nodeIndex + 1).toString(16).padStart(2, '0')}`;
-const hubIp = '10.77.0.254';
+/** The address of the clients' namespace. */
+export const hubIp = '10.77.0.254';
 const hubMac = '02:00:00:00:00:fe';
 
 /** Returns true if packets from `from` reach `to`. */
@@ -52,8 +53,12 @@ export class Network {
     return network;
   }
 
+  get hosts(): string[] {
+    return Array.from({ length: this.places }, (_, nodeIndex) => ipAddress(nodeIndex));
+  }
+
   get addresses(): string[] {
-    return Array.from({ length: this.places }, (_, nodeIndex) => `${ipAddress(nodeIndex)}:${port}`);
+    return this.hosts.map((host) => `${host}:${port}`);
   }
 
   /** Returns the command prefix that runs a program in a node's namespace. */
@@ -79,11 +84,14 @@ export class Network {
    */
   remove(): void {
     for (const name of namespaces().filter((one) => one.startsWith(`${this.name}-`))) {
-      for (const pid of run('ip', 'netns', 'pids', name).split('\n')) {
-        if (pid !== '') process.kill(Number(pid), 'SIGKILL');
-      }
+      killProcessesIn(name);
       run('ip', 'netns', 'delete', name);
     }
+  }
+
+  /** Kills every process in a node's namespace, as the loss of its machine would. */
+  killProcesses(nodeIndex: number): void {
+    killProcessesIn(this.#namespace(nodeIndex));
   }
 
   #namespace(nodeIndex: number): string {
@@ -115,6 +123,16 @@ export class Network {
   #neighbour(from: number, to: number, mac: string): void {
     const argv = ['replace', ipAddress(to), 'lladdr', mac, 'nud', 'permanent', 'dev', 'eth0'];
     run('ip', '-n', this.#namespace(from), 'neighbour', ...argv);
+  }
+}
+
+function killProcessesIn(namespace: string): void {
+  for (const pid of run('ip', 'netns', 'pids', namespace).match(/\d+/g) ?? []) {
+    try {
+      process.kill(Number(pid), 'SIGKILL');
+    } catch {
+      // The process has just exited.
+    }
   }
 }
 
