@@ -114,6 +114,36 @@ export const limits = {
   partialMessageTimeoutMs: 60_000,
   partialMessageBytesMax: 256 * mib,
   /**
+   * Streams on one HTTP/2 connection. Further ones are refused, and the client may retry them. A
+   * reset stream counts until its work ends, so resetting streams does not evade the limit.
+   */
+  http2StreamsMax: 10_000,
+  /**
+   * The headers of one HTTP/2 request. Exceeding it after decompression gives status 431, and
+   * before decompression closes the connection.
+   */
+  http2HeaderBytesMax: 16 * kib,
+  /**
+   * The flow-control windows for HTTP/2 requests. The first is also the most that a client can send
+   * to a paused stream.
+   */
+  http2StreamWindowBytes: mib,
+  http2ConnectionWindowBytes: 16 * mib,
+  /** Unsent bytes on one HTTP/2 stream at which its producer is asked to wait. */
+  http2StreamUnsentBytes: 256 * kib,
+  /**
+   * Unsent acknowledgements and resets on one HTTP/2 connection. Exceeding it closes the connection.
+   * It is twice what Node reads from a socket in one iteration, so a client that reads can ping at
+   * any rate.
+   */
+  http2ControlBytesMax: 4 * mib,
+  /** Consecutive HTTP/2 frames without content or effect. Exceeding it closes the connection. */
+  http2EmptyFramesMax: 1000,
+  /** One gRPC request message. A larger one fails its call with code 8. */
+  grpcMessageBytesMax: 2 * mib,
+  /** The encoded text of a gRPC status. A longer one is truncated, to stay within clients' limits. */
+  grpcStatusBytesMax: 4 * kib,
+  /**
    * Pending WAIT requests and watches on one connection. Further ones are rejected as overloaded.
    */
   watchersPerConnectionMax: 10_000,

@@ -1,0 +1,129 @@
+import { limits } from '../../base/index.ts';
+import { FrameReader } from './frame-reader.ts';
+import { ConnectionError, http2Errors } from './frames.ts';
+import { Receiver } from './receiver.ts';
+import { Sender } from './sender.ts';
+import { StreamTable } from './stream.ts';
+import type { GrpcConnectionDeps } from './types.ts';
+
+/** The default size of one socket write, and so the most that a new response waits behind. */
+const writeBytes = 1024 * 1024;
+
+/** The server side of one connection. If a callback throws, the caller must `close` it. */
+export class GrpcConnection {
+  readonly #streams = new StreamTable();
+  readonly #sender: Sender;
+  readonly #receiver: Receiver;
+  readonly #reader: FrameReader;
+  #error: string | null = null;
+
+  constructor(deps: GrpcConnectionDeps) {
+    this.#sender = new Sender(deps.wake);
+    this.#receiver = new Receiver(deps, this.#streams, this.#sender);
+    this.#reader = new FrameReader(this.#receiver);
+  }
+
+  /** True once the client's preface and first SETTINGS have arrived. */
+  get isEstablished(): boolean {
+    return this.#reader.isEstablished;
+  }
+
+  /** True if all output has been taken and no more will follow. The caller then ends the socket. */
+  get isFinished(): boolean {
+    return this.#isOver && !this.hasOutput;
+  }
+
+  /** The client's violation that ended the connection, or `null`. */
+  get error(): string | null {
+    return this.#error;
+  }
+
+  /** True if `takeOutput` would return something. */
+  get hasOutput(): boolean {
+    return this.#sender.hasOutput;
+  }
+
+  /**
+   * The queued responses and control frames. Do not stop reading because of it: the client's
+   * WINDOW_UPDATE frames are what releases them.
+   */
+  get unsentBytes(): number {
+    return this.#sender.queuedBytes + this.#sender.control.size;
+  }
+
+  /** The memory that holds incomplete frames, headers and messages, and the input of paused streams. */
+  get partialBytes(): number {
+    return this.#receiver.isClosed ? 0 : this.#reader.partialBytes + this.#streams.bufferedBytes;
+  }
+
+  /** Counts complete messages and header blocks, so that the caller can detect stalled input. */
+  get completedCount(): number {
+    return this.#streams.completedCount;
+  }
+
+  get hasPausedStream(): boolean {
+    return this.#streams.pausedCount > 0;
+  }
+
+  /** The streams that count against the limit, including reset ones whose calls have not ended. */
+  get streamCount(): number {
+    return this.#streams.open.size + this.#streams.lingeringCount;
+  }
+
+  /** Processes bytes from the socket, starting with the connection preface. */
+  receive(chunk: Uint8Array): void {
+    if (this.#receiver.isClosed) return;
+    try {
+      this.#reader.push(chunk);
+      this.#receiver.endChunk();
+      this.#checkControlFrames();
+    } catch (error) {
+      if (!(error instanceof ConnectionError)) throw error;
+      this.#error = error.message;
+      this.#sender.control.goAway(this.#receiver.lastAcceptedId, error.code, error.message);
+      this.#closeStreams();
+    }
+    if (this.hasOutput || this.#isOver) this.#sender.wake();
+  }
+
+  /**
+   * Returns the chunks of one socket write. It exceeds `bytesMax` by at most one turn of a stream,
+   * plus the control frames. If `hasOutput` stays true, call it again when the socket has capacity.
+   */
+  takeOutput(bytesMax: number = writeBytes): Uint8Array[] {
+    return this.#sender.take(bytesMax);
+  }
+
+  /**
+   * Asks the client to start no more calls. The connection finishes when the client has confirmed
+   * this and the open calls have ended, so the caller needs a deadline of its own.
+   */
+  shutdown(): void {
+    this.#receiver.announceShutdown();
+    this.#sender.wake();
+  }
+
+  /** Cancels all calls and discards all output. Call it when the socket has closed. */
+  close(): void {
+    this.#closeStreams();
+    this.#sender.control.clear();
+  }
+
+  get #isOver(): boolean {
+    const { phase } = this.#receiver;
+    return phase === 'closed' || (phase === 'draining' && this.#streams.open.size === 0);
+  }
+
+  #checkControlFrames(): void {
+    if (this.#sender.control.size <= limits.http2ControlBytesMax) return;
+    throw new ConnectionError(
+      http2Errors.enhanceYourCalm,
+      `the client has not read ${limits.http2ControlBytesMax} bytes of control frames`,
+    );
+  }
+
+  #closeStreams(): void {
+    this.#receiver.phase = 'closed';
+    for (const stream of this.#streams.open.values()) stream.close();
+  }
+}

@@ -1,0 +1,196 @@
+import { limits, noBytes, sameBytes, utf8 } from '../../base/index.ts';
+import { settingIds } from './control-frames.ts';
+import type { FrameHandler } from './frame-reader.ts';
+import {
+  ConnectionError,
+  defaultWindowBytes,
+  frameFlags,
+  framePayloadBytesMax,
+  http2Errors,
+  protocolError,
+  readUint16,
+  readUint32,
+  uint31Max,
+} from './frames.ts';
+import type { HeaderField } from './header-field.ts';
+import { HpackDecoder, tableBytesMax } from './hpack.ts';
+import { headersTooLarge, isPseudoHeader, RequestHead } from './request.ts';
+import type { Sender } from './sender.ts';
+import { Stream, type StreamTable } from './stream.ts';
+import type { GrpcConnectionDeps } from './types.ts';
+
+const shutdownPing = utf8('shutdown');
+const frameSizeSettingMax = 0xff_ffff;
+
+const windowOverflow = (): ConnectionError =>
+  new ConnectionError(http2Errors.flowControl, `a flow-control window exceeds ${uint31Max} bytes`);
+
+/** Applies the client's frames to the streams and settings of one connection. */
+export class Receiver implements FrameHandler {
+  /** `announced`: the first GOAWAY is queued. `draining`: so is the second, and no call starts. */
+  phase: 'serving' | 'announced' | 'draining' | 'closed' = 'serving';
+  /** The highest stream that may have started a call. */
+  lastAcceptedId = 0;
+  readonly #open: GrpcConnectionDeps['open'];
+  readonly #streamsMax: number;
+  readonly #streams: StreamTable;
+  readonly #sender: Sender;
+  readonly #hpack = new HpackDecoder();
+  #highestId = 0;
+  /** Received bytes that no WINDOW_UPDATE has returned to the client yet. */
+  #usedWindow = 0;
+  #hasWindowGrown = false;
+
+  constructor(deps: GrpcConnectionDeps, streams: StreamTable, sender: Sender) {
+    this.#open = deps.open;
+    this.#streamsMax = deps.streamsMax ?? limits.http2StreamsMax;
+    this.#streams = streams;
+    this.#sender = sender;
+    sender.control.settings(this.#streamsMax);
+    sender.control.windowUpdate(0, limits.http2ConnectionWindowBytes - defaultWindowBytes);
+  }
+
+  get isClosed(): boolean {
+    return this.phase === 'closed';
+  }
+
+  /**
+   * Sends a GOAWAY that excludes no stream, and a PING. Calls that are already in transit arrive
+   * before the PING's acknowledgement, and only then does a second GOAWAY name the last stream.
+   */
+  announceShutdown(): void {
+    if (this.phase !== 'serving') return;
+    this.phase = 'announced';
+    this.#sender.control.goAway(uint31Max, http2Errors.none, '');
+    this.#sender.control.ping(shutdownPing, 0, 0);
+  }
+
+  /** Applies a larger initial window once per chunk, because a chunk can hold thousands of SETTINGS. */
+  endChunk(): void {
+    if (!this.#hasWindowGrown) return;
+    this.#hasWindowGrown = false;
+    for (const stream of this.#streams.open.values()) {
+      if (stream.sendWindow > uint31Max) throw windowOverflow();
+      this.#sender.schedule(stream);
+    }
+  }
+
+  data(
+    id: number,
+    bytes: Uint8Array,
+    from: number,
+    to: number,
+    isLast: boolean,
+    frameBytes: number,
+  ): void {
+    const stream = this.#find(id);
+    // The connection's window is returned at once, so that a paused stream blocks no other.
+    this.#usedWindow += frameBytes;
+    if (this.#usedWindow >= limits.http2ConnectionWindowBytes / 2) {
+      this.#sender.control.windowUpdate(0, this.#usedWindow);
+      this.#usedWindow = 0;
+    }
+    stream?.receive(bytes, from, to, isLast, frameBytes);
+  }
+
+  headers(id: number, bytes: Uint8Array, from: number, to: number, isLast: boolean): void {
+    if (id % 2 === 0) throw protocolError(`a client cannot open the even stream ${id}`);
+    const fields = this.#hpack.decode(bytes, from, to);
+    this.#streams.completedCount++;
+    if (id <= this.#highestId) {
+      this.#trailers(id, fields, isLast);
+      return;
+    }
+    this.#highestId = id;
+    const { open, lingeringCount } = this.#streams;
+    if (this.phase === 'draining' || open.size + lingeringCount >= this.#streamsMax) {
+      this.#sender.control.reset(id, http2Errors.refusedStream);
+      return;
+    }
+    this.lastAcceptedId = id;
+    this.#request(id, fields === null ? null : new RequestHead(fields), isLast);
+  }
+
+  reset(id: number): void {
+    this.#find(id)?.close();
+  }
+
+  settings(bytes: Uint8Array, from: number, to: number): void {
+    for (let at = from; at < to; at += 6)
+      this.#setting(readUint16(bytes, at), readUint32(bytes, at + 2));
+    this.#sender.control.settingsAck();
+  }
+
+  ping(bytes: Uint8Array, from: number, isAck: boolean): void {
+    if (!isAck) {
+      this.#sender.control.ping(bytes, from, frameFlags.ack);
+    } else if (
+      this.phase === 'announced' &&
+      sameBytes(bytes.subarray(from, from + 8), shutdownPing)
+    ) {
+      this.phase = 'draining';
+      this.#sender.control.goAway(this.lastAcceptedId, http2Errors.none, '');
+    }
+  }
+
+  windowUpdate(id: number, increment: number): void {
+    if (id !== 0) {
+      this.#find(id)?.addSendCredit(increment);
+      return;
+    }
+    if (increment === 0) throw protocolError('WINDOW_UPDATE must not have an increment of 0');
+    this.#sender.window += increment;
+    if (this.#sender.window > uint31Max) throw windowOverflow();
+  }
+
+  /** Returns `undefined` for a closed stream, whose frames may still have been in transit. */
+  #find(id: number): Stream | undefined {
+    if (id > this.#highestId || id % 2 === 0)
+      throw protocolError(`stream ${id} has not been opened`);
+    return this.#streams.open.get(id);
+  }
+
+  /** `head` is `null` if the headers exceed their limit. */
+  #request(id: number, head: RequestHead | null, isLast: boolean): void {
+    if (head?.isMalformed) {
+      this.#sender.control.reset(id, http2Errors.protocol);
+      return;
+    }
+    const stream = new Stream(id, this.#streams, this.#sender, head?.contentLength ?? -1);
+    if (head === null) stream.endWith(headersTooLarge);
+    else if (head.rejection !== null) stream.endWith(head.rejection);
+    else stream.start(this.#open(stream, head));
+    if (isLast) stream.receive(noBytes, 0, 0, true, 0);
+  }
+
+  #trailers(id: number, fields: readonly HeaderField[] | null, isLast: boolean): void {
+    const stream = this.#streams.open.get(id);
+    if (stream === undefined) {
+      if (fields?.some(({ name }) => isPseudoHeader(name))) {
+        throw protocolError(`stream ${id} cannot be opened after stream ${this.#highestId}`);
+      }
+      return;
+    }
+    const isValid =
+      isLast && fields?.every((field) => field.isValid && !isPseudoHeader(field.name));
+    if (isValid || stream.isHalfClosed) stream.receive(noBytes, 0, 0, true, 0);
+    else stream.reset(http2Errors.protocol);
+  }
+
+  #setting(id: number, value: number): void {
+    const sender = this.#sender;
+    if (id === settingIds.initialWindowSize) {
+      if (value > uint31Max) throw windowOverflow();
+      if (value > sender.initialStreamWindow) this.#hasWindowGrown = true;
+      sender.initialStreamWindow = value;
+    } else if (id === settingIds.headerTableSize) {
+      if (value < tableBytesMax) sender.mustShrinkTable = true;
+    } else if (
+      (id === settingIds.enablePush && value > 1) ||
+      (id === settingIds.maxFrameSize &&
+        (value < framePayloadBytesMax || value > frameSizeSettingMax))
+    ) {
+      throw protocolError(`setting ${id} cannot have the value ${value}`);
+    }
+  }
+}

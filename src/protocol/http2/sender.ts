@@ -1,0 +1,126 @@
+import { ControlFrames } from './control-frames.ts';
+import { FrameWriter } from './frame-writer.ts';
+import {
+  defaultWindowBytes,
+  frameFlags,
+  framePayloadBytesMax,
+  frameTypes,
+  http2Errors,
+} from './frames.ts';
+import { LinkedQueue } from './linked-queue.ts';
+import { responseHeaders, type Status } from './responses.ts';
+import type { Stream } from './stream.ts';
+
+/** All connections share it. No callback runs between the first write and `take`. */
+const writer = new FrameWriter();
+/** The HPACK instruction that sets the size of the dynamic table to zero. */
+const emptyTable = 0x20;
+
+/**
+ * Decides what one connection sends next: control frames, then trailers, then one DATA frame of
+ * each stream in turn, as far as the client's flow-control windows allow.
+ */
+export class Sender {
+  readonly control = new ControlFrames();
+  /** The bytes that the client allows on the connection, and initially on each stream. */
+  window = defaultWindowBytes;
+  initialStreamWindow = defaultWindowBytes;
+  /** The size of the messages and trailers that all streams have queued. */
+  queuedBytes = 0;
+  /** Set when the client shrinks its HPACK table, which the next header block must confirm. */
+  mustShrinkTable = false;
+  /** Streams with data and an open window. */
+  readonly #sending = new LinkedQueue<Stream>();
+  /** Streams with only their trailers left, which need no window. */
+  readonly #ending = new LinkedQueue<Stream>();
+  readonly #wake: () => void;
+  #isAwake = false;
+
+  constructor(wake: () => void) {
+    this.#wake = wake;
+  }
+
+  get hasOutput(): boolean {
+    return this.control.size > 0 || this.#nextStream() !== null;
+  }
+
+  wake(): void {
+    if (this.#isAwake) return;
+    this.#isAwake = true;
+    this.#wake();
+  }
+
+  /** Queues the stream for a turn if it can send something. */
+  schedule(stream: Stream): void {
+    this.#enqueue(stream);
+    if (!this.#isAwake && this.hasOutput) this.wake();
+  }
+
+  /** Returns about `bytesMax` of output, and then notifies the streams that have capacity again. */
+  take(bytesMax: number): Uint8Array[] {
+    let drained: Stream[] | null = null;
+    this.control.writeTo(writer);
+    while (writer.size < bytesMax) {
+      const stream = this.#nextStream();
+      if (stream === null) break;
+      stream.queue?.remove(stream);
+      this.#writeData(stream);
+      if (stream.output.size === 0 && stream.status !== null) {
+        this.#writeStatus(stream, stream.status);
+        continue;
+      }
+      this.#enqueue(stream);
+      if (stream.takeDrain()) {
+        drained ??= [];
+        drained.push(stream);
+      }
+    }
+    this.control.writeTo(writer);
+    const chunks = writer.take();
+    this.#isAwake = false;
+    if (drained !== null) for (const stream of drained) stream.notifyDrain();
+    return chunks;
+  }
+
+  #nextStream(): Stream | null {
+    return this.#ending.first ?? (this.window > 0 ? this.#sending.first : null);
+  }
+
+  #enqueue(stream: Stream): void {
+    if (stream.queue !== null) return;
+    if (stream.output.size > 0) {
+      if (stream.sendWindow > 0) this.#sending.push(stream);
+    } else if (stream.status !== null) {
+      this.#ending.push(stream);
+    }
+  }
+
+  #writeData(stream: Stream): void {
+    // SETTINGS may have made the stream's window negative since it was queued.
+    const size = Math.min(stream.output.size, stream.sendWindow, this.window, framePayloadBytesMax);
+    if (size <= 0) return;
+    if (!stream.hasSentHeaders) this.#writeHeaders(stream, responseHeaders, 0);
+    writer.header(size, frameTypes.data, 0, stream.id);
+    stream.output.writeTo(writer, size);
+    stream.sendCredit -= size;
+    this.window -= size;
+    this.queuedBytes -= size;
+  }
+
+  #writeStatus(stream: Stream, status: Status): void {
+    const block = stream.hasSentHeaders ? status.trailers : status.trailersOnly;
+    this.#writeHeaders(stream, block, frameFlags.endStream);
+    // Tells a client that is still sending to stop, without invalidating the response.
+    if (!stream.isHalfClosed) this.control.reset(stream.id, http2Errors.none);
+    stream.close();
+  }
+
+  #writeHeaders(stream: Stream, block: Uint8Array, flags: number): void {
+    const size = block.length + (this.mustShrinkTable ? 1 : 0);
+    writer.header(size, frameTypes.headers, flags | frameFlags.endHeaders, stream.id);
+    if (this.mustShrinkTable) writer.byte(emptyTable);
+    writer.range(block, 0, block.length);
+    this.mustShrinkTable = false;
+    stream.hasSentHeaders = true;
+  }
+}

@@ -1,0 +1,234 @@
+import { limits } from '../../base/index.ts';
+import { http2Errors, uint31Max } from './frames.ts';
+import type { Linked, LinkedQueue } from './linked-queue.ts';
+import { MessageQueue } from './message-queue.ts';
+import { MessageReader } from './message-reader.ts';
+import { encodeStatus, grpcCodes, type Status, toStatus } from './responses.ts';
+import type { Sender } from './sender.ts';
+import type { GrpcStream, StreamHandler } from './types.ts';
+
+/** The streams of one connection, and their totals. */
+export class StreamTable {
+  /** The streams that are open on the wire. */
+  readonly open = new Map<number, Stream>();
+  /** Streams that are closed on the wire, but whose calls have not been ended yet. */
+  lingeringCount = 0;
+  pausedCount = 0;
+  bufferedBytes = 0;
+  completedCount = 0;
+}
+
+const truncated = encodeStatus(grpcCodes.internal, 'the request ended inside a message');
+
+/** One call: its input, its unsent output and both of its flow-control windows. */
+export class Stream implements GrpcStream, Linked<Stream> {
+  readonly id: number;
+  readonly output = new MessageQueue();
+  /** The status to send after `output`. */
+  status: Status | null = null;
+  hasSentHeaders = false;
+  /** True once the client has sent END_STREAM. */
+  isHalfClosed = false;
+  /** The send window relative to the initial one, so that SETTINGS need not change every stream. */
+  sendCredit = 0;
+  queue: LinkedQueue<Stream> | null = null;
+  previous: Stream | null = null;
+  next: Stream | null = null;
+  readonly #table: StreamTable;
+  readonly #sender: Sender;
+  readonly #input = new MessageReader();
+  #handler: StreamHandler | null = null;
+  /** The bytes that `content-length` still announces, or -1 without that header. */
+  #expectedBytes: number;
+  /** Received bytes that no WINDOW_UPDATE has returned to the client yet. */
+  #usedWindow = 0;
+  /** This stream's share of `StreamTable.bufferedBytes`. */
+  #bufferedBytes = 0;
+  /** True while the call may send and receive. */
+  #isActive = true;
+  #isEnded = false;
+  #isClosed = false;
+  #isPaused = false;
+  #isDelivering = false;
+  #hasDeliveredEnd = false;
+  #needsDrain = false;
+
+  constructor(id: number, table: StreamTable, sender: Sender, contentLength: number) {
+    this.id = id;
+    this.#table = table;
+    this.#sender = sender;
+    this.#expectedBytes = contentLength;
+    table.open.set(id, this);
+  }
+
+  get sendWindow(): number {
+    return this.#sender.initialStreamWindow + this.sendCredit;
+  }
+
+  get hasCapacity(): boolean {
+    const { size } = this.output;
+    // A stream with nothing queued always has capacity, so that stalled streams cannot block it.
+    if (size === 0) return true;
+    if (size < limits.http2StreamUnsentBytes && this.#sender.queuedBytes < limits.unsentBytesMax) {
+      return true;
+    }
+    this.#needsDrain = true;
+    return false;
+  }
+
+  send(message: Uint8Array | readonly Uint8Array[]): void {
+    if (!this.#isActive) return;
+    this.#sender.queuedBytes += this.output.push(message);
+    if (!this.hasCapacity) this.#needsDrain = true;
+    this.#sender.schedule(this);
+  }
+
+  end(code: number, message = ''): void {
+    if (!this.#isEnded) this.endWith(toStatus(code, message));
+  }
+
+  endWith(status: Status): void {
+    this.#isEnded = true;
+    this.#handler = null;
+    if (this.#isClosed) this.#table.lingeringCount--;
+    else this.#finish(status);
+  }
+
+  pause(): void {
+    if (this.#isActive) this.#setPaused(true);
+  }
+
+  resume(): void {
+    if (!this.#isPaused) return;
+    this.#setPaused(false);
+    if (this.#handler !== null) this.#deliver();
+  }
+
+  /** Sets the handler that `open` returned. */
+  start(handler: StreamHandler | null): void {
+    if (this.#isActive) this.#handler = handler;
+    else if (!this.#isEnded) handler?.cancel();
+  }
+
+  /** Handles DATA, or the END_STREAM flag of HEADERS. `frameBytes` includes padding. */
+  receive(bytes: Uint8Array, from: number, to: number, isLast: boolean, frameBytes: number): void {
+    this.#usedWindow += frameBytes;
+    if (this.isHalfClosed) {
+      this.reset(http2Errors.streamClosed);
+    } else if (this.#usedWindow > limits.http2StreamWindowBytes) {
+      this.reset(http2Errors.flowControl);
+    } else if (!this.#countContent(to - from, isLast)) {
+      this.reset(http2Errors.protocol);
+    } else {
+      this.isHalfClosed = isLast;
+      if (!this.#isActive) return;
+      this.#input.push(bytes, from, to);
+      this.#deliver();
+    }
+  }
+
+  addSendCredit(increment: number): void {
+    this.sendCredit += increment;
+    if (increment === 0) this.reset(http2Errors.protocol);
+    else if (this.sendWindow > uint31Max) this.reset(http2Errors.flowControl);
+    else this.#sender.schedule(this);
+  }
+
+  /** Returns true, once, if the stream was full and has capacity again. */
+  takeDrain(): boolean {
+    if (!this.#needsDrain || !this.hasCapacity) return false;
+    this.#needsDrain = false;
+    return true;
+  }
+
+  notifyDrain(): void {
+    this.#handler?.drain();
+  }
+
+  /** Sends RST_STREAM and closes the stream. */
+  reset(code: number): void {
+    this.#sender.control.reset(this.id, code);
+    this.close();
+  }
+
+  /** Discards unsent output, and cancels the call if it is still active. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#table.open.delete(this.id);
+    if (!this.#isEnded) this.#table.lingeringCount++;
+    this.queue?.remove(this);
+    this.#sender.queuedBytes -= this.output.size + (this.status?.trailers.length ?? 0);
+    this.output.clear();
+    this.status = null;
+    this.#deactivate();
+  }
+
+  /** Returns false if the data contradicts `content-length`. */
+  #countContent(size: number, isLast: boolean): boolean {
+    if (this.#expectedBytes < 0) return true;
+    this.#expectedBytes -= size;
+    return isLast ? this.#expectedBytes === 0 : this.#expectedBytes >= 0;
+  }
+
+  #deliver(): void {
+    // A handler may call `resume` from inside `message`.
+    if (this.#isDelivering) return;
+    this.#isDelivering = true;
+    const input = this.#input;
+    while (!this.#isPaused) {
+      const message = input.next();
+      if (message === null) break;
+      this.#table.completedCount++;
+      this.#handler?.message(message);
+    }
+    this.#isDelivering = false;
+    input.retain();
+    this.#countBuffer();
+    if (!this.#isActive || this.#isPaused) return;
+    if (input.error !== null) this.#finish(input.error);
+    else if (!this.isHalfClosed) this.#returnWindow();
+    else if (!input.isEmpty) this.#finish(truncated);
+    else if (!this.#hasDeliveredEnd) {
+      this.#hasDeliveredEnd = true;
+      this.#handler?.halfClose();
+    }
+  }
+
+  #returnWindow(): void {
+    if (this.#usedWindow < limits.http2StreamWindowBytes / 2) return;
+    this.#sender.control.windowUpdate(this.id, this.#usedWindow);
+    this.#usedWindow = 0;
+    this.#sender.wake();
+  }
+
+  #finish(status: Status): void {
+    if (!this.#isActive) return;
+    this.status = status;
+    this.#sender.queuedBytes += status.trailers.length;
+    this.#sender.schedule(this);
+    this.#deactivate();
+  }
+
+  #deactivate(): void {
+    if (!this.#isActive) return;
+    this.#isActive = false;
+    this.#input.clear();
+    this.#countBuffer();
+    this.#setPaused(false);
+    const handler = this.#handler;
+    this.#handler = null;
+    handler?.cancel();
+  }
+
+  #setPaused(isPaused: boolean): void {
+    if (isPaused !== this.#isPaused) this.#table.pausedCount += isPaused ? 1 : -1;
+    this.#isPaused = isPaused;
+  }
+
+  #countBuffer(): void {
+    const bytes = this.#input.allocatedBytes;
+    this.#table.bufferedBytes += bytes - this.#bufferedBytes;
+    this.#bufferedBytes = bytes;
+  }
+}

@@ -1,0 +1,59 @@
+/** The request headers of a call. */
+export type CallHead = {
+  /** For example `/etcdserverpb.KV/Put`. */
+  readonly path: string;
+  /** The value of `grpc-timeout`, rounded up and at most 2^31 - 1, or `null` if there is none. */
+  readonly timeoutMs: number | null;
+  /** Returns the first value of the header with this lower-case name, as latin1. */
+  header(name: string): string | null;
+};
+
+/** The server's side of one call. */
+export type GrpcStream = {
+  /**
+   * False while the client is behind on this stream; `StreamHandler.drain` then follows. `send`
+   * accepts messages regardless.
+   */
+  readonly hasCapacity: boolean;
+  /**
+   * Queues one message, without its length prefix, whole or in parts. The bytes must not change
+   * afterwards, and any number of streams may share them. Does nothing after `end` or `cancel`.
+   */
+  send(message: Uint8Array | readonly Uint8Array[]): void;
+  /**
+   * Ends the call with a gRPC status, after the queued messages. Every call must be ended, even a
+   * cancelled one: it counts against the limit on streams until then. Further calls do nothing.
+   */
+  end(code: number, message?: string): void;
+  /** Stops `message` and `halfClose`. Flow control then stops the client on this stream only. */
+  pause(): void;
+  /** Delivers the buffered input before it returns, and lets the client continue. */
+  resume(): void;
+};
+
+/** Receives the events of one call. No method is called after `cancel` or `GrpcStream.end`. */
+export type StreamHandler = {
+  /** `bytes` is a view of a larger buffer, so copy anything that is retained for long. */
+  message(bytes: Uint8Array): void;
+  /** The client has sent its last message. */
+  halfClose(): void;
+  /**
+   * The client reset the stream or sent invalid input, or the connection closed. Call
+   * `GrpcStream.end` as soon as the call's work has stopped; its status is not sent.
+   */
+  cancel(): void;
+  /** `GrpcStream.hasCapacity` has become true again. */
+  drain(): void;
+};
+
+export type GrpcConnectionDeps = {
+  /** Starts a call. It may use the stream at once, and return `null` if it has ended the call. */
+  readonly open: (stream: GrpcStream, head: CallHead) => StreamHandler | null;
+  /**
+   * Called when there is new output or the connection has finished, at most once between two calls
+   * of `takeOutput`. It must schedule `takeOutput`, not call it.
+   */
+  readonly wake: () => void;
+  /** Overrides the default limit, for tests. */
+  readonly streamsMax?: number | undefined;
+};
