@@ -231,6 +231,16 @@ export const limits = {
    */
   jsonDepthMax: 32,
   /**
+   * The fields in one request of the etcd API, or the tokens in its JSON form. A transaction of 128
+   * operations in each list has about 3,000. Larger requests are rejected as too large.
+   */
+  etcdRequestFieldsMax: 100_000,
+  /**
+   * The nesting depth of such a request. etcd allows 128 levels of transactions, each of which takes
+   * three in JSON. Deeper requests are rejected as having too many operations.
+   */
+  etcdRequestDepthMax: 400,
+  /**
    * The alarm about an address at its connection limit clears after this long without a rejection.
    */
   addressFullMs: 60_000,

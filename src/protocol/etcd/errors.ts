@@ -65,6 +65,9 @@ export class MessageError extends Error implements EtcdError {
   }
 }
 
+export const malformed = (message: string): MessageError =>
+  new MessageError({ code: grpcCodes.invalidArgument, message });
+
 const httpStatuses = new Map<number, number>([
   [grpcCodes.canceled, 408],
   [grpcCodes.unknown, 500],

@@ -4,7 +4,13 @@
 // so that a node without `-etcd` never loads it.
 export type { EtcdError } from './errors.ts';
 export { etcdErrors, grpcCodes, MessageError, toHttpStatus } from './errors.ts';
+export { eventBytes } from './hot-responses.ts';
+export { decodeJson } from './json-decoder.ts';
+export { encodeJson, encodeJsonError, encodeJsonStreamError } from './json-encoder.ts';
+export { JsonSplitter } from './json-splitter.ts';
 export type { Method, MethodName, RequestOf, ResponseOf } from './methods.ts';
 export { findJsonMethod, findMethod, methods } from './methods.ts';
+export { decodeProtobuf } from './protobuf-decoder.ts';
+export { encodeProtobuf } from './protobuf-encoder.ts';
 export type { MessageType } from './schema.ts';
 export type * from './types.ts';

@@ -16,6 +16,8 @@ export interface Field {
   readonly name: string;
   /** The name in etcd's definition, which its JSON gateway writes. */
   readonly protoName: string;
+  /** The camel-case form of `protoName`, which the gateway also accepts. */
+  readonly jsonName: string;
   readonly number: number;
   readonly kind: Scalar | 'enum' | 'message';
   /** The names of an enum's values, from 0. */
@@ -31,6 +33,7 @@ export interface Field {
 
 export interface MessageType<T = unknown> {
   readonly name: string;
+  readonly isResponse: boolean;
   /** In the order of their numbers. */
   readonly fields: readonly Field[];
   readonly byNumber: readonly (Field | undefined)[];
@@ -88,6 +91,7 @@ function defineField(name: string, [number, value, options = {}]: AnyFieldSpec):
   return {
     name,
     protoName: options.name ?? name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
+    jsonName: options.name ?? name,
     number,
     kind,
     words,
@@ -110,5 +114,5 @@ export function message<T>(
     fields.find((field) => field.number === number),
   );
   const empty = Object.fromEntries(fields.map((field) => [field.name, field.zero])) as T;
-  return { name, fields, byNumber, empty };
+  return { name, isResponse: name.endsWith('Response'), fields, byNumber, empty };
 }

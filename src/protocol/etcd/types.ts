@@ -147,7 +147,7 @@ export interface WatchRequest {
   readonly progressRequest: Empty | null;
 }
 
-/** The encoders cache the last events they wrote, so pass the same object to every watcher. */
+/** The protobuf encoder caches the last events it wrote, so pass the same object to every watcher. */
 export interface WatchEvent {
   readonly type: 'PUT' | 'DELETE';
   readonly kv: KeyValue | null;

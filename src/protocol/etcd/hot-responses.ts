@@ -1,0 +1,166 @@
+// Hand-written encoders for the responses of KV and Watch (see docs/internals/etcd.md for the
+// measurements). A property test compares them with the library.
+import { noBytes, utf8 } from '../../base/index.ts';
+import * as messages from './messages.ts';
+import { ReverseWriter } from './reverse-writer.ts';
+import type { MessageType } from './schema.ts';
+import type * as etcd from './types.ts';
+
+type Maybe<T> = etcd.Init<T> | null | undefined;
+type List<T> = etcd.Init<readonly T[]> | undefined;
+
+const to = new ReverseWriter();
+
+/** Bounds a key-value pair or a response, apart from its keys, values, text and lists. */
+const overheadBytesMax = 96;
+
+const keyValueBytesMax = (kv: Maybe<etcd.KeyValue>): number =>
+  kv ? overheadBytesMax + (kv.key?.length ?? 0) + (kv.value?.length ?? 0) : 0;
+
+function keyValuesBytesMax(kvs: List<etcd.KeyValue> = []): number {
+  let bytes = 0;
+  for (const kv of kvs) bytes += keyValueBytesMax(kv);
+  return bytes;
+}
+
+function txnBytesMax({ responses = [] }: etcd.Init<etcd.TxnResponse>): number {
+  let bytes = 0;
+  for (const op of responses) {
+    bytes += overheadBytesMax + keyValueBytesMax(op.responsePut?.prevKv);
+    if (op.responseRange) bytes += keyValuesBytesMax(op.responseRange.kvs);
+    if (op.responseDeleteRange) bytes += keyValuesBytesMax(op.responseDeleteRange.prevKvs);
+    if (op.responseTxn) bytes += txnBytesMax(op.responseTxn);
+  }
+  return bytes;
+}
+
+/** Returns an upper bound, within 200 bytes, on the size of `event` in a watch response. */
+export const eventBytes = (event: etcd.Init<etcd.WatchEvent>): number =>
+  8 + keyValueBytesMax(event.kv) + keyValueBytesMax(event.prevKv);
+
+function watchBytesMax({ events = [], cancelReason = '' }: etcd.Init<etcd.WatchResponse>): number {
+  let bytes = 3 * cancelReason.length;
+  for (const event of events) bytes += eventBytes(event);
+  return bytes;
+}
+
+function writeHeader(header: Maybe<etcd.ResponseHeader>): void {
+  if (!header) return;
+  const end = to.at;
+  to.number(4, header.raftTerm);
+  to.number(3, header.revision);
+  to.id(2, header.memberId);
+  to.id(1, header.clusterId);
+  to.wrap(1, end);
+}
+
+function writeKeyValue(field: number, kv: Maybe<etcd.KeyValue>): void {
+  if (!kv) return;
+  const end = to.at;
+  to.id(6, kv.lease);
+  to.bytes(5, kv.value);
+  to.number(4, kv.version);
+  to.number(3, kv.modRevision);
+  to.number(2, kv.createRevision);
+  to.key(1, kv.key);
+  to.wrap(field, end);
+}
+
+function writeKeyValues(field: number, kvs: List<etcd.KeyValue> = []): void {
+  for (let i = kvs.length - 1; i >= 0; i--) writeKeyValue(field, kvs[i]);
+}
+
+function writeRange(response: etcd.Init<etcd.RangeResponse>): void {
+  to.number(4, response.count);
+  to.bool(3, response.more);
+  writeKeyValues(2, response.kvs);
+  writeHeader(response.header);
+}
+
+function writePut(response: etcd.Init<etcd.PutResponse>): void {
+  writeKeyValue(2, response.prevKv);
+  writeHeader(response.header);
+}
+
+function writeDeleteRange(response: etcd.Init<etcd.DeleteRangeResponse>): void {
+  writeKeyValues(3, response.prevKvs);
+  to.number(2, response.deleted);
+  writeHeader(response.header);
+}
+
+function writeNested<T>(field: number, write: (value: T) => void, value?: T | null): void {
+  if (!value) return;
+  const end = to.at;
+  write(value);
+  to.wrap(field, end);
+}
+
+function writeOperation(op: etcd.Init<etcd.ResponseOp>): void {
+  if (op.responseRange) writeNested(1, writeRange, op.responseRange);
+  else if (op.responsePut) writeNested(2, writePut, op.responsePut);
+  else if (op.responseDeleteRange) writeNested(3, writeDeleteRange, op.responseDeleteRange);
+  else writeNested(4, writeTxn, op.responseTxn);
+}
+
+function writeTxn({ header, succeeded, responses = [] }: etcd.Init<etcd.TxnResponse>): void {
+  for (let i = responses.length - 1; i >= 0; i--) writeNested(3, writeOperation, responses[i]);
+  to.bool(2, succeeded);
+  writeHeader(header);
+}
+
+function writeEvent(event: etcd.Init<etcd.WatchEvent>): void {
+  writeKeyValue(3, event.prevKv);
+  writeKeyValue(2, event.kv);
+  to.bool(1, event.type === 'DELETE');
+}
+
+/** The events of the last watch response. The next watcher usually receives the same ones. */
+let lastEvents: readonly etcd.Init<etcd.WatchEvent>[] = [];
+let lastEventBytes: Uint8Array = noBytes;
+const cachedEventBytesMax = 32 * 1024;
+
+function writeEvents(events: List<etcd.WatchEvent> = []): void {
+  if (events.length === lastEvents.length && events.every((event, i) => event === lastEvents[i])) {
+    to.raw(lastEventBytes);
+    return;
+  }
+  const end = to.at;
+  for (let i = events.length - 1; i >= 0; i--) writeNested(11, writeEvent, events[i]);
+  if (end - to.at > cachedEventBytesMax) return;
+  lastEvents = events.slice();
+  lastEventBytes = to.view(end);
+}
+
+function writeWatch(response: etcd.Init<etcd.WatchResponse>): void {
+  writeEvents(response.events);
+  to.bool(7, response.fragment);
+  if (response.cancelReason) to.bytes(6, utf8(response.cancelReason));
+  to.number(5, response.compactRevision);
+  to.bool(4, response.canceled);
+  to.bool(3, response.created);
+  to.id(2, response.watchId);
+  writeHeader(response.header);
+}
+
+type Encoder = (message: never, headroom: number) => Uint8Array;
+
+const encoder = <T>(
+  type: MessageType<T>,
+  write: (message: etcd.Init<T>) => void,
+  bytesMax: (message: etcd.Init<T>) => number,
+): [MessageType, Encoder] => [
+  type,
+  (message, headroom) => {
+    to.begin(headroom + overheadBytesMax + bytesMax(message));
+    write(message);
+    return to.end(headroom);
+  },
+];
+
+export const hotEncoders: ReadonlyMap<MessageType, Encoder> = new Map([
+  encoder(messages.rangeResponse, writeRange, ({ kvs }) => keyValuesBytesMax(kvs)),
+  encoder(messages.putResponse, writePut, ({ prevKv }) => keyValueBytesMax(prevKv)),
+  encoder(messages.deleteRangeResponse, writeDeleteRange, (r) => keyValuesBytesMax(r.prevKvs)),
+  encoder(messages.txnResponse, writeTxn, txnBytesMax),
+  encoder(messages.watchResponse, writeWatch, watchBytesMax),
+]);

@@ -1,0 +1,62 @@
+import { concatBytes } from '../../base/index.ts';
+import { etcdErrors, MessageError, malformed } from './errors.ts';
+
+const [quote, backslash, openBrace, closeBrace, space] = [0x22, 0x5c, 0x7b, 0x7d, 0x20];
+const utf8Bom = [0xef, 0xbb, 0xbf];
+
+/** Splits the body of a streaming request into its consecutive JSON objects. */
+export class JsonSplitter {
+  readonly #bytesMax: number;
+  #parts: Uint8Array[] = [];
+  #pendingBytes = 0;
+  #depth = 0;
+  #isInString = false;
+  #isEscaped = false;
+
+  constructor(bytesMax = 4 * 1024 * 1024) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** The size of the incomplete object. If it is not 0 at the end, the body is truncated. */
+  get pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+
+  /** Returns the objects that `chunk` completes. @throws MessageError */
+  push(chunk: Uint8Array): Uint8Array[] {
+    const objects: Uint8Array[] = [];
+    let start = 0;
+    for (let at = 0; at < chunk.length; at++) {
+      const byte = chunk[at] ?? 0;
+      if (this.#depth === 0 && byte !== openBrace) {
+        if (byte > space && !utf8Bom.includes(byte))
+          throw malformed('the request body must consist of JSON objects');
+        start = at + 1;
+      } else if (this.#isEnd(byte)) {
+        this.#append(chunk.subarray(start, at + 1));
+        objects.push(concatBytes(this.#parts));
+        this.#parts = [];
+        this.#pendingBytes = 0;
+        start = at + 1;
+      }
+    }
+    if (start < chunk.length) this.#append(new Uint8Array(chunk.subarray(start)));
+    return objects;
+  }
+
+  /** Advances by one byte, and returns true if it closes the outermost object. */
+  #isEnd(byte: number): boolean {
+    if (this.#isEscaped) this.#isEscaped = false;
+    else if (byte === quote) this.#isInString = !this.#isInString;
+    else if (this.#isInString) this.#isEscaped = byte === backslash;
+    else if (byte === openBrace) this.#depth++;
+    else if (byte === closeBrace) return --this.#depth === 0;
+    return false;
+  }
+
+  #append(part: Uint8Array): void {
+    this.#pendingBytes += part.length;
+    if (this.#pendingBytes > this.#bytesMax) throw new MessageError(etcdErrors.requestTooLarge);
+    this.#parts.push(part);
+  }
+}

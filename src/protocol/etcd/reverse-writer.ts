@@ -1,0 +1,109 @@
+import { noBytes } from '../../base/index.ts';
+
+const sharedBufferBytes = 64 * 1024;
+const words = new DataView(new ArrayBuffer(8));
+
+/**
+ * Writes protobuf from the last byte to the first, so that the length of a nested message is known
+ * when its prefix is written and no value is copied twice. Write fields in descending order. Field
+ * numbers must be below 16. Zero and empty scalars are omitted.
+ */
+export class ReverseWriter {
+  /** The offset of the first byte written so far. */
+  at = 0;
+  #end = 0;
+  #bytes = noBytes;
+  /** Caches `#bytes.buffer`, which is a slow getter. */
+  #buffer = noBytes.buffer;
+
+  /** Starts a message of at most `bytesMax` bytes. */
+  begin(bytesMax: number): void {
+    if (bytesMax > this.at) this.#use(new Uint8Array(Math.max(bytesMax, sharedBufferBytes)));
+    this.#end = this.at;
+  }
+
+  end(headroom: number): Uint8Array {
+    this.at -= headroom;
+    const message = this.view(this.#end);
+    // Do not retain a large buffer for the sake of its unused part.
+    if (this.#bytes.length > sharedBufferBytes) this.#use(noBytes);
+    return message;
+  }
+
+  /** Returns the bytes written since `at` was `end`. */
+  view(end: number): Uint8Array {
+    return new Uint8Array(this.#buffer, this.at, end - this.at);
+  }
+
+  raw(bytes: Uint8Array): void {
+    this.at -= bytes.length;
+    this.#bytes.set(bytes, this.at);
+  }
+
+  /** Turns the bytes written since `at` was `end` into a length-delimited field. */
+  wrap(field: number, end: number): void {
+    this.#varint32(end - this.at);
+    this.#bytes[--this.at] = field * 8 + 2;
+  }
+
+  bytes(field: number, value: Uint8Array | undefined): void {
+    if (value === undefined || value.length === 0) return;
+    const end = this.at;
+    this.raw(value);
+    this.wrap(field, end);
+  }
+
+  key(field: number, value: string | undefined): void {
+    if (!value) return;
+    const bytes = this.#bytes;
+    const end = this.at;
+    const start = end - value.length;
+    for (let i = 0; i < value.length; i++) bytes[start + i] = value.charCodeAt(i);
+    this.at = start;
+    this.wrap(field, end);
+  }
+
+  bool(field: number, value: boolean | undefined): void {
+    if (value) this.number(field, 1);
+  }
+
+  number(field: number, value: number | undefined): void {
+    if (!value) return;
+    if (value >>> 0 === value) this.#varint32(value);
+    else this.#varint64(value >>> 0, Math.floor(value / 2 ** 32) >>> 0);
+    this.#bytes[--this.at] = field * 8;
+  }
+
+  id(field: number, value: bigint | undefined): void {
+    if (!value) return;
+    words.setBigUint64(0, value);
+    const high = words.getUint32(0);
+    if (high === 0) this.#varint32(words.getUint32(4));
+    else this.#varint64(words.getUint32(4), high);
+    this.#bytes[--this.at] = field * 8;
+  }
+
+  #varint32(value: number): void {
+    const bytes = this.#bytes;
+    this.at -= value < 0x80 ? 1 : ((38 - Math.clz32(value)) / 7) | 0;
+    let at = this.at;
+    let left = value;
+    for (; left > 0x7f; left >>>= 7) bytes[at++] = left | 0x80;
+    bytes[at] = left;
+  }
+
+  /** `high` must not be 0. */
+  #varint64(low: number, high: number): void {
+    const bytes = this.#bytes;
+    const upper = high >>> 3;
+    if (upper > 0) this.#varint32(upper);
+    bytes[--this.at] = (low >>> 28) | ((high & 7) << 4) | (upper > 0 ? 0x80 : 0);
+    for (let shift = 21; shift >= 0; shift -= 7) bytes[--this.at] = (low >>> shift) | 0x80;
+  }
+
+  #use(bytes: Uint8Array<ArrayBuffer>): void {
+    this.#bytes = bytes;
+    this.#buffer = bytes.buffer;
+    this.at = bytes.length;
+  }
+}
