@@ -532,6 +532,8 @@ export const limits = {
    */
   transactionOperationsMax: 128,
   transactionBytesMax: mib,
+  /** The permits of a client's semaphore. Each acquisition reads that many entries. */
+  semaphorePermitsMax: 1000,
   /** Leases and sessions per cluster, combined. At the limit, no new one is granted. */
   leasesMax: 100_000,
   /** Files per lease, which are all deleted by one entry. Further ones are rejected. */
