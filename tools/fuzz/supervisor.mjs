@@ -9,6 +9,7 @@ export const targetNames = [
   'http',
   'dns',
   'txn',
+  'etcd-messages',
   'xml',
   'log',
   'snapshot',

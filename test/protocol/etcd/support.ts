@@ -1,0 +1,104 @@
+import { create, createFileRegistry, fromBinary, toBinary, toJson } from '@bufbuild/protobuf';
+import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
+import fc from 'fast-check';
+import { methods } from '../../../src/protocol/etcd/index.ts';
+
+/** Every message type that a method uses, directly or nested. */
+export const types = new Set(Object.values(methods).flatMap((m) => [m.request, m.response]));
+for (const type of types)
+  for (const field of type.fields) if (field.kind === 'message') types.add(field.type());
+
+// The numbers of FieldDescriptorProto.Type.
+const descriptorTypes = {
+  int64: 3,
+  id: 3,
+  uint64: 4,
+  unsignedId: 4,
+  bool: 8,
+  string: 9,
+  message: 11,
+  bytes: 12,
+  key: 12,
+  enum: 14,
+};
+
+function toDescriptor({ name, fields }) {
+  const typeName = (field) =>
+    field.kind === 'message' ? `.${field.type().name}` : `.${name}.Enum${field.number}`;
+  return {
+    name,
+    field: fields.map((field) => ({
+      name: field.protoName,
+      jsonName: field.jsonName,
+      number: field.number,
+      label: field.isRepeated ? 3 : 1,
+      type: descriptorTypes[field.kind],
+      options: { packed: false },
+      ...(['message', 'enum'].includes(field.kind) && { typeName: typeName(field) }),
+    })),
+    enumType: fields
+      .filter((field) => field.kind === 'enum')
+      .map((field) => ({
+        name: `Enum${field.number}`,
+        value: field.words.map((word, number) => ({ name: word, number })),
+      })),
+  };
+}
+
+const registry = createFileRegistry(
+  create(FileDescriptorProtoSchema, {
+    name: 'etcd.proto',
+    syntax: 'proto3',
+    messageType: [...types].map(toDescriptor),
+  }),
+  () => undefined,
+);
+
+/** Decodes `bytes` with the library's own message codec, and encodes the result in every form. */
+export function viaLibrary(type, bytes) {
+  const schema = registry.getMessage(type.name);
+  const message = fromBinary(schema, bytes, { readUnknownFields: false });
+  return {
+    bytes: toBinary(schema, message),
+    json: toJson(schema, message, { useProtoFieldName: true }),
+    camelCaseJson: toJson(schema, message, { enumAsInteger: true, alwaysEmitImplicit: true }),
+  };
+}
+
+/** Integers of every varint length. */
+const integer = (bitsMax) =>
+  fc
+    .tuple(fc.bigInt(0n, 2n ** BigInt(bitsMax) - 1n), fc.bigInt(0n, BigInt(bitsMax)))
+    .map(([value, shift]) => value >> shift);
+const signed = (bits) => fc.tuple(integer(bits), fc.boolean()).map(([n, sign]) => (sign ? -n : n));
+const bytes = fc.uint8Array({ maxLength: 300, size: 'max' });
+const scalars = {
+  bool: fc.boolean(),
+  bytes,
+  key: bytes.map((value) => Buffer.from(value).toString('latin1')),
+  string: fc.string({ unit: 'grapheme' }),
+  int64: signed(53).map(Number),
+  uint64: integer(53).map(Number),
+  id: signed(63),
+  unsignedId: integer(64),
+};
+
+function anyValue(field, depth) {
+  if (field.kind === 'enum') return fc.constantFrom(...field.words);
+  return field.kind === 'message' ? anyMessage(field.type(), depth + 1) : scalars[field.kind];
+}
+
+/** Generates complete messages of `type`, with at most one field of a `oneof` set. */
+export function anyMessage(type, depth = 0) {
+  const oneofs = type.fields.filter((field) => field.isOneof);
+  return fc.constantFrom(null, ...oneofs).chain((chosen) => {
+    const entries = type.fields.map((field) => {
+      const isUnset = field.isOneof ? field !== chosen : field.kind === 'message' && depth > 4;
+      if (isUnset) return [field.name, fc.constant(field.zero)];
+      const value = anyValue(field, depth);
+      if (field.isRepeated) return [field.name, fc.array(value, { maxLength: 3 })];
+      return [field.name, fc.option(value, { nil: field.zero })];
+    });
+    return fc.record(Object.fromEntries(entries), { noNullPrototype: true });
+  });
+}

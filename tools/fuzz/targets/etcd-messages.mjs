@@ -1,0 +1,69 @@
+// Fuzzes the protobuf and JSON decoders of the etcd API.
+import { ensureEqual, unlessRejected } from '../check.mjs';
+import { load } from '../load.mjs';
+import { encodeText, mutateBytes } from '../mutate.mjs';
+
+const etcd = await load('protocol/etcd/index');
+
+const types = Object.values(etcd.methods).flatMap(({ request, response }) => [request, response]);
+const scalars = {
+  bool: true,
+  bytes: encodeText('value'),
+  key: '/key\xff',
+  string: 'té<xt',
+  int64: -300,
+  uint64: 2 ** 40,
+  id: -(2n ** 62n),
+  unsignedId: 2n ** 63n,
+};
+
+function generateMessage(type, random, depth = 0) {
+  const value = (field) => {
+    if (field.kind === 'enum') return random.pick(field.words);
+    return scalars[field.kind] ?? generateMessage(field.type(), random, depth + 1);
+  };
+  const fields = type.fields.filter(() => depth < 5 && !random.oneIn(3));
+  return Object.fromEntries(
+    fields.map((field) => [field.name, field.isRepeated ? [value(field)] : value(field)]),
+  );
+}
+
+const encodeJson = (type, message) => encodeText(etcd.encodeJson(type, message));
+const words = [...'{}[]",:\\', '\\"', 'null', '{"success":[{"request_txn":', '1e5'].map(encodeText);
+
+const codec = (name, encode, decode, material) => ({
+  name,
+  generate(random) {
+    const type = random.oneIn(3) ? etcd.methods.txn.request : random.pick(types);
+    const bytes = mutateBytes(encode(type, generateMessage(type, random)), random, material);
+    return { type, bytes, size: bytes.length };
+  },
+  run({ type, bytes }) {
+    const message = unlessRejected([etcd.grpcCodes.invalidArgument], () => decode(type, bytes));
+    if (message === null) return false;
+    const encoded = encode(type, message);
+    ensureEqual(encode(type, decode(type, encoded)), encoded, 'round trip');
+    return true;
+  },
+});
+
+export const parsers = [
+  codec('protobuf', etcd.encodeProtobuf, etcd.decodeProtobuf),
+  codec('json', encodeJson, etcd.decodeJson, { words }),
+  {
+    name: 'json stream',
+    generate: (random) => mutateBytes(encodeText('{"a":{"b":"}\\""}}\n{} {}'), random, { words }),
+    run(bytes, random) {
+      const split = (...chunks) => {
+        const splitter = new etcd.JsonSplitter();
+        return unlessRejected([etcd.grpcCodes.invalidArgument], () =>
+          chunks.flatMap((c) => splitter.push(c)),
+        );
+      };
+      const at = random.size(bytes.length);
+      const whole = split(bytes);
+      ensureEqual(split(bytes.subarray(0, at), bytes.subarray(at)), whole, 'chunking');
+      return whole !== null;
+    },
+  },
+];
