@@ -114,6 +114,7 @@ export {
   trimBlanks,
   truncateForMessage,
 } from './text.ts';
+export { decodeTextFile } from './text-file.ts';
 export { errorCodeOf, errorMessage } from './thrown.ts';
 export type { Direction } from './transfer-meter.ts';
 export { slowTransferMs, TransferMeter } from './transfer-meter.ts';
