@@ -1,25 +1,23 @@
 import { Command } from 'commander';
-import { type Flag, toCommanderOption } from './flag-table.ts';
+import { toCommanderOption } from './flag-table.ts';
 import { globalFlags } from './shared-flags.ts';
-import { formatArgument, formatArguments, type Subcommand } from './subcommand.ts';
+import {
+  type CommandGroup,
+  formatArgument,
+  formatArguments,
+  type Subcommand,
+} from './subcommand.ts';
 
-/**
- * Every flag of `doozer`, each with the commands that declare it. All of them are accepted before and after any
- * command. If two commands declare the same name, the table holds the first declaration.
- */
-export function createFlagTable(verbs: readonly Subcommand[]): readonly Flag[] {
-  const table = new Map<string, Flag>();
-  for (const verb of verbs) {
-    for (const flag of verb.flags ?? []) {
-      const known = table.get(flag.name) ?? flag;
-      table.set(flag.name, { ...known, verbs: [...(known.verbs ?? []), verb.name] });
-    }
-  }
-  return [...globalFlags, ...table.values()];
-}
+export const doozerExamples = `  doozer put /config/colour blue
+  doozer cat /config/colour
+  doozer ls -l /config
+  doozer export /config >config.json
+  doozer watch '/config/**' -- ./reload.sh
+  doozer lock deploy -- ./deploy.sh
+  doozer status --address 10.0.0.1:8046`;
 
 export const doozerNotes = `
-Options may come before or after the command, but not after its first argument, except for access, backup and run.
+Options may come before or after the arguments. Everything after "--" is an argument, and so is a negative number.
 
 The exit status is 0 on success, 1 on a revision mismatch, 127 for an invalid command line, and 2 for other errors.
 status exits with 1 if the cluster needs attention, and with 2 if it cannot commit writes.
@@ -27,8 +25,8 @@ elect and lock exit with the status of their program, or with 123 if they had to
 run NAME exits with 1 if the run needs attention.
 
 Environment:
-  DOOZER_URI       the cluster to use; -a takes precedence
-  DOOZER_BOOT_URI  the boot cluster, in which cluster names are looked up; -b takes precedence
+  DOOZER_URI       the cluster to use; --address takes precedence
+  DOOZER_BOOT_URI  the boot cluster, in which cluster names are looked up; --boot takes precedence
   DOOZER_TLSCA     for "doozers:", the CA file that verifies the nodes' certificates; "tlsca=" takes precedence
   DOOZER_TLSCERT   the client certificate file; "tlscert=" takes precedence
   DOOZER_TLSKEY    the key file of the client certificate; "tlskey=" takes precedence
@@ -36,75 +34,46 @@ Environment:
 
 /** The maximum width of a command's arguments in the command list. */
 const termMax = 30;
+/** The width to which the commands' help texts are wrapped. */
+const helpWidth = 120;
 
-/**
- * Creates the commander program, which only renders the help and counts arguments. Flags are parsed
- * separately.
- */
-export function createDoozerProgram(verbs: readonly Subcommand[]): Command {
-  const formatTerm = (name: string): string => {
-    const verb = verbs.find((known) => known.name === name);
-    if (verb === undefined) return name;
-    const shown = formatArguments(verb);
-    // One long entry would widen the column for all commands.
-    const words = shown.length > termMax ? verb.args.map(formatArgument).join(' ') : shown;
-    return `${name} ${words}`.trimEnd();
-  };
+/** Returns the output of `doozer --help`. Commander only renders it: flags are parsed separately. */
+export function usageText(groups: readonly CommandGroup[]): string {
+  const terms = new Map<string, string>();
   const program = new Command('doozer')
     .usage('[options] COMMAND [options] [args]')
-    .description('Reads and writes a doozer cluster. Run "doozer help COMMAND" for details.')
+    .description('Reads and writes a doozer cluster. Run "doozer COMMAND --help" for details.')
     .helpOption(false)
     .helpCommand(false)
-    .configureHelp({ subcommandTerm: (command) => formatTerm(command.name()) });
+    .configureHelp({ helpWidth, subcommandTerm: (command) => terms.get(command.name()) ?? '' });
   for (const flag of globalFlags) program.addOption(toCommanderOption(flag));
-  for (const verb of verbs) {
-    const command = program
-      .command(verb.name)
-      .usage(`[options] ${formatArguments(verb)}`.trimEnd())
-      .summary(verb.summary)
-      .description(verb.summary)
-      .helpOption(false)
-      .allowExcessArguments(false);
-    for (const name of verb.args) command.argument(formatArgument(name));
+  for (const { commands, title } of groups) {
+    for (const verb of commands) {
+      const shown = formatArguments(verb);
+      // One long entry would widen the column for all commands.
+      const words = shown.length > termMax ? verb.args.map(formatArgument).join(' ') : shown;
+      terms.set(verb.name, `${verb.name} ${words}`.trimEnd());
+      program.command(verb.name).summary(verb.summary).helpGroup(`${title}:`);
+    }
   }
-  return program;
+  return `${program.helpInformation()}\nExamples:\n${doozerExamples}\n${doozerNotes}`;
 }
 
-/** Returns the output of `doozer -h`. */
-export const usageText = (program: Command): string => program.helpInformation() + doozerNotes;
-
 /** Returns the output of `doozer help NAME`, which for an unknown command is only a usage line. */
-export function subcommandHelp(verbs: readonly Subcommand[], name: string): string {
-  if (name === '') return usageText(createDoozerProgram(verbs));
-  const verb = verbs.find((known) => known.name === name);
+export function subcommandHelp(groups: readonly CommandGroup[], name: string): string {
+  if (name === '') return usageText(groups);
+  const verb = groups.flatMap(({ commands }) => commands).find((known) => known.name === name);
   const args = verb === undefined ? '' : formatArguments(verb);
   const usage = `${`Usage: doozer [options] ${name} [options] ${args}`.trimEnd()}\n\n`;
-  return verb === undefined ? usage : `${usage}${verb.help}\n${formatOwnOptions(verb)}`;
+  if (verb === undefined) return usage;
+  const examples = (verb.examples ?? []).map((line) => `  ${line}\n`).join('');
+  return `${usage}${verb.help}\n${formatOwnOptions(verb)}${examples && `\nExamples:\n${examples}`}`;
 }
 
 /** The help text for the flags that a command declares. */
 function formatOwnOptions({ flags = [] }: Subcommand): string {
-  const command = new Command().helpOption(false);
+  const command = new Command().helpOption(false).configureHelp({ helpWidth });
   for (const flag of flags) command.addOption(toCommanderOption(flag));
   const text = command.helpInformation();
   return command.options.length === 0 ? '' : text.slice(text.indexOf('\nOptions:\n'));
-}
-
-/**
- * Returns true if `command` accepts this number of arguments. Anything that looks like a flag
- * counts as an argument.
- */
-export async function takesArguments(command: Command, words: readonly string[]): Promise<boolean> {
-  let taken = false;
-  const silent = { writeOut: () => undefined, writeErr: () => undefined };
-  command.exitOverride().configureOutput(silent);
-  command.action(() => {
-    taken = true;
-  });
-  try {
-    await command.parseAsync(['--', ...words], { from: 'user' });
-  } catch {
-    return false;
-  }
-  return taken;
 }

@@ -1,34 +1,28 @@
 import type { ConnectOptions, TlsFiles } from '../client/connect/index.ts';
-import { cleanUri, uriWithAddress } from '../client/discovery/index.ts';
+import { uriWithAddress } from '../client/discovery/index.ts';
 import type { Client } from '../client/index.ts';
-import { CliError, formatUsageError, status } from './cli-error.ts';
+import { CliError, status } from './cli-error.ts';
+import { getBootUri, getUri, withDefaultAddressHint } from './cluster-address.ts';
+import { ignoredFlags, parseCommandLine, usedFlags } from './command-line.ts';
 import { ignoreDebugSignal } from './debug-signal.ts';
-import { createDoozerProgram, subcommandHelp, takesArguments, usageText } from './doozer-help.ts';
+import { subcommandHelp, usageText } from './doozer-help.ts';
 import { errorJson, errorText, exitStatusFor, formatErrorLine } from './errors.ts';
 import { escaping } from './escaping.ts';
-import { toFlagKinds } from './flag-table.ts';
-import { isFlagOn, lastGiven, type ParsedFlags, parseGoFlags } from './go-flags.ts';
+import { spellFlag } from './flag-table.ts';
+import { isFlagOn, lastGiven, type ParsedFlags } from './go-flags.ts';
 import { getNumberFlag } from './numbers.ts';
 import { jsonLine } from './output.ts';
 import { hideSecrets, nameProcess } from './process-name.ts';
-import { defaultUri } from './shared-flags.ts';
 import { processSignals } from './signals.ts';
-import {
-  type CommandContext,
-  formatArguments,
-  getFlagParser,
-  type Subcommand,
-} from './subcommand.ts';
-import { doozerFlagTable, verbs } from './subcommands.ts';
+import { type CommandContext, formatArguments, takesArguments } from './subcommand.ts';
+import { commandGroups, verbs } from './subcommands.ts';
 import { suggestName } from './suggest-name.ts';
 import { ClosedOutput, orInterrupted, processTerminal, type Terminal } from './terminal.ts';
-import { readEnvVariable, tlsVariables } from './variables.ts';
+import { tlsVariables } from './variables.ts';
 import { releaseVersion } from './version.ts';
 
 /** How long a command tries to connect, which allows for a cluster that is just starting. */
 const openTimeoutMs = 4000;
-
-const doozerFlags = toFlagKinds(doozerFlagTable);
 
 /** Runs `doozer` with the given arguments and sets `process.exitCode`. */
 export async function runDoozer(argv: readonly string[]): Promise<void> {
@@ -61,49 +55,45 @@ export async function doozer(argv: readonly string[], raw: Terminal): Promise<nu
 }
 
 async function dispatch(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const program = createDoozerProgram(verbs);
-  const before = readFlags(argv);
-  if (isFlagOn(before, 'h')) {
-    terminal.printError(usageText(program).trimEnd());
+  const { flags, leading, name, verb } = parseCommandLine(argv, verbs);
+  if (isFlagOn(leading, 'h') || (isFlagOn(flags, 'h') && verb !== undefined)) {
+    await terminal.write(subcommandHelp(commandGroups, verb?.name ?? ''));
     return status.done;
   }
-  if (isFlagOn(before, 'v')) {
+  if (isFlagOn(leading, 'v')) {
     const version = releaseVersion();
-    const asJson = isFlagOn(before, 'json');
+    const asJson = isFlagOn(leading, 'json');
     await terminal.write(asJson ? jsonLine({ program: 'doozer', version }) : `doozer ${version}\n`);
     return status.done;
   }
-  const [name, ...words] = before.rest;
-  const verb = verbs.find((known) => known.name === name);
-  const command = program.commands.find((known) => known.name() === name);
+  if (flags.kind === 'bad') {
+    const command = verb === undefined ? 'doozer' : `doozer ${verb.name}`;
+    throw new CliError(`doozer: ${flags.reason} (see "${command} --help")`);
+  }
   if (name === undefined) {
     // A user who gives no arguments probably wants the help.
-    const explanation = usageText(program).trimEnd();
+    const explanation = usageText(commandGroups).trimEnd();
     throw new CliError('doozer: missing command', status.usage, { explanation });
   }
-  if (verb === undefined || command === undefined) {
+  if (verb === undefined) {
     const near = foreignCommandNames[name] ?? suggestName(name, verbNames);
     const hint = near === null ? '' : `; did you mean "${near}"?`;
-    const line = `doozer: unknown command "${name}"${hint} (see "doozer -h")`;
-    throw new CliError(line, status.usage);
+    throw new CliError(
+      `doozer: unknown command "${name}"${hint} (see "doozer --help")`,
+      status.usage,
+    );
   }
-  const after = readFlags(words, verb);
-  const flags = { ...after, given: [...before.given, ...after.given] };
-  if (isFlagOn(flags, 'h')) {
-    await terminal.write(subcommandHelp(verbs, name));
-    return status.done;
-  }
-  if (!(await takesArguments(command, after.rest))) {
+  for (const flag of usedFlags(verb)) flag.validate?.(flags);
+  if (!takesArguments(verb, flags.rest.length)) {
     const use = `doozer ${name} [options] ${formatArguments(verb)}`.trimEnd();
-    const hasMisplacedOption = after.rest.some((word) => /^--?[a-z]/i.test(word));
-    const hint = hasMisplacedOption ? '; options must come before the first argument' : '';
-    throw new CliError(`doozer: wrong number of arguments; use: ${use}${hint}`, status.usage);
+    throw new CliError(`doozer: wrong number of arguments; use: ${use}`, status.usage);
   }
   return withClient(`doozer ${name}`, flags, terminal, async (context) => {
-    for (const unused of unusedFlags(flags, name)) {
-      context.note(`doozer: -${unused} has no effect on ${name}`);
+    for (const ignored of ignoredFlags(verb)) {
+      if (lastGiven(flags, ignored.name) === null) continue;
+      context.note(`doozer: ${spellFlag(ignored.name)} has no effect on ${name}`);
     }
-    return (await verb.run(context, after.rest)) ?? status.done;
+    return (await verb.run(context, flags.rest)) ?? status.done;
   });
 }
 
@@ -115,43 +105,12 @@ const foreignCommandNames: Readonly<Record<string, string | undefined>> = Object
   { cat: 'get', create: 'add', delete: 'del', health: 'status', ls: 'find', put: 'set', rm: 'del' },
 );
 
-/** Returns the given flags that the command does not use. They are accepted for compatibility. */
-function unusedFlags({ given }: Pick<ParsedFlags, 'given'>, verb: string): Iterable<string> {
-  const isUnused = (name: string) =>
-    doozerFlagTable.find((flag) => flag.name === name)?.verbs?.includes(verb) === false;
-  return new Set(given.map(([name]) => name).filter(isUnused));
-}
-
 /**
- * Returns true if -json is among the options, so that errors in other options are also printed as
+ * Returns true if --json is among the options, so that errors in other options are also printed as
  * JSON.
  */
-function asksForJson(argv: readonly string[]): boolean {
-  const before = parseGoFlags(argv, doozerFlags);
-  const [name, ...words] = before.kind === 'parsed' ? before.rest : [];
-  const after = parseFlags(
-    words,
-    verbs.find((known) => known.name === name),
-  );
-  return isFlagOn({ given: [...before.given, ...after.given] }, 'json');
-}
-
-const parseFlags = (words: readonly string[], verb: Subcommand | undefined) =>
-  getFlagParser(verb)(words, doozerFlags);
-
-/**
- * Parses and validates the flags before any request is sent. @throws CliError for an invalid value.
- */
-function readFlags(words: readonly string[], verb?: Subcommand): ParsedFlags {
-  const flags = parseFlags(words, verb);
-  if (flags.kind === 'bad') throw new CliError(formatUsageError('doozer', flags.reason));
-  const command = verb ?? verbs.find(({ name }) => name === flags.rest[0]);
-  for (const flag of doozerFlagTable) {
-    const own = command?.flags?.find(({ name }) => name === flag.name);
-    (own ?? flag).validate?.(flags);
-  }
-  return flags;
-}
+const asksForJson = (argv: readonly string[]): boolean =>
+  isFlagOn(parseCommandLine(argv, verbs).flags, 'json');
 
 /**
  * Runs `work` with a lazily opened connection, and always closes it. `program` is the client name
@@ -194,7 +153,7 @@ async function withClient(
     lengthMs: getNumberFlag(flags, 'length'),
     graceMs: getNumberFlag(flags, 'grace'),
     verbs,
-    formatHelp: (name) => subcommandHelp(verbs, name),
+    formatHelp: (name) => subcommandHelp(commandGroups, name),
   };
   try {
     return (await orInterrupted(terminal, work(context))) ?? status.interrupted;
@@ -202,17 +161,6 @@ async function withClient(
     await (client as Client | null)?.close();
   }
 }
-
-/**
- * Returns the cluster URI in full form, because child programs inherit it and older libraries
- * reject a bare address.
- */
-const getUri = (flags: ParsedFlags, { env }: Pick<Terminal, 'env'>): string =>
-  cleanUri(lastGiven(flags, 'a') ?? readEnvVariable(env, 'DOOZER_URI') ?? defaultUri);
-
-/** Returns the boot cluster's URI in full form, or an empty string if there is none. */
-const getBootUri = (flags: ParsedFlags, { env }: Terminal): string =>
-  cleanUri(lastGiven(flags, 'b') ?? readEnvVariable(env, 'DOOZER_BOOT_URI') ?? '');
 
 /** Returns the TLS files named in the URI, with defaults from the environment. */
 function tlsFiles(uriFiles: TlsFiles, { env }: Terminal): TlsFiles {
@@ -229,7 +177,9 @@ async function open(
 ): Promise<Client> {
   const options = await createConnectOptions(flags, terminal);
   const { connect } = await import('../client/connect/index.ts');
-  return connect({ ...options, client: program, signal, openTimeoutMs });
+  return connect({ ...options, client: program, signal, openTimeoutMs }).catch((error: unknown) => {
+    throw withDefaultAddressHint(error, flags, terminal);
+  });
 }
 
 /** Builds the connection options from the flags and the environment. */
@@ -249,7 +199,7 @@ async function createConnectOptions(
   };
   if (bootText === '') {
     if (uri.addresses.length > 0) return options;
-    throw new CliError('Error: invalid uri: "cn" without "ca" needs -b or DOOZER_BOOT_URI');
+    throw new CliError('Error: invalid uri: "cn" without "ca" needs --boot or DOOZER_BOOT_URI');
   }
   const boot = parseUri(bootText);
   if (boot.kind === 'invalid') throw new CliError(`Error: invalid uri: ${boot.reason}`);

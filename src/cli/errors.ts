@@ -79,7 +79,7 @@ const advice: Partial<Record<ErrorCode, string>> = {
   ERR_REV_MISMATCH: 'read it again and retry with its current revision',
   // Writes time out when the cluster has no majority.
   ERR_TIMEOUT: '"doozer status" shows whether writes are being committed',
-  ERR_UNREACHABLE: "set the cluster's address with -a or DOOZER_URI",
+  ERR_UNREACHABLE: "set the cluster's address with --address or DOOZER_URI",
 };
 
 /**
@@ -127,7 +127,7 @@ function describeError({ code, message: given }: ClusterError): string {
   if (code === 'ERR_ACCESS_DENIED') {
     const reason = extractDenial(message);
     return reason === 'permission denied'
-      ? `${reason}: add the secret to -a or DOOZER_URI as "&sk=SECRET"`
+      ? `${reason}: add the secret to --address or DOOZER_URI as "&sk=SECRET"`
       : reason;
   }
   const mismatch = parseRevisionMismatch(message);
@@ -153,7 +153,7 @@ export function exitStatusFor(error: unknown): number {
 }
 
 /**
- * Converts an error for -json. `effect` says whether the operation may have taken effect anyway.
+ * Converts an error for --json. `effect` says whether the operation may have taken effect anyway.
  */
 export function errorJson(error: unknown): Json {
   const exit = exitStatusFor(error);

@@ -7,6 +7,11 @@ import type { FlagKinds, ParsedFlags } from './go-flags.ts';
 export type Flag = {
   /** The name without dashes. */
   readonly name: string;
+  /**
+   * Other names, for `doozer` only. The help shows the first one-letter name and the first long
+   * one.
+   */
+  readonly aliases?: readonly string[];
   /** The placeholder for the value, which also selects its completion, or `null` for a switch. */
   readonly value: string | null;
   /** The description, in lower case and without a final full stop. */
@@ -16,10 +21,6 @@ export type Flag = {
    * value.
    */
   readonly validate?: (flags: Pick<ParsedFlags, 'given'>) => void;
-  /**
-   * The commands that declare the flag, filled in by `createFlagTable`. Absent for a global flag.
-   */
-  readonly verbs?: readonly string[];
   /** The default value to show, unless the description mentions it. */
   readonly byDefault?: string | undefined;
 };
@@ -28,11 +29,23 @@ export type Flag = {
 export const toFlagKinds = (flags: readonly Flag[]): FlagKinds =>
   Object.fromEntries(flags.map(({ name, value }) => [name, value === null ? 'switch' : 'value']));
 
-/** Converts a flag to a commander option. Names of more than one letter get two dashes. */
-export function toCommanderOption({ byDefault, name, text, value, verbs }: Flag): Option {
-  const dashes = name.length === 1 ? '-' : '--';
+export const flagNames = ({ aliases = [], name }: Flag): string[] => [name, ...aliases];
+
+/** Adds one dash to a one-letter name, and two to a longer one. */
+export const spellFlag = (name: string): string => `${name.length === 1 ? '-' : '--'}${name}`;
+
+/** Returns the spellings that the help shows, such as `-a` and `--address`. */
+export function shownSpellings(flag: Flag): string[] {
+  const names = flagNames(flag);
+  return [names.find(({ length }) => length === 1), names.find(({ length }) => length > 1)]
+    .filter((name) => name !== undefined)
+    .map(spellFlag);
+}
+
+/** Converts a flag to a commander option. */
+export function toCommanderOption(flag: Flag): Option {
+  const { byDefault, text, value } = flag;
   const words = value === null ? '' : ` <${value}>`;
-  const users = verbs === undefined ? '' : `${verbs.join(', ')}: `;
-  const option = new Option(`${dashes}${name}${words}`, users + text);
+  const option = new Option(`${shownSpellings(flag).join(', ')}${words}`, text);
   return byDefault === undefined ? option : option.default(byDefault, byDefault);
 }

@@ -98,24 +98,6 @@ export function parseInterspersedFlags(
   return { kind: 'parsed', given, rest };
 }
 
-/**
- * Like `parseGoFlags`, but also allows flags after the first argument. `--` and the program after
- * it are kept in `rest`.
- */
-export function parseFlagsBeforeProgram(
-  words: readonly string[],
-  kinds: FlagKinds,
-): ParsedFlags | BadFlag {
-  const end = words.includes('--') ? words.indexOf('--') : words.length;
-  const before = parseGoFlags(words.slice(0, end), kinds);
-  if (before.kind === 'bad') return before;
-  const after = parseGoFlags(before.rest.slice(1), kinds);
-  const given = [...before.given, ...after.given];
-  if (after.kind === 'bad') return { ...after, given };
-  const rest = [...before.rest.slice(0, 1), ...after.rest, ...words.slice(end)];
-  return { kind: 'parsed', given, rest };
-}
-
 function splitFlag(word: string): { name: string; value: string | null } | null {
   const body = word.slice(word.startsWith('--') ? 2 : 1);
   if (body === '' || body.startsWith('-') || body.startsWith('=')) return null;

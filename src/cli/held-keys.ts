@@ -9,6 +9,6 @@ export function describeHeldSpaces(spaces: readonly string[]): string[] {
   const more = spaces.length > namesMax ? ` and ${spaces.length - namesMax} more` : '';
   const names = `${spaces.slice(0, namesMax).join(', ')}${more}`;
   return [
-    `none are issued from ${names} until you set a starting point: doozer keys -begin N SPACE`,
+    `none are issued from ${names} until you set a starting point: doozer keys --begin N SPACE`,
   ];
 }

@@ -67,7 +67,7 @@ async function untilFinished(
   const isGone = await withTimeout(graceMs, cancelled, (signal) => untilGone(child, signal));
   if (isGone || cancelled.aborted) return child.ended;
   note(
-    `is still in use after -grace ${durationText(graceMs)}; killing the processes of "${program}"`,
+    `is still in use after --grace ${durationText(graceMs)}; killing the processes of "${program}"`,
   );
   if (!(await kill(running, cancelled))) await untilGone(child, cancelled);
   return child.ended;

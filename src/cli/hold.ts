@@ -34,11 +34,11 @@ const releaseTimeoutMs = 2000;
 
 /** The help text that `lock` and `elect` share. */
 export const holdHelp = `SIGINT, SIGTERM, SIGHUP and SIGQUIT are forwarded to the program and all its descendants. doozer then releases only
-when all of them have exited, and kills them after -grace. After SIGHUP or SIGQUIT that time starts when the program
+when all of them have exited, and kills them after --grace. After SIGHUP or SIGQUIT that time starts when the program
 itself exits. If the program exits without a signal, doozer releases at once and leaves its descendants running.
 The program runs in its own session: it has no controlling terminal, though its input may be one.
 
-If the cluster is unreachable until less than -grace of the lease is left, the program gets SIGTERM, and then SIGKILL
+If the cluster is unreachable until less than --grace of the lease is left, the program gets SIGTERM, and then SIGKILL
 before the lease expires and another process can take over. If the file is deleted or the lease is revoked, the program
 gets both signals at once. If doozer itself is killed, a small helper shell terminates the program in the same way.
 
@@ -47,7 +47,7 @@ cluster, use a transaction, as above. In other systems, reject any token that is
 
 The exit status is the program's, or 128 plus the signal number if it was killed. It is 127 if the program does not
 exist, 126 if it cannot be run, 123 if it was terminated because the lease was lost or about to expire, and 2 if doozer
-failed or -t expired before the program started.`;
+failed or --timeout expired before the program started.`;
 
 /** Returns an absolute path unchanged, and resolves a bare name against the directory `home`. */
 export const resolveHoldDirectory = (name: string, home: string): string =>
@@ -56,22 +56,22 @@ export const resolveHoldDirectory = (name: string, home: string): string =>
 /** Returns the host name and process id, which identify this process in its lock file. */
 export const describeThisProcess = (): string => `${hostname()} ${process.pid}`;
 
-/** Returns `-length` and `-grace`, or their defaults. */
+/** Returns `--length` and `--grace`, or their defaults. */
 function parseHoldTimes({ graceMs, lengthMs }: CommandContext): HoldTimes {
   const length = validateLeaseLength(lengthMs ?? defaultLengthMs);
   const grace = Math.ceil(graceMs ?? length / 3);
   if (grace >= 0 && grace < length) return { lengthMs: length, graceMs: grace };
-  const bound = `must be less than -length, ${durationText(length)}`;
-  throw new CliError(`Error: -grace ${durationText(grace)}: ${bound}`);
+  const bound = `must be less than --length, ${durationText(length)}`;
+  throw new CliError(`Error: --grace ${durationText(grace)}: ${bound}`);
 }
 
-/** Validates `-length` and rounds it up to whole milliseconds. @throws CliError */
+/** Validates `--length` and rounds it up to whole milliseconds. @throws CliError */
 export function validateLeaseLength(lengthMs: number): number {
   const length = Math.ceil(lengthMs);
   const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
   if (length >= min && length <= max) return length;
   const bounds = `must be from ${durationText(min)} to ${durationText(max)}`;
-  throw new CliError(`Error: -length ${durationText(length)}: ${bounds}`);
+  throw new CliError(`Error: --length ${durationText(length)}: ${bounds}`);
 }
 
 /** Returns the program and its arguments after `--`. */
@@ -79,8 +79,7 @@ function parseProgram(verb: string, [separator, ...command]: readonly string[]):
   if (separator === '--' && command.length > 0) return command;
   const use = `doozer ${verb} NAME -- PROGRAM`;
   const line = `doozer: ${verb} needs "--" and a program after the name, as in: ${use}`;
-  const isOption = /^--?[a-z]/i.test(separator ?? '');
-  throw new CliError(isOption ? `${line}; options must come before the name` : line, status.usage);
+  throw new CliError(line, status.usage);
 }
 
 /**

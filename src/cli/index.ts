@@ -1,16 +1,17 @@
 // The command-line programs. `runDoozer` is the client, with one file per subcommand in commands/
-// and the list in verbs.ts. `runDoozerd` parses the server's flags and starts a node. The flag
+// and the list in subcommands.ts. `runDoozerd` parses the server's flags and starts a node. The flag
 // tables and help texts also generate the man pages and shell completion.
 //
 // Commands do their I/O through `Terminal`, so tests can run them in-process. Scripts depend on
 // standard output, exit statuses and the leading code of errors written to a pipe, so these must
 // stay compatible.
 export { runDoozer } from './doozer.ts';
-export { doozerNotes } from './doozer-help.ts';
+export { doozerExamples, doozerNotes } from './doozer-help.ts';
 export { doozerdFlagTable, doozerdNotes } from './doozerd/help.ts';
 export { runDoozerd } from './doozerd/main.ts';
 export { restoreFlags } from './doozerd/restore.ts';
-export type { Flag } from './flag-table.ts';
+export { type Flag, shownSpellings } from './flag-table.ts';
+export { globalFlags } from './shared-flags.ts';
 export { formatArguments, type Subcommand } from './subcommand.ts';
-export { doozerFlagTable, verbs } from './subcommands.ts';
+export { verbs } from './subcommands.ts';
 export { releaseVersion } from './version.ts';

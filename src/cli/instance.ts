@@ -43,7 +43,7 @@ const parsePairs = (flag: string, given: readonly string[]): (readonly [string, 
     const [, name, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
     if (name !== undefined && value !== undefined) return [name, value];
     throw new TypeError(
-      `-${flag} expects NAME=VALUE, not ${JSON.stringify(truncateForMessage(text))}`,
+      `--${flag} expects NAME=VALUE, not ${JSON.stringify(truncateForMessage(text))}`,
     );
   });
 

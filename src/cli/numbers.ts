@@ -1,6 +1,7 @@
 // Parses numeric arguments and flag values.
 import { parseDuration } from '../base/index.ts';
 import { CliError } from './cli-error.ts';
+import { spellFlag } from './flag-table.ts';
 import { lastGiven, type ParsedFlags } from './go-flags.ts';
 
 /** Parses a decimal integer with an optional sign. */
@@ -20,11 +21,6 @@ export const parseLease = (text: string): number | null => parseWhole(text) || n
 export function parseRevisionArgument(text: string): number {
   const revision = parseRevision(text);
   if (revision !== null) return revision;
-  if (/^--?[a-z]/i.test(text)) {
-    throw new CliError(
-      `Error: invalid revision "${text}"; options must come before the first argument`,
-    );
-  }
   throw new CliError(`Error: invalid revision "${text}": expected an integer, such as 41, 0 or -1`);
 }
 
@@ -44,6 +40,8 @@ const numericFlags = {
   begin: whole,
 } as const;
 
+const longNames: Readonly<Record<string, string>> = { r: 'revision', t: 'timeout', n: 'count' };
+
 /** Returns the `validate` function of a numeric flag. */
 export function numberValidator(name: keyof typeof numericFlags) {
   return (flags: Pick<ParsedFlags, 'given'>): void => void getNumberFlag(flags, name);
@@ -61,5 +59,7 @@ export function getNumberFlag(
   const { parse, wanted } = numericFlags[name];
   const number = text === null ? null : parse(text);
   if (text === null || number !== null) return number;
-  throw new CliError(`doozer: invalid value "${text}" for flag -${name}: ${wanted}`);
+  throw new CliError(
+    `doozer: invalid value "${text}" for ${spellFlag(longNames[name] ?? name)}: ${wanted}`,
+  );
 }

@@ -1,4 +1,4 @@
-/** A value that -json can print. */
+/** A value that --json can print. */
 export type Json =
   | null
   | boolean

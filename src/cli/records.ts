@@ -18,7 +18,7 @@ export function formatRecord(event: Event): Uint8Array {
   return Buffer.concat([Buffer.from(head), body, Buffer.from('\n')]);
 }
 
-/** Converts a change for -json. Only a set has a body. */
+/** Converts a change for --json. Only a set has a body. */
 export function recordJson({ body, by, kind, path, revision }: Event): Json {
   const what = { path, revision, event: words[kind] || 'nop' };
   return { ...what, ...(kind === 'set' && bytesField('body', body)), ...writtenByField(by) };
@@ -37,7 +37,7 @@ A record has the form
   BODY
 
 where WORD is set, del, or empty for a nop, and LEN is the length of BODY in bytes. BODY may contain newlines, so use LEN
-to find its end. With -json, a record is one line:
+to find its end. With --json, a record is one line:
 
   {"path": PATH, "revision": REV, "event": "set", "body": TEXT}
 

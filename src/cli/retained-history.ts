@@ -54,6 +54,6 @@ export async function revisionAt(
   if (isKnown) return last;
   throw new ClusterError(
     'ERR_COMPACTED',
-    `Cannot read the state at that time: changes before revision ${from} have been compacted; "-at ${last}" shows the oldest available state`,
+    `Cannot read the state at that time: changes before revision ${from} have been compacted; "--at ${last}" shows the oldest available state`,
   );
 }

@@ -8,14 +8,16 @@ export const defaultUri = 'doozer:?ca=127.0.0.1:8046';
 export const globalFlags: readonly Flag[] = [
   {
     name: 'a',
+    aliases: ['address', 'endpoints', 'http-addr'],
     value: 'uri',
-    text: 'the cluster to use, "doozer:?ca=HOST:PORT"; with TLS "doozers:?ca=HOST:PORT"',
-    byDefault: defaultUri,
+    text: 'the cluster to use: HOST:PORT, http://HOST:PORT or https://HOST:PORT, a comma-separated list of them, or a URI such as "doozer:?ca=HOST:PORT&sk=SECRET"',
+    byDefault: '127.0.0.1:8046',
   },
   {
     name: 'b',
+    aliases: ['boot'],
     value: 'uri',
-    text: 'the boot cluster, in which the "cn" of -a is looked up',
+    text: 'the boot cluster, in which the "cn" of --address is looked up',
   },
   {
     name: 'json',
@@ -24,14 +26,16 @@ export const globalFlags: readonly Flag[] = [
   },
   {
     name: 'h',
+    aliases: ['help'],
     value: null,
     text: 'print this help or, after a command, the help of that command',
   },
-  { name: 'v', value: null, text: 'print the version' },
+  { name: 'v', aliases: ['version'], value: null, text: 'print the version' },
 ];
 
 export const revisionFlag: Flag = {
   name: 'r',
+  aliases: ['revision', 'rev'],
   value: 'rev',
   text: 'the revision to start from (default -1, the current one)',
   validate: numberValidator('r'),
@@ -39,6 +43,7 @@ export const revisionFlag: Flag = {
 
 export const timeoutFlag: Flag = {
   name: 't',
+  aliases: ['timeout'],
   value: 'duration',
   text: 'give up waiting after this time, such as 300ms or 1m30s (default 0, no limit; 15s for membership changes)',
   validate: numberValidator('t'),
@@ -47,14 +52,14 @@ export const timeoutFlag: Flag = {
 export const lengthFlag: Flag = {
   name: 'length',
   value: 'duration',
-  text: 'how long the lease lasts without a keep-alive (default 15s; 10s for register, and for run without -one)',
+  text: 'how long the lease lasts without a keep-alive (default 15s; 10s for register, and for run without --one)',
   validate: numberValidator('length'),
 };
 
 export const graceFlag: Flag = {
   name: 'grace',
   value: 'duration',
-  text: 'how long the program has to exit before it is killed (default a third of -length; run: 10s)',
+  text: 'how long the program has to exit before it is killed (default a third of --length; run: 10s)',
   validate: numberValidator('grace'),
 };
 
@@ -74,7 +79,7 @@ export const atFlag: Flag = {
 export const backupKeyFlag: Flag = {
   name: 'backup-key',
   value: 'file',
-  text: 'the key that encrypts the backup or, for run, the store of -keep',
+  text: 'the key that encrypts the backup or, for run, the store of --keep',
 };
 
 export const startFlag: Flag = {

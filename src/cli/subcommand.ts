@@ -2,12 +2,7 @@ import type { ClusterError } from '../base/index.ts';
 import type { ConnectOptions } from '../client/connect/index.ts';
 import type { Client } from '../client/index.ts';
 import type { Flag } from './flag-table.ts';
-import {
-  type ParsedFlags,
-  parseFlagsBeforeProgram,
-  parseGoFlags,
-  parseInterspersedFlags,
-} from './go-flags.ts';
+import type { ParsedFlags } from './go-flags.ts';
 import type { Json } from './output.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -38,14 +33,14 @@ export type CommandContext = {
   readonly uri: string;
   /** The boot cluster's URI, or an empty string if there is none. */
   readonly bootUri: string;
-  /** `-length` and `-grace`, or `null` if not given. */
+  /** `--length` and `--grace`, or `null` if not given. */
   readonly lengthMs: number | null;
   readonly graceMs: number | null;
-  /** True if `-force` was given. */
+  /** True if `--force` was given. */
   readonly isForced: boolean;
-  /** True if `-json` was given. */
+  /** True if `--json` was given. */
   readonly isJson: boolean;
-  /** Prints `plain` unchanged or, with -json, `value` on one line. Throws like `Terminal.write`. */
+  /** Prints `plain` unchanged or, with --json, `value` on one line. Throws like `Terminal.write`. */
   readonly print: (plain: string | Uint8Array, value: Json) => Promise<void>;
   /** Writes a message or a non-fatal error to standard error. */
   readonly note: (what: string | ClusterError) => void;
@@ -60,10 +55,12 @@ export type Subcommand = {
   readonly name: string;
   /** The argument names. Brackets mark an optional argument, and trailing dots a variadic one. */
   readonly args: readonly string[];
-  /** True if the first argument is an action, so options may appear among the arguments. */
+  /** True if the first argument is an action. `--` then protects only the next word. */
   readonly hasActions?: boolean;
-  /** True if a program follows `--`, so options may also follow the first argument. */
+  /** True if a program follows the first argument and `--`. */
   readonly hasProgram?: boolean;
+  /** True if every word from the first argument on is an argument, even if it looks like an option. */
+  readonly hasRawArguments?: boolean;
   /** The usage text, if the argument names alone are not enough. */
   readonly usage?: string;
   /**
@@ -76,15 +73,14 @@ export type Subcommand = {
   readonly summary: string;
   /** The text that `doozer help` prints after the usage line. */
   readonly help: string;
+  /** Command lines for the end of the help, unless `help` contains some. */
+  readonly examples?: readonly string[];
   /** Resolves with the exit status, or `undefined` for 0. */
   readonly run: (context: CommandContext, args: readonly string[]) => Promise<number | undefined>;
 };
 
-/** Returns the flag parser for a subcommand. */
-export const getFlagParser = (verb: Pick<Subcommand, 'hasActions' | 'hasProgram'> | undefined) => {
-  if (verb?.hasProgram === true) return parseFlagsBeforeProgram;
-  return verb?.hasActions === true ? parseInterspersedFlags : parseGoFlags;
-};
+/** The subcommands under one heading of the help. */
+export type CommandGroup = { readonly title: string; readonly commands: readonly Subcommand[] };
 
 /** Formats a subcommand's arguments for its usage line. */
 export const formatArguments = ({ args, usage }: Subcommand): string =>
@@ -92,3 +88,8 @@ export const formatArguments = ({ args, usage }: Subcommand): string =>
 
 /** Formats an argument name in commander's syntax. */
 export const formatArgument = (name: string): string => (name.startsWith('[') ? name : `<${name}>`);
+
+/** Returns true if the subcommand accepts `count` arguments. */
+export const takesArguments = ({ args }: Subcommand, count: number): boolean =>
+  count >= args.filter((name) => !name.startsWith('[')).length &&
+  (count <= args.length || args.at(-1)?.includes('...') === true);

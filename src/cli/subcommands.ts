@@ -28,48 +28,22 @@ import { txn } from './commands/txn.ts';
 import { wait } from './commands/wait.ts';
 import { watch } from './commands/watch.ts';
 import { add, del, nop, set, touch } from './commands/write.ts';
-import { createFlagTable } from './doozer-help.ts';
-import type { Subcommand } from './subcommand.ts';
+import type { CommandGroup, Subcommand } from './subcommand.ts';
 
-/** All subcommands of `doozer`, in the order of the help. */
-export const verbs: readonly Subcommand[] = [
-  access,
-  add,
-  backup,
-  clients,
-  completion,
-  del,
-  demote,
-  elect,
-  find,
-  finishUpgrade,
-  gateway,
-  get,
-  help,
-  history,
-  keys,
-  kick,
-  lease,
-  lock,
-  locks,
-  logLevel,
-  members,
-  nop,
-  promote,
-  register,
-  rev,
-  route,
-  run,
-  self,
-  services,
-  set,
-  stat,
-  clusterStatus,
-  touch,
-  transfer,
-  txn,
-  wait,
-  watch,
+/** The subcommands of `doozer`, grouped by task, in the order of the help. */
+export const commandGroups: readonly CommandGroup[] = [
+  { title: 'Read and write files', commands: [get, stat, find, touch, txn] },
+  { title: 'Follow changes', commands: [watch, wait, history, rev] },
+  { title: 'Coordinate programs', commands: [lock, locks, elect, lease, keys] },
+  { title: 'Run and find services', commands: [run, register, services, route, gateway] },
+  { title: 'Inspect the cluster', commands: [clusterStatus, members, clients, logLevel, self] },
+  {
+    title: 'Change the cluster',
+    commands: [access, promote, demote, kick, transfer, finishUpgrade],
+  },
+  { title: 'Move and recover data', commands: [backup] },
+  { title: 'Write with a revision as an argument', commands: [add, set, del, nop] },
+  { title: 'Get help', commands: [help, completion] },
 ];
 
-export const doozerFlagTable = createFlagTable(verbs);
+export const verbs: readonly Subcommand[] = commandGroups.flatMap(({ commands }) => commands);

@@ -59,31 +59,31 @@ describe('doozer access add', () => {
   });
 
   it.each([
-    ['add', 127, 'use: doozer access add NAME -read GLOB -write GLOB'],
-    ['add a b -read /x', 127, 'wrong number'],
-    ['add deploy', 2, 'deploy would have no permissions; give -read GLOB'],
+    ['add', 127, 'use: doozer access add NAME --read GLOB --write GLOB'],
+    ['add a b --read /x', 127, 'wrong number'],
+    ['add deploy', 2, 'deploy would have no permissions; give --read GLOB'],
     [
-      'add deploy -write /a /b /c',
+      'add deploy --write /a /b /c',
       2,
-      'unexpected argument "/b": each pattern needs its own -read or -write',
+      'unexpected argument "/b": each pattern needs its own --read or --write',
     ],
-    ['add -read /a /b deploy', 2, 'quotes so that the shell does not expand it'],
+    ['add --read /a /b deploy', 2, 'quotes so that the shell does not expand it'],
     ['add deploy –write /a', 2, 'typographic dash'],
     [
-      'add web.server -read /a',
+      'add web.server --read /a',
       2,
       'invalid client name "web.server": use up to 63 letters, digits, - and _, such as web-server',
     ],
-    ['add Operator -read /a', 2, 'choose another name'],
-    ['add deploy -write=', 2, '-write is empty; is a shell variable unset?'],
-    ['add deploy -write /', 2, "is ambiguous; to grant access to everything, use '/**'"],
-    ['add deploy -read /a/**,/b/**', 2, 'each pattern needs its own -read'],
-    ['add deploy -read /{a,b}', 2, 'paths cannot contain {'],
-    ['add deploy -write /ctl', 2, 'cannot grant permission to write /ctl'],
-    ['add deploy -read /ctl/seen/*', 2, 'cannot grant permission to read /ctl/seen'],
-    ['renew deploy -read /a', 127, 'access renew takes no -read or -write'],
+    ['add Operator --read /a', 2, 'choose another name'],
+    ['add deploy --write=', 2, '--write is empty; is a shell variable unset?'],
+    ['add deploy --write /', 2, "is ambiguous; to grant access to everything, use '/**'"],
+    ['add deploy --read /a/**,/b/**', 2, 'each pattern needs its own --read'],
+    ['add deploy --read /{a,b}', 2, 'paths cannot contain {'],
+    ['add deploy --write /ctl', 2, 'cannot grant permission to write /ctl'],
+    ['add deploy --read /ctl/seen/*', 2, 'cannot grant permission to read /ctl/seen'],
+    ['renew deploy --read /a', 127, 'access renew takes no --read or --write'],
     ['change deploy', 2, 'deploy would have no permissions'],
-    ['change deploy -read /a', 1, 'there is no client deploy'],
+    ['change deploy --read /a', 1, 'there is no client deploy'],
     ['list', 127, 'unknown action "list"; use add, change, remove, renew, drop-old, or omit it'],
   ])('rejects "%s" and explains the fix', async (words, status, errors) => {
     expect(await access(...words.split(' '))).toMatchObject({
@@ -95,7 +95,7 @@ describe('doozer access add', () => {
   });
 
   it('rejects more patterns than the limit', async () => {
-    const paths = Array.from({ length: 33 }, (_, i) => `-read=/${i}`);
+    const paths = Array.from({ length: 33 }, (_, i) => `--read=/${i}`);
     const errors = expect.stringContaining('would have 66 patterns, but the limit is 64');
     expect(await access('add', 'deploy', ...paths)).toMatchObject({ status: 2, errors });
     expect(await access('add', 'deploy', ...paths.slice(1))).toMatchObject({ status: 0 });
@@ -167,7 +167,7 @@ describe('doozer access renew and drop-old', () => {
     });
   });
 
-  it('keeps an old secret that is in use, unless -force is given', async () => {
+  it('keeps an old secret that is in use, unless --force is given', async () => {
     await access('add', 'deploy', '-read', '/**');
     const address = '10.0.0.7';
     cluster.set('/ctl/seen/deploy', JSON.stringify({ at: seenAt(86_400_000), address }));
@@ -214,7 +214,7 @@ it('names the missing permission after the legacy "permission denied"', () => {
   const needed = 'permission denied: this needs permission to write "/config/x"';
   expect(format(needed)).toBe(`${needed} (OTHER, ERR_ACCESS_DENIED)`);
   expect(format('h:1 refused this client: permission denied')).toBe(
-    'permission denied: add the secret to -a or DOOZER_URI as "&sk=SECRET" (OTHER, ERR_ACCESS_DENIED)',
+    'permission denied: add the secret to --address or DOOZER_URI as "&sk=SECRET" (OTHER, ERR_ACCESS_DENIED)',
   );
 });
 

@@ -88,10 +88,10 @@ describe('doozer backup', () => {
     expect(output).toMatch(
       /^CLUSTER .*\nprod +\S+ +1 +begun +2025-01-02T10:00:0\S+ +2025-01-02T10:00:1/,
     );
-    const [line] = (await run('list :one -json')).output.split('\n');
+    const [line] = (await run('list :one --json')).output.split('\n');
     const { from, to } = JSON.parse(line ?? '');
     for (const moment of [from, to]) {
-      expect(await run(`get -at ${moment} :one /**`)).toMatchObject({ status: 0 });
+      expect(await run(`get --at ${moment} :one /**`)).toMatchObject({ status: 0 });
     }
   });
 
@@ -105,13 +105,13 @@ describe('doozer backup', () => {
   });
 
   it('prints a past file, or the past paths that match a glob', async () => {
-    expect(await run(`get -at ${at(6000)} :one /config/**`)).toMatchObject({
+    expect(await run(`get --at ${at(6000)} :one /config/**`)).toMatchObject({
       status: 0,
       output: '/config/colour\n/config/deep/x\n/config/odd\n',
       errors: expect.stringContaining('as of 2025-01-02T10:00:01'),
     });
-    expect(await run(`get :one /config/** -at ${at(6000)} -json`)).toMatchObject({ status: 0 });
-    expect((await run(`get -at ${at(6000)} :one /config/odd`)).output).toBe(
+    expect(await run(`get :one /config/** --at ${at(6000)} --json`)).toMatchObject({ status: 0 });
+    expect((await run(`get --at ${at(6000)} :one /config/odd`)).output).toBe(
       Buffer.from(odd).toString('latin1'),
     );
     expect((await run('get :one /config/colour')).output).toBe('blue');
@@ -120,7 +120,7 @@ describe('doozer backup', () => {
   });
 
   it('writes missing files, and skips existing files, leased files and /ctl', async () => {
-    const { output } = await run(`get -json -at ${at(6000)} :one /**`);
+    const { output } = await run(`get --json --at ${at(6000)} :one /**`);
     const lock = '{"path":"/lock/a","revision":9,"created":9,"lease":7,"body":""}\n';
     cluster.set('/config/colour', 'green');
     const lines = (await run('put', Buffer.from(output + lock, 'latin1'))).output.split('\n');
@@ -156,22 +156,22 @@ describe('doozer backup', () => {
     ['get :one', 127, 'use: doozer backup get [options] STORE GLOB'],
     ['fetch :one /x', 127, 'use one of: init, status, list, get, put'],
     ['get :one config', 2, 'invalid path or glob "config"'],
-    ['get -at 2026-02-30 :one /x', 2, 'expected a revision or a valid time'],
-    ['get -at 2999-01-01 :one /x', 2, 'is in the future'],
-    ['get -at 2025-01-01T00:00Z :one /x', 2, 'the earliest state is -at 2025-01-02T10:00:0'],
-    ['get -at 999 :one /x', 2, 'the store has epoch 1 up to revision'],
+    ['get --at 2026-02-30 :one /x', 2, 'expected a revision or a valid time'],
+    ['get --at 2999-01-01 :one /x', 2, 'is in the future'],
+    ['get --at 2025-01-01T00:00Z :one /x', 2, 'the earliest state is -at 2025-01-02T10:00:0'],
+    ['get --at 999 :one /x', 2, 'the store has epoch 1 up to revision'],
     ['get -c other :one /x', 2, 'nothing for cluster "other"; it contains prod'],
     ['get :two /x', 2, '2 clusters are in'],
     ['get -c prod :two /x', 2, '2 clusters named "prod" are in'],
     ['list :none', 2, 'does not exist: mount it'],
-    ['list -backup-key :key :one', 2, 'it does not exist'],
+    ['list --backup-key :key :one', 2, 'it does not exist'],
   ])('rejects "%s" and explains the fix', async (words, status, error) => {
     expect(await run(words)).toMatchObject({ status, output: '' });
     expect((await run(words)).errors).toContain(error);
   });
 
   it('reports the assumed time zone if none was given', async () => {
-    const { errors } = await run('get -at 2025-01-03 :one /made');
+    const { errors } = await run('get --at 2025-01-03 :one /made');
     expect(errors).toMatch(
       /interpreting 2025-01-03 as 2025-01-03[+-]\d\d:\d\d, in this machine's time zone/,
     );
@@ -188,11 +188,11 @@ describe('doozerd restore', () => {
 
   it('rejects a non-empty directory or a file, and leaves it unchanged', async () => {
     writeFileSync(join(directory, 'file'), 'x');
-    expect(await restore(':one -from :one -c prod')).toMatchObject({
+    expect(await restore(':one --from :one -c prod')).toMatchObject({
       status: 1,
       errors: expect.stringContaining('choose an empty directory'),
     });
-    expect(await restore(':file -from :one -c prod')).toMatchObject({ status: 1 });
+    expect(await restore(':file --from :one -c prod')).toMatchObject({ status: 1 });
     expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('x');
   });
 
@@ -204,14 +204,14 @@ describe('doozerd restore', () => {
   });
 
   it('rejects -force without -replace', async () => {
-    expect(await restore(':copy -from :one -c prod -force')).toMatchObject({
+    expect(await restore(':copy --from :one -c prod --force')).toMatchObject({
       status: 2,
       errors: expect.stringContaining('-force needs -replace'),
     });
   });
 
   it('quotes the suggested command for the shell', async () => {
-    const { output } = await restore(':a&b -from :one -c prod');
+    const { output } = await restore(':a&b --from :one -c prod');
     expect(output).toContain(`-data '${directory}/a&b' -l`);
   });
 });

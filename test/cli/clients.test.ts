@@ -97,7 +97,7 @@ test('rejects an invalid address, and a client without the read-write secret', a
     status: 2,
     errors: expect.stringContaining('invalid client address "db1"') as string,
   });
-  expect((await run(['clients', '-close'])).errors).toContain('-close needs an address');
+  expect((await run(['clients', '-close'])).errors).toContain('--close needs an address');
   expect((await run(['clients'], 'r')).errors).toContain('permission denied');
 });
 

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/help.ts';
-import { doozerFlagTable, verbs } from '../../src/cli/subcommands.ts';
+import { verbs } from '../../src/cli/subcommands.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';
@@ -36,12 +36,10 @@ async function complete(line: string, uri = `doozer:?ca=${server.address}`): Pro
 
 describe('completion', () => {
   it('offers every command and option', async () => {
-    expect(await complete('doozer ')).toEqual(verbs.map(({ name }) => name));
-    expect(await complete('doozer help ')).toEqual(verbs.map(({ name }) => name));
-    const flags = await complete('doozer -');
-    expect(flags.map((flag) => flag.replace(/^-*/, ''))).toEqual(
-      doozerFlagTable.map(({ name }) => name),
-    );
+    expect(await complete('doozer ')).toEqual(verbs.map(({ name }) => name).toSorted());
+    expect(await complete('doozer help ')).toEqual(verbs.map(({ name }) => name).toSorted());
+    const flags = await complete('doozer --');
+    expect(flags).toEqual(['--address', '--boot', '--json', '--help', '--version']);
     const daemonCandidates = await complete('doozerd -');
     expect(daemonCandidates).toEqual(doozerdFlagTable.map(({ name }) => `-${name}`));
   });
@@ -61,15 +59,15 @@ describe('completion', () => {
     ['doozerd ', ['check', 'new-epoch', 'restore']],
     ['doozerd new-epoch -', ['--yes']],
     ['doozerd -data ', [':folders']],
-    ['doozerd -tlscert ', [':files']],
+    ['doozerd --tlscert ', [':files']],
     ['doozerd check ', [':folders']],
     ['doozerd check -', ['--json']],
     ['doozerd restore ', [':folders']],
     ['doozerd restore /x -fr', ['-from']],
-    ['doozerd restore /x -from ', [':folders']],
+    ['doozerd restore /x --from ', [':folders']],
     ['doozer backup l', ['list']],
     ['doozer backup get ', [':folders']],
-    ['doozer backup get /x --a', ['--at']],
+    ['doozer backup get /x --a', ['--at', '--address']],
     ['doozerd -l 127.0.0.1:0 -ti', ['-timeout']],
     ['doozerd -l ', []],
     ['doozerd -log-level ', ['error', 'info', 'debug']],

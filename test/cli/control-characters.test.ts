@@ -48,9 +48,9 @@ it.each([
   'locks',
   'clients',
   'txn',
-  '-json route',
-  '-json services web',
-  '-json get /value',
+  '--json route',
+  '--json services web',
+  '--json get /value',
 ])('`%s` prints stored text without control characters or extra lines', async (line) => {
   const output = await run(line, false, 'then\nget /value\n');
   expect(output).toContain('[2J');
@@ -69,7 +69,7 @@ it.each(['get /value', '-r 1 wait /value', 'elect /elected'])(
 );
 
 it('escaped output still parses to the stored value', async () => {
-  expect(JSON.parse(await run('-json get /value')).body).toBe(text);
+  expect(JSON.parse(await run('--json get /value')).body).toBe(text);
   const bytes = Buffer.from(`${text}😀`);
   expect(quote(bytes)).not.toMatch(control);
   expect(unquote(quote(bytes), 0).bytes).toEqual(bytes);

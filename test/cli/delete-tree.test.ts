@@ -26,7 +26,7 @@ const fill = (count: number): void => {
 };
 const deletions = () => cluster.events.filter(({ kind }) => kind === 'delete').length;
 
-describe('doozer del -recursive', () => {
+describe('doozer del --recursive', () => {
   it('asks for confirmation with the file count, and deletes the files atomically', async () => {
     fill(20);
     cluster.set('/e');
@@ -52,12 +52,12 @@ describe('doozer del -recursive', () => {
     expect(cluster.textAt('/e')).toBe('');
   });
 
-  it('requires -yes without a terminal', async () => {
+  it('requires --yes without a terminal', async () => {
     fill(300);
     const refused = await run(['/d']);
     expect(refused).toMatchObject({ status: 2, output: '' });
     expect(refused.errors).toMatch(
-      /^Error: 300 files at \/d would be deleted, in 3 steps, .*; add -yes/,
+      /^Error: 300 files at \/d would be deleted, in 3 steps, .*; add --yes/,
     );
     expect((await run(['-yes', '-json', '/d'])).output).toBe(
       '{"path":"/d","deleted":300,"changed":[]}\n',

@@ -306,20 +306,23 @@ describe('connecting to a cluster', () => {
     const { errors, status } = await run(['-a', 'doozer:?cn=none', '-b', boot, 'rev']);
     expect([status, errors]).toEqual([
       2,
-      'Error: No cluster "none" is announced in the boot cluster; set the cluster\'s address with -a or DOOZER_URI (ERR_UNREACHABLE)\n',
+      'Error: No cluster "none" is announced in the boot cluster; set the cluster\'s address with --address or DOOZER_URI (ERR_UNREACHABLE)\n',
     ]);
   });
 
   const noUri =
     'invalid uri: it must begin with "doozer:?" or "doozers:?", as in "doozer:?ca=HOST:PORT"';
   it.each([
-    [['-a', 'http://h:1', 'rev'], noUri],
+    [['-a', 'ftp://h:1', 'rev'], noUri],
     [
       ['-a', 'doozer:?', 'rev'],
       'invalid uri: it needs an address, as in "doozer:?ca=127.0.0.1:8046"',
     ],
-    [['-a', 'doozer:?cn=x', 'rev'], 'invalid uri: "cn" without "ca" needs -b or DOOZER_BOOT_URI'],
-    [['-b', 'http://x', 'rev'], noUri],
+    [
+      ['-a', 'doozer:?cn=x', 'rev'],
+      'invalid uri: "cn" without "ca" needs --boot or DOOZER_BOOT_URI',
+    ],
+    [['-b', 'ftp://x', 'rev'], noUri],
   ])('rejects %j with a one-line error', async (words, line) => {
     expect(await run(words)).toMatchObject(result(2, '', `Error: ${line}\n`));
   });
@@ -330,7 +333,7 @@ describe('connecting to a cluster', () => {
     const { address: refusing, close: closeOther } = await silentPort();
     await closeOther();
     const startedAt = Date.now();
-    const advice = "; set the cluster's address with -a or DOOZER_URI (ERR_UNREACHABLE)\n";
+    const advice = "; set the cluster's address with --address or DOOZER_URI (ERR_UNREACHABLE)\n";
     const runs = [
       run(['get', '/a'], '', env),
       run(['get', '/a'], '', { DOOZER_URI: `doozer:?ca=${refusing}` }),
@@ -374,11 +377,19 @@ describe('the doozer command line', () => {
     expect([status, output]).toEqual([0, expect.stringMatching(/^doozer \d+\.\d+\.\d+\n$/)]);
   });
 
-  it('prints its usage on standard error for -h', async () => {
+  it('prints its usage on standard output for -h', async () => {
     const { errors, output, status } = await run(['-h']);
-    expect([status, output]).toEqual([0, '']);
-    expect(errors).toContain('Usage: doozer [options] COMMAND [options] [args]');
-    for (const word of ['add', 'watch', '-a <uri>', 'DOOZER_URI']) expect(errors).toContain(word);
+    expect([status, errors]).toEqual([0, '']);
+    expect(output).toContain('Usage: doozer [options] COMMAND [options] [args]');
+    for (const word of [
+      'add',
+      'watch',
+      '--address <uri>',
+      'DOOZER_URI',
+      '\nFollow changes:\n',
+      '\nExamples:\n',
+    ])
+      expect(output).toContain(word);
   });
 
   it.each([
@@ -413,24 +424,18 @@ describe('the doozer command line', () => {
   const wrongNumber = (use: string) => `doozer: wrong number of arguments; use: doozer ${use}\n`;
 
   it.each([
-    [['frob'], 'doozer: unknown command "frob" (see "doozer -h")\n'],
-    [['-a', 'x', 'constructor', '/a'], 'doozer: unknown command "constructor" (see "doozer -h")\n'],
-    [['gte', '/a'], 'doozer: unknown command "gte"; did you mean "get"? (see "doozer -h")\n'],
-    [['ls', '/'], 'doozer: unknown command "ls"; did you mean "find"? (see "doozer -h")\n'],
+    [['frob'], 'doozer: unknown command "frob" (see "doozer --help")\n'],
+    [
+      ['-a', 'x', 'constructor', '/a'],
+      'doozer: unknown command "constructor" (see "doozer --help")\n',
+    ],
+    [['gte', '/a'], 'doozer: unknown command "gte"; did you mean "get"? (see "doozer --help")\n'],
+    [['ls', '/'], 'doozer: unknown command "ls"; did you mean "find"? (see "doozer --help")\n'],
     [['get'], wrongNumber('get [options] <path>...')],
     [['stat', '/a', '/b'], wrongNumber('stat [options] <path>')],
     [['rev', 'x'], wrongNumber('rev [options]')],
     [['set', '/a'], wrongNumber('set [options] <path> <rev>')],
-    // Everything after the first argument is an argument, even `--`.
-    [['set', '/a', '--', '-1'], wrongNumber('set [options] <path> <rev>')],
-    [
-      ['stat', '/a', '-h'],
-      'doozer: wrong number of arguments; use: doozer stat [options] <path>; options must come before the first argument\n',
-    ],
-    [
-      ['get', '/a', '-h'],
-      'doozer: invalid path "-h"; options must come before the first argument\n',
-    ],
+    [['stat', '/a', '--', '-h'], wrongNumber('stat [options] <path>')],
   ])('exits with 127 and a one-line error for %j', async (words, line) => {
     expect(await run(words)).toMatchObject(result(127, '', line));
     expect(server.node.hellos).toBe(0);
@@ -449,21 +454,20 @@ describe('the doozer command line', () => {
   });
 
   it.each([
-    [['-x'], 'flag provided but not defined: -x'],
-    [['get', '--timeout', '/a'], 'flag provided but not defined: -timeout'],
+    [['-x'], 'unknown option -x (see "doozer --help")'],
+    [['get', '--timeout', '/a'], 'unknown option --timeout (see "doozer get --help")'],
     [
-      ['del', '-recusive', '/a'],
-      'flag provided but not defined: -recusive: did you mean -recursive?',
+      ['del', '/a', '-recusive'],
+      'unknown option -recusive; did you mean --recursive? (see "doozer del --help")',
     ],
-    [['set', '-1', '/a'], 'flag provided but not defined: -1'],
-    [['get', '-a'], 'flag needs an argument: -a'],
+    [['get', '-a'], 'option -a needs a value (see "doozer get --help")'],
   ])('exits with 2 for %j', async (words, line) => {
-    const errors = `doozer: ${line} (see "doozer -h")\n`;
+    const errors = `doozer: ${line}\n`;
     expect(await run(words)).toMatchObject(result(2, '', errors));
   });
 
   it('names the expected format of a numeric option', async () => {
-    const line = 'invalid value "5" for flag -t: expected a duration, such as 300ms or 1m30s';
+    const line = 'invalid value "5" for --timeout: expected a duration, such as 300ms or 1m30s';
     expect(await run(['wait', '-t', '5', '/a'])).toMatchObject(result(2, '', `doozer: ${line}\n`));
   });
 });

@@ -37,7 +37,7 @@ describe('doozer set with an empty body', () => {
     const { errors, ...result } = await run(`set /port ${revision}`);
     expect(result).toEqual({ status: 0, output: '3\n' });
     expect(errors).toContain('warning: standard input was empty, so /port is now empty');
-    expect(errors).toContain('"doozer history -at 1 /port"');
+    expect(errors).toContain('"doozer history --at 1 /port"');
     expect(cluster.textAt('/port')).toBe('');
   });
 

@@ -5,22 +5,22 @@ import { silentPort } from '../client/fake-server.ts';
 import { pemFile } from '../support/certificates.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
-it('suggests -admin if the admin address is in use', async () => {
+it('suggests --admin if the admin address is in use', async () => {
   const { address } = await silentPort();
   const terminal = new FakeTerminal('', {});
   expect(await doozer(['gateway', '-admin', address], terminal)).toBe(2);
   expect(terminal.errors).toContain(
-    `"${address}": the address is in use; use -admin to choose another`,
+    `"${address}": the address is in use; use --admin to choose another`,
   );
 });
 
 it.each([
-  ['-tlscert a -tlscert b -tlscert c -tlskey a -tlskey b', 'got 3 -tlscert and 2 -tlskey'],
-  ['-tlscert a -tlskey a -tlskey b', 'got 1 -tlscert and 2 -tlskey'],
-  ['-tlscert a', 'must be given together'],
+  ['--tlscert a --tlscert b --tlscert c --tlskey a --tlskey b', 'got 3 --tlscert and 2 --tlskey'],
+  ['--tlscert a --tlskey a --tlskey b', 'got 1 --tlscert and 2 --tlskey'],
+  ['--tlscert a', 'must be given together'],
   // Every certificate is read, so a missing first one is reported even if the last one is valid.
   [
-    `-tlscert missing.pem -tlscert ${pemFile('node')} -tlskey ${pemFile('node-key')}`,
+    `--tlscert missing.pem --tlscert ${pemFile('node')} --tlskey ${pemFile('node-key')}`,
     'missing.pem',
   ],
 ])('rejects certificates without matching files (%#)', async (flags, message) => {

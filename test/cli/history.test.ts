@@ -37,7 +37,7 @@ describe('doozer history', () => {
     });
   });
 
-  it('filters changes with -by and -since', async () => {
+  it('filters changes with --by and --since', async () => {
     server.node.reportsProgress = true;
     const hour = 3600;
     const now = Math.floor(Date.now() / 1000);
@@ -54,7 +54,7 @@ describe('doozer history', () => {
     expect(await bodies('-since', '1d')).toEqual(['bob', 'eve']);
     expect(await bodies('-since', '2h', '-by', 'bob')).toEqual([]);
     expect(await bodies('-since', '2000-01-01')).toEqual(['ann', 'bob', 'eve']);
-    expect((await run(['history', '-since', 'noon', '/a'])).errors).toContain('-since "noon"');
+    expect((await run(['history', '-since', 'noon', '/a'])).errors).toContain('--since "noon"');
     cluster.oldest = 2;
     expect((await run(['history', '/a'])).errors).toMatch(/starts at revision 2: 3h0m ago, at/);
   });
@@ -65,10 +65,10 @@ describe('doozer history', () => {
     for (const path of ['/a/b', '/a/c', '/a/b', '/a/d']) cluster.set(path, `${path} then`);
     for (const path of ['/a/b', '/a/c']) cluster.delete(path);
     expect((await run(['history', '/a/b'])).errors).toBe(
-      'doozer: to restore it, run: doozer history -at 4 /a/b | doozer add /a/b\n',
+      'doozer: to restore it, run: doozer history --at 4 /a/b | doozer add /a/b\n',
     );
     expect((await run(['history', '/a'])).errors).toBe(
-      "doozer: to restore it, run: doozer history -json -at 4 '/a/**' | doozer backup put\n",
+      "doozer: to restore it, run: doozer history --json --at 4 '/a/**' | doozer backup put\n",
     );
     expect(await run(['history', '-at', '4', '/a/b'])).toEqual(result(0, '/a/b then'));
     expect(await run(['history', '-at', '4', '/a/*'])).toEqual(result(0, '/a/b\n/a/c\n/a/d\n'));
@@ -93,7 +93,7 @@ describe('doozer history', () => {
     expect(await run(['history', '-at', '30m', '/a'])).toEqual(result(0, 'new'));
     const { errors, ...rest } = await run(['history', '-at', '45m', '/a']);
     expect(rest).toEqual({ status: 2, output: '' });
-    expect(errors).toContain('before revision 2 have been compacted; "-at 1" shows');
+    expect(errors).toContain('before revision 2 have been compacted; "--at 1" shows');
     expect(await run(['history', '-at', '1', '/a'])).toEqual(result(0, 'old'));
   });
 

@@ -76,14 +76,14 @@ for (const { isAvailable, launch, name } of systems) {
       expect(pids.filter(isRunning)).toEqual([]);
     });
 
-    it('kills the program and its descendants after -grace', async () => {
+    it('kills the program and its descendants after --grace', async () => {
       const script = `trap '' TERM; ${family}`;
       const { child, pids, said } = await start(['lock', '-grace', '100ms'], script, loop, 3);
       const next = client.lock('/lock/a').then(() => pids.filter(isRunning));
       child.kill('SIGTERM');
       expect(await once(child, 'close')).toEqual([137, null]);
       expect(await next).toEqual([]);
-      expect(said.errors).toContain('is still in use after -grace 100 ms');
+      expect(said.errors).toContain('is still in use after --grace 100 ms');
     });
 
     it('exits after a lost lock only when all descendants are gone', async () => {

@@ -211,12 +211,15 @@ describe('doozer lock', () => {
   it.each([
     [['lock', 'a', 'true'], 127, 'lock needs "--" and a program after the name'],
     [['lock', 'a', '--'], 127, 'lock needs "--" and a program after the name'],
-    [['lock', 'a', '-t', '1s', '--', 'true'], 127, '; options must come before the name'],
     [['lock', 'a'], 127, 'use: doozer lock [options] <name> -- <program> [args]'],
-    [['lock', '-length', '1ms', 'a', '--', 'x'], 2, '-length 1 ms: must be from 1 s to 24 h'],
-    [['lock', '-length', '-5s', 'a', '--', 'x'], 2, '-length -5 s: must be from 1 s to 24 h'],
-    [['lock', '-grace', '15s', 'a', '--', 'x'], 2, '-grace 15 s: must be less than -length, 15 s'],
-    [['lock', '-grace', 'soon', 'a', '--', 'x'], 2, 'invalid value "soon" for flag -grace'],
+    [['lock', '-length', '1ms', 'a', '--', 'x'], 2, '--length 1 ms: must be from 1 s to 24 h'],
+    [['lock', '-length', '-5s', 'a', '--', 'x'], 2, '--length -5 s: must be from 1 s to 24 h'],
+    [
+      ['lock', '-grace', '15s', 'a', '--', 'x'],
+      2,
+      '--grace 15 s: must be less than --length, 15 s',
+    ],
+    [['lock', '-grace', 'soon', 'a', '--', 'x'], 2, 'invalid value "soon" for --grace'],
   ])('rejects %j before sending a request', async (words, status, expected) => {
     const { ended, terminal } = startCommand(...words);
     expect(await ended).toBe(status);
@@ -346,7 +349,7 @@ describe('doozer lease', () => {
       127,
       'unknown lease action "extend"; use grant, keep, revoke or show',
     ],
-    [['add', '-lease', 'x', '/a'], 2, 'invalid value "x" for flag -lease'],
+    [['add', '-lease', 'x', '/a'], 2, 'invalid value "x" for --lease'],
   ])('rejects %j', async (words, status, errors) => {
     expect(await runCommand(...words)).toMatchObject({
       status,

@@ -21,7 +21,7 @@ async function run(line, { input = 'x', secret = 'w' } = {}) {
 }
 
 async function invalidFiles() {
-  const { output, status } = await run('-json status');
+  const { output, status } = await run('--json status');
   const { problems, verdict } = JSON.parse(output);
   const invalid = problems.filter(({ name }) => name.startsWith('invalid-'));
   if (invalid.length > 0) expect({ status, verdict }).toEqual({ status: 1, verdict: 'degraded' });
@@ -29,8 +29,8 @@ async function invalidFiles() {
 }
 
 it('replaces all permissions of a client and keeps its secret', async () => {
-  const secret = (await run('access add deploy -write /a/**')).output.trim();
-  expect(await run('access change deploy -read /a/** -write /b/**')).toMatchObject({
+  const secret = (await run('access add deploy --write /a/**')).output.trim();
+  expect(await run('access change deploy --read /a/** --write /b/**')).toMatchObject({
     status: 0,
     output: 'deploy may read and write /b/**, and read /a/**\n',
     errors: expect.stringContaining('previous permissions: may read and write /a/**'),
@@ -44,20 +44,20 @@ it.each([
   ['in the list of secrets', (text) => text.replace('"}]', '",\r\n},\r\n]')],
   ['at the end', (text) => `\ufeff${text.replace(/}$/, ',}')}`],
 ])('reports and repairs an access file with a trailing comma %s', async (_, edit) => {
-  const secret = (await run('access add deploy -write /a/**')).output.trim();
+  const secret = (await run('access add deploy --write /a/**')).output.trim();
   const input = edit((await run('get /ctl/access/deploy')).output);
   await run('set /ctl/access/deploy -1', { input });
   expect(await invalidFiles()).toEqual(['/ctl/access/deploy']);
   expect((await run('status')).output).toContain('doozer access change deploy');
 
-  expect(await run('access change deploy -write /a/**')).toMatchObject({ status: 0 });
+  expect(await run('access change deploy --write /a/**')).toMatchObject({ status: 0 });
   expect(await run('set /a/x -1', { secret })).toMatchObject({ status: 0 });
   expect(await invalidFiles()).toEqual([]);
 });
 
 it('leaves an access file unchanged if its secrets cannot be read', async () => {
   await run('set /ctl/access/deploy -1', { input: '{"secrets":[7],}' });
-  expect(await run('access change deploy -read /a')).toMatchObject({
+  expect(await run('access change deploy --read /a')).toMatchObject({
     status: 2,
     errors: expect.stringContaining('cannot read the secrets'),
   });

@@ -28,7 +28,7 @@ const values = (text: string): unknown[] =>
 
 const done = (...printed: unknown[]) => ({ status: 0, printed, errors: [] });
 
-describe('with -json', () => {
+describe('with --json', () => {
   it('prints revisions and ids as JSON', async () => {
     expect(await run(['-json', 'add', '/a'], 'x')).toEqual(done({ path: '/a', revision: 1 }));
     expect(await run(['set', '--json', '/a', '1'], 'y')).toEqual(done({ path: '/a', revision: 2 }));
@@ -167,7 +167,7 @@ describe('with -json', () => {
       {
         error: null,
         code: null,
-        message: 'unknown command "frob" (see "doozer -h")',
+        message: 'unknown command "frob" (see "doozer --help")',
         effect: 'none',
         status: 127,
       },
@@ -177,7 +177,7 @@ describe('with -json', () => {
       {
         error: null,
         code: null,
-        message: 'flag provided but not defined: -x (see "doozer -h")',
+        message: 'unknown option -x (see "doozer get --help")',
         effect: 'none',
         status: 2,
       },

@@ -3,8 +3,10 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { status } from '../../src/cli/cli-error.ts';
+import { usedFlags } from '../../src/cli/command-line.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/help.ts';
-import { doozerFlagTable, verbs } from '../../src/cli/subcommands.ts';
+import { shownSpellings } from '../../src/cli/flag-table.ts';
+import { verbs } from '../../src/cli/subcommands.ts';
 import { releaseVersion } from '../../src/cli/version.ts';
 import { folder, pages } from '../../tools/man/pages.ts';
 import { body, escapeRoff } from '../../tools/man/roff.ts';
@@ -43,7 +45,8 @@ describe('the man pages', () => {
       const [first = ''] = verb.help.split('\n\n');
       expect(page).toContain(plain(first.replaceAll(/^ +/gm, '')).slice(0, 60));
     }
-    for (const { name } of doozerFlagTable) expect(page).toMatch(new RegExp(`TP -{1,2}${name} `));
+    for (const flag of verbs.flatMap(usedFlags))
+      expect(page).toContain(`.TP ${shownSpellings(flag).join(', ')} `);
     for (const n of new Set(Object.values(status))) expect(page).toContain(`.TP ${n} `);
   });
 

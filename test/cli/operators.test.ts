@@ -303,7 +303,7 @@ describe('finding a member', () => {
 test('requires a majority of the resulting voters to respond, unless forced', () => {
   const silent = [member(idA, 0), member(idB, 1, { silentMs: 5000 })];
   expect(() => checkQuorum('kick X', silent, false)).toThrow(
-    `cannot kick X: 2 of the resulting 2 voters must respond, but ${idB} at n1:1 is unresponsive; use -force`,
+    `cannot kick X: 2 of the resulting 2 voters must respond, but ${idB} at n1:1 is unresponsive; use --force`,
   );
   checkQuorum('kick X', silent, true);
   checkQuorum('kick X', [...silent, member(idC, 2)], false);
@@ -368,8 +368,8 @@ describe('on a real cluster', () => {
     expect(typo.errors).toMatch(
       /^doozer: waiting for 127.0.0.1:1 to join .*\nError: no member "127/,
     );
-    expect((await run('promote', addressOf(1), '-force')).errors).toContain(
-      'options must come before',
+    expect((await run('promote', addressOf(1), '--', '-force')).errors).toContain(
+      'must not begin with a dash',
     );
     expect(await run('promote', addressOf(1))).toMatchObject({
       status: 0,

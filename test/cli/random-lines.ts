@@ -1,9 +1,10 @@
 import fc from 'fast-check';
+import { usedFlags } from '../../src/cli/command-line.ts';
 import { dataDirectoryCommands } from '../../src/cli/doozerd/doozerd-data-directory.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/help.ts';
 import type { Flag } from '../../src/cli/flag-table.ts';
 import type { Subcommand } from '../../src/cli/subcommand.ts';
-import { doozerFlagTable, verbs } from '../../src/cli/subcommands.ts';
+import { verbs } from '../../src/cli/subcommands.ts';
 
 /** Arbitrary argument text, as a typo, a broken script or an attacker might produce. */
 const anything = fc.oneof(
@@ -114,11 +115,13 @@ const asArgv = (words: readonly string[]): string[] =>
 /** Generates `doozer` command lines, most of them valid or nearly so. */
 export function doozerLines(uri: string): fc.Arbitrary<string[]> {
   const where = uriArbitrary(uri);
-  const flag = flagArbitrary(doozerFlagTable, ({ value }) => {
-    if (value === 'uri') return where;
-    return value === 'addr' ? listenAddressArbitrary : valueOfKind(value);
-  });
+  const flagOf = (verb: Subcommand) =>
+    flagArbitrary(usedFlags(verb), ({ value }) => {
+      if (value === 'uri') return where;
+      return value === 'addr' ? listenAddressArbitrary : valueOfKind(value);
+    });
   const line = fc.constantFrom(...verbs).chain((verb) => {
+    const flag = flagOf(verb);
     const given = fc.tuple(...verb.args.map((name) => argumentArbitrary(verb, name)));
     const odd = fc.array(fc.oneof(path, number, duration, anything), { maxLength: 4 });
     return fc

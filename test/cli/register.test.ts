@@ -68,9 +68,9 @@ describe('doozer register', () => {
     [['-id', 'i_7', 'web', '80'], 'not a valid name for an instance'],
     [['web', 'http://10.0.0.5'], 'it is a URL; use 10.0.0.5:80'],
     [['-check', 'ping', 'web', '80'], 'expected tcp, http:/path, https:/path or none'],
-    [['-port', '9090', 'web', '80'], '-port expects NAME=VALUE, not "9090"'],
+    [['-port', '9090', 'web', '80'], '--port expects NAME=VALUE, not "9090"'],
     [['-port', 'a=0', 'web', '80'], 'invalid port "0": expected 1 to 65535'],
-    [['-length', '5ms', 'web', '80'], '-length 5 ms: must be from 1 s'],
+    [['-length', '5ms', 'web', '80'], '--length 5 ms: must be from 1 s'],
   ])('rejects %j and explains the fix', async (words, expected) => {
     const { ended, terminal } = start(['-advertise', '10.0.0.5', ...words]);
     expect(await ended).toBe(2);

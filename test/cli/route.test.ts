@@ -23,7 +23,7 @@ it('adds, changes, lists and removes routes', async () => {
   expect(await run('Shop.Example web')).toEqual({
     ...{ status: 0, output: 'shop.example/  web\n', errors: '' },
   });
-  const { errors, output } = await run('-tag blue shop.example/api/ api');
+  const { errors, output } = await run('--tag blue shop.example/api/ api');
   expect(output).toBe('shop.example/api/  api (blue)\n');
   expect(errors).toContain('no instance of "api" is registered yet');
   expect((await run('shop.example web2')).output).toBe('shop.example/  web2, was web\n');
@@ -35,12 +35,12 @@ shop.example           /        web2
 shop.example           /api/    api      blue
 xn--bcher-kva.example  /%C3%A9  web
 `);
-  expect((await run('-json -remove shop.example/api/')).output).toBe(
+  expect((await run('--json --remove shop.example/api/')).output).toBe(
     '{"host":"shop.example","path":"/api/","service":null,"tag":null}\n',
   );
-  expect((await run('-remove shop.example')).output).toContain('removed, was web2');
+  expect((await run('--remove shop.example')).output).toContain('removed, was web2');
   expect((await run('-json')).output.split('\n')).toHaveLength(3);
-  expect(await run('-remove shop.example')).toMatchObject({
+  expect(await run('--remove shop.example')).toMatchObject({
     status: 1,
     errors: expect.stringContaining('there is no route shop.example/'),
   });
@@ -60,7 +60,7 @@ it.each([
   ['shop.example/a/../b web', 'segments'],
   ['shop.example', 'missing service'],
   ['shop.example Web_1', 'invalid service name "Web_1": it may contain only a-z'],
-  ['-remove shop.example web', '-remove takes only a host and path'],
+  ['--remove shop.example web', '--remove takes only a host and path'],
 ])('rejects "%s" and explains why', async (line, reason) => {
   const { errors, status } = await run(line);
   expect(errors).toContain(reason);

@@ -5,7 +5,7 @@ const now = new Date().toISOString();
 const record = {
   format: 1,
   program: ['node', 'server.js'],
-  line: ['run', '-local', '-port', '80', 'web', '--', 'node', 'server.js'],
+  line: ['run', '--local', '--port', '80', 'web', '--', 'node', 'server.js'],
   unit: null,
   cwd: '/srv/shop',
   state: 'running',
@@ -37,7 +37,7 @@ it.each<[string, RunStatus, string, string]>([
     'has no supervisor',
     { ...healthy, keepers: [] },
     'NO SUPERVISOR',
-    'doozer run -local -port 80 web -- node server.js',
+    'doozer run --local --port 80 web -- node server.js',
   ],
   [
     'is misconfigured',

@@ -63,8 +63,8 @@ b         10.0.0.3:80  failing  -    100     -          a b
     [['wep'], 1, 'there is no service "wep"'],
     [['web', 'c'], 1, '"web" has no instance "c"; available: a, b'],
     [['-weight', '0', 'web', 'c'], 1, 'available: a, b'],
-    [['-weight', '0', 'web'], 127, 'doozer services -weight 0 SERVICE INSTANCE'],
-    [['-weight', '1001', 'web', 'a'], 2, '-weight must be from 0 to 1000, not "1001"'],
+    [['-weight', '0', 'web'], 127, 'doozer services --weight 0 SERVICE INSTANCE'],
+    [['-weight', '1001', 'web', 'a'], 2, '--weight must be from 0 to 1000, not "1001"'],
   ])('%j exits with %i and explains why', async (words, status, reason) => {
     const ended = await run(...words);
     expect([ended.status, ended.output]).toEqual([status, '']);

@@ -3,7 +3,7 @@ import { containsSecret, formatUnit, removeUnitFlag } from '../../src/cli/run/un
 
 const plan = {
   name: 'web',
-  line: ['/usr/bin/node', '/opt/doozer.js', 'run', '-local', 'web', '--', 'node', 'server.js'],
+  line: ['/usr/bin/node', '/opt/doozer.js', 'run', '--local', 'web', '--', 'node', 'server.js'],
   cwd: '/srv/50% off',
   env: { PATH: '/usr/bin:/bin', HOME: '/root' },
   stopMs: 90_000,
@@ -17,7 +17,7 @@ describe('the generated systemd unit', () => {
     const lines = formatUnit(plan).split('\n');
     expect(lines).toEqual(
       expect.arrayContaining([
-        'ExecStart=/usr/bin/node /opt/doozer.js run -local web -- node server.js',
+        'ExecStart=/usr/bin/node /opt/doozer.js run --local web -- node server.js',
         'WorkingDirectory=/srv/50%% off',
         'Environment=PATH=/usr/bin:/bin',
         'User=shop',
@@ -46,7 +46,7 @@ describe('the generated systemd unit', () => {
     expect(lineWith('')).toBe('""');
   });
 
-  it("removes -unit, but not from the program's arguments", () => {
+  it("removes --unit, but not from the program's arguments", () => {
     expect(removeUnitFlag(['doozer', 'run', '-unit', 'web', '--', 'x', '-unit'])).toEqual([
       ...['doozer', 'run', 'web', '--', 'x', '-unit'],
     ]);

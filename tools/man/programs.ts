@@ -2,23 +2,25 @@
 import {
   doozerdFlagTable,
   doozerdNotes,
-  doozerFlagTable,
+  doozerExamples,
   doozerNotes,
   type Flag,
   formatArguments,
+  globalFlags,
   restoreFlags,
   type Subcommand,
+  shownSpellings,
   verbs,
 } from '../../src/cli/index.ts';
 import { body, bold, definition, escapeRoff, italic, page, type Section, seeAlso } from './roff.ts';
 
-const doozerDescription = `Options may be written with one dash or two, as "-x value" or "-x=value". A negative number needs no quoting as an
-argument, because options end at the first argument, except for access, backup and run.
+const doozerDescription = `An option's value is the next word or follows "=". One-letter switches can be combined, as in "rm -rf". A long
+option is also accepted with a single dash.
 
-Bodies are read from standard input. A body of more than 1 MiB is rejected before anything is sent.
+A body of more than 1 MiB is rejected before anything is sent.
 
 A command tries all the given addresses for four seconds. A request times out after about five seconds, with an error
-that says whether it may have taken effect. "wait" and "watch" stop waiting only at "-t", at Ctrl-C, or when a revision has
+that says whether it may have taken effect. "wait" and "watch" stop waiting only at "--timeout", at Ctrl-C, or when a revision has
 been compacted. If their node fails, they continue on another one.
 
 If the reader closes standard output, as "head" does, the program exits with status 0.`;
@@ -33,29 +35,13 @@ const doozerStatuses = `  0    success
   127  a missing or unknown command, or the wrong number of arguments; elect and lock: no such program
   130  Ctrl-C`;
 
-const doozerErrors = `With -json, an error is one line on standard error:
+const doozerErrors = `With --json, an error is one line on standard error:
 
   {"error": NAME, "code": CODE, "message": TEXT, "effect": EFFECT, "retry": RETRY, "status": STATUS}
 
 "effect" is "none" if the command certainly had no effect, and "unknown" if it may have taken effect or still may.
 For errors that do not come from a cluster request, "error" and "code" are null and "retry" is absent. If revisions
 have been compacted, "oldestRevision" is the oldest one available. Notices have the form {"message": TEXT}.`;
-
-const doozerExamples = `Create a file, read it, and update it unless it has changed since revision 17:
-
-  echo -n red | doozer add /config/colour
-  doozer get /config/colour
-  echo -n blue | doozer set /config/colour 17
-
-List a directory, then watch all later changes to it:
-
-  rev=$(doozer rev)
-  doozer -r $rev find /config
-  doozer -r $((rev + 1)) watch '/config/**'
-
-Use another cluster, through either of two nodes:
-
-  export DOOZER_URI='doozer:?ca=10.0.0.1:8046&ca=10.0.0.2:8046'`;
 
 const doozerdStatuses = `  0  the node shut down on request
   1  the node could not start or could not continue; one line gives the reason
@@ -76,19 +62,31 @@ same directory is the same member; without it, it is a new node. Only one node c
 const doozerdNetwork = `One port serves all traffic: legacy clients (doozer-protocol(7)), the library and doozer(1), other nodes, and
 "GET /livez" and "GET /readyz" over HTTP. The other nodes must be able to reach the address of -l.`;
 
-const flagList = (flags: readonly Flag[], longDashes: '-' | '--'): string =>
+const flagList = (flags: readonly Flag[], spell: (flag: Flag) => string[]): string =>
   flags
-    .map(({ byDefault, name, text, value, verbs: users }) => {
-      const flag = bold(`${name.length === 1 ? '-' : longDashes}${name}`);
-      const term = value === null ? flag : `${flag} ${italic(value)}`;
-      const commandPrefix = users === undefined ? '' : `${users.join(', ')}: `;
+    .map((flag) => {
+      const { byDefault, text, value } = flag;
+      const names = spell(flag)
+        .map((name) => bold(name))
+        .join(', ');
+      const term = value === null ? names : `${names} ${italic(value)}`;
       const defaultSuffix = byDefault === undefined ? '' : ` (default: ${byDefault})`;
-      return definition(term, `${commandPrefix}${text}${defaultSuffix}.`);
+      return definition(term, `${text}${defaultSuffix}.`);
     })
     .join('\n');
 
-const command = (verb: Subcommand): string =>
-  `.SS ${escapeRoff(`${verb.name} ${formatArguments(verb)}`.trimEnd())}\n${body(verb.help)}`;
+const withOneDash = ({ name }: Flag): string[] => [`-${name}`];
+
+function command(verb: Subcommand): string {
+  const examples = (verb.examples ?? []).map((line) => `\n  ${line}`).join('');
+  return [
+    `.SS ${escapeRoff(`${verb.name} ${formatArguments(verb)}`.trimEnd())}`,
+    body(examples === '' ? verb.help : `${verb.help}\n${examples}`),
+    flagList(verb.flags ?? [], shownSpellings),
+  ]
+    .filter((part) => part !== '')
+    .join('\n');
+}
 
 /** Separates the paragraphs about the environment from the rest of the notes. */
 function splitNotes(notes: string): { readonly environment: string; readonly manner: string } {
@@ -114,7 +112,7 @@ export function doozerPage(version: string): string {
   return page(head, [
     synopsis('doozer', '[options] COMMAND [options] [args]'),
     ['DESCRIPTION', body(`${manner}\n\n${doozerDescription}`)],
-    ['OPTIONS', flagList(doozerFlagTable, '--')],
+    ['OPTIONS', flagList(globalFlags, shownSpellings)],
     ['COMMANDS', verbs.map(command).join('\n')],
     ['EXIT STATUS', body(doozerStatuses)],
     ['ERRORS', body(doozerErrors)],
@@ -130,8 +128,8 @@ export function doozerdPage(version: string): string {
   return page(head, [
     synopsis('doozerd', '[options]'),
     ['DESCRIPTION', body(`Runs one node of a doozer cluster until it is stopped.\n\n${manner}`)],
-    ['OPTIONS', flagList(doozerdFlagTable, '-')],
-    ['OPTIONS OF RESTORE', flagList(restoreFlags, '-')],
+    ['OPTIONS', flagList(doozerdFlagTable, withOneDash)],
+    ['OPTIONS OF RESTORE', flagList(restoreFlags, withOneDash)],
     ['NETWORK', body(doozerdNetwork)],
     ['FILES', body(doozerdFiles)],
     ['SIGNALS', body(doozerdSignals)],

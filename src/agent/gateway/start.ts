@@ -28,7 +28,7 @@ export type GatewayOptions = {
   /** The addresses or networks of proxies whose forwarding headers are trusted. */
   readonly trusted: readonly string[];
   /**
-   * The values of `-implicit`: the clients that may reach a service by name without a route.
+   * The values of `--implicit`: the clients that may reach a service by name without a route.
    * Default: private addresses.
    */
   readonly implicit?: readonly string[];
@@ -131,13 +131,13 @@ async function listenAdmin(
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     if (error.code !== 'ERR_ADDRESS_IN_USE' || options.adminFallback !== true) {
-      const message = `${error.message}; use -admin to choose another address for the admin port`;
+      const message = `${error.message}; use --admin to choose another address for the admin port`;
       throw new ClusterError(error.code, message, { cause: error });
     }
     const address = await admin.listen(options.admin.replace(/\d+$/, '0'));
     logger.info(
       { default: options.admin, admin: address },
-      'the default admin port is in use, so the gateway uses a free one; set a fixed port with -admin',
+      'the default admin port is in use, so the gateway uses a free one; set a fixed port with --admin',
     );
     return address;
   }

@@ -51,7 +51,7 @@ export function parseServiceAddress(input: string, localOnly = false): string {
 
 const defaultPorts: Readonly<Record<string, string>> = { http: ':80', https: ':443' };
 
-/** Parses the value of -advertise. The port defaults to that of `hostPort`. @throws TypeError. */
+/** Parses the value of --advertise. The port defaults to that of `hostPort`. @throws TypeError. */
 export function parseAdvertisedAddress(input: string, hostPort: string): string {
   const address = parseAddress(input, portOf(hostPort));
   if (address !== null && !isWildcard(hostOf(address))) return address;
@@ -91,10 +91,10 @@ export async function resolveAddress(
 export function reachabilityWarning(address: string): string | null {
   const host = bareHost(hostOf(address));
   if (isLoopback(hostOf(address))) {
-    return `${address} is not reachable from other machines; use -advertise HOST if they need it`;
+    return `${address} is not reachable from other machines; use --advertise HOST if they need it`;
   }
   if (!containerMarkerFiles.some((file) => existsSync(file)) || !isVirtual(host)) return null;
-  return `${address} is a container address that other machines may be unable to reach; use -advertise HOST:PORT with the host's address and the published port`;
+  return `${address} is a container address that other machines may be unable to reach; use --advertise HOST:PORT with the host's address and the published port`;
 }
 
 /** Returns true if `address` is one of this machine's external addresses. */

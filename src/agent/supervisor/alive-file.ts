@@ -16,7 +16,7 @@ export const aliveFile = (runDirectory: RunDirectory): string =>
   runDirectory.read(pointer) || join(runDirectory.path, 'alive');
 
 /**
- * Creates the file that a program touches under `-watchdog`, and returns its path. A program
+ * Creates the file that a program touches under `--watchdog`, and returns its path. A program
  * started by root may switch to a user who cannot enter the run directory. Its file is therefore
  * writable by all, under a random name in a directory that only root can list.
  */

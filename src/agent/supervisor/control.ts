@@ -39,7 +39,7 @@ export type RunView = {
   readonly stopped: readonly number[];
   /** If true, state and output can no longer be recorded. */
   readonly isDiskFull: boolean;
-  /** The state of the program's `-keep` directories. */
+  /** The state of the program's `--keep` directories. */
   readonly kept: readonly KeptView[];
 };
 

@@ -1,6 +1,6 @@
 // The process supervisor behind `doozer run`. A run is one named, supervised program. `supervise`
 // keeps it running, `sendOrder` and `readRunView` control and inspect it from another process, and
-// `DataSync` saves and loads its kept directories (`-keep`).
+// `DataSync` saves and loads its kept directories (`--keep`).
 //
 // A run has at most one supervisor and one program on a machine. The supervisor and a shell
 // watchdog restart each other, and the program outlives both. They share state only through the

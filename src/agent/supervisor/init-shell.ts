@@ -61,7 +61,7 @@ export async function execInitShell(restartCommand: readonly string[]): Promise<
   return execve('/bin/sh', ['sh', '-c', script, 'doozer run: process 1'], env);
 }
 
-/** The systemd unit that runs this process, if `doozer run -unit` generated it. */
+/** The systemd unit that runs this process, if `doozer run --unit` generated it. */
 export const unitName = (): string | null => process.env['DOOZER_RUN_UNIT'] ?? null;
 
 /**

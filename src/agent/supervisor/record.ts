@@ -10,7 +10,7 @@ export type RunRecord = {
   readonly unit: string | null;
   readonly cwd: string;
   /**
-   * The signal that stops the program, stored so that `-stop` works when no supervisor is running.
+   * The signal that stops the program, stored so that `--stop` works when no supervisor is running.
    * Release 0.2.0 did not write it.
    */
   readonly stopSignal?: NodeJS.Signals;

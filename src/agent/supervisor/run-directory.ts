@@ -40,7 +40,7 @@ const files = ['keeper', 'second', 'order', 'status', 'signal', 'lock', 'run.jso
  * - `order`: `run`, `stop` or `restart`
  * - `status`: the program's exit status, written by the wrapper shell
  * - `signal`: that shell's standard error, where it reports that a signal killed the program
- * - `alive`: touched by the program under `-watchdog`; `alive-path` can name another file for that
+ * - `alive`: touched by the program under `--watchdog`; `alive-path` can name another file for that
  * - `run.json`, `kept`: the status of the run and of its data
  * - `data`: the cluster's last-start record from when the program last started here
  */

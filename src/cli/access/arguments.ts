@@ -52,7 +52,7 @@ export function rejectStrayArguments(words: readonly string[]): void {
   const stray = words.find((word) => word.includes('/'));
   if (stray === undefined) return;
   throw invalidArgument(
-    `unexpected argument "${stray}": each pattern needs its own -read or -write, and quotes so that the shell does not expand it: -write '/config/**'`,
+    `unexpected argument "${stray}": each pattern needs its own --read or --write, and quotes so that the shell does not expand it: --write '/config/**'`,
   );
 }
 
@@ -64,14 +64,14 @@ const permissionFlags = ({ flags }: CommandContext): string[] => [
 export const hasPermissionFlags = (context: CommandContext): boolean =>
   permissionFlags(context).length > 0;
 
-/** Parses `-read` and `-write` for the client `name`. @throws CliError */
+/** Parses `--read` and `--write` for the client `name`. @throws CliError */
 export function parsePermissions({ flags }: CommandContext, name: string): ClientPermissions {
   const read = parsePatterns('read', allGiven(flags, 'read'));
   const write = parsePatterns('write', allGiven(flags, 'write'));
   const count = read.length + write.length;
   if (count === 0) {
     throw invalidArgument(
-      `${name} would have no permissions; give -read GLOB, -write GLOB or both`,
+      `${name} would have no permissions; give --read GLOB, --write GLOB or both`,
     );
   }
   const { accessPatternsMax: max } = limits;
@@ -105,11 +105,11 @@ function parsePatterns(right: 'read' | 'write', texts: readonly string[]): strin
 
 function parsePattern(right: 'read' | 'write', word: string): string[] {
   const text = `/${word}`.replaceAll(/\/{2,}/g, '/');
-  if (word === '') throw invalidArgument(`-${right} is empty; is a shell variable unset?`);
+  if (word === '') throw invalidArgument(`--${right} is empty; is a shell variable unset?`);
   if (text === '/')
-    throw invalidArgument(`-${right} / is ambiguous; to grant access to everything, use '/**'`);
+    throw invalidArgument(`--${right} / is ambiguous; to grant access to everything, use '/**'`);
   if (/,(?:\/|$)/.test(text)) {
-    throw invalidArgument(`"${word}" looks like a list: each pattern needs its own -${right}`);
+    throw invalidArgument(`"${word}" looks like a list: each pattern needs its own --${right}`);
   }
   const invalidCharacter = /[^\w/.\-:@+=~,*?]/u.exec(text)?.[0];
   if (invalidCharacter !== undefined)

@@ -82,7 +82,7 @@ export async function dropOld(context: CommandContext, text: string): Promise<vo
   const inUse = seen && describeOldSecretUse(seen);
   if (inUse !== null && !context.isForced) {
     throw new CliError(
-      `Error: the old secret of ${name} was used ${inUse}; give that client the new one first, or use -force to revoke it anyway`,
+      `Error: the old secret of ${name} was used ${inUse}; give that client the new one first, or use --force to revoke it anyway`,
       status.mismatch,
     );
   }

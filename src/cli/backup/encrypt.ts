@@ -3,13 +3,13 @@ import { CliError, status } from '../cli-error.ts';
 import { isFlagOn } from '../go-flags.ts';
 import { type BackupAction, openBackupStoreAt } from './action.ts';
 
-/** Lists the unencrypted objects of an encrypted store. With `-yes`, encrypts them. */
+/** Lists the unencrypted objects of an encrypted store. With `--yes`, encrypts them. */
 export const encrypt: BackupAction = {
   args: ['store'],
   run: async (context, [url = '']) => {
     const backupStore = await openBackupStoreAt(url, context);
     const { key, store } = backupStore;
-    if (key === null) throw new CliError('Error: encrypt needs -backup-key FILE', status.usage);
+    if (key === null) throw new CliError('Error: encrypt needs --backup-key FILE', status.usage);
     const { encryptObject, unencryptedObjects } = await import('../../server/backup/index.ts');
     const { keptObjectBytesMax } = await import('../../agent/supervisor/index.ts');
     const isConfirmed = isFlagOn(context.flags, 'yes');
@@ -29,7 +29,7 @@ export const encrypt: BackupAction = {
     context.note(
       isConfirmed
         ? `damaged objects that cannot be encrypted: ${remaining}; delete them`
-        : `unencrypted objects: ${remaining}; anyone who can write to the store could have created them. If you trust them, add -yes`,
+        : `unencrypted objects: ${remaining}; anyone who can write to the store could have created them. If you trust them, add --yes`,
     );
     return status.not;
   },

@@ -99,7 +99,7 @@ export const put: BackupAction = {
   },
 };
 
-/** A file as printed by `get -json`. */
+/** A file as printed by `get --json`. */
 type ExportedFile = { readonly path: string; readonly body: Uint8Array; readonly lease: number };
 
 /**
@@ -110,14 +110,14 @@ function parseExportedFiles(input: Uint8Array): ExportedFile[] {
   const text = exactText(input);
   if (text === null)
     throw invalidInput(
-      'standard input is not UTF-8 text: expected the output of "doozer backup get -json"',
+      'standard input is not UTF-8 text: expected the output of "doozer backup get --json"',
     );
   return text.split('\n').flatMap((line, i) => {
     if (line.trim() === '') return [];
     const file = parseExportedFile(line);
     if (file !== null) return [file];
     throw invalidInput(
-      `line ${i + 1} is invalid: expected the output of "doozer backup get -json"`,
+      `line ${i + 1} is invalid: expected the output of "doozer backup get --json"`,
     );
   });
 }

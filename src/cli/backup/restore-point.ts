@@ -1,10 +1,10 @@
-// The `-at` parser and the progress reporter that `doozerd restore` and `doozer backup get` share.
+// The `--at` parser and the progress reporter that `doozerd restore` and `doozer backup get` share.
 import type { RestoreTarget } from '../../server/backup/index.ts';
 import type { CliError } from '../cli-error.ts';
 import { parseTimestamp } from './timestamp.ts';
 
 /**
- * Parses `-at` as a revision if it has only digits, and otherwise as a time. If the time has no
+ * Parses `--at` as a revision if it has only digits, and otherwise as a time. If the time has no
  * zone, reports the zone that was assumed.
  */
 export function parseRestorePoint(
@@ -17,12 +17,12 @@ export function parseRestorePoint(
   const moment = parseTimestamp(at);
   if (moment === null) {
     throw createError(
-      `invalid -at "${at}": expected a revision or a valid time, such as "2026-12-01 10:00"`,
+      `invalid --at "${at}": expected a revision or a valid time, such as "2026-12-01 10:00"`,
     );
   }
   const { ms, zone } = moment;
   if (zone !== null) report(`interpreting ${at} as ${at}${zone}, in this machine's time zone`);
-  if (ms > Date.now()) throw createError(`-at "${at}" is in the future`);
+  if (ms > Date.now()) throw createError(`--at "${at}" is in the future`);
   return { kind: 'time', wallMs: ms };
 }
 

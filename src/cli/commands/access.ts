@@ -33,7 +33,7 @@ export const access: Subcommand = {
   name: 'access',
   args: ['[action]', '[client...]'],
   hasActions: true,
-  usage: '[add|change NAME -read GLOB -write GLOB | remove NAME | renew NAME | drop-old NAME]',
+  usage: '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME]',
   words: { action: Object.keys(actions) },
   flags: [
     { name: 'read', value: 'glob', text: 'a pattern that the client may read; may be repeated' },
@@ -48,20 +48,20 @@ export const access: Subcommand = {
   help: `Without an action, lists the clients that have their own secret, their permissions, and when and from where each was
 last seen (to within ten minutes). Write permission implies read permission. All actions need the read-write secret.
 
-  add NAME       creates a secret for a client and prints it, only this once. -read and -write may be repeated.
+  add NAME       creates a secret for a client and prints it, only this once. --read and --write may be repeated.
                  A path covers the file or the whole directory at that path. Write permission in /ctl cannot be
                  granted, except for /ctl/keys/SPACE, which lets the client take keys.
                  Once the first client is added, clients without a secret can no longer read
-  change NAME    replaces the client's permissions with the given -read and -write, and keeps its secret. Also
+  change NAME    replaces the client's permissions with the given --read and --write, and keeps its secret. Also
                  repairs a file in /ctl/access that a manual edit made invalid
   remove NAME    revokes all permissions of the client, including on open connections
   renew NAME     creates a new secret and prints it, only this once. The old secret stays valid until drop-old
-  drop-old NAME  revokes the old secret. Without -force, this is rejected while a client still uses the old secret
+  drop-old NAME  revokes the old secret. Without --force, this is rejected while a client still uses the old secret
                  or if none has used the new one since
 
-  SECRET=$(doozer access add deploy -read '/**' -write '/config/**')
+  SECRET=$(doozer access add deploy --read '/**' --write '/config/**')
 
-With -json, the list has {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"} for each client;
+With --json, the list has {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"} for each client;
 add prints {"name", "read", "write", "secret"}; change {"name", "read", "write"}; remove {"removed": NAME};
 renew {"name", "secret"}; and drop-old {"name", "dropped"}.`,
   run: async (context, [name, ...words]) => {
@@ -74,7 +74,7 @@ renew {"name", "secret"}; and drop-old {"name", "dropped"}.`,
     const takesPermissions = action === add || action === changeAccess;
     if (takesPermissions) rejectStrayArguments(words);
     else if (hasPermissionFlags(context)) {
-      const line = `doozer: access ${name} takes no -read or -write; use: doozer access change NAME -read GLOB -write GLOB`;
+      const line = `doozer: access ${name} takes no --read or --write; use: doozer access change NAME --read GLOB --write GLOB`;
       throw new CliError(line, status.usage);
     }
     const [text] = words;
@@ -82,7 +82,7 @@ renew {"name", "secret"}; and drop-old {"name", "dropped"}.`,
       await action(context, text);
       return status.done;
     }
-    const use = `doozer access ${name} NAME${takesPermissions ? ' -read GLOB -write GLOB' : ''}`;
+    const use = `doozer access ${name} NAME${takesPermissions ? ' --read GLOB --write GLOB' : ''}`;
     throw new CliError(`doozer: wrong number of arguments; use: ${use}`, status.usage);
   },
 };

@@ -28,6 +28,7 @@ export const backup: Subcommand = {
     atFlag,
     {
       name: 'c',
+      aliases: ['cluster'],
       value: 'name',
       text: 'the name or id of the cluster; required if the store contains several',
     },
@@ -35,23 +36,23 @@ export const backup: Subcommand = {
     yesFlag,
   ],
   summary: 'check the backup and recover files from it',
-  help: `A store is a directory or s3://BUCKET/PREFIX. An encrypted store needs -backup-key FILE.
+  help: `A store is a directory or s3://BUCKET/PREFIX. An encrypted store needs --backup-key FILE.
 
   init STORE      initialises the store for doozerd -backup STORE. Nodes never write to or restore from a store that
                   is not initialised, so an empty mount point is not mistaken for a backup
-  status          shows, for the cluster at -a, the age of the backup, which node writes it, any problems, and the
+  status          shows, for the cluster at --address, the age of the backup, which node writes it, any problems, and the
                   last test restore. Exit status 0: healthy. 1: needs attention. 2: no new data is being backed up
   list STORE      lists the clusters and epochs in the store, with the period that can be restored
-  get STORE GLOB  prints a file from the backup, or the paths that match a glob, without restoring a cluster. -at WHEN
-                  selects a time or revision, and -c NAME a cluster. Exit status 1: no file matched
-  put             reads the output of "get -json" and writes the missing files to the cluster at -a. It skips files
+  get STORE GLOB  prints a file from the backup, or the paths that match a glob, without restoring a cluster. --at WHEN
+                  selects a time or revision, and --cluster NAME a cluster. Exit status 1: no file matched
+  put             reads the output of "get --json" and writes the missing files to the cluster at --address. It skips files
                   that exist ("kept"), and files in /ctl or with a lease, such as locks ("left")
-  encrypt STORE   lists the unencrypted objects in an encrypted store, also one of "doozer run -keep". They are rejected
-                  when a key is given. With -yes, encrypts them in place. Exit status 1: some remain
+  encrypt STORE   lists the unencrypted objects in an encrypted store, also one of "doozer run --keep". They are rejected
+                  when a key is given. With --yes, encrypts them in place. Exit status 1: some remain
 
-  doozer backup get -json -at '2026-12-01 10:00' /mnt/nas/doozer '/config/**' | doozer backup put
+  doozer backup get --json --at '2026-12-01 10:00' /mnt/nas/doozer '/config/**' | doozer backup put
 
-With -json:
+With --json:
   status   {"cluster", "verdict", "store", "newest", "ageMs", "behindMs", "copiedBy", "proved", "restoreMs",
            "keyFingerprint", "problems"}, each problem with "at" and "what"
   list     for each epoch {"cluster", "clusterId", "epoch", "state", "from", "to", "bytes"}

@@ -26,8 +26,8 @@ second.
 
   doozer clients                          lists all clients
   doozer clients 10.0.0.7                 lists each connection from that address
-  doozer clients -close 10.0.0.7:41234    closes one connection
-  doozer clients -close 10.0.0.7          closes all connections from that address, except this command's
+  doozer clients --close 10.0.0.7:41234    closes one connection
+  doozer clients --close 10.0.0.7          closes all connections from that address, except this command's
 
 A running program may reconnect; "doozerd -clients-per-ip" limits its connections. Needs the read-write secret.
 
@@ -39,7 +39,7 @@ A running program may reconnect; "doozerd -clients-per-ip" limits its connection
 
 Exit status 1 if there is no connection from <address>, 2 if a node did not respond or runs a release that is too old.
 
-With -json, each line is {"address", "port", "node", "protocol", "program", "name", "openMs", "requests",
+With --json, each line is {"address", "port", "node", "protocol", "program", "name", "openMs", "requests",
 "requestsPerSecond", "waits", "unsentBytes"}. Without <address>, "connections" and "nodes" replace "port", "node" and
 "requests".`,
   run: async (context, [text = null]) => {
@@ -63,7 +63,7 @@ With -json, each line is {"address", "port", "node", "protocol", "program", "nam
 
 async function close(context: CommandContext, from: ClientSelector | null): Promise<number> {
   if (from === null) {
-    throw new CliError('Error: -close needs an address, such as 10.0.0.7 or 10.0.0.7:41234');
+    throw new CliError('Error: --close needs an address, such as 10.0.0.7 or 10.0.0.7:41234');
   }
   const { address, port } = from;
   const options = port === null ? {} : { port };

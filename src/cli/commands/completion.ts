@@ -14,11 +14,12 @@ const shells = Object.keys(scripts);
 export const completion: Subcommand = {
   name: 'completion',
   args: ['shell', '[words...]'],
+  hasRawArguments: true,
   usage: shells.join(' | '),
   words: { shell: shells },
   summary: 'print a shell completion script for doozer and doozerd',
   help: `Prints a script that completes options, commands and cluster paths for doozer and doozerd. Paths come from the
-cluster given by -a on the command line or by DOOZER_URI, provided that it responds within a second.
+cluster given by --address on the command line or by DOOZER_URI, provided that it responds within a second.
 
   bash  source <(doozer completion bash)
   zsh   source <(doozer completion zsh)

@@ -1,4 +1,4 @@
-// `del -recursive`: deletes a directory tree.
+// `del --recursive`: deletes a directory tree.
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
@@ -30,7 +30,7 @@ export async function deleteTree(
   const path = checkPathArgument(given).replace(/(?<=.)\/+$/, '');
   if (/^\/ctl(\/|$)/.test(path)) {
     throw new CliError(
-      `Error: ${path} is managed by the cluster; delete its files one by one, without -recursive`,
+      `Error: ${path} is managed by the cluster; delete its files one by one, without --recursive`,
     );
   }
   const client = await context.connect();
@@ -111,7 +111,7 @@ const tooMany = (path: string): CliError =>
     `Error: ${path} has more than ${limits.recursiveDeleteFilesMax} files; delete its subdirectories one at a time`,
   );
 
-/** @throws CliError if the user declines, or if there is no terminal and -yes was not given. */
+/** @throws CliError if the user declines, or if there is no terminal and --yes was not given. */
 async function confirm(
   { flags, terminal }: CommandContext,
   path: string,
@@ -122,7 +122,7 @@ async function confirm(
   const how = parts === 1 ? '' : `, in ${parts} steps`;
   if (terminal.ask === undefined) {
     throw new CliError(
-      `Error: ${formatFileCount(count)} at ${path} would be deleted${how}, and there is no terminal to confirm this; add -yes`,
+      `Error: ${formatFileCount(count)} at ${path} would be deleted${how}, and there is no terminal to confirm this; add --yes`,
     );
   }
   const answer = await terminal.ask(`Delete ${formatFileCount(count)} at ${path}${how}? [y/N] `);

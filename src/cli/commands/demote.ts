@@ -18,15 +18,16 @@ export const demote: Subcommand = {
   args: ['node'],
   flags: [timeoutFlag, forceFlag],
   summary: 'turn a voter into a spare',
+  examples: ['doozer demote 10.0.0.3:8046'],
   help: `Deletes the voter's slot, which reduces the number of voters by one, and waits until it is a spare. It remains a
 member but is "parked": it votes again only if you promote it. To replace it with another node, use
 "doozer promote OTHER SLOT" instead. A leader transfers its leadership first.
 
-The command is rejected if too few of the remaining voters respond. -force skips this check, but the cluster may still
+The command is rejected if too few of the remaining voters respond. --force skips this check, but the cluster may still
 reject the change.
 
 ${targetHelp}
-With -json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.`,
+With --json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.`,
   run: async (context, [text = '']) => {
     const before = await getLeaderView(context);
     const target = findMember(text, before.members, ({ part }) => part === 'voter');

@@ -8,6 +8,7 @@ import type { CommandContext, Subcommand } from '../subcommand.ts';
 export const elect: Subcommand = {
   name: 'elect',
   args: ['name', '[program...]'],
+  hasProgram: true,
   usage: '<name> [-- <program> [args]]',
   flags: [
     timeoutFlag,
@@ -22,17 +23,17 @@ export const elect: Subcommand = {
   summary: 'run a program as leader, or print the leader',
   help: `Enters the election <name>, runs the program once elected, and resigns when the program exits. <name> is either the
 path of a directory used only for this election, or a bare name, which means /election/<name>. Candidates are elected in
-order of arrival. The leader publishes -value, or by default its host name and process id.
+order of arrival. The leader publishes --value, or by default its host name and process id.
 
 Without a program, prints the current leader's value and a newline. Exit status 1 if there is no leader.
-With -json: {"path": PATH, "token": REV, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
+With --json: {"path": PATH, "token": REV, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
 
 The program's environment contains:
   DOOZER_LEADER_TOKEN  the fencing token, which is greater than that of every previous leader
   DOOZER_LEADER_PATH   the leader's file, whose creation revision is the token
   DOOZER_URI           the cluster
 
-  doozer elect -value 10.0.0.1:80 web -- ./serve
+  doozer elect --value 10.0.0.1:80 web -- ./serve
   doozer elect web
 
 ${holdHelp.replace('as above', 'as "doozer help lock" shows')}`,

@@ -16,13 +16,14 @@ export const find: Subcommand = {
   args: ['path'],
   flags: [revisionFlag],
   summary: 'list a tree',
+  examples: ['doozer find /config --revision 41'],
   help: `Prints <path> and the path of every file and directory below it, one per line, all as of one revision. Directories
-come before their contents, and names are in byte order. -r selects the revision.
+come before their contents, and names are in byte order. --revision selects the revision.
 
 The exit status is 0 if the list is complete. That includes a <path> that does not exist, which is reported on standard
 error. After any other failure the list may be incomplete, and the status is not 0.
 
-With -json, each line is {"path": PATH, "kind": "directory"} or {"path": PATH, "kind": "file", "revision": REV,
+With --json, each line is {"path": PATH, "kind": "directory"} or {"path": PATH, "kind": "file", "revision": REV,
 "size": LEN}.
 ${byHelp}`,
   run: async ({ connect, isJson, note, revision, terminal }, [path = '']) => {

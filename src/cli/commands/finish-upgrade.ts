@@ -9,7 +9,7 @@ downgraded. Afterwards they cannot, and nodes of the previous release are reject
 command. "doozer status" shows when to run it, and it is safe to repeat.
 
 If a node runs an older release or is unreachable, the command names it and exits with status 2.
-With -json: {"finished": true}.`,
+With --json: {"finished": true}.`,
   run: async ({ connect, print }) => {
     const client = await connect();
     await client.admin.finishUpgrade();

@@ -14,6 +14,7 @@ export const gateway: Subcommand = {
   flags: [
     {
       name: 'l',
+      aliases: ['listen'],
       value: 'addr',
       text: 'the address to listen on for HTTP, HOST:PORT or :80; may be repeated',
     },
@@ -21,12 +22,12 @@ export const gateway: Subcommand = {
     {
       name: 'tlscert',
       value: 'file',
-      text: 'a certificate for -tls; may be repeated to select by server name (SNI), with the first as the default; may be replaced without a restart',
+      text: 'a certificate for --tls; may be repeated to select by server name (SNI), with the first as the default; may be replaced without a restart',
     },
     {
       name: 'tlskey',
       value: 'file',
-      text: 'the key of each -tlscert, in the same order; may be replaced without a restart',
+      text: 'the key of each --tlscert, in the same order; may be replaced without a restart',
     },
     {
       name: 'trust',
@@ -56,12 +57,13 @@ export const gateway: Subcommand = {
     adminFlag,
   ],
   summary: 'route HTTP requests and DNS queries to services by name',
+  examples: ['doozer gateway --listen 127.0.0.1:8080'],
   help: `Tracks the instances of all services, and keeps serving while the cluster is unreachable. It runs until SIGTERM or
 SIGINT. You can run any number of gateways.
 
 NAME.localhost and NAME.service.DOMAIN reach the service NAME without a route, by default only for clients with loopback or
 private addresses. In a forwarded request the proxy and every address in its headers must be allowed. Behind a
-TCP load balancer or NAT, where all clients look private, use -implicit none.`,
+TCP load balancer or NAT, where all clients look private, use --implicit none.`,
   run: async ({ connectOptions, flags, terminal }) => {
     const { startGateway } = await import('../../agent/gateway/index.ts');
     const admin = lastGiven(flags, 'admin') ?? '127.0.0.1:8047';
@@ -102,11 +104,11 @@ function parseTlsFlags(flags: CommandContext['flags']) {
     keyFile: keyFiles[i] ?? keyFiles[0] ?? '',
   }));
   if (places.length === 0 || !first?.certFile || !first.keyFile) {
-    throw new CliError('Error: -tls, -tlscert and -tlskey must be given together', status.usage);
+    throw new CliError('Error: --tls, --tlscert and --tlskey must be given together', status.usage);
   }
   if (keyFiles.length !== 1 && keyFiles.length !== certFiles.length) {
     throw new CliError(
-      `Error: got ${certFiles.length} -tlscert and ${keyFiles.length} -tlskey; give one key for each certificate, in the same order, or one key for all`,
+      `Error: got ${certFiles.length} --tlscert and ${keyFiles.length} --tlskey; give one key for each certificate, in the same order, or one key for all`,
       status.usage,
     );
   }
@@ -133,5 +135,5 @@ function parseDomain(text: string): string {
   const isDomain = domain.split('.').every((part) => checkServiceName(part) === null);
   if (isDomain && domain.length <= domainCharactersMax) return domain;
   const expected = `expected a domain of at most ${domainCharactersMax} characters, such as doozer or cluster.example`;
-  throw new CliError(`Error: -domain ${JSON.stringify(text)}: ${expected}`);
+  throw new CliError(`Error: --domain ${JSON.stringify(text)}: ${expected}`);
 }

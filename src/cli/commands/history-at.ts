@@ -1,4 +1,4 @@
-// `history -at`: reconstructs past files from the changes since then, so it reaches back as far as
+// `history --at`: reconstructs past files from the changes since then, so it reaches back as far as
 // the change history.
 import { ClusterError } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
@@ -12,7 +12,7 @@ import { expectedTimeFormats, parseWhen } from '../when.ts';
 type PastFile = { readonly body: Uint8Array; readonly lease: number };
 
 /**
- * Prints the file at `path`, or the paths that match it as a glob. With -json, prints whole files
+ * Prints the file at `path`, or the paths that match it as a glob. With --json, prints whole files
  * for `backup put`.
  */
 export async function printPastFiles(
@@ -55,7 +55,7 @@ export async function printPastFiles(
 function parseAtTime(text: string): number {
   const ms = parseWhen(text);
   if (ms !== null) return ms;
-  throw new CliError(`Error: invalid -at "${text}": expected a revision, ${expectedTimeFormats}`);
+  throw new CliError(`Error: invalid --at "${text}": expected a revision, ${expectedTimeFormats}`);
 }
 
 async function reconstructFiles(

@@ -31,18 +31,18 @@ export const history: Subcommand = {
   help: `Prints every retained change at or below <path>, oldest first, with its time, revision, operation and client. <path> may
 also be a glob, as in "doozer history '/config/*'".
 
--by selects the changes of one client, by name or address. -since selects those after a time: 1h, 2d, or a timestamp
+--by selects the changes of one client, by name or address. --since selects those after a time: 1h, 2d, or a timestamp
 such as "2026-12-01 10:00".
 
-With -at, prints the file as it was at a revision, a timestamp, or a time ago such as 1h. For a glob, prints the paths
+With --at, prints the file as it was at a revision, a timestamp, or a time ago such as 1h. For a glob, prints the paths
 that existed then. To recover a deleted or overwritten file, use the revision before the change:
 
-  doozer history -at 41 /config/db | doozer add /config/db
-  doozer history -json -at 41 '/config/**' | doozer backup put
+  doozer history --at 41 /config/db | doozer add /config/db
+  doozer history --json --at 41 '/config/**' | doozer backup put
 
 The nodes' -hist sets how much history is retained, by default a day. Standard error shows the oldest revision and its time.
 
-With -json, prints one line per change, in the format of "doozer watch".
+With --json, prints one line per change, in the format of "doozer watch".
 ${byHelp}`,
   run: async (context, [given = '']) => {
     const { connect, isJson, note, print } = context;
@@ -95,13 +95,13 @@ function restoreCommand(path: string, deleted: readonly Event[]): string | null 
   if (first === undefined || !deleted.some(({ by }) => by)) return null;
   const revision = first.revision - 1;
   if (deleted.every((event) => event.path === first.path)) {
-    return `doozer history -at ${revision} ${first.path} | doozer add ${first.path}`;
+    return `doozer history --at ${revision} ${first.path} | doozer add ${first.path}`;
   }
   const glob = /[*?]/.test(path) ? path : `${path}/**`;
-  return `doozer history -json -at ${revision} '${glob}' | doozer backup put`;
+  return `doozer history --json --at ${revision} '${glob}' | doozer backup put`;
 }
 
-/** Creates the filter for -by and -since. */
+/** Creates the filter for --by and --since. */
 function createEventFilter({ flags }: CommandContext): (event: Event) => boolean {
   const names = allGiven(flags, 'by');
   const since = lastGiven(flags, 'since');
@@ -122,7 +122,7 @@ function createEventFilter({ flags }: CommandContext): (event: Event) => boolean
 function parseSince(text: string): number {
   const ms = parseWhen(text);
   if (ms !== null) return ms;
-  throw new CliError(`Error: invalid -since "${text}": expected ${expectedTimeFormats}`);
+  throw new CliError(`Error: invalid --since "${text}": expected ${expectedTimeFormats}`);
 }
 
 const toRow = ({ body, by, kind, path, revision }: Event): string[] => [

@@ -19,6 +19,7 @@ export const keys: Subcommand = {
   flags: [
     {
       name: 'n',
+      aliases: ['count'],
       value: 'count',
       text: 'how many keys to take (default 1)',
       validate: numberValidator('n'),
@@ -48,22 +49,22 @@ export const keys: Subcommand = {
     },
   ],
   summary: 'generate unique keys',
-  help: `Prints the next key of a space, or with -n several keys, one per line. No key is issued twice, even after failures and
+  help: `Prints the next key of a space, or with --count several keys, one per line. No key is issued twice, even after failures and
 restores. The first call creates the space, whose name may contain a-z, 0-9, ".", "_" and "-". It also fixes the format:
 
   uuid    version 8 UUIDs (default). They increase and can be guessed, so do not use them as secrets
   number  integers of 13 or more digits that every program and spreadsheet represents exactly
-  short   1, 2, 3, for people to read, starting at -start; -skip sets how many are skipped after a restore
+  short   1, 2, 3, for people to read, starting at --start; --skip sets how many are skipped after a restore
 
-  doozer keys -form short -start 10001 invoices
+  doozer keys --form short --start 10001 invoices
 
--status prints how far a space has advanced and how many keys are left. Without a space, all spaces are listed.
+--status prints how far a space has advanced and how many keys are left. Without a space, all spaces are listed.
 A space is "held" if this cluster was started from a copy, since the original may have issued the same keys. It issues
 no keys until an operator sets where it resumes:
 
-  doozer keys -begin 20001 invoices   a number above all issued keys; for the number format, an unused epoch
+  doozer keys --begin 20001 invoices   a number above all issued keys; for the number format, an unused epoch
 
-With -json: {"keys": [KEY, ...]}; with -status, {"space", "form", "sets", "next", "left", "held"} for each space.`,
+With --json: {"keys": [KEY, ...]}; with --status, {"space", "form", "sets", "next", "left", "held"} for each space.`,
   run: async (context, [space]) => {
     const { flags } = context;
     if (space === undefined || isFlagOn(flags, 'status')) return print(context, space);
@@ -71,7 +72,7 @@ With -json: {"keys": [KEY, ...]}; with -status, {"space", "form", "sets", "next"
     const { keysPerSetMax: max } = limits;
     if (count !== null && (count < 1 || count > max)) {
       const hint = count < 1 ? '' : '; for more, run the command several times';
-      throw new CliError(`Error: -n must be from 1 to ${max}, not ${count}${hint}`);
+      throw new CliError(`Error: --count must be from 1 to ${max}, not ${count}${hint}`);
     }
     const client = await context.connect();
     const from = client.keys(space, parseSpaceOptions(flags));
@@ -97,7 +98,7 @@ function parseSpaceOptions(flags: CommandContext['flags']) {
   const form = keyForms.find((known) => known === text);
   if (text !== null && form === undefined) {
     throw new CliError(
-      `Error: invalid -form "${truncateForMessage(text)}": expected one of ${keyForms.join(', ')}`,
+      `Error: invalid --form "${truncateForMessage(text)}": expected one of ${keyForms.join(', ')}`,
     );
   }
   return {

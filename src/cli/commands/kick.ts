@@ -22,15 +22,16 @@ export const kick: Subcommand = {
   args: ['node'],
   flags: [timeoutFlag, forceFlag],
   summary: 'remove a member from the cluster',
+  examples: ['doozer kick 10.0.0.3:8046'],
   help: `Removes a member and waits until the removal is complete. Its slot becomes empty, and the next spare that has caught up
 takes it; to reduce the number of voters, demote the member first. A leader transfers its leadership first. Stop the
 member's process beforehand, or it rejoins as a spare under a new id.
 
-The command is rejected if too few of the remaining voters respond. -force skips this check, but the cluster may still
+The command is rejected if too few of the remaining voters respond. --force skips this check, but the cluster may still
 reject the change.
 
 ${targetHelp}
-With -json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "voters": COUNT}.`,
+With --json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "voters": COUNT}.`,
   run: async (context, [text = '']) => {
     const before = await retryWithLeaderView(
       context,

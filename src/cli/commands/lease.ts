@@ -49,7 +49,7 @@ export const lease: Subcommand = {
   words: { act: Object.keys(actions) },
   usage: 'grant <length> | keep <id> | revoke <id> | show <id>',
   summary: 'grant, keep alive, revoke or show a lease',
-  help: `Files that were written with a lease (-lease with add and set, or in a transaction) are deleted when the lease ends,
+  help: `Files that were written with a lease (--lease with add and set, or in a transaction) are deleted when the lease ends,
 either because it was revoked or because no keep-alive arrived within its length.
 
   grant <length>  grants a lease that expires <length> (1s to 24h) after its last keep-alive, and prints its id
@@ -58,11 +58,11 @@ either because it was revoked or because no keep-alive arrived within its length
   revoke <id>     ends the lease and deletes its files
   show <id>       prints the length, the remaining time and the paths of the lease's files, one per line
 
-The exit status is 1 if the lease does not exist. With -json, grant prints {"lease": ID, "lengthMs": MS}, and show adds
+The exit status is 1 if the lease does not exist. With --json, grant prints {"lease": ID, "lengthMs": MS}, and show adds
 "leftMs" and "paths".
 
   id=$(doozer lease grant 30s)
-  doozer -lease $id add /services/web <address
+  doozer --lease $id add /services/web <address
   doozer lease keep $id`,
   run: async (context, words) => {
     const [act = ''] = words;

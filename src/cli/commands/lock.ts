@@ -5,6 +5,7 @@ import type { Subcommand } from '../subcommand.ts';
 export const lock: Subcommand = {
   name: 'lock',
   args: ['name', 'program...'],
+  hasProgram: true,
   usage: '<name> -- <program> [args]',
   flags: [timeoutFlag, lengthFlag, graceFlag],
   summary: 'run a program while holding a lock',

@@ -24,7 +24,7 @@ To take a lock from its holder, delete its file: doozer del PATH -1
 
 Exit status 1 if no lock is held.
 
-With -json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
+With --json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
 "by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known.`,
   run: async ({ connect, isJson, note, print }, [name]) => {
     const directory = name === undefined ? '/lock' : resolveHoldDirectory(name, '/lock');

@@ -11,11 +11,12 @@ export const logLevel: Subcommand = {
   args: ['[level]', '[node]'],
   words: { level: logLevels },
   summary: "print or change a node's log level",
+  examples: ['doozer log-level debug'],
   help: `Sets a node's log level to error, info (the default) or debug, until it is changed again or the node restarts. Without
 <level>, prints the current level. <node> is an id, an id prefix, an address, or "all"; the default is the connected node.
 On the node's machine, SIGUSR2 toggles debug logging. Exit status 2 if a node did not respond.
 
-Prints the id, address and level of each node. With -json: {"node": ID, "address": ADDRESS, "level": LEVEL}.`,
+Prints the id, address and level of each node. With --json: {"node": ID, "address": ADDRESS, "level": LEVEL}.`,
   run: async (context, [text = null, nodeArgument = null]) => {
     const level = text === null ? null : parseLevelArgument(text);
     if (nodeArgument === null) {

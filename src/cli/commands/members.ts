@@ -10,7 +10,7 @@ export const members: Subcommand = {
   help: `Prints one line per member: id, address, role (leader, voter, spare, parked) and slot, or "-" for none. A parked spare
 votes again only if it is promoted explicitly. Unresponsive members are reported on standard error.
 
-With -json, each line is {"node": ID, "address": ADDRESS, "part": PART, "slot": SLOT or null}.`,
+With --json, each line is {"node": ID, "address": ADDRESS, "part": PART, "slot": SLOT or null}.`,
   run: async (context) => {
     const { isJson, note, print } = context;
     const { best } = await survey(context);

@@ -22,15 +22,16 @@ export const promote: Subcommand = {
   args: ['node', '[slot]'],
   flags: [timeoutFlag, forceFlag],
   summary: 'turn a spare into a voter',
+  examples: ['doozer promote 10.0.0.4:8046'],
   help: `Assigns a spare, which may be parked, to a slot under /ctl/cal and waits until it is a voter. If the node has just
 started, the command also waits for it to join. Without <slot>, it uses an empty slot, or creates one and so adds a voter.
 If a voter holds <slot>, the spare replaces it in one step, and the former voter becomes a parked spare.
 
-The command is rejected if the spare is unresponsive, or if too few of the resulting voters respond. -force skips these
+The command is rejected if the spare is unresponsive, or if too few of the resulting voters respond. --force skips these
 checks.
 
 ${targetHelp}
-With -json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or null, "voters": COUNT}.`,
+With --json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or null, "voters": COUNT}.`,
   run: async (context, [text = '', requestedSlot = null]) => {
     if (requestedSlot !== null) checkSlot(requestedSlot);
     const { before, target } = await retryWithLeaderView(
@@ -75,7 +76,7 @@ With -json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or 
 function checkSlot(name: string): void {
   if (name.startsWith('-')) {
     throw new CliError(
-      `Error: invalid slot "${name}"; options must come before the first argument`,
+      `Error: invalid slot "${name}": it must not begin with a dash`,
       status.usage,
     );
   }
@@ -104,7 +105,7 @@ function checkMayVote(
   }
   if (!context.isForced && !isRecentlyActive(target)) {
     throw new RetryableCliError(
-      `Error: ${target.id} at ${target.address} is unresponsive and cannot become a voter; start it first, or use -force to assign the slot anyway`,
+      `Error: ${target.id} at ${target.address} is unresponsive and cannot become a voter; start it first, or use --force to assign the slot anyway`,
     );
   }
 }

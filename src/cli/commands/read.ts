@@ -1,7 +1,7 @@
 // Commands that read from the cluster: `get`, `stat`, `rev` and `self`.
 import type { FileContent } from '../../client/index.ts';
 import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts';
-import { CliError, status } from '../cli-error.ts';
+import { CliError } from '../cli-error.ts';
 import { withErrorPath } from '../errors.ts';
 import { bytesField } from '../output.ts';
 import { isAbsolutePath, slashHint, warnIfInvalidPath } from '../path-argument.ts';
@@ -13,21 +13,16 @@ export const get: Subcommand = {
   args: ['path', '[more...]'],
   usage: '<path>...',
   summary: 'print files',
+  examples: ['doozer get /config/colour', 'doozer get /config/colour /config/size --json'],
   help: `Prints the body of the file at <path>, byte for byte, and nothing else. A missing file prints nothing.
 
 With several paths, prints the bodies in order without separators, all as of one revision. The command stops at the
 first path that cannot be read, and names it in the error.
 
-With -json, each line is {"path": PATH, "revision": REV, "created": REV, "lease": ID, "body": TEXT}. A body that is not
+With --json, each line is {"path": PATH, "revision": REV, "created": REV, "lease": ID, "body": TEXT}. A body that is not
 UTF-8 is in "bodyBase64" instead. For a missing file, all numbers are 0 and "body" is null.
 ${byHelp}`,
   run: async ({ connect, isJson, note, print }, paths) => {
-    const misplacedOption =
-      paths.length > 1 ? paths.find((path) => path.startsWith('-')) : undefined;
-    if (misplacedOption !== undefined) {
-      const line = `doozer: invalid path "${misplacedOption}"; options must come before the first argument`;
-      throw new CliError(line, status.usage);
-    }
     for (const path of paths) warnIfInvalidPath({ note }, path);
     const client = await connect();
     // Read multiple paths at one revision, so that the output is a consistent snapshot.
@@ -61,10 +56,11 @@ export const stat: Subcommand = {
   name: 'stat',
   args: ['path'],
   summary: 'print the metadata of a file or directory',
+  examples: ['doozer stat /config/colour --json'],
   help: `Prints the revision and length of the file at <path> or, for a directory, the letter d and the number of entries.
 Exit status 2 if <path> does not exist. On a terminal, a second line shows which client wrote the file, and when.
 
-With -json, a file is {"path": PATH, "kind": "file", "revision": REV, "size": LEN, "created": REV, "lease": ID}, where
+With --json, a file is {"path": PATH, "kind": "file", "revision": REV, "size": LEN, "created": REV, "lease": ID}, where
 "created" is the revision that created it and "lease" is 0 if it has none. A directory is {"path": PATH,
 "kind": "directory", "count": COUNT}.
 ${byHelp}`,
@@ -90,7 +86,7 @@ export const rev: Subcommand = {
   name: 'rev',
   args: [],
   summary: 'print the current revision',
-  help: 'Prints the current revision, which counts the cluster\'s operations. With -json: {"revision": REV}.',
+  help: 'Prints the current revision, which counts the cluster\'s operations. With --json: {"revision": REV}.',
   run: async ({ connect, print }) => {
     const client = await connect();
     const revision = await client.rev();
@@ -103,7 +99,7 @@ export const self: Subcommand = {
   args: [],
   summary: 'print the id of the connected node',
   help: `Prints the id of the node that this command is connected to, without a newline.
-With -json: {"node": ID}.`,
+With --json: {"node": ID}.`,
   run: async ({ connect, print }) => {
     const client = await connect();
     const node = await client.self();

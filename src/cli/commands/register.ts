@@ -21,16 +21,16 @@ export const register: Subcommand = {
 alone means this machine. The command stays in the foreground, checks the server every two seconds, and logs changes to
 standard error. It keeps running while the cluster is unreachable, and registers again afterwards.
 
-  doozer register -check http:/health web 8080
-  doozer register -tag blue -port metrics=9090 web 10.0.0.5:8080
+  doozer register --check http:/health web 8080
+  doozer register --tag blue --port metrics=9090 web 10.0.0.5:8080
 
 After three consecutive failed checks, the instance gets requests only if no other instance is passing. One successful
 check restores it. A tcp check passes if it can connect, and an HTTP check if the status is from 200 to 399.
 
 SIGTERM or Ctrl-C deregisters the instance immediately, with exit status 0. If this command or its machine dies, the
-registration expires after -length.
+registration expires after --length.
 
-In a container, use -advertise HOST:PORT to register the port that is published on the host. A host name is resolved
+In a container, use --advertise HOST:PORT to register the port that is published on the host. A host name is resolved
 again at each check.`,
   run: async (context, [service = '', address = '']) => {
     const { note, terminal } = context;

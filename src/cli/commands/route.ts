@@ -42,13 +42,13 @@ prefix wins; "/api" matches /api and /api/x, but not /apix. The host "-" matches
 
   doozer route shop.example web            routes the whole host
   doozer route shop.example/api api        routes one path prefix
-  doozer route -tag blue shop.example web  uses only instances with the tag
-  doozer route -remove shop.example/api    removes a route
+  doozer route --tag blue shop.example web  uses only instances with the tag
+  doozer route --remove shop.example/api    removes a route
 
 Changes apply immediately to new requests. For private clients, NAME.localhost and NAME.service.doozer reach the service
 NAME without a route.
 
-Without arguments, lists all routes. With -json, each line is {"host", "path", "service", "tag"}.`,
+Without arguments, lists all routes. With --json, each line is {"host", "path", "service", "tag"}.`,
   run: async (context, [hostAndPath, service]) => {
     if (hostAndPath === undefined) return print(context);
     const { host, prefix } = parseHostAndPath(hostAndPath);
@@ -56,7 +56,7 @@ Without arguments, lists all routes. With -json, each line is {"host", "path", "
     const to = isRemoval ? null : parseTarget(service, lastGiven(context.flags, 'tag'));
     if (isRemoval && service !== undefined) {
       throw new CliError(
-        'Error: -remove takes only a host and path, without a service',
+        'Error: --remove takes only a host and path, without a service',
         status.usage,
       );
     }

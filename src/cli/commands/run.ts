@@ -110,32 +110,32 @@ export const run: Subcommand = {
     {
       name: 'from',
       value: 'dir=store',
-      text: 'start an additional instance with a copy of the data that -keep has saved; its changes are not saved',
+      text: 'start an additional instance with a copy of the data that --keep has saved; its changes are not saved',
     },
     {
       name: 'exclude',
       value: 'path',
-      text: 'a file or directory inside the -keep directory that is not saved; may be repeated',
+      text: 'a file or directory inside the --keep directory that is not saved; may be repeated',
     },
     {
       name: 'choose',
       value: 'choice',
-      text: 'if the run is waiting for a decision, which data to use for its -keep directory: consistent, newest, local or store',
+      text: 'if the run is waiting for a decision, which data to use for its --keep directory: consistent, newest, local or store',
     },
     {
       name: 'before-save',
       value: 'command',
-      text: 'a command that prepares the -keep directory for copying while the program runs; without it, the program is paused briefly',
+      text: 'a command that prepares the --keep directory for copying while the program runs; without it, the program is paused briefly',
     },
     {
       name: 'save',
       value: 'command',
-      text: 'instead of -keep, a command that saves the data every minute and after a stop',
+      text: 'instead of --keep, a command that saves the data every minute and after a stop',
     },
     {
       name: 'load',
       value: 'command',
-      text: 'a command that loads the data saved by -save if another machine ran the program last; needs -one',
+      text: 'a command that loads the data saved by --save if another machine ran the program last; needs --one',
     },
     {
       name: 'state',
@@ -146,9 +146,9 @@ export const run: Subcommand = {
   summary: 'supervise a program',
   help: `Supervises a program under a name:
 
-  doozer run -local web -- node server.js           on this machine only, without a cluster
-  doozer run -port 8080 web -- node server.js       also registers it as the service "web"
-  doozer run -one -port 8080 shop -- node shop.js   on several machines: one runs the program, and the others stand by
+  doozer run --local web -- node server.js           on this machine only, without a cluster
+  doozer run --port 8080 web -- node server.js       also registers it as the service "web"
+  doozer run --one --port 8080 shop -- node shop.js   on several machines: one runs the program, and the others stand by
 
 The program is restarted whenever it exits, even with status 0. The first restart is immediate. Later ones back off up to
 30 s, and the backoff resets once the program has been healthy for 10 s. Leftover processes are terminated before a
@@ -156,46 +156,46 @@ restart. Only exit status 78, which means a configuration error, stops the resta
 
   doozer run web            shows the state, uptime, last exit, recent output and suggested next step
   doozer run                lists this user's runs on this machine
-  doozer run -restart web   restarts the program gracefully; with a cluster, on all machines, one at a time
-  doozer run -stop web      stops the program and its supervisor
-  doozer run -unit ...      prints a systemd unit instead of starting the program
+  doozer run --restart web   restarts the program gracefully; with a cluster, on all machines, one at a time
+  doozer run --stop web      stops the program and its supervisor
+  doozer run --unit ...      prints a systemd unit instead of starting the program
 
-Ctrl-C and SIGTERM also stop the run. The main process gets -stop-signal (TERM) first, and the other processes get SIGTERM
-once it has exited. All get SIGKILL after -grace, or at a second Ctrl-C. SIGUSR1, SIGUSR2, SIGWINCH and SIGHUP are forwarded
+Ctrl-C and SIGTERM also stop the run. The main process gets --stop-signal (TERM) first, and the other processes get SIGTERM
+once it has exited. All get SIGKILL after --grace, or at a second Ctrl-C. SIGUSR1, SIGUSR2, SIGWINCH and SIGHUP are forwarded
 to the main process. Closing the terminal does not stop the run. A supervisor and a watchdog monitor each other, so
 kill -9 of either one does not affect the program.
 
 Readiness and liveness are checked separately:
 
-  doozer run -local -port 8080 -check http:/health -alive http:/livez web -- node server.js
+  doozer run --local --port 8080 --check http:/health --alive http:/livez web -- node server.js
 
--check decides whether the program gets requests. It never causes a restart, so that a database outage does not restart
-every web server. -alive detects a hang: the program is restarted after three consecutive failures. Failures count from
-the first success, or once -start has elapsed. A program without a port can use -watchdog 30s instead, and touch the file
+--check decides whether the program gets requests. It never causes a restart, so that a database outage does not restart
+every web server. --alive detects a hang: the program is restarted after three consecutive failures. Failures count from
+the first success, or once --start has elapsed. A program without a port can use --watchdog 30s instead, and touch the file
 $DOOZER_ALIVE at least that often.
 
-With a cluster, the program is registered as by "doozer register", with -advertise, -tag, -meta, and -port NAME=PORT for
+With a cluster, the program is registered as by "doozer register", with --advertise, --tag, --meta, and --port NAME=PORT for
 additional ports. It starts even if the cluster is unreachable. Clients are notified one second before it is stopped.
 
-With -one, the program runs under the lock /run/NAME/lock, and its environment contains DOOZER_LOCK_TOKEN, DOOZER_LOCK_PATH
-and DOOZER_URI, as with "doozer lock". If its machine dies, another one starts it after -length (15s). If the cluster does
+With --one, the program runs under the lock /run/NAME/lock, and its environment contains DOOZER_LOCK_TOKEN, DOOZER_LOCK_PATH
+and DOOZER_URI, as with "doozer lock". If its machine dies, another one starts it after --length (15s). If the cluster does
 not respond, the program gets SIGTERM when a third of the lease is left, and SIGKILL when a tenth is left. If it is
-unhealthy for a minute, or for -start, another machine takes over. If both supervisor and watchdog are killed or
+unhealthy for a minute, or for --start, another machine takes over. If both supervisor and watchdog are killed or
 suspended, two instances may run for a while, so guard their writes with the token (see "doozer help lock").
 
 A kept directory moves between machines with the program, through a store (a directory or s3://BUCKET/PREFIX):
 
-  doozer run -local -keep /srv/shop=s3://bucket/shop shop -- node shop.js
+  doozer run --local --keep /srv/shop=s3://bucket/shop shop -- node shop.js
 
 The directory is loaded before the program starts, unless this machine has the latest data. It is saved every minute and
-after a stop. With -one, you can use your own commands instead: -save CMD and -load CMD. If every way to continue would
-discard data, the run prints the choices, and "doozer run -choose CHOICE NAME" selects one.
+after a stop. With --one, you can use your own commands instead: --save CMD and --load CMD. If every way to continue would
+discard data, the run prints the choices, and "doozer run --choose CHOICE NAME" selects one.
 
 The program has no terminal, and its standard input is empty. Its standard output and standard error are printed
 separately, and the most recent output is kept in a file.
 
 "doozer run NAME" exits with status 0 if the program is running. The status is 1 if it is not, if its saves are
-inconsistent, or if a choice is needed. With -json it prints {"name", "record", "program", "keepers", "stopped",
+inconsistent, or if a choice is needed. With --json it prints {"name", "record", "program", "keepers", "stopped",
 "isDiskFull", "kept", "folder", "host", "lines", "others"}, or {"name", "others"} for a run that exists only on other machines.`,
   run: async (context, [name, ...words]) => {
     const { flags } = context;
@@ -206,7 +206,7 @@ inconsistent, or if a choice is needed. With -json it prints {"name", "record", 
     if (name === undefined || name === '--') {
       const program = words.length === 0 ? 'node server.js' : lineForShell(words);
       throw runUsageError(
-        `missing name; for example: doozer run -local web -- ${truncateForMessage(program)}`,
+        `missing name; for example: doozer run --local web -- ${truncateForMessage(program)}`,
       );
     }
     const reason = checkServiceName(name);
@@ -214,14 +214,14 @@ inconsistent, or if a choice is needed. With -json it prints {"name", "record", 
       throw runUsageError(`invalid run name "${truncateForMessage(name)}": ${reason}`);
     const folder = new runs.RunDirectory(state, name);
     if (folder.belongsToOtherUser()) {
-      const hint = `try: sudo doozer run -state ${state} ${name}`;
+      const hint = `try: sudo doozer run --state ${state} ${name}`;
       throw new CliError(
         `Error: ${name} belongs to another user on this machine; ${hint}`,
         status.not,
       );
     }
     if (action === 'choose') {
-      if (words.length > 0) throw runUsageError('-choose takes the name of a run, and no program');
+      if (words.length > 0) throw runUsageError('--choose takes the name of a run, and no program');
       return choose(context, folder, lastGiven(flags, 'choose') ?? '');
     }
     const order = action === 'stop' || action === 'restart' ? action : undefined;
@@ -229,7 +229,7 @@ inconsistent, or if a choice is needed. With -json it prints {"name", "record", 
       return start(context, folder, words);
     }
     if (words.length > 0) {
-      throw runUsageError(`-${order} takes no program; use: doozer run -${order} ${name}`);
+      throw runUsageError(`--${order} takes no program; use: doozer run --${order} ${name}`);
     }
     const view = runs.readRunView(folder);
     const isShared = view === null || view.record?.among !== undefined;
@@ -248,10 +248,10 @@ inconsistent, or if a choice is needed. With -json it prints {"name", "record", 
   },
 };
 
-/** The cluster settings of a `-local` run. */
+/** The cluster settings of a `--local` run. */
 const localOnly = { place: null, join: null, env: {} };
 
-const usageExample = 'doozer run -local NAME -- PROGRAM';
+const usageExample = 'doozer run --local NAME -- PROGRAM';
 
 async function start(context: CommandContext, folder: RunDirectory, words: readonly string[]) {
   const { flags, terminal } = context;
@@ -260,10 +260,10 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
   if (separator !== '--' || file === undefined) {
     const typed = separator === undefined || separator === '--' ? 'PROGRAM' : words.join(' ');
     const how = isFlagOn(flags, 'local')
-      ? '-local '
+      ? '--local '
       : isFlagOn(flags, 'one')
-        ? '-one '
-        : '-port 8080 ';
+        ? '--one '
+        : '--port 8080 ';
     throw runUsageError(
       `missing "--" and program; for example: doozer run ${how}${folder.name} -- ${truncateForMessage(typed)}`,
     );
@@ -336,7 +336,7 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
   // The watchdog started this supervisor, but another one took over first.
   if (isSuccessor()) return status.done;
   const what = `${folder.name} is already running on this machine`;
-  const usageHint = `"doozer run ${folder.name}" shows it, and "doozer run -stop ${folder.name}" stops it`;
+  const usageHint = `"doozer run ${folder.name}" shows it, and "doozer run --stop ${folder.name}" stops it`;
   throw new CliError(`Error: ${what}: ${usageHint}`);
 }
 
@@ -351,7 +351,7 @@ async function printUnit(
   const { readRunView } = await import('../../agent/supervisor/index.ts');
   const view = readRunView(folder);
   if (view !== null && view.keepers.length > 0 && !view.record?.unit) {
-    const hint = `before you start the unit: doozer run -stop ${name}`;
+    const hint = `before you start the unit: doozer run --stop ${name}`;
     context.note(`doozer: ${name} is running; stop it ${hint}`);
   }
   const line = [process.execPath, ...removeUnitFlag(process.argv.slice(1))];
@@ -379,7 +379,7 @@ function createStateDirectory(folder: RunDirectory): void {
     // After an earlier run, most state files already have their space, so a full disk need not
     // prevent the start.
     if (folder.read('keeper')) return;
-    const hint = 'use -state DIR to choose another directory';
+    const hint = 'use --state DIR to choose another directory';
     throw new CliError(`Error: cannot create the state directory: ${errorMessage(error)}; ${hint}`);
   }
 }
@@ -400,19 +400,19 @@ function getWorkingDirectory(env: CommandContext['terminal']['env']): string {
   }
 }
 
-/** Returns `-grace` and `-stop-time`, or their defaults. */
+/** Returns `--grace` and `--stop-time`, or their defaults. */
 function parseStopTimes({ flags, graceMs: grace }: CommandContext) {
   const text = lastGiven(flags, 'stop-time');
   const stopMs = text === null ? defaultStopMs : parseDuration(text);
   if (stopMs === null || stopMs <= 0) {
     throw runUsageError(
-      `invalid -stop-time ${truncateForMessage(text ?? '')}: expected a duration, such as 90s`,
+      `invalid --stop-time ${truncateForMessage(text ?? '')}: expected a duration, such as 90s`,
     );
   }
   const graceMs = grace ?? Math.min(defaultGraceMs, stopMs / 2);
   if (graceMs >= 0 && graceMs < stopMs) return { graceMs, stopMs };
   throw runUsageError(
-    `-grace ${durationText(graceMs)}: must be less than -stop-time, ${durationText(stopMs)}`,
+    `--grace ${durationText(graceMs)}: must be less than --stop-time, ${durationText(stopMs)}`,
   );
 }
 

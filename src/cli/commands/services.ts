@@ -43,16 +43,16 @@ in that state.
   passing   receives requests
   failing   fails its checks, and receives requests only while no other instance is passing
   draining  is shutting down, and receives no new requests
-  out       was taken out of rotation with -weight 0
+  out       was taken out of rotation with --weight 0
   gone      disappeared without deregistering; for a while it is used if there is no other instance
   ignored   has an invalid file; the last column gives the reason
 
-  doozer services -weight 0 web i-7    takes an instance out of rotation until its weight is set back to 100
-  doozer services -weight 10 web i-7   gives it a tenth of the normal share; weights range from 0 to 1000
+  doozer services --weight 0 web i-7    takes an instance out of rotation until its weight is set back to 100
+  doozer services --weight 10 web i-7   gives it a tenth of the normal share; weights range from 0 to 1000
 
-If the cluster does not respond, the command queries the local gateway at -admin and reports the age of its data.
+If the cluster does not respond, the command queries the local gateway at --admin and reports the age of its data.
 
-With -json, each instance is {"service", "id", "state", "instance", "weight", "sinceMs", "trouble", "gone"}.
+With --json, each instance is {"service", "id", "state", "instance", "weight", "sinceMs", "trouble", "gone"}.
 Exit status 1 if the service or instance does not exist.`,
   run: async (context, [service, instance]) => {
     for (const name of [service, instance]) {
@@ -154,12 +154,12 @@ async function setWeight(
   const weight = /^[0-9]{1,4}$/.test(text) ? Number(text) : weightMax + 1;
   if (weight > weightMax) {
     throw new CliError(
-      `Error: -weight must be from 0 to ${weightMax}, not "${truncateForMessage(text)}"`,
+      `Error: --weight must be from 0 to ${weightMax}, not "${truncateForMessage(text)}"`,
     );
   }
   if (service === undefined || instance === undefined) {
-    const use = `doozer services -weight ${weight} SERVICE INSTANCE`;
-    throw new CliError(`Error: -weight needs an instance: ${use}`, status.usage);
+    const use = `doozer services --weight ${weight} SERVICE INSTANCE`;
+    throw new CliError(`Error: --weight needs an instance: ${use}`, status.usage);
   }
   const client = await context.connect();
   selectInstances(await readServices(client, service), service, instance);

@@ -40,7 +40,7 @@ because there is no leader, too few voters keep up, no node responds, or the mem
   CLOCK   how far its clock is ahead of the leader's
   BEHIND  the maximum age of a replica's state; each replica is listed below its source
 
-With -json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
+With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
 "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "members", "replicas", "oldSecrets" and "memory".`,
   run: async (context) => {
     const nodes = summariseCluster(await survey(context));

@@ -17,11 +17,12 @@ export const transfer: Subcommand = {
   args: ['[node]'],
   flags: [timeoutFlag, forceFlag],
   summary: 'transfer leadership to another voter',
+  examples: ['doozer transfer 10.0.0.2:8046'],
   help: `Transfers leadership to <node>, or to the most up-to-date voter, and waits until that node is the leader. Requests are
 delayed briefly, but none are lost.
 
 ${targetHelp}
-With -json: {"leader": ID, "before": ID, "term": TERM}.`,
+With --json: {"leader": ID, "before": ID, "term": TERM}.`,
   run: async (context, [text = null]) => {
     const before = await getLeaderView(context);
     const target = text === null ? null : findMember(text, before.members, isVoting);
@@ -35,7 +36,7 @@ With -json: {"leader": ID, "before": ID, "term": TERM}.`,
       !context.isForced
     ) {
       throw new CliError(
-        `Error: ${target.id} at ${target.address} is unresponsive; use -force to try anyway`,
+        `Error: ${target.id} at ${target.address} is unresponsive; use --force to try anyway`,
       );
     }
     const isDone = target?.id === before.nodeId;

@@ -33,7 +33,7 @@ In a TEXT, \\" \\\\ \\n \\r \\t and \\xNN stand for a quote, a backslash, line f
 
 Prints one line per executed operation: its name, the path, and the file's revision (0 if it does not exist; for del, the
 revision of the deletion). count adds the sum, and get adds the quoted body. The exit status is 0 if the comparisons
-held, and 1 if not. With -json, each line is {"operation": NAME, "path": PATH, "revision": REV}; count adds "sum", and
+held, and 1 if not. With --json, each line is {"operation": NAME, "path": PATH, "revision": REV}; count adds "sum", and
 get adds "body", or "bodyBase64" if the body is not UTF-8.
 
   doozer txn <<END

@@ -11,8 +11,9 @@ export const wait: Subcommand = {
   args: ['glob'],
   flags: [revisionFlag, timeoutFlag],
   summary: 'wait for one change',
-  help: `Prints one record for the first change to a file that matches <glob>, at the current revision or later. With -r, starts
-at that revision, which may be anywhere in the retained history. With -t, gives up after that time with exit status 2.
+  examples: ["doozer wait '/config/**' --timeout 30s"],
+  help: `Prints one record for the first change to a file that matches <glob>, at the current revision or later. With --revision, starts
+at that revision, which may be anywhere in the retained history. With --timeout, gives up after that time with exit status 2.
 
 If the connected node fails, the command continues on another one.
 ${reconnectHelp}

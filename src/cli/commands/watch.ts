@@ -16,7 +16,7 @@ export const watch: Subcommand = {
 If the connected node fails, the command continues on another one without missing or repeating a record.
 ${reconnectHelp}
 
-With -r, starts at that revision, which may be anywhere in the retained history. The command fails with TOO_LATE if a
+With --revision, starts at that revision, which may be anywhere in the retained history. The command fails with TOO_LATE if a
 revision has been compacted, which can also happen while no node is reachable. Standard error then shows the last
 revision printed and the oldest one available. Read the current state again, and watch from there.
 

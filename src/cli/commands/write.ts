@@ -15,11 +15,12 @@ export const add: Subcommand = {
   args: ['path'],
   flags: [leaseFlag],
   summary: 'create a file',
+  examples: ['printf blue | doozer add /config/colour'],
   help: `Reads the body from standard input and writes it to a new file at <path>. Fails with REV_MISMATCH and exit status 1 if
 the file exists. A body of more than 1 MiB is rejected before anything is sent.
 
-With -lease, the file is deleted when that lease ends.
-Prints the new revision. With -json: {"path": PATH, "revision": REV}.`,
+With --lease, the file is deleted when that lease ends.
+Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
   run: (context, [path = '']) => write(context, path, 0),
 };
 
@@ -28,6 +29,7 @@ export const set: Subcommand = {
   args: ['path', 'rev'],
   flags: [leaseFlag],
   summary: 'write a file',
+  examples: ['printf green | doozer set /config/colour 41'],
   help: `Reads the body from standard input and writes it to the file at <path>, if the file's revision is <rev> or less.
 With <rev> 0 the file must not exist; -1 matches any revision. Fails with REV_MISMATCH and exit status 1 if the file
 has changed since <rev>.
@@ -36,8 +38,8 @@ An empty body is rejected, with status 2, if the cluster has not reached <rev>: 
 If an empty body replaces a value and <rev> is not that file's revision, a warning goes to standard error.
 A body of more than 1 MiB is rejected before anything is sent.
 
-With -lease, the file is deleted when that lease ends.
-Prints the new revision. With -json: {"path": PATH, "revision": REV}.`,
+With --lease, the file is deleted when that lease ends.
+Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
   run: async (context, [path = '', rev = '']) => write(context, path, parseRevisionArgument(rev)),
 };
 
@@ -72,7 +74,7 @@ async function checkEmptyBody(client: Client, path: string, guard: number): Prom
     );
   }
   if (file?.kind !== 'file' || file.size === 0 || file.revision === guard) return null;
-  return `doozer: warning: standard input was empty, so ${path} is now empty; "doozer history -at ${file.revision} ${path}" prints its previous value`;
+  return `doozer: warning: standard input was empty, so ${path} is now empty; "doozer history --at ${file.revision} ${path}" prints its previous value`;
 }
 
 /**
@@ -94,15 +96,16 @@ export const del: Subcommand = {
     yesFlag,
   ],
   summary: 'delete a file or a directory tree',
+  examples: ['doozer del /config/colour 41'],
   help: `Deletes the file at <path>, if its revision is <rev> or less; -1 matches any revision. Fails with REV_MISMATCH and exit
 status 1 if the file has changed since <rev>. A missing file is not an error.
 
-With -recursive, as in "doozer del -recursive /config/old", deletes everything at and below <path>, except in /ctl. It
-shows the number of files and asks for confirmation, unless -yes is given. <rev> is optional; if given, no file may be
+With --recursive, as in "doozer del --recursive /config/old", deletes everything at and below <path>, except in /ctl. It
+shows the number of files and asks for confirmation, unless --yes is given. <rev> is optional; if given, no file may be
 newer. Up to ${limits.transactionOperationsMax} files are deleted atomically, and more in several steps. Files that are written during the deletion
 are kept and listed on standard error, and the exit status is 1.
 
-With -json, -recursive prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]}.`,
+With --json, --recursive prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]}.`,
   run: async (context, [path = '', rev = null]) => {
     if (isFlagOn(context.flags, 'recursive')) {
       return deleteTree(context, path, rev === null ? -1 : parseRevisionArgument(rev));

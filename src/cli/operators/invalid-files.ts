@@ -61,7 +61,7 @@ function invalidAccess({ name, trouble }: NamedClient): StatusProblem[] {
   if (trouble === null) return [];
   const cause = `${accessDirectory}/${truncateForMessage(name)} is invalid, so this client has no access: ${trouble}`;
   const next = isAccessName(name)
-    ? `set its permissions again: \`doozer access change ${name} -read GLOB -write GLOB\``
+    ? `set its permissions again: \`doozer access change ${name} --read GLOB --write GLOB\``
     : 'remove the client: `doozer access remove NAME`';
   return [problem('invalid-access', cause, next)];
 }

@@ -10,14 +10,14 @@ import { formatElapsed } from './table.ts';
 export type Member = Health['members'][number];
 
 /** Help text for the commands that take a member. */
-export const targetHelp = `<node> is an id, an id prefix or an address (see "doozer members"). -t limits the wait (default 15s); after a timeout,
+export const targetHelp = `<node> is an id, an id prefix or an address (see "doozer members"). --timeout limits the wait (default 15s); after a timeout,
 the change may still take effect.
 `;
 
 /** The directory of voter slots. */
 export const slotsDirectory = '/ctl/cal';
 
-/** The default of -t for membership changes. */
+/** The default of --timeout for membership changes. */
 const defaultChangeTimeoutMs = 15_000;
 const pollIntervalMs = 100;
 /** A progress message is printed after this long. */
@@ -150,7 +150,7 @@ export function checkQuorum(what: string, voters: readonly Member[], isForced: b
   if (isForced || responsive.length >= needed) return;
   const silent = voters.filter(isUnresponsive).map(({ id, address }) => `${id} at ${address}`);
   throw new CliError(
-    `Error: cannot ${what}: ${needed} of the resulting ${voters.length} voters must respond, but ${silent.join(', ')} ${silent.length === 1 ? 'is' : 'are'} unresponsive; use -force to try anyway`,
+    `Error: cannot ${what}: ${needed} of the resulting ${voters.length} voters must respond, but ${silent.join(', ')} ${silent.length === 1 ? 'is' : 'are'} unresponsive; use --force to try anyway`,
   );
 }
 

@@ -85,7 +85,7 @@ const shownMax = 5;
 
 export function formatOldSecret({ secret, users, next }: OldSecretStatus): string {
   const shown = users.slice(0, shownMax).map(formatUser);
-  const more = users.length > shownMax ? [`${users.length - shownMax} more (-json)`] : [];
+  const more = users.length > shownMax ? [`${users.length - shownMax} more (--json)`] : [];
   const usage =
     users.length === 0 ? 'not used so far' : `used by ${[...shown, ...more].join(', ')}`;
   return `${secret}, ${usage}; ${next}`;

@@ -5,17 +5,17 @@ import { runUsageError } from './usage-error.ts';
 
 const defaultStartMs = 300_000;
 
-/** Returns the program's main `-port`, ignoring the NAME=PORT values that are only registered. */
+/** Returns the program's main `--port`, ignoring the NAME=PORT values that are only registered. */
 export const mainPort = (flags: Pick<ParsedFlags, 'given'>): string | null =>
   allGiven(flags, 'port').findLast((port) => isFlagOn(flags, 'local') || !port.includes('=')) ??
   null;
 
-/** Returns `-start`, or `null` if it was not given. @throws CliError */
+/** Returns `--start`, or `null` if it was not given. @throws CliError */
 export const givenStartMs = (flags: Pick<ParsedFlags, 'given'>): number | null =>
   getDurationFlag(flags, 'start');
 
 /**
- * Builds the health checks from `-port`, `-check`, `-alive`, `-watchdog` and `-start`. `address` is
+ * Builds the health checks from `--port`, `--check`, `--alive`, `--watchdog` and `--start`. `address` is
  * the HOST:PORT of a registered program.
  *
  * @throws CliError
@@ -30,13 +30,13 @@ export async function createChecks(
   const startMs = givenStartMs(flags) ?? defaultStartMs;
   const hangSigns = { ask: null, watchdogMs, startMs };
   if (port === null) {
-    const stray = check ? '-check' : alive ? '-alive' : null;
+    const stray = check ? '--check' : alive ? '--alive' : null;
     if (stray === null) return { watchHealth: null, hangSigns, port: null };
-    throw runUsageError(`${stray} needs the program's port, such as -port 8080`);
+    throw runUsageError(`${stray} needs the program's port, such as --port 8080`);
   }
   if (!/^[0-9]{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535) {
     throw runUsageError(
-      `invalid -port ${truncateForMessage(port)}: expected a number from 1 to 65535, such as 8080`,
+      `invalid --port ${truncateForMessage(port)}: expected a number from 1 to 65535, such as 8080`,
     );
   }
   // Imported lazily, because it is slow to load.
@@ -70,6 +70,6 @@ function getDurationFlag(flags: Pick<ParsedFlags, 'given'>, name: string): numbe
   const ms = text === null ? null : parseDuration(text);
   if (text === null || (ms !== null && ms > 0)) return ms;
   throw runUsageError(
-    `invalid -${name} ${truncateForMessage(text)}: expected a duration, such as 30s`,
+    `invalid --${name} ${truncateForMessage(text)}: expected a duration, such as 30s`,
   );
 }

@@ -5,7 +5,7 @@ import type { CommandContext } from '../subcommand.ts';
 import { runUsageError } from './usage-error.ts';
 
 /**
- * Implements `-choose`: tells a waiting supervisor which version of the data to use for its `-keep`
+ * Implements `--choose`: tells a waiting supervisor which version of the data to use for its `--keep`
  * directory.
  */
 export async function choose(
@@ -20,7 +20,7 @@ export async function choose(
   const choice = choiceNames.find((one) => one === given);
   if (choice === undefined) {
     throw runUsageError(
-      `-choose ${truncateForMessage(given)}: expected one of ${choiceNames.join(', ')}`,
+      `--choose ${truncateForMessage(given)}: expected one of ${choiceNames.join(', ')}`,
     );
   }
   const views = isSupervised(runDirectory) ? (readRunView(runDirectory)?.kept ?? []) : [];

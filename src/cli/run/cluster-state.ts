@@ -3,12 +3,12 @@ import type { Client } from '../../client/index.ts';
 import { parseInstance, serviceDirectory } from '../../core/services/index.ts';
 import type { CommandContext } from '../subcommand.ts';
 
-/** Returns the path of the lock that a `-one` run holds. */
+/** Returns the path of the lock that a `--one` run holds. */
 export const runLockPath = (name: string): string => `/run/${name}/lock`;
 
 /** The state of a run across all machines, as stored in the cluster. */
 export type ClusterRunState = {
-  /** The holder of the `-one` lock followed by the standbys, each as "HOST PID". */
+  /** The holder of the `--one` lock followed by the standbys, each as "HOST PID". */
   readonly queue: readonly string[];
   readonly instances: readonly {
     readonly id: string;

@@ -33,7 +33,7 @@ export async function createClusterPlan(
   const port = mainPort(flags);
   if (port === null && !isSingleton) {
     throw runUsageError(
-      `registering "${name}" needs a port, such as -port 8080; to supervise it on this machine only, use -local`,
+      `registering "${name}" needs a port, such as --port 8080; to supervise it on this machine only, use --local`,
     );
   }
   const registrar = await import('../../agent/registration/index.ts');
@@ -46,7 +46,7 @@ export async function createClusterPlan(
   const beside: RegisterPlan['beside'] = (client, id, over) =>
     void handleRestartRequests(client, { name, id }, restart, over);
   if (!isSingleton) {
-    if (service === null) throw new Error('a run without -one must have a port');
+    if (service === null) throw new Error('a run without --one must have a port');
     return { place, join: (note) => startRegistration({ ...service, cluster, beside, note }), env };
   }
   const plan = {
@@ -81,8 +81,8 @@ export async function checkCluster({
     await client.close();
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    const hint = 'set its address with -a or DOOZER_URI, or use -local';
-    throw new CliError(`Error: -one needs a cluster, but none responds on this machine; ${hint}`);
+    const hint = 'set its address with --address or DOOZER_URI, or use --local';
+    throw new CliError(`Error: --one needs a cluster, but none responds on this machine; ${hint}`);
   }
 }
 

@@ -17,8 +17,8 @@ import { withTemporaryClient } from './cluster-state.ts';
 import { runUsageError } from './usage-error.ts';
 
 /**
- * Builds the data sync from `-keep`, `-from`, `-exclude`, `-before-save`, `-backup-key`, `-save`
- * and `-load`. @throws CliError, ERR_BAD_ARGUMENT
+ * Builds the data sync from `--keep`, `--from`, `--exclude`, `--before-save`, `--backup-key`, `--save`
+ * and `--load`. @throws CliError, ERR_BAD_ARGUMENT
  */
 export async function createDataSync(
   context: CommandContext,
@@ -30,7 +30,7 @@ export async function createDataSync(
   const given = [...allGiven(flags, 'keep'), ...copied];
   if (copied.length > 0 && (given.length > copied.length || !isFlagOn(flags, 'local'))) {
     throw runUsageError(
-      '-from starts an additional instance, so it needs -local and cannot be combined with -keep',
+      '--from starts an additional instance, so it needs --local and cannot be combined with --keep',
     );
   }
   const commands = parseSaveCommands(flags, given.length > 0);
@@ -38,7 +38,7 @@ export async function createDataSync(
   const keyFile = lastGiven(flags, 'backup-key');
   const excluded = allGiven(flags, 'exclude').map(parseExcluded);
   if (excluded.length > 0 && given.length === copied.length) {
-    throw runUsageError(`-exclude needs -keep, as in: ${example}`);
+    throw runUsageError(`--exclude needs --keep, as in: ${example}`);
   }
   const { DataSync: DataSyncClass, keptObjectBytesMax } = await import(
     '../../agent/supervisor/index.ts'
@@ -47,9 +47,9 @@ export async function createDataSync(
   const lastStart = isFlagOn(flags, 'one') ? createLastStart(context, runDirectory.name) : null;
   const plan = { places: [], commands, beforeSave, cwd, env, lastStart };
   if (given.length === 0) {
-    const stray = beforeSave !== null ? '-before-save' : keyFile !== null ? '-backup-key' : null;
+    const stray = beforeSave !== null ? '--before-save' : keyFile !== null ? '--backup-key' : null;
     if (stray === null) return commands && new DataSyncClass(runDirectory, plan);
-    throw runUsageError(`${stray} needs -keep, as in: ${example}`);
+    throw runUsageError(`${stray} needs --keep, as in: ${example}`);
   }
   const [{ parseBackupKey, seal, unseal }, { openStore }] = await Promise.all([
     import('../../server/backup/index.ts'),
@@ -66,14 +66,14 @@ export async function createDataSync(
       const [, path, url] = /^([^=]+)=(.+)$/s.exec(text) ?? [];
       if (path === undefined || url === undefined) {
         throw runUsageError(
-          `invalid -${copied.length > 0 ? 'from' : 'keep'} ${truncateForMessage(text)}: expected a directory and a store, as in: ${example}`,
+          `invalid --${copied.length > 0 ? 'from' : 'keep'} ${truncateForMessage(text)}: expected a directory and a store, as in: ${example}`,
         );
       }
       // A relative store path is also resolved against the original working directory.
       const isDirectory = !/^[a-z][a-z0-9+.-]*:\/\//i.test(url);
       const store = await openStore(isDirectory ? resolve(cwd, url) : url, terminal.env).catch(
         (error: Error) => {
-          throw runUsageError(`-keep ${truncateForMessage(path)}: ${error.message}`);
+          throw runUsageError(`--keep ${truncateForMessage(path)}: ${error.message}`);
         },
       );
       const isCopy = copied.length > 0;
@@ -92,37 +92,37 @@ export async function createDataSync(
 }
 
 /**
- * Converts an `-exclude` path to the form that is stored in a saved directory: relative, with one
+ * Converts an `--exclude` path to the form that is stored in a saved directory: relative, with one
  * character per byte.
  */
 function parseExcluded(text: string): string {
   const path = normalize(text).replace(/\/+$/, '');
   if (isAbsolute(text) || ['.', '..'].includes(path.split('/')[0] ?? '') || /[*?]/.test(path)) {
     throw runUsageError(
-      `-exclude ${truncateForMessage(text)}: expected a relative path inside the -keep directory, without wildcards`,
+      `--exclude ${truncateForMessage(text)}: expected a relative path inside the --keep directory, without wildcards`,
     );
   }
   return Buffer.from(path).toString('latin1');
 }
 
-/** Returns `-save` and `-load`, or `null` if neither was given. @throws CliError */
+/** Returns `--save` and `--load`, or `null` if neither was given. @throws CliError */
 function parseSaveCommands(flags: CommandContext['flags'], isStored: boolean) {
   const [save, load] = ['save', 'load'].map((name) => lastGiven(flags, name) || null);
   if (!save && !load) return null;
-  if (isStored) throw runUsageError('-save and -load cannot be combined with -keep or -from');
+  if (isStored) throw runUsageError('--save and --load cannot be combined with --keep or --from');
   if (load && !isFlagOn(flags, 'one')) {
-    throw runUsageError('-load needs -one, which records the machine that has the latest data');
+    throw runUsageError('--load needs --one, which records the machine that has the latest data');
   }
   if (!save || (!load && isFlagOn(flags, 'one'))) {
     throw runUsageError(
-      '-save and -load must be used together, so that the next machine can load the saved data',
+      '--save and --load must be used together, so that the next machine can load the saved data',
     );
   }
   return { save, load: load ?? null };
 }
 
 /**
- * Checks that no `-keep` directory contains another one, its own store or the run's state, and that
+ * Checks that no `--keep` directory contains another one, its own store or the run's state, and that
  * no two share a store.
  */
 function checkKeptDirectories(
@@ -133,26 +133,28 @@ function checkKeptDirectories(
   for (const [i, { root, store }] of places.entries()) {
     if (isWithin(stateDirectory, root)) {
       throw runUsageError(
-        `-keep ${root}: contains the run's state directory, ${stateDirectory}; choose another directory, or use -state`,
+        `--keep ${root}: contains the run's state directory, ${stateDirectory}; choose another directory, or use --state`,
       );
     }
     if (isWithin(resolveExisting(store.name), root)) {
-      throw runUsageError(`-keep ${root}: contains its own store, ${store.name}`);
+      throw runUsageError(`--keep ${root}: contains its own store, ${store.name}`);
     }
     for (const other of places.slice(i + 1)) {
       if (isWithin(root, other.root) || isWithin(other.root, root)) {
-        throw runUsageError(`-keep: ${root} and ${other.root} are nested; keep only the outer one`);
+        throw runUsageError(
+          `--keep: ${root} and ${other.root} are nested; keep only the outer one`,
+        );
       }
       if (store.name === other.store.name) {
         throw runUsageError(
-          `-keep: ${root} and ${other.root} need separate stores, such as ${store.name}/2`,
+          `--keep: ${root} and ${other.root} need separate stores, such as ${store.name}/2`,
         );
       }
     }
   }
 }
 
-const example = '-keep /srv/shop=s3://bucket/shop';
+const example = '--keep /srv/shop=s3://bucket/shop';
 
 const isWithin = (inner: string, outer: string): boolean =>
   inner === outer || inner.startsWith(outer.endsWith(sep) ? outer : outer + sep);

@@ -27,28 +27,28 @@ export function parseRunAction(
   const given = new Set(flags.given.flatMap(([name, value]) => (value === 'false' ? [] : [name])));
   const [order, other] = (['stop', 'restart'] as const).filter((name) => isFlagOn(flags, name));
   const start = startOptions.find((name) => given.has(name));
-  if (other !== undefined) throw runUsageError('-stop and -restart cannot be combined');
+  if (other !== undefined) throw runUsageError('--stop and --restart cannot be combined');
   if (flags.given.some(([name]) => name === 'choose')) {
     const stray = order ?? start;
     if (stray === undefined) return 'choose';
     throw runUsageError(
-      `-choose takes no -${stray}: use it while the run waits, as in: doozer run -choose newest shop`,
+      `--choose takes no --${stray}: use it while the run waits, as in: doozer run --choose newest shop`,
     );
   }
   if (order !== undefined && start !== undefined) {
     throw runUsageError(
-      `-${order} takes no -${start}; to change the options, stop the run and start it again`,
+      `--${order} takes no --${start}; to change the options, stop the run and start it again`,
     );
   }
   if (isFlagOn(flags, 'local')) {
     if (isFlagOn(flags, 'one')) {
       throw runUsageError(
-        '-one and -local cannot be combined: -one needs a cluster, and -local uses none',
+        '--one and --local cannot be combined: --one needs a cluster, and --local uses none',
       );
     }
     const stray = clusterOptions.find((name) => given.has(name));
     if (stray !== undefined) {
-      throw runUsageError(`-${stray} needs a cluster, so it cannot be combined with -local`);
+      throw runUsageError(`--${stray} needs a cluster, so it cannot be combined with --local`);
     }
   }
   return order ?? (start === undefined ? 'look' : 'start');

@@ -55,7 +55,7 @@ async function reportFailure(client: Client, file: string, failure: string): Pro
   await client.set(file, failed + failure, request.revision, { lease: request.lease });
 }
 
-/** The instance id of a `-one` run, whether or not it is registered as a service. */
+/** The instance id of a `--one` run, whether or not it is registered as a service. */
 const singletonId = 'one';
 
 /** Creates a restart request. @throws CliError if another client has one pending. */

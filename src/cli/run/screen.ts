@@ -95,17 +95,17 @@ function formatNextStep({
       return 'another program is using its port; to find it, run `sudo ss -ltnp`';
     }
     if (record?.health?.state === 'failing' || program === null) {
-      return `check the output below, fix the cause, then run \`doozer run -restart ${name}\``;
+      return `check the output below, fix the cause, then run \`doozer run --restart ${name}\``;
     }
     if (kept.some(({ isConsistent }) => !isConsistent))
-      return 'start it with -before-save, to get consistent saves';
+      return 'start it with --before-save, to get consistent saves';
     return kept.some(({ problem }) => problem !== null)
       ? 'fix the problem with its data'
       : 'nothing';
   }
   const first = record?.state === 'misconfigured' ? 'fix its configuration, then ' : '';
   if (record?.unit) return `${first}start its unit: \`sudo systemctl start ${record.unit}\``;
-  const line = lineForShell(record?.line ?? ['run', '-local', name, '--', 'PROGRAM']);
+  const line = lineForShell(record?.line ?? ['run', '--local', name, '--', 'PROGRAM']);
   // A backquote would break the formatting of the command.
   const typed = line.includes('`') ? `the original command of ${name}` : `\`doozer ${line}\``;
   return `${first}start it again from its directory: ${typed}`;
@@ -140,7 +140,7 @@ function formatKeptDirectory({
   const torn = isConsistent ? '' : `, NOT CONSISTENT: the directory changes too fast; ${fallback}`;
   const problemSuffix = problem === null ? '' : `; PROBLEM: ${problem}`;
   if (isCopy) return `${folder}, a copy from ${store}; it is not saved`;
-  if (isCommand) return `${age} by -save${problemSuffix}`;
+  if (isCommand) return `${age} by --save${problemSuffix}`;
   return `${folder}, ${age} in ${store}${torn}${problemSuffix}`;
 }
 

@@ -7,7 +7,7 @@ import { runUsageError } from './usage-error.ts';
 const jobControl = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU', 'SIGCONT'];
 
 /**
- * Parses `-stop-signal`: a name with or without "SIG", in any case, or a number. @throws CliError
+ * Parses `--stop-signal`: a name with or without "SIG", in any case, or a number. @throws CliError
  */
 export function parseStopSignal(flags: Pick<ParsedFlags, 'given'>): NodeJS.Signals {
   const text = lastGiven(flags, 'stop-signal') ?? 'TERM';
@@ -18,6 +18,6 @@ export function parseStopSignal(flags: Pick<ParsedFlags, 'given'>): NodeJS.Signa
     ) ?? [];
   if (name !== undefined && !jobControl.includes(name)) return name as NodeJS.Signals;
   throw runUsageError(
-    `-stop-signal "${truncateForMessage(text)}" is not a signal that ends a program; use one such as TERM, INT or QUIT`,
+    `--stop-signal "${truncateForMessage(text)}" is not a signal that ends a program; use one such as TERM, INT or QUIT`,
   );
 }

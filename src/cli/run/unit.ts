@@ -16,10 +16,10 @@ const copiedVariables = [
   ...['PATH', 'XDG_STATE_HOME', 'DOOZER_URI', 'DOOZER_BOOT_URI'],
   ...['DOOZER_TLSCA', 'DOOZER_TLSCERT', 'DOOZER_TLSKEY'],
 ];
-/** The time that doozer itself needs in addition to -stop-time. */
+/** The time that doozer itself needs in addition to --stop-time. */
 const spareSeconds = 10;
 
-/** Removes `-unit` from the command line, leaving the program's own arguments unchanged. */
+/** Removes `--unit` from the command line, leaving the program's own arguments unchanged. */
 export function removeUnitFlag(words: readonly string[]): string[] {
   const end = words.indexOf('--');
   const isProgramArgument = (i: number): boolean => end >= 0 && i > end;

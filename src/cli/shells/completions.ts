@@ -1,18 +1,19 @@
 import { keyForms, logLevels } from '../../base/index.ts';
 import { accessDirectory, keysDirectory, type Path } from '../../core/paths/index.ts';
 import { servicesDirectory } from '../../core/services/index.ts';
-import { createFlagTable } from '../doozer-help.ts';
+import { parseCommandLine, usedFlags } from '../command-line.ts';
 import { dataDirectoryCommands, dataDirectoryOptions } from '../doozerd/doozerd-data-directory.ts';
 import { doozerdFlagTable } from '../doozerd/help.ts';
 import { restoreFlags } from '../doozerd/restore.ts';
-import { type Flag, toFlagKinds } from '../flag-table.ts';
+import { type Flag, shownSpellings, toFlagKinds } from '../flag-table.ts';
 import {
   type BadFlag,
   type ParsedFlags,
   parseGoFlags,
   parseInterspersedFlags,
 } from '../go-flags.ts';
-import { getFlagParser, type Subcommand } from '../subcommand.ts';
+import { globalFlags } from '../shared-flags.ts';
+import type { Subcommand } from '../subcommand.ts';
 
 /** A completion and its description. */
 type Candidate = readonly [word: string, text: string];
@@ -43,25 +44,21 @@ export function completeDoozer(
   verbs: readonly Subcommand[],
 ): Completions {
   const typed = words.at(-1) ?? '';
-  const table = createFlagTable(verbs);
-  const before = parseGoFlags(words.slice(0, -1), toFlagKinds(table));
-  if (before.kind === 'bad') return completeFlagValue(before, table, typed);
-  const [name, ...rest] = before.rest;
-  if (name === undefined) {
-    return typed.startsWith('-')
-      ? filterByPrefix(typed, flagCandidates(table))
-      : filterByPrefix(typed, subcommandCandidates(verbs));
+  const { flags, name, verb } = parseCommandLine(words.slice(0, -1), verbs);
+  const table = verb === undefined ? globalFlags : usedFlags(verb);
+  if (flags.kind === 'bad') {
+    return completeFlagValue(flags, [...table, ...verbs.flatMap((one) => one.flags ?? [])], typed);
   }
-  const verb = verbs.find((known) => known.name === name);
-  if (verb === undefined) return nothing;
-  const after = getFlagParser(verb)(rest, toFlagKinds(table));
-  const given = [...before.given, ...after.given];
-  if (after.kind === 'bad') return completeFlagValue({ ...after, given }, table, typed);
-  if ((after.rest.length === 0 || verb.hasActions === true) && typed.startsWith('-')) {
-    const useful = table.filter(({ verbs: users }) => users?.includes(name) ?? true);
-    return filterByPrefix(typed, flagCandidates(useful));
+  if (verb === undefined && name !== undefined) return nothing;
+  if (typed.startsWith('-') && !words.slice(0, -1).includes('--')) {
+    const spellings = table.flatMap((flag) =>
+      shownSpellings(flag).map((word): Candidate => [word, flag.text]),
+    );
+    return filterByPrefix(typed, spellings);
   }
-  return completeArgument(verb, after.rest.length, { flags: { ...after, given }, typed, verbs });
+  return verb === undefined
+    ? filterByPrefix(typed, subcommandCandidates(verbs))
+    : completeArgument(verb, flags.rest.length, { flags, typed, verbs });
 }
 
 /** Completes a `doozerd` command line, like `completeDoozer`. */
@@ -75,12 +72,12 @@ export function completeDoozerd(words: readonly string[]): Completions {
   if (words.length > 1 && words[0] === 'restore') {
     const given = parseInterspersedFlags(words.slice(1, -1), toFlagKinds(restoreFlags));
     if (given.kind === 'bad') return completeFlagValue(given, restoreFlags, typed);
-    if (typed.startsWith('-')) return filterByPrefix(typed, flagCandidates(restoreFlags, '-'));
+    if (typed.startsWith('-')) return filterByPrefix(typed, flagCandidates(restoreFlags));
     return given.rest.length === 0 ? { kind: 'folders' } : nothing;
   }
   const before = parseGoFlags(words.slice(0, -1), toFlagKinds(doozerdFlagTable));
   if (before.kind === 'bad') return completeFlagValue(before, doozerdFlagTable, typed);
-  if (typed.startsWith('-')) return filterByPrefix(typed, flagCandidates(doozerdFlagTable, '-'));
+  if (typed.startsWith('-')) return filterByPrefix(typed, flagCandidates(doozerdFlagTable));
   const commands = [...dataDirectoryCommands, 'restore'].map(
     (name): Candidate => [name, 'operate on a data directory'],
   );
@@ -159,8 +156,8 @@ const filterByPrefix = (typed: string, words: readonly Candidate[]): Completions
 });
 
 const subcommandCandidates = (verbs: readonly Subcommand[]): Candidate[] =>
-  verbs.map(({ name, summary }) => [name, summary]);
+  verbs.toSorted((a, b) => (a.name < b.name ? -1 : 1)).map(({ name, summary }) => [name, summary]);
 
-/** Returns the flags as they are spelled in the help. */
-const flagCandidates = (table: readonly Flag[], dashesOfLong: '-' | '--' = '--'): Candidate[] =>
-  table.map(({ name, text }) => [(name.length === 1 ? '-' : dashesOfLong) + name, text]);
+/** Returns the flags of `doozerd` as they are spelled in its help. */
+const flagCandidates = (table: readonly Flag[]): Candidate[] =>
+  table.map(({ name, text }) => [`-${name}`, text]);

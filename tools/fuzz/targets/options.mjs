@@ -7,6 +7,7 @@ import { textGenerator } from '../mutate.mjs';
 const { parseDuration } = await load('base/index');
 const { parseSpan } = await load('cli/durations');
 const flags = await load('cli/go-flags');
+const { parseGnuFlags } = await load('cli/gnu-flags');
 const { parseAddress, parseListenAddress } = await load('client/discovery/address');
 const { parseUri, uriWithAddress } = await load('client/discovery/uri');
 const { parseIp, formatIp } = await load('core/services/index');
@@ -20,6 +21,10 @@ const addresses = [
   '[fe80::1%eth0]:0',
 ];
 const kinds = { a: 'value', timeout: 'value', json: 'switch', h: 'switch' };
+const table = Object.entries(kinds).map(([name, kind]) => ({
+  name,
+  value: kind === 'switch' ? null : kind,
+}));
 
 export const parsers = [
   {
@@ -106,7 +111,8 @@ export const parsers = [
       // Limit the number of arguments, because real command lines are short.
       const words = line.split(' ', 2000);
       flags.parseInterspersedFlags(words, kinds);
-      flags.parseFlagsBeforeProgram(words, kinds);
+      for (const placement of ['anywhere', 'actions', 'program'])
+        parseGnuFlags(words, table, placement);
       const parsed = flags.parseGoFlags(words, kinds);
       if (parsed.kind === 'bad') return false;
       const canonical = [

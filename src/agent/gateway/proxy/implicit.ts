@@ -33,7 +33,7 @@ const addressHeaders = [
 const proxyHeader = /^(?:x-forwarded-.*|forwarded|via|cdn-loop)$/;
 
 /**
- * Creates the policy for the values of `-implicit`. A forwarded request is allowed only if its
+ * Creates the policy for the values of `--implicit`. A forwarded request is allowed only if its
  * forwarding headers name the client and every address in them is allowed. The headers can only
  * restrict access, so they are honoured even from untrusted peers.
  * @throws ERR_BAD_ARGUMENT
@@ -44,7 +44,7 @@ export function implicitPolicy(values: readonly string[] = []): ImplicitPolicy {
     if (values.every((value) => value === exclusive)) return () => exclusive === 'all';
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot combine -implicit ${exclusive} with other values`,
+      `Cannot combine --implicit ${exclusive} with other values`,
     );
   }
   const isAllowed = inNetworks(
@@ -52,7 +52,7 @@ export function implicitPolicy(values: readonly string[] = []): ImplicitPolicy {
       (value) => namedNetworks.get(value) ?? value,
     ),
     (text) =>
-      `Invalid -implicit "${text}": expected private, loopback, none, all, an IP address or a network such as 10.1.0.0/16`,
+      `Invalid --implicit "${text}": expected private, loopback, none, all, an IP address or a network such as 10.1.0.0/16`,
   );
   return (address, headers) => {
     if (!isAllowed(address)) return false;

@@ -1,5 +1,5 @@
 // Some situations have no safe default, because each way forward discards data. The supervisor then
-// publishes a question, and the operator answers it with `doozer run -choose CHOICE NAME`.
+// publishes a question, and the operator answers it with `doozer run --choose CHOICE NAME`.
 import { limits, parseRecord } from '../../../base/index.ts';
 import type { RunDirectory } from '../run-directory.ts';
 

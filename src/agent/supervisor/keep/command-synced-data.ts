@@ -10,7 +10,7 @@ const lastStartFile = 'data';
 type Transfer = (signal: AbortSignal) => Promise<void>;
 
 /**
- * Data that the user's `-load` and `-save` commands transfer. doozer only decides when and on which
+ * Data that the user's `--load` and `--save` commands transfer. doozer only decides when and on which
  * machine they run.
  */
 export class CommandSyncedData implements KeptData {
@@ -33,7 +33,7 @@ export class CommandSyncedData implements KeptData {
     // Clear the record first, so that a partial load is never mistaken for current data.
     this.#writeLastStart('');
     await this.#load(signal);
-    return 'its data was loaded by -load';
+    return 'its data was loaded by --load';
   }
 
   async start(note: string | null): Promise<void> {

@@ -25,7 +25,7 @@ const badArgument = (message: string): ClusterError =>
 const isCopy = (root: string): boolean => ['copy', 'copying'].includes(readMark(root)?.state ?? '');
 
 /**
- * A copy of a directory that another program saves with `-keep`, requested with `-from`. It is
+ * A copy of a directory that another program saves with `--keep`, requested with `--from`. It is
  * loaded from the latest save in the backup store and is never saved back.
  */
 export class CopiedDirectory implements KeptData {
@@ -47,7 +47,7 @@ export class CopiedDirectory implements KeptData {
     const { root, store } = this.#location;
     mkdirSync(root, { recursive: true });
     if (listContents(root).length > 0 && !isCopy(root)) {
-      throw badArgument(`"${root}" is not empty: -from needs a dedicated directory`);
+      throw badArgument(`"${root}" is not empty: --from needs a dedicated directory`);
     }
     const identity = await readIdentity(this.#location, null);
     if (identity === null) throw badArgument(`${store.name} is not the store of a kept directory`);

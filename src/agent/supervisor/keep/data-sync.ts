@@ -120,8 +120,8 @@ export class DataSync {
       this.#command(option, line, this.#plan.cwd, limits.keptTransferMs, signal);
     return new CommandSyncedData(
       this.#run,
-      load === null ? null : work('-load', load),
-      work('-save', save),
+      load === null ? null : work('--load', load),
+      work('--save', save),
     );
   }
 
@@ -132,7 +132,7 @@ export class DataSync {
     for (const item of this.#items) {
       if (!item.kept.resume()) {
         this.#updateView(item, {
-          problem: `the program is running without this directory; use: doozer run -restart ${this.#run.name}`,
+          problem: `the program is running without this directory; use: doozer run --restart ${this.#run.name}`,
         });
       }
     }
@@ -174,7 +174,7 @@ export class DataSync {
 
   /**
    * Sets the current tenure (period of holding the lock). Saving is aborted when it ends, because a
-   * `-save` command must not run without the lock.
+   * `--save` command must not run without the lock.
    */
   #setTenure(tenure: Tenure | null): void {
     this.#tenure = tenure;
@@ -280,7 +280,7 @@ export class DataSync {
     this.#saving = last;
     const timer = setTimeout(() => last.abort(), limits.keptFinalSaveMs);
     void aborted(expediteSignal).then(() => last.abort());
-    // Record the problem before saving, so that `-stop` reports the unsaved changes if this process
+    // Record the problem before saving, so that `--stop` reports the unsaved changes if this process
     // is killed during the save.
     const markUnfinished = () => {
       for (const item of this.#items) {
@@ -352,7 +352,7 @@ export class DataSync {
       if (kept instanceof KeptDirectory && item.view.problem === null)
         await this.#verify(item, kept, signal);
     }
-    // Clear the operator's `-choose` answers only if every save succeeded, because a retry needs
+    // Clear the operator's `--choose` answers only if every save succeeded, because a retry needs
     // them.
     if (this.#items.every(({ view }) => view.problem === null)) clearAnswers(this.#run);
   }
@@ -369,7 +369,7 @@ export class DataSync {
   }
 
   /**
-   * Runs the `-save` command. Checks the lock first, because unlike doozer's own backup store, a
+   * Runs the `--save` command. Checks the lock first, because unlike doozer's own backup store, a
    * command cannot reject saves from a machine that has lost the lock.
    */
   async #saveByCommand(kept: CommandSyncedData, signal: AbortSignal) {
@@ -378,15 +378,15 @@ export class DataSync {
     return { isConsistent: true, fallback: undefined };
   }
 
-  /** Runs `-before-save`. Returns a function that finds the processes to pause, or `null` if none must pause. */
+  /** Runs `--before-save`. Returns a function that finds the processes to pause, or `null` if none must pause. */
   async #beforeSave({ place, view }: SyncItem, isRunning: boolean, signal: AbortSignal) {
     const { beforeSave } = this.#plan;
     if (beforeSave !== null) {
       try {
-        await this.#command('-before-save', beforeSave, view.folder, limits.keptCommandMs, signal);
+        await this.#command('--before-save', beforeSave, view.folder, limits.keptCommandMs, signal);
       } catch (error) {
         // Once the program has stopped, the command may fail because it has no server to connect
-        // to. The program's own files can be saved instead, unless `-exclude` omits some.
+        // to. The program's own files can be saved instead, unless `--exclude` omits some.
         if (isRunning || (place?.excluded?.length ?? 0) > 0) throw error;
         this.#log(`${describeError(error)}; "${view.folder}" is saved as the program left it`);
       }
@@ -398,7 +398,7 @@ export class DataSync {
   }
 
   /**
-   * Runs `-before-save` ahead of the first save, which would otherwise lack the command's dump of
+   * Runs `--before-save` ahead of the first save, which would otherwise lack the command's dump of
    * the excluded files.
    */
   async #beforeFirstSave(item: SyncItem, signal: AbortSignal): Promise<void> {

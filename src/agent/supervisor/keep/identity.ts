@@ -66,7 +66,7 @@ function checkKey(
     storedIdentity.keyFingerprint === null
       ? 'without a key'
       : `with key ${storedIdentity.keyFingerprint}`;
-  throw badArgument(`${store.name} was created ${key}; -backup-key must match`);
+  throw badArgument(`${store.name} was created ${key}; --backup-key must match`);
 }
 
 /**

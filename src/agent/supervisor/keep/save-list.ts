@@ -65,7 +65,7 @@ export function checkListSize(root: string, found: readonly ScannedFile[]): void
   const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
   throw new ClusterError(
     'ERR_TOO_LARGE',
-    `the list of the ${found.length} files in "${root}" would take ${mib(total)}, and the limit is ${mib(limits.keptListBytesMax)}: use -exclude, or split the directory into several -keep options`,
+    `the list of the ${found.length} files in "${root}" would take ${mib(total)}, and the limit is ${mib(limits.keptListBytesMax)}: use --exclude, or split the directory into several --keep options`,
   );
 }
 

@@ -7,7 +7,7 @@ import type { Question } from './choices.ts';
 export type KeptView = {
   readonly folder: string;
   readonly store: string;
-  /** True for a `-from` directory, which is loaded but never saved. */
+  /** True for a `--from` directory, which is loaded but never saved. */
   readonly isCopy: boolean;
   /**
    * True if a command saves the data. `store` is then the command, and `folder` its working
@@ -47,10 +47,10 @@ export function choiceCommands(
   { question }: KeptView,
 ): readonly { readonly command: string; readonly effect: string }[] {
   const state = dirname(dirname(runPath));
-  const flags = state === stateDirectory(process.env) ? [] : ['-state', state];
+  const flags = state === stateDirectory(process.env) ? [] : ['--state', state];
   return (question?.options ?? []).map(({ choice, effect }) => ({
     effect,
-    command: lineForShell(['doozer', 'run', ...flags, '-choose', choice, basename(runPath)]),
+    command: lineForShell(['doozer', 'run', ...flags, '--choose', choice, basename(runPath)]),
   }));
 }
 
@@ -66,5 +66,5 @@ export function describeChange(before: KeptView, now: KeptView): string | null {
   const fallback = consistentAt
     ? `the consistent save of ${consistentAt} is retained`
     : 'there is no consistent save';
-  return `the save of "${folder}" is NOT CONSISTENT, because too much changes at once (see -before-save); ${fallback}`;
+  return `the save of "${folder}" is NOT CONSISTENT, because too much changes at once (see --before-save); ${fallback}`;
 }
