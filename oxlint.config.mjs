@@ -1,12 +1,12 @@
 // Rules that need type information or depend on the module kind. Biome handles formatting, general
 // lint rules, tests and tools.
-import { modulesOfKind, nestedModules } from './tools/architecture.mjs';
+import { modules, modulesOfKind, nestedModules } from './tools/architecture.mjs';
 
-// A module that contains other modules has no subdirectories of its own.
+// A module that contains modules of another kind has no subdirectories of its own.
+const containsOtherKind = (name) =>
+  nestedModules(name).some((other) => modules[other].kind !== modules[name].kind);
 const filesOfKind = (...kinds) =>
-  modulesOfKind(...kinds).map(
-    (name) => `src/${name}/${nestedModules(name).length > 0 ? '' : '**/'}*.ts`,
-  );
+  modulesOfKind(...kinds).map((name) => `src/${name}/${containsOtherKind(name) ? '' : '**/'}*.ts`);
 
 const globalsOfTheSystem = [
   ['Date', 'Use ticks, ClusterTime or the Clock interface.'],

@@ -7,6 +7,7 @@ export const targetNames = [
   'peer',
   'commands',
   'http',
+  'http2',
   'dns',
   'txn',
   'etcd-messages',
