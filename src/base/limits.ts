@@ -538,6 +538,31 @@ export const limits = {
   leasesMax: 100_000,
   /** Files per lease, which are all deleted by one entry. Further ones are rejected. */
   leaseFilesMax: 1024,
+  // `apply` enforces the etcd limits from here to `etcdRevisionJump`, so changing one needs a new
+  // behaviour version.
+  /** The keys and values of one etcd request, and the size of a file under /etcd. A larger one is rejected. */
+  etcdRequestBytesMax: 1536 * kib,
+  /** The longest list of an etcd transaction. A nested one gets the remainder. A longer one is rejected. */
+  etcdTxnOperationsMax: 128,
+  /** The compares and operations of an etcd transaction at all levels. With more, it is rejected. */
+  etcdTxnItemsMax: 4096,
+  /**
+   * The keys that the range compares of one transaction examine, plus one per 64 bytes of values
+   * that they compare. With more, it is rejected.
+   */
+  etcdCompareWorkMax: 500_000,
+  /**
+   * The keys that one etcd request deletes, and the keys of one lease. Deleting many more would
+   * take longer than an election timeout, so the request is rejected.
+   */
+  etcdDeleteKeysMax: 25_000,
+  /** The keys that one entry of an etcd import writes or removes. With more, it is rejected. */
+  etcdImportKeysMax: 2000,
+  /** The TTL of an etcd lease. A shorter one is raised, and a longer one is rejected. */
+  etcdLeaseSecondsMin: 2,
+  etcdLeaseSecondsMax: 9_000_000_000,
+  /** The increase of the etcd revision at an import, a restore or a new epoch. */
+  etcdRevisionJump: 1_000_000_000,
   /** Files in one `doozer del -recursive`. With more, the command fails and deletes nothing. */
   recursiveDeleteFilesMax: 2_000_000,
   /** The range of lease durations. */

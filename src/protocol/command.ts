@@ -41,6 +41,7 @@ import {
   u32,
   whole,
 } from './binary.ts';
+import { etcdAction } from './etcd-action.ts';
 import { nodeIdAt, Reader, wholeAt } from './reader.ts';
 import type { OneOf } from './table.ts';
 import { encode, type Writer } from './writer.ts';
@@ -211,6 +212,10 @@ const commands = byKind({
     begin: orNull(whole),
   }),
   checkpoint: kind(15, { term, leases: list(record({ lease: leaseId, leftMs: u32 })) }),
+  etcd: kind(16, { action: etcdAction }, (from) => ({
+    kind: 'etcd',
+    action: etcdAction.read(from),
+  })),
 });
 
 /** The placeholder for an origin that cannot be decoded. No node has this id with boot 0. */

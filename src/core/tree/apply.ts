@@ -12,6 +12,8 @@ import {
 import { errorFile, nodeDirectoryPath, parsePath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
 import { Draft } from './draft.ts';
+import { applyEtcdAction } from './etcd/apply.ts';
+import type { EtcdOutcome } from './etcd/types.ts';
 import { badMutation, checkSizes, type Refusal } from './guards.ts';
 import { weighLeasedFile } from './lease.ts';
 import { applyMembership } from './members.ts';
@@ -30,6 +32,7 @@ import {
   type CommandEnvelope,
   deadlinesVersion,
   type Event,
+  etcdVersion,
   newestVersion,
   type Reply,
   sessionsVersion,
@@ -76,7 +79,8 @@ function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope)
   }
   const isReadable =
     (given.by === null || behaviourVersion >= authorsVersion) &&
-    (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion);
+    (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion) &&
+    (given.command.kind !== 'etcd' || behaviourVersion >= etcdVersion);
   const envelope = isReadable ? given : toUnreadable(given);
   const { command } = envelope;
   const needsSessions = envelope.session !== 0 || requiresSessionsVersion(command);
@@ -89,6 +93,9 @@ function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope)
   if (cachedReply !== null) return finish(draft, state, change, state, cachedReply);
   const outcome = applyCommand(draft, state, change, envelope);
   if ('note' in outcome) return refuse(state, change, envelope, outcome);
+  if (outcome.kind === 'etcd' && outcome.outcome.kind === 'rejected') {
+    return finishRejected(new Draft(state, envelope), state, change, envelope, outcome);
+  }
   if (!saveReply(draft, state, envelope, outcome)) {
     return refuse(state, change, envelope, replyCacheFull(state));
   }
@@ -137,6 +144,17 @@ function refuse(
   noteRefusal(draft, refusal);
   const { code, detail } = refusal;
   const reply: Reply = { kind: 'refused', code, detail, revision: draft.revision };
+  return finishRejected(draft, state, change, envelope, reply);
+}
+
+/** Finishes a rejected command, whose reply a session can always cache. */
+function finishRejected(
+  draft: Draft,
+  state: TreeState,
+  change: Change,
+  envelope: CommandEnvelope,
+  reply: Reply,
+): ApplyResult {
   saveReply(draft, state, envelope, reply);
   return finish(draft, state, change, state, reply);
 }
@@ -185,6 +203,7 @@ function finish(
     leasesDigest: draft.leasesDigest,
     fileBytes: draft.fileBytes,
     leaseBytes: draft.leaseBytes,
+    etcd: draft.finishEtcd(),
   };
   assert(
     state.revision === before.revision + events.length,
@@ -236,6 +255,12 @@ function applyCommand(
       draft.endLease(command.lease);
       return applied(draft);
     }
+    case 'etcd': {
+      const owner = envelope.by?.name ?? '';
+      const outcome = applyEtcdAction(draft, state, command.action, change.index, owner);
+      if (typeof outcome !== 'string') return etcdReply(draft, outcome);
+      return etcdReply(state, { kind: 'rejected', reason: outcome });
+    }
     case 'expire':
       return expire(draft, state, change, command);
     case 'checkpoint':
@@ -254,6 +279,13 @@ function applyCommand(
       return unreachable(command);
   }
 }
+
+const etcdReply = ({ revision, etcd }: Draft | TreeState, outcome: EtcdOutcome): Reply => ({
+  kind: 'etcd',
+  revision,
+  etcdRevision: etcd?.revision ?? 0,
+  outcome,
+});
 
 const applied = ({ revision }: Draft): Reply => ({ kind: 'applied', revision });
 

@@ -19,6 +19,11 @@ export function describeReply(reply: Reply): string {
       return `decided ${reply.succeeded ? 'then' : 'else'} [${reply.results.map(describeResult).join(' ')}] revision=${revision}`;
     case 'keys':
       return `${reply.count} keys ${reply.form} from ${reply.first} revision=${revision}`;
+    case 'etcd': {
+      const { outcome, etcdRevision } = reply;
+      const what = outcome.kind === 'rejected' ? `rejected ${outcome.reason}` : outcome.kind;
+      return `etcd ${what} etcdRevision=${etcdRevision} revision=${revision}`;
+    }
     case 'refused':
       return `refused ${reply.code} revision=${revision}`;
     default:

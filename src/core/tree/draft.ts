@@ -1,16 +1,24 @@
 import {
   appended,
   type ClusterTime,
+  compareText,
   type LeaseId,
   must,
   nextRevision,
   noLease,
   type Revision,
 } from '../../base/index.ts';
-import { type Path, rootPath } from '../paths/index.ts';
+import { etcdPathToKey, isInEtcd, type Path, rootPath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
 import { DigestSum, mixFileFields } from './digest.ts';
 import type { Directories } from './directories.ts';
+import {
+  compactToLimit,
+  type EtcdState,
+  etcdLeaseId,
+  withFileEvent,
+  withoutLease,
+} from './etcd/state.ts';
 import { isSingleFileLease, type Lease, leaseDigest, leaseKey, mayUseLease } from './lease.ts';
 import type { PathMap } from './path-map.ts';
 import type { SavedReply } from './saved-replies.ts';
@@ -21,11 +29,15 @@ import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
 
 /**
  * The mutable files and leases of a tree while one change is applied. Each file operation takes the
- * next revision and emits exactly one event, which keeps revisions and events aligned (T1).
+ * next revision and emits exactly one event, which keeps revisions and events aligned (T1). All changes
+ * under /etcd share one etcd revision.
  */
 export class Draft {
   fileBytes: number;
   leaseBytes: number;
+  etcd: EtcdState | null;
+  readonly #etcdBefore: EtcdState | null;
+  #etcdRetained: number | undefined;
   #events: Event[] | null = null;
   #files: PathMap<File>;
   #directories: Directories;
@@ -48,6 +60,8 @@ export class Draft {
     const { files, directories, revision, filesDigest, leases, leasesDigest } = state;
     this.fileBytes = state.fileBytes;
     this.leaseBytes = state.leaseBytes;
+    this.etcd = state.etcd;
+    this.#etcdBefore = state.etcd;
     this.#authorship = authorship;
     this.#files = files;
     this.#directories = directories;
@@ -107,6 +121,11 @@ export class Draft {
     lease: LeaseId = noLease,
     old: File | undefined = this.#files.get(at),
   ): void {
+    this.#follow(at, this.setFile(at, body, lease, old));
+  }
+
+  /** Like `set`, but the caller must update the etcd index. */
+  setFile(at: Path, body: Uint8Array, lease: LeaseId, old: File | undefined): File {
     const path = old instanceof WrittenFile ? old.path : at;
     const changed = nextRevision(this.#revision);
     const created = old?.created ?? changed;
@@ -121,24 +140,49 @@ export class Draft {
     else this.#directories = this.#directories.withFile(path);
     this.#sum.addDigest(file);
     const leaseBefore = old?.lease ?? noLease;
-    if (leaseBefore === lease) return;
+    if (leaseBefore === lease) return file;
     if (leaseBefore !== noLease) this.#detach(path, leaseBefore);
     if (lease !== noLease) this.#attach(path, lease);
+    return file;
   }
 
   /**
    * Deletes a file and any directories that become empty. A missing file only produces an event.
    */
   delete(path: Path): void {
+    if (this.deleteFile(path)) this.#follow(path, null);
+  }
+
+  /** Like `delete`, but the caller must update the etcd index. Returns true if the file existed. */
+  deleteFile(path: Path): boolean {
     const old = this.#files.get(path);
     this.#emit('delete', path, null, old ?? null);
-    if (old === undefined) return;
+    if (old === undefined) return false;
     this.#files = this.#files.without(path);
     this.fileBytes -= fileUsage(path, old);
     this.#sum ??= new DigestSum(this.#before);
     this.#sum.subtract(path, old);
     this.#directories = this.#directories.withoutFile(path);
     if (old.lease !== noLease) this.#detach(path, old.lease);
+    return true;
+  }
+
+  /** Records in the etcd index that the file of `key` was written, or deleted if `file` is `null`. */
+  followEtcdKey(key: string, file: File | null): void {
+    if (this.etcd === null || this.#etcdBefore === null) return;
+    this.etcd = withFileEvent(this.etcd, key, file, this.#etcdBefore.revision + 1);
+  }
+
+  /** Prevents `finishEtcd` from compacting beyond `revision`. */
+  retainEtcdRevision(revision: number): void {
+    this.#etcdRetained = Math.min(this.#etcdRetained ?? revision, revision);
+  }
+
+  /** Returns the etcd index, compacted if this draft took its history beyond the limit. */
+  finishEtcd(): EtcdState | null {
+    const { etcd } = this;
+    if (etcd === null || etcd === this.#etcdBefore) return etcd;
+    return compactToLimit(etcd, this.#etcdRetained);
   }
 
   /** Adds a new lease, which must have no files and no saved replies. */
@@ -157,10 +201,16 @@ export class Draft {
     this.#leases = this.#leases.with(leaseKey(id), lease);
   }
 
-  /** Ends a lease and deletes its files, in walk order. */
+  /** Ends a lease and deletes its files, in walk order or, for an etcd lease, in key order. */
   endLease(id: LeaseId): void {
     const { files } = this.#requireLease(id);
-    for (const [path] of files.entries()) this.delete(path);
+    const paths = Array.from(files.entries(), ([path]) => path);
+    if (this.etcd === null || etcdLeaseId(this.etcd, id) === 0n) {
+      for (const path of paths) this.delete(path);
+    } else {
+      this.etcd = withoutLease(this.etcd, id);
+      this.#deleteInKeyOrder(paths);
+    }
     const lease = this.#requireLease(id);
     const sum = this.#changedLeases();
     sum.subtractDigest(leaseDigest(lease));
@@ -198,6 +248,20 @@ export class Draft {
 
   nop(): void {
     this.#emit('nop', rootPath, null, null);
+  }
+
+  #follow(path: Path, file: File | null): void {
+    if (this.etcd === null || !isInEtcd(path)) return;
+    this.followEtcdKey(must(etcdPathToKey(path), 'a file under /etcd must encode a key'), file);
+  }
+
+  /** Files outside /etcd come first. */
+  #deleteInKeyOrder(paths: readonly Path[]): void {
+    const files = paths.map((path) => ({ path, key: etcdPathToKey(path) ?? '' }));
+    for (const { path, key } of files.sort((a, b) => compareText(a.key, b.key))) {
+      this.deleteFile(path);
+      if (key !== '') this.followEtcdKey(key, null);
+    }
   }
 
   #requireLease(id: LeaseId): Lease {

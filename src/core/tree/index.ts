@@ -1,4 +1,4 @@
-// The replicated state machine: files, directories, leases, sessions and key spaces.
+// The replicated state machine: files, directories, leases, sessions, key spaces and the etcd index.
 //
 // Start at `apply`, which turns an immutable `TreeState` and a committed `Change` into the next
 // state, a reply and events. Reads use the `scan*` generators, and snapshots use `encodeSnapshot`
@@ -13,6 +13,31 @@ export { internAuthor, noAuthorship, operatorName } from './authors.ts';
 export { CursorCache } from './cursors.ts';
 export { describeEvent, describeReply } from './describe.ts';
 export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-epoch.ts';
+export type { EtcdChange } from './etcd/history.ts';
+export type { EtcdKeyValue } from './etcd/key-value.ts';
+export { checkEtcdRevision, etcdChangesAt, scanEtcdRange } from './etcd/ranges.ts';
+export { decideEtcdTxn, scanEtcdResults } from './etcd/results.ts';
+export { checkEtcdTxn, isReadOnlyEtcdTxn } from './etcd/shape.ts';
+export type { EtcdState } from './etcd/state.ts';
+export { etcdLeaseId, findEtcdLease, jumpEtcdRevision } from './etcd/state.ts';
+export type {
+  EtcdAction,
+  EtcdCompare,
+  EtcdDecision,
+  EtcdDeleteRange,
+  EtcdImportedKey,
+  EtcdKeyRange,
+  EtcdOperation,
+  EtcdOutcome,
+  EtcdPut,
+  EtcdRange,
+  EtcdRangeResult,
+  EtcdReason,
+  EtcdResult,
+  EtcdTxn,
+  EtcdTxnResult,
+} from './etcd/types.ts';
+export { etcdLimitReasons } from './etcd/types.ts';
 export { checkTree, checkTreeStep } from './invariants.ts';
 export {
   extractKeySpaces,
@@ -75,6 +100,7 @@ export type {
 export {
   authorsVersion,
   deadlinesVersion,
+  etcdVersion,
   laterLimits,
   newestVersion,
   sessionsVersion,

@@ -8,13 +8,14 @@ import {
   unreachable,
   utf8,
 } from '../../base/index.ts';
-import { isInSlots, type Path, parsePath, sequencePath } from '../paths/index.ts';
+import { isInEtcd, isInSlots, type Path, parsePath, sequencePath } from '../paths/index.ts';
 import type { Draft } from './draft.ts';
+import { checkEtcdFile, checkNotImporting, etcdFileLimits } from './etcd/native-writes.ts';
 import { badMutation, checkSizes, checkWrite, type Refusal } from './guards.ts';
 import { checkNotKeySpace } from './keys.ts';
 import { checkSlot } from './slots.ts';
 import type { TreeState } from './state.ts';
-import type { File, GuardRevision, Write } from './types.ts';
+import type { File, GuardRevision, TreeLimits, Write } from './types.ts';
 
 /** `value` is the new value of a counter, and `null` for other writes. */
 export type WriteOutcome = { readonly revision: Revision; readonly value: number | null };
@@ -53,12 +54,15 @@ function put(
   lease: LeaseId | 'kept',
 ): Refusal | null {
   const old = draft.files.get(path);
+  const etcd = state.etcd !== null && isInEtcd(path) ? state.etcd : null;
+  const limits = etcd === null ? state.limits : etcdFileLimits(state.limits);
   const refusal =
-    checkSizes(state.limits, path, body) ??
+    checkSizes(limits, path, body) ??
     checkWrite(draft, path, old, guard) ??
     checkSlot(draft, state, path, body) ??
     checkNotKeySpace(state, path) ??
-    (lease === 'kept' ? null : checkLease(draft, state, path, old, lease));
+    (lease === 'kept' ? null : checkLease(draft, limits, path, old, lease)) ??
+    (etcd === null ? null : checkEtcdFile(etcd, path, lease === 'kept' ? noLease : lease));
   if (refusal === null) draft.set(path, body, lease === 'kept' ? old?.lease : lease, old);
   return refusal;
 }
@@ -69,7 +73,8 @@ function remove(draft: Draft, state: TreeState, path: Path, guard: GuardRevision
     checkSizes(state.limits, path, noBytes) ??
     checkWrite(draft, path, old, guard) ??
     checkSlot(draft, state, path, null) ??
-    checkNotKeySpace(state, path, old);
+    checkNotKeySpace(state, path, old) ??
+    (state.etcd !== null && isInEtcd(path) ? checkNotImporting(state.etcd) : null);
   if (refusal === null) draft.delete(path);
   return refusal;
 }
@@ -77,7 +82,7 @@ function remove(draft: Draft, state: TreeState, path: Path, guard: GuardRevision
 /** Checks atomically with the write that the lease exists (etcd#11456). */
 function checkLease(
   draft: Draft,
-  { limits: { leaseFilesMax } }: TreeState,
+  { leaseFilesMax }: TreeLimits,
   path: Path,
   old: File | undefined,
   id: LeaseId,

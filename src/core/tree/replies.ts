@@ -9,11 +9,12 @@ import {
 } from '../../base/index.ts';
 import { noAuthorship } from './authors.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
+import { readOutcome, writeOutcome } from './etcd/outcomes.ts';
 import type { File, OperationResult, Reply } from './types.ts';
 
 /*
- * A reply is its kind (0 applied, 1 counted, 2 granted, 3 decided, 4 refused, 5 keys) and revision,
- * followed by:
+ * A reply is its kind (0 applied, 1 counted, 2 granted, 3 decided, 4 refused, 5 keys, 6 etcd) and
+ * revision, followed by:
  *
  * - counted: the value
  * - granted: the lease
@@ -21,10 +22,11 @@ import type { File, OperationResult, Reply } from './types.ts';
  *   and the value; 2 for a missing file; or 3, created, changed, lease, body length and body
  * - refused: code, detail
  * - keys: the form's index in `keyForms`, first, random, count
+ * - etcd: the etcd revision and the outcome (`etcd/outcomes.ts`)
  *
  * A value is a sign byte (1 if negative) followed by its magnitude.
  */
-const kinds = ['applied', 'counted', 'granted', 'decided', 'refused', 'keys'] as const;
+const kinds = ['applied', 'counted', 'granted', 'decided', 'refused', 'keys', 'etcd'] as const;
 
 /** Encodes a single reply, for forwarding. */
 export function encodeReply(reply: Reply): Uint8Array {
@@ -63,6 +65,9 @@ export function writeReply(writer: ByteWriter, reply: Reply): void {
       writer.text(reply.code);
       writer.text(reply.detail);
       return;
+    case 'etcd':
+      writer.number(reply.etcdRevision);
+      return writeOutcome(writer, reply.outcome);
     case 'keys':
       writer.byte(keyForms.indexOf(reply.form));
       writer.number(reply.first);
@@ -118,6 +123,8 @@ export function readReply(reader: ByteReader): Reply {
       if (!isErrorCode(code)) return reader.fail('unknown error code');
       return { kind, code: code satisfies ErrorCode, detail: reader.text(), revision: at };
     }
+    case 'etcd':
+      return { kind, revision: at, etcdRevision: reader.number(), outcome: readOutcome(reader) };
     case 'keys': {
       const form = keyForms[reader.byte()] ?? reader.fail('unknown key form');
       const [first, random, count] = [reader.number(), reader.number(), reader.number()];

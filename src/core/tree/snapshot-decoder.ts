@@ -48,7 +48,14 @@ const digestBytes = 16;
 type SnapshotHeader = {
   readonly state: Omit<
     TreeState,
-    'files' | 'directories' | 'filesDigest' | 'leases' | 'leasesDigest' | 'fileBytes' | 'leaseBytes'
+    | 'files'
+    | 'directories'
+    | 'filesDigest'
+    | 'leases'
+    | 'leasesDigest'
+    | 'fileBytes'
+    | 'leaseBytes'
+    | 'etcd'
   >;
   readonly lastEvent: (Authorship & Pick<Event, 'kind' | 'path'>) | null;
   readonly leases: number;
@@ -205,6 +212,7 @@ class Decoder {
     return {
       ...header.state,
       ...this.#leases.finish(),
+      etcd: null,
       files,
       directories,
       filesDigest: this.#sum.sum,

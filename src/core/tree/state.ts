@@ -15,6 +15,7 @@ import {
 import type { Path } from '../paths/index.ts';
 import { zeroDigest } from './digest.ts';
 import { Directories } from './directories.ts';
+import type { EtcdState } from './etcd/state.ts';
 import { type Lease, weighLease } from './lease.ts';
 import { PathMap } from './path-map.ts';
 import { bodyLength } from './stored.ts';
@@ -61,6 +62,8 @@ export type TreeState = {
   /** The sums of `fileUsage` and `leaseUsage`. */
   readonly fileBytes: number;
   readonly leaseBytes: number;
+  /** The index of the files under /etcd, or `null` until the etcd API is enabled. */
+  readonly etcd: EtcdState | null;
 };
 
 /** The tree at one revision. */
@@ -131,5 +134,6 @@ export function emptyTree(): TreeState {
     leasesDigest: zeroDigest,
     fileBytes: 0,
     leaseBytes: 0,
+    etcd: null,
   };
 }

@@ -96,7 +96,7 @@ function evaluateCompare({ files }: Draft, compare: Compare): boolean {
   }
 }
 
-function matchesRelation(difference: number, relation: Relation): boolean {
+export function matchesRelation(difference: number, relation: Relation): boolean {
   switch (relation) {
     case 'equal':
       return difference === 0;
@@ -111,7 +111,7 @@ function matchesRelation(difference: number, relation: Relation): boolean {
   }
 }
 
-function compareBytes(a: Uint8Array, b: Uint8Array): number {
+export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {
     const difference = (a[i] ?? 0) - (b[i] ?? 0);

@@ -14,6 +14,7 @@ import type {
   Term,
 } from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
+import type { EtcdAction, EtcdOutcome } from './etcd/types.ts';
 
 /**
  * The precondition of a write, as in the legacy protocol: -1 is unconditional, 0 requires the file
@@ -164,6 +165,8 @@ export type Command =
       /** Sets where the space continues: the epoch for `number`, or the next number for `short`. */
       readonly begin: number | null;
     }
+  /** A command of the etcd API. Its reply has the kind `etcd`, even if it is rejected. */
+  | { readonly kind: 'etcd'; readonly action: EtcdAction }
   /** A command that this release cannot decode. Every node rejects it in the same way. */
   | { readonly kind: 'unreadable' };
 
@@ -173,6 +176,8 @@ export const sessionsVersion = 2;
 export const authorsVersion = 3;
 /** The behaviour version that added lease deadlines. */
 export const deadlinesVersion = 4;
+/** The behaviour version that added the etcd API. */
+export const etcdVersion = 4;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 4;
 
@@ -269,6 +274,13 @@ export type Reply =
   | { readonly kind: 'counted'; readonly revision: Revision; readonly value: number }
   | { readonly kind: 'granted'; readonly revision: Revision; readonly lease: LeaseId }
   | ({ readonly kind: 'keys'; readonly revision: Revision } & KeySet)
+  /** `etcdRevision` is the etcd revision after the command, or 0 if the API is not enabled. */
+  | {
+      readonly kind: 'etcd';
+      readonly revision: Revision;
+      readonly etcdRevision: number;
+      readonly outcome: EtcdOutcome;
+    }
   /**
    * `succeeded` is true if all comparisons matched. There is one result per operation of the
    * branch, in order.

@@ -37,6 +37,7 @@ const ruleByCommand = {
   publish: 'guard',
   raiseVersion: 'guard',
   takeKeys: 'keys',
+  etcd: 'guard',
   unreadable: 'guard',
 } as const;
 

@@ -162,6 +162,9 @@ export class ReferenceModel {
         return command.term === at.term ? this.#applied() : this.#refused('ERR_BAD_ARGUMENT');
       case 'takeKeys':
         return takeKeys(this.tree, command);
+      case 'etcd':
+        // The model has no etcd index.
+        return actual;
       case 'found':
       case 'publish':
       case 'raiseVersion':

@@ -1,0 +1,82 @@
+// Applies the commands of the etcd API.
+import { type LogIndex, unreachable } from '../../../base/index.ts';
+import { etcdDirectory } from '../../paths/index.ts';
+import type { Draft } from '../draft.ts';
+import type { TreeState } from '../state.ts';
+import { beginImport, importedRevisionMax, importKeys } from './import.ts';
+import { grantLease, revokeLease } from './leases.ts';
+import { compactAt, createEtcdState, type EtcdState, jumpEtcdRevision } from './state.ts';
+import { applyTxn } from './txn.ts';
+import type { EtcdAction, EtcdOutcome, EtcdReason } from './types.ts';
+
+const done: EtcdOutcome = { kind: 'done' };
+
+/**
+ * After a rejection the draft may contain partial changes and must be discarded.
+ *
+ * @param owner  the name of the command's author.
+ */
+export function applyEtcdAction(
+  draft: Draft,
+  state: TreeState,
+  action: EtcdAction,
+  index: LogIndex,
+  owner: string,
+): EtcdOutcome | EtcdReason {
+  const { etcd } = state;
+  if (action.kind === 'enable') return enable(draft, action.historyBytesMax);
+  if (etcd === null) return 'notEnabled';
+  const unavailable = checkImportState(etcd, action);
+  if (unavailable !== null) return unavailable;
+  switch (action.kind) {
+    case 'txn':
+      return applyTxn(draft, state, etcd, action);
+    case 'setHistoryLimit':
+      draft.etcd = { ...etcd, historyBytesMax: action.historyBytesMax };
+      return done;
+    case 'compact':
+      return compact(draft, etcd, action.revision);
+    case 'grant':
+    case 'importLease':
+      return grantLease(draft, state, etcd, action, index, owner);
+    case 'revoke':
+      return revokeLease(draft, etcd, action.id);
+    case 'importBegin':
+      return beginImport(draft, etcd, index);
+    case 'importKeys':
+      return importKeys(draft, state, etcd, action.keys);
+    case 'importFinish':
+      if (action.revision > importedRevisionMax) return 'invalidImport';
+      draft.etcd = { ...jumpEtcdRevision(etcd, action.revision), importId: 0 };
+      return done;
+    default:
+      return unreachable(action);
+  }
+}
+
+function checkImportState({ importId }: EtcdState, action: EtcdAction): EtcdReason | null {
+  if ('importId' in action) {
+    return importId !== 0 && importId === action.importId ? null : 'importNotFound';
+  }
+  const isAllowed =
+    importId === 0 || action.kind === 'importBegin' || action.kind === 'setHistoryLimit';
+  return isAllowed ? null : 'importing';
+}
+
+function enable(draft: Draft, historyBytesMax: number): EtcdOutcome | EtcdReason {
+  if (draft.etcd !== null) return done;
+  if (draft.files.has(etcdDirectory) || draft.directories.has(etcdDirectory)) {
+    return 'directoryExists';
+  }
+  draft.etcd = createEtcdState(historyBytesMax);
+  return done;
+}
+
+function compact(draft: Draft, etcd: EtcdState, revision: number): EtcdOutcome | EtcdReason {
+  // etcd accepts revision 0 before its first compaction.
+  if (revision === 0 && etcd.compactRevision === 0) return done;
+  if (revision <= etcd.compactRevision) return 'compacted';
+  if (revision > etcd.revision) return 'futureRevision';
+  draft.etcd = compactAt(etcd, revision);
+  return done;
+}

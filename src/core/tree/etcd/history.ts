@@ -1,0 +1,204 @@
+import type { KeyTree } from './key-tree.ts';
+import type { EtcdKeyValue } from './key-value.ts';
+
+/** A chunk ends at either size. They bound the work of `keysAt` and the memory that a compaction leaves. */
+const chunkChangesMax = 1024;
+const chunkBytesMax = 4 * 1024 * 1024;
+
+/**
+ * The memory that a change retains besides its key and the value that it replaced: the version, its
+ * file and buffer, and a share of its chunk's key tree. It decides when history is compacted, so it
+ * must not change within a behaviour version.
+ */
+const changeOverheadBytes = 700;
+
+export type EtcdKeys = KeyTree<EtcdKeyValue>;
+
+/** `kv` is a tombstone for a delete, and `previous` is `null` if the key did not exist. */
+export type EtcdChange = { readonly kv: EtcdKeyValue; readonly previous: EtcdKeyValue | null };
+
+/** Consecutive changes. Successive histories share the last chunk and append to its arrays. */
+type Chunk = {
+  /** The position of the first change. */
+  readonly first: number;
+  /** The live keys, and the size of all changes ever recorded, before that change. */
+  readonly keysBefore: EtcdKeys;
+  readonly bytesBefore: number;
+  readonly versions: EtcdKeyValue[];
+  readonly previous: (EtcdKeyValue | null)[];
+};
+
+type ChunkList = {
+  readonly chunks: readonly Chunk[];
+  /** The last result of `keysAt`, because a client reads every page of a list at one revision. */
+  cached: { readonly position: number; readonly keys: EtcdKeys } | null;
+};
+
+const changeBytes = (kv: EtcdKeyValue, previous: EtcdKeyValue | null): number =>
+  changeOverheadBytes + 2 * kv.key.length + (previous?.valueLength ?? 0);
+
+/**
+ * An immutable list of the changes since the last compaction, in order. Changes have consecutive
+ * positions in [start, end). Positions are local to a node, and restart when it loads a snapshot.
+ *
+ * A compaction only drops references to chunks. The garbage collector frees them once no read or
+ * snapshot holds an older history.
+ */
+export class EtcdHistory {
+  readonly start: number;
+  readonly end: number;
+  readonly #list: ChunkList;
+  /** The size of all changes ever recorded before `start`, and before `end`. */
+  readonly #startBytes: number;
+  readonly #endBytes: number;
+
+  private constructor(
+    list: ChunkList,
+    start: number,
+    end: number,
+    startBytes: number,
+    endBytes: number,
+  ) {
+    this.start = start;
+    this.end = end;
+    this.#list = list;
+    this.#startBytes = startBytes;
+    this.#endBytes = endBytes;
+  }
+
+  static empty(): EtcdHistory {
+    return new EtcdHistory({ chunks: [], cached: null }, 0, 0, 0, 0);
+  }
+
+  /** The estimated memory of the changes. It is the same on every node. */
+  get bytes(): number {
+    return this.#endBytes - this.#startBytes;
+  }
+
+  /** Appends a change. `keysBefore` are the live keys before it. */
+  with(kv: EtcdKeyValue, previous: EtcdKeyValue | null, keysBefore: EtcdKeys): EtcdHistory {
+    const list = this.#listForAppend(keysBefore);
+    const chunk = list.chunks[list.chunks.length - 1] as Chunk;
+    chunk.versions.push(kv);
+    chunk.previous.push(previous);
+    const endBytes = this.#endBytes + changeBytes(kv, previous);
+    return new EtcdHistory(list, this.start, this.end + 1, this.#startBytes, endBytes);
+  }
+
+  /** Drops the changes before `position`. */
+  from(position: number): EtcdHistory {
+    if (position === this.end) return EtcdHistory.empty();
+    const nth = this.#findChunk(({ first }) => first <= position);
+    const chunks = this.#list.chunks.slice(nth);
+    const { first, bytesBefore, versions, previous } = chunks[0] as Chunk;
+    let bytes = bytesBefore;
+    for (let i = 0; i < position - first; i++) {
+      bytes += changeBytes(versions[i] as EtcdKeyValue, previous[i] ?? null);
+    }
+    return new EtcdHistory({ chunks, cached: null }, position, this.end, bytes, this.#endBytes);
+  }
+
+  /** Returns the changes with a position in [from, to), which must not start before `start`. */
+  slice(from: number, to: number): EtcdChange[] {
+    const changes: EtcdChange[] = [];
+    const end = Math.min(to, this.end);
+    let nth = this.#findChunk(({ first }) => first <= from);
+    for (let at = from; at < end; nth++) {
+      const { first, versions, previous } = this.#list.chunks[nth] as Chunk;
+      for (const stop = Math.min(end, this.#chunkEnd(nth)); at < stop; at++) {
+        const kv = versions[at - first] as EtcdKeyValue;
+        changes.push({ kv, previous: previous[at - first] ?? null });
+      }
+    }
+    return changes;
+  }
+
+  /** Returns the position of the first change at or after `revision`, or `end` if there is none. */
+  positionOf(revision: number): number {
+    if (this.start === this.end) return this.end;
+    const nth = this.#findChunk(({ versions }) => (versions[0]?.modRevision ?? 0) < revision);
+    const { first, versions } = this.#list.chunks[nth] as Chunk;
+    let low = Math.max(first, this.start);
+    let high = this.#chunkEnd(nth);
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((versions[middle - first] as EtcdKeyValue).modRevision < revision) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /**
+   * Returns the revision of the last change that must be dropped for the rest to fit in `bytesMax`,
+   * which must be below `bytes`.
+   */
+  lastRevisionBeyond(bytesMax: number): number {
+    const target = this.#endBytes - bytesMax;
+    const nth = this.#findChunk(({ bytesBefore }) => bytesBefore < target);
+    const { bytesBefore, versions, previous } = this.#list.chunks[nth] as Chunk;
+    for (let i = 0, bytes = bytesBefore; ; i++) {
+      const kv = versions[i] as EtcdKeyValue;
+      bytes += changeBytes(kv, previous[i] ?? null);
+      if (bytes >= target) return kv.modRevision;
+    }
+  }
+
+  /**
+   * Returns the live keys before the change at `position`, by redoing or undoing at most half a
+   * chunk. `latest` are the live keys at `end`.
+   */
+  keysAt(position: number, latest: EtcdKeys): EtcdKeys {
+    if (position === this.end) return latest;
+    const list = this.#list;
+    if (list.cached?.position === position) return list.cached.keys;
+    const nth = this.#findChunk(({ first }) => first <= position);
+    const { first, keysBefore, versions, previous } = list.chunks[nth] as Chunk;
+    const [at, length] = [position - first, this.#chunkEnd(nth) - first];
+    let keys = keysBefore;
+    if (at <= length - at) {
+      for (const kv of versions.slice(0, at)) {
+        keys = kv.version === 0 ? keys.without(kv.key) : keys.with(kv);
+      }
+    } else {
+      keys = list.chunks[nth + 1]?.keysBefore ?? latest;
+      for (let i = length - 1; i >= at; i--) {
+        const old = previous[i] ?? null;
+        keys = old === null ? keys.without((versions[i] as EtcdKeyValue).key) : keys.with(old);
+      }
+    }
+    list.cached = { position, keys };
+    return keys;
+  }
+
+  #listForAppend(keysBefore: EtcdKeys): ChunkList {
+    const { chunks } = this.#list;
+    const last = chunks[chunks.length - 1];
+    // If the chunk extends beyond `end`, another history has appended to it, and it cannot be shared.
+    const isOpen =
+      last !== undefined &&
+      last.first + last.versions.length === this.end &&
+      last.versions.length < chunkChangesMax &&
+      this.#endBytes - last.bytesBefore < chunkBytesMax;
+    if (isOpen) return this.#list;
+    const bytesBefore = this.#endBytes;
+    const chunk = { first: this.end, keysBefore, bytesBefore, versions: [], previous: [] };
+    return { chunks: [...chunks, chunk], cached: null };
+  }
+
+  #chunkEnd(nth: number): number {
+    return this.#list.chunks[nth + 1]?.first ?? this.end;
+  }
+
+  /** Returns the index of the last chunk that satisfies `isEarly`, or 0 if none does. */
+  #findChunk(isEarly: (chunk: Chunk) => boolean): number {
+    const { chunks } = this.#list;
+    let low = 0;
+    let high = chunks.length;
+    while (high - low > 1) {
+      const middle = (low + high) >>> 1;
+      if (isEarly(chunks[middle] as Chunk)) low = middle;
+      else high = middle;
+    }
+    return low;
+  }
+}

@@ -1,0 +1,176 @@
+/** A node with more items or children than this is split. */
+const nodeSizeMax = 32;
+
+type Keyed = { readonly key: string };
+
+/** No node is empty, except the root of an empty tree. */
+type Node<T> = readonly T[] | Branch<T>;
+
+class Branch<T> {
+  readonly children: readonly Node<T>[];
+  /** `bounds[i]` is above the keys of child `i`, and at most the first key of child `i + 1`. */
+  readonly bounds: readonly string[];
+  /** The number of items in the subtree. */
+  readonly length: number;
+
+  constructor(children: readonly Node<T>[], bounds: readonly string[], length: number) {
+    this.children = children;
+    this.bounds = bounds;
+    this.length = length;
+  }
+}
+
+/**
+ * An immutable set of items, sorted by key: a B+ tree in which a write copies one node per level.
+ * Branches store their sizes, so counting a range takes logarithmic time. Deletes remove empty
+ * nodes but do not merge small ones, which never makes the tree deeper.
+ */
+export class KeyTree<T extends Keyed> {
+  readonly #root: Node<T>;
+
+  constructor(root: Node<T> = []) {
+    this.#root = root;
+  }
+
+  get size(): number {
+    return this.#root.length;
+  }
+
+  get(key: string): T | undefined {
+    let node = this.#root;
+    while (node instanceof Branch) node = node.children[findChild(node, key)] as Node<T>;
+    const item = node[findItem(node, key)];
+    return item?.key === key ? item : undefined;
+  }
+
+  /** Returns the number of items before `key`. */
+  rank(key: string): number {
+    let node = this.#root;
+    let rank = 0;
+    while (node instanceof Branch) {
+      const { children } = node;
+      const at = findChild(node, key);
+      for (let i = 0; i < at; i++) rank += (children[i] as Node<T>).length;
+      node = children[at] as Node<T>;
+    }
+    return rank + findItem(node, key);
+  }
+
+  /** Returns the items with a rank in [from, to). */
+  slice(from: number, to: number): T[] {
+    const items: T[] = [];
+    collect(this.#root, from, to, items);
+    return items;
+  }
+
+  *[Symbol.iterator](): Generator<T, void> {
+    for (let at = 0; at < this.size; at += 256) yield* this.slice(at, at + 256);
+  }
+
+  /** Returns a tree with `item`, which replaces any item with the same key. */
+  with(item: T): KeyTree<T> {
+    const root = insert(this.#root, item);
+    if (width(root) <= nodeSizeMax) return new KeyTree(root);
+    const [left, bound, right] = split(root);
+    return new KeyTree(new Branch([left, right], [bound], root.length));
+  }
+
+  without(key: string): KeyTree<T> {
+    let root = remove(this.#root, key);
+    while (root instanceof Branch && root.children.length <= 1) root = root.children[0] ?? [];
+    return new KeyTree(root);
+  }
+}
+
+const width = <T>(node: Node<T>): number =>
+  node instanceof Branch ? node.children.length : node.length;
+
+function findChild<T>({ bounds }: Branch<T>, key: string): number {
+  let low = 0;
+  let high = bounds.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (key < (bounds[middle] as string)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
+/** Returns the index of the first item that is not before `key`. */
+function findItem(items: readonly Keyed[], key: string): number {
+  let low = 0;
+  let high = items.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((items[middle] as Keyed).key < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function collect<T>(node: Node<T>, from: number, to: number, into: T[]): void {
+  if (!(node instanceof Branch)) {
+    const end = Math.min(to, node.length);
+    for (let i = Math.max(0, from); i < end; i++) into.push(node[i] as T);
+    return;
+  }
+  let before = 0;
+  for (const child of node.children) {
+    if (before >= to) return;
+    if (before + child.length > from) collect(child, from - before, to - before, into);
+    before += child.length;
+  }
+}
+
+/** `Array.prototype.with` takes several times as long on Node 20. */
+function replaced<T>(items: readonly T[], at: number, item: T): T[] {
+  const copy = items.slice();
+  copy[at] = item;
+  return copy;
+}
+
+/** The result may be too wide by one, and the caller must then split it. */
+function insert<T extends Keyed>(node: Node<T>, item: T): Node<T> {
+  if (!(node instanceof Branch)) {
+    const at = findItem(node, item.key);
+    return node[at]?.key === item.key ? replaced(node, at, item) : node.toSpliced(at, 0, item);
+  }
+  const { children, bounds } = node;
+  const at = findChild(node, item.key);
+  const old = children[at] as Node<T>;
+  const child = insert(old, item);
+  const length = node.length + child.length - old.length;
+  if (width(child) <= nodeSizeMax) return new Branch(replaced(children, at, child), bounds, length);
+  const [left, bound, right] = split(child);
+  return new Branch(children.toSpliced(at, 1, left, right), bounds.toSpliced(at, 0, bound), length);
+}
+
+function split<T extends Keyed>(node: Node<T>): [Node<T>, string, Node<T>] {
+  const half = nodeSizeMax >>> 1;
+  if (!(node instanceof Branch)) {
+    return [node.slice(0, half), (node[half] as T).key, node.slice(half)];
+  }
+  const { children, bounds } = node;
+  const left = children.slice(0, half);
+  const length = left.reduce((sum, child) => sum + child.length, 0);
+  return [
+    new Branch(left, bounds.slice(0, half - 1), length),
+    bounds[half - 1] as string,
+    new Branch(children.slice(half), bounds.slice(half), node.length - length),
+  ];
+}
+
+function remove<T extends Keyed>(node: Node<T>, key: string): Node<T> {
+  if (!(node instanceof Branch)) {
+    const at = findItem(node, key);
+    return node[at]?.key === key ? node.toSpliced(at, 1) : node;
+  }
+  const { children, bounds } = node;
+  const at = findChild(node, key);
+  const old = children[at] as Node<T>;
+  const child = remove(old, key);
+  if (child === old) return node;
+  const length = node.length - 1;
+  if (child.length > 0) return new Branch(replaced(children, at, child), bounds, length);
+  return new Branch(children.toSpliced(at, 1), bounds.toSpliced(Math.max(0, at - 1), 1), length);
+}

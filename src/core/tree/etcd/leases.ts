@@ -1,0 +1,52 @@
+// Grants and revokes etcd leases, which are leases of the tree with a second id.
+import { type LogIndex, leaseId, limits } from '../../../base/index.ts';
+import type { Draft } from '../draft.ts';
+import { weighLeasedFile } from '../lease.ts';
+import { PathMap } from '../path-map.ts';
+import type { TreeState } from '../state.ts';
+import { type EtcdState, findEtcdLease, withLease } from './state.ts';
+import { findUsableLease } from './txn.ts';
+import type { EtcdOutcome, EtcdReason } from './types.ts';
+
+/**
+ * Generated ids lie between 2^52 and 2^53: above the small ids that clients choose, and exact in
+ * JSON. The low 44 bits are the entry's index, so no id is generated twice.
+ */
+const generatedIdMin = 2n ** 52n;
+const generatedIdStep = 2n ** 44n;
+
+function generateId(etcd: EtcdState, index: LogIndex): bigint {
+  let id = generatedIdMin + BigInt(index);
+  while (findEtcdLease(etcd, id) !== undefined && id + generatedIdStep < 2n * generatedIdMin) {
+    id += generatedIdStep;
+  }
+  return id;
+}
+
+export function grantLease(
+  draft: Draft,
+  state: TreeState,
+  etcd: EtcdState,
+  request: { readonly id: bigint; readonly ttlSeconds: number },
+  index: LogIndex,
+  owner: string,
+): EtcdOutcome | EtcdReason {
+  if (request.ttlSeconds > limits.etcdLeaseSecondsMax) return 'leaseTtlTooLarge';
+  const id = request.id === 0n ? generateId(etcd, index) : request.id;
+  if (findEtcdLease(etcd, id) !== undefined) return 'leaseExists';
+  if (draft.leases.size >= state.limits.leasesMax) return 'tooManyLeases';
+  const ttlSeconds = Math.max(request.ttlSeconds, limits.etcdLeaseSecondsMin);
+  const lease = leaseId(index);
+  const files = PathMap.empty(weighLeasedFile);
+  const lengthMs = ttlSeconds * 1000;
+  draft.grant({ id: lease, lengthMs, deadline: null, owner, files, session: null });
+  draft.etcd = withLease(etcd, id, lease);
+  return { kind: 'granted', id, lease, ttlSeconds };
+}
+
+export function revokeLease(draft: Draft, etcd: EtcdState, id: bigint): EtcdOutcome | EtcdReason {
+  const lease = findUsableLease(draft, etcd, id);
+  if (lease === undefined) return 'leaseNotFound';
+  draft.endLease(lease);
+  return { kind: 'revoked', lease };
+}

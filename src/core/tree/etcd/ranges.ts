@@ -1,0 +1,125 @@
+// Range reads. They use only immutable structures, so later writes and compactions do not affect them.
+import { unreachable } from '../../../base/index.ts';
+import type { Scan } from '../scans.ts';
+import { compareBytes } from '../transaction.ts';
+import type { EtcdChange, EtcdKeys } from './history.ts';
+import { EtcdKeyValue } from './key-value.ts';
+import { scanSort } from './sort.ts';
+import type { EtcdState } from './state.ts';
+import type { EtcdKeyRange, EtcdRange, EtcdRangeResult } from './types.ts';
+
+/** The number of keys that a scan examines between two yields, and the cost that it reports for them. */
+const batchKeys = 1024;
+const batchCost = 64;
+/** The cost of reconstructing the keys of a past revision. */
+export const pastKeysCost = 256;
+
+/** Returns the ranks [from, to) of the keys in the range. */
+export function findRanks(keys: EtcdKeys, { key, rangeEnd }: EtcdKeyRange): [number, number] {
+  const from = keys.rank(key);
+  if (rangeEnd === '') return [from, keys.get(key) === undefined ? from : from + 1];
+  return [from, rangeEnd === '\0' ? keys.size : Math.max(from, keys.rank(rangeEnd))];
+}
+
+/** Returns the reason why `revision` cannot be read, or `null`. A revision of 0 or less means the latest. */
+export function checkEtcdRevision(
+  etcd: EtcdState,
+  revision: number,
+): 'compacted' | 'futureRevision' | null {
+  if (revision > etcd.revision) return 'futureRevision';
+  return revision > 0 && revision < etcd.compactRevision ? 'compacted' : null;
+}
+
+/** Returns the live keys at a revision that `checkEtcdRevision` accepts. */
+export function etcdKeysAt({ history, keys }: EtcdState, revision: number): EtcdKeys {
+  return revision <= 0 ? keys : history.keysAt(history.positionOf(revision + 1), keys);
+}
+
+/** Returns the changes of one revision, which must not be below `compactRevision`. */
+export const etcdChangesAt = ({ history }: EtcdState, revision: number): EtcdChange[] =>
+  history.slice(history.positionOf(revision), history.positionOf(revision + 1));
+
+/** Reads a range. The caller must have checked its revision with `checkEtcdRevision`. */
+export function* scanEtcdRange(etcd: EtcdState, range: EtcdRange): Scan<EtcdRangeResult> {
+  const keys = etcdKeysAt(etcd, range.revision);
+  if (keys !== etcd.keys) yield pastKeysCost;
+  return yield* scanKeys(keys, range);
+}
+
+/** Reads a range from `keys`, ignoring its revision. */
+export function* scanKeys(keys: EtcdKeys, range: EtcdRange): Scan<EtcdRangeResult> {
+  const { sortOrder, sortTarget } = range;
+  let [from, to] = findRanks(keys, range);
+  const count = to - from;
+  if (range.countOnly) return { kvs: [], count, more: false };
+  const limit = range.limit > 0 ? range.limit : Number.POSITIVE_INFINITY;
+  const isFiltered = hasFilter(range);
+  const isByKey = sortTarget === 'key';
+  const isReversed = isByKey && sortOrder === 'descend';
+  // Without a sort order, etcd applies the limit before it sorts by the target.
+  if (!isFiltered && (isByKey || sortOrder === 'none')) {
+    if (isReversed) from = Math.max(from, to - limit - 1);
+    else to = Math.min(to, from + limit + 1);
+  }
+  let kvs: EtcdKeyValue[] = [];
+  for (let done = 0; done < to - from && !(isByKey && kvs.length > limit); done += batchKeys) {
+    if (done > 0) yield batchCost;
+    const batch = isReversed
+      ? keys.slice(Math.max(from, to - done - batchKeys), to - done).reverse()
+      : keys.slice(from + done, Math.min(to, from + done + batchKeys));
+    for (const kv of batch) {
+      if (isFiltered && !passesFilter(kv, range)) continue;
+      kvs.push(range.keysOnly && sortTarget !== 'value' ? withoutValue(kv) : kv);
+    }
+  }
+  if (!isByKey) kvs = yield* sortByTarget(kvs, sortTarget, sortOrder === 'descend' ? -1 : 1);
+  const more = kvs.length > limit;
+  if (more) kvs.length = limit;
+  if (range.keysOnly && sortTarget === 'value') {
+    for (const [i, kv] of kvs.entries()) {
+      kvs[i] = withoutValue(kv);
+      if (i % batchKeys === batchKeys - 1) yield batchCost;
+    }
+  }
+  return { kvs, count, more };
+}
+
+const withoutValue = (kv: EtcdKeyValue): EtcdKeyValue =>
+  new EtcdKeyValue(kv.key, kv.createRevision, kv.modRevision, kv.version, kv.lease, null);
+
+const hasFilter = (range: EtcdRange): boolean =>
+  range.minModRevision !== 0 ||
+  range.maxModRevision !== 0 ||
+  range.minCreateRevision !== 0 ||
+  range.maxCreateRevision !== 0;
+
+const isWithin = (revision: number, min: number, max: number): boolean =>
+  revision >= min && (max === 0 || revision <= max);
+
+const passesFilter = (kv: EtcdKeyValue, range: EtcdRange): boolean =>
+  isWithin(kv.modRevision, range.minModRevision, range.maxModRevision) &&
+  isWithin(kv.createRevision, range.minCreateRevision, range.maxCreateRevision);
+
+/** Keys that are equal in the target stay in ascending key order. */
+function sortByTarget(
+  kvs: EtcdKeyValue[],
+  target: Exclude<EtcdRange['sortTarget'], 'key'>,
+  sign: number,
+): Scan<EtcdKeyValue[]> {
+  switch (target) {
+    case 'version':
+      return scanSort(kvs, (a, b) => sign * (a.version - b.version));
+    case 'create':
+      return scanSort(kvs, (a, b) => sign * (a.createRevision - b.createRevision));
+    case 'mod':
+      return scanSort(kvs, (a, b) => sign * (a.modRevision - b.modRevision));
+    case 'value':
+      return scanSort(
+        kvs,
+        (a, b) => sign * compareBytes(a.value, b.value),
+        (a, b) => 2 + (Math.min(a.valueLength, b.valueLength) >>> 5),
+      );
+    default:
+      return unreachable(target);
+  }
+}

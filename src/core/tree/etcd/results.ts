@@ -1,0 +1,119 @@
+// Computes the response to a transaction. Only the node that received the request does this.
+import type { Scan } from '../scans.ts';
+import type { EtcdKeys } from './history.ts';
+import type { EtcdKeyValue } from './key-value.ts';
+import { checkReadRevisions, planTxn } from './plan.ts';
+import { checkEtcdRevision, etcdKeysAt, pastKeysCost, scanKeys } from './ranges.ts';
+import type { EtcdState } from './state.ts';
+import type {
+  EtcdDecision,
+  EtcdOperation,
+  EtcdReason,
+  EtcdResult,
+  EtcdTxn,
+  EtcdTxnResult,
+} from './types.ts';
+
+/** Decides a transaction that `checkEtcdTxn` and `isReadOnlyEtcdTxn` accept, without a log entry. */
+export function decideEtcdTxn(etcd: EtcdState, txn: EtcdTxn): EtcdDecision | EtcdReason {
+  const plan = planTxn(etcd, txn);
+  if (plan === null) return 'compareTooLarge';
+  const { branches } = plan;
+  return checkReadRevisions(etcd, plan) ?? { kind: 'decided', branches, deleted: [] };
+}
+
+/**
+ * Computes the results of a transaction that left the store at `revision`. `etcd` is the state
+ * after it, or a later one. Returns `null` only if a later entry compacted the history it needs.
+ */
+export function scanEtcdResults(
+  etcd: EtcdState,
+  txn: EtcdTxn,
+  decision: EtcdDecision,
+  revision: number,
+): Scan<EtcdTxnResult | null> {
+  return new Replay(etcd, txn, decision, revision).txn(txn);
+}
+
+/** Returns true if a selected branch contains a put. Consumes the branches that it visits. */
+function hasPut(txn: EtcdTxn, branches: Iterator<boolean>): boolean {
+  return (branches.next().value === true ? txn.success : txn.failure).some(
+    (it) => it.kind === 'put' || (it.kind === 'txn' && hasPut(it, branches)),
+  );
+}
+
+/** Steps through the operations that ran, and tracks how many changes preceded each. */
+class Replay {
+  readonly #etcd: EtcdState;
+  readonly #branches: Iterator<boolean>;
+  readonly #deleted: Iterator<number>;
+  readonly #revisionBefore: number;
+  readonly #isRetained: boolean;
+  #changes = 0;
+
+  constructor(etcd: EtcdState, txn: EtcdTxn, decision: EtcdDecision, revision: number) {
+    const { branches, deleted } = decision;
+    const hasChanges = deleted.some((count) => count > 0) || hasPut(txn, branches.values());
+    this.#etcd = etcd;
+    this.#branches = branches.values();
+    this.#deleted = deleted.values();
+    this.#revisionBefore = hasChanges ? revision - 1 : revision;
+    // An import drops the changes of the compacted revision too.
+    this.#isRetained =
+      checkEtcdRevision(etcd, revision) === null &&
+      (!hasChanges || etcd.history.positionOf(revision) < etcd.history.positionOf(revision + 1));
+  }
+
+  *txn({ success, failure }: EtcdTxn): Scan<EtcdTxnResult | null> {
+    const succeeded = this.#branches.next().value === true;
+    const results: EtcdResult[] = [];
+    for (const operation of succeeded ? success : failure) {
+      const result = yield* this.#operation(operation);
+      if (result === null) return null;
+      results.push(result);
+    }
+    return { kind: 'txn', succeeded, results };
+  }
+
+  get #revision(): number {
+    return this.#revisionBefore + (this.#changes > 0 ? 1 : 0);
+  }
+
+  get #position(): number {
+    return this.#etcd.history.positionOf(this.#revisionBefore + 1) + this.#changes;
+  }
+
+  *#operation(it: EtcdOperation): Scan<EtcdResult | null> {
+    if (it.kind === 'txn') return yield* this.txn(it);
+    if (it.kind === 'range') {
+      const keys = this.#keysAt(it.revision);
+      if (keys === null) return null;
+      if (keys !== this.#etcd.keys) yield pastKeysCost;
+      const { kvs, count, more } = yield* scanKeys(keys, it);
+      if (kvs.length > 1) yield kvs.length >>> 4;
+      return { kind: 'range', revision: this.#revision, kvs, count, more };
+    }
+    const deleted = it.kind === 'put' ? 0 : Number(this.#deleted.next().value);
+    const count = it.kind === 'put' ? 1 : deleted;
+    const previous: EtcdKeyValue[] = [];
+    if (it.prevKv && count > 0) {
+      if (!this.#isRetained) return null;
+      const from = this.#position;
+      for (const change of this.#etcd.history.slice(from, from + count)) {
+        if (change.previous !== null) previous.push(change.previous);
+      }
+    }
+    this.#changes += count;
+    const revision = this.#revision;
+    if (it.kind === 'put') return { kind: 'put', revision, previous: previous[0] ?? null };
+    return { kind: 'deleteRange', revision, deleted, previous };
+  }
+
+  #keysAt(revision: number): EtcdKeys | null {
+    const etcd = this.#etcd;
+    if (revision > 0) {
+      return checkEtcdRevision(etcd, revision) === null ? etcdKeysAt(etcd, revision) : null;
+    }
+    return this.#isRetained ? etcd.history.keysAt(this.#position, etcd.keys) : null;
+  }
+}

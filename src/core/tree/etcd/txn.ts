@@ -1,0 +1,103 @@
+// Applies an etcd transaction to a draft.
+import { type LeaseId, limits, must, noLease } from '../../../base/index.ts';
+import { etcdKeyToPath } from '../../paths/index.ts';
+import type { Draft } from '../draft.ts';
+import type { TreeState } from '../state.ts';
+import { checkReadRevisions, type Plan, planTxn } from './plan.ts';
+import { findRanks } from './ranges.ts';
+import { checkEtcdTxn } from './shape.ts';
+import { type EtcdState, findEtcdLease } from './state.ts';
+import type { EtcdDecision, EtcdDeleteRange, EtcdPut, EtcdReason, EtcdTxn } from './types.ts';
+
+/** After a rejection the draft may contain partial changes and must be discarded. */
+export function applyTxn(
+  draft: Draft,
+  state: TreeState,
+  etcd: EtcdState,
+  txn: EtcdTxn,
+): EtcdDecision | EtcdReason {
+  const invalid = checkEtcdTxn(txn);
+  if (invalid !== null) return invalid;
+  const plan = planTxn(etcd, txn);
+  if (plan === null) return 'compareTooLarge';
+  const reason =
+    checkPuts(draft, etcd, plan) ?? checkReadRevisions(etcd, plan) ?? checkDeletes(etcd, plan);
+  if (reason !== null) return reason;
+  const deleted: number[] = [];
+  for (const operation of plan.operations) {
+    if (operation.kind === 'put') {
+      const failure = put(draft, state, etcd, operation);
+      if (failure !== null) return failure;
+    } else if (operation.kind === 'deleteRange') {
+      deleted.push(deleteRange(draft, operation));
+    } else if (operation.revision > 0) {
+      // The response is computed from the state after this entry.
+      draft.retainEtcdRevision(operation.revision);
+    }
+  }
+  return { kind: 'decided', branches: plan.branches, deleted };
+}
+
+/** Returns the tree's id of an etcd lease, if it exists and the command's author may use it. */
+export function findUsableLease(draft: Draft, etcd: EtcdState, id: bigint): LeaseId | undefined {
+  const lease = findEtcdLease(etcd, id);
+  return lease === undefined ? undefined : draft.usableLease(lease)?.id;
+}
+
+/** Returns true if no further key can be attached to the lease. */
+export const isLeaseFull = (draft: Draft, lease: LeaseId): boolean =>
+  lease !== noLease && (draft.lease(lease)?.files.size ?? 0) >= limits.etcdDeleteKeysMax;
+
+function checkPuts(draft: Draft, etcd: EtcdState, { operations }: Plan): EtcdReason | null {
+  for (const operation of operations) {
+    if (operation.kind !== 'put') continue;
+    const { key, lease, ignoreValue, ignoreLease } = operation;
+    if ((ignoreValue || ignoreLease) && etcd.keys.get(key) === undefined) return 'keyNotFound';
+    if (lease !== 0n && findUsableLease(draft, etcd, lease) === undefined) return 'leaseNotFound';
+  }
+  return null;
+}
+
+/** Counts the keys in the union of the deleted ranges. */
+function checkDeletes({ keys }: EtcdState, { operations }: Plan): EtcdReason | null {
+  if (keys.size <= limits.etcdDeleteKeysMax) return null;
+  const ranks: [number, number][] = [];
+  for (const it of operations) if (it.kind === 'deleteRange') ranks.push(findRanks(keys, it));
+  let [count, end] = [0, 0];
+  for (const [from, to] of ranks.sort((a, b) => a[0] - b[0])) {
+    count += Math.max(0, to - Math.max(from, end));
+    end = Math.max(end, to);
+  }
+  return count > limits.etcdDeleteKeysMax ? 'tooManyDeletes' : null;
+}
+
+function put(draft: Draft, state: TreeState, etcd: EtcdState, it: EtcdPut): EtcdReason | null {
+  const { pathBytesMax } = state.limits;
+  if (it.key.length > pathBytesMax) return 'keyTooLong';
+  const path = etcdKeyToPath(it.key);
+  if (path.length > pathBytesMax) return 'keyTooLong';
+  const old = draft.files.get(path);
+  let { value } = it;
+  let lease = it.lease === 0n ? noLease : (findEtcdLease(etcd, it.lease) ?? noLease);
+  if (it.ignoreValue || it.ignoreLease) {
+    // An earlier operation may have deleted the key.
+    if (old === undefined) return 'keyNotFound';
+    if (it.ignoreValue) value = old.body;
+    if (it.ignoreLease) lease = old.lease;
+  }
+  if (lease !== old?.lease && isLeaseFull(draft, lease)) return 'tooManyLeaseKeys';
+  draft.followEtcdKey(it.key, draft.setFile(path, value, lease, old));
+  return null;
+}
+
+function deleteRange(draft: Draft, range: EtcdDeleteRange): number {
+  const { keys } = must(draft.etcd, 'the etcd API must be enabled');
+  const [from, to] = findRanks(keys, range);
+  for (const { key } of keys.slice(from, to)) deleteKey(draft, key);
+  return to - from;
+}
+
+export function deleteKey(draft: Draft, key: string): void {
+  draft.deleteFile(etcdKeyToPath(key));
+  draft.followEtcdKey(key, null);
+}
