@@ -5,7 +5,7 @@ import { GrpcConnection } from '../../../src/protocol/http2/index.ts';
 export const [DATA, HEADERS, PRIORITY, RST, SETTINGS, PUSH, PING, GOAWAY, WINDOW, CONTINUATION] =
   Array(10).keys();
 export const [END, ACK, END_HEADERS, PADDED, HAS_PRIORITY] = [1, 1, 4, 8, 32];
-export const errorNames = {
+const errorNames = {
   0: 'NO_ERROR',
   1: 'PROTOCOL_ERROR',
   3: 'FLOW_CONTROL_ERROR',
@@ -67,7 +67,7 @@ export const data = (id, bytes, flags = 0) =>
     return frame(DATA, end >= bytes.length ? flags : 0, id, bytes.subarray(i * 16_384, end));
   });
 
-export function parseFrames(bytes) {
+function parseFrames(bytes) {
   const frames = [];
   for (let at = 0; at < bytes.length; at += 9 + frames.at(-1).payload.length) {
     const payload = bytes.subarray(at + 9, at + 9 + bytes.readUIntBE(at, 3));
