@@ -563,8 +563,17 @@ export const limits = {
   etcdLeaseSecondsMax: 9_000_000_000,
   /** The increase of the etcd revision at an import, a restore or a new epoch. */
   etcdRevisionJump: 1_000_000_000,
-  /** Files in one `doozer del -recursive`. With more, the command fails and deletes nothing. */
+  /** Files in one `doozer rm -r`, `cp` or `mv`. With more, the command fails and changes nothing. */
   recursiveDeleteFilesMax: 2_000_000,
+  /**
+   * The input of `doozer import`, which is parsed in memory, and the keys in it. The YAML parser
+   * needs the most memory per byte. A larger input is rejected before anything is written.
+   */
+  importBytesMax: 64 * mib,
+  importYamlBytesMax: 16 * mib,
+  importKeysMax: 1_000_000,
+  /** The value that `doozer watch` passes in its command's environment. A larger one is omitted. */
+  watchVariableBytesMax: 64 * kib,
   /** The range of lease durations. */
   leaseLengthMsMin: 1000,
   leaseLengthMsMax: 86_400_000,
