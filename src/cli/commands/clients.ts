@@ -34,7 +34,8 @@ A running program may reconnect; "doozerd -clients-per-ip" limits its connection
   WAITS     pending waits and watches
   UNSENT    bytes queued for the client to read
   SECRET    the secret that it used: operator, or a name from "doozer access"
-  PROTOCOL  native, doozer (the legacy protocol), http, web (the web view), or - if it has sent nothing yet
+  PROTOCOL  native, doozer (the legacy protocol), http, web (the web view), etcd (gRPC), etcd-json,
+            or - if it has sent nothing yet
   PROGRAM   the name that the client reports, set by the "client" option of connect()
 
 Exit status 1 if there is no connection from <address>, 2 if a node did not respond or runs a release that is too old.

@@ -7,5 +7,5 @@
 export { Certificates } from './certificates.ts';
 export { clientTls } from './client.ts';
 export { connectionOptions } from './options.ts';
-export { checkPeerCertificate, checkPeerName, isCertified } from './peers.ts';
+export { certifiedName, checkPeerCertificate, checkPeerName, isCertified } from './peers.ts';
 export { handshakeReason, networkReasons, systemReason } from './reasons.ts';

@@ -7,6 +7,14 @@ import { certificateReason } from './reasons.ts';
 export const isCertified = (socket: Duplex): boolean =>
   socket instanceof TLSSocket && socket.authorized && socket.getPeerX509Certificate() !== undefined;
 
+/** Returns the common name of a verified certificate, or `null` if there is not exactly one. */
+export function certifiedName(socket: Duplex): string | null {
+  if (!(socket instanceof TLSSocket && socket.authorized)) return null;
+  // Node returns an array if the subject has several.
+  const name: unknown = socket.getPeerCertificate().subject?.CN;
+  return typeof name === 'string' ? name : null;
+}
+
 /**
  * Returns the reason to reject an incoming peer connection, or `null` to accept it. A peer's
  * certificate must be signed by the configured CA and must allow server authentication.

@@ -184,8 +184,8 @@ export type ConnectionReport = {
   readonly address: string;
   readonly port: number;
   /**
-   * `native`, `doozer` (the legacy protocol), `http`, or `web` for the web view. Empty if the
-   * client has sent nothing yet.
+   * `native`, `doozer` (the legacy protocol), `http`, `web` for the web view, `etcd` (gRPC) or
+   * `etcd-json`. Empty if the client has sent nothing yet.
    */
   readonly protocol: string;
   /** The program name that the client reported, truncated. Empty if it reported none. */

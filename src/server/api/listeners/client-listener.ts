@@ -1,16 +1,15 @@
 import type { Server as HttpServer } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
-import { isCertified } from '../../../io/tls/index.ts';
-import { type BrowserRules, type ConnectionRejection, HttpApi } from '../http/index.ts';
+import { type BrowserRules, HttpApi } from '../http/index.ts';
 import { drainAndClose, type Server } from '../rpc/index.ts';
 import { authenticateRequest, extractSecret } from './authentication.ts';
-import { ClientConnections } from './client-connections.ts';
+import { ClientConnections, rejectLegacyClient } from './client-connections.ts';
 import { ConnectionLimiter } from './connection-limiter.ts';
 import { createHttpServer, rejectSocket, type UpgradeHandler } from './http-server.ts';
-import { ListenerPort } from './listener-port.ts';
+import { isHttpStart, ListenerPort } from './listener-port.ts';
 import { Metrics, type MetricsDeps } from './metrics.ts';
-import { certificateRequiredMessage, type ListenerTls } from './tls.ts';
+import type { ListenerTls } from './tls.ts';
 
 export type ClientListenerDeps = {
   /** host:port. Port 0 selects a free port. */
@@ -26,7 +25,7 @@ export type ClientListenerDeps = {
   /** Defaults to plain TCP. */
   readonly tls?: ListenerTls | null;
   /** The additional sources for /metrics. If omitted, /metrics is disabled. */
-  readonly meters?: Pick<MetricsDeps, 'links' | 'saveSeconds' | 'ofProcess'>;
+  readonly meters?: Pick<MetricsDeps, 'links' | 'saveSeconds' | 'ofProcess' | 'etcd'>;
   /** The allowed origins and host names. If omitted, only the safe defaults are allowed. */
   readonly browsers?: BrowserRules;
   /** The connection limiter that is shared with the web view's listener, if there is one. */
@@ -41,7 +40,6 @@ export type ClientListenerDeps = {
 /** Serves every protocol on the node's main address. */
 export class ClientListener {
   readonly #deps: ClientListenerDeps;
-  readonly #limiter: ConnectionLimiter;
   readonly #clients: ClientConnections;
   readonly #httpApi: HttpApi;
   readonly #http: HttpServer;
@@ -52,13 +50,12 @@ export class ClientListener {
   constructor(deps: ClientListenerDeps) {
     this.#deps = deps;
     const { server, clock, logger } = deps;
-    this.#limiter = deps.limiter ?? new ConnectionLimiter();
     this.#clients = new ClientConnections(deps);
     const { unfinished, unsent } = this.#clients;
     this.#httpApi = new HttpApi({
       ...{ server, clock, unfinished, unsent, secretIn: extractSecret },
       browsers: deps.browsers ?? { origins: [], hosts: [], webPort: () => null },
-      welcome: (socket) => this.#admitClient(socket),
+      welcome: (socket) => this.#port.admitClient(socket),
     });
     const connections = () => this.#port.stats();
     this.metrics = deps.meters ? new Metrics({ server, connections, ...deps.meters }) : null;
@@ -72,16 +69,23 @@ export class ClientListener {
       metrics: this.metrics,
       admit: (request, response, then) =>
         authenticateRequest({ server, clock }, request, response, then),
-      tree: this.#httpApi.onRequest,
+      api: (path) => (path.startsWith('/v1/') ? this.#httpApi.onRequest : undefined),
       page: null,
     });
     this.#port = new ListenerPort({
       errors: server.errors,
       clock,
       logger,
-      doozer: (socket, first) => this.#clients.accept(socket, first),
+      binary: {
+        detect: (first) => !isHttpStart(first[0] ?? 0),
+        accept: (socket, first, rejection) => {
+          if (rejection === null) this.#clients.accept(socket, first);
+          else rejectLegacyClient(socket, first, rejection.why);
+        },
+        allowsSilence: true,
+      },
       http: this.#http,
-      limiter: this.#limiter,
+      limiter: deps.limiter ?? new ConnectionLimiter(),
       tls: deps.tls ?? null,
       use: (socket) =>
         (this.#clients.connections.get(socket) ?? this.#httpApi.connections.get(socket))?.use ??
@@ -98,6 +102,11 @@ export class ClientListener {
   /** The resolved numeric address, which the node publishes. */
   address(): string {
     return this.#port.address;
+  }
+
+  /** The limits on buffered bytes, which apply to the clients of all ports together. */
+  get budgets(): Pick<ClientConnections, 'unfinished' | 'unsent'> {
+    return this.#clients;
   }
 
   /** The number of open client connections. */
@@ -132,22 +141,8 @@ export class ClientListener {
   };
 
   readonly #upgradeClient: UpgradeHandler = (request, socket, head) => {
-    const refusal = this.#admitClient(request.socket);
+    const refusal = this.#port.admitClient(request.socket);
     if (refusal !== null) rejectSocket(socket, `${refusal.status} ${refusal.why}`);
     else this.#clients.upgrade(request, socket, head);
   };
-
-  /**
-   * Admits the socket as a client connection and returns `null`, or returns the reason to reject
-   * it.
-   */
-  #admitClient(socket: Socket): ConnectionRejection | null {
-    if (this.#deps.tls?.clientsCertified === true && !isCertified(socket)) {
-      return { status: 403, why: certificateRequiredMessage };
-    }
-    const reason = this.#limiter.admitClient(socket);
-    if (reason !== null) return { status: 503, why: reason };
-    this.#port.markOwned(socket);
-    return null;
-  }
 }

@@ -14,6 +14,8 @@ import type { Metrics } from './metrics.ts';
 /** Takes over a connection that requested a protocol upgrade. */
 export type UpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 
+export type RequestHandler = (request: IncomingMessage, response: ServerResponse) => void;
+
 export type HttpServerDeps = {
   readonly errors: InternalErrors;
   /** Upgrade handlers by path. Other paths get a 404. */
@@ -25,10 +27,10 @@ export type HttpServerDeps = {
   readonly metrics: Metrics | null;
   /** Calls `then` if the client may read the metrics, and otherwise sends an error response. */
   readonly admit: (request: IncomingMessage, response: ServerResponse, then: () => void) => void;
-  /** Handles every request under /v1, including its body. If omitted, the API is disabled. */
-  readonly tree?: (request: IncomingMessage, response: ServerResponse) => void;
+  /** Returns the handler for a path of the port's API. The handler also consumes the request's body. */
+  readonly api?: (path: string) => RequestHandler | undefined;
   /** Handles all other requests. If `null`, they get a 404. */
-  readonly page: ((request: IncomingMessage, response: ServerResponse) => void) | null;
+  readonly page: RequestHandler | null;
 };
 
 const headerBytesMax = 16 * 1024;
@@ -174,7 +176,8 @@ function routeRequest(
   response: ServerResponse,
 ): void {
   const path = getRequestPath(request);
-  if (deps.tree !== undefined && path.startsWith('/v1/')) return deps.tree(request, response);
+  const handler = deps.api?.(path);
+  if (handler !== undefined) return handler(request, response);
   // No other route takes a body, so discard it.
   request.resume();
   if (path === '/livez') {

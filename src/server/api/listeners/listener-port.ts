@@ -5,22 +5,31 @@ import { assert, type InternalErrors, limits, plainAddress } from '../../../base
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
 import { isCertified } from '../../../io/tls/index.ts';
+import type { ConnectionRejection } from '../http/index.ts';
 import type { ConnectionUsage, OpenConnection } from '../rpc/index.ts';
-import { rejectLegacyClient } from './client-connections.ts';
 import type { ConnectionLimiter } from './connection-limiter.ts';
 import { rejectSocket } from './http-server.ts';
 import type { ConnectionCounts } from './metrics.ts';
 import { certificateRequiredMessage, type ListenerTls } from './tls.ts';
 
+/** A protocol that shares a port with HTTP/1. */
+export type BinaryProtocol = {
+  /** Returns whether a connection's first bytes belong to this protocol, or `null` if more are needed. */
+  readonly detect: (first: Buffer) => boolean | null;
+  /** Takes over the connection with the bytes that were already read, or rejects it. */
+  readonly accept: (socket: Socket, first: Buffer, rejection: ConnectionRejection | null) => void;
+  /** If true, a client may stay silent after connecting, for any length of time. */
+  readonly allowsSilence: boolean;
+  /** The ALPN protocols to offer with TLS, in order of preference. */
+  readonly alpn?: readonly string[];
+};
+
 export type ListenerPortDeps = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly errors: InternalErrors;
-  /**
-   * Takes over a legacy connection, with the bytes that were already read. If `null`, the port
-   * serves only HTTP.
-   */
-  readonly doozer: ((socket: Socket, first: Buffer) => void) | null;
+  /** If `null`, the port serves only HTTP/1. */
+  readonly binary: BinaryProtocol | null;
   readonly http: HttpServer;
   /** Shared by all ports of a node. */
   readonly limiter: ConnectionLimiter;
@@ -38,7 +47,7 @@ export type ListenerPortDeps = {
  * "GET " (0x47455420) would mean 1.1 GiB, far above the frame limit, so no valid frame starts with
  * a capital letter.
  */
-const isHttpStart = (first: number): boolean => first >= 0x41 && first <= 0x5a;
+export const isHttpStart = (first: number): boolean => first >= 0x41 && first <= 0x5a;
 assert(
   limits.frameBytesMax < 0x41_00_00_00,
   'a frame length must not start with the byte of a capital letter',
@@ -62,8 +71,8 @@ const handshakeKey = ({ localAddress, remoteAddress, remotePort }: Socket): stri
 const getSentBytes = (socket: Socket): number => socket.bytesWritten - socket.writableLength;
 
 /**
- * A TCP port that serves legacy clients, native clients, peers and browsers. Every accepted socket
- * has an owner that closes it, and an error listener.
+ * A TCP port that serves HTTP/1, including WebSocket upgrades, and at most one binary protocol. Every
+ * accepted socket has an owner that closes it, and an error listener.
  */
 export class ListenerPort {
   readonly #deps: ListenerPortDeps;
@@ -182,6 +191,22 @@ export class ListenerPort {
     this.#unowned.delete(socket);
   }
 
+  /** Admits the socket as a client connection and returns `null`, or returns the reason to reject it. */
+  admitClient(socket: Socket): ConnectionRejection | null {
+    const { limiter, logger, tls } = this.#deps;
+    if (tls?.clientsCertified === true && !isCertified(socket)) {
+      logger.debug(
+        { from: socket.remoteAddress ?? null },
+        'rejected a client without a certificate',
+      );
+      return { status: 403, why: certificateRequiredMessage };
+    }
+    const reason = limiter.admitClient(socket);
+    if (reason !== null) return { status: 503, why: reason };
+    this.markOwned(socket);
+    return null;
+  }
+
   /** Stops accepting connections and destroys those that no handler owns. */
   close(): void {
     if (this.#server.listening) this.#server.close();
@@ -195,7 +220,9 @@ export class ListenerPort {
   }
 
   #createSecureServer({ certificates }: ListenerTls): TlsServer {
-    const secure = createTlsServer(certificates.serverOptions(), (socket) => {
+    const alpn = this.#deps.binary?.alpn;
+    const options = { ...certificates.serverOptions(), ...(alpn && { ALPNProtocols: [...alpn] }) };
+    const secure = createTlsServer(options, (socket) => {
       this.#handshakes.delete(handshakeKey(socket));
       this.#accept(socket);
     });
@@ -240,20 +267,19 @@ export class ListenerPort {
   }
 
   #accept(socket: Socket): void {
-    const { clock, limiter } = this.#deps;
+    const { binary, clock, limiter } = this.#deps;
     this.#sockets.set(socket, clock.now());
     this.#unowned.add(socket);
     // A client may stay idle for days, so TCP keep-alive detects dead machines.
     socket.setKeepAlive(true, limits.keepAliveMs);
-    // Legacy clients may stay idle indefinitely, so only connections above the client limit have a
-    // timeout.
     const full = limiter.exceededLimit(socket);
-    const timeout =
-      full &&
-      clock.after(limits.requestTimeoutMs, () => {
-        limiter.recordRejection(socket, full);
-        socket.destroy();
-      });
+    const onSilence = (): void => {
+      if (full !== null) limiter.recordRejection(socket, full);
+      socket.destroy();
+    };
+    const silenceMs = full === null ? limits.httpIdleTimeoutMs : limits.requestTimeoutMs;
+    const isLimited = full !== null || binary?.allowsSilence === false;
+    const timeout = isLimited ? clock.after(silenceMs, onSilence) : null;
     socket.on('error', (error) => {
       this.#deps.logger.debug({ error: error.message }, 'connection failed');
     });
@@ -261,30 +287,27 @@ export class ListenerPort {
       timeout?.cancel();
       this.#untrack(socket);
     });
-    socket.once('data', (first: Buffer) => {
+    const onFirstBytes = (first: Buffer): void => {
+      const isBinary = binary === null ? false : binary.detect(first);
+      if (isBinary === null) {
+        socket.once('data', (more: Buffer) => onFirstBytes(Buffer.concat([first, more])));
+        return;
+      }
       timeout?.cancel();
-      const admit = () => this.#dispatch(socket, first);
+      const admit = () => this.#dispatch(socket, first, isBinary ? binary : null);
       this.#deps.errors.guard('connection', 'first bytes', admit, () => void socket.destroy());
-    });
+    };
+    socket.once('data', onFirstBytes);
   }
 
-  #dispatch(socket: Socket, first: Buffer): void {
-    const { doozer } = this.#deps;
-    if (doozer !== null && !isHttpStart(first[0] ?? 0)) {
+  #dispatch(socket: Socket, first: Buffer, binary: BinaryProtocol | null): void {
+    if (this.#secure === null && first[0] === tlsHandshake) {
+      const from = socket.remoteAddress ?? null;
+      this.#deps.logger.debug({ from }, 'rejected a TLS client because -tlscert is not set');
+    }
+    if (binary !== null) {
       this.markOwned(socket);
-      const uncertified = this.#deps.tls?.clientsCertified === true && !isCertified(socket);
-      if (uncertified) {
-        const from = socket.remoteAddress ?? null;
-        this.#deps.logger.debug({ from }, 'rejected a client without a certificate');
-      } else if (this.#secure === null && first[0] === tlsHandshake) {
-        const from = socket.remoteAddress ?? null;
-        this.#deps.logger.debug({ from }, 'rejected a TLS client because -tlscert is not set');
-      }
-      const refusal = uncertified
-        ? certificateRequiredMessage
-        : this.#deps.limiter.admitClient(socket);
-      if (refusal === null) doozer(socket, first);
-      else rejectLegacyClient(socket, first, refusal);
+      binary.accept(socket, first, this.admitClient(socket));
       return;
     }
     // Pause first, or the unshifted bytes would flow before the HTTP server listens for them.

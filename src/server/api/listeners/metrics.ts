@@ -21,6 +21,11 @@ export type ConnectionCounts = {
   readonly refused: Readonly<Record<LimitScope, number>>;
 };
 
+/** Statistics of the port of the etcd API, with the number of calls by method. */
+export type EtcdCounts = ConnectionCounts & {
+  readonly requests: readonly (readonly [method: string, count: number])[];
+};
+
 /** Statistics of the peer connections. */
 export type PeerLinkStats = {
   readonly linked: number;
@@ -34,6 +39,8 @@ export type PeerLinkStats = {
 export type MetricsDeps = {
   readonly server: Server;
   readonly connections: () => ConnectionCounts;
+  /** Returns `null` if the node does not serve the etcd API. */
+  readonly etcd?: () => EtcdCounts | null;
   /** Returns `null` if the node has no peer transport. */
   readonly links: () => PeerLinkStats | null;
   /** The time taken to make a log batch durable. */
@@ -159,6 +166,10 @@ const gauges: readonly Metric[] = [
   { name: 'doozer_history_oldest_revision', help: 'Oldest revision that can still be read', read: ({ deps }) => deps.server.node.oldestRevision() },
   { name: 'doozer_files', help: 'Number of files in the tree', read: ({ deps }) => deps.server.node.view().files.size },
   { name: 'doozer_leases', help: 'Number of leases and sessions', read: ({ deps }) => deps.server.node.view().leases.size },
+  { name: 'doozer_etcd_revision', help: 'Current etcd revision; absent unless the etcd API is enabled', read: ({ deps }) => valueOrNone(deps.server.node.view().etcd?.revision) },
+  { name: 'doozer_etcd_compact_revision', help: 'Revision up to which the etcd history is compacted', read: ({ deps }) => valueOrNone(deps.server.node.view().etcd?.compactRevision) },
+  { name: 'doozer_etcd_keys', help: 'Number of etcd keys', read: ({ deps }) => valueOrNone(deps.server.node.view().etcd?.keys.size) },
+  { name: 'doozer_etcd_history_bytes', help: 'Estimated memory used by the etcd history', read: ({ deps }) => valueOrNone(deps.server.node.view().etcd?.history.bytes) },
   { name: 'doozer_members', help: 'Number of members, by voter or spare', labels: ['part'], read: ({ status }) => membersByPart(status) },
   { name: 'doozer_slots_empty', help: 'Number of unoccupied voter slots', read: ({ deps }) => readSlots(deps.server.node.view()).empty.length },
   { name: 'doozer_member_silent_seconds', help: 'Time since this node last heard from the member', labels: ['member'],
@@ -176,7 +187,7 @@ const gauges: readonly Metric[] = [
   { name: 'doozer_memory_quota_bytes', help: 'Smallest memory quota among the members; on a replica, its own capacity', read: ({ status }) => valueOrNone(status.memory?.quotaBytes) },
   { name: 'doozer_disk_free_bytes', help: 'Free space on the disk of the data directory', read: ({ deps }) => valueOrNone(deps.server.host?.disk().freeBytes) },
   { name: 'doozer_disk_full', help: '1 if the disk is too full to accept set requests', read: ({ status }) => (status.diskFull ? 1 : 0) },
-  { name: 'doozer_connections', help: 'Open client connections', read: ({ deps }) => deps.connections().connections },
+  { name: 'doozer_connections', help: 'Open client connections', read: ({ deps }) => sumPorts(deps, 'connections') },
   { name: 'doozer_waits', help: 'Active client waits and watches', read: ({ deps }) => deps.server.waiting.waits },
   { name: 'doozer_peer_links', help: 'Number of members that this node is connected to', read: ({ deps }) => valueOrNone(deps.links()?.linked) },
   { name: 'doozer_clock_seconds', help: 'System clock of the machine, as Unix time', read: ({ deps }) => valueOrNone(deps.server.host && seconds(deps.server.host.clockMs())) },
@@ -198,13 +209,13 @@ const counters: readonly Metric[] = [
   { name: 'doozer_proposals_failed_total', help: 'Client commands that failed without a result from the tree', read: ({ counts }) => counts.proposalsFailed },
   { name: 'doozer_snapshots_written_total', help: 'Snapshots written', read: ({ counts }) => counts.snapshotsWritten },
   { name: 'doozer_snapshots_installed_total', help: 'Snapshots installed from other nodes', read: ({ counts }) => counts.snapshotsInstalled },
-  { name: 'doozer_requests_total', help: 'Client requests', labels: ['protocol', 'verb'], read: ({ deps }) => requests(deps.server) },
+  { name: 'doozer_requests_total', help: 'Client requests', labels: ['protocol', 'verb'], read: ({ deps }) => requests(deps) },
   { name: 'doozer_internal_errors_total', help: 'Unexpected exceptions that failed one request, connection or stored file', labels: ['source'],
     read: ({ deps }) => deps.server.errors.counts.map(([source, count]) => [{ source }, count]) },
   { name: 'doozer_connections_refused_total', help: 'Connections rejected because the limit per node or per address was reached', labels: ['full'],
     read: ({ deps }) => Object.entries(deps.connections().refused).map(([full, count]) => [{ full }, count]) },
-  { name: 'doozer_received_bytes_total', help: 'Bytes received from clients', read: ({ deps }) => deps.connections().receivedBytes },
-  { name: 'doozer_sent_bytes_total', help: 'Bytes sent to clients', read: ({ deps }) => deps.connections().sentBytes },
+  { name: 'doozer_received_bytes_total', help: 'Bytes received from clients', read: ({ deps }) => sumPorts(deps, 'receivedBytes') },
+  { name: 'doozer_sent_bytes_total', help: 'Bytes sent to clients', read: ({ deps }) => sumPorts(deps, 'sentBytes') },
   { name: 'doozer_log_lines_lost_total', help: 'Log lines that could not be written', read: ({ deps }) => deps.server.host?.lostLogLines() ?? 0 },
   { name: 'doozer_peer_frames_total', help: 'Peer frames sent, received and dropped', labels: ['way'], read: ({ deps }) => frames(deps) },
   { name: 'doozer_peer_bytes_total', help: 'Bytes of peer frames sent and received', labels: ['way'], read: ({ deps }) => peerBytes(deps) },
@@ -251,9 +262,20 @@ function membersByPart({ raft: { membership } }: NodeStatus): Values {
   ];
 }
 
-const requests = ({ requests: { native, doozer } }: Server): Values => [
+const sumPorts = (deps: MetricsDeps, name: Exclude<keyof ConnectionCounts, 'refused'>): number =>
+  deps.connections()[name] + (deps.etcd?.()?.[name] ?? 0);
+
+const requests = ({
+  server: {
+    requests: { native, doozer },
+  },
+  etcd,
+}: MetricsDeps): Values => [
   ...Object.entries(native).map(([verb, count]) => [{ protocol: 'native', verb }, count] as const),
   ...doozer.map(([verb, count]) => [{ protocol: 'doozer', verb }, count] as const),
+  ...(etcd?.()?.requests ?? []).map(
+    ([verb, count]) => [{ protocol: 'etcd', verb }, count] as const,
+  ),
 ];
 
 function frames({ links }: MetricsDeps): Values {

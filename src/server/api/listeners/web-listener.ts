@@ -103,7 +103,7 @@ export class WebListener {
       clock,
       logger,
       errors,
-      doozer: null,
+      binary: null,
       http,
       limiter,
       tls,

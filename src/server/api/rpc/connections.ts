@@ -29,7 +29,7 @@ export type Wire = {
 
 /** The details of a connection that are shown to operators. */
 export type ConnectionUsage = {
-  readonly protocol: 'doozer' | 'native' | 'http';
+  readonly protocol: 'doozer' | 'native' | 'http' | 'etcd' | 'etcd-json';
   /** `null` until the client has identified itself. */
   readonly client: ClientConnection | null;
   /** The name that the client reports for itself, or an empty string. */
