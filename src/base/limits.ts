@@ -551,6 +551,10 @@ export const limits = {
    * that they compare. With more, it is rejected.
    */
   etcdCompareWorkMax: 500_000,
+  /** The keys that the ranges of one transaction may return, besides its largest range. At the limit, it is rejected. */
+  etcdTxnReadKeysMax: 1_000_000,
+  /** The values that one transaction rewrites with `ignore_value`. With more, it is rejected. */
+  etcdReusedBytesMax: 16 * mib,
   /**
    * The keys that one etcd request deletes, and the keys of one lease. Deleting many more would
    * take longer than an election timeout, so the request is rejected.
