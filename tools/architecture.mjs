@@ -39,6 +39,7 @@ export const modules = {
   'server/backup':          { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async'], npm: [] },
   'server/api/rpc':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'server/node'], npm: [] },
   'server/api/http':        { kind: 'system', may: ['base', 'core/paths', 'core/services', 'protocol', 'io/interfaces', 'server/api/rpc'], npm: [] },
+  'server/api/etcd':        { kind: 'ported', may: ['base', 'core/paths', 'core/tree', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
   'server/api/web':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'server/node'], npm: [] },
   'server/api/listeners':   { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/web'], npm: ['ws', 'prom-client', 'preact', 'htm'] },
   'server/lifecycle':       { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'client', 'client/discovery', 'server/wal', 'server/node', 'server/autopilot', 'server/backup', 'server/api/rpc'], npm: [] },

@@ -241,6 +241,15 @@ export const limits = {
    */
   etcdRequestDepthMax: 400,
   /**
+   * The keys and values in one response of the etcd API, which is held in memory until it is sent.
+   * A larger read is rejected, and must use pages.
+   */
+  etcdResponseBytesMax: 192 * mib,
+  /** etcd streams with the header `hasleader` are closed when the node has no leader for this long. */
+  etcdLeaderlessMs: 3000,
+  /** The minimum interval between two log lines about the same exceeded limit of the etcd API. */
+  etcdLimitLogMs: 10_000,
+  /**
    * The alarm about an address at its connection limit clears after this long without a rejection.
    */
   addressFullMs: 60_000,

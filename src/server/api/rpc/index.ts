@@ -5,9 +5,9 @@
 // Clients other than operators reach the node only through `AuthorizedNode`. The requests, waits
 // and buffered bytes of each connection are bounded (invariant N3). An unexpected exception fails
 // one request or connection, never the node.
-export type { Secrets } from './auth/authenticator.ts';
+export type { AuthResult, Secrets } from './auth/authenticator.ts';
 export type { ClientPermissions } from './auth/permissions.ts';
-export { AlarmMonitor } from './common/alarm-monitor.ts';
+export { AlarmMonitor, isMemoryFull } from './common/alarm-monitor.ts';
 export type { Abandonable, ClientConnection, ServerLimits } from './common/client-connection.ts';
 export { readSlots } from './common/health.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';

@@ -7,16 +7,18 @@ import {
   type Path,
   seenDirectory,
 } from '../../../../core/paths/index.ts';
-import type { Author, Command, Operation, Reply } from '../../../../core/tree/index.ts';
+import type { Author, Command, EtcdTxn, Operation, Reply } from '../../../../core/tree/index.ts';
 import type { Logger } from '../../../../io/interfaces/index.ts';
 import type { ProposalWaiter } from '../../../node/index.ts';
+import { type RangePaths, toRangePaths } from './etcd-ranges.ts';
 
 const controlPrefix = `${controlDirectory}/`;
 const accountPrefixes = [`${accessDirectory}/`, `${seenDirectory}/`];
 /** The maximum number of changes listed in one audit log line, which keeps the line readable. */
 const changesMax = 8;
 
-type Change = Command | Operation;
+type EtcdWrite = { readonly kind: 'put' | 'deleteRange'; readonly paths: RangePaths };
+type Change = Command | Operation | EtcdWrite;
 
 /** Logs an administrative action with its author and outcome. */
 export function audit(logger: Logger, author: Author, what: string, outcome: string): void {
@@ -24,7 +26,8 @@ export function audit(logger: Logger, author: Author, what: string, outcome: str
 }
 
 /** Returns true if `command` may write below `/ctl`. */
-export const changesControl = (command: Command): boolean => writes(command, isInControl);
+export const changesControl = (command: Command): boolean =>
+  command.kind !== 'etcd' && writes(command, isInControl);
 
 /** Returns true if `command` may change client accounts or their last-seen records. */
 export const changesAccounts = (command: Command): boolean =>
@@ -49,9 +52,14 @@ function writes(change: Change, matches: PathPredicate): boolean {
     const { ifTrue, ifFalse } = change;
     return [ifTrue, ifFalse].some((branch) => branch.some((each) => writes(each, matches)));
   }
+  if (change.kind === 'etcd') {
+    return getExecutedChanges(change, null).some((each) => writes(each, matches));
+  }
   const path = getWrittenPath(change);
-  return path !== null && matches(path, change.kind === 'create');
+  return path !== null && matches(path, change.kind === 'create' || isEtcdPrefix(change));
 }
+
+const isEtcdPrefix = (change: Change): boolean => 'paths' in change && !change.paths.isExact;
 
 /** Returns the path or path prefix that `change` writes, or `null` if there is none. */
 function getWrittenPath(change: Change): string | null {
@@ -62,6 +70,9 @@ function getWrittenPath(change: Change): string | null {
       return change.path;
     case 'create':
       return change.prefix;
+    case 'put':
+    case 'deleteRange':
+      return change.paths.text;
     case 'takeKeys':
       // Taking keys is routine; only setting the counter is audited.
       return change.begin === null ? null : keySpaceFile(change.space);
@@ -83,10 +94,9 @@ export const withAudit = (
 ): ProposalWaiter & ErrorBoundary => ({
   applied: (reply) => {
     try {
-      const outcome = reply.kind === 'refused' ? reply.code : `revision ${reply.revision}`;
       const what = formatChanges(getExecutedChanges(command, reply), globs);
       // The branch that the transaction took may not touch any audited path.
-      if (what !== '') audit(logger, author, what, outcome);
+      if (what !== '') audit(logger, author, what, formatOutcome(reply));
     } catch (error) {
       return waiter.threw(error);
     }
@@ -103,7 +113,32 @@ export const withAudit = (
   threw: (error) => waiter.threw(error),
 });
 
+function formatOutcome(reply: Reply): string {
+  if (reply.kind === 'refused') return reply.code;
+  if (reply.kind === 'etcd' && reply.outcome.kind === 'rejected') return reply.outcome.reason;
+  return `revision ${reply.revision}`;
+}
+
+/** Lists the writes of the branches that were taken, or of all branches if that is unknown. */
+function listEtcdWrites(txn: EtcdTxn, branches: Iterator<boolean> | null): EtcdWrite[] {
+  const { success, failure } = txn;
+  const succeeded = branches?.next().value === true;
+  const operations = branches === null ? [...success, ...failure] : succeeded ? success : failure;
+  return operations.flatMap((operation) => {
+    if (operation.kind === 'range') return [];
+    if (operation.kind === 'txn') return listEtcdWrites(operation, branches);
+    const range = operation.kind === 'put' ? { key: operation.key, rangeEnd: '' } : operation;
+    return [{ kind: operation.kind, paths: toRangePaths(range) }];
+  });
+}
+
 function getExecutedChanges(command: Command, reply: Reply | null): readonly Change[] {
+  if (command.kind === 'etcd') {
+    if (command.action.kind !== 'txn') return [];
+    const outcome = reply?.kind === 'etcd' ? reply.outcome : null;
+    const branches = outcome?.kind === 'decided' ? outcome.branches.values() : null;
+    return listEtcdWrites(command.action, branches);
+  }
   if (command.kind !== 'transaction') return [command];
   if (reply?.kind !== 'decided') return [...command.ifTrue, ...command.ifFalse];
   return reply.succeeded ? command.ifTrue : command.ifFalse;
@@ -113,7 +148,7 @@ function formatChanges(changes: readonly Change[], globs: readonly Glob[]): stri
   const isAudited = matchesAnyGlob(globs);
   const texts = changes
     .filter((change) => writes(change, isInControl) || writes(change, isAudited))
-    .map((change) => `${change.kind} ${getWrittenPath(change)}`);
+    .map((change) => `${change.kind} ${getWrittenPath(change)}${isEtcdPrefix(change) ? '**' : ''}`);
   const more = texts.length > changesMax ? [`${texts.length - changesMax} more`] : [];
   return [...texts.slice(0, changesMax), ...more].join(', ');
 }

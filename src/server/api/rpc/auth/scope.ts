@@ -15,7 +15,15 @@ import {
   seenDirectory,
 } from '../../../../core/paths/index.ts';
 import { coversWeights, isWeightPath } from '../../../../core/services/index.ts';
-import type { Command, Operation, VisibleLease } from '../../../../core/tree/index.ts';
+import type {
+  Command,
+  EtcdAction,
+  EtcdKeyRange,
+  EtcdOperation,
+  Operation,
+  VisibleLease,
+} from '../../../../core/tree/index.ts';
+import { toRangePaths } from './etcd-ranges.ts';
 
 /**
  * Creates a permission error. `needed` names the missing permission; if it is empty, the message
@@ -39,6 +47,10 @@ const isAtOrBelow = (path: Path, directory: Path): boolean =>
 export const hiddenDirectories: readonly Path[] = [accessDirectory, seenDirectory];
 const isHidden = (path: Path): boolean =>
   hiddenDirectories.some((directory) => isAtOrBelow(path, directory));
+
+/** Returns true if a pattern of the form `TEXT**` matches every path that starts with `prefix`. */
+const coversPrefix = (globs: readonly Glob[], prefix: string): boolean =>
+  globs.some(({ text, head }) => prefix.startsWith(head) && text === `${head}**`);
 
 /**
  * The paths that a client other than an operator may read and write. Write permission implies read
@@ -84,9 +96,17 @@ export class Scope {
   mayReadAllIn(directory: Path): boolean {
     if (directory === controlDirectory) return false;
     const text = directory === rootPath ? '/' : `${directory}/`;
-    return this.#readable.some(
-      ({ text: all, head }) => all === `${head}**` && text.startsWith(head),
-    );
+    return coversPrefix(this.#readable, text);
+  }
+
+  /**
+   * Returns true if one pattern grants access to all possible etcd keys in the range. A range is
+   * never filtered, because its compares and counts would then be wrong.
+   */
+  mayAccessRange(access: 'read' | 'write', range: EtcdKeyRange): boolean {
+    const globs = access === 'read' ? this.#readable : this.#writable;
+    const { isExact, text } = toRangePaths(range);
+    return isExact ? globs.some((glob) => glob.matches(text)) : coversPrefix(globs, text);
   }
 
   seesLease({ owner }: Pick<VisibleLease, 'owner'>): boolean {
@@ -154,7 +174,9 @@ export class Scope {
       case 'nop':
       case 'grant':
       case 'revoke':
-        return this.canWrite ? null : permissionDenied('permission to write at least one path');
+        return this.#checkCanWrite();
+      case 'etcd':
+        return this.#checkEtcd(command.action);
       case 'takeKeys':
         return this.#checkTakeKeys(command);
       case 'transaction': {
@@ -172,6 +194,45 @@ export class Scope {
       default:
         return permissionDenied(operatorNeeded);
     }
+  }
+
+  #checkCanWrite(): ClusterError | null {
+    return this.canWrite ? null : permissionDenied('permission to write at least one path');
+  }
+
+  #checkEtcd(action: EtcdAction | EtcdOperation): ClusterError | null {
+    switch (action.kind) {
+      case 'range':
+        return this.#checkRange('read', action);
+      case 'put':
+        return this.#checkRange('write', { key: action.key, rangeEnd: '' });
+      case 'deleteRange':
+        return this.#checkRange('write', action);
+      case 'txn':
+        for (const compare of action.compares) {
+          const error = this.#checkRange('read', compare);
+          if (error !== null) return error;
+        }
+        for (const operation of [...action.success, ...action.failure]) {
+          const error = this.#checkEtcd(operation);
+          if (error !== null) return error;
+        }
+        return null;
+      case 'compact':
+        return this.#checkRange('write', { key: '\0', rangeEnd: '\0' });
+      case 'grant':
+      case 'revoke':
+        return this.#checkCanWrite();
+      default:
+        return permissionDenied(operatorNeeded);
+    }
+  }
+
+  #checkRange(access: 'read' | 'write', range: EtcdKeyRange): ClusterError | null {
+    if (this.mayAccessRange(access, range)) return null;
+    const { isExact, text } = toRangePaths(range);
+    const pattern = `${truncateForMessage(text)}${isExact ? '' : '**'}`;
+    return permissionDenied(`permission to ${access} "${pattern}"`);
   }
 
   /**

@@ -243,6 +243,10 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
  */
 const fullPercent = 99;
 
+/** Returns true if the data has reached the quota, so that writes that add data are rejected. */
+export const isMemoryFull = (memory: NonNullable<NodeStatus['memory']>): boolean =>
+  100 * memory.usedBytes >= fullPercent * memory.quotaBytes;
+
 const enlarge =
   'restart this node with more memory (`NODE_OPTIONS=--max-old-space-size=MIB`) or a larger -quota';
 
@@ -279,7 +283,7 @@ function memoryAlarms({ isSnapshotTooLarge, members, memory, replica }: NodeStat
   const quota = `the memory quota of ${size}, set by the node at ${address}`;
   const next =
     'delete files: `doozer del -recursive PATH`; or restart each node with more memory or a larger -quota (docs/operations/memory.md)';
-  return percent >= fullPercent
+  return isMemoryFull(memory)
     ? alarm('memory-full', `the data has reached ${quota}: writes that add data are rejected`, next)
     : alarm('memory-low', `${over} ${quota}`, next);
 }

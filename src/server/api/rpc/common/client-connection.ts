@@ -101,6 +101,8 @@ export class ClientConnection {
   #unsubscribe: Cancel | null = null;
   /** Set by the session. Called when the client's permissions are revoked, to end its waits. */
   onRevoked: (error: ClusterError) => void = () => {};
+  /** Set by the session. Called when the paths that the client may access have changed. */
+  onScopeChanged: () => void = () => {};
   /** The number of requests received so far, excluding pings. */
   requestCount = 0;
   #requests = 0;
@@ -230,7 +232,8 @@ export class ClientConnection {
   #subscribe(): void {
     this.#unsubscribe?.();
     this.#unsubscribe = this.#deps.follow(this.#permissions, this.#author.address, (error) => {
-      if (error !== null) this.onRevoked(error);
+      if (error === null) this.onScopeChanged();
+      else this.onRevoked(error);
     });
   }
 

@@ -1,0 +1,102 @@
+import { decodeText, isVoter, type NodeId } from '../../../base/index.ts';
+import { nodeFile } from '../../../core/paths/index.ts';
+import { treeUsage } from '../../../core/tree/index.ts';
+import {
+  type AlarmMember,
+  type EtcdError,
+  etcdErrors,
+  grpcCodes,
+  type Member,
+  methods,
+  type StatusResponse,
+} from '../../../protocol/etcd/index.ts';
+import type { NodeHandle, NodeStatus } from '../../node/index.ts';
+import { isMemoryFull } from '../rpc/index.ts';
+import type { ServiceContext } from './context.ts';
+import { type Service, unary } from './handler.ts';
+import { toEtcdId } from './ids.ts';
+
+/**
+ * The API level that the node reports. It has no suffix, because Patroni parses three numbers.
+ * Kubernetes sends no progress requests to older versions.
+ */
+export const etcdApiVersion = '3.6.0';
+
+const alarmActivationError: EtcdError = {
+  code: grpcCodes.unimplemented,
+  message: 'doozer raises and clears alarms itself: use "doozer status"',
+};
+
+/** The Cluster service, and the Maintenance service apart from Snapshot. */
+export const clusterService: Service = (context) => [
+  unary(
+    methods.memberList,
+    (call, { linearizable }) => {
+      const respond = () =>
+        call.respond({ header: context.header(), members: listEtcdMembers(context.node) });
+      if (linearizable) call.read(respond);
+      else respond();
+    },
+    { isPublic: true },
+  ),
+  unary(methods.status, (call) => call.respond(getStatus(context)), { isPublic: true }),
+  unary(methods.alarm, (call, { action, alarm }) => {
+    if (action === 'ACTIVATE') return call.fail(alarmActivationError);
+    // An alarm lasts as long as its cause, so DEACTIVATE reports that it cleared none.
+    const alarms = action === 'GET' && alarm !== 'CORRUPT' ? listAlarms(context.node.status()) : [];
+    call.respond({ header: context.header(), alarms });
+  }),
+  unary(methods.defragment, (call) => call.respond({ header: context.header() })),
+];
+
+/** Returns the members that serve the etcd API. */
+function listEtcdMembers(node: NodeHandle): Member[] {
+  const { files, membership } = node.view();
+  const read = (id: NodeId, name: string): string => {
+    const body = files.get(nodeFile(id, name))?.body;
+    return (body && decodeText(body)) ?? '';
+  };
+  return [...membership.addresses]
+    .flatMap(([id, address]) => {
+      const url = read(id, 'etcd');
+      if (url === '') return [];
+      const scheme = url.startsWith('https:') ? 'https' : 'http';
+      return {
+        id: toEtcdId(id),
+        name: id,
+        peerUrls: [`${scheme}://${address}`],
+        clientUrls: [url],
+        isLearner: !isVoter(membership, id),
+      };
+    })
+    .sort((a, b) => (a.id < b.id ? -1 : 1));
+}
+
+function listAlarms({ id, diskFull, memory }: NodeStatus): AlarmMember[] {
+  const full = new Set<NodeId>(diskFull ? [id] : []);
+  if (memory !== null && isMemoryFull(memory)) full.add(memory.limitedBy);
+  return [...full].map((member) => ({ memberId: toEtcdId(member), alarm: 'NOSPACE' }));
+}
+
+function getStatus(context: ServiceContext): StatusResponse {
+  const status = context.node.status();
+  const { leader, term } = status.raft;
+  const usedBytes = treeUsage(context.node.view());
+  const alarms = listAlarms(status).map(
+    ({ memberId, alarm }) => `memberID:${memberId} alarm:${alarm} `,
+  );
+  return {
+    header: context.header(),
+    version: etcdApiVersion,
+    storageVersion: etcdApiVersion,
+    dbSize: usedBytes,
+    dbSizeInUse: usedBytes,
+    dbSizeQuota: status.memory?.quotaBytes ?? 0,
+    leader: leader === null ? 0n : toEtcdId(leader),
+    raftIndex: status.newestCommit,
+    raftTerm: term,
+    raftAppliedIndex: status.appliedIndex,
+    errors: leader === null ? [etcdErrors.noLeader.message, ...alarms] : alarms,
+    isLearner: !isVoter(status.members, status.id),
+  };
+}

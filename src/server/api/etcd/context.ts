@@ -1,0 +1,66 @@
+import { type Lineage, limits, must } from '../../../base/index.ts';
+import type { EtcdState } from '../../../core/tree/index.ts';
+import type { Clock, Logger, Random } from '../../../io/interfaces/index.ts';
+import type { EtcdError, ResponseHeader } from '../../../protocol/etcd/index.ts';
+import type { NodeHandle } from '../../node/index.ts';
+import type { Server } from '../rpc/index.ts';
+import type { Call } from './call.ts';
+import { divergedError, importingError, notEnabledError } from './errors.ts';
+import { toEtcdId } from './ids.ts';
+
+/** What all services of one node share. */
+export class ServiceContext {
+  readonly server: Server;
+  /** The unrestricted node. Check the client's permissions before passing on anything from it. */
+  readonly node: NodeHandle;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly #memberId: bigint;
+  #lineage: Lineage | null = null;
+  #clusterId = 0n;
+  readonly #nextLogMs = new Map<string, number>();
+
+  constructor(server: Server) {
+    const { clock, random, logger } = server.environment;
+    this.server = server;
+    this.node = server.node;
+    this.clock = clock;
+    this.random = random;
+    this.logger = logger;
+    this.#memberId = toEtcdId(this.node.id);
+  }
+
+  /** Returns this node's latest etcd state. */
+  etcd(): EtcdState {
+    return must(this.node.view().etcd, 'calls are admitted only once the etcd API is enabled');
+  }
+
+  header(revision: number = this.etcd().revision): ResponseHeader {
+    const { lineage } = this.node.view();
+    if (lineage !== this.#lineage) {
+      this.#lineage = lineage;
+      this.#clusterId = toEtcdId(lineage?.clusterId ?? '');
+    }
+    const raftTerm = this.node.feed.committed.term;
+    return { clusterId: this.#clusterId, memberId: this.#memberId, revision, raftTerm };
+  }
+
+  /** Logs the limit that a request exceeded, which etcd's error text cannot name. */
+  logLimit({ client, handler }: Call<never>, limit: string): void {
+    const nowMs = this.clock.now();
+    if (nowMs < (this.#nextLogMs.get(limit) ?? nowMs)) return;
+    this.#nextLogMs.set(limit, nowMs + limits.etcdLimitLogMs);
+    const { name, address } = client.author;
+    const fields = { client: name, from: address, method: handler.method.name, limit };
+    this.logger.info(fields, 'etcd request exceeds a limit');
+  }
+
+  /** Returns the error with which this node rejects all calls at the moment, or `null`. */
+  checkAvailable(): EtcdError | null {
+    if (!this.node.serves()) return divergedError;
+    const { etcd } = this.node.view();
+    if (etcd === null) return notEnabledError;
+    return etcd.importId === 0 ? null : importingError;
+  }
+}

@@ -1,0 +1,69 @@
+import type { ClusterError } from '../../../base/index.ts';
+import { type EtcdError, etcdErrors, grpcCodes } from '../../../protocol/etcd/index.ts';
+
+/** Creates the error for a call that had no effect and may succeed later or on another node. */
+const unavailable = (reason: string): EtcdError => ({
+  code: grpcCodes.unavailable,
+  message: `etcdserver: ${reason}`,
+});
+
+export const divergedError = unavailable(
+  "the state of this node differs from the majority's and is being replaced; use another node",
+);
+
+export const notEnabledError = unavailable(
+  "the etcd API is not enabled on this cluster yet; if this persists, see the node's log",
+);
+
+export const importingError = unavailable(
+  'an import is in progress; if it was interrupted, repeat "doozer etcd import"',
+);
+
+export const deadlineError: EtcdError = {
+  code: grpcCodes.deadlineExceeded,
+  message: 'context deadline exceeded',
+};
+
+export const cancelledError: EtcdError = { code: grpcCodes.canceled, message: 'context canceled' };
+
+export const missingRequestError: EtcdError = {
+  code: grpcCodes.internal,
+  message: 'the call ended without a request message',
+};
+
+/** Returns the etcd error that tells a client the same as `error`. */
+export function toEtcdError(error: Pick<ClusterError, 'code' | 'message' | 'effect'>): EtcdError {
+  if (error.effect === 'unknown') return etcdErrors.timedOut;
+  switch (error.code) {
+    case 'ERR_NO_LEADER':
+    case 'ERR_NOT_LEADER':
+    case 'ERR_PROPOSAL_OVERWRITTEN':
+    case 'ERR_UNREACHABLE':
+      return etcdErrors.noLeader;
+    case 'ERR_TIMEOUT':
+      return etcdErrors.timedOut;
+    case 'ERR_STOPPED':
+      return etcdErrors.stopped;
+    case 'ERR_CONDEMNED':
+      return divergedError;
+    case 'ERR_SUPERSEDED':
+      return unavailable(error.message);
+    case 'ERR_OVERLOADED':
+      return etcdErrors.tooManyRequests;
+    case 'ERR_DISK_FULL':
+    case 'ERR_QUOTA_EXCEEDED':
+      return etcdErrors.noSpace;
+    case 'ERR_TOO_LARGE':
+      return etcdErrors.requestTooLarge;
+    case 'ERR_NO_LEASE':
+      return etcdErrors.leaseNotFound;
+    case 'ERR_ACCESS_DENIED':
+      return etcdErrors.permissionDenied;
+    case 'ERR_COMPACTED':
+      return etcdErrors.compacted;
+    case 'ERR_INTERNAL':
+      return { code: grpcCodes.internal, message: error.message };
+    default:
+      return { code: grpcCodes.unknown, message: error.message };
+  }
+}

@@ -1,0 +1,56 @@
+// Converts the results of the state machine to KV responses.
+import { unreachable } from '../../../../base/index.ts';
+import type { EtcdKeyValue, EtcdResult, Scan } from '../../../../core/tree/index.ts';
+import type { Init, ResponseOp } from '../../../../protocol/etcd/index.ts';
+
+/** The most that a key's numbers and framing add to a response. */
+const keyOverheadBytes = 48;
+const keysPerStep = 1024;
+
+export function toResponseOp(result: EtcdResult): Init<ResponseOp> {
+  // As in etcd, the headers inside a transaction have only a revision, and a nested one has none.
+  if (result.kind === 'txn') {
+    const { succeeded, results } = result;
+    return { responseTxn: { header: {}, succeeded, responses: results.map(toResponseOp) } };
+  }
+  const header = { revision: result.revision };
+  switch (result.kind) {
+    case 'range':
+      return { responseRange: { header, kvs: result.kvs, count: result.count, more: result.more } };
+    case 'put':
+      return { responsePut: { header, prevKv: result.previous } };
+    case 'deleteRange':
+      return { responseDeleteRange: { header, deleted: result.deleted, prevKvs: result.previous } };
+    default:
+      return unreachable(result);
+  }
+}
+
+/** Returns an upper bound on the encoded size of the keys and values. */
+export function* scanKeysBytes(kvs: readonly EtcdKeyValue[]): Scan<number> {
+  let bytes = 0;
+  let count = 0;
+  for (const { key, valueLength } of kvs) {
+    bytes += key.length + valueLength + keyOverheadBytes;
+    if (++count % keysPerStep === 0) yield 16;
+  }
+  return bytes;
+}
+
+export function* scanResultBytes(result: EtcdResult): Scan<number> {
+  switch (result.kind) {
+    case 'range':
+      return yield* scanKeysBytes(result.kvs);
+    case 'put':
+      return result.previous === null ? 0 : yield* scanKeysBytes([result.previous]);
+    case 'deleteRange':
+      return yield* scanKeysBytes(result.previous);
+    case 'txn': {
+      let bytes = 0;
+      for (const each of result.results) bytes += yield* scanResultBytes(each);
+      return bytes;
+    }
+    default:
+      return unreachable(result);
+  }
+}

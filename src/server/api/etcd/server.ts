@@ -1,0 +1,58 @@
+import type { Method } from '../../../protocol/etcd/index.ts';
+import type { Cancel } from '../../node/index.ts';
+import type { Server } from '../rpc/index.ts';
+import { EtcdConnection, type EtcdConnectionDeps } from './connection.ts';
+import { ServiceContext } from './context.ts';
+import { divergedError } from './errors.ts';
+import type { Handler } from './handler.ts';
+import { LeaderMonitor } from './leader-monitor.ts';
+import { services } from './services.ts';
+import type { EtcdPeer } from './transport.ts';
+
+/** Serves the etcd API of one node, over any transport. */
+export class EtcdServer {
+  /** The number of calls of each method so far. */
+  readonly requests = new Map<Method, number>();
+  readonly #connectionDeps: EtcdConnectionDeps;
+  readonly #connections = new Set<EtcdConnection>();
+  readonly #cancelDiverged: Cancel;
+
+  constructor({ server }: { readonly server: Server }) {
+    const context = new ServiceContext(server);
+    const handlers = new Map<Method, Handler>(
+      services.flatMap((service) => service(context)).map((handler) => [handler.method, handler]),
+    );
+    this.#connectionDeps = {
+      context,
+      leader: new LeaderMonitor(context.node, context.clock),
+      dispatch: ({ method }) => {
+        this.requests.set(method, (this.requests.get(method) ?? 0) + 1);
+        return handlers.get(method);
+      },
+      onClosed: (connection) => this.#connections.delete(connection),
+    };
+    this.#cancelDiverged = context.node.onDiverged(() => {
+      for (const connection of this.#connections) connection.failAll(divergedError);
+    });
+  }
+
+  connect(peer: EtcdPeer): EtcdConnection {
+    const connection = new EtcdConnection(this.#connectionDeps, peer);
+    this.#connections.add(connection);
+    return connection;
+  }
+
+  /** Returns why this node rejects all calls at the moment, or `null` if it serves them. */
+  unavailableReason(): string | null {
+    return this.#connectionDeps.context.checkAvailable()?.message ?? null;
+  }
+
+  /** Ends all calls and releases the node. */
+  close(): void {
+    this.#cancelDiverged();
+    for (const connection of [...this.#connections]) {
+      connection.end();
+      connection.closed();
+    }
+  }
+}

@@ -1,0 +1,35 @@
+import type { EtcdError, Method } from '../../../protocol/etcd/index.ts';
+
+/** The remote end of a connection. */
+export type EtcdPeer = {
+  /** The address without the port. */
+  readonly address: string;
+  /** The common name of a verified client certificate, or `null`. */
+  readonly commonName: string | null;
+};
+
+/** One call as its transport provides it. `send` and `end` must not re-enter the call. */
+export type CallTransport = {
+  readonly method: Method;
+  /** An empty string if the client sent none. */
+  readonly token: string;
+  /** True if the client sent `hasleader: true`. */
+  readonly requiresLeader: boolean;
+  readonly timeoutMs: number | null;
+  readonly send: (message: unknown) => void;
+  /** Returns false while the send buffer is full. Call `drain` once it has space again. */
+  readonly hasCapacity: () => boolean;
+  /**
+   * Called exactly once, possibly before `open` returns. After `cancel`, it is called when the
+   * node has finished the call's work.
+   */
+  readonly end: (error: EtcdError | null) => void;
+};
+
+/** Receives the transport's events for one call. Events after the end of the call are ignored. */
+export type CallInput = {
+  readonly message: (request: unknown) => void;
+  readonly halfClose: () => void;
+  readonly cancel: () => void;
+  readonly drain: () => void;
+};
