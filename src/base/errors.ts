@@ -101,6 +101,20 @@ export class ClusterError extends Error {
   get retry(): Retry {
     return errorCodes[this.code].retry;
   }
+
+  /** Includes `message`, `effect` and `retry`, which `JSON.stringify` would omit. */
+  toJSON(): Readonly<Record<string, unknown>> {
+    const { cause, effect, message, retry } = this;
+    const isPlainError = cause instanceof Error && !(cause instanceof ClusterError);
+    return {
+      ...Object.fromEntries(Object.entries(this)),
+      message,
+      effect,
+      retry,
+      ...(cause instanceof ClusterError && { cause: cause.toJSON() }),
+      ...(isPlainError && { cause: { name: cause.name, message: cause.message } }),
+    };
+  }
 }
 
 export const isErrorCode = (text: string): text is ErrorCode => Object.hasOwn(errorCodes, text);

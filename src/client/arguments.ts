@@ -31,6 +31,11 @@ export function checkInteger(n: unknown, name: string): number {
   throw new RangeError(`The ${name} must be a safe integer, not ${String(n)}`);
 }
 
+export function checkFunction(value: unknown, name: string): void {
+  if (typeof value !== 'function')
+    throw new TypeError(`The ${name} must be a function, not ${typeof value}`);
+}
+
 /** The longest delay that a timer supports, about 24 days. */
 const timerMsMax = 2 ** 31 - 1;
 

@@ -65,7 +65,7 @@ export class FileContent extends WithBody {
    */
   declare readonly by?: WrittenBy | null;
 
-  constructor(file: Omit<NativeFile, 'path'>) {
+  constructor(file: Pick<FileContent, 'body' | 'revision' | 'created' | 'lease' | 'by'>) {
     super();
     this.body = copyBytes(file.body);
     this.revision = file.revision;
@@ -75,7 +75,7 @@ export class FileContent extends WithBody {
   }
 }
 
-/** A file returned by `Client.walk`, with its path. */
+/** A file returned by `Namespace.walk`, with its path. */
 export class WalkedFile extends FileContent {
   readonly path: string;
   declare readonly revision: Revision;

@@ -1,8 +1,10 @@
 import { limits } from '../base/index.ts';
 import { checkDuration, checkLeaseLength, checkString } from './arguments.ts';
+import { Cleanups } from './cleanups.ts';
 import { ConnectionManager } from './connection-manager.ts';
 import { ConnectionEvents } from './events.ts';
 import { KeepAlives } from './keep-alives.ts';
+import { Leases } from './leases.ts';
 import { Requests } from './requests.ts';
 import { SessionManager } from './session-manager.ts';
 import type { ClientDeps, ClientOptions } from './types.ts';
@@ -11,7 +13,11 @@ import type { ClientDeps, ClientOptions } from './types.ts';
 const requestTimeoutMs = limits.requestTimeoutMs + 500;
 const connectTimeoutMs = 1500;
 
-type ClientComponents = {
+export type ClientComponents = {
+  readonly cleanups: Cleanups;
+  readonly leases: Leases;
+  /** Reports the first likely programming mistake, and ignores later ones. */
+  readonly warnOnce: (text: string) => void;
   readonly keepAlives: KeepAlives;
   readonly listeners: ConnectionEvents;
   readonly requests: Requests;
@@ -30,8 +36,8 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
   for (const name of ['clusterName', 'secret', 'client'] as const) {
     checkString(options[name] ?? '', name, Number.POSITIVE_INFINITY);
   }
-  const { clock, dial, logger = null, prng } = deps;
-  const listeners = new ConnectionEvents(clock);
+  const { clock, diagnostics = null, dial, logger = null, prng } = deps;
+  const listeners = new ConnectionEvents(clock, diagnostics);
   const connections = new ConnectionManager(
     { dial, clock, prng, logger, events: listeners },
     {
@@ -51,6 +57,13 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
   const common = { connections, clock, prng };
   const keepAlives = new KeepAlives(common, timeoutMs);
   const sessions = new SessionManager(common, { lengthMs, timeoutMs }, keepAlives);
-  const requests = new Requests({ ...common, numbers: sessions }, timeoutMs);
-  return { keepAlives, listeners, requests, sessions };
+  const requests = new Requests({ ...common, numbers: sessions }, timeoutMs, diagnostics);
+  const cleanups = new Cleanups(common);
+  const leases = new Leases(requests, keepAlives, cleanups);
+  let { warn } = deps;
+  const warnOnce = (text: string): void => {
+    warn?.(text);
+    warn = undefined;
+  };
+  return { cleanups, keepAlives, leases, listeners, requests, sessions, warnOnce };
 }

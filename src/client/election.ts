@@ -9,7 +9,7 @@ import { put } from './transaction.ts';
 import type { CallOptions, EventOptions } from './types.ts';
 
 /**
- * The options of `Client.campaign`. They are those of a lock, except that the candidate's value is
+ * The options of `Namespace.campaign`. They are those of a lock, except that the candidate's value is
  * the body.
  */
 export type CampaignOptions = Omit<LockOptions, 'body'>;
@@ -60,7 +60,7 @@ export type Leadership = Omit<Lock, 'release'> & {
   readonly resign: () => Promise<void>;
 };
 
-/** Implements `Client.campaign`. */
+/** Implements `Namespace.campaign`. */
 export async function campaign(
   client: QueueClient,
   directory: string,
@@ -83,7 +83,7 @@ export async function campaign(
   return Object.assign(entry, { proclaim, resign: () => entry.release() });
 }
 
-/** Implements `Client.leader`. */
+/** Implements `Namespace.leader`. */
 export async function getLeader(
   client: QueueReader,
   directory: string,
@@ -96,7 +96,7 @@ const toLeader = ([first]: readonly QueueFile[]): Leader | null =>
   first === undefined ? null : new ElectedLeader(first);
 
 /**
- * Implements `Client.observe`. The yielded tokens never decrease. While there is a leader, changes
+ * Implements `Namespace.observe`. The yielded tokens never decrease. While there is a leader, changes
  * to other candidates do not wake observers.
  */
 export async function* observe(

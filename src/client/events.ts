@@ -1,5 +1,6 @@
 import type { ClusterError } from '../base/index.ts';
 import type { Clock } from '../io/interfaces/index.ts';
+import type { Diagnostics } from './types.ts';
 
 /** The connection events of a client, and the argument that each passes to its listeners. */
 export type ClientEvents = {
@@ -25,9 +26,12 @@ export class ConnectionEvents {
     disconnected: new Set(),
   };
   readonly #clock: Clock;
+  readonly #diagnostics: Diagnostics | null;
+  #address = '';
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, diagnostics: Diagnostics | null) {
     this.#clock = clock;
+    this.#diagnostics = diagnostics;
   }
 
   /** @throws TypeError for an unknown event. */
@@ -44,5 +48,9 @@ export class ConnectionEvents {
    */
   tell<Name extends keyof ClientEvents>(name: Name, what: ClientEvents[Name]): void {
     for (const listener of this.#all[name]) this.#clock.after(0, () => listener(what));
+    if (typeof what === 'string') {
+      this.#address = what;
+      this.#diagnostics?.connected(what);
+    } else this.#diagnostics?.disconnected(this.#address, what);
   }
 }

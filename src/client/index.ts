@@ -12,11 +12,14 @@ export { changes } from './changes.ts';
 export { Client } from './client.ts';
 export type { CampaignOptions, Leader, Leadership } from './election.ts';
 export type { ClientEvents, ClientListener } from './events.ts';
-export type { FollowedFile } from './follow.ts';
+export type { FileChange, FollowedFile, FollowedFiles } from './follow.ts';
 export type { KeyOf, Keys, KeysOptions } from './keys.ts';
+export type { LeaderTask, LeadOptions } from './lead.ts';
 export type { Lease, LeaseOptions } from './lease.ts';
 export type { Listing } from './listing.ts';
 export type { LockOptions } from './lock.ts';
+export { decodeName, encodeName } from './names.ts';
+export type { Namespace } from './namespace.ts';
 export type { OptionRules } from './options.ts';
 export { captureOptions, checkOptionNames } from './options.ts';
 export type { Lock, PlaceOptions } from './queue.ts';
@@ -40,9 +43,11 @@ export type {
   CallOptions,
   ClientDeps,
   ClientOptions,
+  CloseOptions,
   Counted,
   CountOptions,
   Created,
+  Diagnostics,
   EntriesOptions,
   EventOptions,
   FileStat,
@@ -60,4 +65,5 @@ export type {
   WaitOptions,
   WatchOptions,
 } from './types.ts';
+export type { Updater } from './update.ts';
 export type { DeleteOptions, SetOptions } from './write-arguments.ts';

@@ -24,7 +24,7 @@ export class Leases {
     const request = { kind: 'grant', lengthMs, window: 0 } as const;
     const action = `Cannot grant a lease of ${lengthMs} ms`;
     const call = this.#requests.call(action, request, options);
-    const { lease: id, leftMs } = await call.start();
+    const { lease: id, leftMs } = await this.#requests.send(request, call);
     // L3: any attempt may have granted the lease, so count from when the first was sent.
     const goodUntilMs = call.sentAt.firstMs + Math.min(leftMs, lengthMs);
     return this.held(id, lengthMs, goodUntilMs, options.keep !== false);
@@ -73,7 +73,7 @@ export class Leases {
   ): Promise<number | null> {
     const request = { kind: 'keepAlive', leases: [toLeaseId(lease)], renew } as const;
     const call = this.#requests.call(action, request, options, renew ? {} : { retry: 'read' });
-    const [leftMs = 0] = (await call.start()).leftMs;
+    const [leftMs = 0] = (await this.#requests.send(request, call)).leftMs;
     const held = lease instanceof HeldLease ? lease : null;
     if (leftMs === 0) {
       held?.end('it has expired or was revoked');

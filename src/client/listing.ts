@@ -12,7 +12,11 @@ export type Page<T> = {
 };
 
 /** Where a page starts: after the item with this name or path, or, for an older node, at `offset`. */
-export type PagePosition = { readonly offset: number; readonly after: string | null };
+export type PagePosition = {
+  readonly offset: number;
+  readonly after: string | null;
+  readonly limit: number;
+};
 
 /** The number of items requested per page. The node may send fewer. */
 export const pageLimit = 1000;
@@ -41,13 +45,16 @@ export function createListing<T>(
   fetch: (position: PagePosition, at: number | null) => Promise<Page<T>>,
   keyOf: (item: T) => string,
   start: string | null,
+  limit: number,
 ): Listing<T> {
   let first: Pick<Page<T>, 'at' | 'ageMs'> | null = null;
   async function* all(): AsyncGenerator<T, undefined, undefined> {
     let offset = 0;
     let after = start;
+    let left = limit;
     while (true) {
-      const page: Page<T> = await fetch({ offset, after }, first?.at ?? null);
+      const position = { offset, after, limit: Math.min(left, pageLimit) };
+      const page: Page<T> = await fetch(position, first?.at ?? null);
       first ??= { at: page.at, ageMs: page.ageMs };
       for (const item of page.items) {
         const key = keyOf(item);
@@ -56,6 +63,7 @@ export function createListing<T>(
           continue;
         after = key;
         yield item;
+        if (--left === 0) return undefined;
       }
       offset += page.items.length;
       if (!page.more) return undefined;

@@ -1,7 +1,8 @@
+import { ClusterError } from '../base/index.ts';
 import { type Lock, type PlaceOptions, type QueueClient, QueueEntry } from './queue.ts';
 import { readQueueHead } from './queue-search.ts';
 
-/** The options of `Client.lock` and `Client.tryLock`. */
+/** The options of `Namespace.lock` and `Namespace.tryLock`. */
 export type LockOptions = PlaceOptions & {
   /**
    * Cancels the wait. The call fails with ERR_CANCELLED once its file in the queue has been
@@ -12,7 +13,7 @@ export type LockOptions = PlaceOptions & {
   readonly timeoutMs?: number;
 };
 
-/** Implements `Client.lock`. A failed attempt leaves no file behind. */
+/** Implements `Namespace.lock`. A failed attempt leaves no file behind. */
 export async function acquireLock(
   client: QueueClient,
   directory: string,
@@ -23,7 +24,7 @@ export async function acquireLock(
   return entry;
 }
 
-/** Implements `Client.tryLock`. */
+/** Implements `Namespace.tryLock`. */
 export async function tryLock(
   client: QueueClient,
   directory: string,
@@ -39,8 +40,28 @@ export async function tryLock(
   return null;
 }
 
+/** Implements `Namespace.withLock`. */
+export async function runWithLock<T>(
+  lock: Lock,
+  work: (lock: Lock) => T | PromiseLike<T>,
+): Promise<T> {
+  try {
+    const result = await work(lock);
+    // Reading `isLost` checks the clock, and aborts `lost` unless `work` released the lock itself.
+    if (!lock.isLost || !lock.lost.aborted) return result;
+    const message = `The lock "${lock.path}" was lost before the function finished, so another holder may have run at the same time`;
+    throw new ClusterError('ERR_LOCK_LOST', message, {
+      cause: lock.lost.reason,
+      effect: 'unknown',
+    });
+  } finally {
+    // If this fails, it is retried in the background.
+    await lock.release().catch(() => undefined);
+  }
+}
+
 /** Awaits `waiting`. If it fails, releases the entry before rethrowing. */
-async function releaseOnError<T>(entry: QueueEntry, waiting: Promise<T>): Promise<T> {
+export async function releaseOnError<T>(entry: QueueEntry, waiting: Promise<T>): Promise<T> {
   try {
     return await waiting;
   } catch (error) {

@@ -54,11 +54,9 @@ export const readRules = {
 
 export const listRules = {
   ...readRules,
-  names: ['after', ...readRules.names],
+  names: ['after', 'limit', ...readRules.names],
   unsupported: (name) =>
-    name === 'limit' || name === 'offset'
-      ? 'leave the loop to stop early, and use "after" to continue'
-      : undefined,
+    name === 'offset' ? 'use "after" with the last item of the previous page' : undefined,
 } as const satisfies OptionRules;
 
 export const watchRules = {
@@ -90,6 +88,15 @@ export const lockRules = { names: [...campaignRules.names, 'body'] } as const sa
 
 /** `tryLock` never waits, so a `wait` property is ignored. */
 export const tryLockRules = { ...lockRules, unrelated: ['wait'] } as const satisfies OptionRules;
+
+export const leadRules = {
+  names: ['lengthMs', 'onRetry', 'signal'],
+  isStrict: true,
+} as const satisfies OptionRules;
+
+export const deleteTreeRules = { ...callRules, isStrict: true } as const satisfies OptionRules;
+
+export const closeRules = { names: ['drain', 'timeoutMs'] } as const satisfies OptionRules;
 
 export const keysRules = {
   names: ['form', 'start', 'skip'],

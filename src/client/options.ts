@@ -19,7 +19,14 @@ type Naming<Options, Name> = [keyof Options] extends [Name] ? unknown : never;
 
 type Properties = Readonly<Record<string, unknown>>;
 
-const flags: ReadonlySet<string> = new Set(['ifAbsent', 'keep', 'local', 'onlyThese', 'previous']);
+const flags: ReadonlySet<string> = new Set([
+  'drain',
+  'ifAbsent',
+  'keep',
+  'local',
+  'onlyThese',
+  'previous',
+]);
 
 /**
  * Returns a copy of the known options in `given`, so that the caller may change or reuse the object afterwards.

@@ -2,8 +2,10 @@
 import { ClusterError, truncateForMessage } from '../base/index.ts';
 import { compileGlob, pathSyntaxHint } from '../core/paths/index.ts';
 import { type FileContent, WalkedFile } from './bodies.ts';
+import type { Listing } from './listing.ts';
+import type { PathPrefix } from './path-prefix.ts';
 import type { Requests } from './requests.ts';
-import type { CallOptions, ReadOptions } from './types.ts';
+import type { CallOptions, ListOptions, ReadOptions } from './types.ts';
 
 /** A file in a queue's directory. */
 export type QueueFile = FileContent & { readonly path: string };
@@ -17,7 +19,7 @@ export type QueuePage = {
 
 export type QueueReader = {
   readonly firstPage: (glob: string, options: CallOptions) => Promise<QueuePage>;
-  readonly walk: (glob: string, options: CallOptions) => AsyncIterable<QueueFile>;
+  readonly walk: (glob: string, options: ListOptions) => Listing<QueueFile>;
 };
 
 /** An entry that existed at revision `at`. */
@@ -34,16 +36,23 @@ export const isEntry = ({ path }: QueueFile): boolean => sequenceName.test(path)
 /** Reads the first few matches of `glob`, linearizably. */
 export async function readFirstPage(
   requests: Requests,
+  prefix: PathPrefix,
   glob: string,
   options: CallOptions,
 ): Promise<QueuePage> {
-  const request = { kind: 'walk', glob, offset: 0, limit: pageSize, after: null } as const;
+  const request = {
+    kind: 'walk',
+    glob: prefix.add(glob),
+    offset: 0,
+    limit: pageSize,
+    after: null,
+  } as const;
   for (let read: ReadOptions = options; ; ) {
     const { at, files, more } = await requests.read(`Cannot walk "${glob}"`, request, read);
     read = { ...options, revision: at };
     // A busy node may end a page before it has found anything, which says nothing about the queue.
     if (files.length > 0 || !more)
-      return { at, files: files.map((file) => new WalkedFile(file)), more };
+      return { at, files: files.map((file) => new WalkedFile(prefix.strip(file))), more };
   }
 }
 

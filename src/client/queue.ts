@@ -82,6 +82,16 @@ export type Lock = {
   readonly [Symbol.asyncDispose]: () => Promise<void>;
 };
 
+/** The reason why an entry must wait. It may end with a relevant event on `glob` after revision `at`. */
+export type Blocker = {
+  readonly glob: string;
+  readonly at: number;
+  readonly isRelevant: (event: Event) => boolean;
+};
+
+/** Returns `null` if the entry need not wait, and `missing` if its file no longer exists. */
+type FindBlocker = (options: CallOptions) => Promise<Blocker | null | 'missing'>;
+
 const defaultLengthMs = 10_000;
 
 /**
@@ -186,7 +196,12 @@ export class QueueEntry implements Lock {
    *
    * @throws ERR_LOCK_LOST, ERR_CANCELLED, or a permanent read error.
    */
-  async waitUntilFirst(signal: AbortSignal | undefined): Promise<void> {
+  waitUntilFirst(signal: AbortSignal | undefined): Promise<void> {
+    return this.waitWhile((options) => this.#findPredecessor(options), signal);
+  }
+
+  /** Resolves when `find` finds no blocker. @throws The same errors as `waitUntilFirst`. */
+  async waitWhile(find: FindBlocker, signal: AbortSignal | undefined): Promise<void> {
     const ended = new AbortController();
     const end = (): void => ended.abort();
     const causes = [this.lost, signal];
@@ -194,12 +209,12 @@ export class QueueEntry implements Lock {
     try {
       while (true) {
         this.#throwIfLostOrCancelled(signal);
-        const predecessor = await this.#tryFindPredecessor(ended.signal);
+        const blocker = await this.#tryFindBlocker(find, ended.signal);
         this.#throwIfLostOrCancelled(signal);
-        if (predecessor === null) return;
-        if (predecessor === undefined) continue;
-        const options = { from: predecessor.at + 1, signal: ended.signal };
-        await waitForEvent(this.#client, predecessor.path, options, isDeletion);
+        if (blocker === null) return;
+        if (blocker === undefined) continue;
+        const options = { from: blocker.at + 1, signal: ended.signal };
+        await waitForEvent(this.#client, blocker.glob, options, blocker.isRelevant);
       }
     } finally {
       for (const cause of causes) offAbort(cause, end);
@@ -208,7 +223,8 @@ export class QueueEntry implements Lock {
 
   /** Returns true if this entry is first now. @throws The same errors as waiting does. */
   async isFirst(signal: AbortSignal | undefined): Promise<boolean> {
-    const predecessor = await this.#findPredecessor(signal);
+    const predecessor = await this.#findPredecessor(signal ? { signal } : {});
+    if (predecessor === 'missing') this.#onFileMissing();
     this.#throwIfLostOrCancelled(signal);
     return predecessor === null;
   }
@@ -242,11 +258,17 @@ export class QueueEntry implements Lock {
   }
 
   /**
-   * Returns the predecessor, `null` if this entry is first, or `undefined` after a temporary error.
+   * Returns the blocker, `null` if there is none, or `undefined` after a temporary error or a loss.
    */
-  async #tryFindPredecessor(signal: AbortSignal): Promise<SeenEntry | null | undefined> {
+  async #tryFindBlocker(
+    find: FindBlocker,
+    signal: AbortSignal,
+  ): Promise<Blocker | null | undefined> {
     try {
-      return await this.#findPredecessor(signal);
+      const blocker = await find({ signal });
+      if (blocker !== 'missing') return blocker;
+      this.#onFileMissing();
+      return undefined;
     } catch (error) {
       // The cluster may have no leader for a while. The lease limits how long this is retried.
       if (signal.aborted || isRetryable(error)) return undefined;
@@ -254,21 +276,24 @@ export class QueueEntry implements Lock {
     }
   }
 
-  async #findPredecessor(signal: AbortSignal | undefined): Promise<SeenEntry | null> {
-    const options = signal ? { signal } : {};
+  async #findPredecessor(options: CallOptions): ReturnType<FindBlocker> {
     const { at, files, more } = await readQueueHead(this.#client, this.#directory, options);
     const earlier = files.filter(({ path }) => path < this.path);
     const last = earlier.at(-1);
     const predecessor = last === undefined ? null : { path: last.path, at };
     const next = files[earlier.length];
-    if (next?.path === this.path && next.created === this.token) return predecessor;
+    if (next?.path === this.path && next.created === this.token)
+      return predecessor && untilDeleted(predecessor);
     // Only the linearizable read above may conclude that this entry is first (invariant L4). If the
     // search finds no predecessor, use the one from that read.
     if (next === undefined && more && predecessor !== null) {
-      return (await findPredecessor(this.#client, this.path, options)) ?? predecessor;
+      return untilDeleted((await findPredecessor(this.#client, this.path, options)) ?? predecessor);
     }
+    return 'missing';
+  }
+
+  #onFileMissing(): void {
     this.#lose('its file no longer exists');
-    throw this.#lossError();
   }
 
   #throwIfLostOrCancelled(signal: AbortSignal | undefined): void {
@@ -320,7 +345,13 @@ export class QueueEntry implements Lock {
   }
 }
 
-const isDeletion = ({ kind }: Event): boolean => kind === 'delete';
+export const isDeletion = ({ kind }: Event): boolean => kind === 'delete';
+
+export const untilDeleted = ({ path, at }: SeenEntry): Blocker => ({
+  glob: path,
+  at,
+  isRelevant: isDeletion,
+});
 
 /**
  * Returns the next event that `isRelevant` accepts, or `null` if the start revision was compacted or

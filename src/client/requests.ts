@@ -1,7 +1,9 @@
 import type { Revision } from '../base/index.ts';
 import { checkDecodable, checkDuration, checkInteger, checkString } from './arguments.ts';
 import { Call, type CallDeps, type CallPlan } from './call.ts';
-import { createListing, type Listing, type Page, type PagePosition, pageLimit } from './listing.ts';
+import { rethrowWithCallerStack } from './caller-stack.ts';
+import { createListing, type Listing, type Page, type PagePosition } from './listing.ts';
+import { PendingWork } from './pending-work.ts';
 import {
   type Freshness,
   type ReadKind,
@@ -10,7 +12,7 @@ import {
   type RequestKind,
   requestRules,
 } from './retry.ts';
-import type { CallOptions, ListOptions, ReadOptions } from './types.ts';
+import type { CallOptions, Diagnostics, ListOptions, ReadOptions } from './types.ts';
 
 type CallOverrides<Kind extends RequestKind> = Pick<
   CallPlan<Kind>,
@@ -25,9 +27,13 @@ export class Requests {
   readonly deps: Required<CallDeps>;
   /** The default timeout. */
   readonly timeoutMs: number;
+  readonly pending: PendingWork;
+  readonly #diagnostics: Diagnostics | null;
   #floor = 0;
 
-  constructor(deps: Required<CallDeps>, timeoutMs: number) {
+  constructor(deps: Required<CallDeps>, timeoutMs: number, diagnostics: Diagnostics | null) {
+    this.pending = new PendingWork(deps.clock);
+    this.#diagnostics = diagnostics;
     this.deps = deps;
     this.timeoutMs = timeoutMs;
   }
@@ -62,13 +68,25 @@ export class Requests {
     return new Call(this.deps, plan);
   }
 
+  /** Starts a call that `call` created for `request`. */
+  async send<Kind extends RequestKind>(request: object, call: Call<Kind>): Promise<ReplyTo<Kind>> {
+    this.pending.begin();
+    try {
+      return await (this.#diagnostics?.request(request, () => call.start()) ?? call.start());
+    } catch (error) {
+      return rethrowWithCallerStack(error);
+    } finally {
+      this.pending.end();
+    }
+  }
+
   async ask<Kind extends RequestKind>(
     action: string,
     request: RequestFields<Kind>,
     options: CallOptions,
     overrides?: Omit<CallOverrides<Kind>, 'retry'>,
   ): Promise<ReplyTo<Kind>> {
-    const reply = await this.call(action, request, options, overrides).start();
+    const reply = await this.send(request, this.call(action, request, options, overrides));
     const { at, revision } = reply as { readonly at?: Revision; readonly revision?: Revision };
     this.see(at ?? revision ?? 0);
     return reply;
@@ -84,7 +102,7 @@ export class Requests {
     return this.ask(action, request, options, { freshness, isPatient });
   }
 
-  /** Implements `Client.revision`. */
+  /** Implements `Namespace.revision`. */
   async revision(options: CallOptions): Promise<number> {
     const request = { kind: 'rev' } as const;
     return this.see((await this.ask('Cannot get the revision', request, options)).revision);
@@ -94,17 +112,16 @@ export class Requests {
   listing<T>(
     options: ListOptions,
     keyOf: (item: T) => string,
-    fetch: (part: PagePosition & { limit: number }, of: () => Freshness) => Promise<Page<T>>,
+    fetch: (part: PagePosition, of: () => Freshness) => Promise<Page<T>>,
   ): Listing<T> {
     const first = this.#freshness(options);
-    const { after = null } = options;
+    const { after = null, limit = null } = options;
+    if (limit !== null && limit !== Number.POSITIVE_INFINITY && checkInteger(limit, 'limit') < 1)
+      throw new RangeError(`The limit must be at least 1, not ${limit}`);
     if (after !== null) checkString(after, 'after');
     const fetchPage = (position: PagePosition, at: number | null): Promise<Page<T>> =>
-      fetch(
-        { limit: pageLimit, ...position },
-        at === null ? first : () => ({ rev: at, least: null }),
-      );
-    return createListing(fetchPage, keyOf, after);
+      fetch(position, at === null ? first : () => ({ rev: at, least: null }));
+    return createListing(fetchPage, keyOf, after, limit ?? Number.POSITIVE_INFINITY);
   }
 
   /** Converts the read options to the request fields that select a state. */

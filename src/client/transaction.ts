@@ -119,7 +119,7 @@ export const when = {
 } as const;
 
 type WriteTerms = {
-  /** A guard, as for `Client.set`. Defaults to -1, which is unconditional. */
+  /** A guard, as for `Namespace.set`. Defaults to -1, which is unconditional. */
   readonly guard?: number;
   /** Requires that the file does not exist, like a guard of 0. */
   readonly ifAbsent?: boolean;
@@ -183,7 +183,7 @@ export function del(path: string, terms: Pick<WriteTerms, 'guard'> = {}): Operat
 
 /**
  * Returns a transaction operation that creates a sequentially named file, like
- * `Client.createNumbered`.
+ * `Namespace.createNumbered`.
  */
 export const create = (
   prefix: string,
@@ -201,7 +201,7 @@ function counterGuard(terms: Pick<WriteTerms, 'guard'>): number {
   return guard;
 }
 
-/** Returns a transaction operation that adds to a counter, like `Client.count`. */
+/** Returns a transaction operation that adds to a counter, like `Namespace.count`. */
 export const count = (
   path: string,
   delta: number,

@@ -1,4 +1,4 @@
-import type { Lineage, LogIndex, Membership, NodeId, Prng } from '../base/index.ts';
+import type { ClusterError, Lineage, LogIndex, Membership, NodeId, Prng } from '../base/index.ts';
 import type { Clock, Dial, Logger } from '../io/interfaces/index.ts';
 import type {
   ClockPair,
@@ -21,6 +21,15 @@ export type ClientDeps = {
   readonly closed?: () => void;
   /** Reports a likely programming mistake that is not an error. */
   readonly warn?: (text: string) => void;
+  readonly diagnostics?: Diagnostics;
+};
+
+/** Observes the requests and connections of a client. Its functions must not throw. */
+export type Diagnostics = {
+  /** Must call `send` once and return its outcome. */
+  readonly request: <Reply>(request: object, send: () => Promise<Reply>) => Promise<Reply>;
+  readonly connected: (address: string) => void;
+  readonly disconnected: (address: string, reason: ClusterError) => void;
 };
 
 /** The cluster that a client connects to, and its timeouts. */
@@ -101,13 +110,26 @@ export type ReadOptions = CallOptions & {
   readonly atLeast?: number;
 };
 
-/** The options of `Client.list` and `Client.walk`: which state to read, and where to start. */
+/** The options of `Namespace.list` and `Namespace.walk`: which state to read, and which part of it. */
 export type ListOptions = ReadOptions & {
   /** Start after this name (`list`) or path (`walk`), which need not exist. It resumes an interrupted listing. */
   readonly after?: string | undefined;
+  /** The maximum number of items. By default there is no limit. */
+  readonly limit?: number | undefined;
 };
 
-/** The result of `Client.read`: the file, and the revision at which it was read. */
+/** The options of `Client.close`. */
+export type CloseOptions = {
+  /**
+   * Waits until no request, `update`, `deleteTree` or function under `withLock` is in progress.
+   * Watches and waits for locks are not awaited. Defaults to `false`.
+   */
+  readonly drain?: boolean;
+  /** The longest time to drain. Defaults to the client's `requestTimeoutMs`. */
+  readonly timeoutMs?: number;
+};
+
+/** The result of `Namespace.read`: the file, and the revision at which it was read. */
 export type Reading = {
   /** The file, or `null` if it does not exist. */
   readonly file: FileContent | null;
@@ -143,13 +165,13 @@ export type Created = { readonly path: string; readonly revision: number };
 /** The new value of a counter, and the revision of the write. */
 export type Counted = { readonly value: number; readonly revision: number };
 
-/** The options of `Client.count`. */
+/** The options of `Namespace.count`. */
 export type CountOptions = CallOptions & {
-  /** A guard, as for `Client.set`. Defaults to -1, which is unconditional. */
+  /** A guard, as for `Namespace.set`. Defaults to -1, which is unconditional. */
   readonly guard?: number;
 };
 
-/** The options of `Client.grant`. */
+/** The options of `Namespace.grant`. */
 export type GrantOptions = CallOptions & {
   /**
    * If `true` (the default), the client keeps the lease alive and revokes it on close. If `false`,
@@ -176,7 +198,7 @@ export type WaitOptions = EventOptions & {
   readonly timeoutMs?: number;
 };
 
-/** The options of `Client.watch`. */
+/** The options of `Namespace.watch`. */
 export type WatchOptions = EventOptions & {
   /** The first revision to include. Defaults to the one after the current revision. */
   readonly from?: number;

@@ -4,8 +4,10 @@ import type { Clock, Timer } from '../io/interfaces/index.ts';
 import type { NativeEvent, NativeReply, NativeRequest } from '../protocol/native/index.ts';
 import { bindMethods } from './bind-methods.ts';
 import { Event } from './bodies.ts';
+import { rethrowWithCallerStack } from './caller-stack.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
+import type { PathPrefix } from './path-prefix.ts';
 import { toClusterError } from './reply-errors.ts';
 import { retryDelayMs } from './retry-delay.ts';
 
@@ -23,7 +25,9 @@ const leaseProtocolVersion = 8;
 type WatchPlan = {
   /** The prefix of error messages. The watch appends its current revision. */
   readonly action: string;
+  /** Includes the prefix. */
   readonly glob: string;
+  readonly prefix: PathPrefix;
   /** See `watchCapacity`. A wait for a single event uses 1. */
   readonly capacity: number;
   readonly previous: boolean;
@@ -117,7 +121,9 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
       return Promise.resolve({ value: event, done: false });
     }
     if (this.#ended !== null) return this.#finalResult(this.#ended.why);
-    return new Promise((resolve, reject) => this.#readers.push({ resolve, reject }));
+    return new Promise<IteratorResult<Event, undefined>>((resolve, reject) =>
+      this.#readers.push({ resolve, reject }),
+    ).catch(rethrowWithCallerStack);
   }
 
   /** Called when the consumer leaves its loop. Cancels the watch and drops queued events. */
@@ -172,7 +178,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     // Drop events below the requested revision, which the consumer would see as duplicates.
     if (sent.revision < this.#next) return;
     if (sent.revision > this.#last) return this.#end(null);
-    const event = new Event(sent, this.#reportsLeases);
+    const event = new Event(this.#plan.prefix.strip(sent), this.#reportsLeases);
     this.#credits -= 1;
     const reader = this.#readers.shift();
     if (reader === undefined) this.#queue.push(event);
@@ -242,6 +248,6 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   #finalResult(failure: ClusterError | null): Promise<IteratorResult<Event, undefined>> {
     return failure === null
       ? Promise.resolve({ value: undefined, done: true })
-      : Promise.reject(failure);
+      : Promise.reject(failure).catch(rethrowWithCallerStack);
   }
 }

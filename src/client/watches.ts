@@ -1,6 +1,7 @@
 import { ClusterError } from '../base/index.ts';
 import { checkInteger } from './arguments.ts';
 import type { Event } from './bodies.ts';
+import type { PathPrefix } from './path-prefix.ts';
 import type { Requests } from './requests.ts';
 import type { SessionManager } from './session-manager.ts';
 import type { EventOptions, WatchOptions } from './types.ts';
@@ -10,8 +11,10 @@ import { Watch, watchCapacity } from './watch.ts';
 export class Watches {
   readonly #requests: Requests;
   readonly #sessions: SessionManager;
+  readonly #prefix: PathPrefix;
 
-  constructor(requests: Requests, sessions: SessionManager) {
+  constructor(requests: Requests, sessions: SessionManager, prefix: PathPrefix) {
+    this.#prefix = prefix;
     this.#requests = requests;
     this.#sessions = sessions;
   }
@@ -24,7 +27,8 @@ export class Watches {
   ): Watch {
     const plan = {
       action,
-      glob,
+      glob: this.#prefix.add(glob),
+      prefix: this.#prefix,
       capacity,
       previous,
       from: from === undefined ? null : Math.max(1, checkInteger(from, 'from')),

@@ -2,6 +2,7 @@ import { ClusterError } from '../base/index.ts';
 import { offAbort, onAbort } from '../io/async/index.ts';
 import type { Clock } from '../io/interfaces/index.ts';
 import { checkDuration } from './arguments.ts';
+import { rethrowWithCallerStack } from './caller-stack.ts';
 import { deadline } from './deadline.ts';
 import type { EventOptions, WaitOptions } from './types.ts';
 
@@ -18,7 +19,7 @@ export async function withTimeout<T>(
   { signal, timeoutMs }: WaitOptions,
   wait: (bounds: EventOptions) => Promise<T>,
 ): Promise<T> {
-  if (timeoutMs === undefined) return wait(signal ? { signal } : {});
+  if (timeoutMs === undefined) return wait(signal ? { signal } : {}).catch(rethrowWithCallerStack);
   checkDuration(timeoutMs, 'timeoutMs');
   const controller = new AbortController();
   const timeoutError = new ClusterError(
@@ -39,7 +40,9 @@ export async function withTimeout<T>(
     return await Promise.race([wait({ signal: controller.signal }), givenUp]);
   } catch (error) {
     const isCancelled = error instanceof ClusterError && error.code === 'ERR_CANCELLED';
-    throw isCancelled && controller.signal.reason === timeoutError ? timeoutError : error;
+    return rethrowWithCallerStack(
+      isCancelled && controller.signal.reason === timeoutError ? timeoutError : error,
+    );
   } finally {
     timer.cancel();
     offAbort(signal, abort);

@@ -17,14 +17,14 @@ type Condition = {
   readonly guard?: number;
 };
 
-/** The options of `Client.set`. */
+/** The options of `Namespace.set`. */
 export type SetOptions = LeaseOptions &
   Condition & {
     /** Requires that the file does not exist. */
     readonly ifAbsent?: boolean;
   };
 
-/** The options of `Client.delete`. */
+/** The options of `Namespace.delete`. */
 export type DeleteOptions = CallOptions & Condition;
 
 type WriteArguments = {
@@ -43,7 +43,11 @@ export function parseWriteArguments(
   given: readonly [(SetOptions | number)?, LeaseOptions?],
 ): WriteArguments {
   const [first, options = {}] = given;
-  if (given.length === 0) return { guard: -1, ifRevision: null, options };
+  if (first === undefined) {
+    return given[1] === undefined
+      ? { guard: -1, ifRevision: null, options }
+      : parseWriteArguments([options]);
+  }
   if (typeof first !== 'object' || first === null) {
     const guard = checkInteger(first, 'guard');
     return { guard, ifRevision: null, options: optionsAfterGuard(guard, options) };

@@ -36,9 +36,9 @@ describe('a write', () => {
     const world = new World();
     const client = world.client();
     const none = undefined as unknown as number;
-    await expect(client.set('/a', 'x', none)).rejects.toThrow(/guard must be a safe integer/);
+    await expect(client.set('/a', 'x', { guard: none })).rejects.toThrow(/guard must be a safe/);
     await expect(client.set('/a', 'x', { ifRevision: none })).rejects.toThrow(/ifRevision must be/);
-    await expect(client.delete('/a', none)).rejects.toThrow(RangeError);
+    await expect(client.delete('/a', null as never)).rejects.toThrow(RangeError);
     const both = { ifAbsent: true, ifRevision: 7 };
     const newest = { ifRevision: 7 } as object;
     await expect(client.set('/a', 'x', both)).rejects.toThrow(/"ifAbsent", "ifRevision"/);

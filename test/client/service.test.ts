@@ -72,6 +72,7 @@ describe('a service', () => {
     await world.clock.advance(5000);
     expect(addresses(web)).toEqual(['10.0.0.3:80']);
     await client.close();
+    await world.settle();
     expect(web.pick()?.address).toBe('10.0.0.3:80');
     expect(await web.changes().next()).toMatchObject({ done: true });
   });

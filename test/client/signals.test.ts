@@ -55,6 +55,15 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   relay: (client, bounds) => client.admin.relay(new Uint8Array([1]), bounds),
   leftOf: (client, bounds) => client.admin.leftOf([7], true, bounds),
   lock: (client, bounds) => client.lock('/a', bounds),
+  withLock: (client, bounds) => client.withLock('/a', () => {}, bounds),
+  readLock: (client, bounds) => client.readLock('/a', bounds),
+  writeLock: (client, bounds) => client.writeLock('/a', bounds),
+  semaphore: (client, bounds) => client.semaphore('/a', 2, bounds),
+  lead: (client, bounds) => client.lead('/a', '', () => {}, bounds).then(() => ({ done: true })),
+  getJson: (client, bounds) => client.getJson('/a', bounds),
+  setJson: (client, bounds) => client.setJson('/a', 1, bounds),
+  update: (client, bounds) => client.update('/a', () => '', bounds),
+  deleteTree: (client, bounds) => client.deleteTree('/a', bounds),
   resumeLock: (client, bounds) => client.resumeLock({ path: '/a/1', token: 1, lease: 1 }, bounds),
   tryLock: (client, bounds) => client.tryLock('/a', bounds),
   campaign: (client, bounds) => client.campaign('/a', 'me', bounds),
@@ -70,7 +79,7 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
     client.changeMembership({ kind: 'remove', id: someNode }, null, bounds),
 };
 /** Members that do not take a signal. */
-const membersWithoutSignal = ['constructor', 'floor', 'close', 'on', 'off'];
+const membersWithoutSignal = ['constructor', 'floor', 'close', 'on', 'off', 'namespace'];
 
 /** Writes that are sent with a request number. */
 const numbered = [
@@ -86,7 +95,7 @@ const numbered = [
 
 /** The expected outcome of an abort. A stream ends without an error. */
 const expectedOutcome = (name: string): unknown =>
-  ['watch', 'follow', 'observe'].includes(name)
+  ['watch', 'follow', 'observe', 'lead'].includes(name)
     ? { done: true }
     : {
         ...{ code: 'ERR_CANCELLED', cause: abortReason },

@@ -5,6 +5,7 @@ import { clientTls } from '../../io/tls/index.ts';
 import { locate, NotAnnouncedError, parseAddress, parseUri } from '../discovery/index.ts';
 import { Client, type ClientOptions, checkDuration } from '../index.ts';
 import { processClock } from './clock.ts';
+import { channelDiagnostics } from './diagnostics.ts';
 import { webSocketDial } from './dial.ts';
 import {
   type ConnectOptions,
@@ -179,6 +180,7 @@ function openClient(options: ClientOptions, tls: ResolvedOptions['tls']): Client
   const deps = {
     dial: webSocketDial(tls),
     clock: processClock,
+    diagnostics: channelDiagnostics,
     prng: createPrng(randomBytes(4).readUInt32LE()),
     closed: () => clearInterval(keepProcessAlive),
     warn: (text: string) => process.emitWarning(text, 'DoozerWarning'),

@@ -1,0 +1,760 @@
+import { ClusterError, truncateForMessage } from '../base/index.ts';
+import {
+  checkFunction,
+  checkInteger,
+  checkString,
+  copyBody,
+  estimateWriteSize,
+} from './arguments.ts';
+import { bindMethods } from './bind-methods.ts';
+import { type Event, FileContent, WalkedFile } from './bodies.ts';
+import { cancellableIterator } from './cancellable-iterator.ts';
+import { captureTransaction } from './capture-transaction.ts';
+import type { ClientComponents } from './components.ts';
+import { deleteTree } from './delete-tree.ts';
+import {
+  type CampaignOptions,
+  campaign,
+  getLeader,
+  type Leader,
+  type Leadership,
+  observe,
+} from './election.ts';
+import { type FollowedFiles, followFiles } from './follow.ts';
+import { JoinLimiter } from './join-limiter.ts';
+import { type LeaderTask, type LeadOptions, lead } from './lead.ts';
+import {
+  type Lease,
+  type LeaseOptions,
+  type Releasable,
+  toLeaseId,
+  toLiveLeaseId,
+} from './lease.ts';
+import type { Leases } from './leases.ts';
+import type { Listing } from './listing.ts';
+import { acquireLock, type LockOptions, runWithLock, tryLock } from './lock.ts';
+import {
+  callRules,
+  campaignRules,
+  countRules,
+  createRules,
+  deleteTreeRules,
+  grantRules,
+  leadRules,
+  listRules,
+  lockRules,
+  loopRules,
+  readRules,
+  tryLockRules,
+  waitRules,
+  watchRules,
+} from './option-rules.ts';
+import { captureOptions, type OptionRules } from './options.ts';
+import type { PathPrefix } from './path-prefix.ts';
+import { type Lock, type QueueClient, QueueEntry } from './queue.ts';
+import { readFirstPage } from './queue-search.ts';
+import { acquireReadWriteLock } from './read-write-lock.ts';
+import type { Requests } from './requests.ts';
+import { acquirePermit, checkPermits } from './semaphore.ts';
+import {
+  type Decision,
+  del,
+  type Operation,
+  type OperationOf,
+  put,
+  type Transaction,
+  toDecision,
+  when,
+} from './transaction.ts';
+import type {
+  CallOptions,
+  Counted,
+  CountOptions,
+  Created,
+  EventOptions,
+  FileStat,
+  GrantOptions,
+  ListOptions,
+  Reading,
+  ReadOptions,
+  WaitOptions,
+  WatchOptions,
+} from './types.ts';
+import { type Updater, updateFile } from './update.ts';
+import { Watches } from './watches.ts';
+import { withTimeout } from './with-timeout.ts';
+import { type DeleteOptions, parseWriteArguments, type SetOptions } from './write-arguments.ts';
+
+/**
+ * The methods that work on paths. A `Client` is the namespace of the whole tree, and `namespace`
+ * returns that of a directory.
+ */
+export class Namespace {
+  readonly #components: ClientComponents;
+  readonly #prefix: PathPrefix;
+  readonly #requests: Requests;
+  readonly #leases: Leases;
+  readonly #watches: Watches;
+  readonly #queues: QueueClient;
+
+  constructor(components: ClientComponents, prefix: PathPrefix) {
+    const { cleanups, leases, requests, sessions } = components;
+    this.#components = components;
+    this.#prefix = prefix;
+    this.#requests = requests;
+    this.#leases = leases;
+    this.#watches = new Watches(requests, sessions, prefix);
+    this.#queues = {
+      joins: new JoinLimiter(),
+      cleanups,
+      floor: () => this.floor,
+      grant: (...args) => this.grant(...args),
+      create: (...args) => this.create(...args),
+      transact: (...args) => this.transact(...args),
+      read: (...args) => this.read(...args),
+      walk: (...args) => this.walk(...args),
+      watch: (...args) => this.watch(...args),
+      firstPage: (...args) => readFirstPage(requests, prefix, ...args),
+    };
+    bindMethods(this);
+  }
+
+  /**
+   * The highest revision that this client has seen. Reads of the current state never return an
+   * older one.
+   */
+  get floor(): number {
+    return this.#requests.floor;
+  }
+
+  /**
+   * Returns a view of the directory `prefix`, in which `/a` stands for `prefix/a`. Paths in results
+   * are relative to it too. It shares the client's connection, and is not a security boundary.
+   *
+   * @throws ERR_BAD_PATH.
+   *
+   * @example
+   * const shop = client.namespace('/apps/shop');
+   * await shop.set('/currency', 'EUR');
+   */
+  namespace(prefix: string): Namespace {
+    checkString(prefix, 'prefix');
+    return new Namespace(this.#components, this.#prefix.below(prefix));
+  }
+
+  /**
+   * Returns the file at `path`, or `null` if it does not exist.
+   *
+   * @throws ERR_IS_DIRECTORY; ERR_COMPACTED if `revision` has been compacted; ERR_TIMEOUT if the
+   * node does not catch up with `atLeast` or `floor` in time.
+   */
+  async get(path: string, options: ReadOptions = {}): Promise<FileContent | null> {
+    return (await this.read(path, options)).file;
+  }
+
+  /**
+   * Returns the parsed JSON value of the file at `path`, or `undefined` if it does not exist.
+   *
+   * @throws The same errors as `get`; `SyntaxError` if the body is not valid JSON.
+   */
+  async getJson<Value = unknown>(
+    path: string,
+    options: ReadOptions = {},
+  ): Promise<Value | undefined> {
+    return (await this.get(path, options))?.json<Value>();
+  }
+
+  /**
+   * Like `get`, but also returns the revision at which the file was read and, for a read served by
+   * one node alone, the age of its state. A watch from the next revision misses no change.
+   *
+   * @throws The same errors as `get`.
+   */
+  async read(path: string, options: ReadOptions = {}): Promise<Reading> {
+    const action = `Cannot get ${checkString(path, 'path')}`;
+    this.#warnIfRelative(path);
+    const captured = captureOptions(options, readRules);
+    const reply = await this.#requests.read(
+      action,
+      { kind: 'get', path: this.#prefix.addToDirectory(path) },
+      captured,
+    );
+    const { ageMs, at } = reply;
+    const file = reply.revision === 0 ? null : new FileContent(reply);
+    return { file, at, ageMs };
+  }
+
+  /**
+   * Writes `body` to the file at `path` and returns the new revision, once a majority has the write
+   * on disk. The write is unconditional unless you pass `ifAbsent` or `ifRevision`. With a `lease`,
+   * the file is deleted when the lease ends.
+   *
+   * A number as the third argument is a guard: the write succeeds only if the file's revision is at
+   * most that number. Use 0 to require that the file does not exist, or -1 to write
+   * unconditionally.
+   *
+   * @throws ERR_REV_MISMATCH, ERR_BAD_PATH, ERR_IS_DIRECTORY, ERR_NOT_DIRECTORY, ERR_TOO_LARGE,
+   * ERR_NO_LEASE. After ERR_OUTCOME_UNKNOWN or ERR_SESSION_LOST, read the file before retrying.
+   */
+  set(
+    path: string,
+    body: Uint8Array | string,
+    terms?: SetOptions | number,
+    options?: LeaseOptions,
+  ): Promise<number>;
+  // This overload also accepts a numeric guard, so that a user's implementation with only this
+  // signature still satisfies the type of `set`.
+  set(
+    path: string,
+    body: Uint8Array | string,
+    guard: number,
+    options?: LeaseOptions,
+  ): Promise<number>;
+  async set(
+    path: string,
+    body: Uint8Array | string,
+    ...terms: [(SetOptions | number)?, LeaseOptions?]
+  ): Promise<number> {
+    const action = `Cannot set ${checkString(path, 'path')}`;
+    const bytes = copyBody(body);
+    const { guard, ifRevision, options } = parseWriteArguments(terms);
+    if (ifRevision !== null) {
+      return this.#writeIfRevision(action, ifRevision, put(path, bytes, options), options);
+    }
+    const size = estimateWriteSize(action, path, bytes);
+    const lease = toLiveLeaseId(action, options.lease);
+    const request = {
+      kind: 'set',
+      path: this.#prefix.add(path),
+      body: bytes,
+      rev: guard,
+      lease,
+    } as const;
+    return (await this.#requests.ask(action, request, options, { size })).revision;
+  }
+
+  /**
+   * Like `set`, but writes `value` as JSON.
+   *
+   * @throws The same errors as `set`; `TypeError` if the value has no JSON form.
+   */
+  async setJson(path: string, value: unknown, options: SetOptions = {}): Promise<number> {
+    const text = JSON.stringify(value) as string | undefined;
+    if (text !== undefined) return this.set(path, text, options);
+    const action = `Cannot set ${checkString(path, 'path')}`;
+    throw new TypeError(`${action}: a value of type ${typeof value} has no JSON form`);
+  }
+
+  /**
+   * Reads the file at `path`, writes the body that `updater` returns, and starts again if another
+   * client wrote in between. Returns the new file. If `updater` returns `null`, the file is deleted.
+   * The file keeps its lease unless you pass one, and an unchanged file is not written.
+   *
+   * `updater` may run several times, so it should have no side effects. `timeoutMs` applies to each
+   * request.
+   *
+   * @throws The errors of `updater`, `get` and `set`, except ERR_REV_MISMATCH.
+   */
+  update(
+    path: string,
+    updater: Updater<Uint8Array | string>,
+    options?: LeaseOptions,
+  ): Promise<FileContent>;
+  update(path: string, updater: Updater, options?: LeaseOptions): Promise<FileContent | null>;
+  async update(
+    path: string,
+    updater: Updater,
+    options: LeaseOptions = {},
+  ): Promise<FileContent | null> {
+    const captured = captureOptions(options, createRules);
+    checkFunction(updater, 'updater');
+    const { deps, pending } = this.#requests;
+    return pending.track(() => updateFile(this, deps, { path, updater }, captured));
+  }
+
+  /**
+   * Deletes the file at `path` and returns the revision of the deletion. The deletion is
+   * unconditional unless you pass `ifRevision` or a numeric guard, as for `set`. A missing file is
+   * an error only with `ifRevision`.
+   *
+   * @throws The same errors as `set`.
+   */
+  delete(path: string, terms?: DeleteOptions | number, options?: CallOptions): Promise<number>;
+  delete(path: string, guard: number, options?: CallOptions): Promise<number>;
+  async delete(path: string, ...terms: [(DeleteOptions | number)?, CallOptions?]): Promise<number> {
+    const action = `Cannot delete ${checkString(path, 'path')}`;
+    const { guard, ifRevision, options } = parseWriteArguments(terms);
+    if (ifRevision !== null) return this.#writeIfRevision(action, ifRevision, del(path), options);
+    const request = { kind: 'delete', path: this.#prefix.add(path), rev: guard } as const;
+    return (await this.#requests.ask(action, request, options)).revision;
+  }
+
+  /**
+   * Deletes the file at `path` or all files below it, and returns their number. Each batch of 128
+   * files is one transaction, so a larger tree is not deleted atomically, and a file that is created
+   * meanwhile may remain. Files below `/ctl` are never deleted. `timeoutMs` applies to each request.
+   *
+   * @throws The errors of `walk` and `transact`, with an unknown effect if some files were deleted.
+   */
+  async deleteTree(path: string, options: CallOptions = {}): Promise<number> {
+    const captured = captureOptions(options, deleteTreeRules);
+    checkString(path, 'path');
+    return this.#requests.pending.track(() => deleteTree(this, this.#prefix, path, captured));
+  }
+
+  /**
+   * Applies `operation` if the file was last written at `revision`. A guard would also accept a
+   * missing file.
+   */
+  async #writeIfRevision(
+    action: string,
+    revision: number,
+    operation: OperationOf<'set' | 'delete'>,
+    options: CallOptions,
+  ): Promise<number> {
+    const { path } = operation;
+    const compares = [when.changed(path, '=', revision)];
+    const { revision: at, succeeded } = await this.transact(
+      { compares, ifTrue: [operation] },
+      options,
+    );
+    if (succeeded) return at;
+    throw new ClusterError('ERR_REV_MISMATCH', `${action}: it is not at revision ${revision}`);
+  }
+
+  /**
+   * Creates a file whose path is `prefix` followed by the write's revision in 16 digits, so names
+   * are unique and sort in creation order. The prefix may end with a slash.
+   *
+   * @throws The same errors as `set`.
+   */
+  async createNumbered(
+    prefix: string,
+    body: Uint8Array | string,
+    options: LeaseOptions = {},
+  ): Promise<Created> {
+    const captured = captureOptions(options, createRules);
+    const action = `Cannot create ${checkString(prefix, 'prefix')}`;
+    const bytes = copyBody(body);
+    const size = estimateWriteSize(action, prefix, bytes);
+    const lease = toLiveLeaseId(action, captured.lease);
+    const request = {
+      kind: 'create',
+      prefix: this.#prefix.add(prefix),
+      body: bytes,
+      lease,
+    } as const;
+    const reply = await this.#requests.ask(action, request, captured, { size });
+    const { path, revision } = this.#prefix.strip(reply);
+    return { path, revision };
+  }
+
+  /** An alias of `createNumbered`. */
+  create(prefix: string, body: Uint8Array | string, options: LeaseOptions = {}): Promise<Created> {
+    return this.createNumbered(prefix, body, options);
+  }
+
+  /**
+   * Atomically adds `delta` to the integer in the file at `path`, and returns the sum and the
+   * revision. A missing file counts as 0.
+   *
+   * @throws The same errors as `set`; ERR_BAD_ARGUMENT if the file does not contain an integer;
+   * ERR_RANGE if the sum is not a safe integer.
+   */
+  async count(path: string, delta: number, options: CountOptions = {}): Promise<Counted> {
+    const captured = captureOptions(options, countRules);
+    const action = `Cannot count ${checkString(path, 'path')}`;
+    checkInteger(delta, 'delta');
+    const rev = checkInteger(captured.guard ?? -1, 'guard');
+    const request = { kind: 'count', path: this.#prefix.add(path), delta, rev } as const;
+    const { revision, value } = await this.#requests.ask(action, request, captured);
+    return { value, revision };
+  }
+
+  /**
+   * Runs a transaction atomically: applies `ifTrue` if all `compares` hold, and `ifFalse`
+   * otherwise. A failed compare is not an error. If an operation of the chosen branch is rejected,
+   * the call throws and nothing is applied.
+   *
+   * @throws The same errors as `set`; ERR_TOO_LARGE for more than 128 compares and operations, or
+   * more than 1 MiB.
+   */
+  async transact<
+    const T extends readonly Operation[] = readonly [],
+    const F extends readonly Operation[] = readonly [],
+  >(transaction: Transaction<T, F>, options: CallOptions = {}): Promise<Decision<T, F>> {
+    const action = 'Cannot run the transaction';
+    const { bounds, branches, size } = captureTransaction(action, transaction, options);
+    const request = { kind: 'transact', ...this.#prefix.addToTransaction(branches) } as const;
+    const reply = await this.#requests.ask(action, request, bounds, { size });
+    return toDecision(action, branches, reply) as Decision<T, F>;
+  }
+
+  /**
+   * Grants a lease that lasts `lengthMs` (1,000 to 86,400,000) after each keep-alive. Unless `keep`
+   * is false, the client sends keep-alives automatically and revokes the lease when it closes.
+   *
+   * @throws ERR_OVERLOADED if the cluster has reached its lease limit; ERR_UNKNOWN_VERB if it does
+   * not support leases.
+   */
+  async grant(lengthMs: number, options: GrantOptions = {}): Promise<Lease & Releasable> {
+    return this.#leases.grant(lengthMs, captureOptions(options, grantRules));
+  }
+
+  /**
+   * Revokes a lease, even one held by another client, and deletes its files. Returns the revision
+   * after the deletions.
+   *
+   * @throws ERR_NO_LEASE if the lease does not exist.
+   */
+  async revoke(lease: Lease | number, options: CallOptions = {}): Promise<number> {
+    return this.#leases.revoke(lease, captureOptions(options, callRules));
+  }
+
+  /**
+   * Sends one keep-alive for any lease. Returns its minimum remaining time in milliseconds, or
+   * `null` if it does not exist.
+   */
+  async renew(lease: Lease | number, options: CallOptions = {}): Promise<number | null> {
+    const captured = captureOptions(options, callRules);
+    return this.#leases.leftMs(`Cannot renew lease ${toLeaseId(lease)}`, lease, true, captured);
+  }
+
+  /**
+   * Acquires the lock at `path`, a directory used only for this lock, after all earlier waiters
+   * have released it. The lock is held until you call `release`, its `lost` signal is aborted, or
+   * the client is closed.
+   *
+   * Each waiter creates a file, which is deleted however the wait ends. A holder may find out late
+   * that it has lost the lock; see `Lock`.
+   *
+   * @throws ERR_CANCELLED if the signal is aborted; ERR_LOCK_LOST if the cluster was unreachable
+   * for the length of the lease, or the waiter's file was deleted; the errors of `grant` and
+   * `create`.
+   */
+  async lock(path: string, options: LockOptions = {}): Promise<Lock> {
+    return this.#acquire('the lock', path, options, (given) =>
+      acquireLock(this.#queues, path, given),
+    );
+  }
+
+  /**
+   * Acquires the lock at `path`, runs `work`, releases the lock and returns the result of `work`.
+   * The signal and the timeout apply to the wait for the lock.
+   *
+   * @throws The errors of `lock` and `work`; ERR_LOCK_LOST if the lock was lost before `work` finished.
+   */
+  async withLock<T>(
+    path: string,
+    work: (lock: Lock) => T | PromiseLike<T>,
+    options: LockOptions = {},
+  ): Promise<T> {
+    checkFunction(work, 'work');
+    const lock = await this.lock(path, options);
+    return this.#requests.pending.track(() => runWithLock(lock, work));
+  }
+
+  /**
+   * Acquires the lock at `path` if it has no holder and no waiters. Returns `null` otherwise.
+   *
+   * @throws The same errors as `lock`.
+   */
+  async tryLock(path: string, options: LockOptions = {}): Promise<Lock | null> {
+    const captured = captureLockOptions(options, tryLockRules);
+    const action = `Cannot try the lock ${checkString(path, 'path')}`;
+    return this.#within(action, captured, (bounds) =>
+      tryLock(this.#queues, path, { ...captured, ...bounds }),
+    );
+  }
+
+  /**
+   * Acquires the read-write lock at `path` for reading, together with any other readers, after all
+   * earlier writers have released it. It is independent of `lock(path)`.
+   *
+   * @throws The same errors as `lock`.
+   */
+  async readLock(path: string, options: LockOptions = {}): Promise<Lock> {
+    return this.#acquire('the read lock', path, options, (given) =>
+      acquireReadWriteLock(this.#queues, path, 'read', given),
+    );
+  }
+
+  /**
+   * Acquires the read-write lock at `path` exclusively, after all earlier readers and writers have
+   * released it.
+   *
+   * @throws The same errors as `lock`.
+   */
+  async writeLock(path: string, options: LockOptions = {}): Promise<Lock> {
+    return this.#acquire('the write lock', path, options, (given) =>
+      acquireReadWriteLock(this.#queues, path, 'write', given),
+    );
+  }
+
+  /**
+   * Acquires one of `permits` permits (1 to 1,000) of the semaphore at `path`, in order of arrival.
+   * All users of the semaphore should pass the same number.
+   *
+   * @throws The same errors as `lock`.
+   */
+  async semaphore(path: string, permits: number, options: LockOptions = {}): Promise<Lock> {
+    checkPermits(permits);
+    return this.#acquire('a permit of', path, options, (given) =>
+      acquirePermit(this.#queues, path, permits, given),
+    );
+  }
+
+  #acquire(
+    what: string,
+    path: string,
+    options: LockOptions,
+    acquire: (options: LockOptions) => Promise<Lock>,
+  ): Promise<Lock> {
+    const captured = captureLockOptions(options, lockRules);
+    const action = `Cannot get ${what} ${checkString(path, 'path')}`;
+    return this.#within(action, captured, (bounds) => acquire({ ...captured, ...bounds }));
+  }
+
+  /**
+   * Takes over a lock from another process, given the lock's path, token and lease id. Returns
+   * `null` if the lock has been lost. The other process must have exited or stopped relying on the
+   * lock.
+   */
+  async resumeLock(
+    noted: Pick<Lock, 'path' | 'token'> & { readonly lease: number },
+    options: CallOptions = {},
+  ): Promise<Lock | null> {
+    const captured = captureOptions(options, callRules);
+    const { path, token } = noted;
+    checkString(path, 'path');
+    checkInteger(token, 'token');
+    const id = toLeaseId(noted.lease);
+    const leftMs = await this.renew(id, captured);
+    const goodUntilMs = this.#requests.deps.clock.now() + (leftMs ?? 0);
+    const report = leftMs === null ? null : await this.#leases.report(id, captured);
+    const file = report && (await this.get(path, captured));
+    if (report === null || file?.created !== token) return null;
+    return QueueEntry.resume(
+      this.#queues,
+      { path, token },
+      this.#leases.held(id, report.lengthMs, goodUntilMs, true),
+    );
+  }
+
+  /**
+   * Campaigns in the election at `path`, a directory used only for this election, and publishes
+   * `value` to observers. Resolves when this candidate is elected, which is after all earlier
+   * candidates have resigned or expired.
+   *
+   * @throws The same errors as `lock`.
+   */
+  async campaign(
+    path: string,
+    value: Uint8Array | string,
+    options: CampaignOptions = {},
+  ): Promise<Leadership> {
+    const captured = captureOptions(options, campaignRules);
+    const action = `Cannot campaign at ${checkString(path, 'path')}`;
+    const bytes = copyBody(value);
+    return this.#within(action, captured, (bounds) =>
+      campaign(this.#queues, path, bytes, { ...captured, ...bounds }),
+    );
+  }
+
+  /**
+   * Campaigns at `path`, and calls `task` each time this client is elected. When the leadership is
+   * lost, it aborts the task's signal, waits for the task, and campaigns again, however long an
+   * outage lasts. Resigns and resolves when the signal is aborted or the client is closed.
+   *
+   * @throws The errors of `campaign` and `task`, except those that an outage causes.
+   */
+  async lead(
+    path: string,
+    value: Uint8Array | string,
+    task: LeaderTask,
+    options: LeadOptions = {},
+  ): Promise<void> {
+    const captured = captureOptions(options, leadRules);
+    const { onRetry, ...campaignOptions } = captured;
+    const bytes = copyBody(value);
+    checkFunction(task, 'task');
+    if (onRetry !== undefined) checkFunction(onRetry, 'onRetry option');
+    const next = () => this.campaign(path, bytes, campaignOptions);
+    return lead(this.#requests.deps, next, task, captured);
+  }
+
+  /** Returns the leader of the election at `path`, or `null` if there is none. */
+  async leader(path: string, options: CallOptions = {}): Promise<Leader | null> {
+    return getLeader(this.#queues, path, captureOptions(options, readRules));
+  }
+
+  /**
+   * Yields the current leader of the election at `path`, and again whenever the leader or its value
+   * changes. Yields `null` while there is no leader. A leader that comes and goes between two reads
+   * is skipped. Ends when you leave the loop or abort the signal.
+   */
+  observe(
+    path: string,
+    options: EventOptions = {},
+  ): AsyncIterableIterator<Leader | null, undefined> {
+    checkString(path, 'path');
+    return cancellableIterator(captureOptions(options, loopRules), (bounds) =>
+      observe(this.#queues, path, bounds),
+    );
+  }
+
+  /**
+   * Returns the cluster's current revision, which includes every write acknowledged before the
+   * call.
+   *
+   * @throws ERR_NO_LEADER or ERR_TIMEOUT if no majority is available.
+   */
+  async revision(options: CallOptions = {}): Promise<number> {
+    return this.#requests.revision(captureOptions(options, callRules));
+  }
+
+  /** An alias of `revision`. */
+  rev(options: CallOptions = {}): Promise<number> {
+    return this.revision(options);
+  }
+
+  /**
+   * Only warns, because reading a relative path has always returned nothing and programs may rely
+   * on that.
+   */
+  #warnIfRelative(path: string): void {
+    if (path.startsWith('/')) return;
+    this.#components.warnOnce(
+      `No file can exist at "${truncateForMessage(path)}": a path must start with a slash`,
+    );
+  }
+
+  /** Returns the metadata of the file or directory at `path`, or `null` if it does not exist. */
+  async stat(path: string, options: ReadOptions = {}): Promise<FileStat | null> {
+    const action = `Cannot stat ${checkString(path, 'path')}`;
+    this.#warnIfRelative(path);
+    const captured = captureOptions(options, readRules);
+    const reply = await this.#requests.read(
+      action,
+      { kind: 'stat', path: this.#prefix.addToDirectory(path) },
+      captured,
+    );
+    const { by, count, created, lease, revision, what } = reply;
+    if (what === 'missing') return null;
+    if (what === 'directory') return { kind: 'directory', count };
+    return { kind: 'file', revision, size: count, created, lease, by };
+  }
+
+  /**
+   * Lists the names in the directory at `path`, in byte order and as of one revision. Pages are
+   * fetched on demand.
+   *
+   * @throws ERR_NO_ENTRY, ERR_NOT_DIRECTORY; ERR_COMPACTED as for `walk`.
+   */
+  list(path: string, options: ListOptions = {}): Listing<string> {
+    const captured = captureOptions(options, listRules);
+    const action = `Cannot list ${checkString(path, 'path')}`;
+    return this.#requests.listing<string>(
+      captured,
+      (name) => name,
+      async (part, freshness) => {
+        const request = { kind: 'list', path: this.#prefix.addToDirectory(path), ...part } as const;
+        const page = await this.#requests.read(action, request, captured, freshness);
+        return { ...page, items: page.names };
+      },
+    );
+  }
+
+  /**
+   * Lists the files that match `glob`, as of one revision, depth first and with names in byte
+   * order. Pages are fetched on demand.
+   *
+   * @throws ERR_BAD_GLOB; ERR_COMPACTED if the revision is lost: the caller paused for a minute,
+   * too much was overwritten meanwhile, or the client moved to a node that has compacted it.
+   * `after` resumes at a later revision.
+   */
+  walk(glob: string, options: ListOptions = {}): Listing<WalkedFile> {
+    const captured = captureOptions(options, listRules);
+    const action = `Cannot walk ${checkString(glob, 'glob')}`;
+    const prefix = this.#prefix;
+    return this.#requests.listing<WalkedFile>(
+      captured,
+      (file) => file.path,
+      async (part, freshness) => {
+        const after = part.after && prefix.add(part.after);
+        const request = { kind: 'walk', glob: prefix.add(glob), ...part, after } as const;
+        const page = await this.#requests.read(action, request, captured, freshness);
+        return { ...page, items: page.files.map((file) => new WalkedFile(prefix.strip(file))) };
+      },
+    );
+  }
+
+  /**
+   * Returns the first change at or after revision `from` to a file that matches `glob`, including
+   * past changes. Waits until there is one, and fails over to other nodes if necessary.
+   *
+   * @throws ERR_COMPACTED if `from` has been compacted (see `oldestRevision`); ERR_BAD_GLOB;
+   * ERR_CANCELLED.
+   */
+  async wait(glob: string, from: number, options: WaitOptions = {}): Promise<Event> {
+    const action = `Cannot wait for ${checkString(glob, 'glob')}`;
+    return this.#within(action, captureOptions(options, waitRules), (bounds) =>
+      this.#watches.first(action, glob, from, bounds),
+    );
+  }
+
+  /**
+   * Yields every change at or after revision `from` to a file that matches `glob`, exactly once and
+   * in order, even across failovers. By default the watch starts after the current revision, and
+   * includes every write that this client makes after the call.
+   *
+   * Ends when you leave the loop or abort the signal. The client buffers up to 256 events for a
+   * slow consumer; the rest stay on the node.
+   *
+   * @throws ERR_BAD_GLOB; ERR_COMPACTED if the next event has been compacted. In that case, read
+   * the state again and watch from there (see `oldestRevision`).
+   */
+  watch(glob: string, options: WatchOptions = {}): AsyncIterableIterator<Event, undefined> {
+    const action = `Cannot watch ${checkString(glob, 'glob')}`;
+    return this.#watches.start(action, glob, captureOptions(options, watchRules));
+  }
+
+  /**
+   * Yields a map of the files that match `glob`, first with their current state and again after
+   * every change. The same `Map` is updated in place, and its `changes` lists the differences. If missed changes have been compacted, the
+   * files are read again.
+   *
+   * Ends when you leave the loop or abort the signal.
+   *
+   * @throws ERR_BAD_GLOB.
+   */
+  follow(
+    glob: string,
+    options: EventOptions = {},
+  ): AsyncIterableIterator<FollowedFiles, undefined> {
+    checkString(glob, 'glob');
+    return cancellableIterator(captureOptions(options, loopRules), (bounds) =>
+      followFiles(this, glob, bounds),
+    );
+  }
+
+  #within<T>(
+    action: string,
+    options: WaitOptions,
+    wait: (bounds: EventOptions) => Promise<T>,
+  ): Promise<T> {
+    return withTimeout(this.#requests.deps.clock, action, options, wait);
+  }
+}
+
+/**
+ * Validates and copies the options of a lock. The body is copied too, because it is written only
+ * after the lease is granted.
+ */
+function captureLockOptions(
+  options: LockOptions,
+  rules: OptionRules<keyof LockOptions>,
+): LockOptions {
+  const captured = captureOptions(options, rules);
+  return captured.body === undefined ? captured : { ...captured, body: copyBody(captured.body) };
+}

@@ -1,0 +1,123 @@
+// Semaphores, read-write locks, `withLock` and `lead`.
+import { describe, expect, it } from 'vitest';
+import { createPrng } from '../../src/base/index.ts';
+import { begin, outcomeOf, World } from './world.ts';
+
+/**
+ * Joins, releases and cancels at random, several at a time. After each step, exactly the entries
+ * that `mayHold` selects from the queue must hold.
+ */
+async function checkRandomSteps(seed, kinds, acquire, mayHold) {
+  const world = new World();
+  const prng = createPrng(seed);
+  const clients = [world.client(), world.client()];
+  let queue = [];
+  for (let step = 0; step < 40; step++) {
+    for (let leaving = queue.length > 14 ? 3 : prng.below(3) - 1; leaving > 0; leaving--) {
+      const entry = queue[prng.below(queue.length || 1)];
+      queue = queue.filter((other) => other !== entry);
+      if (entry?.outcome.of() === 'pending') entry.cancel.abort();
+      else void entry?.outcome.of().release();
+    }
+    const kind = kinds[prng.below(kinds.length)];
+    const cancel = new AbortController();
+    const outcome = outcomeOf(acquire(clients[prng.below(2)], kind, { signal: cancel.signal }));
+    queue.push({ kind, cancel, outcome });
+    await world.settle();
+    const states = queue.map((entry) => entry.outcome.of().isLost === false);
+    expect(states, `seed ${seed}, step ${step}`).toEqual(queue.map((_, i) => mayHold(queue, i)));
+  }
+}
+
+describe('a semaphore', () => {
+  it.each([1, 2, 3, 12])('with %i permits is held by exactly the first entries', (permits) =>
+    checkRandomSteps(
+      permits,
+      ['permit'],
+      (client, _, options) => client.semaphore('/s', permits, options),
+      (_, i) => i < permits,
+    ),
+  );
+
+  it('wakes few waiters per release, and keeps the body of its holders', async () => {
+    const { client, world } = begin();
+    world.cluster.set('/s/0-unrelated');
+    const permits = [];
+    for (let i = 0; i < 40; i++) permits.push(client.semaphore('/s', 2, { body: `holder ${i}` }));
+    await world.settle();
+    const before = world.of('walk').length;
+    await (await permits[0]).release();
+    await world.settle();
+    expect(world.cluster.textAt((await permits[2]).path)).toBe('holder 2');
+    expect(world.of('walk').length - before).toBeLessThan(10);
+  });
+
+  it('rejects an invalid number of permits', async () => {
+    for (const permits of [0, 1001, 1.5, undefined])
+      await expect(begin().client.semaphore('/s', permits)).rejects.toThrow('number of permits');
+  });
+});
+
+it.each([1, 2, 3])(
+  'a read-write lock admits readers together and writers alone (seed %i)',
+  (seed) =>
+    checkRandomSteps(
+      seed,
+      ['readLock', 'readLock', 'readLock', 'writeLock'],
+      (client, kind, options) => client[kind]('/rw', options),
+      (queue, i) => i === 0 || queue.slice(0, i + 1).every(({ kind }) => kind === 'readLock'),
+    ),
+);
+
+describe('withLock', () => {
+  it('releases the lock whether the function returns or throws', async () => {
+    const { client, world } = begin();
+    expect(await client.withLock('/l', () => world.cluster.paths('/l').length)).toBe(1);
+    await expect(client.withLock('/l', () => Promise.reject(new Error('own')))).rejects.toThrow(
+      'own',
+    );
+    expect(await client.withLock('/l', (lock) => lock.release().then(() => 7))).toBe(7);
+    expect(world.cluster.paths('/l')).toEqual([]);
+  });
+
+  it('fails if the lock was lost before the function finished', async () => {
+    const { client, world } = begin();
+    const running = client.withLock('/l', async ({ path }) => {
+      world.cluster.delete(path);
+      await world.settle();
+    });
+    await expect(running).rejects.toMatchObject({ code: 'ERR_LOCK_LOST', effect: 'unknown' });
+  });
+});
+
+describe('lead', () => {
+  it('stops the task during an outage, and is elected again afterwards', async () => {
+    const { client, node, world } = begin();
+    const signals = [];
+    const retries = [];
+    const options = { lengthMs: 2000, onRetry: ({ code }) => retries.push(code) };
+    const leading = outcomeOf(client.lead('/e', 'me', (signal) => signals.push(signal), options));
+    await world.settle();
+    expect(signals.map(({ aborted }) => aborted)).toEqual([false]);
+    node.mood = 'down';
+    node.cut();
+    await world.clock.runUntil(() => retries.includes('ERR_UNREACHABLE'), 60_000);
+    expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
+    node.mood = 'up';
+    await world.clock.runUntil(() => signals.length === 2, 60_000);
+    expect(signals.map(({ aborted }) => aborted)).toEqual([true, false]);
+    expect(retries[0]).toBe('ERR_LOCK_LOST');
+    await client.close();
+    await world.clock.runUntil(() => leading.of() !== 'pending', 5000);
+    expect([leading.of(), signals[1].aborted]).toEqual([undefined, true]);
+  });
+
+  it('resigns and rejects if the task fails or the path is invalid', async () => {
+    const { client, world } = begin();
+    await expect(client.lead('/e', '', () => Promise.reject(new Error('own')))).rejects.toThrow(
+      'own',
+    );
+    expect(world.cluster.paths('/e')).toEqual([]);
+    await expect(client.lead('/a b', '', () => {})).rejects.toMatchObject({ code: 'ERR_BAD_PATH' });
+  });
+});
