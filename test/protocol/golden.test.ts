@@ -13,7 +13,8 @@ import { fromHex, hexOf } from './support.ts';
 
 function revive(_: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
-  const { text, map } = value as { text?: unknown; map?: [unknown, unknown][] };
+  const { text, map, i64 } = value as { text?: unknown; map?: [unknown, unknown][]; i64?: string };
+  if (i64 !== undefined) return BigInt(i64);
   if (typeof text === 'string' && Object.keys(value).length === 1) return utf8(text);
   return Array.isArray(map) ? new Map(map) : value;
 }

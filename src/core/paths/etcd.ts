@@ -26,8 +26,8 @@ export const isInEtcd = (file: string): boolean =>
   (file.length === etcdDirectory.length || file[etcdDirectory.length] === '/');
 
 /**
- * Returns the text with which the path of every key that starts with `prefix` starts, and the path
- * of no other key, except that the path of `prefix` itself continues with `=`.
+ * Returns the text that starts the paths of all keys with this prefix. It starts the path of no
+ * other key, except for the prefix `/`, whose text starts every path.
  */
 export function etcdPathPrefix(prefix: string): string {
   if (prefix === '') return `${etcdDirectory}/`;

@@ -5,7 +5,7 @@ import type { EtcdKeys } from './history.ts';
 import { createTombstone, type EtcdKeyValue } from './key-value.ts';
 import { checkEtcdRevision, findRanks } from './ranges.ts';
 import type { EtcdState } from './state.ts';
-import type { EtcdCompare, EtcdOperation, EtcdReason, EtcdTxn } from './types.ts';
+import type { EtcdCompare, EtcdOperation, EtcdRange, EtcdReason, EtcdTxn } from './types.ts';
 
 export type Plan = {
   readonly branches: boolean[];
@@ -27,17 +27,31 @@ export function planTxn({ keys }: EtcdState, txn: EtcdTxn): Plan | null {
   return plan.work > limits.etcdCompareWorkMax ? null : plan;
 }
 
-/** Checks the revisions that the selected operations read. */
-export function checkReadRevisions(etcd: EtcdState, { operations }: Plan): EtcdReason | null {
+/** Checks the revisions that the selected operations read, and the size of their results. */
+export function checkReads(etcd: EtcdState, { operations }: Plan): EtcdReason | null {
+  let [keys, keysLargest] = [0, 0];
   for (const operation of operations) {
-    if (operation.kind !== 'range' || operation.revision === 0) continue;
+    if (operation.kind !== 'range') continue;
+    const count = estimateReadKeys(etcd, operation);
+    keys += count;
+    keysLargest = Math.max(keysLargest, count);
+    if (operation.revision === 0) continue;
     // Inside a transaction, etcd compares even a negative revision with its compacted revision,
     // which starts at -1.
     if (operation.revision < (etcd.compactRevision || -1)) return 'compacted';
     const reason = checkEtcdRevision(etcd, operation.revision);
     if (reason !== null) return reason;
   }
-  return null;
+  return keys - keysLargest >= limits.etcdTxnReadKeysMax ? 'tooManyReadKeys' : null;
+}
+
+/** Returns an upper bound on the keys that a range returns, except those that its transaction puts. */
+function estimateReadKeys({ keys, history }: EtcdState, range: EtcdRange): number {
+  if (range.countOnly || range.rangeEnd === '') return 1;
+  const [from, to] = findRanks(keys, range);
+  // Every change since the revision could have deleted a key in the range.
+  const changes = range.revision > 0 ? history.end - history.positionOf(range.revision + 1) : 0;
+  return Math.min(to - from + changes, range.limit > 0 ? range.limit : Number.POSITIVE_INFINITY);
 }
 
 function select(keys: EtcdKeys, txn: EtcdTxn, plan: Plan): void {

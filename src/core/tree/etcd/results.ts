@@ -2,7 +2,7 @@
 import type { Scan } from '../scans.ts';
 import type { EtcdKeys } from './history.ts';
 import type { EtcdKeyValue } from './key-value.ts';
-import { checkReadRevisions, planTxn } from './plan.ts';
+import { checkReads, planTxn } from './plan.ts';
 import { checkEtcdRevision, etcdKeysAt, pastKeysCost, scanKeys } from './ranges.ts';
 import type { EtcdState } from './state.ts';
 import type {
@@ -19,7 +19,7 @@ export function decideEtcdTxn(etcd: EtcdState, txn: EtcdTxn): EtcdDecision | Etc
   const plan = planTxn(etcd, txn);
   if (plan === null) return 'compareTooLarge';
   const { branches } = plan;
-  return checkReadRevisions(etcd, plan) ?? { kind: 'decided', branches, deleted: [] };
+  return checkReads(etcd, plan) ?? { kind: 'decided', branches, deleted: [] };
 }
 
 /**

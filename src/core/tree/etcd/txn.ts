@@ -3,10 +3,10 @@ import { type LeaseId, limits, must, noLease } from '../../../base/index.ts';
 import { etcdKeyToPath } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
-import { checkReadRevisions, type Plan, planTxn } from './plan.ts';
+import { checkReads, type Plan, planTxn } from './plan.ts';
 import { findRanks } from './ranges.ts';
 import { checkEtcdTxn } from './shape.ts';
-import { type EtcdState, findEtcdLease } from './state.ts';
+import { compactToLimit, type EtcdState, findEtcdLease } from './state.ts';
 import type { EtcdDecision, EtcdDeleteRange, EtcdPut, EtcdReason, EtcdTxn } from './types.ts';
 
 /** After a rejection the draft may contain partial changes and must be discarded. */
@@ -20,8 +20,12 @@ export function applyTxn(
   if (invalid !== null) return invalid;
   const plan = planTxn(etcd, txn);
   if (plan === null) return 'compareTooLarge';
+  // Reading an old revision postpones automatic compaction, so a history that is already too large
+  // counts as compacted. Otherwise a client could postpone it for ever.
   const reason =
-    checkPuts(draft, etcd, plan) ?? checkReadRevisions(etcd, plan) ?? checkDeletes(etcd, plan);
+    checkPuts(draft, etcd, plan) ??
+    checkReads(compactToLimit(etcd), plan) ??
+    checkDeletes(etcd, plan);
   if (reason !== null) return reason;
   const deleted: number[] = [];
   for (const operation of plan.operations) {
@@ -49,13 +53,15 @@ export const isLeaseFull = (draft: Draft, lease: LeaseId): boolean =>
   lease !== noLease && (draft.lease(lease)?.files.size ?? 0) >= limits.etcdDeleteKeysMax;
 
 function checkPuts(draft: Draft, etcd: EtcdState, { operations }: Plan): EtcdReason | null {
+  let reusedBytes = 0;
   for (const operation of operations) {
     if (operation.kind !== 'put') continue;
     const { key, lease, ignoreValue, ignoreLease } = operation;
     if ((ignoreValue || ignoreLease) && etcd.keys.get(key) === undefined) return 'keyNotFound';
     if (lease !== 0n && findUsableLease(draft, etcd, lease) === undefined) return 'leaseNotFound';
+    if (ignoreValue) reusedBytes += etcd.keys.get(key)?.valueLength ?? 0;
   }
-  return null;
+  return reusedBytes > limits.etcdReusedBytesMax ? 'requestTooLarge' : null;
 }
 
 /** Counts the keys in the union of the deleted ranges. */

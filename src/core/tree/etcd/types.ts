@@ -106,6 +106,7 @@ export const etcdLimitReasons = [
   'compareTooLarge',
   'tooManyDeletes',
   'tooManyLeaseKeys',
+  'tooManyReadKeys',
 ] as const;
 
 /** The reasons for a rejection. Replies store the position in this list, so only append to it. */

@@ -28,11 +28,12 @@ const errorsByReason: { readonly [Reason in EtcdReason]?: EtcdError } = {
 };
 
 const limitDescriptions: Record<(typeof etcdLimitReasons)[number], string> = {
-  requestTooLarge: `a request may have ${limits.etcdRequestBytesMax} bytes of keys and values`,
+  requestTooLarge: `a request may have ${limits.etcdRequestBytesMax} bytes of keys and values, and rewrite ${limits.etcdReusedBytesMax} bytes with ignore_value`,
   keyTooLong: `the path of a key may have ${limits.pathBytesMax} bytes`,
   tooManyNestedOperations: `a transaction may have ${limits.etcdTxnItemsMax} compares and operations at all levels`,
   compareTooLarge: `the compares of a transaction may examine ${limits.etcdCompareWorkMax} keys`,
   tooManyDeletes: `a request may delete ${limits.etcdDeleteKeysMax} keys`,
+  tooManyReadKeys: `the ranges of a transaction may return ${limits.etcdTxnReadKeysMax} keys besides those of its largest range`,
   tooManyLeaseKeys: `a lease may have ${limits.etcdDeleteKeysMax} keys`,
 };
 
