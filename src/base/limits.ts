@@ -576,6 +576,12 @@ export const limits = {
   etcdLeaseSecondsMax: 9_000_000_000,
   /** The increase of the etcd revision at an import, a restore or a new epoch. */
   etcdRevisionJump: 1_000_000_000,
+  /**
+   * The limit of the etcd history when the API is enabled, and the largest share of the memory quota
+   * that it may have. Beyond the limit, the oldest history is compacted.
+   */
+  etcdHistoryBytes: 256 * mib,
+  etcdHistoryQuotaShare: 0.25,
   /** Files in one `doozer rm -r`, `cp` or `mv`. With more, the command fails and changes nothing. */
   recursiveDeleteFilesMax: 2_000_000,
   /**

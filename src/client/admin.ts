@@ -209,6 +209,15 @@ export class Admin {
   }
 
   /**
+   * Returns a log index that includes every write acknowledged before the call. Used by replicas.
+   *
+   * @throws ERR_ACCESS_DENIED, ERR_NO_LEADER; ERR_UNKNOWN_VERB if the node is too old.
+   */
+  async barrier(options: CallOptions = {}): Promise<number> {
+    return (await this.#send('', { kind: 'barrier' }, options)).index;
+  }
+
+  /**
    * Returns the remaining time of each lease in milliseconds, or 0 for a lease that does not exist.
    * Renews the leases first if `renew` is true. Used by replicas.
    */

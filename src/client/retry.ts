@@ -42,6 +42,7 @@ const requests = {
   entries: { retry: 'read', reply: 'entries', isChecked: true, isPatient: true },
   keepAlive: { retry: 'repeat', reply: 'leases', isChecked: true },
   relay: { retry: 'once', reply: 'relayed' },
+  barrier: { retry: 'read', reply: 'index' },
   logLevel: { retry: 'repeat', reply: 'logLevel', isChecked: true },
   join: { retry: 'repeat', reply: 'members', isChecked: true },
   change: { retry: 'once', reply: 'members', isChecked: true },

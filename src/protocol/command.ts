@@ -211,7 +211,7 @@ const commands = byKind({
     skip: orNull(whole),
     begin: orNull(whole),
   }),
-  checkpoint: kind(15, { term, leases: list(record({ lease: leaseId, leftMs: u32 })) }),
+  checkpoint: kind(15, { term, leases: list(record({ lease: leaseId, leftMs: whole })) }),
   etcd: kind(16, { action: etcdAction }, (from) => ({
     kind: 'etcd',
     action: etcdAction.read(from),

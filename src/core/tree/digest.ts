@@ -122,12 +122,12 @@ export function computeBytesDigest(bytes: Uint8Array): Digest {
 }
 
 /**
- * Returns the digest of the first `length` bytes. The result is a shared object that the next call
- * overwrites.
+ * Returns the digest of `length` bytes from `from` on. The result is a shared object that the next
+ * call overwrites.
  */
-export function mixBytes(bytes: Uint8Array, length: number): Digest {
+export function mixBytes(bytes: Uint8Array, length: number, from = 0): Digest {
   mixer.begin();
-  mixer.bytes(bytes, 0, length);
+  mixer.bytes(bytes, from, from + length);
   mixer.block(length, 0, 0, 0);
   mixer.finish();
   return mixer;

@@ -105,6 +105,6 @@ export {
   newestVersion,
   sessionsVersion,
 } from './types.ts';
-export { commandGrowth, overheadBytes, replyGrowth, treeUsage } from './usage.ts';
+export { commandGrowth, overheadBytes, replyGrowth, stateUsage, treeUsage } from './usage.ts';
 export type { FileMatch, Stat } from './views.ts';
 export { children, fileAt, isDirectory, stat, walk } from './views.ts';

@@ -2,6 +2,7 @@ import { assert, isMember, must, noLease, parseNodeId } from '../../base/index.t
 import { commonPrefixLength, isBelow, type Path, rootPath } from '../paths/index.ts';
 import { DigestSum, sameDigest, zeroDigest } from './digest.ts';
 import { directoryAt, newEntries } from './directories.ts';
+import { checkEtcd } from './etcd/invariants.ts';
 import { createSavedReply, leaseDigest, leaseKey } from './lease.ts';
 import { listSlots } from './slots.ts';
 import type { TreeState } from './state.ts';
@@ -17,6 +18,7 @@ export function checkTree(state: TreeState): void {
   checkSlots(state);
   checkLeases(state);
   checkUsage(state);
+  if (state.etcd !== null) checkEtcd(state, state.etcd);
   assert(
     (state.lastEvent?.revision ?? 0) === state.revision,
     'T1: the last event must have the current revision',

@@ -70,8 +70,8 @@ export class NamespaceBuilder {
   }
 
   /** Adds the file whose path was last passed to `next`. See `PackedFilesBuilder.add`. */
-  add(path: PathBytes, file: FileRecord, bodyAt: number, end: number): void {
-    this.#files.add(path, file, bodyAt, end);
+  add(path: PathBytes, file: FileRecord, bodyAt: number, end: number, isShared: boolean): void {
+    this.#files.add(path, file, bodyAt, end, isShared);
   }
 
   finish(hasAuthors: boolean): Namespace {

@@ -11,6 +11,7 @@ import {
 } from './packed-files.ts';
 import { PathMap } from './path-map.ts';
 import { ShardedMap } from './sharded-map.ts';
+import { Slabs } from './slabs.ts';
 import { SortedPaths } from './sorted-paths.ts';
 import { bodyLength, StoredFile } from './stored.ts';
 import type { Author, File } from './types.ts';
@@ -27,6 +28,7 @@ export class PackedFilesBuilder {
   /** The indexes of the files in `#large`. */
   readonly #largeIndexes: number[] = [];
   readonly #writer = new ByteWriter();
+  readonly #slabs = new Slabs();
   #offsets: number[] = [];
   #authors: (Author | null)[] = [];
 
@@ -38,17 +40,19 @@ export class PackedFilesBuilder {
    * @param path must sort after all previous paths. The encoded form of `file` follows it in the
    * buffer.
    * @param bodyAt  the offset of the body, which ends at `end`.
+   * @param isShared  true if another structure will refer to the file. It is then not packed,
+   * because every lookup of a packed file makes a copy.
    */
-  add(path: PathBytes, file: FileRecord, bodyAt: number, end: number): void {
+  add(path: PathBytes, file: FileRecord, bodyAt: number, end: number, isShared = false): void {
     const { bytes, at, length } = path;
     if (this.#authors.length === filesPerBlock) this.#endBlock();
     const from = this.#writer.length;
     this.#offsets.push(from, from + length);
-    if (end - bodyAt <= packedBytesMax) this.#writer.raw(bytes, at, end);
+    if (end - bodyAt <= packedBytesMax && !isShared) this.#writer.raw(bytes, at, end);
     else {
       this.#writer.raw(bytes, at, at + length);
       const { created, changed, lease, by, wallSeconds } = file;
-      const body = new Uint8Array(bytes.subarray(bodyAt, end));
+      const body = this.#slabs.copy(bytes, bodyAt, end);
       this.#large.set(
         decodePathBytes(path),
         new StoredFile(body, created, changed, lease, by, wallSeconds),

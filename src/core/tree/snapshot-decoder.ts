@@ -14,12 +14,14 @@ import {
   sameBytes,
   term,
 } from '../../base/index.ts';
-import { decodePathBytes, parsePath } from '../paths/index.ts';
+import { decodePathBytes, isInEtcd, parsePath } from '../paths/index.ts';
 import { AuthorReader } from './authors.ts';
 import { ByteReader } from './bytes.ts';
 import { DigestSum, mixInPlace, zeroDigest } from './digest.ts';
+import { type EtcdHeader, EtcdReader, readEtcdHeader } from './etcd/snapshot-reader.ts';
 import { readFileRecord } from './file-record.ts';
 import { LeasesReader } from './leases-reader.ts';
+import type { Namespace } from './namespace.ts';
 import { NamespaceBuilder } from './namespace-builder.ts';
 import {
   encodeDigest,
@@ -34,11 +36,12 @@ import {
   type Authorship,
   authorsVersion,
   type Event,
+  etcdVersion,
   laterLimits,
   sessionsVersion,
   type TreeLimits,
 } from './types.ts';
-import { overheadBytes } from './usage.ts';
+import { etcdIndexUsage, overheadBytes } from './usage.ts';
 
 /** A longer record is treated as corruption. */
 const recordBytesMax = 64 * 1024 * 1024;
@@ -60,7 +63,11 @@ type SnapshotHeader = {
   readonly lastEvent: (Authorship & Pick<Event, 'kind' | 'path'>) | null;
   readonly leases: number;
   readonly files: number;
+  readonly etcd: EtcdHeader | null;
 };
+
+/** The files and leases of a snapshot. */
+type DecodedTree = Namespace & ReturnType<LeasesReader['finish']>;
 
 /** Decodes a snapshot incrementally, from chunks that may be split at any byte. */
 export type SnapshotDecoder = {
@@ -77,7 +84,7 @@ export type SnapshotDecoder = {
    * @throws ERR_DISK_CORRUPT if the snapshot is incomplete or its digest does not match.
    */
   readonly finish: () => TreeState;
-  /** Estimated memory of the files and leases decoded so far. */
+  /** Estimated memory of the files, leases and etcd history decoded so far. */
   readonly usage: () => number;
   /** The cluster's name; `null` until the header has been pushed. */
   readonly clusterName: () => string | null;
@@ -113,13 +120,19 @@ class Decoder {
   readonly #sum = new DigestSum(zeroDigest);
   #digest: Uint8Array | null = null;
   #fileBytes = 0;
+  #tree: DecodedTree | null = null;
+  /** `null` until the first record of the etcd index. */
+  #etcd: EtcdReader | null = null;
+  #etcdFileCount = 0;
 
   clusterName(): string | null {
     return this.#header?.state.name ?? null;
   }
 
   usage(): number {
-    return this.#fileBytes + this.#leases.bytes;
+    const etcd = this.#etcd?.partial;
+    const etcdBytes = etcd === undefined ? 0 : etcdIndexUsage(etcd) + etcd.history.bytes;
+    return this.#fileBytes + this.#leases.bytes + etcdBytes;
   }
 
   push(bytes: Uint8Array): void {
@@ -137,7 +150,8 @@ class Decoder {
   finish(): TreeState {
     if (this.#digest === null || this.#window.length > 0) this.#fail('unexpected end of data');
     const state = this.#state();
-    if (!sameBytes(encodeDigest(snapshotDigest(state)), this.#digest)) {
+    const digest = snapshotDigest(state, this.#etcd?.checksum ?? zeroDigest);
+    if (!sameBytes(encodeDigest(digest), this.#digest)) {
       this.#fail('digest mismatch');
     }
     return state;
@@ -169,7 +183,10 @@ class Decoder {
     } else if (this.#leases.size < header.leases) {
       this.#leases.read(reader, header.state.behaviourVersion);
     } else if (this.#namespace.size < header.files) this.#file(reader, header);
-    else {
+    else if (header.etcd !== null && this.#etcd?.isComplete !== true) {
+      this.#etcd ??= new EtcdReader(header.etcd, this.#finishTree(header));
+      this.#etcd.read(reader, this.#window.bytes);
+    } else {
       this.#digest = reader.rest();
       if (this.#digest.length !== digestBytes) reader.fail('the digest is not 16 bytes long');
     }
@@ -201,23 +218,30 @@ class Decoder {
     }
     const { left } = reader;
     const bodyAt = reader.skip(left);
-    this.#namespace.add(path, record, bodyAt, bodyAt + left);
+    const isEtcdFile = header.etcd !== null && isInEtcd(decodePathBytes(path));
+    if (isEtcdFile) this.#etcdFileCount++;
+    this.#namespace.add(path, record, bodyAt, bodyAt + left, isEtcdFile);
     this.#fileBytes += overheadBytes.file + length + left;
     this.#sum.addDigest(mixInPlace(path, bodyAt, bodyAt + left, record));
   }
 
+  #finishTree(header: SnapshotHeader): DecodedTree {
+    this.#tree ??= { ...this.#namespace.finish(hasAuthors(header)), ...this.#leases.finish() };
+    return this.#tree;
+  }
+
   #state(): TreeState {
     const header = this.#header ?? this.#fail('unexpected end of data');
-    const { files, directories } = this.#namespace.finish(hasAuthors(header));
+    const tree = this.#finishTree(header);
+    const etcd = this.#etcd?.finish(this.#etcdFileCount) ?? null;
+    if (typeof etcd === 'string') return this.#fail(etcd);
     return {
       ...header.state,
-      ...this.#leases.finish(),
-      etcd: null,
-      files,
-      directories,
+      ...tree,
+      etcd,
       filesDigest: this.#sum.sum,
       fileBytes: this.#fileBytes,
-      lastEvent: this.#lastEvent(header, files),
+      lastEvent: this.#lastEvent(header, tree.files),
     };
   }
 
@@ -280,6 +304,7 @@ function readHeader(reader: ByteReader): SnapshotHeader {
     lastEvent,
     leases: readLeasesCount(reader),
     files: reader.number(),
+    etcd: behaviourVersion >= etcdVersion && reader.left > 0 ? readEtcdHeader(reader) : null,
   };
 }
 

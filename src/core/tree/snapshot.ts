@@ -1,7 +1,8 @@
 import { compareText, type Membership } from '../../base/index.ts';
 import { AuthorWriter, noAuthorship } from './authors.ts';
 import { ByteWriter } from './bytes.ts';
-import { addDigests, computeBytesDigest, digestHex } from './digest.ts';
+import { addDigests, computeBytesDigest, DigestSum, digestHex, zeroDigest } from './digest.ts';
+import { writeEtcdHeader, writeEtcdRecords } from './etcd/snapshot.ts';
 import type { Lease } from './lease.ts';
 import { writeReply } from './replies.ts';
 import type { TreeState } from './state.ts';
@@ -38,7 +39,9 @@ import {
  * learnersNext; parked. A count and the (id, address) pairs follow, sorted by id.
  *
  * Format 2 is used from behaviour version 4, so that earlier releases reject the snapshot by its
- * first byte. It adds one field after a lease's owner: 0, or the deadline plus 1.
+ * first byte. It adds one field after a lease's owner: 0, or the deadline plus 1. If the etcd API
+ * is enabled, the header continues with the etcd fields, and the records of the etcd index follow the
+ * files (`etcd/snapshot.ts`).
  */
 export const newestSnapshotFormat = 2;
 
@@ -76,7 +79,13 @@ export function* encodeSnapshot(state: TreeState): Generator<Uint8Array, void> {
     writer.end(from);
     if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
   }
-  writeRecord(writer, encodeDigest(snapshotDigest(state)));
+  const etcdChecksum = new DigestSum(zeroDigest);
+  if (state.etcd !== null) {
+    for (const _ of writeEtcdRecords(writer, state.etcd, etcdChecksum)) {
+      if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
+    }
+  }
+  writeRecord(writer, encodeDigest(snapshotDigest(state, etcdChecksum)));
   yield* takeFullChunks(writer);
   if (writer.length > 0) yield writer.bytes();
 }
@@ -135,14 +144,15 @@ function* takeFullChunks(writer: ByteWriter): Generator<Uint8Array, void> {
  * version, including nodes that started from a snapshot (T2).
  */
 export function computeStateDigest(state: TreeState): Digest {
-  const sum = addDigests(state.filesDigest, state.leasesDigest);
+  const tree = addDigests(state.filesDigest, state.leasesDigest);
+  const sum = state.etcd === null ? tree : addDigests(tree, state.etcd.digest);
   return addDigests(sum, computeBytesDigest(encodeHeader(state)));
 }
 
 /** Returns the digest that ends a snapshot. */
-export function snapshotDigest(state: TreeState): Digest {
+export function snapshotDigest(state: TreeState, etcdChecksum: Digest): Digest {
   const previous = hasPreviousValue(state) ? (state.lastEvent?.previous ?? null) : null;
-  const digest = computeStateDigest(state);
+  const digest = addDigests(computeStateDigest(state), etcdChecksum);
   return previous === null ? digest : addDigests(digest, computeBytesDigest(previous));
 }
 
@@ -189,6 +199,7 @@ function encodeHeader(state: TreeState): Uint8Array {
   writer.number(0);
   writer.number(state.leases.size);
   writer.number(state.files.size);
+  if (state.etcd !== null) writeEtcdHeader(writer, state.etcd);
   return writer.bytes();
 }
 

@@ -1,8 +1,17 @@
 // Estimates the memory that a tree occupies, for the quota. The estimate is a function of the state alone, so
 // all nodes of one release report the same figure. It is not part of snapshots or digests.
 import { fileLeaseWindow, limits, noLease } from '../../base/index.ts';
-import { isSlot, keySpaceFile, type Path, rootPath, slotsDirectory } from '../paths/index.ts';
+import {
+  etcdKeyToPath,
+  isSlot,
+  keySpaceFile,
+  type Path,
+  rootPath,
+  slotsDirectory,
+} from '../paths/index.ts';
 import { isDeep, newEntries } from './directories.ts';
+import type { EtcdState } from './etcd/state.ts';
+import type { EtcdAction, EtcdImportedKey, EtcdOperation, EtcdPut } from './etcd/types.ts';
 import type { Lease } from './lease.ts';
 import { resultBytes } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
@@ -18,6 +27,9 @@ export const overheadBytes = {
   leasedFile: 200,
   /** A response that a session retains until the client acknowledges it. */
   reply: 320,
+  /** The entries of a live key and of a lease in the etcd index. */
+  etcdKey: 160,
+  etcdLease: 240,
 } as const;
 
 export const fileUsage = (path: Path, file: File): number =>
@@ -30,9 +42,22 @@ export function leaseUsage({ files, session }: Lease): number {
   return bytes + replies.length * overheadBytes.reply + replies.detailBytes + replyBytes;
 }
 
-/** Estimated bytes of all files, directories, leases and sessions. Takes constant time. */
-export const treeUsage = ({ fileBytes, leaseBytes, directories }: TreeState): number =>
-  fileBytes + leaseBytes + directories.size * overheadBytes.directory;
+export const etcdIndexUsage = ({ keys, keyBytes, leases }: EtcdState): number =>
+  keys.size * overheadBytes.etcdKey + keyBytes + leases.size * overheadBytes.etcdLease;
+
+/**
+ * Estimated bytes of all files, directories, leases, sessions and etcd keys, which the quota limits.
+ * The etcd history has its own limit, so that a delete always frees quota. Takes constant time.
+ */
+export const treeUsage = ({ fileBytes, leaseBytes, directories, etcd }: TreeState): number =>
+  fileBytes +
+  leaseBytes +
+  directories.size * overheadBytes.directory +
+  (etcd === null ? 0 : etcdIndexUsage(etcd));
+
+/** Like `treeUsage`, but includes the etcd history. */
+export const stateUsage = (state: TreeState): number =>
+  treeUsage(state) + (state.etcd?.history.bytes ?? 0);
 
 /** A counter's value, a generated name and a key space's file are all shorter than this. */
 const smallValueBytes = 128;
@@ -63,9 +88,45 @@ export function commandGrowth(state: TreeState, command: Command | Operation): n
       return command.window === 0 || command.window === fileLeaseWindow ? overheadBytes.lease : 0;
     case 'transaction':
       return Math.max(branchGrowth(state, command.ifTrue), branchGrowth(state, command.ifFalse));
+    case 'etcd':
+      return state.etcd === null ? 0 : etcdGrowth(state.etcd, command.action);
     default:
       return 0;
   }
+}
+
+function etcdGrowth(etcd: EtcdState, action: EtcdAction | EtcdOperation): number {
+  switch (action.kind) {
+    case 'put':
+      return keyGrowth(etcd, action);
+    case 'txn':
+      return Math.max(
+        etcdBranchGrowth(etcd, action.success),
+        etcdBranchGrowth(etcd, action.failure),
+      );
+    case 'importKeys':
+      return action.keys.reduce((bytes, key) => bytes + keyGrowth(etcd, key), 0);
+    case 'grant':
+    case 'importLease':
+      return overheadBytes.lease + overheadBytes.etcdLease;
+    default:
+      return 0;
+  }
+}
+
+function etcdBranchGrowth(etcd: EtcdState, operations: readonly EtcdOperation[]): number {
+  let bytes = 0;
+  for (const operation of operations) bytes += etcdGrowth(etcd, operation);
+  return bytes;
+}
+
+function keyGrowth(etcd: EtcdState, { key, value, lease }: EtcdImportedKey | EtcdPut): number {
+  const old = etcd.keys.get(key);
+  if (old === undefined) {
+    return newFileBytes(etcdKeyToPath(key)) + overheadBytes.etcdKey + key.length + value.length;
+  }
+  const isTied = lease !== 0n && old.lease === 0n;
+  return Math.max(0, value.length - old.valueLength) + (isTied ? overheadBytes.leasedFile : 0);
 }
 
 /**

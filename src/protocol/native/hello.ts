@@ -30,7 +30,7 @@ import { memberAddress } from './values.ts';
  * - 8: events carry the file's lease.
  * - 9: replicas, which forward writes.
  * - 10: `health` reports users of old secrets; listing client connections.
- * - 11: `after` in `list` and `walk`, whose pages may be empty although more items follow.
+ * - 11: `after` in `list` and `walk`, whose pages may be empty although more items follow; `barrier`.
  */
 export const nativeProtocol = { newest: 11, oldest: 4 } as const;
 

@@ -212,6 +212,8 @@ const kinds = {
   relayed: kind(24, { tag, reply: bytes }),
   /** Reply to `connections` (all connections) and `disconnect` (the closed ones). */
   connections: kind(25, { tag, connections: list(connection) }),
+  /** Reply to `barrier`: the log index that the node has applied. */
+  index: kind(26, { tag, index: whole }),
 };
 
 export type NativeReply = OneOf<typeof kinds>;

@@ -207,6 +207,8 @@ const requests = {
    * caller's.
    */
   disconnect: kind(36, { tag, address: text, port: orNull(whole) }),
+  /** Passes a read barrier. Unlike `rev`, it also covers entries that take no revision. */
+  barrier: kind(37, { tag }),
 };
 
 /**

@@ -7,6 +7,7 @@
 // own term (R10, R11), and never removes an unresponsive voter below -min-voters.
 export type { MembershipControllerDeps } from './controller.ts';
 export { MembershipController } from './controller.ts';
+export { EtcdEnabler } from './etcd-enabler.ts';
 export { decide } from './policy.ts';
 export type { PublisherDeps } from './publisher.ts';
 export { NodeFilePublisher } from './publisher.ts';

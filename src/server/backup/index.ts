@@ -28,9 +28,9 @@ export {
 } from './clusters.ts';
 export { Copier } from './copier.ts';
 export { encryptObject, unencryptedObjects } from './encrypt.ts';
+export { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
 export { claimEpoch, describeSuccessor, restoreCommand } from './epochs.ts';
 export { type StoredFile, walkRestoredFiles } from './files.ts';
-export { readIssuedKeys } from './issued-keys.ts';
 export { type BackupKey, parseBackupKey } from './key.ts';
 export { type MaintenanceRequest, runMaintenance } from './maintenance.ts';
 export { MaintenanceScheduler, noVerification } from './maintenance-scheduler.ts';

@@ -6,14 +6,14 @@ import {
   type LogIndex,
   limits,
 } from '../../base/index.ts';
-import type { KeySpaceState, TreeState } from '../../core/tree/index.ts';
+import type { TreeState } from '../../core/tree/index.ts';
 import type { EpochClaim } from '../../protocol/index.ts';
 import { type BackupStore, listFullCopies, readEpochState, type StoredEpoch } from './catalogue.ts';
 import { readExtent, readFullCopyRevision, type StoredCluster } from './clusters.ts';
 import { noHash } from './entries.ts';
+import { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
 import { claimEpoch, settleEpoch } from './epochs.ts';
 import { storeFullCopy } from './full-copy.ts';
-import { readIssuedKeys } from './issued-keys.ts';
 import type { RestoreDeps, RestoredState } from './restore.ts';
 
 /** The node that wants to continue the cluster. */
@@ -29,12 +29,8 @@ export type Claimant = {
   readonly wallMs?: number;
 };
 
-/** An exclusively claimed epoch, and the unique keys known to have been issued before it. */
-export type Succession = {
-  readonly claim: EpochClaim;
-  /** `null` if the information is incomplete. */
-  readonly keys: readonly KeySpaceState[] | null;
-};
+/** An exclusively claimed epoch, and what was issued before it. */
+export type Succession = EpochEnds & { readonly claim: EpochClaim };
 
 /**
  * Claims the epoch after the last one in the store. Epochs are consecutive, so reading a single
@@ -52,7 +48,7 @@ async function claimNextEpoch(
   await abandonOpenClaim(deps, last, isForced || last.claim.address === address);
   const { clusterId, epoch } = last.claim.lineage;
   const known = await readHighWaterMark(deps, epochs);
-  const keys = await readIssuedKeys(deps, epochs, state);
+  const ends = await readEpochEnds(deps, epochs, state);
   const lineage: Lineage = { clusterId, epoch: epoch + 1, epochId };
   const claim: EpochClaim = {
     clusterName,
@@ -63,7 +59,7 @@ async function claimNextEpoch(
     isForced,
   };
   const owner = await claimEpoch(deps, claim);
-  if (owner.lineage.epochId === epochId) return { claim, keys };
+  if (owner.lineage.epochId === epochId) return { ...ends, claim };
   throw restoreInProgressError(owner);
 }
 

@@ -17,8 +17,8 @@ import {
   checkStore,
   claimEpoch,
   listClusters,
+  readEpochEnds,
   readHighWaterMark,
-  readIssuedKeys,
   readStoredEnd,
   restore,
   restoreCommand,
@@ -118,7 +118,7 @@ async function readKnownEpochs(
     epoch: epochs.at(-1)?.claim.lineage.epoch ?? 0,
     ...(await readHighWaterMark(backupStore, epochs)),
     claim: async (claim) => {
-      const given = await readIssuedKeys({ ...backupStore, clock: systemClock() }, epochs, null);
+      const given = await readEpochEnds({ ...backupStore, clock: systemClock() }, epochs, null);
       const { address, lineage } = await claimEpoch(backupStore, claim);
       if (lineage.epochId === claim.lineage.epochId) return given;
       throw new ClusterError(

@@ -87,8 +87,8 @@ export async function restoreInto(
     const { address, isForced } = request;
     const claimant = { epochId: id, address, isForced, wallMs: Date.now() };
     const deps = { ...backupStore, clock: systemClock(), progress: request.progress };
-    const state = await startNextEpoch(deps, cluster, restored, claimant, ({ claim, keys }) =>
-      nextEpoch(restored.state, { ...next, lineage: claim.lineage, after: claim, keys }),
+    const state = await startNextEpoch(deps, cluster, restored, claimant, ({ claim, ...ends }) =>
+      nextEpoch(restored.state, { ...next, ...ends, lineage: claim.lineage, after: claim }),
     );
     return { restored, state };
   };

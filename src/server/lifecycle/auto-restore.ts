@@ -179,13 +179,13 @@ export async function restoreCluster(
   const epochId = encodeBase32(env.random.bytes(idBytes));
   const { clock, host } = env;
   const claimant = { epochId, address, isForced: false, ...(host && { wallMs: host.clockMs() }) };
-  const firstState = ({ claim, keys }: Succession) =>
+  const firstState = ({ claim, ...ends }: Succession) =>
     nextEpoch(restored.state, {
       term: restored.state.appliedTerm,
       membership: soleMembership(store.nodeId, address),
       lineage: claim.lineage,
       after: claim,
-      keys,
+      ...ends,
     });
   const state = await withProgressLog(clock, logger, 'claiming the next epoch', (progress) =>
     startNextEpoch({ ...backupStore, clock, progress }, cluster, restored, claimant, firstState),

@@ -30,6 +30,7 @@ import {
   encodeSnapshot,
   fileAt,
   heldSpaces,
+  jumpEtcdRevision,
   type KeySpaceState,
   keysInNextEpoch,
   noAuthorship,
@@ -38,6 +39,7 @@ import {
 } from '../../core/tree/index.ts';
 import type { Disk, Logger, Random, Recovered } from '../../io/interfaces/index.ts';
 import { type EpochClaim, nilOrigin, toChange } from '../../protocol/index.ts';
+import type { EpochEnds } from '../backup/index.ts';
 import { openWal, type Wal } from '../wal/index.ts';
 import type { NodeStore } from './node-store.ts';
 import { loadState } from './recovery.ts';
@@ -61,11 +63,10 @@ export type KnownEpochs = {
   /**
    * Claims the next epoch, so that no other node starts it too.
    *
-   * @returns the unique keys known to have been issued before it, or `null` if that information is
-   * incomplete.
+   * @returns what is known to have been issued before it.
    * @throws ERR_BAD_ARGUMENT if another node claimed it first.
    */
-  readonly claim: (claim: EpochClaim) => Promise<readonly KeySpaceState[] | null>;
+  readonly claim: (claim: EpochClaim) => Promise<EpochEnds>;
 };
 
 /** The contents of a data directory and the effect of starting a new epoch from it. */
@@ -131,15 +132,15 @@ export async function startEpoch(
     const epoch = Math.max(from.epoch, known?.epoch ?? 0) + 1;
     const to = { clusterId: from.clusterId, epoch, epochId };
     const address = must(membership.addresses.get(nodeId), 'every member must have an address');
-    const buildState = (keys: readonly KeySpaceState[] | null): TreeState =>
+    const buildState = (ends: Pick<EpochEnds, 'keys'>): TreeState =>
       nextEpoch(before, {
         term: recovered.hardState.term,
         membership: soleMembership(nodeId, address),
         lineage: to,
         ...(known && { after: known }),
-        keys,
+        ...ends,
       });
-    let after = buildState(known === undefined ? null : []);
+    let after = buildState({ keys: known === undefined ? null : [] });
     const plan: EpochPlan = {
       nodeId,
       clusterName,
@@ -238,7 +239,7 @@ function listOtherMembers(recovered: Recovered, nodeId: NodeId): EpochPlan['othe
   return [...addresses].map(([id, address]) => ({ nodeId: id, address }));
 }
 
-export type NextEpochOptions = {
+export type NextEpochOptions = Partial<EpochEnds> & {
   /** The highest term in which any member may have voted. */
   readonly term: Term;
   readonly membership: Membership;
@@ -258,7 +259,7 @@ export type NextEpochOptions = {
 /**
  * Returns the first state of the next epoch. Old members are dropped as in a normal removal, with
  * their slots, addresses, node files and name service entries. Existing leases get one more full
- * lifetime, and all sessions end.
+ * lifetime, and all sessions end. The etcd revision jumps, and its history is dropped.
  */
 export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState {
   const { membership, lineage, after = { index: 0, revision: 0 } } = next;
@@ -286,10 +287,19 @@ export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState 
   }
   const body = utf8(String(index));
   state = command(state, { kind: 'set', path: epochFile, body, guard: -1 });
+  const { etcdRevision = 0, isComplete = true } = next;
+  // The API was enabled after the restored state. Enabling it again later would repeat revisions.
+  if (etcdRevision > 0 && state.etcd === null) {
+    const action = { kind: 'enable', historyBytesMax: next.etcdHistoryBytesMax ?? 0 } as const;
+    state = command(state, { kind: 'etcd', action });
+  }
+  // Unless it was imported, an epoch's etcd revision is at most its tree revision.
+  const highestEtcdRevision = Math.max(etcdRevision, isComplete ? 0 : after.revision);
   const newRevision = revision(Math.max(after.revision, state.revision) + limits.epochJump);
   return {
     ...keysInNextEpoch(state, lineage.epoch, next.keys),
     lineage,
+    etcd: state.etcd && jumpEtcdRevision(state.etcd, highestEtcdRevision),
     appliedIndex: index,
     revision: newRevision,
     lastEvent: {

@@ -3,7 +3,7 @@ import type { TreeState } from '../../core/tree/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
 import type { LogStore, PeerLinks } from '../../io/interfaces/index.ts';
 import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
-import { MembershipController, NodeFilePublisher } from '../autopilot/index.ts';
+import { EtcdEnabler, MembershipController, NodeFilePublisher } from '../autopilot/index.ts';
 import { defaultNodeOptions, Node } from '../node/index.ts';
 import { keepAddressCurrent } from './address-update.ts';
 import type { Announcer } from './announcer.ts';
@@ -59,6 +59,7 @@ export class NodeInstance {
   readonly server: Server;
   readonly #controller: MembershipController;
   readonly #publisher: NodeFilePublisher;
+  readonly #etcdEnabler: EtcdEnabler | null;
   readonly #alarmWatch: AlarmMonitor | null;
   readonly #announcer: Announcer | null;
   #lineage: Lineage | null;
@@ -144,6 +145,9 @@ export class NodeInstance {
       memory: options.memory,
       etcdUrl: options.etcdUrl,
     });
+    const { etcdUrl, memory } = options;
+    this.#etcdEnabler =
+      etcdUrl === undefined ? null : new EtcdEnabler({ node, clock, logger, memory });
     const claim = deps.permission?.boot ?? null;
     this.#announcer = createAnnouncer(
       deps,
@@ -294,6 +298,11 @@ export class NodeInstance {
     this.#publisher.start();
     this.#alarmWatch?.start();
     this.#announcer?.start();
+    const enabling = this.#etcdEnabler?.start();
+    // A new cluster serves etcd clients as soon as it has started. Other nodes may lack a quorum.
+    if (enabling !== undefined && (options.founders !== undefined || voters.length === 1)) {
+      await enabling;
+    }
     return null;
   }
 
@@ -471,6 +480,7 @@ export class NodeInstance {
 
   /** Stops everything except the store, in reverse order of startup. */
   async #closeAllButStore(): Promise<void> {
+    this.#etcdEnabler?.stop();
     this.#publisher.stop();
     this.#alarmWatch?.stop();
     this.#controller.stop();

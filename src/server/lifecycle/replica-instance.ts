@@ -3,6 +3,7 @@ import type { Client } from '../../client/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
 import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
+import { EtcdEnabler } from '../autopilot/index.ts';
 import { defaultNodeOptions, Replica } from '../node/index.ts';
 import { createServer } from './create-server.ts';
 import { type NodeStore, openStore } from './node-store.ts';
@@ -27,6 +28,7 @@ export class ReplicaInstance {
   readonly #feed: ReplicaFeed;
   readonly #listener: Listener;
   readonly #alarmWatch: AlarmMonitor | null;
+  readonly #etcdEnabler: EtcdEnabler | null;
   readonly #upstream: ReplicaUpstream;
   readonly node: Replica;
   readonly server: Server;
@@ -110,6 +112,8 @@ export class ReplicaInstance {
     this.#alarmWatch = env.host
       ? new AlarmMonitor({ node: this.node, clock, host: env.host })
       : null;
+    this.#etcdEnabler =
+      options.etcdUrl === undefined ? null : new EtcdEnabler({ node: this.node, clock, logger });
   }
 
   /**
@@ -151,6 +155,7 @@ export class ReplicaInstance {
     const data = options.dataDirectory ?? 'none';
     logger.info({ address, cluster: options.clusterName, data }, 'listening');
     this.#alarmWatch?.start();
+    void this.#etcdEnabler?.start();
   }
 
   /** Resolves when the recovered log is applied. Until then a client could miss files that this replica has served. */
@@ -220,6 +225,7 @@ export class ReplicaInstance {
   }
 
   async #closeAllButStore(): Promise<void> {
+    this.#etcdEnabler?.stop();
     this.#alarmWatch?.stop();
     await this.#listener.stop();
     this.#lifetime.abort();

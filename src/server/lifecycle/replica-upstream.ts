@@ -37,6 +37,8 @@ export class ReplicaUpstream implements Upstream {
 
   readonly revision: Upstream['revision'] = () => this.#request((client) => client.rev());
 
+  readonly index: Upstream['index'] = () => this.#request((client) => client.admin.barrier());
+
   readonly leftOf: Upstream['leftOf'] = (leases, renew) =>
     this.#request((client) => client.admin.leftOf(leases, renew));
 

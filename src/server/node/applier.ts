@@ -9,7 +9,14 @@ import {
   Ring,
 } from '../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../core/raft/index.ts';
-import { apply, type Change, type TreeState, type View } from '../../core/tree/index.ts';
+import {
+  apply,
+  type Change,
+  type EtcdState,
+  type Reply,
+  type TreeState,
+  type View,
+} from '../../core/tree/index.ts';
 import { History, type PinStep, WatchHub } from '../../core/watch/index.ts';
 import { toChange } from '../../protocol/index.ts';
 import type { CommonDeps } from './common.ts';
@@ -45,11 +52,16 @@ export class Applier {
   #queue: Ring<Entry>;
   #isFrozen = false;
   #workRevision: Revision;
+  /** See `Node.onEtcdChange`. */
+  readonly etcdListeners = new Set<() => void>();
+  /** The etcd index as of the last call of those listeners. */
+  #notifiedEtcd: EtcdState | null;
 
   constructor(deps: ApplierDeps, state: TreeState, meta: SnapshotMeta) {
     this.#deps = deps;
     this.#state = state;
     this.#workRevision = state.revision;
+    this.#notifiedEtcd = state.etcd;
     this.#history = new History({
       revisionsMax: deps.options.historyRevisions,
       viewSweeps: deps.options.historySeconds,
@@ -129,6 +141,7 @@ export class Applier {
       this.#evictOutrunHistory();
       break;
     }
+    this.#notifyEtcd();
     return this.pendingCount === 0;
   }
 
@@ -179,6 +192,13 @@ export class Applier {
     this.#setMembership(meta.membership, meta.membershipAt);
     this.#deps.keyGuard.load(state, meta.index);
     this.hub.restart();
+    this.#notifyEtcd();
+  }
+
+  #notifyEtcd(): void {
+    if (this.#state.etcd === this.#notifiedEtcd) return;
+    this.#notifiedEtcd = this.#state.etcd;
+    for (const listener of this.etcdListeners) listener();
   }
 
   viewAt(revision: Revision): View | 'compacted' | 'future' {
@@ -209,6 +229,8 @@ export class Applier {
     );
     const change = toChange(entry);
     const { state, reply, events } = apply(this.#state, change);
+    // Watches that keep up must receive the earlier entries of this batch before they are compacted.
+    if (state.etcd?.compactRevision !== this.#state.etcd?.compactRevision) this.#notifyEtcd();
     if (state.revision > this.#state.revision && !isAppliedReport(change)) {
       this.#workRevision = state.revision;
     }
@@ -225,6 +247,7 @@ export class Applier {
       if (reply.kind === 'granted') this.#deps.leases.granted(reply.lease);
       const { command, origin } = change.body.envelope;
       if (command.kind === 'revoke') this.#deps.leases.revoked(command.lease);
+      if (reply.kind === 'etcd') this.#trackEtcdLease(reply);
       if (command.kind === 'takeKeys' && reply.kind === 'keys' && reply.form === 'short') {
         this.#deps.keyGuard.changed(command.space, state, entry.index);
       }
@@ -232,6 +255,11 @@ export class Applier {
         this.#deps.writes.applied(origin.n, reply);
       }
     }
+  }
+
+  #trackEtcdLease({ outcome }: Extract<Reply, { kind: 'etcd' }>): void {
+    if (outcome.kind === 'granted') this.#deps.leases.granted(outcome.lease);
+    else if (outcome.kind === 'revoked') this.#deps.leases.revoked(outcome.lease);
   }
 
   #setMembership(membership: Membership, at: Position): void {

@@ -14,6 +14,7 @@ export { Node, type NodeHandle } from './node.ts';
 export type { OlderCopyPlan } from './older-copy-plan.ts';
 export type { LocalCopier, NodeDeps, NodeEvents, NodeOptions, Timing } from './options.ts';
 export { defaultNodeOptions, defaultTiming } from './options.ts';
+export { readPublishedQuota } from './quota.ts';
 export { Replica, type SourceStatus, type Upstream } from './replica.ts';
 export { startsInMemory } from './rollback-detector.ts';
 export { type Lane, runScan, Scheduler, Slice, type Task } from './scheduler.ts';

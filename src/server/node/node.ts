@@ -369,6 +369,14 @@ export class Node {
     return addListener(this.#membersListeners, listener);
   }
 
+  /**
+   * Calls `listener` after `view().etcd` has changed: once per batch of applied entries, before each
+   * compaction, and after a snapshot is installed. It runs in the apply loop and must not throw.
+   */
+  onEtcdChange(listener: () => void): Cancel {
+    return addListener(this.#components.applier.etcdListeners, listener);
+  }
+
   /** Returns the counters and queue lengths, for metrics. */
   counts(): NodeCounts {
     const { counters, writes, reads, snapshotWriter } = this.#components;

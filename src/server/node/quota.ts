@@ -63,12 +63,11 @@ export class Quota {
   /** Every member holds the whole tree, so the smallest quota that a member has published applies. */
   refresh(): void {
     const { id, memory, applier } = this.#deps;
-    const { files, membership } = applier.state;
+    const { membership } = applier.state;
     this.#bytes = memory.quotaBytes;
     this.#limitedBy = id;
     for (const member of listMembers(membership)) {
-      const bytes =
-        member === id ? memory.quotaBytes : parseQuota(files.get(nodeFile(member, 'quota'))?.body);
+      const bytes = member === id ? memory.quotaBytes : readPublishedQuota(applier.state, member);
       // Break ties by id, so that all nodes name the same member when several have the smallest
       // quota.
       if (bytes > this.#bytes || (bytes === this.#bytes && member > this.#limitedBy)) continue;
@@ -176,10 +175,11 @@ export const mayGrow = (command: Command): boolean =>
   grows(command) || (command.kind === 'grant' && command.window === fileLeaseWindow);
 
 /**
- * Parses the quota that a node published in its `quota` file. Operators can overwrite the file; a
+ * Returns the quota that a node published in its `quota` file. Operators can overwrite the file; a
  * malformed value is ignored until the node publishes it again.
  */
-function parseQuota(body: Uint8Array | undefined): number {
+export function readPublishedQuota({ files }: TreeState, member: NodeId): number {
+  const body = files.get(nodeFile(member, 'quota'))?.body;
   const text = body === undefined || body.length > 15 ? '' : decodeUtf8(body);
   return /^[1-9][0-9]*$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY;
 }

@@ -1,7 +1,7 @@
 import { ClusterError, formatMembershipRefusal } from '../../base/index.ts';
 import { isSlot } from '../../core/paths/index.ts';
 import type { RaftView, RefusalReason } from '../../core/raft/index.ts';
-import type { Command } from '../../core/tree/index.ts';
+import type { Command, EtcdAction, EtcdOperation } from '../../core/tree/index.ts';
 
 export const overloaded = (what: string, max: number): ClusterError =>
   new ClusterError('ERR_OVERLOADED', `Too many pending ${what} on this node: the limit is ${max}`);
@@ -62,6 +62,23 @@ export function grows(command: Command): boolean {
       return [...command.ifTrue, ...command.ifFalse].some(
         (operation) => operation.kind !== 'get' && grows(operation),
       );
+    case 'etcd':
+      return etcdGrows(command.action);
+    default:
+      return false;
+  }
+}
+
+/** Deletes, revocations and compactions must pass, because they are how clients free space. */
+function etcdGrows(action: EtcdAction | EtcdOperation): boolean {
+  switch (action.kind) {
+    case 'put':
+    case 'grant':
+    case 'importLease':
+    case 'importKeys':
+      return true;
+    case 'txn':
+      return action.success.some(etcdGrows) || action.failure.some(etcdGrows);
     default:
       return false;
   }

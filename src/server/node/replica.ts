@@ -1,6 +1,7 @@
 import {
   ClusterError,
   type LeaseId,
+  logIndex,
   type MemoryBudget,
   type NodeId,
   noSession,
@@ -21,7 +22,7 @@ import type { Clock } from '../../io/interfaces/index.ts';
 import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
 import { Node } from './node.ts';
 import type { NodeDeps, NodeOptions } from './options.ts';
-import { diverged, overloaded } from './refusals.ts';
+import { diverged, outcomeError, overloaded } from './refusals.ts';
 import { CommitTracker } from './state-age.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 
@@ -33,6 +34,8 @@ export type Upstream = {
   readonly relay: (command: Uint8Array) => Promise<Uint8Array>;
   /** Resolves with the cluster's revision at some moment after the call. */
   readonly revision: () => Promise<number>;
+  /** Like `revision`, for the applied log index. Needs behaviour version 4. */
+  readonly index: () => Promise<number>;
   /**
    * Resolves with the remaining time of each lease in ms, and renews the leases if `renew` is true.
    * See `LeaseWaiter`.
@@ -112,11 +115,13 @@ export class Replica extends Node {
       this.#relayedBytes -= bytes.length;
     });
     answered.then(parseReply).then(
-      // The write has taken effect, so reply even if this replica does not catch up in time.
-      (reply) =>
+      (reply) => {
+        if (reply.kind === 'etcd') return this.#completeEtcd(reply, waiter);
+        // The write has taken effect, so reply even if this replica does not catch up in time.
         this.#waitForRevision(reply.revision, () =>
           this.#waitForLease(reply, () => waiter.applied(reply)),
-        ),
+        );
+      },
       (error: unknown) => waiter.failed(toClusterError(error)),
     );
   }
@@ -171,15 +176,41 @@ export class Replica extends Node {
       this.#reads -= readers.length;
       for (const reader of readers) notify(reader);
     };
-    this.#upstream.revision().then(
-      (revision) =>
-        this.#waitForRevision(revision, (isReached) =>
-          over((reader) =>
-            isReached ? reader.ready(this.view()) : reader.failed(behindError(revision)),
-          ),
-        ),
-      (error: unknown) => over((reader) => reader.failed(toClusterError(error))),
+    const ended = (goal: string) => (isReached: boolean) =>
+      over((reader) => (isReached ? reader.ready(this.view()) : reader.failed(behindError(goal))));
+    const failed = (error: unknown) => over((reader) => reader.failed(toClusterError(error)));
+    // Etcd reads also depend on entries that take no revision: grants, revocations and compactions.
+    if (this.view().etcd !== null) {
+      this.#upstream.index().then((at) => this.#waitForIndex(at, ended(`index ${at}`)), failed);
+      return;
+    }
+    this.#upstream
+      .revision()
+      .then((at) => this.#waitForRevision(at, ended(`revision ${at}`)), failed);
+  }
+
+  /** Completes an etcd command once this replica has applied it, since its response depends on that state. */
+  #completeEtcd(reply: Extract<Reply, { kind: 'etcd' }>, waiter: ProposalWaiter): void {
+    const complete = (isReached: boolean): void =>
+      isReached ? waiter.applied(reply) : waiter.failed(outcomeError(true, this.#timeoutMs));
+    if (reply.outcome.kind === 'decided') return this.#waitForRevision(reply.revision, complete);
+    this.#upstream.index().then(
+      (index) => this.#waitForIndex(index, complete),
+      () => complete(false),
     );
+  }
+
+  /** Like `#waitForRevision`, for a log index. */
+  #waitForIndex(index: number, callback: (isReached: boolean) => void): void {
+    if (this.feed.committed.index >= index) return callback(true);
+    const timer = this.#clock.after(this.#timeoutMs, () => {
+      cancel();
+      callback(false);
+    });
+    const cancel = this.feed.whenAfter(logIndex(index - 1), () => {
+      timer.cancel();
+      callback(true);
+    });
   }
 
   /**
@@ -228,10 +259,10 @@ export class Replica extends Node {
   }
 }
 
-const behindError = (revision: number): ClusterError =>
+const behindError = (goal: string): ClusterError =>
   new ClusterError(
     'ERR_TIMEOUT',
-    `This replica is behind: it did not reach the cluster's revision ${revision} in time`,
+    `This replica is behind: it did not reach the cluster's ${goal} in time`,
   );
 
 function parseReply(bytes: Uint8Array): Reply {

@@ -9,7 +9,7 @@ import {
   type Term,
 } from '../../base/index.ts';
 import type { Input, Message, Position, SnapshotMeta } from '../../core/raft/index.ts';
-import { createSnapshotDecoder, type TreeState, treeUsage } from '../../core/tree/index.ts';
+import { createSnapshotDecoder, stateUsage, type TreeState } from '../../core/tree/index.ts';
 import type { SnapshotSink, SnapshotStore } from '../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../protocol/index.ts';
 import type { CommonDeps } from './common.ts';
@@ -269,7 +269,7 @@ export class SnapshotReceiver {
 
   #fits({ decoder, meta: { index } }: IncomingTransfer): boolean {
     const { applier, logger, memory } = this.#deps;
-    const freeBytes = Math.max(0, memory.treeAndSnapshotBytes - treeUsage(applier.state));
+    const freeBytes = Math.max(0, memory.treeAndSnapshotBytes - stateUsage(applier.state));
     if (decoder.usage() <= freeBytes) return true;
     this.#tooLarge = index;
     logger.error({ index, freeBytes }, 'snapshot rejected: it does not fit into memory');

@@ -1,6 +1,6 @@
 import { errorMessage, isDiskFull, type LogIndex, limits, noIndex } from '../../base/index.ts';
 import type { Entry, SnapshotMeta } from '../../core/raft/index.ts';
-import { encodeSnapshot, type TreeState, treeUsage } from '../../core/tree/index.ts';
+import { encodeSnapshot, stateUsage, type TreeState } from '../../core/tree/index.ts';
 import type { Clock, SnapshotSink, SnapshotStore } from '../../io/interfaces/index.ts';
 import { encodedEntryLength } from '../../protocol/index.ts';
 import type { Applier } from './applier.ts';
@@ -125,7 +125,7 @@ export class SnapshotWriter {
 
   /** Call after entries were applied. */
   applied(): void {
-    this.#peakUsage = Math.max(this.#peakUsage, treeUsage(this.#deps.applier.state));
+    this.#peakUsage = Math.max(this.#peakUsage, stateUsage(this.#deps.applier.state));
   }
 
   /**
@@ -138,7 +138,7 @@ export class SnapshotWriter {
   }
 
   get #hasShrunk(): boolean {
-    const usage = treeUsage(this.#deps.applier.state);
+    const usage = stateUsage(this.#deps.applier.state);
     return this.#peakUsage - usage >= Math.max(usage, shrunkBytesMin);
   }
 
@@ -168,7 +168,7 @@ export class SnapshotWriter {
     const meta = applier.meta();
     if (this.busy || (meta.index <= this.#index && this.#repairIndex === noIndex)) return;
     this.#index = meta.index;
-    this.#peakUsage = treeUsage(applier.state);
+    this.#peakUsage = stateUsage(applier.state);
     this.#running = this.#write(applier.state, meta, this.#repairIndex)
       .catch(owner.failed)
       .finally(() => {

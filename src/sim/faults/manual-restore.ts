@@ -45,13 +45,13 @@ export async function restoreManually(
         found.cluster,
         found.restored,
         successor,
-        ({ claim, keys }) =>
+        ({ claim, ...ends }) =>
           nextEpoch(state, {
             term: state.appliedTerm,
             membership: soleMembership(nodeId, address),
             lineage: claim.lineage,
             after: claim,
-            keys,
+            ...ends,
           }),
       ),
     }));

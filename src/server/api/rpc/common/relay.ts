@@ -7,7 +7,7 @@ import {
 } from '../../../../core/tree/index.ts';
 import { decodeEnvelope } from '../../../../protocol/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
-import type { ProposalWaiter } from '../../../node/index.ts';
+import type { NodeHandle, ProposalWaiter } from '../../../node/index.ts';
 import { permissionDenied } from '../auth/scope.ts';
 import { defaultServerLimits, type Responder } from './client-connection.ts';
 import { PendingRequest } from './pending-requests.ts';
@@ -49,6 +49,23 @@ export function relay(
   };
   try {
     node.propose(command, waiter, { session, seq, ackedBelow }, by ?? undefined);
+  } catch (error) {
+    pending.threw(error);
+  }
+}
+
+/** Passes a read barrier for a replica, and responds with the log index that it must reach. */
+export function barrier(
+  responder: Responder<NativeRequest>,
+  request: NativeRequest,
+  node: NodeHandle,
+  { sink }: RelayDeps,
+): void {
+  const pending = new PendingRequest<NativeRequest>(responder, request, 'none');
+  const respond = (): void =>
+    sink.answer({ kind: 'index', tag: request.tag, index: node.view().appliedIndex }, 0);
+  try {
+    node.read({ ready: () => pending.finish(respond), failed: (error) => pending.failed(error) });
   } catch (error) {
     pending.threw(error);
   }

@@ -25,7 +25,7 @@ import {
   readAtLeast,
   tooManyWaitsError,
 } from '../common/pending-requests.ts';
-import { type RelayDeps, relay } from '../common/relay.ts';
+import { barrier, type RelayDeps, relay } from '../common/relay.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
 import { checkGlob } from '../common/validation.ts';
 import {
@@ -184,6 +184,11 @@ export class NativeSession implements Responder<NativeRequest> {
       }
       case 'relay':
         return relay(this, request, this.#deps);
+      case 'barrier': {
+        const node = this.#requireOperator(request);
+        if (node !== null) barrier(this, request, node, this.#deps);
+        return;
+      }
       case 'credit':
         this.#watches.get(request.tag)?.credit(request.more);
         this.#feed.credit(request.tag, request.more);

@@ -1,0 +1,63 @@
+import { assert, noLease, sameBytes } from '../../../base/index.ts';
+import { etcdPathToKey, isInEtcd } from '../../paths/index.ts';
+import { sameDigest } from '../digest.ts';
+import { leaseKey } from '../lease.ts';
+import type { TreeState } from '../state.ts';
+import { createEtcdState, type EtcdState, etcdLeaseId, withKey, withLease } from './state.ts';
+
+/** Asserts the invariants of the etcd index. It reads every key and change. */
+export function checkEtcd(state: TreeState, etcd: EtcdState): void {
+  checkKeys(state, etcd);
+  checkHistory(etcd);
+  let rebuilt = createEtcdState(0);
+  for (const kv of etcd.keys) rebuilt = withKey(rebuilt, kv);
+  for (const { id, lease } of etcd.leases) {
+    assert(state.leases.has(leaseKey(lease)), 'T9: an etcd lease must be a lease of the tree');
+    assert(etcdLeaseId(etcd, lease) === id, 'T9: an etcd lease must be found by both its ids');
+    rebuilt = withLease(rebuilt, id, lease);
+  }
+  assert(
+    sameDigest(rebuilt.digest, etcd.digest) && rebuilt.keyBytes === etcd.keyBytes,
+    'T2: the etcd digest must equal the sum over all keys and leases',
+  );
+}
+
+function checkKeys({ files }: TreeState, etcd: EtcdState): void {
+  let count = 0;
+  for (const [path, file] of files.entries()) {
+    if (!isInEtcd(path)) continue;
+    count++;
+    const kv = etcd.keys.get(etcdPathToKey(path) ?? '');
+    assert(kv !== undefined, 'T9: a file under /etcd must have a key');
+    assert(sameBytes(kv.value, file.body), 'T9: a key must have the value of its file');
+    assert(
+      kv.lease === etcdLeaseId(etcd, file.lease) && (kv.lease === 0n) === (file.lease === noLease),
+      'T9: a key must have the lease of its file',
+    );
+    assert(kv.modRevision <= etcd.revision, 'T10: a key cannot be newer than the index');
+  }
+  assert(count === etcd.keys.size, 'T9: every key must have a file');
+}
+
+function checkHistory({ history, keys, revision, compactRevision }: EtcdState): void {
+  assert(compactRevision <= revision, 'T10: the compaction cannot be ahead of the revision');
+  let replayed = history.keysAt(history.start, keys);
+  let last = compactRevision;
+  for (const { kv, previous } of history.slice(history.start, history.end)) {
+    assert(
+      kv.modRevision >= last && kv.modRevision <= Math.max(last, 1) + 1,
+      'T10: the history must have every revision since the compaction, in order',
+    );
+    assert(
+      (replayed.get(kv.key) ?? null) === previous,
+      'T10: a change must refer to the version that it replaced',
+    );
+    last = kv.modRevision;
+    replayed = kv.version === 0 ? replayed.without(kv.key) : replayed.with(kv);
+  }
+  assert(Math.max(last, 1) === revision, 'T10: the history must end at the current revision');
+  assert(
+    replayed.size === keys.size && [...keys].every((kv) => replayed.get(kv.key) === kv),
+    'T10: replaying the history must produce the live keys',
+  );
+}

@@ -1,0 +1,87 @@
+import { limits, listMembers, type MemoryBudget } from '../../base/index.ts';
+import { etcdDirectory } from '../../core/paths/index.ts';
+import { etcdVersion, type TreeState } from '../../core/tree/index.ts';
+import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
+import { type NodeHandle, readPublishedQuota } from '../node/index.ts';
+
+export type EtcdEnablerDeps = {
+  readonly node: NodeHandle;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly memory?: Pick<MemoryBudget, 'quotaBytes'> | undefined;
+};
+
+const retryMs = 500;
+
+const obstacles = {
+  version:
+    'the etcd API is not enabled: the cluster runs an older behaviour version; upgrade all members, then run `doozer finish-upgrade`',
+  directory: `the etcd API is not enabled: ${etcdDirectory} already exists; move those files elsewhere and delete them`,
+} as const;
+
+/**
+ * Enables the etcd API for the cluster on behalf of a node that was started with `-etcd`. It retries
+ * until the API is enabled, so the operator can remove an obstacle without restarting the node.
+ */
+export class EtcdEnabler {
+  readonly #deps: EtcdEnablerDeps;
+  #timer: Timer | null = null;
+  #isStopped = false;
+  #loggedObstacle: string | null = null;
+
+  constructor(deps: EtcdEnablerDeps) {
+    this.#deps = deps;
+  }
+
+  /** Resolves when the first attempt has ended, whatever its outcome. */
+  start(): Promise<void> {
+    return new Promise((resolve) => this.#attempt(resolve));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  #attempt(ended: () => void = () => {}): void {
+    const { clock, node } = this.#deps;
+    if (this.#isStopped || node.view().etcd !== null) return ended();
+    const retry = (): void => {
+      if (!this.#isStopped) this.#timer = clock.after(retryMs, () => this.#attempt());
+      ended();
+    };
+    // Without the barrier, a node that is still replaying its log would report obstacles of the past.
+    node.read({ ready: () => this.#enable(node.view(), retry), failed: retry });
+  }
+
+  #enable(state: TreeState, ended: () => void): void {
+    const { logger, memory, node } = this.#deps;
+    if (this.#isStopped || state.etcd !== null) return ended();
+    const obstacle = findObstacle(state);
+    if (obstacle !== null) {
+      if (obstacle !== this.#loggedObstacle) logger.error({}, obstacle);
+      this.#loggedObstacle = obstacle;
+      return ended();
+    }
+    const quotaBytes = Math.min(
+      memory?.quotaBytes ?? Number.POSITIVE_INFINITY,
+      ...listMembers(state.membership).map((id) => readPublishedQuota(state, id)),
+    );
+    const historyBytesMax = Math.min(
+      limits.etcdHistoryBytes,
+      Math.floor(quotaBytes * limits.etcdHistoryQuotaShare),
+    );
+    const applied = (): void => {
+      const { etcd } = node.view();
+      if (etcd !== null) logger.info({ historyBytes: etcd.historyBytesMax }, 'etcd API enabled');
+      ended();
+    };
+    const action = { kind: 'enable', historyBytesMax } as const;
+    node.propose({ kind: 'etcd', action }, { applied, failed: ended });
+  }
+}
+
+function findObstacle({ behaviourVersion, directories, files }: TreeState): string | null {
+  if (behaviourVersion < etcdVersion) return obstacles.version;
+  return files.has(etcdDirectory) || directories.has(etcdDirectory) ? obstacles.directory : null;
+}
