@@ -1,6 +1,14 @@
 // `npm start`: runs a three-node demo cluster on this machine. Installs and builds first if needed.
 import { spawn } from 'node:child_process';
-import { closeSync, existsSync, fstatSync, mkdirSync, openSync, readFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -13,6 +21,9 @@ const nodes = [
   { listen: '127.0.0.1:8047', web: '127.0.0.1:8001' },
   { listen: '127.0.0.1:8048', web: '127.0.0.1:8002' },
 ];
+/** The first node serves the etcd API here, if the port was free when the cluster was created. */
+const etcdAddress = '127.0.0.1:2379';
+const etcdMarker = join(top, folder, 'serves-etcd');
 const slots = ['0', '1', '2'];
 const uri = `doozer:?${nodes.map(({ listen }) => `ca=${listen}`).join('&')}`;
 const readyMsMax = 20_000;
@@ -94,6 +105,7 @@ class DemoCluster {
   stopping = false;
   failed = false;
   #reservations;
+  #servesEtcd = false;
   #running = new Set();
   #cliProcesses = new Set();
   #resolve;
@@ -109,6 +121,7 @@ class DemoCluster {
     const isNew = !existsSync(join(top, folder, '0', 'node'));
     console.log(`${isNew ? 'creating a cluster' : 'continuing with the cluster'} in ./${folder}`);
     mkdirSync(join(top, folder), { recursive: true });
+    if (isNew || existsSync(etcdMarker)) await this.#offerEtcd();
     for (const [i, node] of nodes.entries()) {
       await this.#spawn(i, node);
       // Start the nodes one at a time, so that slots follow the order of the addresses.
@@ -138,10 +151,22 @@ class DemoCluster {
     this.#resolve();
   }
 
+  async #offerEtcd() {
+    try {
+      await (await reservePorts([etcdAddress])).get(etcdAddress)();
+    } catch {
+      console.log(`not serving the etcd API, because ${etcdAddress} is in use`);
+      return;
+    }
+    writeFileSync(etcdMarker, '');
+    this.#servesEtcd = true;
+  }
+
   async #spawn(i, { listen, web }) {
     const data = join(folder, String(i));
     const args = ['-l', listen, '-w', web, '-data', data];
     if (i > 0) args.push('-a', nodes[0].listen);
+    else if (this.#servesEtcd) args.push('-etcd', etcdAddress);
     for (const address of [listen, web]) await this.#reservations.get(address)();
     if (this.stopping) throw interrupted;
     const log = join(top, `${data}.log`);
@@ -238,7 +263,7 @@ class DemoCluster {
 Three nodes are up, ${voters === 3 ? 'all three' : voters} vote. Data and logs are in ./${folder}.
 
   clients  ${nodes.map(({ listen }) => listen).join('  ')}
-  web      ${nodes.map(({ web }) => `http://${web}/`).join('  ')}
+  web      ${nodes.map(({ web }) => `http://${web}/`).join('  ')}${this.#servesEtcd ? `\n  etcd     http://${etcdAddress}` : ''}
 
 Try, in another terminal:
 
@@ -246,7 +271,7 @@ Try, in another terminal:
   echo -n hello | node bin/doozer.js add /greeting
   node bin/doozer.js get /greeting
   node bin/doozer.js watch '/**'
-  node bin/doozer.js find /ctl
+  node bin/doozer.js find /ctl${this.#servesEtcd ? '\n  etcdctl put /app/colour red' : ''}
 
 The fire drill (firedrills/node-failure/drill.md): npm run drill -- node-failure
 Ctrl-C stops all three. The next npm start continues with the same data; remove ./${folder} to start empty.`);

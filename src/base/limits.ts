@@ -141,6 +141,8 @@ export const limits = {
   http2EmptyFramesMax: 1000,
   /** One gRPC request message. A larger one fails its call with code 8. */
   grpcMessageBytesMax: 2 * mib,
+  /** One request message of the etcd API in JSON, where values take a third more. A larger one is rejected. */
+  etcdJsonBytesMax: 4 * mib,
   /** The encoded text of a gRPC status. A longer one is truncated, to stay within clients' limits. */
   grpcStatusBytesMax: 4 * kib,
   /**

@@ -1,4 +1,4 @@
-import { concatBytes } from '../../base/index.ts';
+import { concatBytes, limits } from '../../base/index.ts';
 import { etcdErrors, MessageError, malformed } from './errors.ts';
 
 const [quote, backslash, openBrace, closeBrace, space] = [0x22, 0x5c, 0x7b, 0x7d, 0x20];
@@ -13,7 +13,7 @@ export class JsonSplitter {
   #isInString = false;
   #isEscaped = false;
 
-  constructor(bytesMax = 4 * 1024 * 1024) {
+  constructor(bytesMax: number = limits.etcdJsonBytesMax) {
     this.#bytesMax = bytesMax;
   }
 

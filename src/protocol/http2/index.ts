@@ -5,4 +5,5 @@
 // Invalid input fails its stream or its connection and never throws. Large messages are sent
 // without copying, and streams take turns frame by frame.
 export { GrpcConnection } from './connection.ts';
+export { parseTimeoutMs } from './request.ts';
 export type { CallHead, GrpcConnectionDeps, GrpcStream, StreamHandler } from './types.ts';

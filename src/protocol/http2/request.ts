@@ -27,7 +27,7 @@ const unitNs: Readonly<Record<string, number>> = {
 };
 
 /** Returns `null` if the syntax is wrong. The result is capped at the longest delay of a timer. */
-function parseTimeoutMs(text: string): number | null {
+export function parseTimeoutMs(text: string): number | null {
   if (!timeoutSyntax.test(text)) return null;
   const ns = Number.parseInt(text, 10) * (unitNs[text.charAt(text.length - 1)] ?? 0);
   return Math.min(Math.ceil(ns / 1e6), uint31Max);

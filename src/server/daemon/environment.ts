@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { createPrng, type HistogramView, type MemoryBudget } from '../../base/index.ts';
 import { type ConnectOptions, connect } from '../../client/connect/index.ts';
 import { openDisk, systemClock, systemRandom } from '../../io/system/index.ts';
+import type { EtcdListener } from '../api/etcd/listener/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import {
   ClientListener,
@@ -22,12 +23,15 @@ export type SystemEnvironment = Environment & {
   readonly saveSeconds: HistogramView;
 };
 
+/** The addresses to listen on. `etcd` is absent if the node does not serve that API. */
+type ListenAddresses = { readonly main: string; readonly etcd: string | undefined };
+
 /**
- * Creates the real environment (clock, disk and sockets) for one node instance that listens at
- * `listen`. TLS applies to all connections or to none.
+ * Creates the real environment (clock, disk and sockets) for one node instance. TLS applies to all
+ * connections or to none.
  */
 export function createSystemEnvironment(
-  listen: string,
+  listen: ListenAddresses,
   host: ProcessHost,
   limiter: ConnectionLimiter,
   tls: ListenerTls | null,
@@ -58,21 +62,42 @@ export function createSystemEnvironment(
     },
     observeLog: (log) => timedLog(log, host.saves),
     entrance: ({ server, logger }) => {
-      listener = new ClientListener({
-        address: listen,
-        server,
-        clock,
-        logger,
-        limiter,
-        browsers,
+      const shared = { server, clock, logger, limiter, browsers, tls };
+      let etcd: EtcdListener | null = null;
+      const main = new ClientListener({
+        ...shared,
+        address: listen.main,
         unsentTotalBytesMax: memory.unsentBytes,
         partialMessageBytesMax: memory.unfinishedBytes,
-        meters: { links, saveSeconds, ofProcess: true },
+        meters: { links, saveSeconds, ofProcess: true, etcd: () => etcd?.counts() ?? null },
         // Peers connect on the same port as clients.
         peers: (...upgrade) => transport?.handleUpgrade(...upgrade) ?? null,
-        tls,
       });
-      return listener;
+      listener = main;
+      const address = listen.etcd;
+      if (address === undefined) return main;
+      let isStopped = false;
+      return {
+        start: async () => {
+          // Loaded on demand, so that other nodes start without protobuf.
+          const { EtcdListener } = await import('../api/etcd/listener/index.ts');
+          if (!isStopped) await main.start();
+          if (isStopped) return;
+          const { unfinished, unsent } = main.budgets;
+          etcd = new EtcdListener({
+            ...shared,
+            address,
+            unfinished,
+            unsent,
+            metrics: main.metrics,
+          });
+          await etcd.start();
+        },
+        stop: async () => {
+          isStopped = true;
+          await Promise.all([main.stop(), etcd?.stop()]);
+        },
+      };
     },
     metrics: () => listener?.metrics ?? null,
     saveSeconds,

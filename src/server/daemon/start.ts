@@ -294,7 +294,9 @@ class RunningDaemon implements Daemon {
   get #browsers(): BrowserRules {
     const { browsers = { origins: [], hosts: [] } } = this.#options;
     const webPort = () => (this.webAddress === null ? null : portOf(this.webAddress));
-    return { ...browsers, webPort };
+    // etcd clients dial the advertised URL from the member list, often without credentials.
+    const advertised = this.etcdAddress === null ? [] : [hostOf(this.etcdAddress).toLowerCase()];
+    return { ...browsers, hosts: [...browsers.hosts, ...advertised], webPort };
   }
 
   async #startInstance(
@@ -305,7 +307,7 @@ class RunningDaemon implements Daemon {
     const { backup } = this.#options;
     this.#environment = {
       ...createSystemEnvironment(
-        this.#listen,
+        { main: this.#listen, etcd: this.#options.etcd },
         this.#host,
         this.#connectionLimiter,
         this.#tls,

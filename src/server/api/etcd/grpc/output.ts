@@ -1,0 +1,122 @@
+import { limits } from '../../../../base/index.ts';
+import type { Clock } from '../../../../io/interfaces/index.ts';
+import type { GrpcConnection } from '../../../../protocol/http2/index.ts';
+import type { UnsentBudget, Wire } from '../../rpc/index.ts';
+
+/** A TCP or TLS socket, or a simulated connection. */
+export type GrpcWire = Pick<
+  Wire,
+  'address' | 'unsentBytes' | 'isFull' | 'pause' | 'resume' | 'cut'
+> & {
+  /** Sends the chunks in one write. */
+  readonly write: (chunks: readonly Uint8Array[]) => void;
+  /** Closes after flushing the send buffer. */
+  readonly close: () => void;
+};
+
+export type OutputDeps = {
+  readonly http2: GrpcConnection;
+  readonly wire: GrpcWire;
+  readonly clock: Clock;
+  readonly unsent: UnsentBudget;
+  /** Closes the connection at once, and logs the reason. */
+  readonly drop: (reason: string) => void;
+  readonly threw: (error: unknown) => void;
+};
+
+/** Schedules microtasks without the async context that `queueMicrotask` creates for each call. */
+const settled = Promise.resolve();
+
+/** Writes a connection's output in batches, and counts its backlog in the node's budget. */
+export class Output {
+  readonly threw: (error: unknown) => void;
+  /** The calls that wait for the congestion to end. */
+  readonly starved = new Set<{ readonly drain: () => void }>();
+  readonly #deps: OutputDeps;
+  /** This connection's share of the budget. It is 0 unless the client is behind. */
+  #countedBytes = 0;
+  #isScheduled = false;
+  #isFlushing = false;
+  #isClosed = false;
+
+  constructor(deps: OutputDeps) {
+    this.#deps = deps;
+    this.threw = deps.threw;
+  }
+
+  get unsentBytes(): number {
+    return this.#deps.http2.unsentBytes + this.#deps.wire.unsentBytes;
+  }
+
+  /** True if this client is behind, and the backlogs of all clients exceed the budget. */
+  get isCongested(): boolean {
+    const { unsent } = this.#deps;
+    return this.#countedBytes > 0 && unsent.bytes > unsent.bytesMax;
+  }
+
+  /** Returns whether another message may be queued. Closes the connection at twice the budget. */
+  admit(): boolean {
+    const { unsent } = this.#deps;
+    if (this.#countedBytes > 0 && unsent.bytes > 2 * unsent.bytesMax) {
+      this.#deps.drop(`the client has not read ${this.#countedBytes} bytes of responses`);
+    }
+    return !this.#isClosed;
+  }
+
+  /** Updates the budget. Call it whenever the backlog may have changed. */
+  count(): void {
+    const { http2, wire, unsent } = this.#deps;
+    // No event reports when a transport that is not full has sent its last bytes.
+    const backlog = this.#isClosed ? 0 : http2.unsentBytes + (wire.isFull ? wire.unsentBytes : 0);
+    const bytes = backlog > limits.http2StreamUnsentBytes ? backlog : 0;
+    unsent.bytes += bytes - this.#countedBytes;
+    this.#countedBytes = bytes;
+  }
+
+  /** Schedules one write for all the responses that the current task produces. */
+  schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    // A chain of microtasks would hold the event loop for as long as a fast client keeps reading.
+    if (this.#isFlushing) this.#deps.clock.soon(this.#flush);
+    else void settled.then(this.#flush);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.starved.clear();
+    this.count();
+  }
+
+  readonly #flush = (): void => {
+    this.#isScheduled = false;
+    if (this.#isClosed) return;
+    this.#isFlushing = true;
+    try {
+      this.#write();
+    } catch (error) {
+      this.threw(error);
+    }
+    this.#isFlushing = false;
+  };
+
+  #write(): void {
+    const { http2, wire } = this.#deps;
+    if (!wire.isFull) {
+      const chunks = http2.takeOutput();
+      if (this.#isClosed) return;
+      if (chunks.length > 0) wire.write(chunks);
+      if (http2.isFinished) {
+        this.close();
+        return wire.close();
+      }
+      if (http2.hasOutput && !wire.isFull) this.schedule();
+    }
+    this.count();
+    for (const call of this.starved) {
+      if (this.isCongested) break;
+      this.starved.delete(call);
+      call.drain();
+    }
+  }
+}

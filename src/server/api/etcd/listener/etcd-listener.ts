@@ -1,0 +1,164 @@
+import type { Socket } from 'node:net';
+import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
+import { certifiedName } from '../../../../io/tls/index.ts';
+import { type EtcdError, grpcCodes } from '../../../../protocol/etcd/index.ts';
+import type { BrowserRules, ConnectionRejection } from '../../http/index.ts';
+import {
+  authenticateRequest,
+  type ConnectionLimiter,
+  createHttpServer,
+  type EtcdCounts,
+  ListenerPort,
+  type ListenerTls,
+  type Metrics,
+} from '../../listeners/index.ts';
+import {
+  drainAndClose,
+  type PartialFrameBudget,
+  type Server,
+  type UnsentBudget,
+} from '../../rpc/index.ts';
+import { GrpcAdapter } from '../grpc/index.ts';
+import { type EtcdConnection, EtcdServer } from '../index.ts';
+import { JsonConnection } from './json-connection.ts';
+import { JsonGateway } from './json-gateway.ts';
+import { createProbes } from './probes.ts';
+import { SocketWire } from './socket-wire.ts';
+
+export type EtcdListenerDeps = {
+  /** host:port. Port 0 selects a free port. */
+  readonly address: string;
+  readonly server: Server;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly limiter: ConnectionLimiter;
+  readonly unsent: UnsentBudget;
+  readonly unfinished: PartialFrameBudget;
+  readonly tls: ListenerTls | null;
+  readonly browsers: BrowserRules;
+  readonly metrics: Metrics | null;
+};
+
+/** The start of the HTTP/2 preface. No HTTP/1 method has this name (RFC 9113, 3.4). */
+const prefaceStart = 'PRI ';
+
+function detectHttp2(first: Buffer): boolean | null {
+  const start = first.toString('latin1', 0, prefaceStart.length);
+  if (!prefaceStart.startsWith(start)) return false;
+  return start === prefaceStart ? true : null;
+}
+
+const toRefusal = ({ status, why }: ConnectionRejection): EtcdError =>
+  status === 403
+    ? {
+        code: grpcCodes.permissionDenied,
+        message: 'this node requires a client certificate that is signed by its CA',
+      }
+    : { code: grpcCodes.unavailable, message: why };
+
+/** Serves the etcd API of one node instance. */
+export class EtcdListener {
+  readonly #deps: EtcdListenerDeps;
+  readonly #etcd: EtcdServer;
+  readonly #port: ListenerPort;
+  readonly #connections = new Map<Socket, GrpcAdapter | JsonConnection>();
+  #stopped: Promise<void> | null = null;
+
+  constructor(deps: EtcdListenerDeps) {
+    this.#deps = deps;
+    const { browsers, clock, limiter, logger, metrics, server, tls } = deps;
+    const { errors } = server;
+    this.#etcd = new EtcdServer({ server });
+    const unready = () => server.notReadyReason() ?? this.#etcd.unavailableReason();
+    const probes = createProbes(unready);
+    const gateway = new JsonGateway({ server, browsers, admit: this.#admitJson });
+    const http = createHttpServer({
+      errors,
+      upgrades: new Map(),
+      unready,
+      metrics,
+      admit: (request, response, then) => authenticateRequest(deps, request, response, then),
+      api: (path) => (path.startsWith('/v3') ? gateway.onRequest : probes.get(path)),
+      page: null,
+    });
+    // The body of a streaming request stays open. `unfinished` limits the time for each message.
+    http.requestTimeout = 0;
+    this.#port = new ListenerPort({
+      ...{ clock, errors, http, limiter, logger, tls },
+      binary: {
+        detect: detectHttp2,
+        accept: this.#acceptGrpc,
+        allowsSilence: false,
+        // gRPC clients offer only h2. All others get HTTP/1.1, which the JSON gateway needs.
+        alpn: ['http/1.1', 'h2'],
+      },
+      use: (socket) => this.#connections.get(socket)?.use ?? null,
+    });
+    server.ports.add(this.#port);
+  }
+
+  /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
+  async start(): Promise<void> {
+    await this.#port.listen(this.#deps.address);
+    this.#deps.logger.info({ etcd: this.address() }, 'serving the etcd API');
+  }
+
+  /** The resolved numeric address. */
+  address(): string {
+    return this.#port.address;
+  }
+
+  counts(): EtcdCounts {
+    const requests = [...this.#etcd.requests].map(([{ name }, count]) => [name, count] as const);
+    return { ...this.#port.stats(), requests };
+  }
+
+  /** Announces the shutdown, lets pending calls finish, ends all streams and closes. Idempotent. */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop();
+    return this.#stopped;
+  }
+
+  async #stop(): Promise<void> {
+    this.#port.close();
+    const isClosed = () => this.#port.connections === 0;
+    await drainAndClose(() => this.#connections.values(), this.#deps.clock, isClosed);
+    this.#port.destroyAll();
+    this.#etcd.close();
+  }
+
+  #connect(socket: Socket): EtcdConnection {
+    // Without -tlsclients, a certificate from the CA grants nothing.
+    const commonName = this.#deps.tls?.clientsCertified === true ? certifiedName(socket) : null;
+    return this.#etcd.connect({ address: socket.remoteAddress ?? '', commonName });
+  }
+
+  #track(socket: Socket, connection: GrpcAdapter | JsonConnection): void {
+    this.#connections.set(socket, connection);
+    socket.on('drain', () => connection.drained());
+    socket.once('close', () => {
+      this.#connections.delete(socket);
+      connection.closed();
+    });
+  }
+
+  readonly #acceptGrpc = (socket: Socket, first: Buffer, rejection: ConnectionRejection | null) => {
+    const deps = { ...this.#deps, errors: this.#deps.server.errors };
+    const refusal = rejection && toRefusal(rejection);
+    const adapter = new GrpcAdapter(deps, new SocketWire(socket), this.#connect(socket), refusal);
+    this.#track(socket, adapter);
+    socket.on('data', (chunk: Buffer) => adapter.received(chunk));
+    adapter.received(first);
+  };
+
+  readonly #admitJson = (socket: Socket): JsonConnection | EtcdError => {
+    const known = this.#connections.get(socket);
+    if (known instanceof JsonConnection) return known;
+    const rejection = this.#port.admitClient(socket);
+    if (rejection !== null) return toRefusal(rejection);
+    const deps = { ...this.#deps, errors: this.#deps.server.errors };
+    const connection = new JsonConnection(deps, socket, this.#connect(socket));
+    this.#track(socket, connection);
+    return connection;
+  };
+}

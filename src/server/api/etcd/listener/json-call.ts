@@ -1,0 +1,206 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { limits } from '../../../../base/index.ts';
+import { sendText } from '../../../../io/system/index.ts';
+import {
+  decodeJson,
+  type EtcdError,
+  encodeJson,
+  encodeJsonError,
+  encodeJsonStreamError,
+  etcdErrors,
+  grpcCodes,
+  JsonSplitter,
+  MessageError,
+  type Method,
+  toHttpStatus,
+} from '../../../../protocol/etcd/index.ts';
+import { parseTimeoutMs } from '../../../../protocol/http2/index.ts';
+import { discardBody } from '../../http/index.ts';
+import type { PartialFrame } from '../../rpc/index.ts';
+import type { CallInput, CallTransport, EtcdConnection } from '../index.ts';
+
+export type JsonCallDeps = {
+  readonly etcd: EtcdConnection;
+  /** Tracks the request message that is being received. */
+  readonly partial: PartialFrame;
+  /** These two enforce the budget for unsent bytes. */
+  readonly beforeWrite: () => void;
+  readonly afterWrite: () => void;
+  /** Runs a task, and closes the connection if it throws. */
+  readonly guard: (task: () => void) => void;
+};
+
+const json = 'application/json';
+
+const truncated: EtcdError = {
+  code: grpcCodes.invalidArgument,
+  message: 'the request body ends inside a JSON object',
+};
+
+/** Returns a header that carries gRPC metadata, or `undefined`. */
+const metadata = ({ headers }: IncomingMessage, name: string): string | undefined =>
+  headers[`grpc-metadata-${name}`]?.toString();
+
+export const extractToken = (request: IncomingMessage): string =>
+  metadata(request, 'token') ?? request.headers.authorization ?? '';
+
+export function sendError(
+  response: ServerResponse,
+  error: EtcdError,
+  status = toHttpStatus(error),
+): void {
+  discardBody(response.req);
+  sendText(response, status, encodeJsonError(error), json);
+}
+
+/** Translates between one HTTP request and its call. */
+export class JsonCall implements CallTransport {
+  readonly method: Method;
+  readonly token: string;
+  readonly requiresLeader: boolean;
+  readonly timeoutMs: number | null;
+  readonly #deps: JsonCallDeps;
+  readonly #response: ServerResponse;
+  /** `null` if the body is a single message. */
+  readonly #splitter: JsonSplitter | null;
+  #chunks: Buffer[] = [];
+  #bodyBytes = 0;
+  #input: CallInput | null = null;
+  #isEnded = false;
+
+  constructor(deps: JsonCallDeps, method: Method, response: ServerResponse) {
+    const request = response.req;
+    this.method = method;
+    this.token = extractToken(request);
+    this.requiresLeader = metadata(request, 'hasleader') === 'true';
+    this.timeoutMs = parseTimeoutMs(request.headers['grpc-timeout']?.toString() ?? '');
+    this.#deps = deps;
+    this.#response = response;
+    this.#splitter = method.streamsRequests ? new JsonSplitter() : null;
+  }
+
+  start(): void {
+    const response = this.#response;
+    const request = response.req;
+    const announcedBytes = Number(request.headers['content-length'] ?? 0);
+    if (this.#splitter === null && announcedBytes > limits.etcdJsonBytesMax) {
+      return this.#reject(etcdErrors.requestTooLarge);
+    }
+    // The call is authorised before its body is read.
+    const input = this.#deps.etcd.open(this);
+    this.#input = input;
+    if (this.#isEnded) return;
+    if (request.headers.expect !== undefined) response.writeContinue();
+    request.on('data', (chunk: Buffer) => this.#parse(() => this.#onData(input, chunk)));
+    request.once('end', () => this.#parse(() => this.#onEnd(input)));
+    if (!this.method.streamsResponses) return;
+    response.on('drain', () => {
+      request.resume();
+      input.drain();
+    });
+  }
+
+  hasCapacity(): boolean {
+    return !this.#response.writableNeedDrain;
+  }
+
+  send(message: unknown): void {
+    if (this.#isEnded) return;
+    this.#write(() => {
+      const text = encodeJson(this.method.response, message as never);
+      if (!this.method.streamsResponses) return sendText(this.#response, 200, text, json);
+      this.#startStream(200);
+      // Clients parse each chunk as one message.
+      this.#response.write(`{"result":${text}}\n`);
+    });
+  }
+
+  end(error: EtcdError | null): void {
+    const response = this.#response;
+    if (!this.#finish() || response.writableEnded) return;
+    this.#write(() => {
+      if (error !== null && !this.method.streamsResponses) return sendError(response, error);
+      discardBody(response.req);
+      this.#startStream(error === null ? 200 : toHttpStatus(error));
+      response.end(error === null ? '' : `${encodeJsonStreamError(error)}\n`);
+    });
+  }
+
+  #onData(input: CallInput, chunk: Buffer): void {
+    const splitter = this.#splitter;
+    if (splitter === null) {
+      this.#bodyBytes += chunk.length;
+      if (this.#bodyBytes > limits.etcdJsonBytesMax)
+        return this.#reject(etcdErrors.requestTooLarge);
+      this.#chunks.push(chunk);
+      return this.#deps.partial.update(this.#bodyBytes, false);
+    }
+    const objects = splitter.push(chunk);
+    this.#deps.partial.update(splitter.pendingBytes, objects.length > 0);
+    for (const object of objects) this.#deliver(input, object);
+    if (!this.#isEnded && !this.hasCapacity()) this.#response.req.pause();
+  }
+
+  #onEnd(input: CallInput): void {
+    if (this.#splitter === null) {
+      const body = Buffer.concat(this.#chunks);
+      this.#releaseBody();
+      this.#deliver(input, body);
+    } else if (this.#splitter.pendingBytes > 0) {
+      return this.#reject(truncated);
+    }
+    input.halfClose();
+  }
+
+  #deliver(input: CallInput, bytes: Uint8Array): void {
+    if (this.#isEnded) return;
+    // A watch or a lock may wait indefinitely. Node restores the idle timeout after the response.
+    this.#response.req.socket.setTimeout(0);
+    input.message(decodeJson(this.method.request, bytes));
+  }
+
+  #parse(task: () => void): void {
+    if (this.#isEnded || this.#response.req.socket.destroyed) return;
+    this.#deps.guard(() => {
+      try {
+        task();
+      } catch (error) {
+        if (!(error instanceof MessageError)) throw error;
+        this.#reject(error);
+      }
+    });
+  }
+
+  /** Fails the call because of an invalid body. */
+  #reject(error: EtcdError): void {
+    if (this.#response.headersSent) this.end(error);
+    else if (this.#finish()) sendError(this.#response, error);
+    this.#input?.cancel();
+  }
+
+  /** Marks the call as ended. Returns false if it had ended before. */
+  #finish(): boolean {
+    if (this.#isEnded) return false;
+    this.#isEnded = true;
+    this.#releaseBody();
+    this.#response.req.resume();
+    return true;
+  }
+
+  #releaseBody(): void {
+    this.#chunks = [];
+    this.#deps.partial.update(0, false);
+  }
+
+  #startStream(status: number): void {
+    if (this.#response.headersSent) return;
+    this.#response.writeHead(status, { 'content-type': json, 'cache-control': 'no-store' });
+  }
+
+  #write(task: () => void): void {
+    this.#deps.beforeWrite();
+    if (this.#response.req.socket.destroyed) return;
+    this.#deps.guard(task);
+    this.#deps.afterWrite();
+  }
+}

@@ -1,0 +1,90 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { truncateForMessage } from '../../../../base/index.ts';
+import {
+  type EtcdError,
+  findJsonMethod,
+  grpcCodes,
+  type Method,
+  methods,
+} from '../../../../protocol/etcd/index.ts';
+import {
+  type BrowserRules,
+  checkOrigin,
+  hostRefusal,
+  Problem,
+  parseTarget,
+} from '../../http/index.ts';
+import type { Server } from '../../rpc/index.ts';
+import { extractToken, sendError } from './json-call.ts';
+import { JsonConnection } from './json-connection.ts';
+
+export type JsonGatewayDeps = {
+  readonly server: Pick<Server, 'guarded'>;
+  readonly browsers: BrowserRules;
+  /** Returns the client connection of a socket, or the reason to reject the socket. */
+  readonly admit: (socket: Socket) => JsonConnection | EtcdError;
+};
+
+const allow = 'POST, OPTIONS';
+
+const denied = (message: string): EtcdError => ({ code: grpcCodes.permissionDenied, message });
+
+/** Checks and routes the requests under `/v3`, `/v3beta` and `/v3alpha`. */
+export class JsonGateway {
+  readonly #deps: JsonGatewayDeps;
+
+  constructor(deps: JsonGatewayDeps) {
+    this.#deps = deps;
+  }
+
+  readonly onRequest = (request: IncomingMessage, response: ServerResponse): void => {
+    const connection = this.#deps.admit(request.socket);
+    if (!(connection instanceof JsonConnection)) {
+      response.shouldKeepAlive = false;
+      return sendError(response, connection);
+    }
+    const { host, path } = parseTarget(request);
+    try {
+      checkOrigin(request, response, host, this.#deps.browsers);
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      return sendError(response, denied(error.message));
+    }
+    const found = findJsonMethod(path) ?? {
+      code: grpcCodes.notFound,
+      message: `unknown path ${truncateForMessage(path)}`,
+    };
+    if ('code' in found) return sendError(response, found);
+    if (request.method !== 'POST') return sendAllowed(request, response);
+    const refusal = this.#hasCredentials(request, found)
+      ? null
+      : hostRefusal(host, this.#deps.browsers.hosts);
+    if (refusal !== null) return sendError(response, denied(refusal));
+    const coding = request.headers['content-encoding'] ?? 'identity';
+    if (coding.toLowerCase() === 'identity') return connection.enqueue(found, response);
+    const message = `Content-Encoding "${truncateForMessage(coding)}" is not supported: send the body uncompressed`;
+    sendError(response, { code: grpcCodes.unimplemented, message });
+  };
+
+  /** A page that reaches the node by DNS rebinding has no valid credentials, so these may use any host name. */
+  #hasCredentials(request: IncomingMessage, method: Method): boolean {
+    if (!this.#deps.server.guarded) return false;
+    return method === methods.authenticate || extractToken(request) !== '';
+  }
+}
+
+/** Responds to any method other than POST, including CORS preflight requests. */
+function sendAllowed(request: IncomingMessage, response: ServerResponse): void {
+  response.setHeader('allow', allow);
+  if (request.method !== 'OPTIONS') {
+    const message = `method ${request.method} is not allowed: use POST`;
+    return sendError(response, { code: grpcCodes.unimplemented, message }, 405);
+  }
+  if (response.hasHeader('access-control-allow-origin')) {
+    response.setHeader('access-control-allow-methods', allow);
+    response.setHeader('access-control-allow-headers', 'authorization, content-type');
+    response.setHeader('access-control-max-age', '600');
+  }
+  response.writeHead(204).end();
+}
