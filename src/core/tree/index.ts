@@ -16,6 +16,7 @@ export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-
 export type { EtcdChange } from './etcd/history.ts';
 export type { EtcdKeyValue } from './etcd/key-value.ts';
 export { checkEtcdRevision, etcdChangesAt, scanEtcdRange } from './etcd/ranges.ts';
+export type { EtcdRangeResult, EtcdResult, EtcdTxnResult } from './etcd/result-types.ts';
 export { decideEtcdTxn, scanEtcdResults } from './etcd/results.ts';
 export { checkEtcdTxn, isReadOnlyEtcdTxn } from './etcd/shape.ts';
 export type { EtcdState } from './etcd/state.ts';
@@ -31,11 +32,8 @@ export type {
   EtcdOutcome,
   EtcdPut,
   EtcdRange,
-  EtcdRangeResult,
   EtcdReason,
-  EtcdResult,
   EtcdTxn,
-  EtcdTxnResult,
 } from './etcd/types.ts';
 export { etcdLimitReasons } from './etcd/types.ts';
 export { checkTree, checkTreeStep } from './invariants.ts';

@@ -85,8 +85,8 @@ export const sessions = [
     file: 'src/core/tree/apply.js',
     edits: [
       [
-        "const reply = { kind: 'refused', code, detail, revision: draft.revision };\n    saveReply(draft, state, envelope, reply);",
-        "const reply = { kind: 'refused', code, detail, revision: draft.revision };",
+        "const reply = { kind: 'refused', code, detail, revision: draft.revision };\n    return finishRejected(draft, state, change, envelope, reply);",
+        "const reply = { kind: 'refused', code, detail, revision: draft.revision };\n    return finish(draft, state, change, state, reply);",
       ],
     ],
   },
@@ -251,8 +251,8 @@ export const sessions = [
     file: 'src/core/tree/draft.js',
     edits: [
       [
-        'for (const [path] of files.entries())\n            this.delete(path);',
-        'for (const [path] of [...files.entries()].slice(0, 1))\n            this.delete(path);',
+        'Array.from(lease.files.entries(), ([path]) => path);',
+        'Array.from(lease.files.entries(), ([path]) => path).slice(0, 1);',
       ],
     ],
   },

@@ -4,9 +4,10 @@ import type { Scan } from '../scans.ts';
 import { compareBytes } from '../transaction.ts';
 import type { EtcdChange, EtcdKeys } from './history.ts';
 import { EtcdKeyValue } from './key-value.ts';
+import type { EtcdRangeResult } from './result-types.ts';
 import { scanSort } from './sort.ts';
 import type { EtcdState } from './state.ts';
-import type { EtcdKeyRange, EtcdRange, EtcdRangeResult } from './types.ts';
+import type { EtcdKeyRange, EtcdRange } from './types.ts';
 
 /** The number of keys that a scan examines between two yields, and the cost that it reports for them. */
 const batchKeys = 1024;

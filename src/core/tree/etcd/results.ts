@@ -4,15 +4,9 @@ import type { EtcdKeys } from './history.ts';
 import type { EtcdKeyValue } from './key-value.ts';
 import { checkReads, planTxn } from './plan.ts';
 import { checkEtcdRevision, etcdKeysAt, pastKeysCost, scanKeys } from './ranges.ts';
+import type { EtcdResult, EtcdTxnResult } from './result-types.ts';
 import type { EtcdState } from './state.ts';
-import type {
-  EtcdDecision,
-  EtcdOperation,
-  EtcdReason,
-  EtcdResult,
-  EtcdTxn,
-  EtcdTxnResult,
-} from './types.ts';
+import type { EtcdDecision, EtcdOperation, EtcdReason, EtcdTxn } from './types.ts';
 
 /** Decides a transaction that `checkEtcdTxn` and `isReadOnlyEtcdTxn` accept, without a log entry. */
 export function decideEtcdTxn(etcd: EtcdState, txn: EtcdTxn): EtcdDecision | EtcdReason {

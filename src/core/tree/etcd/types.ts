@@ -1,7 +1,6 @@
 // The commands and outcomes of the etcd API. Keys are latin1 strings with one character per byte,
 // and lease ids are signed 64-bit integers, where 0n means no lease.
 import type { LeaseId } from '../../../base/index.ts';
-import type { EtcdKeyValue } from './key-value.ts';
 
 /** Selects `key` alone if `rangeEnd` is empty, all keys from `key` on if it is `\0`, and otherwise [key, rangeEnd). */
 export type EtcdKeyRange = { readonly key: string; readonly rangeEnd: string };
@@ -162,31 +161,3 @@ export type EtcdOutcome =
   /** `left` is the number of keys and leases that further `importBegin` commands must remove. */
   | { readonly kind: 'importBegun'; readonly importId: number; readonly left: number }
   | { readonly kind: 'imported'; readonly skipped: number };
-
-export type EtcdRangeResult = {
-  readonly kvs: readonly EtcdKeyValue[];
-  /** The number of keys in the range, before the limit and the revision filters. */
-  readonly count: number;
-  readonly more: boolean;
-};
-
-export type EtcdTxnResult = {
-  readonly kind: 'txn';
-  readonly succeeded: boolean;
-  readonly results: readonly EtcdResult[];
-};
-
-/**
- * The result of one operation. `revision` belongs in its response header, and `previous` is filled
- * in only if the operation has `prevKv`.
- */
-export type EtcdResult =
-  | (EtcdRangeResult & { readonly kind: 'range'; readonly revision: number })
-  | { readonly kind: 'put'; readonly revision: number; readonly previous: EtcdKeyValue | null }
-  | {
-      readonly kind: 'deleteRange';
-      readonly revision: number;
-      readonly deleted: number;
-      readonly previous: readonly EtcdKeyValue[];
-    }
-  | EtcdTxnResult;

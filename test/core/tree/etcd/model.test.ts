@@ -6,16 +6,19 @@ import {
   checkEtcdRevision,
   checkEtcdTxn,
   checkTree,
+  createSnapshotDecoder,
   decideEtcdTxn,
   type EtcdCompare,
   type EtcdOperation,
   type EtcdState,
   type EtcdTxn,
+  encodeSnapshot,
   etcdChangesAt,
   findEtcdLease,
   isReadOnlyEtcdTxn,
   scanEtcdRange,
   scanEtcdResults,
+  type TreeState,
 } from '../../../../src/core/tree/index.ts';
 import { finish } from '../../../support/scan.ts';
 import { Model } from './model.ts';
@@ -30,6 +33,15 @@ function plain(result: any): any {
   const { previous } = result;
   const old = Array.isArray(previous) ? previous.map(plainKv) : previous && plainKv(previous);
   return { ...result, previous: old };
+}
+
+/** A loaded index has other chunks and positions, but must behave like the original. */
+function reload(state: TreeState): TreeState {
+  const decoder = createSnapshotDecoder();
+  for (const chunk of encodeSnapshot(state)) decoder.push(chunk);
+  const loaded = decoder.finish();
+  expect(loaded.etcd?.history.bytes).toBe(state.etcd?.history.bytes);
+  return loaded;
 }
 
 /** Applies the same random commands to a tree and to the model. */
@@ -212,6 +224,7 @@ it.each([
     if (step % 400 > 0) continue;
     held.push(run.tree.etcd);
     checkTree(run.tree.state);
+    if (step % 800 === 0) run.tree.state = reload(run.tree.state);
   }
   for (const etcd of held) run.verify(etcd);
   const files = [...run.tree.state.files.entries()].filter(([path]) => path.startsWith('/etcd/'));
