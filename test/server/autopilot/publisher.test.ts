@@ -4,10 +4,15 @@ import { Cluster, idOf } from '../../support/cluster.ts';
 
 const file = (letter: string, name: string) => `/ctl/node/${idOf(letter)}/${name}`;
 
-function startPublisher(cluster: Cluster, letter: string, pulseMs = 1000): NodeFilePublisher {
+function startPublisher(
+  cluster: Cluster,
+  letter: string,
+  pulseMs = 1000,
+  etcdUrl?: string,
+): NodeFilePublisher {
   const node = cluster.node(letter);
   const named = { address: `${letter}:8046`, hostname: `host-${letter}`, version: '0.1.0' };
-  const it = new NodeFilePublisher({ node, clock: cluster.clock, pulseMs, ...named });
+  const it = new NodeFilePublisher({ node, clock: cluster.clock, pulseMs, etcdUrl, ...named });
   it.start();
   return it;
 }
@@ -109,4 +114,15 @@ test('nothing is written after stop', async () => {
   const { revision } = cluster.status('A');
   await cluster.run(3000);
   expect(cluster.status('A').revision).toBe(revision);
+});
+
+test('a node publishes its etcd URL, and deletes it once it runs without one', async () => {
+  const cluster = await Cluster.of('A');
+  const first = startPublisher(cluster, 'A', 1000, 'http://a:2379');
+  await cluster.run(300);
+  expect(cluster.body('A', file('A', 'etcd'))).toBe('http://a:2379');
+  first.stop();
+  startPublisher(cluster, 'A');
+  await cluster.run(300);
+  expect(cluster.body('A', file('A', 'etcd'))).toBe(null);
 });

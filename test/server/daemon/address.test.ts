@@ -3,6 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { getBoundAddress, listenOn } from '../../../src/io/system/index.ts';
 import {
   advertisedAddress,
+  advertisedSecondAddress,
   claimAddresses,
   explainUnreachable,
   onNextFreePort,
@@ -152,4 +153,13 @@ describe('onNextFreePort()', () => {
     const failing = onNextFreePort('127.0.0.1', () => Promise.reject(new Error('no')));
     await expect(failing).rejects.toThrow('no');
   });
+});
+
+it.each([
+  ['0.0.0.0:0', '0.0.0.0:4000', 'db1.example:4000'],
+  ['10.0.0.1:2379', '10.0.0.1:2379', 'db1.example:2379'],
+  ['other.example:2379', '10.9.0.1:2379', 'other.example:2379'],
+])('advertises a second port given as %s and bound to %s as %s', (given, bound, expected) => {
+  const node = { listen: '10.0.0.1:8046', address: 'db1.example:8046' };
+  expect(advertisedSecondAddress(given, bound, node)).toBe(expected);
 });

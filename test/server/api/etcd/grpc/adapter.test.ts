@@ -1,0 +1,167 @@
+import { expect, test } from 'vitest';
+import { InternalErrors, limits } from '../../../../../src/base/index.ts';
+import { encodeProtobuf, methods } from '../../../../../src/protocol/etcd/index.ts';
+import { GrpcAdapter } from '../../../../../src/server/api/etcd/grpc/index.ts';
+import { PartialFrameBudget, UnsentBudget } from '../../../../../src/server/api/rpc/index.ts';
+import {
+  data,
+  END,
+  frame,
+  grpcFields,
+  headers,
+  join,
+  message,
+  openWindows,
+  preface,
+  repeat,
+  reset,
+  SETTINGS,
+} from '../../../../protocol/http2/support.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+
+const mib = 1024 * 1024;
+const handshake = join(preface, frame(SETTINGS, 0, 0));
+const open = (id, name = 'range', more = {}) =>
+  headers(id, grpcFields({ ':path': methods[name].path, ...more }));
+const request = (id, flags = END) =>
+  data(id, message(encodeProtobuf(methods.range.request, { key: 'a' })), flags);
+const large = { kvs: [{ key: 'a', value: new Uint8Array(mib) }] };
+
+/** An adapter between a recording transport and calls that the test answers itself. */
+function connect({ first = handshake, unsent = new UnsentBudget(), refusal = null } = {}) {
+  const clock = new FakeClock();
+  const logger = { debug: () => {}, error: () => {} };
+  const errors = new InternalErrors({ clock, logger });
+  const unfinished = new PartialFrameBudget({ clock });
+  const writes = [];
+  const calls = [];
+  const wire = {
+    address: '127.0.0.1',
+    unsentBytes: 0,
+    isFull: false,
+    isCut: false,
+    write: (chunks) => writes.push(Buffer.concat(chunks).toString('latin1')),
+    pause: () => {},
+    resume: () => {},
+    close: () => {},
+    cut: () => {
+      wire.isCut = true;
+    },
+  };
+  const etcd = {
+    closed: () => {},
+    open: (transport) => {
+      const events = [];
+      calls.push({ transport, events });
+      const record = (name) => () => events.push(name);
+      const names = ['message', 'halfClose', 'cancel', 'drain'];
+      return Object.fromEntries(names.map((name) => [name, record(name)]));
+    },
+  };
+  const adapter = new GrpcAdapter(
+    { clock, logger, errors, unsent, unfinished },
+    wire,
+    etcd,
+    refusal,
+  );
+  const send = async (...parts) => {
+    adapter.received(join(...parts));
+    await clock.quiet();
+  };
+  adapter.received(first);
+  return { adapter, calls, clock, errors, send, unfinished, wire, writes };
+}
+
+test('passes the token, the leader requirement and the timeout to the call', async () => {
+  const { calls, send } = connect();
+  await send(open(1, 'watch', { token: 't', hasleader: 'true', 'grpc-timeout': '3S' }));
+  await send(open(3, 'range', { authorization: 'u' }), request(3));
+  expect(calls.map(({ transport }) => transport)).toMatchObject([
+    { method: methods.watch, token: 't', requiresLeader: true, timeoutMs: 3000 },
+    { method: methods.range, token: 'u', requiresLeader: false, timeoutMs: null },
+  ]);
+  await send(reset(1));
+  expect(calls.map(({ events }) => events)).toEqual([['cancel'], ['message', 'halfClose']]);
+});
+
+test('sends the responses of one task in one write', async () => {
+  const { calls, clock, send, writes } = connect();
+  await send(repeat(50, (i) => join(open(2 * i + 1), request(2 * i + 1))));
+  writes.length = 0;
+  for (const { transport } of calls) {
+    transport.send({});
+    transport.end(null);
+  }
+  await clock.quiet();
+  expect([calls.length, writes.length]).toEqual([50, 1]);
+});
+
+test('runs a unary call once, and fails it if it has no request', async () => {
+  const { calls, send, writes } = connect();
+  await send(open(1), request(1, 0), request(1), open(3), frame(0, END, 3));
+  expect(calls.map(({ events }) => events)).toEqual([['message', 'halfClose'], ['cancel']]);
+  expect(writes.join()).toContain('without a request message');
+});
+
+test('stops reading a stream whose responses are not read, and resumes it later', async () => {
+  const { calls, send } = connect();
+  await send(open(1, 'watch'));
+  const [{ events, transport }] = calls;
+  transport.send({ events: [{ kv: large.kvs[0] }] });
+  await send(repeat(3, () => data(1, message(new Uint8Array(0)))));
+  expect(events).toEqual(['message']);
+  await send(openWindows);
+  expect(events).toEqual(['message', 'message', 'message', 'drain']);
+});
+
+test('refuses calls above the unsent budget, and closes the connection at twice the budget', async () => {
+  const unsent = new UnsentBudget(1.5 * mib);
+  const { adapter, calls, send, wire, writes } = connect({ unsent });
+  await send(repeat(5, (i) => join(open(2 * i + 1), request(2 * i + 1))));
+  for (const { transport } of calls.slice(0, 2)) transport.send(large);
+  await send(open(11));
+  expect(writes.join()).toContain('too many requests');
+  expect([calls.length, calls[4].transport.hasCapacity(), wire.isCut]).toEqual([5, false, false]);
+
+  const other = connect({ unsent });
+  await other.send(openWindows, open(1), request(1));
+  expect(other.calls[0].transport.hasCapacity()).toBe(true);
+
+  for (const { transport } of calls.slice(2)) transport.send(large);
+  expect(wire.isCut).toBe(true);
+  adapter.closed();
+  expect(unsent.bytes).toBe(0);
+});
+
+test('wakes the calls that waited for the unsent budget', async () => {
+  const { calls, send } = connect({ unsent: new UnsentBudget(mib / 2) });
+  await send(open(1), request(1), open(3, 'watch'));
+  calls[0].transport.send(large);
+  expect(calls[1].transport.hasCapacity()).toBe(false);
+  await send(openWindows);
+  expect(calls[1].events).toEqual(['drain']);
+});
+
+test('times out an incomplete handshake or message, but not an idle connection', async () => {
+  const [silent, stalled, idle] = [connect({ first: preface }), connect(), connect()];
+  await stalled.send(open(1), data(1, message(new Uint8Array(100)).subarray(0, 50)));
+  expect(stalled.unfinished.bytes).toBeGreaterThan(0);
+  for (const { clock } of [silent, stalled, idle]) clock.pass(2 * limits.partialMessageTimeoutMs);
+  expect([silent, stalled, idle].map(({ wire }) => wire.isCut)).toEqual([true, true, false]);
+  expect(stalled.unfinished.bytes).toBe(0);
+});
+
+test('tells a rejected client the reason, and then closes', async () => {
+  const { calls, clock, send, wire, writes } = connect({ refusal: { code: 14, message: 'full' } });
+  await send(open(1), request(1));
+  expect([calls, writes.join().includes('full'), wire.isCut]).toEqual([[], true, false]);
+  clock.pass(limits.closeGraceMs + 1);
+  expect(wire.isCut).toBe(true);
+});
+
+test('an exception while encoding closes only the connection', async () => {
+  const { calls, errors, send, wire } = connect();
+  await send(open(1), request(1));
+  calls[0].transport.send({ kvs: [{ key: 'a', lease: Symbol() }] });
+  expect([wire.isCut, errors.counts]).toEqual([true, [['etcd', 1]]]);
+});
