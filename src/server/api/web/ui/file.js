@@ -1,4 +1,5 @@
 /** @import { ListKind, Model } from './model.js' */
+import { formatEtcdKey } from './etcd-keys.js';
 import {
   decodeBody,
   decodeText,
@@ -24,11 +25,13 @@ import { explainPath } from './words.js';
 export function DetailsPane({ model, nowMs, kind, form, setForm, go }) {
   const { selected: path, card } = model;
   const words = explainPath(path);
+  const etcdKey = formatEtcdKey(path);
   const lit = model.cardLitUntilMs > nowMs ? ' lit' : '';
   return html`
     <section class=${`pane selected${lit}`} aria-label="Selected" id="selected">
       <h2><${Breadcrumbs} path=${path} go=${go} /></h2>
       ${words !== null && html`<p class="words">${words.sentence}</p>`}
+      ${etcdKey !== null && html`<p><span class="dim">${path.endsWith('=') ? 'etcd key ' : 'etcd keys with the prefix '}</span><code class="etcd-key">${etcdKey}</code></p>`}
       ${kind === 's' && renderHealth(model, path)}
       ${card === null || card.path !== path ? html`<p class="dim">loading</p>` : kind === 's' && card.file === null ? '' : renderDetails(model, card, form, setForm)}
     </section>

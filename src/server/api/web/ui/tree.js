@@ -1,5 +1,6 @@
 /** @import { ListKind, Model, VisibleLine } from './model.js' */
 /** @typedef {Extract<VisibleLine, { kind: 'line' }>} Item */
+import { formatEtcdKey, formatEtcdName, isUnrootedName } from './etcd-keys.js';
 import { formatCount, formatNumber, formatSize } from './format.js';
 import { html } from './html.js';
 import { getRevision, isDirectory } from './model.js';
@@ -208,6 +209,8 @@ export class Tree extends Component {
     const isOpen = folder && this.isOpen(path);
     const kind =
       goneAtMs !== null ? ' gone' : line.litUntilMs > nowMs ? (folder ? ' stirred' : ' lit') : '';
+    // The results of a filter have whole paths as names.
+    const decoded = name === path ? formatEtcdKey(path) : formatEtcdName(path);
     const choose = () => {
       this.wantsFocus = true;
       select(path);
@@ -220,7 +223,7 @@ export class Tree extends Component {
         aria-selected=${path === selected} aria-expanded=${folder ? isOpen : undefined}
         tabindex=${isTabStop ? 0 : -1} onClick=${choose}>
         <span class=${`mark${folder ? (isOpen ? ' open' : ' shut') : ''}`} aria-hidden="true"></span>
-        <span class="name">${name}${folder && this.props.kind !== 's' ? '/' : ''}</span>
+        <span class="name">${decoded ?? name}${folder && this.props.kind !== 's' ? '/' : ''}</span>
         ${cells(each, nowMs)}
       </div>
     `;
@@ -231,10 +234,12 @@ export class Tree extends Component {
  * Renders the hint, size and revision of a file or directory.
  * @param {Item} each
  */
-export function fileCells({ path, line: { row, goneAtMs } }) {
+export function fileCells({ path, name, line: { row, goneAtMs } }) {
   const revision = getRevision(row);
+  const isKey = name === path && formatEtcdKey(path) !== null;
+  const hint = isKey ? 'an etcd key' : isUnrootedName(path) ? 'no leading slash' : '';
   return html`
-    <span class="hint">${explainPath(path)?.brief ?? ''}</span>
+    <span class="hint">${explainPath(path)?.brief ?? hint}</span>
     <span class="size">${goneAtMs !== null ? 'deleted' : 'entries' in row ? formatCount(row.entries, 'name') : formatSize(row.bytes)}</span>
     <span class="rev"><span class="sr">revision </span><span>${revision === 0 ? '' : formatNumber(revision)}</span></span>
   `;

@@ -1,4 +1,4 @@
-// Explanations of the files under /ctl and /service, shown next to them. See
+// Explanations of the files under /ctl, /etcd and /service, shown next to them. See
 // docs/guides/data-model.md.
 
 /** @type {readonly (readonly [RegExp, string, string])[]} */
@@ -89,6 +89,11 @@ const explanations = [
     /^\/ctl\/kept(\/|$)/,
     'nodes that store a cluster',
     'The nodes, running or not, whose data directories contain a cluster that is announced here.',
+  ],
+  [
+    /^\/etcd$/,
+    'keys of the etcd API',
+    'With doozerd -etcd, each etcd key is a file here. The tree shows their names decoded.',
   ],
   [
     /^\/service$/,
