@@ -243,6 +243,13 @@ export const limits = {
    */
   etcdRequestDepthMax: 400,
   /**
+   * The `Snapshot` calls of the etcd API that one node serves at a time. Each retains the values of
+   * its revision. Further calls fail with `too many requests`.
+   */
+  etcdSnapshotsMax: 4,
+  /** A `Snapshot` call fails if its client reads nothing for this long. */
+  etcdSnapshotStallMs: 60_000,
+  /**
    * The keys and values in one response of the etcd API, which is held in memory until it is sent.
    * A larger read is rejected, and must use pages.
    */

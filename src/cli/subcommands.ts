@@ -4,6 +4,7 @@ import { clients } from './commands/clients.ts';
 import { completion } from './commands/completion.ts';
 import { demote } from './commands/demote.ts';
 import { elect } from './commands/elect.ts';
+import { etcd } from './commands/etcd.ts';
 import { find } from './commands/find.ts';
 import { finishUpgrade } from './commands/finish-upgrade.ts';
 import { gateway } from './commands/gateway.ts';
@@ -41,7 +42,7 @@ export const commandGroups: readonly CommandGroup[] = [
     title: 'Change the cluster',
     commands: [access, promote, demote, kick, transfer, finishUpgrade],
   },
-  { title: 'Move and recover data', commands: [backup] },
+  { title: 'Move and recover data', commands: [backup, etcd] },
   { title: 'Write with a revision as an argument', commands: [add, set, del, nop] },
   { title: 'Get help', commands: [help, completion] },
 ];

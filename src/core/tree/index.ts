@@ -14,11 +14,13 @@ export { CursorCache } from './cursors.ts';
 export { describeEvent, describeReply } from './describe.ts';
 export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-epoch.ts';
 export type { EtcdChange } from './etcd/history.ts';
+export { importedRevisionMax } from './etcd/import.ts';
 export type { EtcdKeyValue } from './etcd/key-value.ts';
 export { checkEtcdRevision, etcdChangesAt, scanEtcdRange } from './etcd/ranges.ts';
 export type { EtcdRangeResult, EtcdResult, EtcdTxnResult } from './etcd/result-types.ts';
 export { decideEtcdTxn, scanEtcdResults } from './etcd/results.ts';
 export { checkEtcdTxn, isReadOnlyEtcdTxn } from './etcd/shape.ts';
+export { scanSort } from './etcd/sort.ts';
 export type { EtcdState } from './etcd/state.ts';
 export { etcdLeaseId, findEtcdLease, jumpEtcdRevision } from './etcd/state.ts';
 export type {

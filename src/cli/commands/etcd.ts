@@ -1,0 +1,34 @@
+import { CliError, status } from '../cli-error.ts';
+import type { Subcommand } from '../subcommand.ts';
+
+export const etcd: Subcommand = {
+  name: 'etcd',
+  args: ['action', 'file'],
+  hasActions: true,
+  usage: 'import FILE',
+  words: { action: ['import'] },
+  flags: [{ name: 'skip-hash-check', value: null, text: 'accept a database without a checksum' }],
+  summary: 'import a snapshot of etcd',
+  help: `Loads the output of "etcdctl snapshot save" into a cluster that serves the etcd API and has no etcd keys yet. Keys keep
+their revisions, versions and leases. History is not imported, and the revision jumps by 1,000,000,000. Users and roles
+are listed but not imported; create clients with "doozer access".
+
+The command needs the read-write secret and a member of the cluster, not a replica. It checks the file and all limits
+before it writes anything. The etcd API is unavailable until the import is complete, so if the command is interrupted,
+run it again. It then starts from the beginning.
+
+  etcdctl --endpoints 10.0.0.9:2379 snapshot save etcd.db
+  doozer etcd import etcd.db
+
+The file member/snap/db of a stopped etcd has no checksum, and needs -skip-hash-check.
+With -json: {"keys", "leases", "expiredKeys", "sourceRevision", "revision", "users", "roles"}.`,
+  run: async (context, [action = '', file = '']) => {
+    if (action !== 'import') {
+      const line = `doozer: unknown action "${action}"; use: doozer etcd import FILE`;
+      throw new CliError(line, status.usage);
+    }
+    // Loaded on demand, so that other commands start without the protobuf library.
+    const { importSnapshot } = await import('../etcd/import.ts');
+    await importSnapshot(context, file);
+  },
+};

@@ -1,0 +1,115 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { ClusterError, limits, noSession } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import {
+  decodeReply,
+  type EtcdAction,
+  type EtcdImportedKey,
+  type EtcdOutcome,
+  type EtcdReason,
+} from '../../core/tree/index.ts';
+import type { SnapshotLease } from '../../protocol/etcd/index.ts';
+import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
+
+/** The cluster rejected a step of the import. */
+export class ImportRejected extends Error {
+  override readonly name = 'ImportRejected';
+}
+
+const notEnabled = 'the cluster does not serve the etcd API; start its nodes with -etcd first';
+const explanations: Partial<Record<EtcdReason, string>> = {
+  notEnabled,
+  notEmpty: 'the cluster already has etcd keys; use an empty cluster, or delete them first',
+  importNotFound: 'another import has started in the meantime',
+  tooManyLeases: `the cluster has reached its limit of ${limits.leasesMax} leases and sessions`,
+};
+
+/** Long enough for an election or the restart of a node. */
+const retryMs = 30_000;
+const transientCodes = new Set([
+  'ERR_NO_LEADER',
+  'ERR_OVERLOADED',
+  'ERR_PROPOSAL_OVERWRITTEN',
+  'ERR_OUTCOME_UNKNOWN',
+  'ERR_UNREACHABLE',
+  'ERR_TIMEOUT',
+  'ERR_STOPPED',
+]);
+
+/** Proposes the commands of one import through `relay`. All but the last are safe to retry. */
+export class ImportCommands {
+  /** Whether the import may have begun, and whether it may have finished. */
+  state: 'none' | 'begun' | 'finishing' = 'none';
+  readonly #client: Client;
+  #importId = 0;
+
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  /** Removes what an unfinished import left, and makes the etcd API unavailable. */
+  async begin(): Promise<void> {
+    for (;;) {
+      const { outcome } = await this.#propose({ kind: 'importBegin' });
+      if (outcome.kind !== 'importBegun') throw toRejection(outcome);
+      this.state = 'begun';
+      this.#importId = outcome.importId;
+      if (outcome.left === 0) return;
+    }
+  }
+
+  async addLease({ id, ttl: ttlSeconds }: SnapshotLease): Promise<void> {
+    const importId = this.#importId;
+    const { outcome } = await this.#propose({ kind: 'importLease', importId, id, ttlSeconds });
+    const isRetry = outcome.kind === 'rejected' && outcome.reason === 'leaseExists';
+    if (outcome.kind !== 'granted' && !isRetry) throw toRejection(outcome);
+  }
+
+  /** Returns the number of keys that were skipped because their lease has expired. */
+  async addKeys(keys: readonly EtcdImportedKey[]): Promise<number> {
+    const { outcome } = await this.#propose({ kind: 'importKeys', importId: this.#importId, keys });
+    if (outcome.kind !== 'imported') throw toRejection(outcome);
+    return outcome.skipped;
+  }
+
+  /** Returns the cluster's new etcd revision. */
+  async finish(revision: number): Promise<number> {
+    const reply = await this.#propose({ kind: 'importFinish', importId: this.#importId, revision });
+    if (reply.outcome.kind !== 'done') throw toRejection(reply.outcome);
+    return reply.etcdRevision;
+  }
+
+  async #propose(action: EtcdAction): Promise<{ outcome: EtcdOutcome; etcdRevision: number }> {
+    const session = { session: noSession, seq: 0, ackedBelow: 0 };
+    const command = { kind: 'etcd', action } as const;
+    const bytes = encodeEnvelope({
+      origin: nilOrigin,
+      ...session,
+      by: null,
+      wallSeconds: 0,
+      command,
+    });
+    const deadline = performance.now() + retryMs;
+    for (let attempt = 0; ; attempt++) {
+      try {
+        const reply = decodeReply(await this.#client.admin.relay(bytes));
+        if (reply?.kind === 'etcd') return reply;
+        throw new ImportRejected(reply?.kind === 'refused' ? reply.detail : notEnabled);
+      } catch (error) {
+        if (!(error instanceof ClusterError)) throw error;
+        if (error.effect !== 'none') {
+          this.state = action.kind === 'importFinish' ? 'finishing' : 'begun';
+        }
+        const canRetry = transientCodes.has(error.code) && this.state !== 'finishing';
+        if (!canRetry || performance.now() > deadline) throw error;
+        await delay(Math.min(1000, 50 * 2 ** attempt));
+      }
+    }
+  }
+}
+
+function toRejection(outcome: EtcdOutcome): ImportRejected {
+  const reason = outcome.kind === 'rejected' ? outcome.reason : null;
+  const fallback = `the cluster rejected a command (${reason ?? outcome.kind})`;
+  return new ImportRejected((reason && explanations[reason]) ?? fallback);
+}

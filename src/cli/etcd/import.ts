@@ -1,0 +1,182 @@
+// `doozer etcd import`: verifies a snapshot, checks the limits, and writes it in chunks.
+import { ClusterError, formatByteSize, limits } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import { etcdDirectory } from '../../core/paths/index.ts';
+import {
+  type KeyValue,
+  SnapshotFileError,
+  SnapshotReader,
+  type SnapshotSummary,
+} from '../../protocol/etcd/index.ts';
+import { CliError, status } from '../cli-error.ts';
+import { isFlagOn } from '../go-flags.ts';
+import { formatBar, withProgress } from '../progress.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { checkLimits } from './check-limits.ts';
+import { ImportCommands, ImportRejected } from './import-commands.ts';
+import { SnapshotFile } from './snapshot-file.ts';
+
+type Progress = (label: string, total: number) => (done: number) => void;
+
+/** Smaller than the limits, so that applying a chunk does not delay other clients for long. */
+const chunkKeysMax = limits.etcdImportKeysMax / 4;
+const chunkBytesMax = 512 * 1024;
+const chunksInFlightMax = 2;
+const leasesInFlightMax = 256;
+
+const consequences = {
+  none: { effect: 'none' },
+  begun: {
+    effect: 'unknown',
+    explanation: 'The etcd API is unavailable until an import completes. Run the command again.',
+  },
+  finishing: {
+    effect: 'unknown',
+    explanation:
+      'The import may be complete. Run the command again: if it reports that the cluster already has keys, it is.',
+  },
+} as const;
+
+export async function importSnapshot(context: CommandContext, path: string): Promise<void> {
+  let file: SnapshotFile | undefined;
+  let commands: ImportCommands | undefined;
+  try {
+    const opened = new SnapshotFile(path);
+    file = opened;
+    const reader = new SnapshotReader(opened);
+    const result = await withProgress(context.terminal, async (show) => {
+      const progress: Progress = (label, total) => (done) =>
+        show(() => `${label} ${formatBar(done, total)}`);
+      if (!isFlagOn(context.flags, 'skip-hash-check'))
+        opened.verifyHash(progress('verifying', opened.size));
+      const snapshot = reader.scan((count) => show(() => `${count} changes read`));
+      const { memoryBytes } = checkLimits(snapshot, progress('checking', snapshot.keyCount));
+
+      const client = await context.connect();
+      // The keys of an unfinished import count as used memory until `begin` has removed them.
+      const hasKeys = (await client.stat(etcdDirectory)) !== null;
+      await checkCluster(client, memoryBytes, hasKeys);
+      commands = new ImportCommands(client);
+      await commands.begin();
+      if (hasKeys) await checkCluster(client, memoryBytes, false);
+
+      const expiredKeys = await write(commands, snapshot, progress);
+      opened.verifyUnchanged();
+      return { snapshot, expiredKeys, revision: await commands.finish(snapshot.revision) };
+    });
+    commands = undefined;
+    await report(context, result.snapshot, result.expiredKeys, result.revision);
+  } catch (error) {
+    const state = commands?.state ?? 'none';
+    const isOwn = error instanceof SnapshotFileError || error instanceof ImportRejected;
+    if (!isOwn && !(error instanceof ClusterError && state !== 'none')) throw error;
+    const line = `doozer: cannot import ${path}: ${error.message}`;
+    throw new CliError(line, status.failed, consequences[state]);
+  } finally {
+    file?.close();
+  }
+}
+
+async function checkCluster(client: Client, bytes: number, ignoresUsage: boolean): Promise<void> {
+  const { memory, replica } = await client.admin.health();
+  if (replica) throw new ImportRejected('the node is a replica; connect to a member with -a');
+  if (!memory) return;
+  const freeBytes = Math.max(0, memory.quotaBytes - (ignoresUsage ? 0 : memory.usedBytes));
+  if (bytes <= freeBytes) return;
+  throw new ImportRejected(
+    `it needs about ${formatByteSize(bytes)}, but the memory quota of node ${memory.limitedBy} leaves ${formatByteSize(freeBytes)}; raise -quota`,
+  );
+}
+
+/** Writes all keys and leases. Returns the number of keys whose lease expired in the meantime. */
+async function write(
+  commands: ImportCommands,
+  snapshot: SnapshotSummary,
+  progress: Progress,
+): Promise<number> {
+  const leaseIds = new Set(snapshot.leases.map(({ id }) => id));
+  const onProgress = progress('importing', snapshot.keyCount + leaseIds.size);
+  let done = 0;
+  let expiredKeys = 0;
+  const writeKeys = (keys: Iterable<KeyValue>): Promise<void> =>
+    forEachConcurrently(toChunks(keys), chunksInFlightMax, async (chunk) => {
+      const skipped = await commands.addKeys(chunk);
+      expiredKeys += skipped;
+      done += chunk.length;
+      onProgress(done);
+    });
+  function* selectKeys(isLeased: boolean): Generator<KeyValue> {
+    for (const kv of snapshot.keys()) {
+      // etcd keeps a key for ever if its lease is missing from the database.
+      if (leaseIds.has(kv.lease) === isLeased) yield isLeased ? kv : { ...kv, lease: 0n };
+    }
+  }
+  // Leases come late, because they start to run and clients cannot renew them during the import.
+  await writeKeys(selectKeys(false));
+  const longestFirst = snapshot.leases.toSorted((a, b) => b.ttl - a.ttl);
+  await forEachConcurrently(longestFirst.values(), leasesInFlightMax, async (lease) => {
+    await commands.addLease(lease);
+    onProgress(++done);
+  });
+  if (leaseIds.size > 0) await writeKeys(selectKeys(true));
+  return expiredKeys;
+}
+
+function* toChunks(keys: Iterable<KeyValue>): Generator<KeyValue[]> {
+  let chunk: KeyValue[] = [];
+  let bytes = 0;
+  for (const kv of keys) {
+    const size = kv.key.length + kv.value.length;
+    if (chunk.length === chunkKeysMax || (chunk.length > 0 && bytes + size > chunkBytesMax)) {
+      yield chunk;
+      chunk = [];
+      bytes = 0;
+    }
+    chunk.push(kv);
+    bytes += size;
+  }
+  if (chunk.length > 0) yield chunk;
+}
+
+/** After a failure, starts no further item and rejects once those in flight have ended. */
+async function forEachConcurrently<T>(
+  items: IterableIterator<T>,
+  concurrency: number,
+  handle: (item: T) => Promise<void>,
+): Promise<void> {
+  const errors: unknown[] = [];
+  const work = async (): Promise<void> => {
+    try {
+      for (const item of items) {
+        if (errors.length > 0) return;
+        await handle(item);
+      }
+    } catch (error) {
+      errors.push(error);
+    }
+  };
+  await Promise.all(Array.from({ length: concurrency }, work));
+  if (errors.length > 0) throw errors[0];
+}
+
+async function report(
+  { print }: CommandContext,
+  { keyCount, leases, revision: sourceRevision, users, roles }: SnapshotSummary,
+  expiredKeys: number,
+  revision: number,
+): Promise<void> {
+  const keys = keyCount - expiredKeys;
+  const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;
+  const lines = [
+    `imported ${count(keys, 'key')} and ${count(leases.length, 'lease')} from revision ${sourceRevision}; the revision is now ${revision}`,
+  ];
+  if (expiredKeys > 0)
+    lines.push(`skipped ${count(expiredKeys, 'key')} whose lease expired during the import`);
+  const list = (names: readonly string[]): string =>
+    names.map((name) => JSON.stringify(name)).join(', ');
+  if (users.length > 0) lines.push(`users not imported: ${list(users)}`);
+  if (roles.length > 0) lines.push(`roles not imported: ${list(roles)}`);
+  if (users.length + roles.length > 0) lines.push('create their replacements with "doozer access"');
+  const json = { keys, leases: leases.length, expiredKeys, sourceRevision, revision, users, roles };
+  await print(`${lines.join('\n')}\n`, json);
+}

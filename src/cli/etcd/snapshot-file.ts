@@ -1,0 +1,79 @@
+import { createHash } from 'node:crypto';
+import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
+import { errorCodeOf, errorMessage } from '../../base/index.ts';
+import { type RandomAccessFile, SnapshotFileError } from '../../protocol/etcd/index.ts';
+
+const hashBytes = 32;
+/** A database consists of whole sectors, so the remainder shows whether a hash follows. */
+const sectorBytes = 512;
+const chunkBytes = 1024 * 1024;
+
+/** An etcd database on disk, usually followed by its SHA-256. Throws `SnapshotFileError`. */
+export class SnapshotFile implements RandomAccessFile {
+  readonly size: number;
+  readonly #descriptor: number;
+  readonly #modifiedMs: number;
+
+  constructor(path: string) {
+    // Without O_NONBLOCK, opening a named pipe would wait for a writer.
+    this.#descriptor = attempt(() => openSync(path, constants.O_RDONLY | constants.O_NONBLOCK));
+    const stats = fstatSync(this.#descriptor);
+    this.size = stats.size;
+    this.#modifiedMs = stats.mtimeMs;
+    if (stats.isFile()) return;
+    this.close();
+    throw new SnapshotFileError(
+      stats.isDirectory()
+        ? 'it is a directory; give the file that "etcdctl snapshot save" wrote'
+        : 'it is not a regular file; save the snapshot to a file first',
+    );
+  }
+
+  read(offset: number, length: number): Uint8Array {
+    const bytes = new Uint8Array(length);
+    for (let at = 0; at < length; ) {
+      const count = attempt(() => readSync(this.#descriptor, bytes, at, length - at, offset + at));
+      if (count === 0) throw changed();
+      at += count;
+    }
+    return bytes;
+  }
+
+  verifyHash(onProgress: (bytes: number) => void): void {
+    if (this.size % sectorBytes !== hashBytes) {
+      throw new SnapshotFileError(
+        "its checksum is missing or incomplete; if it is a stopped etcd's member/snap/db, use -skip-hash-check",
+      );
+    }
+    const end = this.size - hashBytes;
+    const hash = createHash('sha256');
+    for (let at = 0; at < end; at += chunkBytes) {
+      hash.update(this.read(at, Math.min(chunkBytes, end - at)));
+      onProgress(at);
+    }
+    if (!hash.digest().equals(this.read(end, hashBytes)))
+      throw new SnapshotFileError('it is damaged: its contents do not match its SHA-256');
+  }
+
+  /** The file is read several times, so a change could mix two databases. */
+  verifyUnchanged(): void {
+    const { size, mtimeMs } = fstatSync(this.#descriptor);
+    if (size !== this.size || mtimeMs !== this.#modifiedMs) throw changed();
+  }
+
+  close(): void {
+    closeSync(this.#descriptor);
+  }
+}
+
+const changed = (): SnapshotFileError =>
+  new SnapshotFileError('it changed while it was being read');
+
+function attempt<T>(operation: () => T): T {
+  try {
+    return operation();
+  } catch (error) {
+    const isMissing = errorCodeOf(error) === 'ENOENT';
+    throw new SnapshotFileError(isMissing ? 'it does not exist' : errorMessage(error));
+  }
+}

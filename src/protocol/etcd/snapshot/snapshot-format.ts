@@ -1,0 +1,42 @@
+/*
+ * The buckets of etcd's database:
+ *
+ * | Bucket | Key | Value |
+ * |---|---|---|
+ * | `key` | revision, `_`, position within the revision, and `t` for a deletion | `KeyValue` |
+ * | `lease` | id | `storedLease` |
+ * | `meta` | a compaction marker's name | a revision, in the form of the first row |
+ * | `authUsers`, `authRoles` | name | not read |
+ *
+ * Numbers in keys are big-endian u64.
+ */
+import { message } from '../schema.ts';
+import type { LeaseGrantRequest } from '../types.ts';
+import { toDataView } from './bolt-format.ts';
+
+export type SnapshotLease = LeaseGrantRequest;
+
+export const storedLease = message<SnapshotLease>('Lease', { id: [1, 'id'], ttl: [2, 'int64'] });
+
+export const compactionMarkers = ['finishedCompactRev', 'scheduledCompactRev'] as const;
+export const revisionKeyBytes = 17;
+export const revisionSeparator = 0x5f;
+export const tombstoneMark = 0x74;
+
+export function encodeRevisionKey(revision: number, position: number): Uint8Array {
+  const key = new Uint8Array(revisionKeyBytes);
+  const put = (at: number, value: number): void => {
+    for (let i = at + 7, left = value; left > 0; i--, left = Math.floor(left / 256))
+      key[i] = left % 256;
+  };
+  put(0, revision);
+  key[8] = revisionSeparator;
+  put(9, position);
+  return key;
+}
+
+export function encodeLeaseKey(id: bigint): Uint8Array {
+  const key = new Uint8Array(8);
+  toDataView(key).setBigInt64(0, id);
+  return key;
+}

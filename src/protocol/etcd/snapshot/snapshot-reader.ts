@@ -1,0 +1,120 @@
+import { decodeUtf8 } from '../../../base/index.ts';
+import { MessageError } from '../errors.ts';
+import { keyValue } from '../messages.ts';
+import { decodeProtobuf } from '../protobuf-decoder.ts';
+import type { MessageType } from '../schema.ts';
+import type { KeyValue } from '../types.ts';
+import { toDataView } from './bolt-format.ts';
+import { BoltReader, damaged, type RandomAccessFile, SnapshotFileError } from './bolt-reader.ts';
+import {
+  compactionMarkers,
+  revisionKeyBytes,
+  revisionSeparator,
+  type SnapshotLease,
+  storedLease,
+  tombstoneMark,
+} from './snapshot-format.ts';
+
+export interface SnapshotSummary {
+  /** The revision that etcd had when the snapshot was taken. */
+  readonly revision: number;
+  readonly keyCount: number;
+  readonly leases: readonly SnapshotLease[];
+  readonly users: readonly string[];
+  readonly roles: readonly string[];
+  /** Reads the live keys from the file, in ascending order of `modRevision`. */
+  keys(): Iterable<KeyValue>;
+}
+
+/** Reads an etcd database. It keeps the keys in memory, but not the values. */
+export class SnapshotReader {
+  readonly #bolt: BoltReader;
+
+  /** Reads only the header. This and every other method throws `SnapshotFileError`. */
+  constructor(file: RandomAccessFile) {
+    this.#bolt = new BoltReader(file);
+  }
+
+  /** Replays the history to find the live keys. */
+  scan(onProgress: (changes: number) => void = () => {}): SnapshotSummary {
+    /** The index in the history of each live key's last change. */
+    const lastChanges = new Map<string, number>();
+    let revision = 1;
+    let index = 0;
+    for (const change of this.#changes()) {
+      revision = Math.max(revision, change.revision);
+      const { key } = decodeRecord(keyValue, change.value);
+      if (change.isDeletion) lastChanges.delete(key);
+      // `etcdutl snapshot restore --bump-revision` adds a record without a key.
+      else if (key !== '') lastChanges.set(key, index);
+      onProgress(++index);
+    }
+    // A compaction may have removed the last change, if that was a deletion.
+    for (const { key, value } of this.#bolt.bucket('meta') ?? []) {
+      if (compactionMarkers.some((name) => name === decodeUtf8(key)))
+        revision = Math.max(revision, decodeRevision(value));
+    }
+    const isLive = new Uint8Array(index);
+    for (const live of lastChanges.values()) isLive[live] = 1;
+    const leases = this.#bolt.bucket('lease') ?? [];
+    return {
+      revision,
+      keyCount: lastChanges.size,
+      leases: Array.from(leases, ({ value }) => decodeRecord(storedLease, value)),
+      users: this.#names('authUsers'),
+      roles: this.#names('authRoles'),
+      keys: () => this.#liveKeys(isLive),
+    };
+  }
+
+  *#liveKeys(isLive: Uint8Array): Generator<KeyValue> {
+    let index = 0;
+    for (const { revision, value } of this.#changes()) {
+      if (isLive[index++] !== 1) continue;
+      const kv = decodeRecord(keyValue, value);
+      const { createRevision, modRevision, version } = kv;
+      if (
+        modRevision !== revision ||
+        createRevision < 1 ||
+        createRevision > revision ||
+        version < 1
+      )
+        throw damaged(`a key at revision ${revision} has impossible revisions or version`);
+      yield kv;
+    }
+  }
+
+  *#changes(): Generator<{ revision: number; isDeletion: boolean; value: Uint8Array }> {
+    const entries = this.#bolt.bucket('key');
+    if (entries === null)
+      throw new SnapshotFileError('it is a bbolt database, but not one of etcd: it has no keys');
+    let previous = 0;
+    for (const { key, value } of entries) {
+      const revision = decodeRevision(key);
+      if (revision < previous) throw damaged(`revision ${revision} follows ${previous}`);
+      previous = revision;
+      yield { revision, isDeletion: key[revisionKeyBytes] === tombstoneMark, value };
+    }
+  }
+
+  #names(bucket: string): string[] {
+    return Array.from(this.#bolt.bucket(bucket) ?? [], ({ key }) => decodeUtf8(key));
+  }
+}
+
+function decodeRevision(key: Uint8Array): number {
+  if (key.length < revisionKeyBytes || key[8] !== revisionSeparator)
+    throw damaged('a revision is malformed');
+  const revision = toDataView(key).getBigUint64(0);
+  if (revision > Number.MAX_SAFE_INTEGER)
+    throw new SnapshotFileError(`its revision ${revision} exceeds 2^53 - 1`);
+  return Number(revision);
+}
+
+function decodeRecord<T>(type: MessageType<T>, bytes: Uint8Array): T {
+  try {
+    return decodeProtobuf(type, bytes);
+  } catch (error) {
+    throw error instanceof MessageError ? damaged(error.message) : error;
+  }
+}

@@ -1,0 +1,73 @@
+import { must, utf8 } from '../../../base/index.ts';
+import { keyValue } from '../messages.ts';
+import { encodeProtobuf } from '../protobuf-encoder.ts';
+import type { KeyValue } from '../types.ts';
+import type { BoltEntry } from './bolt-format.ts';
+import { type BoltBucket, type BoltFile, planBoltFile } from './bolt-writer.ts';
+import {
+  compactionMarkers,
+  encodeLeaseKey,
+  encodeRevisionKey,
+  type SnapshotLease,
+  storedLease,
+} from './snapshot-format.ts';
+
+export interface SnapshotContents {
+  readonly revision: number;
+  /** The live keys, in ascending order of `modRevision`. */
+  readonly keys: readonly KeyValue[];
+  /** In the order of `compareSnapshotLeases`. */
+  readonly leases: readonly SnapshotLease[];
+}
+
+/** Orders leases by the bytes of their ids, so negative ids come last. */
+export const compareSnapshotLeases = (a: SnapshotLease, b: SnapshotLease): number =>
+  Number(BigInt.asUintN(64, a.id) - BigInt.asUintN(64, b.id));
+
+/** etcd's restore expects these buckets to exist. */
+const emptyBuckets = [
+  'alarm',
+  'auth',
+  'authRoles',
+  'authUsers',
+  'cluster',
+  'members',
+  'members_removed',
+];
+
+const toBucket = <T>(
+  name: string,
+  items: readonly T[],
+  encode: (item: T, index: number) => BoltEntry,
+): BoltBucket => ({
+  name,
+  length: items.length,
+  entryAt: (index) => encode(must(items[index], 'a bucket entry'), index),
+});
+
+/**
+ * Lays out an etcd database that is compacted at its latest revision. A snapshot is this file
+ * followed by its SHA-256.
+ */
+export function planSnapshot({
+  revision,
+  keys,
+  leases,
+}: SnapshotContents): Generator<void, BoltFile> {
+  return planBoltFile([
+    // The position only has to distinguish the keys of one revision, so the index serves.
+    toBucket('key', keys, (kv, index) => ({
+      key: encodeRevisionKey(kv.modRevision, index),
+      value: encodeProtobuf(keyValue, kv),
+    })),
+    toBucket('lease', leases, (lease) => ({
+      key: encodeLeaseKey(lease.id),
+      value: encodeProtobuf(storedLease, lease),
+    })),
+    toBucket('meta', compactionMarkers, (name) => ({
+      key: utf8(name),
+      value: encodeRevisionKey(revision, 0),
+    })),
+    ...emptyBuckets.map((name) => toBucket<BoltEntry>(name, [], (entry) => entry)),
+  ]);
+}
