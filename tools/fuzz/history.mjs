@@ -31,6 +31,33 @@ const set = (path, text, more) => ({
 /** A lease's id is the index of the entry that granted it. */
 export const [leaseId, sessionId] = [3, 4];
 
+const etcdPut = (key, text, lease = 0n) => ({
+  ...{ kind: 'put', key, value: encodeText(text), lease },
+  ...{ prevKv: false, ignoreValue: false, ignoreLease: false },
+});
+const etcdTxn = (...success) => ({ kind: 'txn', compares: [], success, failure: [] });
+const importedKey = { key: '/old', value: encodeText('1'), lease: 0n };
+/** The index of the entry with `importBegin`. */
+const importId = 16;
+
+const etcdCommands = [
+  { kind: 'enable', historyBytesMax: 10_000 },
+  { kind: 'importBegin' },
+  {
+    kind: 'importKeys',
+    importId,
+    keys: [{ ...importedKey, createRevision: 2, modRevision: 5, version: 3 }],
+  },
+  { kind: 'importFinish', importId, revision: 9 },
+  { kind: 'grant', id: -7n, ttlSeconds: 60 },
+  etcdTxn(etcdPut('/old', '2'), etcdPut('\xff', '3', -7n)),
+  {
+    ...etcdTxn(etcdTxn({ kind: 'deleteRange', key: '/', rangeEnd: '0', prevKv: true })),
+    compares: [{ kind: 'version', key: '/', rangeEnd: '0', relation: 'greater', operand: 1 }],
+  },
+  { kind: 'compact', revision: 1_000_000_010 },
+].map((action) => [{ kind: 'etcd', action }]);
+
 /** Commands in the order of the log, after the first membership, with their sequence number in the session. */
 const commandsOf = (behaviourVersion) => [
   [
@@ -80,6 +107,7 @@ const commandsOf = (behaviourVersion) => [
   ],
   [{ kind: 'grant', lengthMs: 5000, window: 0 }, 7],
   [{ kind: 'delete', path: '/b', guard: -1 }],
+  ...(behaviourVersion >= tree.etcdVersion ? etcdCommands : []),
   [set('/a', '8')],
 ];
 
