@@ -10,7 +10,7 @@ const { decodeEnvelope, encodeEnvelope } = await load('protocol/index');
 /** Replaces the fields of a golden message that name paths, revisions, leases and sessions. */
 function adapt(value, path, session) {
   if (Array.isArray(value)) return value.map((item) => adapt(item, path, session));
-  if (value?.constructor !== Object) return value;
+  if (value?.constructor !== Object || value.kind === 'etcd') return value;
   const known = {
     ...{
       path,
