@@ -46,7 +46,7 @@ export const modules = {
   'server/api/etcd/listener': { kind: 'system', may: ['base', 'protocol', 'protocol/http2', 'io/interfaces', 'io/system', 'io/tls', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/etcd', 'server/api/etcd/grpc'], npm: [] },
   'server/lifecycle':       { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'client', 'client/discovery', 'server/wal', 'server/node', 'server/autopilot', 'server/backup', 'server/api/rpc'], npm: [] },
   'server/daemon':          { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'io/system', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/wal', 'server/peer/websocket', 'server/backup', 'server/api/http', 'server/api/listeners', 'server/api/etcd/listener', 'server/lifecycle'], npm: [] },
-  'server/embed':           { kind: 'system', may: ['base', 'io/system', 'client/discovery', 'client/connect', 'server/daemon'], npm: [] },
+  'server/embed':           { kind: 'system', may: ['base', 'io/interfaces', 'io/system', 'client', 'client/discovery', 'client/connect', 'server/daemon'], npm: [] },
   'agent/registration':     { kind: 'system', may: ['base', 'core/services', 'io/async', 'io/system', 'io/tls', 'client', 'client/discovery', 'client/connect'], npm: [] },
   'agent/supervisor':       { kind: 'system', may: ['base', 'io/interfaces', 'io/async'], npm: [] },
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
