@@ -254,6 +254,8 @@ export const limits = {
    * A larger read is rejected, and must use pages.
    */
   etcdResponseBytesMax: 192 * mib,
+  /** Reads of many etcd keys that one node computes and encodes at once. Further ones wait. */
+  etcdLongReadsMax: 2,
   /** etcd streams with the header `hasleader` are closed when the node has no leader for this long. */
   etcdLeaderlessMs: 3000,
   /** The minimum interval between two log lines about the same exceeded limit of the etcd API. */

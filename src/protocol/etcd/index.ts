@@ -8,6 +8,7 @@ export { eventBytes } from './hot-responses.ts';
 export { decodeJson } from './json-decoder.ts';
 export { encodeJson, encodeJsonError, encodeJsonStreamError } from './json-encoder.ts';
 export { JsonSplitter } from './json-splitter.ts';
+export { scanJsonParts, scanProtobufParts } from './large-responses.ts';
 export type { Method, MethodName, RequestOf, ResponseOf } from './methods.ts';
 export { findJsonMethod, findMethod, methods } from './methods.ts';
 export { decodeProtobuf } from './protobuf-decoder.ts';

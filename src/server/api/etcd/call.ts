@@ -25,6 +25,8 @@ export class Call<Response> implements CallInput {
   onDrain: (() => void) | null = null;
   /** Called soon after the paths that the client may access have changed. */
   onPermissionsChanged: (() => void) | null = null;
+  /** Set before `respond` if the response is too large to encode at once. */
+  respondsInSlices = false;
   readonly #transport: CallTransport;
   readonly #owner: CallOwner;
   #receiver: Receiver<unknown> | null = null;
@@ -78,6 +80,9 @@ export class Call<Response> implements CallInput {
 
   /** Sends the last response. */
   respond(message: Response): void {
+    if (this.respondsInSlices) {
+      return this.scan(this.#transport.sendInSlices(message), () => this.finish());
+    }
     this.send(message);
     this.finish();
   }

@@ -7,6 +7,7 @@ import type { Server } from '../rpc/index.ts';
 import type { Call } from './call.ts';
 import { divergedError, importingError, notEnabledError } from './errors.ts';
 import { toEtcdId } from './ids.ts';
+import { LongReads } from './kv/long-reads.ts';
 
 /** What all services of one node share. */
 export class ServiceContext {
@@ -16,6 +17,7 @@ export class ServiceContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly longReads = new LongReads();
   readonly #memberId: bigint;
   #lineage: Lineage | null = null;
   #clusterId = 0n;

@@ -1,3 +1,4 @@
+import type { Scan } from '../../../core/tree/index.ts';
 import type { EtcdError, Method } from '../../../protocol/etcd/index.ts';
 
 /** The remote end of a connection. */
@@ -17,6 +18,8 @@ export type CallTransport = {
   readonly requiresLeader: boolean;
   readonly timeoutMs: number | null;
   readonly send: (message: unknown) => void;
+  /** Returns a scan that encodes the response of a unary call in steps, and then sends it. */
+  readonly sendInSlices: (message: unknown) => Scan<void>;
   /** Returns false while the send buffer is full. Call `drain` once it has space again. */
   readonly hasCapacity: () => boolean;
   /**

@@ -1,3 +1,4 @@
+import type { Scan } from '../../../../core/tree/index.ts';
 import {
   decodeProtobuf,
   type EtcdError,
@@ -5,6 +6,7 @@ import {
   grpcCodes,
   MessageError,
   type Method,
+  scanProtobufParts,
 } from '../../../../protocol/etcd/index.ts';
 import type { CallHead, GrpcStream, StreamHandler } from '../../../../protocol/http2/index.ts';
 import type { CallInput, CallTransport, EtcdConnection } from '../index.ts';
@@ -87,6 +89,13 @@ export class GrpcCall implements StreamHandler, CallTransport {
     } catch (error) {
       output.threw(error);
     }
+  }
+
+  *sendInSlices(message: unknown): Scan<void> {
+    const parts = yield* scanProtobufParts(this.method.response, message);
+    if (!this.#output.admit()) return;
+    this.#stream.send(parts);
+    this.#output.count();
   }
 
   end(error: EtcdError | null): void {

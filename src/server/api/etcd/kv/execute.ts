@@ -19,6 +19,7 @@ import { type EtcdError, etcdErrors, grpcCodes } from '../../../../protocol/etcd
 import type { Call } from '../call.ts';
 import { proposeAction, reject } from '../commands.ts';
 import type { ServiceContext } from '../context.ts';
+import type { Measured } from './long-reads.ts';
 import { scanKeysBytes, scanResultBytes } from './responses.ts';
 
 const responseTooLarge: EtcdError = {
@@ -42,8 +43,11 @@ export function executeRange(
     const reason = checkEtcdRevision(etcd, range.revision);
     if (reason !== null) return reject(context, call, reason);
     const { revision } = etcd;
-    call.scan(scanBoundedRange(etcd, range), (result) =>
-      result === null ? call.fail(responseTooLarge) : done(result, revision),
+    context.longReads.run(
+      call,
+      () => scanRange(etcd, range),
+      ({ result, bytes }) =>
+        bytes > limits.etcdResponseBytesMax ? call.fail(responseTooLarge) : done(result, revision),
     );
   };
   if (isSerializable) run();
@@ -74,16 +78,21 @@ export function executeTxn(
   isSerializable = false,
 ): void {
   if (isReadOnlyEtcdTxn(txn)) return readTxn(context, call, txn, done, isSerializable);
-  proposeTxn(context, call, txn, (decision, revision) =>
-    call.scan(scanBoundedResults(context.etcd(), txn, decision, revision), (result) => {
-      if (typeof result !== 'string') return done(result, revision);
-      if (result === 'tooLarge') {
-        context.logLimit(call, `a response may have ${limits.etcdResponseBytesMax} bytes`);
-      }
-      // The transaction was applied, which any other error would deny.
-      call.fail(etcdErrors.timedOut);
-    }),
-  );
+  proposeTxn(context, call, txn, (decision, revision) => {
+    const etcd = context.etcd();
+    context.longReads.run(
+      call,
+      () => scanResults(etcd, txn, decision, revision),
+      ({ result, bytes }) => {
+        if (result !== null) {
+          if (bytes <= limits.etcdResponseBytesMax) return done(result, revision);
+          context.logLimit(call, `a response may have ${limits.etcdResponseBytesMax} bytes`);
+        }
+        // The transaction was applied, which any other error would deny.
+        call.fail(etcdErrors.timedOut);
+      },
+    );
+  });
 }
 
 function readTxn(
@@ -105,25 +114,28 @@ function readTxn(
     if (etcd.importId !== 0) return reject(context, call, 'importing');
     const decision = decideEtcdTxn(etcd, txn);
     if (typeof decision === 'string') return reject(context, call, decision);
-    call.scan(scanBoundedResults(etcd, txn, decision, revision), (result) => {
-      if (typeof result !== 'string') done(result, revision);
-      else call.fail(result === 'tooLarge' ? responseTooLarge : etcdErrors.compacted);
-    });
+    context.longReads.run(
+      call,
+      () => scanResults(etcd, txn, decision, revision),
+      ({ result, bytes }) => {
+        if (result === null) call.fail(etcdErrors.compacted);
+        else if (bytes > limits.etcdResponseBytesMax) call.fail(responseTooLarge);
+        else done(result, revision);
+      },
+    );
   };
   if (isSerializable) run();
   else call.read(run);
 }
 
-function* scanBoundedRange(etcd: EtcdState, range: EtcdRange): Scan<EtcdRangeResult | null> {
+function* scanRange(etcd: EtcdState, range: EtcdRange): Scan<Measured<EtcdRangeResult>> {
   const result = yield* scanEtcdRange(etcd, range);
-  if (result.kvs.length <= 1) return result;
-  return (yield* scanKeysBytes(result.kvs)) > limits.etcdResponseBytesMax ? null : result;
+  return { result, bytes: result.kvs.length <= 1 ? 0 : yield* scanKeysBytes(result.kvs) };
 }
 
-function* scanBoundedResults(
+function* scanResults(
   ...args: Parameters<typeof scanEtcdResults>
-): Scan<EtcdTxnResult | 'compacted' | 'tooLarge'> {
+): Scan<Measured<EtcdTxnResult | null>> {
   const result = yield* scanEtcdResults(...args);
-  if (result === null) return 'compacted';
-  return (yield* scanResultBytes(result)) > limits.etcdResponseBytesMax ? 'tooLarge' : result;
+  return { result, bytes: result === null ? 0 : yield* scanResultBytes(result) };
 }

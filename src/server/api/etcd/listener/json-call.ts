@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { limits } from '../../../../base/index.ts';
+import type { Scan } from '../../../../core/tree/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
 import {
   decodeJson,
@@ -12,6 +13,7 @@ import {
   JsonSplitter,
   MessageError,
   type Method,
+  scanJsonParts,
   toHttpStatus,
 } from '../../../../protocol/etcd/index.ts';
 import { parseTimeoutMs } from '../../../../protocol/http2/index.ts';
@@ -112,6 +114,16 @@ export class JsonCall implements CallTransport {
       this.#startStream(200);
       // Clients parse each chunk as one message.
       this.#response.write(`{"result":${text}}\n`);
+    });
+  }
+
+  *sendInSlices(message: unknown): Scan<void> {
+    const parts = yield* scanJsonParts(this.method.response, message);
+    if (this.#isEnded) return;
+    this.#write(() => {
+      this.#startStream(200);
+      for (const part of parts) this.#response.write(part);
+      this.#response.end();
     });
   }
 
