@@ -103,7 +103,7 @@ export {
 } from './refusal-details.ts';
 export { Ring } from './ring.ts';
 export { lineForShell, quoteForShell } from './shell-line.ts';
-export { formatByteSize } from './sizes.ts';
+export { formatByteSize, parseByteSize } from './sizes.ts';
 export { createSuspendAwareClock } from './suspend-aware-clock.ts';
 export {
   blanks,

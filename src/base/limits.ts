@@ -593,6 +593,8 @@ export const limits = {
    */
   etcdHistoryBytes: 256 * mib,
   etcdHistoryQuotaShare: 0.25,
+  /** The smallest history limit that an operator can set. */
+  etcdHistoryBytesMin: mib,
   /** Files in one `doozer rm -r`, `cp` or `mv`. With more, the command fails and changes nothing. */
   recursiveDeleteFilesMax: 2_000_000,
   /**

@@ -2,6 +2,7 @@
 
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
+import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { isFlagOn } from '../go-flags.ts';
 import { getNumberFlag, parseRevisionArgument } from '../numbers.ts';
@@ -51,7 +52,7 @@ async function write(
 ): Promise<undefined> {
   checkPathArgument(path);
   const client = await connect();
-  const body = await terminal.readInput(limits.valueBytesMax);
+  const body = await terminal.readInput(valueBytesMaxAt(path));
   const lease = getNumberFlag(flags, 'lease');
   const warning = body.length === 0 ? await checkEmptyBody(client, path, guard) : null;
   const revision = await client.set(path, body, guard, lease === null ? {} : { lease });

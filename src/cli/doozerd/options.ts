@@ -1,4 +1,5 @@
 // Parses the flags and environment of `doozerd`. The rules that it shares with `startNode` are in daemon/config.
+import { parseByteSize } from '../../base/index.ts';
 import {
   type FrontEnd,
   type NumberSpec,
@@ -162,11 +163,10 @@ function parseIntervalMs(flag: string, text: string): number {
   throw badValue(flag, text, 'a number of seconds, or a duration such as 5m');
 }
 
-/** Units are powers of 1024, with or without "i" and "B". */
 function parseBytes(flag: string, text: string): number {
-  const [, number, unit = ''] = /^([0-9]+(?:\.[0-9]+)?) ?(?:([KMGT])i?)?B?$/i.exec(text) ?? [];
-  if (number === undefined) throw badValue(flag, text, 'a size such as 512M or 1G');
-  return Math.round(Number(number) * 1024 ** ' KMGT'.indexOf(unit.toUpperCase() || ' '));
+  const bytes = parseByteSize(text);
+  if (bytes === null) throw badValue(flag, text, 'a size such as 512M or 1G');
+  return bytes;
 }
 
 /** `-fill` has no effect, but its value must be a valid interval. */

@@ -1,3 +1,4 @@
+import { limits } from '../../base/index.ts';
 import { type Path, path } from './path.ts';
 
 /*
@@ -49,3 +50,7 @@ export function etcdPathToKey(file: string): string | null {
     .replace(escapes, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
   return key !== '' && etcdKeyToPath(key) === file ? key : null;
 }
+
+/** Returns the size limit of a file. It is higher under /etcd, so that any key can be written back. */
+export const valueBytesMaxAt = (file: string, usual: number = limits.valueBytesMax): number =>
+  isInEtcd(file) ? limits.etcdRequestBytesMax : usual;

@@ -1,7 +1,14 @@
 // Paths in the tree: validation, ordering, globs and the reserved paths under /ctl. Start at
 // `parsePath` and `compileGlob`. A `Path` is validated once on input and trusted afterwards. Globs
 // come from clients, so matching never backtracks and `Glob.cost` bounds its work.
-export { etcdDirectory, etcdKeyToPath, etcdPathPrefix, etcdPathToKey, isInEtcd } from './etcd.ts';
+export {
+  etcdDirectory,
+  etcdKeyToPath,
+  etcdPathPrefix,
+  etcdPathToKey,
+  isInEtcd,
+  valueBytesMaxAt,
+} from './etcd.ts';
 export type { Glob } from './glob.ts';
 export { compileGlob } from './glob.ts';
 export type { Path, PathBytes } from './path.ts';

@@ -328,6 +328,13 @@ export type NodeHealth = {
   readonly oldSecrets: readonly OldSecret[] | null;
   /** `null` if the node runs a release without a memory quota. */
   readonly memory?: MemoryHealth | null;
+  /** The etcd revisions that can be read, and the size of that history. `null` unless the etcd API is enabled. */
+  readonly etcd?: {
+    readonly revision: number;
+    readonly compactRevision: number;
+    readonly historyBytes: number;
+    readonly historyBytesMax: number;
+  } | null;
 };
 
 /** The data's estimated memory usage, and its quota. */

@@ -294,10 +294,19 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
   replicas: sinceVersion(9, list(record({ address: text, index: logIndex }))),
   oldSecrets: sinceVersion(10, list(oldSecret)),
   memory: sinceVersion(11, record({ usedBytes: whole, quotaBytes: whole, limitedBy: nodeId })),
+  etcd: sinceVersion(
+    11,
+    record({
+      revision: whole,
+      compactRevision: whole,
+      historyBytes: whole,
+      historyBytesMax: whole,
+    }),
+  ),
 });
 
-/** `memory` is optional in the public type, so that programs that build a `NodeHealth` still compile. */
+/** `memory` and `etcd` are optional in the public type, so that programs that build a `NodeHealth` still compile. */
 export const health: MsgpackCodec<NodeHealth> = {
   read: fullHealth.read,
-  write: (to, value) => fullHealth.write(to, { memory: null, ...value }),
+  write: (to, value) => fullHealth.write(to, { memory: null, etcd: null, ...value }),
 };

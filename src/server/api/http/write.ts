@@ -6,7 +6,7 @@ import {
   noSession,
   sameBytes,
 } from '../../../base/index.ts';
-import { parsePath } from '../../../core/paths/index.ts';
+import { parsePath, valueBytesMaxAt } from '../../../core/paths/index.ts';
 import {
   checkServiceName,
   parseInstance,
@@ -36,10 +36,10 @@ type PutResult = { readonly revision: number; readonly isNew: boolean };
 
 export async function put(exchange: Exchange, path: string): Promise<void> {
   const { connection, parameters, request, response, session } = exchange;
-  const { leaseLengthMsMax, leaseLengthMsMin, valueBytesMax } = limits;
+  const { leaseLengthMsMax, leaseLengthMsMin } = limits;
   const lengthMs = parameters.duration('length', leaseLengthMsMin, leaseLengthMsMax);
   const conditions = new Preconditions(request.headers);
-  const body = await readBody(request, response, connection, valueBytesMax);
+  const body = await readBody(request, response, connection, valueBytesMaxAt(path));
   if (lengthMs !== null) checkInstance(path, body);
   const { revision, isNew } =
     lengthMs === null

@@ -31,6 +31,7 @@ export function getNodeHealth(
 ): NodeHealth {
   const status = node.status();
   const slots = readSlots(node.view());
+  const { etcd } = node.view();
   const backup = host?.backup() ?? null;
   const disk = host?.disk() ?? { freeBytes: null, dataBytes: null };
   return {
@@ -60,6 +61,12 @@ export function getNodeHealth(
     replicas: [...replicas.values()].slice(0, limits.replicasShownMax),
     oldSecrets: null,
     memory: status.memory,
+    etcd: etcd && {
+      revision: etcd.revision,
+      compactRevision: etcd.compactRevision,
+      historyBytes: etcd.history.bytes,
+      historyBytesMax: etcd.historyBytesMax,
+    },
   };
 }
 

@@ -7,6 +7,7 @@ import {
   parsePath,
   pathSyntaxHint,
   sequencePath,
+  valueBytesMaxAt,
 } from '../../../../core/paths/index.ts';
 import { type Command, parseKeySpace, type View } from '../../../../core/tree/index.ts';
 import type { ServerLimits } from './client-connection.ts';
@@ -54,10 +55,11 @@ export function checkBody(
   body: Uint8Array,
   bounds: ServerLimits,
 ): ClusterError | null {
-  if (body.length <= bounds.valueBytesMax) return null;
+  const bytesMax = valueBytesMaxAt(path, bounds.valueBytesMax);
+  if (body.length <= bytesMax) return null;
   return new ClusterError(
     'ERR_TOO_LARGE',
-    `Cannot set "${path}": a value has at most ${bounds.valueBytesMax} bytes, this one ${body.length}`,
+    `Cannot set "${path}": a value has at most ${bytesMax} bytes, this one ${body.length}`,
   );
 }
 
