@@ -258,6 +258,19 @@ export const limits = {
   etcdLongReadsMax: 2,
   /** etcd streams with the header `hasleader` are closed when the node has no leader for this long. */
   etcdLeaderlessMs: 3000,
+  /** The interval of progress notifications for an idle etcd watch that asks for them. */
+  etcdWatchProgressMs: 5000,
+  /**
+   * The events that an etcd watch receives in one response, and the size of their keys and values.
+   * A single revision may exceed both, because it is never split.
+   */
+  etcdWatchBatchEvents: 512,
+  etcdWatchBatchBytes: 512 * kib,
+  /**
+   * The pairs of an event and a watched range that are held for one batch. With more, each watch
+   * reads the batch from the history itself.
+   */
+  etcdWatchMatchesMax: 1_000_000,
   /** The minimum interval between two log lines about the same exceeded limit of the etcd API. */
   etcdLimitLogMs: 10_000,
   /**

@@ -8,6 +8,7 @@ import type { Call } from './call.ts';
 import { divergedError, importingError, notEnabledError } from './errors.ts';
 import { toEtcdId } from './ids.ts';
 import { LongReads } from './kv/long-reads.ts';
+import { WatchHub } from './watch/hub.ts';
 
 /** What all services of one node share. */
 export class ServiceContext {
@@ -17,6 +18,7 @@ export class ServiceContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly watchHub: WatchHub;
   readonly longReads = new LongReads();
   readonly #memberId: bigint;
   #lineage: Lineage | null = null;
@@ -30,6 +32,7 @@ export class ServiceContext {
     this.clock = clock;
     this.random = random;
     this.logger = logger;
+    this.watchHub = new WatchHub(server);
     this.#memberId = toEtcdId(this.node.id);
   }
 

@@ -1,0 +1,160 @@
+import { assert, type ClusterError } from '../../../../base/index.ts';
+import {
+  checkEtcdTxn,
+  type EtcdKeyValue,
+  type EtcdTxn,
+  type Reply,
+} from '../../../../core/tree/index.ts';
+import { type EtcdError, etcdErrors, grpcCodes } from '../../../../protocol/etcd/index.ts';
+import { submit } from '../../rpc/index.ts';
+import type { Call } from '../call.ts';
+import { proposeAction, reject } from '../commands.ts';
+import type { ServiceContext } from '../context.ts';
+import { EventOption } from '../watch/changes.ts';
+import { WatchSet } from '../watch/watch-set.ts';
+import { ifRevision, put, remove, scanQueue, toQueueRange } from './operations.ts';
+
+export type Candidacy = {
+  readonly name: string;
+  readonly lease: bigint;
+  readonly value?: Uint8Array;
+  /** The error if the key disappears during the wait. */
+  readonly lostError: EtcdError;
+  /** Receives the key once it is the oldest, and the revision at which that was verified. */
+  readonly acquired: (kv: EtcdKeyValue, revision: number) => void;
+};
+
+/** The TTL of the lease that a request without one gets, as in etcd. */
+const defaultTtlSeconds = 60;
+/** A key that stays in the queue blocks all later ones, so its removal outlasts a failover. */
+const removalAttemptsMax = 60;
+const removalRetryMs = 1000;
+
+export const unknownError = (message: string): EtcdError => ({ code: grpcCodes.unknown, message });
+
+/** Counts a waiting call as a watch. Returns false after failing the call if there are too many. */
+export function registerWait(call: Call<never>): boolean {
+  const wait = { abandon: () => {} };
+  if (call.client.registerWait(wait)) call.onEnd(() => call.client.release(wait));
+  else call.fail(etcdErrors.tooManyRequests);
+  return !call.isEnded;
+}
+
+/** Adds the caller's key to the queue of a lock or election, and waits until it is the oldest. */
+export function contend(context: ServiceContext, call: Call<never>, candidacy: Candidacy): void {
+  const { key, rangeEnd } = toQueueRange(candidacy.name);
+  const check = () => (call.mayRead(key, rangeEnd) ? undefined : call.fail(call.denial));
+  call.onPermissionsChanged = check;
+  check();
+  if (call.isEnded || !registerWait(call)) return;
+  if (candidacy.lease !== 0n) return new Contender(context, call, candidacy).enqueue();
+  const grant = { kind: 'grant', id: 0n, ttlSeconds: defaultTtlSeconds } as const;
+  proposeAction(context, call, grant, (outcome) => {
+    assert(outcome.kind === 'granted', 'a grant has the outcome of a grant');
+    new Contender(context, call, { ...candidacy, lease: outcome.id }).enqueue();
+  });
+}
+
+class Contender {
+  readonly #context: ServiceContext;
+  readonly #call: Call<never>;
+  readonly #candidacy: Candidacy;
+  readonly #key: string;
+  readonly #watches: WatchSet;
+  /** The revision of this call's put. */
+  #putRevision = 0;
+  /** False while the client may consider itself the owner, after this call or an earlier one. */
+  #mayRemoveKey = false;
+
+  constructor(context: ServiceContext, call: Call<never>, candidacy: Candidacy) {
+    this.#context = context;
+    this.#call = call;
+    this.#candidacy = candidacy;
+    this.#key = `${candidacy.name}/${candidacy.lease.toString(16)}`;
+    this.#watches = new WatchSet({ context, call, hasCapacity: () => true });
+  }
+
+  /**
+   * Writes the key even if it exists, which keeps its place. The new mod revision protects it from
+   * the late removal by an earlier call that the client has given up.
+   */
+  enqueue(): void {
+    const call = this.#call;
+    const write = put(this.#key, this.#candidacy.lease, this.#candidacy.value);
+    const txn = ifRevision('create', this.#key, 0, write, write);
+    const reason = checkEtcdTxn(txn);
+    if (reason !== null) return reject(this.#context, call, reason);
+    // `call.propose` would not report a key that is created after the call was cancelled.
+    this.#submit(
+      txn,
+      (reply) => this.#onEnqueued(reply),
+      (error) => call.fail(error),
+    );
+  }
+
+  #onEnqueued(reply: Reply): void {
+    const call = this.#call;
+    assert(reply.kind === 'etcd', 'an etcd command has an etcd reply');
+    const { outcome } = reply;
+    if (outcome.kind === 'rejected') return reject(this.#context, call, outcome.reason);
+    this.#putRevision = reply.etcdRevision;
+    this.#mayRemoveKey = outcome.kind === 'decided' && outcome.branches[0] === true;
+    call.onEnd(() => {
+      if (this.#mayRemoveKey) this.#removeKey(1);
+    });
+    this.#checkPosition();
+  }
+
+  /** Must run on a current state: right after the put, or after a read barrier. */
+  #checkPosition(): void {
+    const { name, lostError, acquired } = this.#candidacy;
+    const etcd = this.#context.etcd();
+    const own = etcd.keys.get(this.#key);
+    if (own === undefined) return this.#call.fail(lostError);
+    this.#call.scan(scanQueue(etcd, name, own.createRevision), (predecessor) => {
+      this.#mayRemoveKey = predecessor !== null;
+      if (predecessor === null) acquired(own, etcd.revision);
+      else this.#waitForDeletion([predecessor.key, own.key], etcd.revision + 1);
+    });
+  }
+
+  #waitForDeletion(keys: readonly string[], from: number): void {
+    const wake = () => {
+      this.#watches.clear();
+      this.#call.read(() => this.#checkPosition());
+    };
+    const options = EventOption.noPut;
+    for (const key of keys) {
+      this.#watches.add({ key, rangeEnd: '', from, options, onEvents: wake, onCompacted: wake });
+    }
+  }
+
+  #removeKey(attempt: number): void {
+    const txn = ifRevision('mod', this.#key, this.#putRevision, remove(this.#key));
+    const retry = ({ code }: ClusterError) => {
+      const isFinal = code === 'ERR_STOPPED' || code === 'ERR_ACCESS_DENIED';
+      if (isFinal || attempt === removalAttemptsMax) return;
+      this.#context.clock.after(removalRetryMs, () => this.#removeKey(attempt + 1));
+    };
+    this.#submit(txn, () => {}, retry);
+  }
+
+  #submit(
+    action: EtcdTxn,
+    applied: (reply: Reply) => void,
+    failed: (error: ClusterError) => void,
+  ): void {
+    const threw = (error: unknown) => this.#call.threw(error);
+    const guarded =
+      <T>(callback: (value: T) => void) =>
+      (value: T) => {
+        try {
+          callback(value);
+        } catch (error) {
+          threw(error);
+        }
+      };
+    const waiter = { applied: guarded(applied), failed: guarded(failed), threw };
+    submit(this.#call.client, { kind: 'etcd', action }, waiter);
+  }
+}

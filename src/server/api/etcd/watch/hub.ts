@@ -1,0 +1,182 @@
+import { createPrng, limits } from '../../../../base/index.ts';
+import type { EtcdState, Scan } from '../../../../core/tree/index.ts';
+import type { WatchEvent } from '../../../../protocol/etcd/index.ts';
+import type { Cancel, Lane, NodeHandle, Slice } from '../../../node/index.ts';
+import type { Server } from '../../rpc/index.ts';
+import { type Batch, readBatch, SharedChange, toEvents } from './changes.ts';
+import { RangeIndex } from './range-index.ts';
+
+/** A watch that keeps up with the hub. Its callbacks must not throw. */
+export type Subscriber = {
+  readonly key: string;
+  /** The exclusive end of the range, or `null` for a single key. */
+  readonly end: string | null;
+  /** `EventOption` flags. */
+  readonly options: number;
+  /** Earlier revisions are not delivered. */
+  readonly next: number;
+  /** Receives all events of the revisions `from` to `through`. */
+  readonly deliver: (events: readonly WatchEvent[], from: number, through: number) => void;
+  /** The hub cannot deliver the revisions from `from` on. The subscriber must leave it. */
+  readonly fallBehind: (from: number) => void;
+};
+
+/** The subscribers of one key or range. */
+type Group = Set<Subscriber>;
+
+/** The cost of sending one response, in scan steps. */
+export const responseSteps = 2;
+/** The most states that wait for delivery. Each retains history that was compacted since. */
+const statesMax = 4;
+
+/**
+ * Delivers new changes to the watches that keep up. It works in rounds: it reads one batch of
+ * revisions, looks up the watches of each changed key, and gives each watch its events at once.
+ * Rounds run in the scheduler, so the apply loop does no work per watch.
+ */
+export class WatchHub {
+  readonly #node: NodeHandle;
+  readonly #lane: Lane;
+  readonly #index: RangeIndex<Group>;
+  readonly #groups = new Set<Group>();
+  readonly #listeners = new Set<() => void>();
+  /** The latest state, preceded by the last one before each compaction that came too early. */
+  #states: EtcdState[] = [];
+  #round: Scan<void> | null = null;
+  #revision = 0;
+  #users = 0;
+  #unsubscribe: Cancel | null = null;
+
+  constructor({ node, scheduler, environment }: Server) {
+    this.#node = node;
+    this.#lane = scheduler.lane();
+    const prng = createPrng(environment.random.seed());
+    this.#index = new RangeIndex(() => prng.below(2 ** 30));
+  }
+
+  /** The last revision of the current or latest round. A new subscriber must start after it. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** True between rounds, when every subscriber has exactly the events up to `revision`. */
+  get isSettled(): boolean {
+    return this.#round === null;
+  }
+
+  /** Keeps the hub running until the result is called. Without users, it costs a write nothing. */
+  retain(): Cancel {
+    if (this.#users++ === 0) {
+      this.#revision = this.#node.view().etcd?.revision ?? 0;
+      this.#unsubscribe = this.#node.onEtcdChange(() => this.#onChange());
+    }
+    return () => {
+      if (--this.#users > 0) return;
+      this.#unsubscribe?.();
+      this.#lane.cancel(this);
+      this.#states = [];
+      this.#round = null;
+    };
+  }
+
+  add(subscriber: Subscriber): void {
+    const { key, end } = subscriber;
+    let group = this.#index.get(key, end);
+    if (group === undefined) {
+      group = new Set();
+      this.#index.add(key, end, group);
+      this.#groups.add(group);
+    }
+    group.add(subscriber);
+  }
+
+  delete(subscriber: Subscriber): void {
+    const { key, end } = subscriber;
+    const group = this.#index.get(key, end);
+    if (group === undefined || !group.delete(subscriber) || group.size > 0) return;
+    this.#index.delete(key, end);
+    this.#groups.delete(group);
+  }
+
+  /** Calls `listener`, which must not throw, after every round until `offSettled`. */
+  onSettled(listener: () => void): void {
+    this.#listeners.add(listener);
+  }
+
+  offSettled(listener: () => void): void {
+    this.#listeners.delete(listener);
+  }
+
+  /** Runs rounds for one time slice of the scheduler. */
+  slice(slice: Slice): boolean {
+    while (!slice.isOver) {
+      this.#round ??= this.#startRound();
+      if (this.#round === null) return false;
+      if (slice.run(this.#round).done !== true) break;
+      this.#round = null;
+      for (const listener of this.#listeners) listener();
+    }
+    return true;
+  }
+
+  #onChange(): void {
+    const { etcd } = this.#node.view();
+    if (etcd === null || etcd.revision <= this.#revision) return;
+    const states = this.#states;
+    if (states.at(-1)?.compactRevision === etcd.compactRevision || states.length === statesMax) {
+      states.pop();
+    }
+    states.push(etcd);
+    this.#lane.enqueue(this);
+  }
+
+  #startRound(): Scan<void> | null {
+    const from = this.#revision + 1;
+    this.#states = this.#states.filter(({ revision }) => revision >= from);
+    const [etcd] = this.#states;
+    if (etcd === undefined) return null;
+    if (from < etcd.compactRevision) {
+      this.#revision = etcd.compactRevision - 1;
+      return this.#dropSubscribers(from, this.#revision);
+    }
+    const batch = readBatch(etcd, from, etcd.revision);
+    this.#revision = batch.through;
+    return this.#deliver(batch, from);
+  }
+
+  *#deliver({ changes, through }: Batch, from: number): Scan<void> {
+    const matches = new Map<Group, SharedChange[]>();
+    let count = 0;
+    for (const change of changes) {
+      const groups = this.#index.find(change.kv.key);
+      count += groups.length;
+      if (count > limits.etcdWatchMatchesMax) return yield* this.#dropSubscribers(from, through);
+      let shared: SharedChange | undefined;
+      for (const group of groups) {
+        shared ??= new SharedChange(change);
+        if (matches.get(group)?.push(shared) === undefined) matches.set(group, [shared]);
+      }
+      yield 1 + (groups.length >>> 3);
+    }
+    for (const [group, matched] of matches) {
+      const byOptions: (WatchEvent[] | undefined)[] = [];
+      for (const subscriber of group) {
+        const { options, next } = subscriber;
+        byOptions[options] ??= toEvents(matched, options, from);
+        const events = next <= from ? byOptions[options] : toEvents(matched, options, next);
+        if (events.length > 0) subscriber.deliver(events, from, through);
+        yield responseSteps + (matched.length >>> 3);
+      }
+    }
+  }
+
+  /** Leaves these revisions to the subscribers, which read the history or find it compacted. */
+  *#dropSubscribers(from: number, through: number): Scan<void> {
+    for (const group of this.#groups) {
+      for (const subscriber of group) {
+        if (subscriber.next <= through) subscriber.fallBehind(from);
+        yield 1;
+      }
+    }
+  }
+}
