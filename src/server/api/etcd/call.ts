@@ -171,7 +171,17 @@ export class Call<Response> implements CallInput {
   /** Runs `scan` in time slices, taking turns with the other reads of the connection. */
   scan<T>(scan: Scan<T>, done: (result: T) => void): void {
     if (this.#isEnded) return;
-    this.onEnd(runScan(this.client.lane, scan, done, (error) => this.threw(error)));
+    // A long call runs many scans, and a cleanup would retain the state that each has read.
+    let cancel: (() => void) | null = null;
+    let isDone = false;
+    const finish = (result: T): void => {
+      isDone = true;
+      if (cancel !== null)
+        this.#cleanups = this.#cleanups?.filter((each) => each !== cancel) ?? null;
+      done(result);
+    };
+    cancel = runScan(this.client.lane, scan, finish, (error) => this.threw(error));
+    if (!isDone) this.onEnd(cancel);
   }
 
   // Events from the connection and the transport

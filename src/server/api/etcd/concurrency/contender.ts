@@ -88,7 +88,7 @@ class Contender {
     this.#submit(
       txn,
       (reply) => this.#onEnqueued(reply),
-      (error) => call.fail(error),
+      (error) => call.fail(error.code === 'ERR_ACCESS_DENIED' ? call.denial : error),
     );
   }
 

@@ -1,0 +1,95 @@
+import { expect, test, vi } from 'vitest';
+import { etcdErrors } from '../../../../src/protocol/etcd/index.ts';
+import { noQuorum } from '../rpc/support/fake-node.ts';
+import { FakeEtcd } from './fake-server.ts';
+
+test('grants, lists, describes and revokes a lease', () => {
+  const etcd = new FakeEtcd();
+  expect(etcd.call('leaseGrant', { id: 7n, ttl: 1 }).responses).toMatchObject([{ id: 7n, ttl: 2 }]);
+  expect(etcd.call('leaseGrant', { id: 7n, ttl: 9 }).error).toBe(etcdErrors.leaseExists);
+  expect(etcd.call('leaseGrant', { ttl: 9e9 + 1 }).error).toBe(etcdErrors.leaseTtlTooLarge);
+  etcd.write({ a: '', '/b c': '' }, 7n);
+  etcd.node.leftMs = (lengthMs) => lengthMs - 1;
+  expect(etcd.call('leaseLeases', {}).responses).toMatchObject([{ leases: [{ id: 7n }] }]);
+  expect(etcd.call('leaseTimeToLive', { id: 7n, keys: true }).responses).toMatchObject([
+    { id: 7n, ttl: 1, grantedTtl: 2, keys: ['/b c', 'a'] },
+  ]);
+  expect(etcd.node.kept).toEqual([]);
+  expect(etcd.call('leaseRevoke', { id: 7n }).responses[0]?.header?.revision).toBe(3);
+  expect(etcd.call('leaseRevoke', { id: 7n }).error).toBe(etcdErrors.leaseNotFound);
+  expect(etcd.call('leaseTimeToLive', { id: 7n }).responses).toMatchObject([{ id: 7n, ttl: -1 }]);
+});
+
+test('responds to keep-alives in order, and ends a half-closed stream after the last', () => {
+  const etcd = new FakeEtcd();
+  etcd.apply({ kind: 'grant', id: 1n, ttlSeconds: 10 });
+  const call = etcd.open('leaseKeepAlive').send({ id: 1n }).send({ id: 2n }).send({ id: 1n });
+  call.input.halfClose();
+  etcd.clock.runAll();
+  expect(call.responses.map(({ id, ttl }) => `${id}: ${ttl}`)).toEqual(['1: 10', '2: 0', '1: 10']);
+  expect(call.error).toBeNull();
+});
+
+test('renews the leases of many streams with one keep-alive of the node', () => {
+  const etcd = new FakeEtcd();
+  const keepAlive = vi.spyOn(etcd.node, 'keepAlive');
+  const calls = [3, 4, 5].map((ttlSeconds) => {
+    etcd.apply({ kind: 'grant', id: BigInt(ttlSeconds), ttlSeconds });
+    return etcd.open('leaseKeepAlive').send({ id: BigInt(ttlSeconds) });
+  });
+  etcd.clock.runAll();
+  expect(calls.map(({ responses }) => responses[0]?.ttl)).toEqual([3, 4, 5]);
+  expect(keepAlive).toHaveBeenCalledTimes(1);
+});
+
+test('reports no expiry because the node lags behind the grant or has no leader', () => {
+  const etcd = new FakeEtcd();
+  etcd.node.holdsReads = true;
+  const lagging = etcd.call('leaseKeepAlive', { id: 1n });
+  etcd.apply({ kind: 'grant', id: 1n, ttlSeconds: 10 });
+  etcd.node.releaseReads();
+  etcd.clock.runAll();
+  expect(lagging.responses).toMatchObject([{ ttl: 10 }]);
+  etcd.node.failsWith = noQuorum;
+  for (const id of [1n, 2n]) {
+    const expected = { responses: [], error: etcdErrors.noLeader };
+    expect(etcd.call('leaseKeepAlive', { id })).toMatchObject(expected);
+    expect(etcd.call('leaseTimeToLive', { id })).toMatchObject(expected);
+  }
+});
+
+test('renews a lease that reuses the id of one that the lagging node still has', () => {
+  const etcd = new FakeEtcd();
+  etcd.apply({ kind: 'grant', id: 1n, ttlSeconds: 5 });
+  etcd.node.leftMs = (lengthMs) => (lengthMs === 5000 ? 0 : lengthMs);
+  etcd.node.holdsReads = true;
+  const call = etcd.call('leaseKeepAlive', { id: 1n });
+  etcd.apply({ kind: 'revoke', id: 1n });
+  etcd.apply({ kind: 'grant', id: 1n, ttlSeconds: 10 });
+  etcd.node.releaseReads();
+  etcd.clock.runAll();
+  expect(call.responses).toMatchObject([{ ttl: 10 }]);
+});
+
+test('reports the remaining time of a lease that was not renewed in full', () => {
+  const etcd = new FakeEtcd();
+  etcd.apply({ kind: 'grant', id: 1n, ttlSeconds: 10 });
+  etcd.node.leftMs = () => 3900;
+  expect(etcd.call('leaseKeepAlive', { id: 1n }).responses).toMatchObject([{ ttl: 3 }]);
+});
+
+test('hides the leases of other names, and the keys that a client may not read', () => {
+  const etcd = new FakeEtcd({ secret: 'operator' });
+  for (const name of ['a', 'b']) etcd.setAccess(name, { write: [`/etcd/${name}/**`] });
+  const id = 1n;
+  etcd.call('leaseGrant', { id, ttl: 10 }, 'a');
+  expect(etcd.call('leaseKeepAlive', { id }, 'b').responses).toMatchObject([{ ttl: 0 }]);
+  expect(etcd.call('leaseTimeToLive', { id }, 'b').responses).toMatchObject([{ ttl: -1 }]);
+  expect(etcd.call('leaseLeases', {}, 'b').responses).toMatchObject([{ leases: [] }]);
+  expect(etcd.call('leaseRevoke', { id }, 'b').error).toBe(etcdErrors.leaseNotFound);
+  expect(etcd.node.kept).toEqual([]);
+  expect(etcd.call('leaseKeepAlive', { id }, 'a').responses).toMatchObject([{ ttl: 10 }]);
+  etcd.write({ '/b/x': '' }, id);
+  const { error } = etcd.call('leaseTimeToLive', { id, keys: true }, 'a');
+  expect(error).toBe(etcdErrors.permissionDenied);
+});

@@ -1,0 +1,295 @@
+import { describe, expect, test } from 'vitest';
+import { createPrng, limits } from '../../../../../src/base/index.ts';
+import { etcdChangesAt } from '../../../../../src/core/tree/index.ts';
+import type {
+  Init,
+  WatchCreateRequest,
+  WatchEvent,
+  WatchResponse,
+} from '../../../../../src/protocol/etcd/index.ts';
+import { FakeEtcd } from '../fake-server.ts';
+
+const text = (value?: Uint8Array) => Buffer.from(value ?? []).toString();
+
+const formatEvent = ({ type, kv, prevKv }: WatchEvent) =>
+  `${kv?.key}${type === 'PUT' ? `=${text(kv?.value)}` : ' deleted'}@${kv?.modRevision}${prevKv ? ` was ${text(prevKv.value)}` : ''}`;
+
+function format(response: WatchResponse): string {
+  const { watchId, created, canceled, cancelReason, compactRevision, events, header } = response;
+  if (compactRevision > 0) return `${watchId} compacted at ${compactRevision}`;
+  if (canceled) return `${watchId} canceled ${cancelReason}`.trim();
+  if (events.length > 0) return `${watchId} ${events.map(formatEvent).join(', ')}`;
+  return `${watchId} ${created ? 'created' : 'progress'} at ${header?.revision}`;
+}
+
+function openStream(etcd = new FakeEtcd(), name: string | null = null) {
+  const call = etcd.open('watch', name);
+  return {
+    etcd,
+    call,
+    create: (createRequest: Init<WatchCreateRequest>) => call.send({ createRequest }),
+    requestProgress: () => call.send({ progressRequest: {} }),
+    /** Runs the server, and returns the responses since the last call. */
+    take: () => {
+      etcd.clock.runAll();
+      return call.responses.splice(0).map(format);
+    },
+  };
+}
+
+const all = { key: '\0', rangeEnd: '\0' };
+
+describe('creating and cancelling', () => {
+  test('counts ids from 0 and skips those that the client chose', () => {
+    const { create, take } = openStream();
+    for (const watchId of [0n, 1n, 0n, 2n]) create({ key: 'a', watchId });
+    expect(take()).toEqual([
+      '0 created at 1',
+      '1 created at 1',
+      '2 created at 1',
+      '-1 canceled mvcc: duplicate watch ID provided on the WatchStream',
+    ]);
+  });
+
+  test('rejects an empty range, an oversized key and a watch beyond the limit', () => {
+    const etcd = new FakeEtcd({ limits: { watchersPerConnectionMax: 1 } });
+    const { call, create, take } = openStream(etcd);
+    create({ key: 'b', rangeEnd: 'b' });
+    create({ key: 'x'.repeat(limits.pathBytesMax + 1) });
+    create({ key: 'a' });
+    create({ key: 'a' });
+    call.send({ cancelRequest: { watchId: 0n } }).send({ cancelRequest: { watchId: 7n } });
+    create({ key: 'a', watchId: 5n });
+    etcd.write({ a: '1' });
+    expect(take()).toEqual([
+      '-1 canceled mvcc: watcher range is empty',
+      expect.stringContaining('request is too large'),
+      '0 created at 1',
+      expect.stringContaining('a connection may have 1 watches'),
+      '0 canceled',
+      '5 created at 1',
+      '5 a=1@2',
+    ]);
+  });
+
+  test('continues after a half-close, and releases everything when the call ends', () => {
+    const { etcd, call, create, take } = openStream();
+    create({ key: 'a', progressNotify: true });
+    call.input.halfClose();
+    etcd.write({ a: '1' });
+    expect(take()).toEqual(['0 created at 1', '0 a=1@2']);
+    call.input.cancel();
+    expect([etcd.server.waiting.waits, etcd.node.listeners.size]).toEqual([0, 0]);
+  });
+});
+
+describe('events', () => {
+  test.each([
+    ['live', 0],
+    ['past', 2],
+  ])('applies ranges, filters and prev_kv to %s events', (_, startRevision) => {
+    const { etcd, create, take } = openStream();
+    const write = () => {
+      etcd.write({ a: '1', b: '1', c: '1' });
+      etcd.write({ a: '2', b: null });
+    };
+    if (startRevision > 0) write();
+    create({ key: 'a', startRevision, prevKv: true });
+    create({ key: 'a', rangeEnd: 'c', startRevision, filters: ['NOPUT'], prevKv: true });
+    create({ key: 'b', rangeEnd: '\0', startRevision, filters: ['NODELETE'] });
+    create({ key: 'a', startRevision: 3 });
+    if (startRevision === 0) write();
+    expect(take().slice(4).sort()).toEqual([
+      '0 a=1@2, a=2@3 was 1',
+      '1 b deleted@3 was 1',
+      '2 b=1@2, c=1@2',
+      '3 a=2@3',
+    ]);
+  });
+
+  test('delivers the compacted revision with its previous values, but nothing older', () => {
+    const { etcd, create, take } = openStream();
+    etcd.write({ a: '1' });
+    etcd.write({ a: null });
+    etcd.apply({ kind: 'compact', revision: 3 });
+    create({ key: 'a', startRevision: 3, prevKv: true });
+    create({ key: 'a', startRevision: 2 });
+    expect(take().slice(2)).toEqual(['0 a deleted@3 was 1', '1 compacted at 3']);
+  });
+
+  test('does not compact a watch that keeps up, even before its events are sent', () => {
+    const { etcd, create, take } = openStream();
+    create({ key: 'a' });
+    etcd.write({ a: '1' });
+    etcd.write({ a: '2' });
+    etcd.apply({ kind: 'compact', revision: 3 });
+    etcd.write({ a: '3' });
+    expect(take().slice(1)).toEqual(['0 a=1@2, a=2@3', '0 a=3@4']);
+  });
+
+  test('cancels only the watches whose revisions a snapshot has skipped', () => {
+    const { etcd, create, take } = openStream();
+    create({ key: 'a' });
+    create({ key: 'a', startRevision: 3 });
+    etcd.node.isSilent = true;
+    for (const a of ['1', '2', '3']) etcd.write({ a });
+    etcd.node.isSilent = false;
+    etcd.apply({ kind: 'compact', revision: 3 });
+    expect(take().slice(2).sort()).toEqual(['0 compacted at 3', '1 a=2@3, a=3@4']);
+  });
+
+  test('sends nothing to a full stream, and later resumes or reports the compaction', () => {
+    const { etcd, call, create, take } = openStream();
+    create({ key: 'a' });
+    create({ key: 'b' });
+    call.setCapacity(0);
+    etcd.write({ a: '1' });
+    take();
+    etcd.write({ b: '1' });
+    expect(take()).toEqual([]);
+    etcd.apply({ kind: 'compact', revision: 3 });
+    call.setCapacity(10);
+    expect(take()).toEqual(['0 compacted at 3', '1 b=1@3']);
+  });
+
+  test('splits a large revision only on request, and lets no response come between the fragments', () => {
+    const { etcd, call, create } = openStream();
+    const keys = ['a', 'b', 'c'];
+    for (const key of keys) etcd.write({ [key]: 'x'.repeat(600_000) });
+    create({ ...all, prevKv: true, fragment: true });
+    create({ ...all, prevKv: true });
+    call.setCapacity(1);
+    etcd.write({ a: null, b: null, c: null });
+    etcd.clock.runAll();
+    create({ key: 'z' });
+    expect(call.responses).toHaveLength(3);
+    call.setCapacity(10);
+    etcd.clock.runAll();
+    expect(call.responses.slice(2).map((r) => [r.watchId, r.events.length, r.fragment])).toEqual([
+      [0n, 2, true],
+      [0n, 1, false],
+      [2n, 0, false],
+      [1n, 3, false],
+    ]);
+  });
+
+  test('never splits a revision at the end of a batch', () => {
+    const { etcd, call, create } = openStream();
+    const keys = Array.from({ length: 100 }, (_, i) => [`k${i}`, '']);
+    for (let i = 0; i < 7; i++) etcd.write(Object.fromEntries(keys));
+    create({ ...all, startRevision: 1 });
+    etcd.clock.runAll();
+    expect(call.responses.map(({ events }) => events.length)).toEqual([0, 500, 200]);
+  });
+});
+
+describe('progress', () => {
+  test('ignores a request on a stream without watches', () => {
+    const { create, requestProgress, take } = openStream();
+    requestProgress();
+    create({ key: 'a' });
+    expect(take()).toEqual(['0 created at 1']);
+  });
+
+  test('responds after all earlier events, and not below the start of a watch', () => {
+    const { etcd, create, requestProgress, take } = openStream();
+    create({ key: 'a' });
+    etcd.write({ a: '1' });
+    requestProgress();
+    expect(take().slice(1)).toEqual(['0 a=1@2', '-1 progress at 2']);
+    create({ key: 'b', startRevision: 3 });
+    requestProgress();
+    expect(take()).toEqual(['1 created at 2']);
+    etcd.write({ c: '1' });
+    expect(take()).toEqual(['-1 progress at 3']);
+  });
+
+  test('notifies only the idle watches that asked for it and have started', () => {
+    const { etcd, create, take } = openStream();
+    create({ key: 'idle', progressNotify: true });
+    create({ key: 'busy', progressNotify: true });
+    create({ key: 'future', progressNotify: true, startRevision: 9 });
+    create({ key: 'silent' });
+    etcd.write({ busy: '1' });
+    take();
+    etcd.clock.pass(limits.etcdWatchProgressMs);
+    expect(take()).toEqual(['0 progress at 2']);
+    etcd.clock.pass(limits.etcdWatchProgressMs);
+    expect(take()).toEqual(['0 progress at 2', '1 progress at 2']);
+  });
+});
+
+test('checks permissions at creation, and again before an event follows their change', () => {
+  const etcd = new FakeEtcd({ secret: 'operator' });
+  etcd.setAccess('app', { read: ['/etcd/a/**', '/etcd/b/**'] });
+  const { create, take } = openStream(etcd, 'app');
+  const denied = 'canceled rpc error: code = PermissionDenied desc = etcdserver: permission denied';
+  for (const name of ['/a', '/b', '/c']) create({ key: `${name}/`, rangeEnd: `${name}0` });
+  expect(take()).toEqual(['0 created at 1', '1 created at 1', `-1 ${denied}`]);
+  etcd.setAccess('app', { read: ['/etcd/a/**'] });
+  etcd.write({ '/a/x': '1', '/b/x': '1' });
+  expect(take()).toEqual(['0 /a/x=1@2', `1 ${denied}`]);
+  etcd.setAccess('app', { read: ['/etcd/c/**'] });
+  etcd.clock.pass(limits.accessCheckMs);
+  expect(take()).toEqual([`0 ${denied}`]);
+});
+
+test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+  'delivers every event once and before any later revision, with random delays (seed %i)',
+  (seed) => {
+    const prng = createPrng(seed);
+    const etcd = new FakeEtcd({ limits: { scanSliceSteps: 12 } });
+    const keys = ['a', 'b', 'c', 'd'];
+    const pick = <T>(items: readonly T[]) => items[prng.below(items.length)] as T;
+    const streams = [0, 1, 2].map(() => ({
+      ...openStream(etcd),
+      watches: [] as { key: string; rangeEnd: string; next: number }[],
+    }));
+    const history: { key: string; modRevision: number }[] = [];
+    for (let step = 0; step < 1500; step++) {
+      const stream = pick(streams);
+      const action = prng.below(100);
+      if (action < 25) {
+        etcd.write({ [pick(keys)]: `${step}`, [pick(keys)]: `${step}` });
+        history.push(...etcdChangesAt(etcd.state, etcd.state.revision).map(({ kv }) => kv));
+      } else if (action < 27) {
+        const next = Math.max(1, etcd.state.revision + 3 - prng.below(20));
+        const range = { key: pick(keys), rangeEnd: pick(['', 'e']) };
+        stream.watches.push({ ...range, next });
+        stream.create({ ...range, startRevision: next, progressNotify: true });
+      } else if (action < 28) {
+        etcd.apply({
+          kind: 'compact',
+          revision: Math.max(1, etcd.state.revision - prng.below(30)),
+        });
+      } else if (action < 30) etcd.clock.pass(limits.etcdWatchProgressMs);
+      else if (action < 35) stream.requestProgress();
+      else if (action < 45) stream.call.setCapacity(pick([0, 2, 100, 100]));
+      else etcd.clock.turn();
+    }
+    for (const { call, watches, requestProgress } of streams) {
+      for (let i = 0; i < 3; i++) etcd.write({ z: '' });
+      call.setCapacity(Number.POSITIVE_INFINITY);
+      requestProgress();
+      etcd.clock.runAll();
+      const open = new Map<bigint, (typeof watches)[number]>();
+      for (const { watchId, created, canceled, header, events } of call.responses) {
+        if (created) open.set(watchId, watches[Number(watchId)] as never);
+        if (canceled) open.delete(watchId);
+        if (created || canceled) continue;
+        const through = header?.revision ?? 0;
+        for (const watch of watchId === -1n ? open.values() : [open.get(watchId) as never]) {
+          const { key, rangeEnd, next } = watch;
+          const expected = history
+            .filter((kv) => kv.modRevision >= next && kv.modRevision <= through)
+            .filter((kv) => (rangeEnd === '' ? kv.key === key : kv.key >= key));
+          const describe = (kv: (typeof history)[number] | null) => `${kv?.key}@${kv?.modRevision}`;
+          expect(events.map(({ kv }) => describe(kv))).toEqual(expected.map(describe));
+          expect(through).toBeGreaterThanOrEqual(next - 1);
+          watch.next = through + 1;
+        }
+      }
+      for (const { next } of open.values()) expect(next).toBe(etcd.state.revision + 1);
+    }
+  },
+);
