@@ -1,4 +1,5 @@
 import type { LogLevel, MemoryLimits, NodeId } from '../../base/index.ts';
+import type { Disk } from '../../io/interfaces/index.ts';
 import type { LogFormat } from '../../io/system/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import type { RetentionPolicy } from '../backup/index.ts';
@@ -34,6 +35,8 @@ export type DaemonOptions = InstanceOptions & {
   readonly memoryLimits?: MemoryLimits;
   /** Enables TLS on every port and for all peer connections. `null` for plain TCP. */
   readonly tls: DaemonTls | null;
+  /** Replaces the file system. `dataDirectory` then only names the disk in messages. */
+  readonly disk?: Disk;
   /** Absent if no backup is configured. */
   readonly backup?: BackupOptions;
   readonly logLevel: LogLevel;

@@ -63,12 +63,15 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   if ((rw !== '' && rw === oldRw) || (ro !== '' && ro === oldRo)) {
     logger.info({}, 'an old secret equals the new one, so no other secret is accepted');
   }
-  if (options.dataDirectory !== null) {
-    const { dataDirectory: data } = options;
-    const oddity = explainSuspiciousName(data);
+  const dataDirectory = options.disk === undefined ? options.dataDirectory : null;
+  if (dataDirectory !== null) {
+    const oddity = explainSuspiciousName(dataDirectory);
     if (oddity !== null)
-      logger.error({ data, oddity }, 'creating a new data directory with an unusual name');
-    await rejectParentDirectory(data);
+      logger.error(
+        { data: dataDirectory, oddity },
+        'creating a new data directory with an unusual name',
+      );
+    await rejectParentDirectory(dataDirectory);
   }
   const { etcd, web } = options;
   const webAddresses = web === null || web === 'default' ? [] : [web];
@@ -84,7 +87,6 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const reason = explainUnreachable(address, configured ?? options.listen, members);
   if (reason !== null)
     logger.error({ address, why: reason }, 'other machines cannot reach this node');
-  const { dataDirectory } = options;
   const host = new ProcessHost({ clock: systemClock(), logger, dataDirectory });
   const tls = openTls(options.tls, address, logger, host);
   setOpenFilesAlarms(host.alarms);
@@ -304,7 +306,7 @@ class RunningDaemon implements Daemon {
     mustAttach: boolean,
   ): Promise<NodeInstance | ReplicaInstance> {
     const copier = this.#copier;
-    const { backup } = this.#options;
+    const { backup, disk } = this.#options;
     this.#environment = {
       ...createSystemEnvironment(
         { main: this.#listen, etcd: this.#options.etcd },
@@ -314,6 +316,7 @@ class RunningDaemon implements Daemon {
         this.#browsers,
         this.#options.memory,
       ),
+      ...(disk && { disk: async () => disk }),
       ...(backup &&
         copier && {
           backup: {
@@ -397,7 +400,7 @@ type BudgetedOptions = DaemonOptions & { readonly memory: MemoryBudget };
 /** Adds the memory budget to `options`, and sizes the in-memory log from it. */
 function withMemoryBudget(options: DaemonOptions, logger: Logger): BudgetedOptions {
   const { quotaBytes, memoryLimits: available = memoryLimits() } = options;
-  const isDiskless = options.dataDirectory === null;
+  const isDiskless = options.dataDirectory === null || options.disk !== undefined;
   const memory = memoryBudget(available, { quotaBytes, isDiskless });
   const { quotaBytes: safeBytes } = memoryBudget(available, { isDiskless });
   if (memory.quotaBytes > safeBytes) {

@@ -7,6 +7,7 @@ export { startNode } from './start-node.ts';
 export type {
   ClientOfNode,
   ClientOfNode as NodeClientOptions,
+  ClusterNode,
   LogLine,
   NodeBackup,
   NodeTls,

@@ -8,9 +8,19 @@ import type { LogLine } from './types.ts';
 /** The configuration of a node. The worker adds the version and the log destination. */
 export type EmbeddedNodeConfig = NodeConfig;
 
+/**
+ * What the worker starts: a single node, all members of a new in-memory cluster, or the member of
+ * that cluster with this index again.
+ */
+export type StartTarget = 'node' | 'cluster' | number;
+
+/** A message to the worker. `discard` frees the data of its stopped cluster. */
+export type MessageToWorker = StartNodesMessage | 'discard';
+
 /** Tells the worker to start nodes. */
 export type StartNodesMessage = {
-  /** One port for each node. Several nodes form an in-memory cluster. */
+  readonly target: StartTarget;
+  /** One port for each node. */
   readonly ports: readonly MessagePort[];
   readonly orders: EmbeddedNodeConfig;
   readonly logTo: 'program' | 'standard error' | 'nowhere';

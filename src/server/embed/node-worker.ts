@@ -1,11 +1,13 @@
 // The worker thread that runs embedded nodes. It exits only when the program terminates it.
 import { readFileSync, writeSync } from 'node:fs';
 import { type MessagePort, parentPort } from 'node:worker_threads';
-import { limits } from '../../base/index.ts';
+import { limits, must } from '../../base/index.ts';
 import { allocateInitialMembers, type Daemon, startDaemon } from '../daemon/index.ts';
+import { MemoryDisk } from './memory-disk.ts';
 import {
   type MessageFromNode,
   type MessageToNode,
+  type MessageToWorker,
   packError,
   type StartNodesMessage,
 } from './messages.ts';
@@ -16,17 +18,34 @@ const { version } = JSON.parse(readFileSync(releaseUrl, 'utf8')) as { version: s
 
 type DaemonConfig = Parameters<typeof startDaemon>[0];
 
-parentPort?.on('message', (message: StartNodesMessage) => void startNodes(message));
+/** The configurations with which the members of this thread's cluster restart. */
+let members: DaemonConfig[] = [];
 
-async function startNodes({ ports, orders: config, logTo }: StartNodesMessage): Promise<void> {
-  const [port, ...more] = ports;
+parentPort?.on('message', (message: MessageToWorker) => {
+  if (message === 'discard') members = [];
+  else void startNodes(message);
+});
+
+/** Small segments and no reserve, because the disk is memory. */
+const wal = { segmentBytes: 4 * 1024 * 1024, firstSegmentBytes: 64 * 1024, reserveBytes: 0 };
+
+async function startNodes({ ports, orders, logTo, target }: StartNodesMessage): Promise<void> {
+  const [port] = ports;
   if (port === undefined) return;
-  if (more.length === 0) return runNode(port, { ...config, version }, logTo);
+  const config = { ...orders, version };
+  if (target === 'node') return runNode(port, config, logTo);
+  if (target !== 'cluster')
+    return runNode(port, must(members[target], 'a restarted node must be a member'), logTo);
   try {
     const founders = await allocateInitialMembers(ports.length);
-    for (const [i, listen] of [...founders.values()].entries()) {
-      const nodePort = ports[i] ?? port;
-      void runNode(nodePort, { ...config, version, listen, founders }, logTo);
+    const addresses = [...founders.values()];
+    for (const [i, listen] of addresses.entries()) {
+      const storage = { dataDirectory: 'memory', disk: new MemoryDisk(), wal, leavesOnStop: true };
+      const member = { ...config, ...storage, listen };
+      const attach = addresses.filter((address) => address !== listen);
+      void runNode(ports[i] ?? port, { ...member, founders }, logTo, ({ etcdAddress: etcd }) => {
+        members[i] = { ...member, attach, ...(etcd !== null && { etcd }) };
+      });
     }
   } catch (error) {
     port.postMessage({ kind: 'ended', error: packError(error) } satisfies MessageFromNode);
@@ -37,6 +56,7 @@ async function runNode(
   port: MessagePort,
   config: DaemonConfig,
   logTo: StartNodesMessage['logTo'],
+  onStarted?: (daemon: Daemon) => void,
 ): Promise<void> {
   const send = (message: MessageFromNode): void => port.postMessage(message);
   const log = new NodeLog(port, logTo);
@@ -54,6 +74,7 @@ async function runNode(
       writeLog: log.write,
       began: (id) => send({ kind: 'began', id }),
     });
+    onStarted?.(daemon);
     const { address, webAddress, etcdAddress, done } = daemon;
     send({ kind: 'ready', address, webAddress, etcdAddress });
     await done;

@@ -1,4 +1,8 @@
+import { performance } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, limits } from '../../base/index.ts';
+import type { Client } from '../../client/connect/index.ts';
+import { ClusterMember } from './cluster-member.ts';
 import { connectTo, formatUri } from './connecting.ts';
 import type { EmbeddedNodeConfig } from './messages.ts';
 import { resolveNodeConfig } from './options.ts';
@@ -46,7 +50,7 @@ async function startWithRetries(
   thread.keepAlive(true);
   try {
     return {
-      nodes: await startNodesInThread(thread, count, config, options, async () => {}),
+      nodes: await startNodesInThread(thread, { target: 'cluster', count }, config, options),
       thread,
     };
   } catch (error) {
@@ -82,12 +86,40 @@ export async function startCluster(
   const nodeOptions = toNodeOptions(options);
   const config = resolveNodeConfig(nodeOptions);
   const { nodes, thread } = await startWithRetries(count, config, { ...nodeOptions });
-  const addresses = nodes.map(({ address }) => address);
+  // The signal applies only to the first start.
+  const { signal: _, ...restartOptions } = nodeOptions;
+  return manageCluster(nodes, thread, config, restartOptions);
+}
+
+function manageCluster(
+  first: readonly ThreadNode[],
+  thread: NodeThread,
+  config: EmbeddedNodeConfig,
+  options: StartNodeOptions,
+): RunningCluster {
+  const addresses = first.map(({ address }) => address);
+  const clients = new Set<Promise<Client>>();
   let stopped: Promise<void> | null = null;
+  const track = (connecting: Promise<Client>): Promise<Client> => {
+    clients.add(connecting);
+    return connecting;
+  };
+  const restart = async (target: number): Promise<ThreadNode> => {
+    if (stopped !== null)
+      throw new ClusterError('ERR_STOPPED', 'Cannot start the node: its cluster was stopped');
+    return (await startNodesInThread(thread, { target, count: 1 }, config, options))[0];
+  };
+  const isComplete = (): boolean => stopped === null && nodes.every((node) => node.isRunning);
+  const restarted = () => waitForVoters(nodes, config, isComplete, options.timeoutMs);
+  const nodes: readonly ClusterMember[] = first.map(
+    (node, i) => new ClusterMember(node, { restart: () => restart(i), restarted, track }),
+  );
   const stopAll = async () => {
-    await Promise.all(nodes.map((node) => node.stopWithAll()));
+    await Promise.allSettled([...clients].map(async (client) => (await client).close()));
+    await Promise.all(nodes.map((node) => node.crash()));
     const errors = await Promise.all(nodes.map(({ ended }) => ended));
     if (idleThread !== null || errors.some((error) => error !== null)) return thread.end();
+    thread.discardCluster();
     thread.keepAlive(false);
     idleThread = thread;
   };
@@ -98,8 +130,40 @@ export async function startCluster(
   return {
     nodes,
     uri: formatUri(addresses, config),
-    connect: (clientOptions = {}) => connectTo(addresses, config, clientOptions),
+    connect: (clientOptions = {}) => track(connectTo(addresses, config, clientOptions)),
     stop,
     [Symbol.asyncDispose]: stop,
   };
+}
+
+const pollIntervalMs = 20;
+
+/** Resolves when all nodes are voters and serve requests, or as soon as `isComplete` returns false. */
+async function waitForVoters(
+  nodes: readonly ClusterMember[],
+  config: EmbeddedNodeConfig,
+  isComplete: () => boolean,
+  timeoutMs: number = limits.nodeStartMs,
+): Promise<void> {
+  const endMs = performance.now() + timeoutMs;
+  const isVoter = async ({ address, id }: ClusterMember): Promise<boolean> => {
+    const client = await connectTo([address], config, { onlyThese: true, openTimeoutMs: 500 });
+    try {
+      await client.revision({ timeoutMs: 500 });
+      const { outgoing, voters } = (await client.members()).membership;
+      return outgoing === null && voters.some((voter) => voter === id);
+    } finally {
+      await client.close();
+    }
+  };
+  while (isComplete()) {
+    const states = await Promise.all(nodes.map((node) => isVoter(node).catch(() => false)));
+    const late = nodes[states.indexOf(false)];
+    if (late === undefined) return;
+    if (performance.now() > endMs) {
+      const reason = `${late.address} did not become a voter within ${timeoutMs / 1000} s`;
+      throw new ClusterError('ERR_TIMEOUT', `Cannot start the node: ${reason}`);
+    }
+    await sleep(pollIntervalMs);
+  }
 }

@@ -1,7 +1,7 @@
 import { MessageChannel } from 'node:worker_threads';
 import { limits } from '../../base/index.ts';
 import { memoryLimits } from '../../io/system/index.ts';
-import type { EmbeddedNodeConfig } from './messages.ts';
+import type { EmbeddedNodeConfig, StartTarget } from './messages.ts';
 import { resolveNodeConfig } from './options.ts';
 import { NodeThread } from './thread.ts';
 import { ThreadNode } from './thread-node.ts';
@@ -22,23 +22,23 @@ import type { RunningNode, StartNodeOptions } from './types.ts';
 export async function startNode(options: StartNodeOptions = {}): Promise<RunningNode> {
   const config = resolveNodeConfig(options);
   const thread = new NodeThread();
-  // Terminating the thread releases any sockets and locks that a failed node left behind.
-  const [node] = await startNodesInThread(thread, 1, config, options, () => thread.end());
+  const [node] = await startNodesInThread(thread, { target: 'node', count: 1 }, config, options);
   return node;
 }
 
 /**
- * Starts `count` nodes and resolves when all are ready. Terminates the thread on failure. The last
- * argument runs after each node exits.
+ * Starts `count` nodes and resolves when all are ready. Terminates the thread on failure, unless
+ * other members of a cluster run in it.
  */
 export async function startNodesInThread(
   thread: NodeThread,
-  count: number,
+  { target, count }: { readonly target: StartTarget; readonly count: number },
   config: EmbeddedNodeConfig,
   options: StartNodeOptions,
-  afterExit: () => Promise<void>,
 ): Promise<[ThreadNode, ...ThreadNode[]]> {
   const { log, logLevel, signal, timeoutMs = limits.nodeStartMs } = options;
+  // Terminating the thread releases any sockets and locks that a failed node left behind.
+  const afterExit = async () => (target === 'node' ? thread.end() : undefined);
   const start = () => {
     const { port1, port2 } = new MessageChannel();
     return { node: new ThreadNode(port1, thread, config, log, afterExit), port: port2 };
@@ -52,6 +52,7 @@ export async function startNodesInThread(
   const { heapBytes, processBytes } = memoryLimits();
   const share = { heapBytes: heapBytes / count, processBytes: processBytes / 2 / count };
   thread.run({
+    target,
     orders: { ...config, memoryLimits: share },
     logTo,
     ports: all.map(({ port }) => port),
@@ -60,7 +61,7 @@ export async function startNodesInThread(
     await Promise.all(all.map(({ node }) => node.ready(timeoutMs, signal)));
     return [first.node, ...more.map(({ node }) => node)];
   } catch (error) {
-    await thread.end();
+    if (typeof target !== 'number') await thread.end();
     throw error;
   }
 }

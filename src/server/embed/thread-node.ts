@@ -141,7 +141,7 @@ export class ThreadNode implements RunningNode {
     await this.ended;
   };
 
-  /** Stops the node as part of a shutdown of its whole cluster. */
+  /** Stops the node without a transfer of leadership and without leaving the cluster. */
   async stopWithAll(): Promise<void> {
     this.#send('stop with all');
     await this.ended;

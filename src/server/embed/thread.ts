@@ -1,5 +1,5 @@
 import { Worker } from 'node:worker_threads';
-import type { StartNodesMessage } from './messages.ts';
+import type { MessageToWorker, StartNodesMessage } from './messages.ts';
 
 /** The worker script is next to this file, also in the bundled package. */
 const program = new URL('./node-worker.js', import.meta.url);
@@ -22,6 +22,11 @@ export class NodeThread {
   /** Starts one node for each port in the message. */
   run(message: StartNodesMessage): void {
     this.#worker.postMessage(message, message.ports);
+  }
+
+  /** Frees the data of the thread's stopped cluster. */
+  discardCluster(): void {
+    this.#worker.postMessage('discard' satisfies MessageToWorker);
   }
 
   /** Sets whether the thread keeps the program alive. An idle thread should not. */

@@ -1,4 +1,5 @@
 import type { Client, ConnectOptions } from '../../client/connect/index.ts';
+import type { Added } from '../../client/index.ts';
 
 /**
  * The options of `startNode`. Each description ends with the equivalent `doozerd` flag in
@@ -168,7 +169,7 @@ export type RunningNode = {
   /** The host:port of the web view, or `null` if it is disabled. */
   readonly webAddress: string | null;
   /** The host:port at which clients reach the etcd API, or `null` if it is disabled. */
-  readonly etcdAddress: string | null;
+  readonly etcdAddress?: string | null;
   /**
    * Resolves when the node has exited: with `null` after `stop`, otherwise with the error that
    * stopped it. It never rejects.
@@ -209,15 +210,35 @@ export type StartClusterOptions = Pick<
   readonly etcd?: boolean;
 };
 
+/** A node of `startCluster`. `stop` makes it leave the cluster. */
+export type ClusterNode = RunningNode &
+  Added<{
+    /**
+     * Stops the node as if it had failed. It remains a member, so the cluster is unavailable while
+     * a majority of its nodes has crashed.
+     */
+    readonly crash: () => Promise<void>;
+    /**
+     * Starts the node again after `stop` or `crash`, at the same address and with its data. If no
+     * other node is down, it resolves only when all nodes are voters again.
+     *
+     * @throws ERR_STOPPED after `cluster.stop()`; the errors of `startNode`.
+     */
+    readonly start: () => Promise<void>;
+  }>;
+
 /** An in-memory cluster that runs in this program. */
 export type RunningCluster = {
-  /** The nodes. Stop them individually to test how a program handles failures. */
-  readonly nodes: readonly RunningNode[];
+  /** The nodes. Stop and start them to test how a program handles failures. */
+  readonly nodes: readonly ClusterNode[];
   /** A URI with the addresses of all nodes, without a secret. */
   readonly uri: string;
   /** Connects a client with the cluster's secret and certificates. */
   readonly connect: (options?: ClientOfNode) => Promise<Client>;
-  /** Stops all nodes at once and discards their data. It is idempotent. */
+  /**
+   * Closes the clients from the `connect` methods of the cluster and its nodes, stops all nodes at
+   * once and discards their data. It is idempotent.
+   */
   readonly stop: () => Promise<void>;
   /** Supports `await using`, which calls `stop`. */
   readonly [Symbol.asyncDispose]: () => Promise<void>;

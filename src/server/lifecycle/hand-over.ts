@@ -44,7 +44,7 @@ async function giveUpLeadership(node: Node, deps: InstanceDeps): Promise<void> {
   const addresses = members.length > 0 ? members : configuredAddresses(options);
   if (addresses.length === 0) return;
   if (raft.role === 'leader') await runWithTimeout(env.clock, () => node.transferLeadership(null));
-  if (options.dataDirectory !== null) return;
+  if (options.dataDirectory !== null && options.leavesOnStop !== true) return;
   await runWithTimeout(env.clock, (signal) =>
     queryCluster(deps, id, { addresses, signal }, (client) =>
       client.changeMembership({ kind: 'remove', id }, null, { signal }),

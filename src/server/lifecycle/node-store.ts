@@ -57,16 +57,19 @@ export async function openStore(deps: InstanceDeps): Promise<NodeStore> {
 const nonceBytes = 10;
 const generateNonce = (random: Random): string => encodeBase32(random.bytes(nonceBytes));
 
-function createMemoryStore({
-  address,
-  options: { founders = new Map() },
-  env: { random },
-}: InstanceDeps): NodeStore {
+/** Returns the id that `founders` assigns to this node, or a random one. */
+function newNodeId({ address, env, options: { founders = new Map() } }: InstanceDeps): NodeId {
+  return (
+    [...founders.keys()].find((id) => founders.get(id) === address) ?? generateNodeId(env.random)
+  );
+}
+
+function createMemoryStore(deps: InstanceDeps): NodeStore {
+  const { random } = deps.env;
   const { recovered, log, snapshots } = createMemoryLog();
   const noop = async () => {};
   return {
-    nodeId:
-      [...founders.keys()].find((id) => founders.get(id) === address) ?? generateNodeId(random),
+    nodeId: newNodeId(deps),
     lineage: null,
     recovered,
     log,
@@ -145,18 +148,18 @@ function checkSoleVoterIntact(id: NodeId, { suspect, snapshot, entries }: Recove
 
 /** Recovers the data directory. If its data is permanently lost, starts empty as a new node. */
 async function recoverOrReset(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
-  const { clusterName } = deps.options;
-  const { random } = deps.env;
   try {
-    return await recovered(wal, clusterName, random);
+    return await recovered(wal, deps);
   } catch (error) {
     if (!(error instanceof ClusterError) || !isLost(error)) throw error;
     await wal.writeRejoinNote(await prepareRejoinAfterLoss(deps, wal, error));
-    return recovered(wal, clusterName, random);
+    return recovered(wal, deps);
   }
 }
 
-async function recovered(wal: Wal, clusterName: string, random: Random): Promise<NodeStore> {
+async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
+  const { clusterName } = deps.options;
+  const { random } = deps.env;
   let note = await wal.readRejoinNote();
   // The directory's identity file was lost, and that node may have run under the id in the rejoin
   // note. Its boot count is unknown, so the id must not be reused.
@@ -172,7 +175,7 @@ async function recovered(wal: Wal, clusterName: string, random: Random): Promise
   }
   checkClusterName(wal.identity?.clusterName ?? note?.clusterName ?? clusterName, clusterName);
   if (wal.identity === null) {
-    const nodeId = note?.nodeId ?? generateNodeId(random);
+    const nodeId = note?.nodeId ?? newNodeId(deps);
     await wal.createIdentity({ nodeId, lineage: null, clusterName, behaviourVersion: 0 });
   }
   const identity = wal.identity;

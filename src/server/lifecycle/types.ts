@@ -67,6 +67,8 @@ export type InstanceOptions = ComponentOptions & {
    * exit.
    */
   readonly dataDirectory: string | null;
+  /** The node leaves the cluster when it stops, although it has a data directory. */
+  readonly leavesOnStop?: boolean;
   /** An empty string means no secret. Never logged. */
   readonly secrets: Secrets;
   readonly version: string;

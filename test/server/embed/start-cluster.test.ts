@@ -43,3 +43,37 @@ test('rejects an invalid node count, and options that apply only to a single nod
   const options: object = { data: 'folder' };
   await expect(startCluster(3, options)).rejects.toThrow('startCluster() has no option "data"');
 });
+
+test('crashed nodes cause an outage, and restart with their ids and data', async () => {
+  await using cluster = await startCluster(3);
+  const ids = cluster.nodes.map(({ id }) => id);
+  const client = await cluster.connect();
+  await client.set('/a', 'x'.repeat(300_000));
+  for (const node of cluster.nodes.slice(1)) await node.crash();
+  await expect(client.get('/a', { timeoutMs: 200 })).rejects.toMatchObject({ effect: 'none' });
+  await cluster.nodes[0].crash();
+  for (const node of cluster.nodes) await node.start();
+  expect(cluster.nodes.map(({ id }) => id)).toEqual(ids);
+  expect((await client.get('/a', { timeoutMs: 30_000 }))?.body).toHaveLength(300_000);
+});
+
+test.each([1, 3])('%i stopped nodes start again and become voters', async (count) => {
+  await using cluster = await startCluster(count);
+  const client = await cluster.connect();
+  await client.set('/a', 'kept');
+  for (const node of cluster.nodes) await node.stop();
+  for (const node of cluster.nodes) await node.start();
+  expect((await client.get('/a', { timeoutMs: 30_000 }))?.text()).toBe('kept');
+  const { voters } = (await client.members({ timeoutMs: 30_000 })).membership;
+  expect([...voters].sort()).toEqual(cluster.nodes.map(({ id }) => id).sort());
+});
+
+test('stopping a cluster closes its clients, and its nodes cannot start again', async () => {
+  const cluster = await startCluster(1);
+  const [node] = cluster.nodes;
+  const clients = [await cluster.connect(), await node.connect()];
+  await cluster.stop();
+  for (const client of clients)
+    await expect(client.get('/a')).rejects.toMatchObject({ code: 'ERR_STOPPED' });
+  await expect(node.start()).rejects.toThrow('its cluster was stopped');
+});
