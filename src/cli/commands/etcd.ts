@@ -3,13 +3,13 @@ import type { Subcommand } from '../subcommand.ts';
 
 export const etcd: Subcommand = {
   name: 'etcd',
-  args: ['action', 'file'],
+  args: ['action', '[file]'],
   hasActions: true,
-  usage: 'import FILE',
-  words: { action: ['import'] },
+  usage: 'import FILE | history-limit [SIZE]',
+  words: { action: ['import', 'history-limit'] },
   flags: [{ name: 'skip-hash-check', value: null, text: 'accept a database without a checksum' }],
-  summary: 'import a snapshot of etcd',
-  help: `Loads the output of "etcdctl snapshot save" into a cluster that serves the etcd API and has no etcd keys yet. Keys keep
+  summary: 'import a snapshot of etcd, or limit the etcd history',
+  help: `"import" loads the output of "etcdctl snapshot save" into a cluster that serves the etcd API and has no etcd keys yet. Keys keep
 their revisions, versions and leases. History is not imported, and the revision jumps by 1,000,000,000. Users and roles
 are listed but not imported; create clients with "doozer access".
 
@@ -21,10 +21,19 @@ run it again. It then starts from the beginning.
   doozer etcd import etcd.db
 
 The file member/snap/db of a stopped etcd has no checksum, and needs -skip-hash-check.
-With -json: {"keys", "leases", "expiredKeys", "sourceRevision", "revision", "users", "roles"}.`,
-  run: async (context, [action = '', file = '']) => {
-    if (action !== 'import') {
-      const line = `doozer: unknown action "${action}"; use: doozer etcd import FILE`;
+With -json: {"keys", "leases", "expiredKeys", "sourceRevision", "revision", "users", "roles"}.
+
+"history-limit" prints the size of the etcd history, and the limit beyond which its oldest revisions are compacted. With
+a SIZE such as 512M, from 1M to half the memory quota, it first changes the limit; a lower one compacts at once.
+With --json: {"historyBytes", "historyBytesMax", "compactRevision", "revision"}.`,
+  run: async (context, [action = '', file = null]) => {
+    if (action === 'history-limit') {
+      const { historyLimit } = await import('../etcd/history-limit.ts');
+      return void (await historyLimit(context, file));
+    }
+    if (action !== 'import' || file === null) {
+      const problem = action === 'import' ? 'missing FILE' : `unknown action "${action}"`;
+      const line = `doozer: ${problem}; use: doozer etcd import FILE | history-limit [SIZE]`;
       throw new CliError(line, status.usage);
     }
     // Loaded on demand, so that other commands start without the protobuf library.
