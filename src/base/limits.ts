@@ -334,6 +334,8 @@ export const limits = {
   oldSecretLastSeenUpdateMs: 60_000,
   /** Globs in `-audit`, each of which is tested on every write. More are rejected. */
   auditGlobsMax: 64,
+  /** The configuration file of `doozerd`, or a file with a secret. A larger one is rejected. */
+  configFileBytesMax: 64 * kib,
   /**
    * Patterns and secrets per client. An access file with more is treated as corrupt and grants no
    * permissions.
