@@ -1,14 +1,40 @@
 import { ClusterError, errorCodes, internalError } from '../../../base/index.ts';
 import type { Command, Reply, Scan } from '../../../core/tree/index.ts';
-import { type EtcdError, etcdErrors, grpcCodes } from '../../../protocol/etcd/index.ts';
+import {
+  type EtcdError,
+  etcdErrors,
+  grpcCodes,
+  type Method,
+} from '../../../protocol/etcd/index.ts';
 import { runScan } from '../../node/index.ts';
 import { type ClientConnection, submit } from '../rpc/index.ts';
 import { cancelledError, missingRequestError, toEtcdError } from './errors.ts';
-import type { Handler, Receiver } from './handler.ts';
 import type { CallInput, CallTransport } from './transport.ts';
 
 const isRejected = (reply: Reply): boolean =>
   reply.kind === 'refused' || (reply.kind === 'etcd' && reply.outcome.kind === 'rejected');
+
+/** Receives the requests of one call. */
+export type Receiver<Request> = {
+  readonly message: (request: Request) => void;
+  readonly halfClose: () => void;
+};
+
+export type HandlerOptions = {
+  /**
+   * The call may last indefinitely. It does not delay a shutdown, and it ends when its deadline
+   * passes, its permissions are revoked, or the node can no longer serve it.
+   */
+  readonly isLong?: boolean;
+  /** The call needs no credentials, and its token is ignored. */
+  readonly isPublic?: boolean;
+};
+
+/** The implementation of one method. */
+export type Handler = Required<HandlerOptions> & { readonly method: Method } & (
+    | { readonly kind: 'unary'; readonly handle: (call: Call<unknown>, request: unknown) => void }
+    | { readonly kind: 'stream'; readonly open: (call: Call<unknown>) => Receiver<unknown> }
+  );
 
 /** The connection that a call belongs to. */
 export type CallOwner = { readonly release: (call: Call<unknown>) => void };

@@ -1,11 +1,10 @@
 import { type ClusterError, internalError } from '../../../base/index.ts';
 import { type EtcdError, etcdErrors, grpcCodes } from '../../../protocol/etcd/index.ts';
 import type { ClientConnection, ClientPermissions } from '../rpc/index.ts';
-import { Call, type CallOwner } from './call.ts';
+import { Call, type CallOwner, type Handler } from './call.ts';
 import type { ServiceContext } from './context.ts';
 import { Credentials, etcdProgram, Rejection } from './credentials.ts';
 import { deadlineError, toEtcdError } from './errors.ts';
-import type { Handler } from './handler.ts';
 import type { LeaderMonitor } from './leader-monitor.ts';
 import type { CallInput, CallTransport, EtcdPeer } from './transport.ts';
 

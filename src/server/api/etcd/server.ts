@@ -1,10 +1,10 @@
 import type { Method } from '../../../protocol/etcd/index.ts';
 import type { Cancel } from '../../node/index.ts';
 import type { Server } from '../rpc/index.ts';
+import type { Handler } from './call.ts';
 import { EtcdConnection, type EtcdConnectionDeps } from './connection.ts';
 import { ServiceContext } from './context.ts';
 import { divergedError } from './errors.ts';
-import type { Handler } from './handler.ts';
 import { LeaderMonitor } from './leader-monitor.ts';
 import { services } from './services.ts';
 import type { EtcdPeer } from './transport.ts';

@@ -6,9 +6,8 @@ import {
   type LeaseKeepAliveResponse,
   type LeaseReference,
 } from '../../../../protocol/etcd/index.ts';
-import type { Call } from '../call.ts';
+import type { Call, Receiver } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
-import type { Receiver } from '../handler.ts';
 import type { KeepAliveBatcher } from './batcher.ts';
 import { confirmLeases, type LiveLease } from './lookup.ts';
 

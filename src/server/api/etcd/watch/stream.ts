@@ -6,8 +6,8 @@ import {
   type WatchEvent,
   type WatchRequest,
 } from '../../../../protocol/etcd/index.ts';
+import type { Receiver } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
-import type { Receiver } from '../handler.ts';
 import { EventOption } from './changes.ts';
 import { Outbox, type WatchCall } from './outbox.ts';
 import { noWatchId, ProgressReporter, type TrackedWatch } from './progress.ts';
