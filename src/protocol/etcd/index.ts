@@ -1,7 +1,7 @@
-// The messages of the etcd v3 API: their types, the method table, etcd's errors, and the protobuf
-// and JSON codecs. Start at `methods`. Decoders throw only `MessageError`, do bounded work, and
-// return nothing that shares memory with their input. `protocol` does not re-export this directory,
-// so that a node without `-etcd` never loads it.
+// The messages of the etcd v3 API: their types, the method table, etcd's errors, the protobuf and
+// JSON codecs, and etcd's snapshot files. Start at `methods`. The message decoders throw only
+// `MessageError`, do bounded work, and return nothing that shares memory with their input.
+// `protocol` does not re-export this directory, so that a node without `-etcd` never loads it.
 export type { EtcdError } from './errors.ts';
 export { etcdErrors, grpcCodes, MessageError, toHttpStatus } from './errors.ts';
 export { eventBytes } from './hot-responses.ts';
@@ -21,4 +21,55 @@ export type { SnapshotLease } from './snapshot/snapshot-format.ts';
 export type { SnapshotSummary } from './snapshot/snapshot-reader.ts';
 export { SnapshotReader } from './snapshot/snapshot-reader.ts';
 export { compareSnapshotLeases, planSnapshot } from './snapshot/snapshot-writer.ts';
-export type * from './types.ts';
+export type {
+  AlarmMember,
+  AlarmRequest,
+  AlarmResponse,
+  AuthenticateRequest,
+  AuthenticateResponse,
+  AuthStatusResponse,
+  CampaignRequest,
+  CampaignResponse,
+  CompactionRequest,
+  Compare,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  Empty,
+  HeaderResponse,
+  Init,
+  KeyValue,
+  LeaderKey,
+  LeaderRequest,
+  LeaderResponse,
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveResponse,
+  LeaseLeasesResponse,
+  LeaseReference,
+  LeaseTimeToLiveRequest,
+  LeaseTimeToLiveResponse,
+  LockRequest,
+  LockResponse,
+  Member,
+  MemberListRequest,
+  MemberListResponse,
+  ProclaimRequest,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  RequestOp,
+  ResignRequest,
+  ResponseHeader,
+  ResponseOp,
+  SnapshotResponse,
+  StatusResponse,
+  TxnRequest,
+  TxnResponse,
+  UnlockRequest,
+  WatchCancelRequest,
+  WatchCreateRequest,
+  WatchEvent,
+  WatchRequest,
+  WatchResponse,
+} from './types.ts';

@@ -1,7 +1,7 @@
 import { create, createFileRegistry, fromBinary, toBinary, toJson } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import fc from 'fast-check';
-import { methods } from '../../../src/protocol/etcd/index.ts';
+import { methods, planSnapshot, SnapshotReader } from '../../../src/protocol/etcd/index.ts';
 
 /** Every message type that a method uses, directly or nested. */
 export const types = new Set(Object.values(methods).flatMap((m) => [m.request, m.response]));
@@ -102,3 +102,28 @@ export function anyMessage(type, depth = 0) {
     return fc.record(Object.fromEntries(entries), { noNullPrototype: true });
   });
 }
+
+/** Returns an etcd database with these contents, without its SHA-256. */
+export function writeDatabase(contents): Buffer {
+  const plan = planSnapshot({ leases: [], ...contents });
+  let step = plan.next();
+  while (!step.done) step = plan.next();
+  return Buffer.concat([...step.value.chunks]);
+}
+
+export function readDatabase(bytes: Uint8Array) {
+  const read = (at, length) => bytes.subarray(at, at + length);
+  const summary = new SnapshotReader({ size: bytes.length, read }).scan();
+  return { ...summary, keys: [...summary.keys()] };
+}
+
+/** Returns `length` keys, two of which share each revision from 2 on. */
+export const createKeys = (length: number, valueBytes = 10) =>
+  Array.from({ length }, (_, i) => ({
+    key: `/key\xff/${i}`,
+    value: new Uint8Array(valueBytes).fill(i),
+    createRevision: 2,
+    modRevision: 2 + (i >> 1),
+    version: 1 + i,
+    lease: 0n,
+  }));

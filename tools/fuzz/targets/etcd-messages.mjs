@@ -1,7 +1,7 @@
-// Fuzzes the protobuf and JSON decoders of the etcd API.
-import { ensureEqual, unlessRejected } from '../check.mjs';
+// Fuzzes the protobuf and JSON decoders of the etcd API, and the reader of etcd's snapshots.
+import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
-import { encodeText, mutateBytes } from '../mutate.mjs';
+import { concat, encodeText, mutateBytes } from '../mutate.mjs';
 
 const etcd = await load('protocol/etcd/index');
 
@@ -47,7 +47,46 @@ const codec = (name, encode, decode, material) => ({
   },
 });
 
+function createSnapshot() {
+  const keys = Array.from({ length: 12 }, (_, i) => ({
+    key: `/key/${i}`,
+    value: new Uint8Array(i === 5 ? 33_000 : i),
+    createRevision: 2,
+    modRevision: 2 + i,
+    version: 1,
+    lease: BigInt(i % 2),
+  }));
+  const plan = etcd.planSnapshot({ revision: 20, keys, leases: [{ id: 1n, ttl: 60 }] });
+  let step = plan.next();
+  while (!step.done) step = plan.next();
+  return concat([...step.value.chunks]);
+}
+const snapshot = createSnapshot();
+const pageBytes = 4096;
+
 export const parsers = [
+  {
+    name: 'snapshot',
+    // Pages are mostly padding and must stay aligned, so overwrite the start of a few.
+    generate(random) {
+      const bytes = snapshot.slice();
+      for (let left = random.size(3); left >= 0; left--) {
+        const at = pageBytes * random.below(bytes.length / pageBytes);
+        bytes.set(mutateBytes(bytes.slice(at, at + 400), random).subarray(0, 400), at);
+      }
+      return random.oneIn(20) ? bytes.subarray(0, random.size(bytes.length)) : bytes;
+    },
+    run(bytes) {
+      const read = (at, length) => {
+        ensure(at + length <= bytes.length, 'reads must stay within the file');
+        return bytes.subarray(at, at + length);
+      };
+      const readAll = () => [
+        ...new etcd.SnapshotReader({ size: bytes.length, read }).scan().keys(),
+      ];
+      return unlessRejected(['SnapshotFileError'], readAll) !== null;
+    },
+  },
   codec('protobuf', etcd.encodeProtobuf, etcd.decodeProtobuf),
   codec('json', encodeJson, etcd.decodeJson, { words }),
   {

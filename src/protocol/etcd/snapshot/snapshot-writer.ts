@@ -1,4 +1,4 @@
-import { must, utf8 } from '../../../base/index.ts';
+import { must, noBytes, utf8 } from '../../../base/index.ts';
 import { keyValue } from '../messages.ts';
 import { encodeProtobuf } from '../protobuf-encoder.ts';
 import type { KeyValue } from '../types.ts';
@@ -10,6 +10,7 @@ import {
   encodeRevisionKey,
   type SnapshotLease,
   storedLease,
+  tombstoneMark,
 } from './snapshot-format.ts';
 
 export interface SnapshotContents {
@@ -46,6 +47,25 @@ const toBucket = <T>(
 });
 
 /**
+ * etcd's tools take the revision of a snapshot from its last record, so that must have the latest
+ * revision. If no live key has it, the bucket ends with a deletion of the empty key.
+ */
+function toKeyBucket(keys: readonly KeyValue[], revision: number): BoltBucket {
+  const needsMarker = (keys.at(-1)?.modRevision ?? 1) < revision;
+  return {
+    name: 'key',
+    length: keys.length + Number(needsMarker),
+    entryAt(index) {
+      const kv = keys[index];
+      // The position only has to distinguish the keys of one revision, so the index serves.
+      const key = encodeRevisionKey(kv?.modRevision ?? revision, index);
+      if (kv === undefined) return { key: Uint8Array.of(...key, tombstoneMark), value: noBytes };
+      return { key, value: encodeProtobuf(keyValue, kv) };
+    },
+  };
+}
+
+/**
  * Lays out an etcd database that is compacted at its latest revision. A snapshot is this file
  * followed by its SHA-256.
  */
@@ -55,11 +75,7 @@ export function planSnapshot({
   leases,
 }: SnapshotContents): Generator<void, BoltFile> {
   return planBoltFile([
-    // The position only has to distinguish the keys of one revision, so the index serves.
-    toBucket('key', keys, (kv, index) => ({
-      key: encodeRevisionKey(kv.modRevision, index),
-      value: encodeProtobuf(keyValue, kv),
-    })),
+    toKeyBucket(keys, revision),
     toBucket('lease', leases, (lease) => ({
       key: encodeLeaseKey(lease.id),
       value: encodeProtobuf(storedLease, lease),

@@ -1,0 +1,59 @@
+import { expect, test } from 'vitest';
+import { createKeys, readDatabase, writeDatabase } from './support.ts';
+
+const pageBytes = 4096;
+const comparable = (keys) =>
+  keys.map((kv) => ({ ...kv, value: Buffer.from(kv.value).toString('hex') }));
+
+test.each([
+  ['no keys', 0, 0],
+  ['one leaf', 3, 10],
+  ['two levels of branches', 121, 17_000],
+  ['values that span many pages', 2, 100_000],
+])('reads back a database with %s', (_, count, valueBytes) => {
+  const keys = createKeys(count, valueBytes);
+  const leases = [
+    { id: 7n, ttl: 60 },
+    { id: -1n, ttl: 9_000_000_000 },
+  ];
+  const found = readDatabase(writeDatabase({ revision: 2 ** 40, keys, leases }));
+  expect(found).toMatchObject({ revision: 2 ** 40, keyCount: count, leases, users: [] });
+  expect(comparable(found.keys)).toEqual(comparable(keys));
+});
+
+const intact = writeDatabase({ revision: 3, keys: createKeys(3, 17_000) });
+const findPage = (type: number) => {
+  for (let at = 0; ; at += pageBytes)
+    if (intact.readUInt16LE(at + 8) === type && intact.readUInt16LE(at + 10) > 0) return at;
+};
+const [branch, leaf] = [findPage(1), findPage(2)];
+
+test.each([
+  ['wrong checksum', 40, 1],
+  ['used twice', branch + 24, branch / pageBytes],
+  ['refers to page 9999', branch + 24, 9999],
+  ['another number', leaf, 1],
+  ['too long', leaf + 12, 9999],
+  ['unexpected type', leaf + 8, 16],
+  ['extends beyond', leaf + 28, 2 ** 31],
+  ['revision is malformed', leaf + 24, 3],
+  ['invalid KeyValue', leaf + 28, 100],
+])('reports damage as "%s"', (cause, at, value) => {
+  const bytes = Buffer.from(intact);
+  bytes.writeUInt32LE(value, at);
+  expect(() => readDatabase(bytes)).toThrow(new RegExp(`^it is damaged: .*${cause}`));
+});
+
+test.each([
+  ['it is empty', new Uint8Array(0)],
+  ['it is truncated', intact.subarray(0, 50)],
+  ['it is truncated', intact.subarray(0, -1)],
+  ['it is compressed with gzip', Uint8Array.of(0x1f, 0x8b, 8)],
+  ['it is not an etcd snapshot', new Uint8Array(10_000)],
+  [
+    'not one of etcd',
+    Buffer.from(intact.toString('latin1').replace(/key(?=.{16}lease)/s, 'kez'), 'latin1'),
+  ],
+])('rejects a file with "%s"', (cause, bytes) => {
+  expect(() => readDatabase(bytes)).toThrow(cause);
+});
