@@ -1,0 +1,126 @@
+import { expect, test } from 'vitest';
+import { ClusterError, limits } from '../../../../src/base/index.ts';
+import { FakeNode, otherId } from '../rpc/support/fake-node.ts';
+import { FakeEtcd } from './fake-server.ts';
+
+const key = '/a';
+const watch = { createRequest: { key } };
+
+test('rejects calls with code 14 until the API is enabled, and during an import', () => {
+  const node = new FakeNode();
+  node.found(4);
+  const fake = new FakeEtcd({}, node);
+  expect(fake.call('put', { key }).code).toBe(14);
+  expect(fake.etcd.unavailableReason()).toContain('not enabled');
+  node.apply({ kind: 'etcd', action: { kind: 'enable', historyBytesMax: 2 ** 20 } });
+  expect(fake.call('range', { key }).status).toBe('ok');
+  node.holdsReads = true;
+  const waiting = fake.call('range', { key });
+  node.apply({ kind: 'etcd', action: { kind: 'importBegin' } });
+  node.releaseReads();
+  for (const { code, status } of [waiting, fake.call('put', { key })]) {
+    expect([code, status]).toEqual([14, expect.stringContaining('an import is in progress')]);
+  }
+});
+
+test.each([
+  ['ERR_OUTCOME_UNKNOWN', 'request timed out'],
+  ['ERR_DISK_FAILED', 'request timed out'],
+  ['ERR_NO_LEADER', 'no leader'],
+  ['ERR_STOPPED', 'server stopped'],
+  ['ERR_OVERLOADED', 'too many requests'],
+  ['ERR_DISK_FULL', 'mvcc: database space exceeded'],
+  ['ERR_QUOTA_EXCEEDED', 'mvcc: database space exceeded'],
+] as const)('reports a write that fails with %s as "%s"', (code, status) => {
+  const fake = new FakeEtcd();
+  fake.node.failsWith = new ClusterError(code, '');
+  expect(fake.call('put', { key }).status).toBe(status);
+});
+
+test('lets calls finish while the node stops, and then reports pending writes as unknown', () => {
+  const fake = new FakeEtcd();
+  const { node, connection } = fake;
+  const stream = fake.call('watch', watch);
+  expect(connection.idle).toBe(true);
+  node.holdsWrites = true;
+  const first = fake.call('put', { key });
+  connection.quiesce();
+  expect(fake.call('put', { key }).status).toBe('server stopped');
+  expect(connection.idle).toBe(false);
+  node.releaseWrites();
+  expect([first.status, connection.idle, stream.status]).toEqual(['ok', true, 'open']);
+  connection.end();
+  expect(stream.status).toBe('server stopped');
+
+  const other = { connection: fake.connect() };
+  node.holdsWrites = true;
+  node.holdsReads = true;
+  const calls = [fake.call('put', { key }, other), fake.call('range', { key }, other)];
+  fake.etcd.close();
+  node.releaseWrites();
+  expect(calls.map(({ status }) => status)).toEqual(['request timed out', 'server stopped']);
+});
+
+test('ends streams and rejects even serializable reads once the node has diverged', () => {
+  const fake = new FakeEtcd();
+  const stream = fake.call('watch', watch);
+  fake.node.holdsWrites = true;
+  const write = fake.call('put', { key });
+  fake.node.diverge();
+  expect(write.status).toBe('request timed out');
+  for (const { code, status } of [stream, fake.call('range', { key, serializable: true })]) {
+    expect([code, status]).toEqual([14, expect.stringContaining('differs')]);
+  }
+});
+
+test('with hasleader, rejects calls at once and ends streams after 3 s without a leader', () => {
+  const fake = new FakeEtcd();
+  const { node, clock } = fake;
+  const options = { requiresLeader: true };
+  const [strict, lenient] = [fake.call('watch', watch, options), fake.call('watch', watch)];
+  Object.assign(node, { leader: null, age: null });
+  expect(fake.call('range', { key, serializable: true }, options).status).toBe('no leader');
+  expect(fake.call('range', { key, serializable: true }).status).toBe('ok');
+  clock.pass(limits.etcdLeaderlessMs - 500);
+  node.leader = otherId;
+  clock.pass(500);
+  node.leader = null;
+  clock.pass(limits.etcdLeaderlessMs - 500);
+  expect(strict.status).toBe('open');
+  clock.pass(1000);
+  expect([strict.status, lenient.status]).toEqual(['no leader', 'open']);
+});
+
+test('ends a stream at its deadline, and leaves no timer behind', () => {
+  const fake = new FakeEtcd();
+  const stream = fake.call('watch', watch, { timeoutMs: 100, requiresLeader: true });
+  fake.clock.pass(100);
+  expect(stream.code).toBe(4);
+  expect(fake.clock.timers).toBe(0);
+});
+
+test('counts a cancelled call against the limit until the node has completed it', () => {
+  const fake = new FakeEtcd({ limits: { requestsPerConnectionMax: 2 } });
+  fake.node.holdsWrites = true;
+  const calls = [fake.call('put', { key }), fake.call('put', { key })];
+  for (const { input } of calls) input.cancel();
+  expect(fake.call('range', { key }).status).toBe('too many requests');
+  expect(fake.call('range', { key }, { connection: fake.connect() }).status).toBe('ok');
+  fake.node.releaseWrites();
+  expect(calls).toMatchObject([
+    { code: 1, responses: [] },
+    { code: 1, responses: [] },
+  ]);
+  expect(fake.call('range', { key }).responses).toMatchObject([{ kvs: [{ version: 2 }] }]);
+});
+
+test('fails only the call in which an exception is thrown', () => {
+  const fake = new FakeEtcd({ rethrows: false });
+  const send = () => {
+    throw new Error('a bug');
+  };
+  expect(fake.call('range', { key }, { send }).code).toBe(13);
+  expect(fake.call('put', { key }, { send }).status).toBe('request timed out');
+  expect(fake.server.errors.counts).toEqual([['etcd', 2]]);
+  expect(fake.call('range', { key }).status).toBe('ok');
+});
