@@ -19,7 +19,7 @@ export type { EtcdKeyValue } from './etcd/key-value.ts';
 export { checkEtcdRevision, etcdChangesAt, scanEtcdRange } from './etcd/ranges.ts';
 export type { EtcdRangeResult, EtcdResult, EtcdTxnResult } from './etcd/result-types.ts';
 export { decideEtcdTxn, scanEtcdResults } from './etcd/results.ts';
-export { checkEtcdTxn, isReadOnlyEtcdTxn } from './etcd/shape.ts';
+export { checkEtcdTxn, emptyEtcdOperation, isReadOnlyEtcdTxn } from './etcd/shape.ts';
 export { scanSort } from './etcd/sort.ts';
 export type { EtcdState } from './etcd/state.ts';
 export { etcdLeaseId, findEtcdLease, jumpEtcdRevision } from './etcd/state.ts';

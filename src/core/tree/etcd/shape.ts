@@ -4,6 +4,14 @@ import type { EtcdDeleteRange, EtcdOperation, EtcdReason, EtcdTxn } from './type
 
 type Totals = { items: number; bytes: number };
 
+/** Stands for an operation in which no request is set. `checkEtcdTxn` rejects it. */
+export const emptyEtcdOperation: EtcdOperation = {
+  kind: 'deleteRange',
+  key: '',
+  rangeEnd: '',
+  prevKv: false,
+};
+
 /** Returns the reason why the transaction is invalid in every state, or `null`. */
 export function checkEtcdTxn(txn: EtcdTxn): EtcdReason | null {
   const totals = { items: 0, bytes: 0 };
@@ -48,6 +56,7 @@ function checkOperations(
 }
 
 function checkOperation(it: EtcdOperation, lengthMax: number, totals: Totals): EtcdReason | null {
+  if (it === emptyEtcdOperation) return 'keyNotFound';
   switch (it.kind) {
     case 'txn':
       return checkLists(it, lengthMax, totals);

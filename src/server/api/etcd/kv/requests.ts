@@ -1,11 +1,12 @@
 // Converts KV requests to the operations of the state machine.
 import { unreachable } from '../../../../base/index.ts';
-import type {
-  EtcdCompare,
-  EtcdDeleteRange,
-  EtcdOperation,
-  EtcdPut,
-  EtcdTxn,
+import {
+  type EtcdCompare,
+  type EtcdDeleteRange,
+  type EtcdOperation,
+  type EtcdPut,
+  type EtcdTxn,
+  emptyEtcdOperation,
 } from '../../../../core/tree/index.ts';
 import type {
   Compare,
@@ -81,13 +82,12 @@ export const toSingleTxn = (operation: EtcdOperation): EtcdTxn => ({
   failure: none,
 });
 
-/** Returns `null` if the request contains an empty operation. */
-export function toTxn({ compare, success, failure }: TxnRequest): EtcdTxn | null {
-  const ifTrue = toOperations(success);
-  const ifFalse = toOperations(failure);
-  if (ifTrue === null || ifFalse === null) return null;
-  return { kind: 'txn', compares: compare.map(toCompare), success: ifTrue, failure: ifFalse };
-}
+export const toTxn = ({ compare, success, failure }: TxnRequest): EtcdTxn => ({
+  kind: 'txn',
+  compares: compare.map(toCompare),
+  success: success.map(toOperation),
+  failure: failure.map(toOperation),
+});
 
 /** Returns true if all operations are ranges that allow stale data. As in etcd, none may be nested. */
 export const isSerializable = ({ success, failure }: TxnRequest): boolean =>
@@ -98,21 +98,11 @@ export const isSerializable = ({ success, failure }: TxnRequest): boolean =>
 const isSerializableRange = ({ requestRange }: RequestOp): boolean =>
   requestRange?.serializable === true;
 
-function toOperations(requests: readonly RequestOp[]): EtcdOperation[] | null {
-  const operations: EtcdOperation[] = [];
-  for (const request of requests) {
-    const operation = toOperation(request);
-    if (operation === null) return null;
-    operations.push(operation);
-  }
-  return operations;
-}
-
-function toOperation(request: RequestOp): EtcdOperation | null {
+function toOperation(request: RequestOp): EtcdOperation {
   if (request.requestPut !== null) return toPut(request.requestPut);
   if (request.requestRange !== null) return toRange(request.requestRange);
   if (request.requestDeleteRange !== null) return toDeleteRange(request.requestDeleteRange);
-  return request.requestTxn && toTxn(request.requestTxn);
+  return request.requestTxn === null ? emptyEtcdOperation : toTxn(request.requestTxn);
 }
 
 function toCompare(compare: Compare): EtcdCompare {

@@ -1,5 +1,5 @@
 import { assert } from '../../../../base/index.ts';
-import { etcdErrors, methods } from '../../../../protocol/etcd/index.ts';
+import { methods } from '../../../../protocol/etcd/index.ts';
 import { proposeAction } from '../commands.ts';
 import { type Service, unary } from '../handler.ts';
 import { executeRange, executeTxn, proposeTxn } from './execute.ts';
@@ -41,21 +41,18 @@ export const kvService: Service = (context) => [
     ),
   ),
 
-  unary(methods.txn, (call, request) => {
-    const txn = toTxn(request);
-    // This is etcd's error for an empty operation.
-    if (txn === null) return call.fail(etcdErrors.keyNotFound);
+  unary(methods.txn, (call, request) =>
     executeTxn(
       context,
       call,
-      txn,
+      toTxn(request),
       ({ succeeded, results }, revision) => {
         const responses = results.map(toResponseOp);
         call.respond({ header: context.header(revision), succeeded, responses });
       },
       isSerializable(request),
-    );
-  }),
+    ),
+  ),
 
   // `physical` makes no difference, because a compaction is complete once it is applied.
   unary(methods.compact, (call, { revision }) =>
