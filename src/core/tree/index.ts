@@ -22,7 +22,7 @@ export { decideEtcdTxn, scanEtcdResults } from './etcd/results.ts';
 export { checkEtcdTxn, emptyEtcdOperation, isReadOnlyEtcdTxn } from './etcd/shape.ts';
 export { scanSort } from './etcd/sort.ts';
 export type { EtcdState } from './etcd/state.ts';
-export { etcdLeaseId, findEtcdLease, jumpEtcdRevision } from './etcd/state.ts';
+export { findEtcdLease, jumpEtcdRevision } from './etcd/state.ts';
 export type {
   EtcdAction,
   EtcdCompare,

@@ -8,7 +8,7 @@ import { KeyTree } from './key-tree.ts';
 import { createTombstone, EtcdKeyValue } from './key-value.ts';
 
 /** Links an etcd lease id to a lease of the tree. `key` is the id by which its tree is sorted. */
-export type EtcdLease = { readonly key: string; readonly id: bigint; readonly lease: LeaseId };
+type EtcdLease = { readonly key: string; readonly id: bigint; readonly lease: LeaseId };
 
 /** The replicated state of the etcd API. It is immutable, and stays valid for as long as it is held. */
 export type EtcdState = {
