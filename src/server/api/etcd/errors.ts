@@ -12,7 +12,7 @@ export const divergedError = unavailable(
 );
 
 export const notEnabledError = unavailable(
-  "the etcd API is not enabled on this cluster yet; if this persists, see the node's log",
+  "this node is still catching up, or the etcd API is not enabled yet; if this persists, see the node's log",
 );
 
 export const importingError = unavailable(
