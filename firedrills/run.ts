@@ -41,12 +41,14 @@ const names = readdirSync(directory, { withFileTypes: true })
  */
 const excludedFromAll: ReadonlySet<string> = new Set([
   'embedded',
+  'etcd-clients',
   'hostile',
   'immortal',
   'keys',
   'kill-in-snapshot',
   'kubernetes',
   'memory',
+  'patroni',
   'registry-down',
   'replicas',
   'sizes',
