@@ -11,6 +11,7 @@ import { escaping } from './escaping.ts';
 import { spellFlag } from './flag-table.ts';
 import { isFlagOn, lastGiven, type ParsedFlags } from './go-flags.ts';
 import { getNumberFlag } from './numbers.ts';
+import { adviseOnCommand, adviseOnOption, translateCommandLine } from './other-tools.ts';
 import { jsonLine } from './output.ts';
 import { hideSecrets, nameProcess } from './process-name.ts';
 import { processSignals } from './signals.ts';
@@ -55,7 +56,7 @@ export async function doozer(argv: readonly string[], raw: Terminal): Promise<nu
 }
 
 async function dispatch(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const { flags, leading, name, verb } = parseCommandLine(argv, verbs);
+  const { flags, leading, name, verb } = readCommandLine(argv);
   if (isFlagOn(leading, 'h') || (isFlagOn(flags, 'h') && verb !== undefined)) {
     await terminal.write(subcommandHelp(commandGroups, verb?.name ?? ''));
     return status.done;
@@ -68,7 +69,10 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
   }
   if (flags.kind === 'bad') {
     const command = verb === undefined ? 'doozer' : `doozer ${verb.name}`;
-    throw new CliError(`doozer: ${flags.reason} (see "${command} --help")`);
+    const advice = adviseOnOption(flags.unknown ?? '');
+    const reason =
+      advice === null ? flags.reason : `${flags.reason.replace(/;.*/s, '')}; ${advice}`;
+    throw new CliError(`doozer: ${reason} (see "${command} --help")`);
   }
   if (name === undefined) {
     // A user who gives no arguments probably wants the help.
@@ -76,8 +80,9 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
     throw new CliError('doozer: missing command', status.usage, { explanation });
   }
   if (verb === undefined) {
-    const near = foreignCommandNames[name] ?? suggestName(name, verbNames);
-    const hint = near === null ? '' : `; did you mean "${near}"?`;
+    const near = suggestName(name, verbNames);
+    const advice = adviseOnCommand(flags.rest) ?? (near && `did you mean "${near}"?`);
+    const hint = advice === null ? '' : `; ${advice}`;
     throw new CliError(
       `doozer: unknown command "${name}"${hint} (see "doozer --help")`,
       status.usage,
@@ -99,18 +104,15 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
 
 const verbNames = verbs.map(({ name }) => name);
 
-/** Maps command names from other tools to ours, for suggestions. */
-const foreignCommandNames: Readonly<Record<string, string | undefined>> = Object.assign(
-  Object.create(null),
-  { cat: 'get', create: 'add', delete: 'del', health: 'status', ls: 'find', put: 'set', rm: 'del' },
-);
+const readCommandLine = (argv: readonly string[]) =>
+  translateCommandLine(argv, (words) => parseCommandLine(words, verbs));
 
 /**
  * Returns true if --json is among the options, so that errors in other options are also printed as
  * JSON.
  */
 const asksForJson = (argv: readonly string[]): boolean =>
-  isFlagOn(parseCommandLine(argv, verbs).flags, 'json');
+  isFlagOn(readCommandLine(argv).flags, 'json');
 
 /**
  * Runs `work` with a lazily opened connection, and always closes it. `program` is the client name

@@ -1,4 +1,5 @@
-import { parseDuration } from '../base/index.ts';
+import { limits, parseDuration } from '../base/index.ts';
+import { CliError } from './cli-error.ts';
 
 const hourMs = 3_600_000;
 /** Formats a duration, for example as `24 h`, `5 s`, `1.5 s` or `250 ms`. */
@@ -24,4 +25,14 @@ export function parseSpan(text: string): number | null {
   if (ms === null || rest.startsWith('-')) return null;
   const spanMs = (Number(weeks) * 7 + Number(days)) * dayMs + ms;
   return Number.isFinite(spanMs) ? spanMs : null;
+}
+
+/** Parses the length of a lease. A bare number is seconds, as in etcdctl. @throws CliError */
+export function parseLeaseLength(text: string, name: string): number {
+  const ms = parseSpan(/^[0-9]+$/.test(text) ? `${text}s` : text);
+  const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
+  if (ms !== null && ms >= min && ms <= max) return Math.ceil(ms);
+  throw new CliError(
+    `Error: invalid ${name} "${text}": expected a duration from ${durationText(min)} to ${durationText(max)}, such as 30s`,
+  );
 }

@@ -21,7 +21,9 @@ export const parseLease = (text: string): number | null => parseWhole(text) || n
 export function parseRevisionArgument(text: string): number {
   const revision = parseRevision(text);
   if (revision !== null) return revision;
-  throw new CliError(`Error: invalid revision "${text}": expected an integer, such as 41, 0 or -1`);
+  throw new CliError(
+    `Error: invalid revision "${text}": expected an integer, such as 41, 0 or -1; "doozer put" and "doozer rm" need no revision`,
+  );
 }
 
 const duration = { parse: parseDuration, wanted: 'expected a duration, such as 300ms or 1m30s' };
@@ -38,6 +40,9 @@ const numericFlags = {
   start: whole,
   skip: whole,
   begin: whole,
+  depth: whole,
+  rev: whole,
+  'if-revision': whole,
 } as const;
 
 const longNames: Readonly<Record<string, string>> = { r: 'revision', t: 'timeout', n: 'count' };

@@ -44,8 +44,43 @@ export function warnIfRelative({ note }: Pick<CommandContext, 'note'>, text: str
 export function warnIfInvalidPath(context: Pick<CommandContext, 'note'>, text: string): void {
   if (!isAbsolutePath(text)) return warnIfRelative(context, text);
   if (parsePath(text) !== null) return;
-  const near = guessPath(text);
-  const hint =
-    parsePath(near) === null ? pathSyntaxHint : `did you mean "${truncateForMessage(near)}"?`;
+  const hint = invalidPathHint(text);
   context.note(`doozer: ${JSON.stringify(truncateForMessage(text))} cannot match a file; ${hint}`);
+}
+
+/** Validates a path argument, and removes its trailing slashes. @throws ERR_BAD_PATH with the cause. */
+export function parsePathArgument(text: string): string {
+  const path = checkPathArgument(text).replace(/(?<=[^/])\/+$/, '');
+  if (parsePath(path) !== null) return path;
+  throw new ClusterError(
+    'ERR_BAD_PATH',
+    `Invalid path ${JSON.stringify(truncateForMessage(text))}: ${invalidPathHint(text)}`,
+  );
+}
+
+/** Like `parsePathArgument`, but rejects a trailing slash, which suggests that the name is missing. */
+export function parseFileArgument(text: string): string {
+  const path = parsePathArgument(text);
+  if (!text.endsWith('/')) return path;
+  throw new ClusterError(
+    'ERR_BAD_PATH',
+    `Invalid path "${truncateForMessage(text)}": a file's path cannot end with a slash`,
+  );
+}
+
+/** Validates the start of a path, which may end in the middle of a name or after a slash. */
+export function parsePrefixArgument(text: string): string {
+  const path = parsePathArgument(text);
+  return path === text ? path : `${path}/`;
+}
+
+export const missingPathLine = (path: string): string =>
+  `doozer: ${path}: no such file or directory`;
+
+function invalidPathHint(text: string): string {
+  const near = guessPath(text);
+  // A doubled slash usually means that a variable is empty, and "/" would then be a dangerous guess.
+  return parsePath(near) === null || near === '/'
+    ? pathSyntaxHint
+    : `did you mean "${truncateForMessage(near)}"?`;
 }

@@ -141,3 +141,10 @@ export const forceFlag: Flag = {
   value: null,
   text: 'proceed even if the cluster may lose its majority, or a client its access',
 };
+
+export const prefixFlag: Flag = {
+  name: 'prefix',
+  aliases: ['recurse'],
+  value: null,
+  text: 'select every file whose path starts with the argument; end it with a slash for one directory',
+};

@@ -2,24 +2,31 @@ import { access } from './commands/access.ts';
 import { backup } from './commands/backup.ts';
 import { clients } from './commands/clients.ts';
 import { completion } from './commands/completion.ts';
+import { cp, mv } from './commands/copy.ts';
 import { demote } from './commands/demote.ts';
+import { edit } from './commands/edit.ts';
 import { elect } from './commands/elect.ts';
 import { etcd } from './commands/etcd.ts';
+import { exportTree } from './commands/export.ts';
 import { find } from './commands/find.ts';
 import { finishUpgrade } from './commands/finish-upgrade.ts';
 import { gateway } from './commands/gateway.ts';
 import { help } from './commands/help.ts';
 import { history } from './commands/history.ts';
+import { importTree } from './commands/import.ts';
 import { keys } from './commands/keys.ts';
 import { kick } from './commands/kick.ts';
 import { lease } from './commands/lease.ts';
 import { lock } from './commands/lock.ts';
 import { locks } from './commands/locks.ts';
 import { logLevel } from './commands/log-level.ts';
+import { ls, tree } from './commands/ls.ts';
 import { members } from './commands/members.ts';
 import { promote } from './commands/promote.ts';
-import { get, rev, self, stat } from './commands/read.ts';
+import { put } from './commands/put.ts';
+import { cat, get, rev, self, stat } from './commands/read.ts';
 import { register } from './commands/register.ts';
+import { rm } from './commands/rm.ts';
 import { route } from './commands/route.ts';
 import { run } from './commands/run.ts';
 import { services } from './commands/services.ts';
@@ -33,7 +40,10 @@ import type { CommandGroup, Subcommand } from './subcommand.ts';
 
 /** The subcommands of `doozer`, grouped by task, in the order of the help. */
 export const commandGroups: readonly CommandGroup[] = [
-  { title: 'Read and write files', commands: [get, stat, find, touch, txn] },
+  {
+    title: 'Read and write files',
+    commands: [put, cat, ls, tree, rm, cp, mv, edit, get, stat, find, touch, txn],
+  },
   { title: 'Follow changes', commands: [watch, wait, history, rev] },
   { title: 'Coordinate programs', commands: [lock, locks, elect, lease, keys] },
   { title: 'Run and find services', commands: [run, register, services, route, gateway] },
@@ -42,7 +52,7 @@ export const commandGroups: readonly CommandGroup[] = [
     title: 'Change the cluster',
     commands: [access, promote, demote, kick, transfer, finishUpgrade],
   },
-  { title: 'Move and recover data', commands: [backup, etcd] },
+  { title: 'Move and recover data', commands: [exportTree, importTree, backup, etcd] },
   { title: 'Write with a revision as an argument', commands: [add, set, del, nop] },
   { title: 'Get help', commands: [help, completion] },
 ];

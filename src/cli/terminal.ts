@@ -4,6 +4,7 @@ import { isatty } from 'node:tty';
 import { ClusterError, errorMessage } from '../base/index.ts';
 import { type Child, startChild } from './child.ts';
 import { CliError, status } from './cli-error.ts';
+import { runEditor } from './files/editor.ts';
 import { maskSecrets } from './process-name.ts';
 import type { Signals, TerminatingSignal } from './signals.ts';
 
@@ -51,8 +52,10 @@ export type Terminal = {
    */
   readonly start: (
     words: readonly string[],
-    env: Readonly<Record<string, string>>,
+    env: Readonly<Record<string, string | undefined>>,
   ) => Promise<Child>;
+  /** Runs the shell command `editor` on a local file, and resolves with its exit status. */
+  readonly edit: (editor: string, file: string) => Promise<number>;
 };
 
 /** The reader closed standard output, as `head` does. The command then exits successfully. */
@@ -102,6 +105,7 @@ export function processTerminal({ interrupted, take }: Signals): Terminal {
     interrupted,
     takeSignals: take,
     start: (words, env) => startChild(words, { ...process.env, ...env }, 'inherit'),
+    edit: (editor, file) => runEditor(editor, file, take),
   };
 }
 
@@ -112,8 +116,14 @@ const eraseLine = '\r\u001b[K';
 
 async function prompt(question: string): Promise<string> {
   writeSync(2, question);
-  // A terminal delivers input one line at a time.
-  for await (const line of process.stdin) return String(line);
+  process.stdin.ref();
+  // A terminal delivers input one line at a time. The stream stays open for further questions.
+  try {
+    for await (const line of process.stdin.iterator({ destroyOnReturn: false }))
+      return String(line);
+  } finally {
+    process.stdin.unref();
+  }
   return '';
 }
 

@@ -78,7 +78,7 @@ describe('doozer set', () => {
       const { terminal, ...rest } = await run(['set', '/a', rev]);
       expect(rest).toMatchObject({ status: 2, output: '' });
       expect(rest.errors).toBe(
-        `Error: invalid revision "${rev}": expected an integer, such as 41, 0 or -1\n`,
+        `Error: invalid revision "${rev}": expected an integer, such as 41, 0 or -1; "doozer put" and "doozer rm" need no revision\n`,
       );
       expect(terminal.inputsRead).toBe(0);
     },
@@ -430,7 +430,6 @@ describe('the doozer command line', () => {
       'doozer: unknown command "constructor" (see "doozer --help")\n',
     ],
     [['gte', '/a'], 'doozer: unknown command "gte"; did you mean "get"? (see "doozer --help")\n'],
-    [['ls', '/'], 'doozer: unknown command "ls"; did you mean "find"? (see "doozer --help")\n'],
     [['get'], wrongNumber('get [options] <path>...')],
     [['stat', '/a', '/b'], wrongNumber('stat [options] <path>')],
     [['rev', 'x'], wrongNumber('rev [options]')],

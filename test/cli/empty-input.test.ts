@@ -29,7 +29,7 @@ describe('doozer set with an empty body', () => {
   it.each(['/port', '/new'])('rejects a future revision for %s', async (path) => {
     const { errors, ...result } = await run(`set ${path} 3`);
     expect(result).toEqual({ status: 2, output: '' });
-    expect(errors).toContain(`printf 3 | doozer set ${path} -1`);
+    expect(errors).toContain(`doozer put ${path} 3`);
     expect(cluster.revision).toBe(2);
   });
 

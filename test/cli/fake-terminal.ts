@@ -92,6 +92,9 @@ export class FakeTerminal implements Terminal {
     return child;
   };
 
+  /** Replace this to simulate an editor. */
+  edit: Terminal['edit'] = async () => 0;
+
   /** Simulates a signal to the process. */
   receive(signal: TerminatingSignal): void {
     if (this.#signalHandler !== null) this.#signalHandler(signal);

@@ -10,7 +10,7 @@ async function help(...words: string[]) {
 
 test("lists a command's options in its own help, and global options in the general help", async () => {
   expect(await help('set')).toContain('\nOptions:\n  --lease <id> ');
-  expect(await help('get')).not.toContain('Options:');
+  expect(await help('stat')).not.toContain('Options:');
   expect(await help()).toContain('-a, --address <uri>');
   expect(await help()).not.toContain('--lease');
 });

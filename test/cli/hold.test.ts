@@ -341,7 +341,7 @@ describe('doozer lease', () => {
   });
 
   it.each([
-    [['lease', 'grant', '10'], 2, 'invalid length "10": expected a duration from 1 s to 24 h'],
+    [['lease', 'grant', 'ten'], 2, 'invalid length "ten": expected a duration from 1 s to 24 h'],
     [['lease', 'grant', '1ms'], 2, 'invalid length "1ms"'],
     [['lease', 'show', '0'], 2, 'invalid lease "0": expected a positive integer'],
     [

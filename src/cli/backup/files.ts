@@ -1,7 +1,7 @@
 // `doozer backup get` and `put`: read files from a backup without restoring a cluster, and write
 // missing ones back.
 
-import { ClusterError, limits, utf8 } from '../../base/index.ts';
+import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import {
   compileGlob,
@@ -14,9 +14,10 @@ import type { RestoredState, StoredFile } from '../../server/backup/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { withErrorPath } from '../errors.ts';
 import { lastGiven } from '../go-flags.ts';
-import { bytesField, exactText, type Json, jsonLine } from '../output.ts';
+import { bytesField, type Json, jsonLine } from '../output.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { BackupAction } from './action.ts';
+import type { ExportedFile } from './exported-files.ts';
 import { parseRestorePoint, throttleProgress } from './restore-point.ts';
 
 /** The number of lines that are buffered for one write. */
@@ -78,6 +79,7 @@ export const put: BackupAction = {
   args: [],
   run: async (context) => {
     const input = await context.terminal.readInput(limits.backupPutBytesMax);
+    const { parseExportedFiles } = await import('./exported-files.ts');
     const files = parseExportedFiles(input);
     if (files.length === 0)
       context.note('doozer: warning: standard input lists no files, so nothing was written');
@@ -98,42 +100,6 @@ export const put: BackupAction = {
     return isComplete ? status.done : status.failed;
   },
 };
-
-/** A file as printed by `get --json`. */
-type ExportedFile = { readonly path: string; readonly body: Uint8Array; readonly lease: number };
-
-/**
- * @throws CliError with the number of the first invalid line. Nothing has been written at that
- * point.
- */
-function parseExportedFiles(input: Uint8Array): ExportedFile[] {
-  const text = exactText(input);
-  if (text === null)
-    throw invalidInput(
-      'standard input is not UTF-8 text: expected the output of "doozer backup get --json"',
-    );
-  return text.split('\n').flatMap((line, i) => {
-    if (line.trim() === '') return [];
-    const file = parseExportedFile(line);
-    if (file !== null) return [file];
-    throw invalidInput(
-      `line ${i + 1} is invalid: expected the output of "doozer backup get --json"`,
-    );
-  });
-}
-
-function parseExportedFile(line: string): ExportedFile | null {
-  try {
-    // Trimming also removes a byte order mark that an editor may have added.
-    const { path, lease, body, bodyBase64 } = JSON.parse(line.trim());
-    if (typeof path !== 'string' || typeof lease !== 'number') return null;
-    if (typeof body === 'string') return { path, lease, body: utf8(body) };
-    if (typeof bodyBase64 !== 'string') return null;
-    return { path, lease, body: Buffer.from(bodyBase64, 'base64') };
-  } catch {
-    return null;
-  }
-}
 
 /**
  * The result of writing one file. The outcome is `kept` if it was skipped because the path exists,

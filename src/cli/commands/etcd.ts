@@ -20,8 +20,8 @@ run it again. It then starts from the beginning.
   etcdctl --endpoints 10.0.0.9:2379 snapshot save etcd.db
   doozer etcd import etcd.db
 
-The file member/snap/db of a stopped etcd has no checksum, and needs -skip-hash-check.
-With -json: {"keys", "leases", "expiredKeys", "sourceRevision", "revision", "users", "roles"}.
+The file member/snap/db of a stopped etcd has no checksum, and needs --skip-hash-check.
+With --json: {"keys", "leases", "expiredKeys", "sourceRevision", "revision", "users", "roles"}.
 
 "history-limit" prints the size of the etcd history, and the limit beyond which its oldest revisions are compacted. With
 a SIZE such as 512M, from 1M to half the memory quota, it first changes the limit; a lower one compacts at once.

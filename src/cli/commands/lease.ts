@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, limits, parseDuration } from '../../base/index.ts';
+import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { statusOfSignal } from '../child.ts';
 import { CliError, status } from '../cli-error.ts';
-import { durationText } from '../durations.ts';
+import { parseLeaseLength } from '../durations.ts';
 import { parseLease } from '../numbers.ts';
 import type { TerminatingSignal } from '../signals.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
@@ -20,7 +20,7 @@ type LeaseAction = Subcommand['run'];
 
 const actions: Readonly<Record<string, LeaseAction>> = {
   grant: async ({ connect, print }, [, word = '']) => {
-    const lengthMs = parseLengthArgument(word);
+    const lengthMs = parseLeaseLength(word, 'length');
     const client = await connect();
     const { id } = await client.grant(lengthMs, { keep: false });
     await print(`${id}\n`, { lease: id, lengthMs });
@@ -43,13 +43,19 @@ const actions: Readonly<Record<string, LeaseAction>> = {
   },
 };
 
+/** The names that etcdctl has for the same actions. */
+const etcdActions: ReadonlyMap<string, string> = new Map([
+  ['keep-alive', 'keep'],
+  ['timetolive', 'show'],
+]);
+
 export const lease: Subcommand = {
   name: 'lease',
   args: ['act', 'word'],
   words: { act: Object.keys(actions) },
   usage: 'grant <length> | keep <id> | revoke <id> | show <id>',
   summary: 'grant, keep alive, revoke or show a lease',
-  help: `Files that were written with a lease (--lease with add and set, or in a transaction) are deleted when the lease ends,
+  help: `Files that were written with a lease (with put --lease, or in a transaction) are deleted when the lease ends,
 either because it was revoked or because no keep-alive arrived within its length.
 
   grant <length>  grants a lease that expires <length> (1s to 24h) after its last keep-alive, and prints its id
@@ -58,14 +64,17 @@ either because it was revoked or because no keep-alive arrived within its length
   revoke <id>     ends the lease and deletes its files
   show <id>       prints the length, the remaining time and the paths of the lease's files, one per line
 
+A <length> without a unit is in seconds.
+
 The exit status is 1 if the lease does not exist. With --json, grant prints {"lease": ID, "lengthMs": MS}, and show adds
 "leftMs" and "paths".
 
   id=$(doozer lease grant 30s)
-  doozer --lease $id add /services/web <address
+  doozer put /workers/a 10.0.0.1 --lease $id
   doozer lease keep $id`,
   run: async (context, words) => {
-    const [act = ''] = words;
+    const [given = ''] = words;
+    const act = etcdActions.get(given) ?? given;
     const run = Object.hasOwn(actions, act) ? actions[act] : undefined;
     if (run !== undefined) return run(context, words);
     throw new CliError(
@@ -112,15 +121,6 @@ async function tryRenew(client: Client, id: number, signal: AbortSignal): Promis
     if (signal.aborted || !isTransient) throw error;
     return null;
   }
-}
-
-function parseLengthArgument(text: string): number {
-  const ms = parseDuration(text);
-  const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
-  if (ms !== null && ms >= min && ms <= max) return Math.ceil(ms);
-  throw new CliError(
-    `Error: invalid length "${text}": expected a duration from ${durationText(min)} to ${durationText(max)}, such as 30s`,
-  );
 }
 
 function parseLeaseArgument(text: string): number {

@@ -1,42 +1,139 @@
-// Commands that read from the cluster: `get`, `stat`, `rev` and `self`.
+// Commands that read from the cluster: `cat`, `get`, `stat`, `rev` and `self`.
 import type { FileContent } from '../../client/index.ts';
 import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts';
-import { CliError } from '../cli-error.ts';
+import { CliError, status } from '../cli-error.ts';
 import { withErrorPath } from '../errors.ts';
-import { bytesField } from '../output.ts';
-import { isAbsolutePath, slashHint, warnIfInvalidPath } from '../path-argument.ts';
+import { writeBuffered } from '../files/buffered-output.ts';
+import { walkPrefix } from '../files/listing.ts';
+import type { Flag } from '../flag-table.ts';
+import { isFlagOn } from '../go-flags.ts';
+import { getNumberFlag, numberValidator } from '../numbers.ts';
+import { bytesField, jsonLine } from '../output.ts';
+import {
+  isAbsolutePath,
+  missingPathLine,
+  parsePathArgument,
+  parsePrefixArgument,
+  slashHint,
+  warnIfInvalidPath,
+} from '../path-argument.ts';
 import { byHelp } from '../records.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { prefixFlag } from '../shared-flags.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
+
+const atRevisionFlag: Flag = {
+  name: 'rev',
+  aliases: ['revision'],
+  value: 'rev',
+  text: 'read the files as they were at this revision',
+  validate: numberValidator('rev'),
+};
+
+const fileJsonHelp = `With --json, each line is {"path": PATH, "revision": REV, "created": REV, "lease": ID, "body": TEXT}. A body that is not
+UTF-8 is in "bodyBase64" instead.`;
+
+export const cat: Subcommand = {
+  name: 'cat',
+  args: ['path', '[more...]'],
+  usage: '<path>...',
+  flags: [atRevisionFlag],
+  summary: 'print files',
+  help: `Prints the body of each file, byte for byte and all as of one revision. On a terminal, each body ends with a newline.
+A missing file is reported on standard error, and the exit status is then 1.
+
+${fileJsonHelp}
+${byHelp}`,
+  examples: ['doozer cat /config/colour', 'doozer cat /config/logo >logo.png'],
+  run: async (context, given) => {
+    const { note, print, terminal } = context;
+    let exit: number = status.done;
+    for await (const [path, file] of readFiles(context, given.map(parsePathArgument))) {
+      if (file === null) {
+        note(missingPathLine(path));
+        exit = status.not;
+        continue;
+      }
+      const isOpenLine =
+        terminal.isOutputTty === true && file.body.length > 0 && file.body.at(-1) !== 0x0a;
+      await print(
+        isOpenLine ? Buffer.concat([file.body, newline]) : file.body,
+        fileToJson(path, file),
+      );
+    }
+    return exit;
+  },
+};
 
 export const get: Subcommand = {
   name: 'get',
   args: ['path', '[more...]'],
   usage: '<path>...',
-  summary: 'print files',
-  examples: ['doozer get /config/colour', 'doozer get /config/colour /config/size --json'],
+  flags: [
+    prefixFlag,
+    { name: 'keys-only', value: null, text: 'print only the paths' },
+    { name: 'print-value-only', value: null, text: 'with --prefix, print only the bodies' },
+    atRevisionFlag,
+  ],
+  summary: 'print files, or all files with a prefix, ignoring missing ones',
   help: `Prints the body of the file at <path>, byte for byte, and nothing else. A missing file prints nothing.
 
 With several paths, prints the bodies in order without separators, all as of one revision. The command stops at the
 first path that cannot be read, and names it in the error.
 
-With --json, each line is {"path": PATH, "revision": REV, "created": REV, "lease": ID, "body": TEXT}. A body that is not
-UTF-8 is in "bodyBase64" instead. For a missing file, all numbers are 0 and "body" is null.
+With --prefix, prints the path and the body of each matching file, each followed by a newline, as etcdctl does. Files in
+/ctl are omitted unless the prefix is there.
+
+${fileJsonHelp} For a missing file, all numbers are 0 and "body" is null.
 ${byHelp}`,
-  run: async ({ connect, isJson, note, print }, paths) => {
-    for (const path of paths) warnIfInvalidPath({ note }, path);
-    const client = await connect();
-    // Read multiple paths at one revision, so that the output is a consistent snapshot.
-    const at = paths.length === 1 ? {} : { revision: await client.rev() };
-    for (const path of paths) {
-      const read = isAbsolutePath(path) ? client.get(path, at) : Promise.resolve(null);
-      const file = await read.catch((error: unknown) => {
-        throw paths.length === 1 ? error : withErrorPath(path, error);
-      });
-      const body = file?.body ?? new Uint8Array(0);
-      if (isJson || body.length > 0) await print(body, fileToJson(path, file));
+  examples: ['doozer get --prefix /config/', 'doozer get --prefix /config/ --keys-only'],
+  run: async (context, paths) => {
+    const { flags, isJson, print, terminal } = context;
+    if (isFlagOn(flags, 'prefix')) {
+      await writeBuffered(terminal, formatPrefixes(context, paths.map(parsePrefixArgument)));
+      return;
+    }
+    for (const path of paths) warnIfInvalidPath(context, path);
+    for await (const [path, file] of readFiles(context, paths)) {
+      const plain = file && (isFlagOn(flags, 'keys-only') ? `${path}\n` : file.body);
+      if (isJson || plain?.length) await print(plain ?? '', fileToJson(path, file));
     }
   },
 };
+
+const newline = Buffer.from('\n');
+
+/** Reads several paths at one revision, so that the output is a consistent snapshot. */
+async function* readFiles(
+  { connect, flags }: CommandContext,
+  paths: readonly string[],
+): AsyncGenerator<readonly [string, FileContent | null]> {
+  const client = await connect();
+  const revision = getNumberFlag(flags, 'rev') || (paths.length === 1 ? null : await client.rev());
+  for (const path of paths) {
+    const read = isAbsolutePath(path)
+      ? client.get(path, revision === null ? {} : { revision })
+      : Promise.resolve(null);
+    const file = await read.catch((error: unknown) => {
+      throw paths.length === 1 ? error : withErrorPath(path, error);
+    });
+    yield [path, file];
+  }
+}
+
+async function* formatPrefixes(
+  { connect, flags, isJson }: CommandContext,
+  prefixes: readonly string[],
+): AsyncGenerator<string | Uint8Array> {
+  const client = await connect();
+  const revision = getNumberFlag(flags, 'rev') || (await client.rev());
+  for (const prefix of prefixes) {
+    for await (const file of walkPrefix(client, prefix, { revision })) {
+      if (isJson) yield jsonLine(fileToJson(file.path, file));
+      if (!isJson && !isFlagOn(flags, 'print-value-only')) yield `${file.path}\n`;
+      if (!isJson && !isFlagOn(flags, 'keys-only')) yield* [file.body, newline];
+    }
+  }
+}
 
 function fileToJson(path: string, file: FileContent | null) {
   const { body, by, created, lease, revision } = file ?? noFile;

@@ -4,18 +4,18 @@ import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { CliError, status } from '../cli-error.ts';
+import { deletePrefix, deleteTree } from '../files/delete-tree.ts';
 import { isFlagOn } from '../go-flags.ts';
 import { getNumberFlag, parseRevisionArgument } from '../numbers.ts';
 import { checkPathArgument } from '../path-argument.ts';
-import { leaseFlag, yesFlag } from '../shared-flags.ts';
+import { leaseFlag, prefixFlag, yesFlag } from '../shared-flags.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
-import { deleteTree } from './delete-tree.ts';
 
 export const add: Subcommand = {
   name: 'add',
   args: ['path'],
   flags: [leaseFlag],
-  summary: 'create a file',
+  summary: 'create a file from standard input',
   examples: ['printf blue | doozer add /config/colour'],
   help: `Reads the body from standard input and writes it to a new file at <path>. Fails with REV_MISMATCH and exit status 1 if
 the file exists. A body of more than 1 MiB is rejected before anything is sent.
@@ -29,7 +29,7 @@ export const set: Subcommand = {
   name: 'set',
   args: ['path', 'rev'],
   flags: [leaseFlag],
-  summary: 'write a file',
+  summary: 'write a file from standard input, if it is unchanged',
   examples: ['printf green | doozer set /config/colour 41'],
   help: `Reads the body from standard input and writes it to the file at <path>, if the file's revision is <rev> or less.
 With <rev> 0 the file must not exist; -1 matches any revision. Fails with REV_MISMATCH and exit status 1 if the file
@@ -71,7 +71,7 @@ async function checkEmptyBody(client: Client, path: string, guard: number): Prom
   const [current, file] = await Promise.all([client.revision(), statIfAllowed(client, path)]);
   if (guard > current) {
     throw new CliError(
-      `Error: standard input is empty and the cluster is only at revision ${current}, so nothing was written; to store ${guard} as the value, run: printf ${guard} | doozer set ${path} -1`,
+      `Error: standard input is empty and the cluster is only at revision ${current}, so nothing was written; to store ${guard} as the value, run: doozer put ${path} ${guard}`,
     );
   }
   if (file?.kind !== 'file' || file.size === 0 || file.revision === guard) return null;
@@ -79,12 +79,12 @@ async function checkEmptyBody(client: Client, path: string, guard: number): Prom
 }
 
 /**
- * Returns the file's metadata if the client may read it. A client may have permission to write a
- * file but not to read it.
+ * Like `Client.stat`, but returns `undefined` if the client may not read the path. A client may have
+ * permission to write a file but not to read it.
  */
-const statIfAllowed = (client: Client, path: string) =>
+export const statIfAllowed = (client: Client, path: string) =>
   client.stat(path).catch((error: unknown) => {
-    if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return null;
+    if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return undefined;
     throw error;
   });
 
@@ -94,9 +94,10 @@ export const del: Subcommand = {
   usage: '<path> <rev>',
   flags: [
     { name: 'recursive', value: null, text: 'also delete everything below the path' },
+    prefixFlag,
     yesFlag,
   ],
-  summary: 'delete a file or a directory tree',
+  summary: 'delete a file, if it is unchanged',
   examples: ['doozer del /config/colour 41'],
   help: `Deletes the file at <path>, if its revision is <rev> or less; -1 matches any revision. Fails with REV_MISMATCH and exit
 status 1 if the file has changed since <rev>. A missing file is not an error.
@@ -106,14 +107,21 @@ shows the number of files and asks for confirmation, unless --yes is given. <rev
 newer. Up to ${limits.transactionOperationsMax} files are deleted atomically, and more in several steps. Files that are written during the deletion
 are kept and listed on standard error, and the exit status is 1.
 
-With --json, --recursive prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]}.`,
+--prefix deletes every file whose path starts with <path>, so /app also selects /apple. It asks for confirmation on a
+terminal. In a script, only the prefix "/" needs --yes.
+
+With --json, --recursive and --prefix print {"path": PATH, "deleted": COUNT, "changed": [PATH...]}.`,
   run: async (context, [path = '', rev = null]) => {
+    if (isFlagOn(context.flags, 'prefix')) {
+      if (rev === null) return deletePrefix(context, path);
+      throw new CliError('doozer: --prefix takes no revision', status.usage);
+    }
     if (isFlagOn(context.flags, 'recursive')) {
       return deleteTree(context, path, rev === null ? -1 : parseRevisionArgument(rev));
     }
     if (rev === null) {
       throw new CliError(
-        'doozer: wrong number of arguments; use: doozer del [options] <path> <rev>, where -1 is any revision',
+        'doozer: wrong number of arguments; use: doozer del [options] <path> <rev>, or "doozer rm <path>" for any revision',
         status.usage,
       );
     }

@@ -42,7 +42,7 @@ export class SnapshotFile implements RandomAccessFile {
   verifyHash(onProgress: (bytes: number) => void): void {
     if (this.size % sectorBytes !== hashBytes) {
       throw new SnapshotFileError(
-        "its checksum is missing or incomplete; if it is a stopped etcd's member/snap/db, use -skip-hash-check",
+        "its checksum is missing or incomplete; if it is a stopped etcd's member/snap/db, use --skip-hash-check",
       );
     }
     const end = this.size - hashBytes;

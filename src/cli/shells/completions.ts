@@ -91,7 +91,9 @@ function completeFlagValue(
   typed: string,
 ): Completions {
   const flag = table.find(({ name }) => name === wants);
-  const choice = { level: logLevels, form: keyForms }[flag?.value ?? ''];
+  const choice = { level: logLevels, form: keyForms, format: ['json', 'yaml', 'env'] }[
+    flag?.value ?? ''
+  ];
   if (choice !== undefined) {
     return filterByPrefix(
       typed,
@@ -129,6 +131,8 @@ function completeArgument(
   switch (name) {
     case 'path':
     case 'more':
+    case 'source':
+    case 'target':
     case 'glob':
       return { kind: 'paths', prefix: typed, flags };
     case 'space':
@@ -141,6 +145,8 @@ function completeArgument(
         : { kind: 'names', folder: accessDirectory, prefix: typed, flags };
     case 'command':
       return filterByPrefix(typed, subcommandCandidates(verbs));
+    case 'file':
+      return { kind: 'files' };
     case 'store':
       return { kind: 'folders' };
     case 'program':

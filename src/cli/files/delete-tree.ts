@@ -1,42 +1,32 @@
-// `del --recursive`: deletes a directory tree.
+// Deletes many files, for `rm --recursive`, `del --recursive` and `del --prefix`.
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { isFlagOn } from '../go-flags.ts';
-import { checkPathArgument } from '../path-argument.ts';
+import { checkPathArgument, parsePrefixArgument } from '../path-argument.ts';
 import { withProgress } from '../progress.ts';
 import type { CommandContext } from '../subcommand.ts';
-
-type ListedFile = { readonly path: string; readonly revision: number };
+import {
+  collectFiles,
+  formatFileCount,
+  type ListedFile,
+  listFiles,
+  rejectClusterPath,
+  walkPrefixResuming,
+} from './listing.ts';
 
 /** The maximum number of concurrently changed files that the error message lists. */
 const reportedPathsMax = 10;
-/**
- * How many times in a row a listing may fail because its revision was compacted before it returned
- * a file.
- */
-const attemptsMax = 5;
 
-/**
- * Deletes the files at and below the path `given`, each only if it is unchanged since it was
- * listed. Deletes nothing if a file is newer than the revision `guard`.
- */
+/** Runs `del --recursive`, which deletes nothing if a file is newer than the revision `guard`. */
 export async function deleteTree(
   context: CommandContext,
   given: string,
   guard: number,
 ): Promise<number> {
-  const { note, print } = context;
   const path = checkPathArgument(given).replace(/(?<=.)\/+$/, '');
-  if (/^\/ctl(\/|$)/.test(path)) {
-    throw new CliError(
-      `Error: ${path} is managed by the cluster; delete its files one by one, without --recursive`,
-    );
-  }
-  const client = await context.connect();
-  const listed = await withProgress(context.terminal, (show) =>
-    listFiles(client, path, (count) => show(() => `${count} files found`)),
-  );
+  rejectClusterPath(path);
+  const listed = await listFiles(context.terminal, await context.connect(), path);
   const newer = guard === -1 ? undefined : listed.find(({ revision }) => revision > guard);
   if (newer !== undefined) {
     throw new CliError(
@@ -44,16 +34,47 @@ export async function deleteTree(
       status.mismatch,
     );
   }
+  return deleteFiles(context, listed, { path, isConfirmed: isFlagOn(context.flags, 'yes') });
+}
+
+/** Runs `del --prefix`. */
+export async function deletePrefix(context: CommandContext, given: string): Promise<number> {
+  const { flags, terminal } = context;
+  const prefix = parsePrefixArgument(given);
+  rejectClusterPath(prefix);
+  const listed = await collectFiles(terminal, walkPrefixResuming(await context.connect(), prefix));
+  const isConfirmed = isFlagOn(flags, 'yes') || (terminal.ask === undefined && prefix !== '/');
+  return deleteFiles(context, listed, { path: prefix, isConfirmed, isPrefix: true });
+}
+
+type Deletion = {
+  /** The path or prefix that selected the files. */
+  readonly path: string;
+  readonly isPrefix?: boolean;
+  /** If false, the user is asked first. */
+  readonly isConfirmed: boolean;
+};
+
+/** Deletes the files, each only if it is unchanged since it was listed. */
+export async function deleteFiles(
+  context: CommandContext,
+  listed: readonly ListedFile[],
+  { isConfirmed, isPrefix = false, path }: Deletion,
+): Promise<number> {
+  const { note, print } = context;
+  const shown = isPrefix ? `${path}**` : path;
   if (listed.length === 0) {
-    note(`doozer: no files at ${path}`);
+    note(`doozer: no files at ${shown}`);
     return status.done;
   }
-  await confirm(context, path, listed.length);
+  if (!isConfirmed) await confirm(context, shown, listed.length);
+  const client = await context.connect();
   const changed = await deleteAll(context, client, listed);
   const deleted = listed.length - changed.length;
   await print('', { path, deleted, changed });
+  const parent = isPrefix ? path.slice(0, path.lastIndexOf('/')) || '/' : path;
   note(
-    `doozer: ${formatFileCount(deleted)} deleted; "doozer history ${path}" shows how to restore them`,
+    `doozer: ${formatFileCount(deleted)} deleted; "doozer history ${parent}" shows how to restore them`,
   );
   const more =
     changed.length > reportedPathsMax ? ` and ${changed.length - reportedPathsMax} more` : '';
@@ -63,61 +84,19 @@ export async function deleteTree(
     );
     return status.mismatch;
   }
-  if (path === '/' || (await client.stat(path)) === null) return status.done;
+  const left = isPrefix
+    ? await collectFiles(context.terminal, walkPrefixResuming(client, path))
+    : null;
+  if (left === null ? path === '/' || (await client.stat(path)) === null : left.length === 0)
+    return status.done;
   note(
-    `doozer: files were written below ${path} during the deletion; "doozer find ${path}" lists them`,
+    `doozer: files were written below ${parent} during the deletion; "doozer find ${parent}" lists them`,
   );
   return status.mismatch;
 }
 
-const formatFileCount = (count: number): string => `${count} file${count === 1 ? '' : 's'}`;
-
-/**
- * Lists the files at and below `path`, except the cluster's own. If the listing's revision is
- * compacted, it resumes at a later one. That is safe because each delete checks the revision of its
- * own file.
- */
-async function listFiles(
-  client: Client,
-  path: string,
-  onProgress: (count: number) => void,
-): Promise<ListedFile[]> {
-  const top = await client.stat(path);
-  if (top === null) return [];
-  if (top.kind === 'file') return [{ path, revision: top.revision }];
-  const listed: ListedFile[] = [];
-  let after: string | undefined;
-  for (let attempts = 1; ; attempts++) {
-    try {
-      for await (const file of client.walk(path === '/' ? '/**' : `${path}/**`, { after })) {
-        after = file.path;
-        attempts = 0;
-        if (file.path.startsWith('/ctl/')) continue;
-        // Keep only the path and the revision, so that the values can be garbage-collected.
-        listed.push({ path: file.path, revision: file.revision });
-        onProgress(listed.length);
-        if (listed.length > limits.recursiveDeleteFilesMax) throw tooMany(path);
-      }
-      return listed;
-    } catch (error) {
-      const isLost = error instanceof ClusterError && error.code === 'ERR_COMPACTED';
-      if (!isLost || attempts >= attemptsMax) throw error;
-    }
-  }
-}
-
-const tooMany = (path: string): CliError =>
-  new CliError(
-    `Error: ${path} has more than ${limits.recursiveDeleteFilesMax} files; delete its subdirectories one at a time`,
-  );
-
-/** @throws CliError if the user declines, or if there is no terminal and --yes was not given. */
-async function confirm(
-  { flags, terminal }: CommandContext,
-  path: string,
-  count: number,
-): Promise<void> {
-  if (isFlagOn(flags, 'yes')) return;
+/** @throws CliError if the user declines, or if there is no terminal. */
+async function confirm({ terminal }: CommandContext, path: string, count: number): Promise<void> {
   const parts = Math.ceil(count / limits.transactionOperationsMax);
   const how = parts === 1 ? '' : `, in ${parts} steps`;
   if (terminal.ask === undefined) {

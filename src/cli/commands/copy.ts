@@ -1,0 +1,189 @@
+// Commands that copy and move files within the tree: `cp` and `mv`.
+import { limits } from '../../base/index.ts';
+import type { Client, FileContent } from '../../client/index.ts';
+import { CliError, status } from '../cli-error.ts';
+import {
+  directoryPrefix,
+  findObstacles,
+  listFiles,
+  obstacleError,
+  rejectClusterPath,
+  walkPrefix,
+  walkPrefixResuming,
+} from '../files/listing.ts';
+import { applySteps, type Step } from '../files/steps.ts';
+import type { Flag } from '../flag-table.ts';
+import { isFlagOn } from '../go-flags.ts';
+import { missingPathLine, parsePathArgument } from '../path-argument.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
+
+const targetFlags: readonly Flag[] = [
+  {
+    name: 'if-absent',
+    value: null,
+    text: 'change nothing, and exit with 1, if a file would be replaced',
+  },
+  {
+    name: 'no-target-directory',
+    aliases: ['T'],
+    value: null,
+    text: 'use <target> as the new name even if it is a directory, and merge the two',
+  },
+];
+
+const targetHelp = `If <target> is a directory or ends with a slash, the source keeps its name inside it. Existing files are replaced.`;
+const resultHelp = `Exit status 1 if <source> does not exist, or if another client changes an affected file meanwhile. With --json, prints
+{"source": PATH, "target": PATH, "files": COUNT, "atomic": BOOLEAN}.`;
+
+export const cp: Subcommand = {
+  name: 'cp',
+  args: ['source', 'target'],
+  flags: [
+    {
+      name: 'recursive',
+      aliases: ['r', 'R'],
+      value: null,
+      text: 'copy a directory and everything below it',
+    },
+    ...targetFlags,
+  ],
+  summary: 'copy a file or directory',
+  help: `Copies <source>, as of one revision, to <target>. The copies have no lease.
+${targetHelp}
+
+Up to ${limits.transactionOperationsMax} files with 1 MiB in total are copied atomically. More are copied in several steps, after a warning.
+
+${resultHelp}`,
+  examples: [
+    'doozer cp /config/colour /config/colour.old',
+    'doozer cp -r /config/staging /config/test',
+  ],
+  run: (context, [source = '', target = '']) => transfer(context, 'cp', source, target),
+};
+
+export const mv: Subcommand = {
+  name: 'mv',
+  args: ['source', 'target'],
+  flags: targetFlags,
+  summary: 'move or rename a file or directory',
+  help: `Moves <source> to <target>. A file keeps its lease.
+${targetHelp}
+
+Up to ${Math.floor(limits.transactionOperationsMax / 3)} files with 1 MiB in total are moved atomically. More are moved in several steps, after a warning. A file is
+never deleted before its copy is written, so a move that fails loses nothing.
+
+${resultHelp}`,
+  examples: ['doozer mv /config/color /config/colour', 'doozer mv /config/old /archive/'],
+  run: (context, [source = '', target = '']) => transfer(context, 'mv', source, target),
+};
+
+async function transfer(
+  context: CommandContext,
+  verb: 'cp' | 'mv',
+  from: string,
+  to: string,
+): Promise<number> {
+  const { flags, note } = context;
+  const isMove = verb === 'mv';
+  const source = parsePathArgument(from);
+  const given = parsePathArgument(to);
+  if (isMove) rejectClusterPath(source);
+  const client = await context.connect();
+  const top = await client.stat(source);
+  if (top === null) throw new CliError(missingPathLine(source), status.not);
+  const isDirectory = top.kind === 'directory';
+  if (isDirectory && !isMove && !isFlagOn(flags, 'recursive')) {
+    throw new CliError(
+      `Error: ${source} is a directory; to copy everything in it, add --recursive`,
+    );
+  }
+  const isInside =
+    !isFlagOn(flags, 'no-target-directory') &&
+    (to.endsWith('/') || (await client.stat(given))?.kind === 'directory');
+  const target = isInside
+    ? `${directoryPrefix(given)}${source.slice(source.lastIndexOf('/') + 1)}`
+    : given;
+  const rename = (path: string): string =>
+    isDirectory
+      ? `${directoryPrefix(target)}${path.slice(directoryPrefix(source).length)}`
+      : target;
+  const replaced = await checkTarget(context, source, target, rename);
+
+  async function* steps(): AsyncGenerator<Step> {
+    for await (const [path, { body, lease, revision }] of readSource(client, source, {
+      isDirectory,
+      isMove,
+    })) {
+      const write = { path: rename(path), body, revision: replaced.get(rename(path)) ?? 0 };
+      rejectClusterPath(write.path);
+      yield isMove ? { write: { ...write, lease }, remove: { path, revision } } : { write };
+    }
+  }
+  const { atomic, count } = await applySteps(context, steps(), {
+    name: isMove ? 'the move' : 'the copy',
+    resume: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}`,
+  });
+  if (count === 0) throw new CliError(missingPathLine(source), status.not);
+  await context.print('', { source, target, files: count, atomic });
+  if (!isMove || !isDirectory || (await client.stat(source)) === null) return status.done;
+  note(
+    `doozer: files were written below ${source} during the move; "doozer find ${source}" lists them`,
+  );
+  return status.mismatch;
+}
+
+/**
+ * Finds the reasons for which a transfer would fail halfway, before anything is written. Returns
+ * the revisions of the files that are at the target now.
+ */
+async function checkTarget(
+  { connect, flags, terminal }: CommandContext,
+  source: string,
+  target: string,
+  rename: (path: string) => string,
+): Promise<ReadonlyMap<string, number>> {
+  if (directoryPrefix(target).startsWith(directoryPrefix(source))) {
+    throw new CliError(
+      `Error: the target ${target} is ${target === source ? 'the same as' : 'inside'} the source ${source}`,
+    );
+  }
+  const client = await connect();
+  const wanted = new Set(
+    (await listFiles(terminal, client, source)).map(({ path }) => rename(path)),
+  );
+  const existing = new Map(
+    (await listFiles(terminal, client, target)).map(({ path, revision }) => [path, revision]),
+  );
+  for (const path of wanted) {
+    rejectClusterPath(path);
+    if (path.length > limits.pathBytesMax) {
+      throw new CliError(
+        `Error: a path below ${target} would have more than ${limits.pathBytesMax} bytes`,
+      );
+    }
+    if (directoryPrefix(path).startsWith(directoryPrefix(source))) {
+      throw new CliError(`Error: the target ${path} would be inside the source ${source}`);
+    }
+    if (existing.has(path) && isFlagOn(flags, 'if-absent')) {
+      throw new CliError(`Error: ${path} already exists; nothing was changed`, status.mismatch);
+    }
+  }
+  const [obstacle] = findObstacles(new Set(existing.keys()), wanted);
+  if (obstacle !== undefined) throw obstacleError(obstacle, 'delete it or choose another target');
+  return existing;
+}
+
+async function* readSource(
+  client: Client,
+  source: string,
+  { isDirectory, isMove }: { readonly isDirectory: boolean; readonly isMove: boolean },
+): AsyncGenerator<readonly [string, FileContent]> {
+  if (!isDirectory) {
+    const file = await client.get(source);
+    if (file !== null) yield [source, file];
+    return;
+  }
+  // A node stops retaining the listed revision once a large move has deleted too much of it.
+  const walk = isMove ? walkPrefixResuming : walkPrefix;
+  for await (const file of walk(client, directoryPrefix(source))) yield [file.path, file];
+}

@@ -1,0 +1,106 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { ClusterError, limits, lineForShell } from '../../base/index.ts';
+import type { FileContent } from '../../client/index.ts';
+import { CliError, status } from '../cli-error.ts';
+import { readLocalFile } from '../files/input.ts';
+import { exactText } from '../output.ts';
+import { parseFileArgument } from '../path-argument.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { readEnvVariable } from '../variables.ts';
+
+export const edit: Subcommand = {
+  name: 'edit',
+  args: ['path'],
+  summary: 'change a file in your editor',
+  help: `Opens the file at <path> in $VISUAL, $EDITOR or vi, and writes it back if you changed it. A missing file is created, and
+an existing one keeps its lease. If the value did not end with a newline, the one that the editor adds is removed.
+
+If another client writes or deletes the file meanwhile, nothing is written and the exit status is 1. After that or any
+other failure, your text remains in a local file, which the error names.
+
+Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
+  examples: ['doozer edit /config/nginx.conf', "EDITOR='code --wait' doozer edit /config/web.json"],
+  run: async (context, [given = '']) => {
+    const { note, terminal } = context;
+    const path = parseFileArgument(given);
+    const editor =
+      readEnvVariable(terminal.env, 'VISUAL') ??
+      readEnvVariable(terminal.env, 'EDITOR') ??
+      (terminal.ask && 'vi');
+    if (editor === undefined)
+      throw new CliError(
+        'Error: there is no terminal for an editor; set EDITOR, or use "doozer put"',
+      );
+    const file = await (await context.connect()).get(path);
+    const original = file?.body ?? new Uint8Array(0);
+    if (original.includes(0) || exactText(original) === null) {
+      throw new CliError(
+        `Error: ${path} is not UTF-8 text; use "doozer cat" and "doozer put" to change it`,
+      );
+    }
+    // Only this user can read the directory. The name's ending selects the editor's syntax.
+    const directory = await mkdtemp(join(tmpdir(), 'doozer-edit-'));
+    const draft = join(
+      directory,
+      `edit-${path
+        .slice(path.lastIndexOf('/') + 1)
+        .slice(-100)
+        .replaceAll(':', '_')}`,
+    );
+    await writeFile(draft, original, { mode: 0o600 });
+    const exit = await terminal.edit(editor, draft);
+    const body = removeAddedNewline(original, await readLocalFile(draft, limits.valueBytesMax));
+    const isChanged = Buffer.compare(body, original) !== 0;
+    if (isChanged && exit === 0) {
+      // The draft must be exactly what "put @FILE" should write if this write fails.
+      await writeFile(draft, body);
+      await save(context, { path, body, file, draft });
+    }
+    if (!isChanged || exit === 0) await rm(directory, { recursive: true, force: true });
+    if (exit !== 0) {
+      const kept = isChanged ? `; your text is in ${draft}` : '';
+      throw new CliError(
+        `Error: the editor "${editor}" exited with status ${exit}, so nothing was written${kept}`,
+      );
+    }
+    if (!isChanged) note(`doozer: ${path} is unchanged`);
+  },
+};
+
+function removeAddedNewline(original: Uint8Array, edited: Uint8Array): Uint8Array {
+  const [lineFeed, carriageReturn] = [0x0a, 0x0d];
+  if (original.length === 0 || original.at(-1) === lineFeed || edited.at(-1) !== lineFeed)
+    return edited;
+  return edited.subarray(
+    0,
+    edited.at(-2) === carriageReturn && original.at(-1) !== carriageReturn ? -2 : -1,
+  );
+}
+
+type Edited = {
+  readonly path: string;
+  readonly body: Uint8Array;
+  /** The file as it was when the editor started. */
+  readonly file: FileContent | null;
+  readonly draft: string;
+};
+
+async function save(
+  { connect, note, print }: CommandContext,
+  { body, draft, file, path }: Edited,
+): Promise<void> {
+  const client = await connect();
+  const terms = { ifRevision: file?.revision ?? 0, ...(file?.lease ? { lease: file.lease } : {}) };
+  const revision = await client.set(path, body, terms).catch((error: unknown) => {
+    const kept = `your text is in ${draft}; to write it anyway, run: ${lineForShell(['doozer', 'put', path, `@${draft}`])}`;
+    if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') {
+      const line = `Error: another client changed ${path} while you were editing it, so nothing was written; ${kept}`;
+      throw new CliError(line, status.mismatch);
+    }
+    note(`doozer: ${kept}`);
+    throw error;
+  });
+  await print(`${revision}\n`, { path, revision });
+}

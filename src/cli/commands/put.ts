@@ -1,0 +1,134 @@
+import { ClusterError, limits, utf8 } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import { CliError, status } from '../cli-error.ts';
+import { parseLeaseLength } from '../durations.ts';
+import { readLocalFile } from '../files/input.ts';
+import { isFlagOn, lastGiven } from '../go-flags.ts';
+import { getNumberFlag, numberValidator } from '../numbers.ts';
+import { parseFileArgument } from '../path-argument.ts';
+import { leaseFlag } from '../shared-flags.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { statIfAllowed } from './write.ts';
+
+export const put: Subcommand = {
+  name: 'put',
+  args: ['path', '[value]'],
+  usage: '<path> [value | @file | -]',
+  flags: [
+    {
+      name: 'if-revision',
+      value: 'rev',
+      text: 'write only if the file was last written at this revision; 0 means that it must not exist',
+      validate: numberValidator('if-revision'),
+    },
+    { name: 'if-absent', value: null, text: 'write only if the file does not exist' },
+    {
+      name: 'ttl',
+      value: 'duration',
+      text: 'delete the file after this time (1s to 24h), unless it is written again; a bare number is seconds',
+    },
+    leaseFlag,
+  ],
+  summary: 'write a file',
+  help: `Writes <value> to the file at <path>, exactly as given and without adding a newline. @FILE reads the value from a local
+file, and "-" or no value reads standard input. Write "@@" for a value that starts with "@", and put "--" before one
+that starts with "-" and is not a number. A value can have up to 1 MiB.
+
+Without a value, empty input is rejected, because a shell variable was probably unset. To write an empty file, pass ''.
+
+Prints the new revision. With --json: {"path": PATH, "revision": REV}. Exit status 1 if a condition is not met.`,
+  examples: [
+    'doozer put /config/colour blue',
+    'doozer put /config/logo @logo.png',
+    'doozer put /config/colour green --if-revision 41',
+    'doozer put /maintenance on --ttl 10m',
+  ],
+  run: async (context, [given = '', value]) => {
+    const { flags } = context;
+    const path = parseFileArgument(given);
+    const isAbsent = isFlagOn(flags, 'if-absent');
+    const expected = getNumberFlag(flags, 'if-revision');
+    const lease = getNumberFlag(flags, 'lease');
+    const ttl = lastGiven(flags, 'ttl');
+    if (isAbsent && expected !== null) throw conflict('--if-absent', '--if-revision');
+    if (ttl !== null && lease !== null) throw conflict('--ttl', '--lease');
+    const lengthMs = ttl === null ? null : parseLeaseLength(ttl, '--ttl');
+    const body = await readValue(context, value);
+    const ifRevision = isAbsent ? 0 : expected;
+    const client = await context.connect();
+    const write = (id: number | null) =>
+      client.set(path, body, {
+        ...(ifRevision !== null && { ifRevision }),
+        ...(id !== null && { lease: id }),
+      });
+    let revision: number;
+    if (lengthMs === null) revision = await write(lease);
+    else {
+      // A conditional write may fail, and must then not have extended the file's life.
+      const own = ifRevision === null ? await renewOwnLease(client, path, lengthMs) : null;
+      revision = await (own === null ? writeWithNewLease(client, lengthMs, write) : write(own));
+    }
+    await context.print(`${revision}\n`, { path, revision });
+  },
+};
+
+const conflict = (one: string, other: string): CliError =>
+  new CliError(`doozer: ${one} and ${other} cannot be combined`, status.usage);
+
+async function readValue(
+  { terminal }: CommandContext,
+  value: string | undefined,
+): Promise<Uint8Array> {
+  if (value === undefined || value === '-') {
+    const body = await terminal.readInput(limits.valueBytesMax);
+    if (body.length > 0 || value === '-') return body;
+    throw new CliError(
+      "Error: there is no value and standard input is empty, so nothing was written; for an empty file, pass ''",
+    );
+  }
+  if (/^@(?!@)/.test(value)) {
+    return readLocalFile(
+      value.slice(1),
+      limits.valueBytesMax,
+      '; for a value that starts with "@", write "@@"',
+    );
+  }
+  // Node replaces invalid bytes in arguments with this character, so the original value is lost.
+  if (!value.includes('\ufffd')) return utf8(value.replace(/^@/, ''));
+  throw new CliError('Error: the value is not valid UTF-8; pass it on standard input or as @FILE');
+}
+
+/**
+ * Renews and returns the file's lease if it has this length and no other file, so that a script
+ * that refreshes a file does not accumulate leases.
+ */
+async function renewOwnLease(
+  client: Client,
+  path: string,
+  lengthMs: number,
+): Promise<number | null> {
+  const file = await statIfAllowed(client, path);
+  if (file?.kind !== 'file' || file.lease === 0) return null;
+  const report = await client.lease(file.lease);
+  if (report?.lengthMs !== lengthMs || report.paths.join('\n') !== path) return null;
+  const sentAt = performance.now();
+  const leftMs = (await client.renew(file.lease)) ?? 0;
+  // A lease from before a restore is not extended. Clocks may differ by a millisecond.
+  return leftMs + (performance.now() - sentAt) >= lengthMs - 1 ? file.lease : null;
+}
+
+async function writeWithNewLease(
+  client: Client,
+  lengthMs: number,
+  write: (lease: number) => Promise<number>,
+): Promise<number> {
+  const { id } = await client.grant(lengthMs, { keep: false });
+  try {
+    return await write(id);
+  } catch (error) {
+    // If revoking fails too, the unused lease simply expires.
+    if (error instanceof ClusterError && error.effect === 'none')
+      await client.revoke(id).catch(() => null);
+    throw error;
+  }
+}

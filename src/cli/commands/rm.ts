@@ -1,0 +1,88 @@
+import { limits } from '../../base/index.ts';
+import { CliError, status } from '../cli-error.ts';
+import { deleteFiles } from '../files/delete-tree.ts';
+import { listFiles, rejectClusterPath } from '../files/listing.ts';
+import { isFlagOn } from '../go-flags.ts';
+import { getNumberFlag, numberValidator } from '../numbers.ts';
+import { missingPathLine, parsePathArgument } from '../path-argument.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { statIfAllowed } from './write.ts';
+
+export const rm: Subcommand = {
+  name: 'rm',
+  args: ['path', '[more...]'],
+  usage: '<path>...',
+  flags: [
+    {
+      name: 'recursive',
+      aliases: ['r', 'R'],
+      value: null,
+      text: 'delete directories and everything below them',
+    },
+    {
+      name: 'force',
+      aliases: ['f', 'yes'],
+      value: null,
+      text: 'ignore missing paths, and never ask for confirmation',
+    },
+    {
+      name: 'if-revision',
+      value: 'rev',
+      text: 'delete one file only if it was last written at this revision',
+      validate: numberValidator('if-revision'),
+    },
+  ],
+  summary: 'delete files or directories',
+  help: `Deletes each <path> in turn. Exit status 1 if one does not exist, unless --force is given.
+
+A directory needs --recursive, which asks for confirmation on a terminal. In a script, only "/" needs --force. Up to
+${limits.transactionOperationsMax} files of a directory are deleted atomically, and more in several steps. Files that are written during the deletion
+are kept and listed on standard error, and the exit status is 1. --recursive never deletes files in /ctl.
+
+With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for each path.`,
+  examples: ['doozer rm /config/colour', 'doozer rm -r /config/old'],
+  run: async (context, given) => {
+    const paths = given.map(parsePathArgument);
+    const ifRevision = getNumberFlag(context.flags, 'if-revision');
+    const isRecursive = isFlagOn(context.flags, 'recursive');
+    if (ifRevision !== null && (isRecursive || paths.length > 1)) {
+      throw new CliError('doozer: --if-revision takes one file, and no --recursive', status.usage);
+    }
+    if (isRecursive) for (const path of paths) rejectClusterPath(path);
+    let worst: number = status.done;
+    for (const path of paths) {
+      const result = await (isRecursive
+        ? removeTree(context, path)
+        : removeFile(context, path, ifRevision));
+      if (result === null && !context.isForced) context.note(missingPathLine(path));
+      worst = Math.max(worst, result ?? (context.isForced ? status.done : status.not));
+    }
+    return worst;
+  },
+};
+
+/** Resolves with the exit status, or `null` if the path does not exist. */
+async function removeFile(
+  { connect, print }: CommandContext,
+  path: string,
+  ifRevision: number | null,
+): Promise<number | null> {
+  const client = await connect();
+  const entry = await statIfAllowed(client, path);
+  if (entry === null) return null;
+  if (entry?.kind === 'directory') {
+    throw new CliError(
+      `Error: ${path} is a directory; to delete everything in it, run: doozer rm -r ${path}`,
+    );
+  }
+  await client.delete(path, ifRevision === null ? {} : { ifRevision });
+  await print('', { path, deleted: 1, changed: [] });
+  return status.done;
+}
+
+async function removeTree(context: CommandContext, path: string): Promise<number | null> {
+  const listed = await listFiles(context.terminal, await context.connect(), path);
+  if (listed.length === 0) return null;
+  const isConfirmed = context.isForced || (context.terminal.ask === undefined && path !== '/');
+  return deleteFiles(context, listed, { path, isConfirmed });
+}

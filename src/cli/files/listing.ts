@@ -1,0 +1,127 @@
+// Lists the files that a command works on.
+import { ClusterError, limits } from '../../base/index.ts';
+import type { Client, WalkedFile } from '../../client/index.ts';
+import { CliError } from '../cli-error.ts';
+import { withProgress } from '../progress.ts';
+import type { Terminal } from '../terminal.ts';
+
+export type ListedFile = { readonly path: string; readonly revision: number };
+
+/**
+ * How many times in a row a listing may fail because its revision was compacted before it returned
+ * a file.
+ */
+const attemptsMax = 5;
+
+export const formatFileCount = (count: number): string => `${count} file${count === 1 ? '' : 's'}`;
+
+/** Returns the text with which the paths below `directory` begin. */
+export const directoryPrefix = (directory: string): string =>
+  directory === '/' ? '/' : `${directory}/`;
+
+/** Returns true for the files in which the cluster stores its own metadata. */
+export const isClusterPath = (path: string): boolean => /^\/ctl(\/|$)/.test(path);
+
+/** @throws CliError if `path` is in /ctl, whose files must be changed one at a time. */
+export function rejectClusterPath(path: string): void {
+  if (!isClusterPath(path)) return;
+  throw new CliError(
+    `Error: ${path} is managed by the cluster; change its files one by one, with put or rm`,
+  );
+}
+
+/** Yields the files whose path starts with `prefix`. Those in /ctl are omitted unless it is there. */
+export async function* walkPrefix(
+  client: Client,
+  prefix: string,
+  options: { readonly revision?: number; readonly after?: string | undefined } = {},
+): AsyncGenerator<WalkedFile> {
+  const skipsCluster = !isClusterPath(prefix);
+  for await (const file of client.walk(`${prefix}**`, options)) {
+    if (!(skipsCluster && isClusterPath(file.path))) yield file;
+  }
+}
+
+/**
+ * Like `walkPrefix`, but resumes at a later revision if the listing's own is compacted. That is
+ * safe for a caller that checks the revision of each file when it changes it.
+ */
+export async function* walkPrefixResuming(
+  client: Client,
+  prefix: string,
+): AsyncGenerator<WalkedFile> {
+  let after: string | undefined;
+  for (let attempts = 1; ; attempts++) {
+    try {
+      for await (const file of walkPrefix(client, prefix, { after })) {
+        after = file.path;
+        attempts = 0;
+        yield file;
+      }
+      return;
+    } catch (error) {
+      const isLost = error instanceof ClusterError && error.code === 'ERR_COMPACTED';
+      if (!isLost || attempts >= attemptsMax) throw error;
+    }
+  }
+}
+
+/** Collects only the paths and revisions, so that the values can be garbage-collected. */
+export const collectFiles = (
+  terminal: Terminal,
+  files: AsyncIterable<ListedFile>,
+): Promise<ListedFile[]> =>
+  withProgress(terminal, async (show) => {
+    const listed: ListedFile[] = [];
+    for await (const { path, revision } of files) {
+      listed.push({ path, revision });
+      show(() => `${listed.length} files found`);
+      if (listed.length <= limits.recursiveDeleteFilesMax) continue;
+      throw new CliError(
+        `Error: there are more than ${limits.recursiveDeleteFilesMax} files; give the subdirectories one at a time`,
+      );
+    }
+    return listed;
+  });
+
+/** Lists the files at and below `path`. */
+export async function listFiles(
+  terminal: Terminal,
+  client: Client,
+  path: string,
+): Promise<ListedFile[]> {
+  const top = await client.stat(path);
+  if (top === null) return [];
+  if (top.kind === 'file') return [{ path, revision: top.revision }];
+  return collectFiles(terminal, walkPrefixResuming(client, directoryPrefix(path)));
+}
+
+/** Returns a file in `paths` that is an ancestor of `path`, and would therefore have to be a directory. */
+export function findFileAbove(
+  path: string,
+  paths: { has: (path: string) => boolean },
+): string | null {
+  for (let end = path.indexOf('/', 1); end > 0; end = path.indexOf('/', end + 1)) {
+    if (paths.has(path.slice(0, end))) return path.slice(0, end);
+  }
+  return null;
+}
+
+/** Returns the `existing` files that prevent writing `wanted`, because one is below the other. */
+export function findObstacles(
+  existing: ReadonlySet<string>,
+  wanted: ReadonlySet<string>,
+): Set<string> {
+  const obstacles = new Set<string>();
+  for (const path of existing) if (findFileAbove(path, wanted) !== null) obstacles.add(path);
+  for (const path of wanted) {
+    const above = findFileAbove(path, existing);
+    if (above !== null) obstacles.add(above);
+  }
+  return obstacles;
+}
+
+export const obstacleError = (path: string, advice: string): CliError =>
+  new CliError(
+    `Error: the file ${path} is in the way, because a path cannot be both a file and a directory; ${advice}`,
+  );

@@ -1,0 +1,124 @@
+// Applies guarded changes to many files, in as few transactions as possible.
+import { ClusterError, limits } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import { CliError, status } from '../cli-error.ts';
+import { withProgress } from '../progress.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { formatFileCount, type ListedFile } from './listing.ts';
+
+/** The change to one file: a write, a deletion, or both for a move. */
+export type Step = {
+  /** `revision` is that of the file to replace, or 0 if there must be none. */
+  readonly write?: ListedFile & { readonly body: Uint8Array; readonly lease?: number };
+  readonly remove?: ListedFile;
+};
+
+type Steps = AsyncIterable<Step> | Iterable<Step>;
+
+/** A move also compares its source, so that only one of two concurrent moves succeeds. */
+const countOperations = ({ remove, write }: Step): number => (remove && write ? 3 : 1);
+
+const countBytes = ({ remove, write }: Step): number =>
+  (write ? write.path.length + write.body.length : 0) +
+  (remove?.path.length ?? 0) * (write ? 2 : 1);
+
+type Batch = { readonly steps: readonly Step[]; readonly isLast: boolean };
+
+async function* toBatches(all: Steps): AsyncGenerator<Batch> {
+  let steps: Step[] = [];
+  let [operations, bytes] = [0, 0];
+  for await (const step of all) {
+    operations += countOperations(step);
+    bytes += countBytes(step);
+    const fits =
+      operations <= limits.transactionOperationsMax && bytes <= limits.transactionBytesMax;
+    if (!fits && steps.length > 0) {
+      yield { steps, isLast: false };
+      steps = [];
+      [operations, bytes] = [countOperations(step), countBytes(step)];
+    }
+    steps.push(step);
+  }
+  if (steps.length > 0) yield { steps, isLast: true };
+}
+
+/** A body of nearly the maximum size fits in a plain write, but not in a transaction. */
+const isOversized = (step: Step): boolean => countBytes(step) > limits.transactionBytesMax;
+
+const isWhole = ({ isLast, steps }: Batch): boolean =>
+  isLast && !steps.some((step) => step.remove !== undefined && isOversized(step));
+
+/** Returns true if `applySteps` would apply all the steps at once. */
+export async function isAtomic(steps: Steps): Promise<boolean> {
+  const first = await toBatches(steps).next();
+  return first.done === true || isWhole(first.value);
+}
+
+export const notAtomicReason = `exceeds one transaction (${limits.transactionOperationsMax} operations or 1 MiB), so it is not atomic`;
+
+export type Operation = {
+  /** Such as "the import". */
+  readonly name: string;
+  /** Completes "if it fails, ...". */
+  readonly resume: string;
+};
+
+/**
+ * Applies the steps in order, and warns first if they need several transactions.
+ *
+ * @throws CliError with status 1 if another client has changed one of the files.
+ */
+export async function applySteps(
+  { connect, note, terminal }: CommandContext,
+  steps: Steps,
+  { name, resume }: Operation,
+): Promise<{ readonly count: number; readonly atomic: boolean }> {
+  const client = await connect();
+  let count = 0;
+  let atomic = true;
+  try {
+    await withProgress(terminal, async (show) => {
+      for await (const batch of toBatches(steps)) {
+        if (atomic && !isWhole(batch)) {
+          atomic = false;
+          note(`doozer: warning: ${name} ${notAtomicReason}; if it fails, ${resume}`);
+        }
+        await applyBatch(client, batch.steps);
+        count += batch.steps.length;
+        show(() => `${formatFileCount(count)} done`);
+      }
+    });
+  } catch (error) {
+    if (count > 0) note(`doozer: ${name} stopped after ${formatFileCount(count)}`);
+    if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') throw error;
+    const outcome = atomic ? 'nothing was changed' : `to finish, ${resume}`;
+    const line = `Error: another client changed a file during ${name}; ${outcome} (${error.message})`;
+    throw new CliError(line, status.mismatch, { effect: atomic ? 'none' : 'unknown' });
+  }
+  return { count, atomic };
+}
+
+async function applyBatch(client: Client, steps: readonly Step[]): Promise<void> {
+  const terms = ({ lease, revision }: NonNullable<Step['write']>) => ({
+    guard: revision,
+    ...(lease ? { lease } : {}),
+  });
+  const [first] = steps;
+  if (first?.write !== undefined && isOversized(first)) {
+    const { remove, write } = first;
+    await client.set(write.path, write.body, terms(write));
+    if (remove) await client.delete(remove.path, { ifRevision: remove.revision });
+    return;
+  }
+  const { del, put, when } = await import('../../client/connect/index.ts');
+  const { succeeded } = await client.transact({
+    compares: steps.flatMap(({ remove, write }) =>
+      remove && write ? [when.changed(remove.path, '=', remove.revision)] : [],
+    ),
+    ifTrue: steps.flatMap(({ remove, write }) => [
+      ...(write ? [put(write.path, write.body, terms(write))] : []),
+      ...(remove ? [del(remove.path, { guard: remove.revision })] : []),
+    ]),
+  });
+  if (!succeeded) throw new ClusterError('ERR_REV_MISMATCH', 'a source was written or deleted');
+}

@@ -1,0 +1,106 @@
+// What the formats of `import` and `export` have in common.
+import { limits, truncateForMessage, utf8 } from '../../base/index.ts';
+import { CliError } from '../cli-error.ts';
+import { exactText } from '../output.ts';
+
+/** A file in a document. `name` is its path relative to the directory, such as `db/host`. */
+export type Entry = { readonly name: string; readonly body: Uint8Array };
+
+/** Receives the files that a parser finds. `offset` is the position of the key in the text. */
+export type AddEntry = (entry: Entry, offset: number) => void;
+
+export type Format = {
+  /** @throws InputError */
+  readonly parse: (text: string, add: AddEntry) => void;
+  /** Formats files that arrive in walk order, without holding them in memory. */
+  readonly print: (entries: AsyncIterable<Entry>) => AsyncIterable<string>;
+};
+
+/** A mistake in a document, at an offset in its text. */
+export class InputError extends Error {
+  override readonly name = 'InputError';
+  readonly offset: number;
+
+  constructor(offset: number, reason: string) {
+    super(reason);
+    this.offset = offset;
+  }
+}
+
+/** The error for a mistake in `source`, which is a file name or "standard input". */
+export const lineError = (source: string, line: number, reason: string): CliError =>
+  new CliError(`Error: ${source}, line ${line}: ${reason}; nothing was written`);
+
+export const quoteKey = (text: string): string => JSON.stringify(truncateForMessage(text));
+
+/** The key of an object that stands for a binary value. No file can have this name. */
+export const base64Key = '$base64';
+
+export const encodeBase64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+
+/** Unlike `Buffer.from`, rejects other characters and missing padding, which suggests truncation. */
+export function decodeBase64(text: string, offset: number): Uint8Array {
+  const compact = text.replace(/\s/g, '');
+  const bytes = Buffer.from(compact, 'base64');
+  if (encodeBase64(bytes) === compact) return bytes;
+  const [stray] = /[^A-Za-z0-9+/=]/u.exec(compact) ?? [];
+  const cause =
+    stray === undefined ? 'it is truncated or wrongly padded' : `it contains ${quoteKey(stray)}`;
+  throw new InputError(offset, `the value is not valid base64: ${cause}`);
+}
+
+/** Encodes a text value. Half of a surrogate pair would silently become another character. */
+export function encodeText(text: string, offset: number): Uint8Array {
+  if (!/\p{Cs}/u.test(text)) return utf8(text);
+  throw new InputError(
+    offset,
+    'the value contains half of a surrogate pair, such as \\ud800, which is not text',
+  );
+}
+
+/** Returns a body as text, or `null` if it is binary. */
+export const toText = (body: Uint8Array): string | null =>
+  body.includes(0) ? null : exactText(body);
+
+/** Characters that editors, terminals or parsers change or drop, unless they are escaped. */
+export const fragileCharacter = /(?![\n\t])[\p{Cc}\u2028-\u202e\u2066-\u2069\ufeff\ufffe\uffff]/u;
+
+/** Quotes text in the syntax that JSON and YAML share. */
+export const quoteText = (text: string): string =>
+  JSON.stringify(text).replace(
+    new RegExp(fragileCharacter, 'gu'),
+    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+
+/** Appends a key to a name. The key may itself be a path, such as `db/host` or `/db/host`. */
+export function joinName(parent: string, key: string, offset: number): string {
+  const own = key.replace(/^\//, '');
+  if (own === '') throw new InputError(offset, 'a key is empty');
+  const name = parent === '' ? own : `${parent}/${own}`;
+  if (name.length < limits.pathBytesMax) return name;
+  throw new InputError(offset, `the path would have more than ${limits.pathBytesMax} bytes`);
+}
+
+/** An entry's position in a nested document, relative to the previous entry. */
+export type Nesting = {
+  /** The number of directories that stay open. */
+  readonly depth: number;
+  /** The directories that begin with this entry. */
+  readonly opened: readonly string[];
+  readonly key: string;
+  readonly body: Uint8Array;
+};
+
+export async function* nest(entries: AsyncIterable<Entry>): AsyncGenerator<Nesting> {
+  let open: readonly string[] = [];
+  for await (const { body, name } of entries) {
+    const directories = name.split('/');
+    const key = directories.pop() ?? '';
+    let depth = 0;
+    while (depth < open.length && open[depth] === directories[depth]) depth++;
+    yield { depth, opened: directories.slice(depth), key, body };
+    open = directories;
+  }
+}
+
+export const indent = (depth: number): string => '  '.repeat(depth);

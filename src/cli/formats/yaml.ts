@@ -1,0 +1,185 @@
+import { type Alias, isAlias, isMap, isScalar, isSeq, type Node, parseDocument, visit } from 'yaml';
+import { limits } from '../../base/index.ts';
+import {
+  type AddEntry,
+  base64Key,
+  decodeBase64,
+  type Entry,
+  encodeBase64,
+  encodeText,
+  type Format,
+  fragileCharacter,
+  InputError,
+  indent,
+  joinName,
+  nest,
+  quoteText,
+  toText,
+} from './format.ts';
+
+export const format: Format = { parse, print };
+
+const standardTag = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|timestamp|binary|map|seq)$/;
+/** YAML allows a key of at most 1,024 characters, with its quotes, before a colon. */
+const implicitKeyLengthMax = 1000;
+
+const offsetOf = (node: Node): number => node.range?.[0] ?? 0;
+
+const causes: Readonly<Record<string, string>> = {
+  MULTIPLE_DOCS: 'there is a second document; import one at a time',
+  BLOCK_AS_IMPLICIT_KEY:
+    'check the indentation of the next line, and put a value that contains ": " in quotes',
+};
+
+function parse(text: string, add: AddEntry): void {
+  if (text.length > limits.importYamlBytesMax) {
+    throw new InputError(
+      0,
+      `the YAML has more than ${limits.importYamlBytesMax} bytes; use JSON, or split it`,
+    );
+  }
+  // The failsafe schema reads every scalar as text. The library's check for duplicate keys takes
+  // quadratic time, so the caller checks them.
+  const options = {
+    schema: 'failsafe',
+    resolveKnownTags: false,
+    uniqueKeys: false,
+    prettyErrors: false,
+  } as const;
+  const { contents, errors } = parseDocument(text, options);
+  const [error] = errors;
+  if (error !== undefined)
+    throw new InputError(error.pos[0], `invalid YAML: ${causes[error.code] ?? error.message}`);
+  if (!isMap(contents)) {
+    throw new InputError(
+      contents?.range[0] ?? 0,
+      'expected a mapping, such as "name: value" with a space after the colon',
+    );
+  }
+  const reader = new MappingReader(contents);
+  const addNode = (node: Node | null, name: string, offset: number): void => {
+    if (node === null) return add({ name, body: new Uint8Array(0) }, offset);
+    if (isScalar(node)) {
+      const decode = node.tag?.endsWith(':binary') ? decodeBase64 : encodeText;
+      return add({ name, body: decode(String(node.value), offset) }, offset);
+    }
+    const children = reader.children(node);
+    const [only] = children;
+    if (children.length === 1 && only?.key === base64Key && isScalar(only.value) && name !== '') {
+      return add({ name, body: decodeBase64(String(only.value.value), only.offset) }, offset);
+    }
+    for (const child of children)
+      addNode(child.value, joinName(name, child.key, child.offset), child.offset);
+  };
+  addNode(contents, '', 0);
+}
+
+type Child = { readonly key: string; readonly value: Node | null; readonly offset: number };
+
+/** Reads the children of mappings and sequences, following aliases and merge keys. */
+class MappingReader {
+  readonly #targets = new Map<Alias, Node>();
+  /** Aliases can make a small document expand exponentially. */
+  #childrenLeft: number = limits.importKeysMax;
+
+  /** Resolves all aliases in one pass, since the library searches the document for each. */
+  constructor(root: Node) {
+    const anchors = new Map<string, Node>();
+    visit(root, {
+      Alias: (_, alias, ancestors) => {
+        const target = anchors.get(alias.source);
+        if (target !== undefined && !ancestors.includes(target))
+          return void this.#targets.set(alias, target);
+        const cause = target
+          ? 'is inside its own anchor'
+          : 'has no anchor; put text that starts with "*" in quotes';
+        throw new InputError(offsetOf(alias), `the alias *${alias.source} ${cause}`);
+      },
+      Value: (_, node) => {
+        if (node.anchor !== undefined) anchors.set(node.anchor, node);
+        if (node.tag === undefined || standardTag.test(node.tag)) return;
+        throw new InputError(
+          offsetOf(node),
+          `the tag ${node.tag} is not supported; put text that starts with "!" in quotes`,
+        );
+      },
+    });
+  }
+
+  children(node: Node): Child[] {
+    const children = isSeq(node) ? this.#items(node.items, node) : this.#pairs(node);
+    this.#childrenLeft -= children.length;
+    if (this.#childrenLeft >= 0) return children;
+    throw new InputError(offsetOf(node), `the document has more than ${limits.importKeysMax} keys`);
+  }
+
+  #resolve(node: unknown): Node | null {
+    return (isAlias(node) ? this.#targets.get(node) : (node as Node | null)) ?? null;
+  }
+
+  #items(items: readonly unknown[], parent: Node): Child[] {
+    return items.map((item, index) => {
+      const value = this.#resolve(item);
+      return { key: String(index), value, offset: offsetOf(value ?? parent) };
+    });
+  }
+
+  #pairs(node: Node): Child[] {
+    if (!isMap(node))
+      throw new InputError(offsetOf(node), '"<<" needs a mapping, or a list of mappings');
+    const own: Child[] = [];
+    const bases: Node[] = [];
+    for (const pair of node.items) {
+      const [key, value] = [this.#resolve(pair.key), this.#resolve(pair.value)];
+      if (!isScalar(key))
+        throw new InputError(
+          offsetOf(key ?? node),
+          'a key is not text; put text that starts with "{" in quotes',
+        );
+      if (key.value !== '<<') own.push({ key: String(key.value), value, offset: offsetOf(key) });
+      else
+        for (const base of isSeq(value) ? value.items : [value])
+          bases.push(this.#resolve(base) ?? key);
+    }
+    const keys = new Set(own.map(({ key }) => key));
+    for (const child of bases.flatMap((base) => this.children(base))) {
+      if (!keys.has(child.key)) own.push(child);
+      keys.add(child.key);
+    }
+    return own;
+  }
+}
+
+/** Quotes everything that any YAML version would read as a number, date, boolean or null. */
+const formatScalar = (text: string): string =>
+  /^[A-Za-z/][\w./@-]*$/.test(text) &&
+  !/^(?:y|n|yes|no|on|off|true|false|null|e[-0-9]*)$/i.test(text)
+    ? text
+    : quoteText(text);
+
+function formatValue(body: Uint8Array, depth: number): string {
+  const text = toText(body);
+  if (text === null) return `!!binary ${encodeBase64(body)}`;
+  // Blank lines at either end, and trailing spaces, are easily lost in a block.
+  const isBlock =
+    text.includes('\n') && !fragileCharacter.test(text) && !/^\s|[^\S\n](?:\n|$)|\n\n$/.test(text);
+  if (!isBlock) return formatScalar(text);
+  const lines = text.replace(/\n$/, '').replace(/^(?=.)/gm, indent(depth + 1));
+  return `${text.endsWith('\n') ? '|' : '|-'}\n${lines}`;
+}
+
+function formatKey(name: string, depth: number): string {
+  const [margin, key] = [indent(depth), formatScalar(name)];
+  return name.length > implicitKeyLengthMax ? `${margin}? ${key}\n${margin}:` : `${margin}${key}:`;
+}
+
+async function* print(entries: AsyncIterable<Entry>): AsyncGenerator<string> {
+  let isEmpty = true;
+  for await (const { body, depth, key, opened } of nest(entries)) {
+    let level = depth;
+    for (const name of opened) yield `${formatKey(name, level++)}\n`;
+    yield `${formatKey(key, level)} ${formatValue(body, level)}\n`;
+    isEmpty = false;
+  }
+  if (isEmpty) yield '{}\n';
+}

@@ -1,0 +1,101 @@
+// Accepts the command lines that users of etcdctl and Consul would try, or names the equivalent.
+import type { CommandLine } from './command-line.ts';
+
+/** Other tools' commands that take the same arguments as one of ours. */
+const equivalents: Readonly<Record<string, string>> = {
+  'alarm list': 'status',
+  'catalog services': 'services',
+  'endpoint health': 'status',
+  'endpoint status': 'status',
+  health: 'status',
+  'kv delete': 'rm --force',
+  'kv export': 'export',
+  'kv get': 'cat',
+  'kv import': 'import /',
+  'kv put': 'put',
+  'member list': 'members',
+  'member promote': 'promote',
+  'member remove': 'kick',
+  'move-leader': 'transfer',
+  version: '--version',
+};
+
+const backups =
+  'to save the files, run "doozer export / >FILE"; for continuous backups, see "doozer backup --help"';
+const permissions = 'use "doozer access add NAME --read GLOB --write GLOB"';
+
+/** What to do instead of a command that has no exact equivalent. */
+const commandAdvice: Readonly<Record<string, string>> = {
+  acl: permissions,
+  alarm: 'alarms clear themselves, and "doozer status" lists them',
+  auth: permissions,
+  compact: 'history is compacted automatically',
+  compaction: 'history is compacted automatically',
+  create: 'use "doozer put PATH VALUE --if-absent"',
+  defrag: 'disk space is reclaimed automatically',
+  delete: 'use "doozer rm PATH"',
+  endpoint: 'use "doozer status"',
+  kv: 'use "doozer put", "cat", "ls", "rm", "export" or "import"',
+  list: 'use "doozer ls PATH"',
+  member: 'use "doozer members", "promote" or "kick"',
+  'member add':
+    'a node adds itself when it starts with the address of a member; see "doozerd --help"',
+  mkdir: 'a directory exists as soon as "doozer put" writes a file in it',
+  operator: 'use "doozer members", "transfer" or "kick"',
+  role: permissions,
+  snapshot: backups,
+  'snapshot restore': 'use "doozer import / FILE" for an export, or "doozerd restore" for a backup',
+  user: permissions,
+};
+
+const secret = 'add the secret to the address, as in "doozer:?ca=HOST:PORT&sk=SECRET"';
+const condition = 'use "doozer put" or "doozer rm" with --if-revision REV';
+
+/** What to use instead of an option that the command does not have. */
+const optionAdvice: Readonly<Record<string, string>> = {
+  cacert: 'set DOOZER_TLSCA',
+  cas: condition,
+  cert: 'set DOOZER_TLSCERT',
+  detailed: 'use --json',
+  key: 'set DOOZER_TLSKEY',
+  keys: 'use "doozer ls PATH"',
+  'modify-index': condition,
+  password: secret,
+  prefix: 'it is an option of get, del and watch',
+  token: secret,
+  user: secret,
+  w: 'use --json',
+  'write-out': 'use --json',
+};
+
+const lookUp = (table: Readonly<Record<string, string>>, key: string): string | null =>
+  Object.hasOwn(table, key) ? (table[key] ?? null) : null;
+
+export const adviseOnCommand = ([name = '', action = '']: readonly string[]): string | null =>
+  lookUp(commandAdvice, `${name} ${action}`) ?? lookUp(commandAdvice, name);
+
+export const adviseOnOption = (name: string): string | null => lookUp(optionAdvice, name);
+
+/** Parses `words`, after replacing another tool's command with ours. */
+export function translateCommandLine(
+  words: readonly string[],
+  parse: (words: readonly string[]) => CommandLine,
+): CommandLine {
+  const line = parse(words);
+  if (line.verb !== undefined || line.leading.kind === 'bad') return line;
+  const { rest } = line.leading;
+  const length = lookUp(equivalents, rest.slice(0, 2).join(' ')) === null ? 1 : 2;
+  const [foreign, later] = [rest.slice(0, length).join(' '), rest.slice(length)];
+  let ours = lookUp(equivalents, foreign);
+  if (ours === null) return line;
+  if (later.some((word) => /^--?recurse(?:=true)?$/.test(word))) {
+    ours = { 'kv get': 'get', 'kv delete': 'del' }[foreign] ?? ours;
+  }
+  const translated = parse([...words.slice(0, -rest.length), ...ours.split(' '), ...later]);
+  const { flags } = translated;
+  if (!foreign.startsWith('kv ') || flags.kind === 'bad') return translated;
+  // Consul's keys have no leading slash, and a missing prefix selects all keys.
+  const [key = foreign === 'kv export' || ours === 'get' ? '/' : undefined, ...others] = flags.rest;
+  if (key === undefined) return translated;
+  return { ...translated, flags: { ...flags, rest: [key.replace(/^(?=[^/])/, '/'), ...others] } };
+}
