@@ -1,7 +1,6 @@
 // Checks the published package. Builds it, compares the API reference pages with its exports, and
 // packs it as `npm publish` would. publint and attw then verify that every path in package.json
-// exists and that the types resolve correctly. The package is ESM only, so attw checks no other
-// mode.
+// exists and that the types resolve correctly.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -37,7 +36,7 @@ try {
     { name: 'publint', command: `publint run "${archive}" --strict` },
     // Also check that the simulator's mutants still apply, since that needs the build too.
     { name: 'mutants', command: 'node tools/sim-mutants.mjs --check --later --dist dist' },
-    { name: 'attw', command: `attw "${archive}" --profile esm-only --no-emoji --no-color` },
+    { name: 'attw', command: `attw "${archive}" --no-emoji --no-color` },
   ]);
   process.exitCode = failed.length + lines.length > 0 ? 1 : 0;
 } finally {

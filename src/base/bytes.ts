@@ -18,6 +18,10 @@ const decoder = new TextDecoder('utf-8');
 
 export const noBytes = new Uint8Array(0);
 export const utf8 = (text: string): Uint8Array => encoder.encode(text);
+/** Unlike `instanceof`, also accepts arrays of another realm, as test runners create them. */
+export const isBytes = (value: unknown): value is Uint8Array =>
+  value instanceof Uint8Array ||
+  (ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array');
 export const decodeUtf8 = (bytes: Uint8Array): string => decoder.decode(bytes);
 
 /** Decodes bytes that are known to be ASCII. */

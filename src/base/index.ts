@@ -16,6 +16,7 @@ export {
   decodeUtf8,
   decodeUtf8Range,
   encodeBase32,
+  isBytes,
   noBytes,
   readUint32LE,
   sameBytes,

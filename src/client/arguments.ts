@@ -1,4 +1,4 @@
-import { ClusterError, errorMessage, limits, utf8 } from '../base/index.ts';
+import { ClusterError, errorMessage, isBytes, limits, utf8 } from '../base/index.ts';
 import { decodeRequests, encodeRequests, type NativeRequest } from '../protocol/native/index.ts';
 import { sessionless } from './session.ts';
 
@@ -60,8 +60,7 @@ export function checkDecodable(action: string, request: object): void {
 /** Returns a copy of `body` as bytes. A request is encoded later, and again for each retry. */
 export function copyBody(body: Uint8Array | string): Uint8Array {
   if (typeof body === 'string') return utf8(body);
-  if (!(body instanceof Uint8Array))
-    throw new TypeError('The body must be a Uint8Array or a string');
+  if (!isBytes(body)) throw new TypeError('The body must be a Uint8Array or a string');
   return new Uint8Array(body);
 }
 

@@ -1,5 +1,5 @@
 // Validates the arguments of `transact`, and copies them so that the caller may reuse its arrays and buffers.
-import { isRecord, limits, noLease, truncateForMessage } from '../base/index.ts';
+import { isBytes, isRecord, limits, noLease, truncateForMessage } from '../base/index.ts';
 import { transactionBytes } from '../protocol/native/index.ts';
 import { frameOverheadBytes, tooLarge } from './arguments.ts';
 import { asksForExpiry, callRules, isCondition, useCompare } from './option-rules.ts';
@@ -123,6 +123,4 @@ function estimateTransactionSize(action: string, parts: readonly Part[]): number
 }
 
 const copyPart = <Kind extends Part>(part: Kind): Kind =>
-  'body' in part && part.body instanceof Uint8Array
-    ? { ...part, body: new Uint8Array(part.body) }
-    : { ...part };
+  'body' in part && isBytes(part.body) ? { ...part, body: new Uint8Array(part.body) } : { ...part };

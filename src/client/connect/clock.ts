@@ -2,6 +2,7 @@ import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { createSuspendAwareClock } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
+import { clearTimeout, setImmediate, setTimeout } from './timers.ts';
 
 const steadyMs = () => performance.now();
 

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { performance } from 'node:perf_hooks';
 import { ClusterError, createPrng } from '../../base/index.ts';
 import type { TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 import { clientTls } from '../../io/tls/index.ts';
@@ -14,6 +15,7 @@ import {
   checkedTlsTexts,
   checkSecondArgument,
 } from './options.ts';
+import { clearInterval, setInterval } from './timers.ts';
 
 /** The default time that `connect` spends looking for a node. */
 const openTimeoutMs = 5000;

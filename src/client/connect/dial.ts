@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks';
 import type { Duplex } from 'node:stream';
 import WebSocket from 'ws';
 import { ClusterError, limits, observeProgress } from '../../base/index.ts';
@@ -8,6 +9,7 @@ import {
   networkReasons,
   systemReason,
 } from '../../io/tls/index.ts';
+import { clearTimeout, setTimeout } from './timers.ts';
 
 /** The URL path of the native protocol. */
 const clientPath = '/client';

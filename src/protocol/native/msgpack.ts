@@ -1,5 +1,5 @@
 import { Packr } from 'msgpackr';
-import { assert, ClusterError, decodeUtf8Range, limits } from '../../base/index.ts';
+import { assert, ClusterError, decodeUtf8Range, isBytes, limits } from '../../base/index.ts';
 
 /*
  * Messages are nested msgpack arrays of nil, booleans, integers, strings and binary. msgpackr
@@ -56,8 +56,10 @@ export class Packer {
   }
 
   binary(value: Uint8Array): void {
-    assert(value instanceof Uint8Array, 'expected a Uint8Array');
-    this.#add(value);
+    assert(isBytes(value), 'expected a Uint8Array');
+    // msgpackr would encode an array of another realm as a list of numbers.
+    const { buffer, byteOffset, length } = value;
+    this.#add(value instanceof Uint8Array ? value : new Uint8Array(buffer, byteOffset, length));
   }
 
   /** Writes the kind or magic string that starts a record. */

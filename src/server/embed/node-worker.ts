@@ -29,6 +29,9 @@ parentPort?.on('message', (message: MessageToWorker) => {
 /** Small segments and no reserve, because the disk is memory. */
 const wal = { segmentBytes: 4 * 1024 * 1024, firstSegmentBytes: 64 * 1024, reserveBytes: 0 };
 
+/** A test should not wait long for a restarted node to become a voter. */
+const promoteAfterMs = 200;
+
 async function startNodes({ ports, orders, logTo, target }: StartNodesMessage): Promise<void> {
   const [port] = ports;
   if (port === undefined) return;
@@ -41,7 +44,7 @@ async function startNodes({ ports, orders, logTo, target }: StartNodesMessage): 
     const addresses = [...founders.values()];
     for (const [i, listen] of addresses.entries()) {
       const storage = { dataDirectory: 'memory', disk: new MemoryDisk(), wal, leavesOnStop: true };
-      const member = { ...config, ...storage, listen };
+      const member = { ...config, ...storage, listen, promoteAfterMs };
       const attach = addresses.filter((address) => address !== listen);
       void runNode(ports[i] ?? port, { ...member, founders }, logTo, ({ etcdAddress: etcd }) => {
         members[i] = { ...member, attach, ...(etcd !== null && { etcd }) };

@@ -11,6 +11,11 @@ export class NodeThread {
   readonly ended: Promise<Error>;
 
   constructor() {
+    if (process.versions['bun'] !== undefined) {
+      throw new Error(
+        'Bun cannot run an embedded node: run this program with Node, or start doozerd and use connect()',
+      );
+    }
     // The program's Node options, such as loaders for its own source, do not apply to the worker.
     this.#worker = new Worker(program, { name: 'doozer', execArgv: [] });
     this.ended = new Promise((resolve) => {

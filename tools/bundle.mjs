@@ -1,0 +1,137 @@
+// Bundles the compiled programs and library into dist/lib, because loading hundreds of files doubles
+// the startup time. The library has two forms, and each environment loads only one of them:
+//
+// - ES modules, which Node uses for both `import` and `require`.
+// - CommonJS with ws and msgpackr included, for jest, bundlers and Bun. jest cannot load ES modules by
+//   default, ws cannot run in an ES module bundle, and Bun and jsdom replace ws with their own version.
+import { readFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
+import { dirname, join, relative } from 'node:path';
+import { build } from 'esbuild';
+import { top } from './files.mjs';
+
+/** Files of src/server/embed that `startNode` starts as a thread or a process. */
+const startedByName = ['node-worker', 'node-copier'];
+const includedPackages = ['ws', 'msgpackr'];
+
+const compiled = (file) => join(top, 'dist', 'src', file);
+const lib = join(top, 'dist', 'lib');
+const library = { doozer: 'client/connect', node: 'server/embed' };
+const common = { outdir: lib, write: false, bundle: true, platform: 'node' };
+
+/** Returns the contents of the bundles and their types, by path from the repository root. */
+export async function bundle() {
+  const results = await Promise.all([bundleModules(), bundleClient(), bundleEmbeddedNode()]);
+  const outputs = results.flatMap(({ outputFiles }) => outputFiles);
+  const files = new Map(outputs.map(({ path, contents }) => [relative(top, path), contents]));
+  const add = (name, text) => files.set(join('dist', 'lib', name), Buffer.from(text));
+  const names = results[0].metafile.outputs['dist/lib/doozer.js'].exports.join(', ');
+  add(
+    'doozer-bundled.js',
+    `import doozer from './doozer.cjs';\nexport const { ${names} } = doozer;\n`,
+  );
+  // The declarations are CommonJS, so that both kinds of module can import them.
+  add('types/package.json', '{ "type": "commonjs" }\n');
+  for (const [name, directory] of Object.entries(library)) {
+    add(`${name}.d.ts`, `export * from './types/${directory}/index.js';\n`);
+    for (const file of collectDeclarations(compiled(`${directory}/index.d.ts`)))
+      add(join('types', relative(compiled(''), file)), readFileSync(file));
+  }
+  return files;
+}
+
+const bundleModules = () =>
+  build({
+    ...common,
+    entryPoints: {
+      cli: compiled('cli/index.js'),
+      'guard-main': compiled('cli/guard-main.js'),
+      doozer: compiled(`${library.doozer}/index.js`),
+      node: compiled(`${library.node}/index.js`),
+      ...Object.fromEntries(
+        startedByName.map((name) => [name, compiled(`server/embed/${name}.js`)]),
+      ),
+    },
+    absWorkingDir: top,
+    metafile: true,
+    splitting: true,
+    format: 'esm',
+    packages: 'external',
+  });
+
+function bundleClient() {
+  const licence = (name) => readFileSync(join(top, 'node_modules', name, 'LICENSE'), 'utf8');
+  const notices = includedPackages.map((name) => `This file includes ${name}:\n\n${licence(name)}`);
+  return build({
+    ...commonJs('doozer'),
+    banner: { js: `/*!\n${notices.join('\n')}*/` },
+    // Leave out the optional native addons of both packages.
+    alias: { msgpackr: join(top, 'node_modules', 'msgpackr', 'index.js') },
+    define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
+    minifySyntax: true,
+    inject: [join(top, 'tools', 'bundle-globals.mjs')],
+    plugins: [builtinsWithoutRequire],
+  });
+}
+
+const bundleEmbeddedNode = () =>
+  build({
+    ...commonJs('node'),
+    packages: 'external',
+    banner: {
+      js: "'use strict';\nconst moduleUrl = require('node:url').pathToFileURL(__filename);",
+    },
+    define: { 'import.meta.url': 'moduleUrl' },
+    inject: [join(top, 'tools', 'bundle-globals.mjs')],
+    plugins: [sharedWithClient],
+  });
+
+const commonJs = (name) => ({
+  ...common,
+  entryPoints: { [name]: compiled(`${library[name]}/index.js`) },
+  format: 'cjs',
+  outExtension: { '.js': '.cjs' },
+});
+
+/** An ES module bundle has no `require`, not even for Node's own modules. */
+const builtinsWithoutRequire = {
+  name: 'builtins',
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^[a-z]/ }, ({ path }) =>
+      isBuiltin(path) ? { path: path.replace(/^node:/, ''), namespace: 'builtin' } : undefined,
+    );
+    onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
+      contents: `module.exports = process.getBuiltinModule('${path}');`,
+    }));
+  },
+};
+
+/** Makes `doozer/node` use the client and the error class of `doozer`, so that `instanceof` works. */
+const sharedWithClient = {
+  name: 'shared',
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^\.\/doozer\.cjs$/ }, () => ({ external: true }));
+    onLoad({ filter: /client[\\/]connect[\\/]index\.js$/ }, () => ({
+      contents: "export { connect } from './doozer.cjs';",
+    }));
+    onLoad({ filter: /base[\\/]errors\.js$/ }, ({ suffix }) =>
+      suffix === '?own'
+        ? undefined
+        : {
+            contents:
+              "export * from './errors.js?own'; export { ClusterError } from './doozer.cjs';",
+          },
+    );
+  },
+};
+
+/** Collects `file` and the declaration files that it imports, transitively. */
+function collectDeclarations(file, found = new Set()) {
+  if (found.has(file)) return found;
+  found.add(file);
+  const text = readFileSync(file, 'utf8');
+  for (const [, name] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)['"]/g)) {
+    collectDeclarations(join(dirname(file), name.replace(/\.[jt]s$/, '.d.ts')), found);
+  }
+  return found;
+}
