@@ -72,7 +72,8 @@ function checkNames() {
   const { scripts } = JSON.parse(read('package.json'));
   const manual = (page) => read(`docs/reference/man/${page}`).replaceAll(/\\f[BIR]|\\/g, '');
   const [doozer, doozerd] = [manual('doozer.1'), manual('doozerd.8')];
-  const isOption = (page, name) => new RegExp(`^--?${name}\\b`, 'm').test(page);
+  const isOption = (page, name) =>
+    new RegExp(`^(-\\w, )?--?${name}\\b| --${name} `, 'm').test(page);
   for (const page of pages.filter((file) => file !== 'CHANGELOG.md')) {
     const text = read(page);
     const code = [
@@ -93,7 +94,7 @@ function checkNames() {
       if (command !== undefined && command !== 'help' && !doozer.includes(`.SS ${command}`))
         fault(page, `doozer has no command "${command}"`);
       const [, options] = /(?:^|\$ )doozerd ((?!check|new-epoch)[^#>]*)/.exec(words) ?? [];
-      for (const option of allMatches(options ?? '', /(?:^| )-([a-z-]+)/g)) {
+      for (const option of allMatches(options ?? '', /(?:^| )--?([a-z][a-z-]*)/g)) {
         if (!isOption(doozerd, option)) fault(page, `doozerd has no option -${option}`);
       }
     }

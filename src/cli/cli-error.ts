@@ -40,7 +40,3 @@ export class CliError extends Error {
     this.effect = options.effect ?? 'none';
   }
 }
-
-/** Formats a usage error with a pointer to the help. */
-export const formatUsageError = (program: string, reason: string): string =>
-  `${program}: ${reason} (see "${program} -h")`;

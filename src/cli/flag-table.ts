@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import type { FlagKinds, ParsedFlags } from './go-flags.ts';
+import type { ParsedFlags } from './go-flags.ts';
 
 /**
  * A flag of `doozer` or `doozerd`. Parsing, help, man pages and completion all use this definition.
@@ -8,8 +8,7 @@ export type Flag = {
   /** The name without dashes. */
   readonly name: string;
   /**
-   * Other names, for `doozer` only. The help shows the first one-letter name and the first long
-   * one.
+   * Other names. The help shows the first one-letter name and the first long one.
    */
   readonly aliases?: readonly string[];
   /** The placeholder for the value, which also selects its completion, or `null` for a switch. */
@@ -24,10 +23,6 @@ export type Flag = {
   /** The default value to show, unless the description mentions it. */
   readonly byDefault?: string | undefined;
 };
-
-/** Returns for each flag whether it is a switch or takes a value. */
-export const toFlagKinds = (flags: readonly Flag[]): FlagKinds =>
-  Object.fromEntries(flags.map(({ name, value }) => [name, value === null ? 'switch' : 'value']));
 
 export const flagNames = ({ aliases = [], name }: Flag): string[] => [name, ...aliases];
 

@@ -7,9 +7,10 @@
 // stay compatible.
 export { runDoozer } from './doozer.ts';
 export { doozerExamples, doozerNotes } from './doozer-help.ts';
-export { doozerdFlagTable, doozerdNotes } from './doozerd/help.ts';
+export { doozerdCommands } from './doozerd/commands.ts';
+export { doozerdExamples, doozerdNotes } from './doozerd/help.ts';
 export { runDoozerd } from './doozerd/main.ts';
-export { restoreFlags } from './doozerd/restore.ts';
+export { doozerdFlagTable } from './doozerd/names.ts';
 export { type Flag, shownSpellings } from './flag-table.ts';
 export { globalFlags } from './shared-flags.ts';
 export { formatArguments, type Subcommand } from './subcommand.ts';

@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
-import { doozerdFlagTable } from '../../src/cli/doozerd/help.ts';
+import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
+import { shownSpellings } from '../../src/cli/flag-table.ts';
 import { verbs } from '../../src/cli/subcommands.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
@@ -41,7 +42,7 @@ describe('completion', () => {
     const flags = await complete('doozer --');
     expect(flags).toEqual(['--address', '--boot', '--json', '--help', '--version']);
     const daemonCandidates = await complete('doozerd -');
-    expect(daemonCandidates).toEqual(doozerdFlagTable.map(({ name }) => `-${name}`));
+    expect(daemonCandidates).toEqual(doozerdFlagTable.flatMap(shownSpellings));
   });
 
   it.each([
@@ -57,18 +58,18 @@ describe('completion', () => {
     ['doozer --frob ', []],
     ['doozer set /a ', []],
     ['doozerd ', ['check', 'new-epoch', 'restore']],
-    ['doozerd new-epoch -', ['--yes']],
+    ['doozerd new-epoch --y', ['--yes']],
     ['doozerd -data ', [':folders']],
     ['doozerd --tlscert ', [':files']],
     ['doozerd check ', [':folders']],
-    ['doozerd check -', ['--json']],
+    ['doozerd check --j', ['--json']],
     ['doozerd restore ', [':folders']],
-    ['doozerd restore /x -fr', ['-from']],
+    ['doozerd restore /x --fr', ['--from']],
     ['doozerd restore /x --from ', [':folders']],
     ['doozer backup l', ['list']],
     ['doozer backup get ', [':folders']],
     ['doozer backup get /x --a', ['--at', '--address']],
-    ['doozerd -l 127.0.0.1:0 -ti', ['-timeout']],
+    ['doozerd -l 127.0.0.1:0 --mem', ['--member-timeout']],
     ['doozerd -l ', []],
     ['doozerd -log-level ', ['error', 'info', 'debug']],
     ['doozer log-level i', ['info']],
@@ -184,10 +185,10 @@ done`;
         `doozer -a 'doozer:?ca=${server.address}' get /ctl/n`,
         'doozer get /ct',
         'doozer get /a:',
-        'doozerd -min',
+        'doozerd --min',
         `doozerd check ${directory.slice(0, -1)}`,
       ),
-    ).toEqual(['wait watch', '/ctl/name', '/ctl/', 'b', '-min-voters', directory]);
+    ).toEqual(['wait watch', '/ctl/name', '/ctl/', 'b', '--min-voters', directory]);
   });
 });
 

@@ -29,7 +29,7 @@ describe('doozerd', () => {
   it('rejects -backup-key without -backup', async () => {
     const { errors, status } = await run(['new-epoch', '-backup-key', 'key', 'folder']);
     expect(status).toBe(2);
-    expect(errors).toContain('-backup-key needs -backup');
+    expect(errors).toContain('--backup-key needs --backup');
   });
 
   it.each([
@@ -47,12 +47,12 @@ describe('doozerd', () => {
       expect(await run([command, '-h'])).toMatchObject({
         status: 0,
         errors: '',
-        output: expect.stringContaining('doozerd check [--json] DIR'),
+        output: expect.stringContaining(`Usage: doozerd ${command} [--`),
       });
       expect(await run([command])).toMatchObject({
         status: 2,
         output: '',
-        errors: expect.stringContaining('usage: doozerd check'),
+        errors: expect.stringContaining(`usage: doozerd ${command}`),
       });
     },
   );
@@ -168,92 +168,92 @@ describe('doozerd', () => {
   });
 
   it.each([
-    [['-timeout', '0.5'], '-timeout 0.5: must be 0 (never) or from 1s to 365d'],
-    [['-timeout', '-1'], '-timeout -1: must be 0 (never) or from 1s to 365d'],
-    [['-pulse', '0'], '-pulse 0: must be from 10ms to 365d'],
-    [['-pulse', '1e99'], '-pulse 1e99: must be from 10ms to 365d'],
-    [['-fill', '-1'], '-fill -1: must be from 0 to 365d'],
-    [['-audit', 'config'], '-audit "config": must be a path or glob, such as \'/config/**\''],
-    [['-hist', '1s'], '-hist 1s: must be from 15s to 365d'],
-    [['-hist', '0'], '-hist 0: must be from 1 to 1000000'],
-    [['-log-kept', '2T'], '-log-kept 2T: must be from 0 to 1T'],
-    [['-backup', 'b', '-backup-keep', '0d,30d'], '-backup-keep 0d,30d: must be from 1h to 3650d'],
-    [['-backup', 'b', '-backup-keep', '522w'], '-backup-keep 522w: must be from 1h to 3650d'],
+    [['-timeout', '0.5'], '--member-timeout 0.5: must be 0 (never) or from 1s to 365d'],
+    [['-timeout', '-1'], '--member-timeout -1: must be 0 (never) or from 1s to 365d'],
+    [['-pulse', '0'], '--status-interval 0: must be from 10ms to 365d'],
+    [['-pulse', '1e99'], '--status-interval 1e99: must be from 10ms to 365d'],
+    [['-fill', '-1'], '--fill -1: must be from 0 to 365d'],
+    [['-audit', 'config'], '--audit "config": must be a path or glob, such as \'/config/**\''],
+    [['-hist', '1s'], '--history 1s: must be from 15s to 365d'],
+    [['-hist', '0'], '--history 0: must be from 1 to 1000000'],
+    [['-log-kept', '2T'], '--log-kept 2T: must be from 0 to 1T'],
+    [['-backup', 'b', '-backup-keep', '0d,30d'], '--backup-keep 0d,30d: must be from 1h to 3650d'],
+    [['-backup', 'b', '-backup-keep', '522w'], '--backup-keep 522w: must be from 1h to 3650d'],
     [
       ['-backup', 'b', '-backup-keep', '30d,7d'],
-      '-backup-keep 30d,7d: must be a retention for daily copies that is at least as long as the one for point-in-time restores (30d)',
+      '--backup-keep 30d,7d: must be a retention for daily copies that is at least as long as the one for point-in-time restores (30d)',
     ],
-    [['-hist', '1000001'], '-hist 1000001: must be from 1 to 1000000'],
+    [['-hist', '1000001'], '--history 1000001: must be from 1 to 1000000'],
     [
       ['-origin', 'a.example'],
-      '-origin "a.example": must be a scheme and a host, such as https://app.example',
+      '--allow-origin "a.example": must be a scheme and a host, such as https://app.example',
     ],
     [
       ['-origin', 'https://a.example/x'],
-      '-origin "https://a.example/x": must be a scheme and a host, such as https://app.example',
+      '--allow-origin "https://a.example/x": must be a scheme and a host, such as https://app.example',
     ],
     [
       ['-origin', 'https://*.example'],
-      '-origin "https://*.example": must be a scheme and a host, such as https://app.example',
+      '--allow-origin "https://*.example": must be a scheme and a host, such as https://app.example',
     ],
     [
       ['-host', 'a.example:80'],
-      '-host "a.example:80": must be a host name without a port, such as config.example',
+      '--allow-host "a.example:80": must be a host name without a port, such as config.example',
     ],
-    [['-min-voters', '0'], '-min-voters 0: must be from 1 to 15'],
-    [['-min-voters', '16'], '-min-voters 16: must be from 1 to 15'],
-    [['-clients-per-ip', '0'], '-clients-per-ip 0: must be from 1 to 10000'],
-    [['-l', ''], '-l "": must be HOST or HOST:PORT'],
-    [['-l', 'db^1:1'], '-l "db^1:1": must be HOST or HOST:PORT'],
-    [['-l', 'h:65536'], '-l "h:65536": must be HOST or HOST:PORT'],
-    [['-w', 'he re'], '-w "he re": must be HOST or HOST:PORT, or false for no web view'],
-    [['-a', ''], '-a "": must be HOST or HOST:PORT'],
-    [['-a', 'a:1,,b:2'], '-a "": must be HOST or HOST:PORT'],
-    [['-a', 'doozer:?ca=h'], '-a "doozer:?ca=h": must be HOST or HOST:PORT'],
-    [['-seed', ''], '-seed "": must be HOST or HOST:PORT at which other nodes can reach the node'],
+    [['-min-voters', '0'], '--min-voters 0: must be from 1 to 15'],
+    [['-min-voters', '16'], '--min-voters 16: must be from 1 to 15'],
+    [['-clients-per-ip', '0'], '--clients-per-ip 0: must be from 1 to 10000'],
+    [['-l', ''], '--listen "": must be HOST or HOST:PORT'],
+    [['-l', 'db^1:1'], '--listen "db^1:1": must be HOST or HOST:PORT'],
+    [['-l', 'h:65536'], '--listen "h:65536": must be HOST or HOST:PORT'],
+    [['-w', 'he re'], '--web "he re": must be HOST or HOST:PORT, or false for no web view'],
+    [['-a', ''], '--join "": must be HOST or HOST:PORT'],
+    [['-a', 'a:1,,b:2'], '--join "": must be HOST or HOST:PORT'],
+    [['-a', 'doozer:?ca=h'], '--join "doozer:?ca=h": must be HOST or HOST:PORT'],
+    [['-seed', ''], '--seed "": must be HOST or HOST:PORT at which other nodes can reach the node'],
     [
       ['-seed', 'a,0.0.0.0:1'],
-      '-seed "0.0.0.0:1": must be HOST or HOST:PORT at which other nodes can reach the node',
+      '--seed "0.0.0.0:1": must be HOST or HOST:PORT at which other nodes can reach the node',
     ],
     [
       ['-seed', Array.from({ length: 16 }, (_, i) => `h${i}`).join()],
-      '-seed has 16 values, but the maximum is 15',
+      '--seed has 16 values, but the maximum is 15',
     ],
     [
       ['-seed', 'a', '-a', 'b'],
-      '-seed cannot be combined with -a: a node with seeds finds its cluster through them',
+      '--seed cannot be combined with --join: a node with seeds finds its cluster through them',
     ],
     [
       ['-advertise', '0.0.0.0'],
-      '-advertise "0.0.0.0": must be HOST or HOST:PORT at which other nodes can reach the node',
+      '--advertise "0.0.0.0": must be HOST or HOST:PORT at which other nodes can reach the node',
     ],
     [
       ['-advertise', 'a:0'],
-      '-advertise "a:0": must be HOST or HOST:PORT at which other nodes can reach the node',
+      '--advertise "a:0": must be HOST or HOST:PORT at which other nodes can reach the node',
     ],
     [
       ['-b', 'http://h:1'],
-      '-b: invalid uri: it must begin with "doozer:?" or "doozers:?", as in "doozer:?ca=HOST:PORT"',
+      '--boot-uri: invalid uri: it must begin with "doozer:?" or "doozers:?", as in "doozer:?ca=HOST:PORT"',
     ],
     [
       ['-data', ''],
-      '-data "": must be the name of a directory, or "none" to keep the data in memory',
+      '--data-dir "": must be the name of a directory, or "none" to keep the data in memory',
     ],
-    [['-tlscert', 'a'], '-tlscert requires -tlskey: TLS needs a certificate and its key'],
+    [['-tlscert', 'a'], '--tls-cert requires --tls-key: TLS needs a certificate and its key'],
     [
       ['-tlskey', 'a', '-tlsca', 'b'],
-      '-tlskey requires -tlscert: TLS needs a certificate and its key',
+      '--tls-key requires --tls-cert: TLS needs a certificate and its key',
     ],
-    [['-tlsca', 'a'], '-tlsca requires -tlscert: TLS needs a certificate and its key'],
+    [['-tlsca', 'a'], '--tls-ca requires --tls-cert: TLS needs a certificate and its key'],
     [
       ['-tlsclients'],
-      '-tlsclients requires -tlsca: client certificates are verified against that CA',
+      '--tls-client-auth requires --tls-ca: client certificates are verified against that CA',
     ],
     [
       ['-tlscert', 'a', '-tlskey', 'b', '-tlsclients'],
-      '-tlsclients requires -tlsca: client certificates are verified against that CA',
+      '--tls-client-auth requires --tls-ca: client certificates are verified against that CA',
     ],
-    [['-tlscert', '', '-tlskey', 'b'], '-tlscert "": must be the name of a file'],
+    [['-tlscert', '', '-tlskey', 'b'], '--tls-cert "": must be the name of a file'],
   ])('rejects %j with a one-line error and status 1', async (words, line) => {
     expect(await run(words)).toEqual({
       status: 1,
@@ -266,7 +266,7 @@ describe('doozerd', () => {
   it.each(['', 'a/b', 'a b', 'x'.repeat(256)])('rejects the cluster name %j', async (name) => {
     const { errors, status } = await run(['-c', name]);
     expect(status).toBe(1);
-    expect(errors).toContain(`-c "${name}": must be 1 to 255 letters`);
+    expect(errors).toContain(`--cluster "${name}": must be 1 to 255 letters`);
   });
 
   it('rejects a read-only secret without a read-write secret, and explains why', async () => {
@@ -317,46 +317,43 @@ describe('doozerd', () => {
   });
 
   it.each([
-    [['-x'], 'flag provided but not defined: -x'],
-    [['-l'], 'flag needs an argument: -l'],
+    [['-x'], 'unknown option -x'],
+    [['-l'], 'option -l needs a value'],
     [
       ['-timeout', 'soon'],
-      'invalid value "soon" for flag -timeout: expected a number of seconds, or a duration such as 5m',
+      'invalid value "soon" for --member-timeout: expected a number of seconds, or a duration such as 5m',
     ],
     [
       ['-hist', '1.5'],
-      'invalid value "1.5" for flag -hist: expected a duration such as 12h or 7d, or a whole number of revisions',
+      'invalid value "1.5" for --history: expected a duration such as 12h or 7d, or a whole number of revisions',
     ],
-    [
-      ['-log-kept', '-1'],
-      'invalid value "-1" for flag -log-kept: expected a size such as 512M or 1G',
-    ],
+    [['-log-kept', '-1'], 'invalid value "-1" for --log-kept: expected a size such as 512M or 1G'],
     ...['7', '7d,', '7d,30d,90d', '1m,1y', '-7d', ''].map((text): [string[], string] => [
       ['-backup', 'b', '-backup-keep', text],
-      `invalid value "${text}" for flag -backup-keep: expected one or two durations, such as 7d,30d`,
+      `invalid value "${text}" for --backup-keep: expected one or two durations, such as 7d,30d`,
     ]),
     [['start'], 'unexpected argument "start"'],
-    [['-v=perhaps'], 'invalid boolean value "perhaps" for -v'],
+    [['-v=perhaps'], 'invalid value "perhaps" for -v: expected true or false'],
   ])('treats %j as a usage error with status 2', async (words, line) => {
     expect(await run(words)).toEqual({
       status: 2,
-      errors: `doozerd: ${line} (see "doozerd -h")\n`,
+      errors: `doozerd: ${line} (see "doozerd --help")\n`,
       output: '',
       options: null,
     });
   });
 
-  it('prints its version and its flags, each with one dash', async () => {
+  it('prints its version and its help on standard output', async () => {
     const version = await run(['-v', '-timeout', '0.1']);
     expect([version.status, version.options]).toEqual([0, null]);
     expect(version.output).toMatch(/^doozerd \d+\.\d+\.\d+\S*\n$/);
     const help = await run(['--h']);
-    expect([help.status, help.output, help.options]).toEqual([0, '', null]);
-    const flags = ['-l <addr>', '-timeout <seconds>', '-min-voters <count>', '-fill', 'no effect'];
-    for (const word of [...flags, '(default: 60)', 'DOOZER_RWSECRET']) {
-      expect(help.errors).toContain(word);
+    expect([help.status, help.errors, help.options]).toEqual([0, '', null]);
+    const flags = ['-l, --listen <addr>', '--member-timeout <time>', '--fill', 'no effect'];
+    for (const word of [...flags, '(default: 60s)', 'DOOZER_RWSECRET', 'Examples:']) {
+      expect(help.output).toContain(word);
     }
-    expect(help.errors).not.toMatch(/ --[a-z]/);
+    expect(help.output).not.toMatch(/ -[a-z]{2}/);
   });
 
   it.each([

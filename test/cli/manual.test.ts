@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { status } from '../../src/cli/cli-error.ts';
 import { usedFlags } from '../../src/cli/command-line.ts';
-import { doozerdFlagTable } from '../../src/cli/doozerd/help.ts';
+import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
 import { shownSpellings } from '../../src/cli/flag-table.ts';
 import { verbs } from '../../src/cli/subcommands.ts';
 import { releaseVersion } from '../../src/cli/version.ts';
@@ -52,7 +52,8 @@ describe('the man pages', () => {
 
   it('doozerd(8) documents every option', () => {
     const page = plain(read('doozerd.8'));
-    for (const { name } of doozerdFlagTable) expect(page).toContain(`.TP -${name} `);
+    for (const flag of doozerdFlagTable)
+      expect(page).toContain(`.TP ${shownSpellings(flag).join(', ')} `);
   });
 
   it.runIf(spawnSync('man', ['--version']).status === 0)('render in man without warnings', () => {

@@ -1,5 +1,7 @@
 // doozer(1) and doozerd(8): the programs' help texts, plus sections that are too long for the help.
 import {
+  doozerdCommands,
+  doozerdExamples,
   doozerdFlagTable,
   doozerdNotes,
   doozerExamples,
@@ -7,7 +9,6 @@ import {
   type Flag,
   formatArguments,
   globalFlags,
-  restoreFlags,
   type Subcommand,
   shownSpellings,
   verbs,
@@ -46,7 +47,7 @@ have been compacted, "oldestRevision" is the oldest one available. Notices have 
 
 const doozerdStatuses = `  0  the node shut down on request
   1  the node could not start or could not continue; one line gives the reason
-  2  a flag is unknown or has an invalid value
+  2  an option is unknown, or a value or the configuration file cannot be parsed
 
 For "check" and "new-epoch", see DESCRIPTION.`;
 
@@ -56,18 +57,18 @@ const doozerdSignals = `  SIGTERM, SIGINT  shut down gracefully: transfer leader
   SIGHUP           reload the certificates; without TLS, shut down if the node was started on a terminal, and
                    otherwise do nothing`;
 
-const doozerdFiles = `The data directory (-data) contains the node's identity, its log, and snapshots of the tree. A node that restarts on the
+const doozerdFiles = `The data directory (--data-dir) contains the node's identity, its log, and snapshots of the tree. A node that restarts on the
 same directory is the same member; without it, it is a new node. Only one node can use a directory at a time.
-"-data none" keeps everything in memory, so the node has a new identity at each start.`;
+"--data-dir none" keeps everything in memory, so the node has a new identity at each start.`;
 
 const doozerdNetwork = `One port serves all traffic: legacy clients (doozer-protocol(7)), the library and doozer(1), other nodes, and
-"GET /livez" and "GET /readyz" over HTTP. The other nodes must be able to reach the address of -l.`;
+"GET /livez" and "GET /readyz" over HTTP. The other nodes must be able to reach the address of --listen.`;
 
-const flagList = (flags: readonly Flag[], spell: (flag: Flag) => string[]): string =>
+const flagList = (flags: readonly Flag[]): string =>
   flags
     .map((flag) => {
       const { byDefault, text, value } = flag;
-      const names = spell(flag)
+      const names = shownSpellings(flag)
         .map((name) => bold(name))
         .join(', ');
       const term = value === null ? names : `${names} ${italic(value)}`;
@@ -76,14 +77,12 @@ const flagList = (flags: readonly Flag[], spell: (flag: Flag) => string[]): stri
     })
     .join('\n');
 
-const withOneDash = ({ name }: Flag): string[] => [`-${name}`];
-
 function command(verb: Subcommand): string {
   const examples = (verb.examples ?? []).map((line) => `\n  ${line}`).join('');
   return [
     `.SS ${escapeRoff(`${verb.name} ${formatArguments(verb)}`.trimEnd())}`,
     body(examples === '' ? verb.help : `${verb.help}\n${examples}`),
-    flagList(verb.flags ?? [], shownSpellings),
+    flagList(verb.flags ?? []),
   ]
     .filter((part) => part !== '')
     .join('\n');
@@ -113,7 +112,7 @@ export function doozerPage(version: string): string {
   return page(head, [
     synopsis('doozer', '[options] COMMAND [options] [args]'),
     ['DESCRIPTION', body(`${manner}\n\n${doozerDescription}`)],
-    ['OPTIONS', flagList(globalFlags, shownSpellings)],
+    ['OPTIONS', flagList(globalFlags)],
     ['COMMANDS', verbs.map(command).join('\n')],
     ['EXIT STATUS', body(doozerStatuses)],
     ['ERRORS', body(doozerErrors)],
@@ -129,13 +128,16 @@ export function doozerdPage(version: string): string {
   return page(head, [
     synopsis('doozerd', '[options]'),
     ['DESCRIPTION', body(`Runs one node of a doozer cluster until it is stopped.\n\n${manner}`)],
-    ['OPTIONS', flagList(doozerdFlagTable, withOneDash)],
-    ['OPTIONS OF RESTORE', flagList(restoreFlags, withOneDash)],
+    ['OPTIONS', flagList(doozerdFlagTable)],
+    ...doozerdCommands.map(
+      ({ flags, name }): Section => [`OPTIONS OF ${name.toUpperCase()}`, flagList(flags)],
+    ),
     ['NETWORK', body(doozerdNetwork)],
     ['FILES', body(doozerdFiles)],
     ['SIGNALS', body(doozerdSignals)],
     ['EXIT STATUS', body(doozerdStatuses)],
     ['ENVIRONMENT', body(environment)],
+    ['EXAMPLES', body(doozerdExamples)],
     seeAlso('doozer(1)', 'doozer-uri(7)', 'doozer-protocol(7)'),
   ]);
 }

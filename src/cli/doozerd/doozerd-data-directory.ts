@@ -2,10 +2,20 @@
 import { ClusterError, formatByteSize, formatEpoch, lineForShell } from '../../base/index.ts';
 import type { DataDirReport, EpochPlan, MemberProbe } from '../../server/daemon/index.ts';
 import { CliError } from '../cli-error.ts';
+import { isFlagOn } from '../go-flags.ts';
 import { describeHeldSpaces } from '../held-keys.ts';
 import { withProgress } from '../progress.ts';
 import type { Terminal } from '../terminal.ts';
-import { readEnvVariable, tlsVariables } from '../variables.ts';
+import {
+  type CommandLine,
+  type CommandSpec,
+  commandFlags,
+  parseCommand,
+  probeCredentials,
+  recoveryFlags,
+  recoverySettings,
+} from './command.ts';
+import { settingValue } from './setting.ts';
 
 /**
  * The exit statuses of `doozerd check`. A node can start on a damaged directory, but not on an
@@ -13,42 +23,43 @@ import { readEnvVariable, tlsVariables } from '../variables.ts';
  */
 export const checkStatus = { sound: 0, damaged: 1, unusable: 2 } as const;
 
-const usage =
-  'doozerd check [--json] DIR, doozerd new-epoch [--yes] [-backup STORE [-backup-key FILE]] DIR';
+export const checkCommand: CommandSpec = {
+  name: 'check',
+  usage: 'check [--json] DIR',
+  description: 'Reports the contents of a data directory and any damage, without changing it.',
+  flags: [{ name: 'json', value: null, text: 'print JSON' }, ...commandFlags],
+  settings: [],
+};
 
-const helpWords: ReadonlySet<string> = new Set(['-h', '-help', '--help']);
+export const newEpochCommand: CommandSpec = {
+  name: 'new-epoch',
+  usage: 'new-epoch [--yes] [--backup STORE [--backup-key FILE]] DIR',
+  description: 'Makes a stopped node the only voter of a new epoch of its cluster.',
+  flags: [
+    { name: 'yes', value: null, text: 'start the new epoch instead of only showing the plan' },
+    { name: 'backup', value: 'store', text: 'the backup store of the cluster, if it has one' },
+    ...recoveryFlags,
+  ],
+  settings: recoverySettings,
+};
 
 export const dataDirectoryCommands: ReadonlySet<string> = new Set(['check', 'new-epoch']);
 
-/** The switch that each command accepts, before or after the directory. */
-export const dataDirectoryOptions: Readonly<Record<string, { name: string; text: string }>> = {
-  check: { name: '--json', text: 'print JSON' },
-  'new-epoch': { name: '--yes', text: 'start the new epoch instead of only showing the plan' },
-};
-
 /** Resolves with the exit status. */
 export async function runDataDirectoryCommand(
-  [command = '', ...all]: readonly string[],
+  [name, ...words]: readonly string[],
   terminal: Terminal,
 ): Promise<number> {
-  const { words, values } =
-    command === 'new-epoch' ? splitValueOptions(all) : { words: all, values: {} };
-  if (words.some((word) => helpWords.has(word))) {
-    await terminal.write(`usage: ${usage}\nSee "doozerd -h" for details.\n`);
-    return 0;
-  }
-  const option = dataDirectoryOptions[command]?.name;
-  // As with all flags, a single dash also works.
-  const isOption = (word: string) => word === option || `-${word}` === option;
-  const isGiven = words.some(isOption);
-  const [directory, ...more] = words.filter((word) => !isOption(word));
-  if (directory === undefined || directory === '' || directory.startsWith('-') || more.length > 0) {
-    terminal.printError(`doozerd: usage: ${usage}`);
-    return checkStatus.unusable;
-  }
+  const spec = name === 'check' ? checkCommand : newEpochCommand;
+  const line = await parseCommand(spec, words, terminal).catch((error: unknown) => {
+    // Status 1 would mean that the directory is damaged.
+    throw error instanceof CliError ? new CliError(error.message, checkStatus.unusable) : error;
+  });
+  if (line === null) return 0;
+  const { directory } = line;
   try {
-    if (command === 'check') return await check(directory, isGiven, terminal);
-    await startNewEpoch(directory, isGiven, terminal, values);
+    if (name === 'check') return await check(directory, isFlagOn(line.flags, 'json'), terminal);
+    await startNewEpoch(line, terminal);
     return 0;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
@@ -71,44 +82,27 @@ async function check(directory: string, isJson: boolean, terminal: Terminal): Pr
   return checkStatus[report.verdict];
 }
 
-type Values = Readonly<Record<string, string>>;
-
-/** Separates the `new-epoch` options that take a value from the other arguments. */
-function splitValueOptions(all: readonly string[]): { words: string[]; values: Values } {
-  const words: string[] = [];
-  const values: Record<string, string> = {};
-  for (let at = 0; at < all.length; at++) {
-    const word = all[at] ?? '';
-    const [, name, value] = /^--?(backup|backup-key)(?:=(.*))?$/.exec(word) ?? [];
-    if (name === undefined) words.push(word);
-    else values[name] = value ?? all[++at] ?? '';
-  }
-  return { words, values };
-}
-
 async function startNewEpoch(
-  directory: string,
-  isSure: boolean,
+  { directory, flags, settings }: CommandLine,
   terminal: Terminal,
-  { backup: url, 'backup-key': keyFile }: Values,
 ): Promise<void> {
-  if (url === undefined && keyFile !== undefined)
-    throw new CliError('doozerd: -backup-key needs -backup', checkStatus.unusable);
+  const [url, keyFile] = [settingValue(settings, 'backup'), settingValue(settings, 'backup-key')];
+  if (url === null && keyFile !== null)
+    throw new CliError('doozerd: --backup-key needs --backup', checkStatus.unusable);
   const { newEpoch } = await import('../../server/daemon/index.ts');
-  const { env } = terminal;
-  const tls = tlsVariables(env);
+  const isSure = isFlagOn(flags, 'yes');
   const { plan, others } = await newEpoch(directory, {
     isSure,
-    secret: readEnvVariable(env, 'DOOZER_RWSECRET') ?? '',
-    tls: tls.caFile === undefined ? null : tls,
-    backup: url === undefined ? null : { url, keyFile: keyFile ?? null },
+    ...probeCredentials(settings, terminal),
+    backup: url === null ? null : { url, keyFile },
   });
-  const store = url === undefined ? [] : ['-backup', url];
-  const key = keyFile === undefined ? [] : ['-backup-key', keyFile];
-  const command = lineForShell(['doozerd', 'new-epoch', '--yes', ...store, ...key, directory]);
+  const repeated = flags.given.flatMap(([name, value]) =>
+    ['yes', 'help', 'data-dir'].includes(name) ? [] : [`--${name}`, value],
+  );
+  const command = lineForShell(['doozerd', 'new-epoch', '--yes', ...repeated, directory]);
   const isRefused = others.some(({ answers }) => answers !== null);
   const last = isSure
-    ? `this node is now the only voter; start it as before, and the others with empty data directories and -a`
+    ? `this node is now the only voter; start it as before, and the others with empty data directories and --join`
     : `no epoch was started; ${isRefused ? 'stop the members that respond, then ' : ''}run "${command}" to start it, which cannot be undone`;
   await terminal.write(`${formatLines([...planLines(plan, others), ['', last]])}`);
 }

@@ -6,16 +6,21 @@ import { CliError } from '../cli-error.ts';
 import { ignoreDebugSignal } from '../debug-signal.ts';
 import { oneLine } from '../errors.ts';
 import { escaping } from '../escaping.ts';
-import { isFlagOn, parseGoFlags } from '../go-flags.ts';
+import { parseGnuFlags } from '../gnu-flags.ts';
+import { isFlagOn } from '../go-flags.ts';
 import { hideSecrets, nameProcess } from '../process-name.ts';
 import { noSignals } from '../signals.ts';
 import { suggestName } from '../suggest-name.ts';
 import { processTerminal, type Terminal } from '../terminal.ts';
 import { releaseVersion } from '../version.ts';
 import { dataDirectoryCommands, runDataDirectoryCommand } from './doozerd-data-directory.ts';
-import { doozerdFlags, doozerdUsage } from './help.ts';
-import { badFlag, daemonOptions } from './options.ts';
+import { doozerdUsage } from './help.ts';
+import { loadSettings } from './load-settings.ts';
+import { doozerdFlagTable, settingSpecs, variableName } from './names.ts';
+import { daemonOptions } from './options.ts';
+import { formatSettings } from './print-config.ts';
 import { runRestore } from './restore.ts';
+import { badUsage } from './setting.ts';
 
 /** Runs `doozerd` with the given arguments until it is stopped. */
 export async function runDoozerd(argv: readonly string[]): Promise<void> {
@@ -55,13 +60,13 @@ export async function doozerd(
     if (argv[0] === 'restore') return await runRestore(argv.slice(1), terminal);
     if (dataDirectoryCommands.has(argv[0] ?? ''))
       return await runDataDirectoryCommand(argv, terminal);
-    const flags = parseGoFlags(argv, doozerdFlags);
-    if (flags.kind === 'bad') throw badFlag(flags.reason);
-    if (isFlagOn(flags, 'h')) {
-      terminal.printError(doozerdUsage().trimEnd());
+    const flags = parseGnuFlags(argv, doozerdFlagTable, 'leading');
+    if (flags.kind === 'bad') throw badUsage(explainSecretFlag(flags.unknown) ?? flags.reason);
+    if (isFlagOn(flags, 'help')) {
+      await terminal.write(doozerdUsage());
       return 0;
     }
-    if (isFlagOn(flags, 'v')) {
+    if (isFlagOn(flags, 'version')) {
       await terminal.write(`doozerd ${releaseVersion()}\n`);
       return 0;
     }
@@ -69,9 +74,12 @@ export async function doozerd(
     if (stray !== undefined) {
       const near = suggestName(stray, [...dataDirectoryCommands, 'restore']);
       const hint = near === null ? '' : `: did you mean "doozerd ${near}"?`;
-      throw badFlag(`unexpected argument "${stray}"${hint}`);
+      throw badUsage(`unexpected argument "${stray}"${hint}`);
     }
-    await run(daemonOptions(flags, terminal.env, releaseVersion()));
+    const settings = await loadSettings(flags, terminal);
+    const options = daemonOptions(settings, releaseVersion());
+    if (isFlagOn(flags, 'print-config')) await terminal.write(formatSettings(settings, options));
+    else await run(options);
     return 0;
   } catch (error) {
     if (error instanceof CliError) {
@@ -81,6 +89,12 @@ export async function doozerd(
     terminal.printError(formatFatalError(error));
     return 1;
   }
+}
+
+function explainSecretFlag(unknown: string | undefined): string | null {
+  const spec = settingSpecs.find(({ name }) => name === unknown);
+  if (spec === undefined) return null;
+  return `there is no option --${spec.name}, because other users can read the command line; use --${spec.name}-file or ${variableName(spec.name)}`;
 }
 
 /** Starts the node and waits until a signal or a failure stops it. */
@@ -155,13 +169,22 @@ class DaemonSignals {
   }
 }
 
+const portOwnerCommand =
+  process.platform === 'linux'
+    ? 'ss -ltnp'
+    : process.platform === 'win32'
+      ? 'netstat -ano'
+      : 'lsof -nP -iTCP -sTCP:LISTEN';
+
 /** Formats a fatal error, with its stack trace if the error is unexpected. */
 function formatFatalError(error: unknown): string {
   if (error instanceof AssertionError)
     return oneLine(`doozerd: assertion failed: ${error.message}`);
   if (!(error instanceof Error)) return oneLine(`doozerd: ${String(error)}`);
   if (error instanceof ClusterError && error.code === 'ERR_ADDRESS_IN_USE')
-    return oneLine(`doozerd: ${error.message}; "ss -ltnp" shows which process is using it`);
+    return oneLine(
+      `doozerd: ${error.message}; "${portOwnerCommand}" shows which process is using it`,
+    );
   // System call errors are expected, for example for a busy port, a missing directory or a denied
   // permission.
   if (error instanceof ClusterError || 'syscall' in error)

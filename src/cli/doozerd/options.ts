@@ -1,4 +1,4 @@
-// Parses the flags and environment of `doozerd`. The rules that it shares with `startNode` are in daemon/config.
+// Parses the settings of `doozerd`. The rules that it shares with `startNode` are in daemon/config.
 import { parseByteSize } from '../../base/index.ts';
 import {
   type FrontEnd,
@@ -11,13 +11,10 @@ import {
   resolveConfig,
 } from '../../server/daemon/config/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
-import { CliError, formatUsageError } from '../cli-error.ts';
 import { parseSpan } from '../durations.ts';
-import { allGiven, isFlagOn, lastGiven, type ParsedFlags, parseGoBoolean } from '../go-flags.ts';
-import { readEnvVariable } from '../variables.ts';
-import { formatFlagNumber } from './help.ts';
-
-type Environment = Readonly<Record<string, string | undefined>>;
+import { parseGoBoolean } from '../go-flags.ts';
+import { formatFlagNumber, variableName } from './names.ts';
+import { badUsage, describeSetting, rejected, type Setting, type Settings } from './setting.ts';
 
 const wholeNumber = /^[+-]?[0-9]+$/;
 
@@ -25,58 +22,66 @@ const wholeNumber = /^[+-]?[0-9]+$/;
  * @throws CliError with status 2 for a value that cannot be parsed, and with status 1 for any other
  * invalid option.
  */
-export function daemonOptions(
-  flags: ParsedFlags,
-  env: Environment,
-  version: string,
-): DaemonOptions {
-  checkFill(flags);
+export function daemonOptions(settings: Settings, version: string): DaemonOptions {
+  checkFill(settings.get('fill'));
   const values: OptionValues = Object.fromEntries(
-    optionEntries.map(([name, spec]) => [name, readOption(name, spec, flags, env)]),
+    optionEntries.map(([name, spec]) => [name, readOption(name, spec, settings)]),
   );
-  const config = resolveConfig(values, createFrontEnd(flags), process.argv[1] ?? '');
-  const addressName = config.listen.replace(/^\[(.*)\]/, '$1').replace(/:([0-9]+)$/, '-$1');
+  const config = resolveConfig(values, createFrontEnd(settings), process.argv[1] ?? '');
+  const web = settings.get('web');
+  const isDefaultWeb =
+    web === undefined || (web.source !== 'flag' && parseSwitch(lastValue(web)) === true);
   return {
     ...config,
-    ...(lastGiven(flags, 'w') === null && { web: 'default', webExplicit: false }),
-    ...(lastGiven(flags, 'data') === null && {
-      dataDirectory: `./${config.clusterName}.doozer/${addressName}`,
+    ...(isDefaultWeb && { web: 'default', webExplicit: false }),
+    ...(!settings.has('data-dir') && {
+      dataDirectory: defaultDataDirectory(config.clusterName, config.listen),
     }),
     version,
   };
 }
 
-const reject = (line: string): CliError => new CliError(`doozerd: ${line}`, 1);
+function defaultDataDirectory(clusterName: string, listen: string): string {
+  const addressName = listen.replace(/^\[(.*)\]/, '$1').replace(/:([0-9]+)$/, '-$1');
+  const path = `./${clusterName}.doozer/${addressName}`;
+  // Windows does not allow colons in file names.
+  return process.platform === 'win32' ? path.replaceAll(':', '_') : path;
+}
 
-/** Creates the error for a malformed command line, which exits with status 2 as in Go. */
-export const badFlag = (reason: string): CliError =>
-  new CliError(formatUsageError('doozerd', reason), 2);
+const lastValue = ({ values }: Setting): string => values.at(-1) ?? '';
 
-const badValue = (flag: string, text: string, expected: string): CliError =>
-  badFlag(`invalid value "${text}" for flag -${flag}: expected ${expected}`);
+const badValue = (setting: Setting, expected: string): Error =>
+  badUsage(
+    `invalid value "${lastValue(setting)}" for ${describeSetting(setting)}: expected ${expected}`,
+  );
 
-function createFrontEnd(flags: ParsedFlags): FrontEnd {
+function createFrontEnd(settings: Settings): FrontEnd {
+  const usesOldVariables = [...settings.values()].some(({ source }) => source === 'old-variable');
   const label = (name: OptionName): string => {
-    const { flag = '', variable: variableName }: OptionSpec = nodeOptions[name];
-    return variableName !== undefined && lastGiven(flags, flag) === null
-      ? variableName
-      : `-${flag}`;
+    const { flag, secret, variable = '' }: OptionSpec = nodeOptions[name];
+    const setting = settings.get(flag);
+    if (setting !== undefined) return describeSetting(setting);
+    if (secret !== 'whole') return `--${flag}`;
+    return usesOldVariables ? variable : variableName(flag);
   };
   return {
     isCommandLine: true,
     label,
     formatNumber: formatFlagNumber,
     invalid: (name, value, expected) => {
-      const { flag = '' }: OptionSpec = nodeOptions[name];
-      if (name === 'logLevel') return badValue(flag, String(value), expected);
-      const text = typeof value === 'number' ? lastGiven(flags, flag) : `"${value}"`;
-      return reject(`-${flag} ${text}: must be ${expected}${hints[name] ?? ''}`);
+      const setting = settings.get(nodeOptions[name].flag);
+      if (setting !== undefined && name === 'logLevel') return badValue(setting, expected);
+      const text = typeof value === 'number' ? setting?.values.at(-1) : `"${value}"`;
+      const place = setting?.place === undefined ? '' : `${setting.place}: `;
+      return rejected(
+        `${place}${setting?.name ?? label(name)} ${text}: must be ${expected}${hints[name] ?? ''}`,
+      );
     },
-    error: (_kind, message) => reject(message),
+    error: (_kind, message) => rejected(message),
   };
 }
 
-/** Additions to error messages, about syntax that only the command line has. */
+/** Additions to error messages, about syntax that only `doozerd` has. */
 const hints: Partial<Record<OptionName, string>> = {
   data: ', or "none" to keep the data in memory',
   web: ', or false for no web view',
@@ -86,94 +91,116 @@ const hints: Partial<Record<OptionName, string>> = {
 function readOption(
   name: OptionName,
   spec: OptionSpec,
-  flags: ParsedFlags,
-  env: Environment,
+  settings: Settings,
 ): OptionValues[OptionName] {
-  const { flag = '' } = spec;
-  if (spec.type === 'boolean') return isFlagOn(flags, flag);
-  if (spec.type === 'list') return readList(name, allGiven(flags, flag));
-  const text = lastGiven(flags, flag) ?? undefined;
+  const setting = settings.get(spec.flag);
+  if (setting === undefined) return undefined;
+  if (spec.type === 'boolean') return readSwitch(setting);
+  if (spec.type === 'list') return readList(name, setting);
   if (spec.type === 'string') {
     // A replica does not use the boot cluster, so it ignores a URI that is set for the whole machine.
-    const isIgnored = name === 'bootUri' && isFlagOn(flags, 'replica');
-    const inherited =
-      spec.variable === undefined || isIgnored ? null : readEnvVariable(env, spec.variable);
-    const value = text ?? inherited ?? undefined;
-    return value === undefined || meansNone(name, value) ? undefined : value;
+    const isIgnored =
+      name === 'bootUri' &&
+      setting.source === 'old-variable' &&
+      readSwitch(settings.get('replica'));
+    return isIgnored || meansNone(name, setting) ? undefined : lastValue(setting);
   }
-  // The schedule and retention of a backup are ignored without `-backup`.
-  const isUnused = name.startsWith('backup.') && lastGiven(flags, 'backup') === null;
-  return text === undefined || isUnused ? undefined : parseNumber(name, spec.type, flag, text);
+  // The schedule and retention of a backup are ignored without `--backup`.
+  const isUnused = name.startsWith('backup.') && !settings.has('backup');
+  return isUnused ? undefined : parseNumber(name, spec.type, setting);
 }
 
-function readList(name: OptionName, given: readonly string[]): readonly string[] {
-  if (name === 'audit') return given;
-  const items = given.flatMap((list) => list.split(','));
+function parseSwitch(text: string): boolean | null {
+  const word = text.toLowerCase();
+  if (word === 'yes' || word === 'on') return true;
+  return word === 'no' || word === 'off' ? false : parseGoBoolean(word);
+}
+
+function readSwitch(setting: Setting | undefined): boolean {
+  if (setting === undefined) return false;
+  const isOn = parseSwitch(lastValue(setting));
+  if (isOn === null) throw badValue(setting, 'true or false');
+  return isOn;
+}
+
+function readList(name: OptionName, { source, values }: Setting): readonly string[] {
+  // A glob may contain commas, so the globs of a flag are not split.
+  if (name === 'audit')
+    return source === 'flag' ? values : values.flatMap((list) => list.split(/,\s*(?=\/)/));
+  const items = values.flatMap((list) => list.split(','));
   return name === 'origins' || name === 'hosts' ? items.map((item) => item.trim()) : items;
 }
 
-function meansNone(name: OptionName, text: string): boolean {
-  // Every word that Go parses as a boolean disables the web view, even `true`.
-  if (name === 'web') return parseGoBoolean(text) !== null;
+function meansNone(name: OptionName, setting: Setting): boolean {
+  const text = lastValue(setting);
+  // As a flag, every word that Go parses as a boolean disables the web view, even `true`.
+  if (name === 'web')
+    return (setting.source === 'flag' ? parseGoBoolean : parseSwitch)(text) !== null;
   return (name === 'data' && text === 'none') || (name === 'bootUri' && text === '');
 }
 
 function parseNumber(
   name: OptionName,
   type: NumberSpec['type'],
-  flag: string,
-  text: string,
+  setting: Setting,
 ): number | undefined {
-  // `-hist` and `-backup-keep` each stand for two options.
+  const text = lastValue(setting);
+  // `--history` and `--backup-keep` each stand for two options.
   if (name === 'historyRevisions') return wholeNumber.test(text) ? Number(text) : undefined;
-  if (name === 'historyMs') return wholeNumber.test(text) ? undefined : parseHistoryMs(text);
-  if (name === 'backup.keepMs') return parseRetention(text).at(0);
-  if (name === 'backup.keepDailyMs') return parseRetention(text).at(-1);
-  if (type === 'duration') return parseIntervalMs(flag, text);
-  if (type === 'bytes') return parseBytes(flag, text);
+  if (name === 'historyMs') return wholeNumber.test(text) ? undefined : parseHistoryMs(setting);
+  if (name === 'backup.keepMs') return parseRetention(setting).at(0);
+  if (name === 'backup.keepDailyMs') return parseRetention(setting).at(-1);
+  if (type === 'duration') return parseIntervalMs(setting);
+  if (type === 'bytes') return parseBytes(setting);
   if (wholeNumber.test(text)) return Number(text);
-  throw badValue(flag, text, 'a whole number');
+  throw badValue(setting, 'a whole number');
 }
 
-function parseHistoryMs(text: string): number {
-  const ms = parseSpan(text);
+function parseHistoryMs(setting: Setting): number {
+  const ms = parseSpan(lastValue(setting));
   if (ms !== null) return Math.round(ms / 1000) * 1000;
-  throw badValue('hist', text, 'a duration such as 12h or 7d, or a whole number of revisions');
+  throw badValue(setting, 'a duration such as 12h or 7d, or a whole number of revisions');
 }
 
 /** Parses one or two durations, such as `7d,30d`. Units may be in upper case and follow a space. */
-function parseRetention(text: string): number[] {
-  const times = text.split(',').map((time) =>
-    parseSpan(
-      time
-        .trim()
-        .toLowerCase()
-        .replace(/ (?=[hdw]$)/, ''),
-    ),
-  );
+function parseRetention(setting: Setting): number[] {
+  const times = lastValue(setting)
+    .split(',')
+    .map((time) =>
+      parseSpan(
+        time
+          .trim()
+          .toLowerCase()
+          .replace(/ (?=[hdw]$)/, ''),
+      ),
+    );
   if (times.length <= 2 && times.every((ms) => ms !== null)) return times;
-  throw badValue('backup-keep', text, 'one or two durations, such as 7d,30d');
+  throw badValue(setting, 'one or two durations, such as 7d,30d');
 }
 
 /** A number without a unit is in seconds. */
-function parseIntervalMs(flag: string, text: string): number {
+function parseIntervalMs(setting: Setting): number {
+  const text = lastValue(setting);
   const isNumber = /^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)(e[+-]?[0-9]+)?$/i.test(text);
   const ms = isNumber ? Number(text) * 1000 : parseSpan(text);
   if (ms !== null) return ms;
-  throw badValue(flag, text, 'a number of seconds, or a duration such as 5m');
+  throw badValue(setting, 'a number of seconds, or a duration such as 5m');
 }
 
-function parseBytes(flag: string, text: string): number {
+function parseBytes(setting: Setting): number {
+  const text = lastValue(setting);
   const bytes = parseByteSize(text);
-  if (bytes === null) throw badValue(flag, text, 'a size such as 512M or 1G');
+  if (bytes === null) throw badValue(setting, 'a size such as 512M or 1G');
   return bytes;
 }
 
-/** `-fill` has no effect, but its value must be a valid interval. */
-function checkFill(flags: ParsedFlags): void {
-  const text = lastGiven(flags, 'fill');
-  const ms = text === null ? 0 : parseIntervalMs('fill', text);
+/** `--fill` has no effect, but its value must be a valid interval. */
+function checkFill(setting: Setting | undefined): void {
+  if (setting === undefined) return;
+  const ms = parseIntervalMs(setting);
   const max = nodeOptions.pulseMs.flagMax;
   if (ms >= 0 && ms <= max) return;
-  throw reject(`-fill ${text}: must be from 0 to ${formatFlagNumber(max, 'duration')}`);
+  throw rejected(
+    `--fill ${lastValue(setting)}: must be from 0 to ${formatFlagNumber(max, 'duration')}`,
+  );
 }

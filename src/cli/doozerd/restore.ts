@@ -1,19 +1,36 @@
 // `doozerd restore`: creates a data directory from a backup.
 import { ClusterError, lineForShell } from '../../base/index.ts';
-import { parseAddress } from '../../client/discovery/index.ts';
+import { parseAddress, parseListenAddress } from '../../client/discovery/index.ts';
+import { nodeOptions } from '../../server/daemon/config/index.ts';
 import type { RestoreSummary } from '../../server/daemon/index.ts';
 import { parseRestorePoint, throttleProgress } from '../backup/restore-point.ts';
-import { CliError } from '../cli-error.ts';
-import { type Flag, toFlagKinds } from '../flag-table.ts';
-import { isFlagOn, lastGiven, type ParsedFlags, parseInterspersedFlags } from '../go-flags.ts';
+import type { CliError } from '../cli-error.ts';
+import type { Flag } from '../flag-table.ts';
+import { isFlagOn, lastGiven } from '../go-flags.ts';
 import { describeHeldSpaces } from '../held-keys.ts';
 import type { Terminal } from '../terminal.ts';
-import { readEnvVariable, tlsVariables } from '../variables.ts';
-import { doozerdDefaults } from './help.ts';
+import {
+  type CommandSpec,
+  commandUsageError,
+  parseCommand,
+  probeCredentials,
+  recoveryFlags,
+  recoverySettings,
+} from './command.ts';
+import { describeSetting, type Settings, settingValue } from './setting.ts';
 
-export const restoreFlags: readonly Flag[] = [
-  { name: 'from', value: 'store', text: 'the backup store: a directory or s3://BUCKET/PREFIX' },
-  { name: 'c', value: 'name', text: 'the name or id of the cluster in the store' },
+const flagTable: readonly Flag[] = [
+  {
+    name: 'from',
+    value: 'store',
+    text: 'the backup store: a directory or s3://BUCKET/PREFIX (default: the "backup" setting)',
+  },
+  {
+    name: 'cluster',
+    aliases: ['c'],
+    value: 'name',
+    text: 'the name or id of the cluster in the store',
+  },
   {
     name: 'at',
     value: 'when',
@@ -23,50 +40,51 @@ export const restoreFlags: readonly Flag[] = [
   {
     name: 'force',
     value: null,
-    text: 'with -replace, proceed even if the original cluster appears to be running',
+    text: 'with --replace, proceed even if the original cluster appears to be running',
   },
-  { name: 'l', value: 'addr', text: 'the address that the node will listen on' },
-  { name: 'backup-key', value: 'file', text: 'the key that encrypts the backup' },
+  {
+    name: 'listen',
+    aliases: ['l'],
+    value: 'addr',
+    text: 'the address that the node will listen on',
+  },
+  ...recoveryFlags,
 ];
 
-const usage = 'doozerd restore DIR -from STORE -c NAME [-at TIME | -at REVISION] [-replace]';
-const usageError = (reason: string): CliError =>
-  new CliError(`doozerd: ${reason}; use: ${usage}`, 2);
+export const restoreCommand: CommandSpec = {
+  name: 'restore',
+  usage: 'restore DIR --from STORE --cluster NAME [--at TIME | --at REVISION] [--replace]',
+  description: 'Creates a data directory from a backup.',
+  flags: flagTable,
+  settings: ['cluster', 'listen', 'advertise', ...recoverySettings],
+};
+const usageError = (reason: string): CliError => commandUsageError(restoreCommand, reason);
 
 /** Resolves with the exit status. */
 export async function runRestore(words: readonly string[], terminal: Terminal): Promise<number> {
-  const { folder, flags } = parseArguments(words);
-  if (isFlagOn(flags, 'h')) {
-    const lines = restoreFlags.map(({ name, value, text }) => {
-      return `  -${`${name} ${value ?? ''}`.padEnd(18)} ${text}\n`;
-    });
-    await terminal.write(`usage: ${usage}\n${lines.join('')}`);
-    return 0;
-  }
-  const [url, cluster] = [lastGiven(flags, 'from'), lastGiven(flags, 'c')];
-  if (!folder || !url || !cluster) throw usageError('a directory, -from and -c are required');
+  const line = await parseCommand(restoreCommand, words, terminal);
+  if (line === null) return 0;
+  const { directory: folder, flags, settings } = line;
+  const url = lastGiven(flags, 'from') ?? settingValue(settings, 'backup');
+  const cluster = settingValue(settings, 'cluster');
+  if (!url || !cluster) throw usageError('--from and --cluster are required');
   const [replaces, isForced] = [isFlagOn(flags, 'replace'), isFlagOn(flags, 'force')];
   // Otherwise a hurried operator could start a second cluster with the same name.
-  if (isForced && !replaces) throw usageError('-force needs -replace');
-  const report = (line: string) => terminal.printError(`doozerd: ${line}`);
+  if (isForced && !replaces) throw usageError('--force needs --replace');
+  const report = (text: string) => terminal.printError(`doozerd: ${text}`);
   const wanted = parseRestorePoint(lastGiven(flags, 'at'), report, usageError);
-  const address = parseAddress(lastGiven(flags, 'l') ?? doozerdDefaults.l);
-  if (address === null)
-    throw usageError(`invalid -l "${lastGiven(flags, 'l')}": expected HOST or HOST:PORT`);
-  const { env } = terminal;
-  const tls = tlsVariables(env);
+  const address = restoredAddress(settings);
   const { restoreInto } = await import('../../server/daemon/index.ts');
   try {
     const done = await restoreInto(folder, {
       url,
-      keyFile: lastGiven(flags, 'backup-key'),
+      keyFile: settingValue(settings, 'backup-key'),
       cluster,
       wanted,
       address,
       replaces,
       isForced,
-      secret: readEnvVariable(env, 'DOOZER_RWSECRET') ?? '',
-      tls: tls.caFile === undefined ? null : tls,
+      ...probeCredentials(settings, terminal),
       progress: throttleProgress(report),
     });
     if (done.clockWarning !== null) report(`warning: ${done.clockWarning}`);
@@ -79,22 +97,26 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
   }
 }
 
-/** Parses the arguments. The directory may come before or after the options. */
-function parseArguments(words: readonly string[]): {
-  folder: string | undefined;
-  flags: ParsedFlags;
-} {
-  const parsed = parseInterspersedFlags(words, { ...toFlagKinds(restoreFlags), h: 'switch' });
-  if (parsed.kind === 'bad') throw usageError(parsed.reason);
-  const [folder, more] = parsed.rest;
-  if (more !== undefined) throw usageError(`unexpected argument "${more}"`);
-  return { folder, flags: parsed };
+/** Returns the address under which the node is a member of the restored cluster. */
+function restoredAddress(settings: Settings): string {
+  const parse = (name: string, parser: (text: string) => string | null): string | null => {
+    const setting = settings.get(name);
+    if (setting === undefined) return null;
+    const text = setting.values.at(-1) ?? '';
+    const address = parser(text);
+    if (address !== null) return address;
+    throw usageError(`invalid ${describeSetting(setting)} "${text}": expected HOST or HOST:PORT`);
+  };
+  if (settings.get('listen')?.source === 'flag') return parse('listen', parseAddress) ?? '';
+  const listen = parse('listen', parseListenAddress) ?? nodeOptions.listen.flagDefault;
+  const port = Number(listen.slice(listen.lastIndexOf(':') + 1));
+  return parse('advertise', (text) => parseAddress(text, port)) ?? listen;
 }
 
 function formatRestoreReport(folder: string, done: RestoreSummary, replaces: boolean): string {
   const { clusterName, clusterId, epoch, revision, revisionAfter, files, wallMs, damage } = done;
-  const data = lineForShell(['-data', folder]);
-  const start = lineForShell(['doozerd', '-c', clusterName, '-data', folder]);
+  const data = lineForShell(['--data-dir', folder]);
+  const start = lineForShell(['doozerd', '--cluster', clusterName, '--data-dir', folder]);
   const lines = [
     `restored  cluster "${clusterName}" as of ${new Date(wallMs).toISOString()}, revision ${revision}, ${files} files`,
     ...damage.map((what) => `damaged   ${what}; restored without it`),
@@ -103,8 +125,8 @@ function formatRestoreReport(folder: string, done: RestoreSummary, replaces: boo
       : `becomes   an independent cluster, ${clusterId}, from revision ${revisionAfter} on`,
     ...describeHeldSpaces(done.heldSpaces).map((text) => `keys      ${text}`),
     replaces
-      ? `next      start this node as before with ${data}, and the others with empty data directories and -a`
-      : `next      ${start} -l 127.0.0.1:PORT`,
+      ? `next      start this node as before with ${data}, and the others with empty data directories and --join`
+      : `next      ${start} --listen 127.0.0.1:PORT`,
   ];
   return lines.map((line) => `${line}\n`).join('');
 }

@@ -2,16 +2,11 @@ import { keyForms, logLevels } from '../../base/index.ts';
 import { accessDirectory, keysDirectory, type Path } from '../../core/paths/index.ts';
 import { servicesDirectory } from '../../core/services/index.ts';
 import { parseCommandLine, usedFlags } from '../command-line.ts';
-import { dataDirectoryCommands, dataDirectoryOptions } from '../doozerd/doozerd-data-directory.ts';
-import { doozerdFlagTable } from '../doozerd/help.ts';
-import { restoreFlags } from '../doozerd/restore.ts';
-import { type Flag, shownSpellings, toFlagKinds } from '../flag-table.ts';
-import {
-  type BadFlag,
-  type ParsedFlags,
-  parseGoFlags,
-  parseInterspersedFlags,
-} from '../go-flags.ts';
+import { doozerdCommands } from '../doozerd/commands.ts';
+import { doozerdFlagTable } from '../doozerd/names.ts';
+import { type Flag, shownSpellings } from '../flag-table.ts';
+import { parseGnuFlags } from '../gnu-flags.ts';
+import type { BadFlag, ParsedFlags } from '../go-flags.ts';
 import { globalFlags } from '../shared-flags.ts';
 import type { Subcommand } from '../subcommand.ts';
 
@@ -51,10 +46,7 @@ export function completeDoozer(
   }
   if (verb === undefined && name !== undefined) return nothing;
   if (typed.startsWith('-') && !words.slice(0, -1).includes('--')) {
-    const spellings = table.flatMap((flag) =>
-      shownSpellings(flag).map((word): Candidate => [word, flag.text]),
-    );
-    return filterByPrefix(typed, spellings);
+    return filterByPrefix(typed, flagCandidates(table));
   }
   return verb === undefined
     ? filterByPrefix(typed, subcommandCandidates(verbs))
@@ -64,22 +56,14 @@ export function completeDoozer(
 /** Completes a `doozerd` command line, like `completeDoozer`. */
 export function completeDoozerd(words: readonly string[]): Completions {
   const typed = words.at(-1) ?? '';
-  if (words.length > 1 && dataDirectoryCommands.has(words[0] ?? '')) {
-    const option = dataDirectoryOptions[words[0] ?? ''];
-    if (!typed.startsWith('-')) return { kind: 'folders' };
-    return option === undefined ? nothing : filterByPrefix(typed, [[option.name, option.text]]);
-  }
-  if (words.length > 1 && words[0] === 'restore') {
-    const given = parseInterspersedFlags(words.slice(1, -1), toFlagKinds(restoreFlags));
-    if (given.kind === 'bad') return completeFlagValue(given, restoreFlags, typed);
-    if (typed.startsWith('-')) return filterByPrefix(typed, flagCandidates(restoreFlags));
-    return given.rest.length === 0 ? { kind: 'folders' } : nothing;
-  }
-  const before = parseGoFlags(words.slice(0, -1), toFlagKinds(doozerdFlagTable));
-  if (before.kind === 'bad') return completeFlagValue(before, doozerdFlagTable, typed);
-  if (typed.startsWith('-')) return filterByPrefix(typed, flagCandidates(doozerdFlagTable));
-  const commands = [...dataDirectoryCommands, 'restore'].map(
-    (name): Candidate => [name, 'operate on a data directory'],
+  const command = doozerdCommands.find(({ name }) => words.length > 1 && name === words[0]);
+  const table = command?.flags ?? doozerdFlagTable;
+  const before = parseGnuFlags(words.slice(command === undefined ? 0 : 1, -1), table, 'anywhere');
+  if (before.kind === 'bad') return completeFlagValue(before, table, typed);
+  if (typed.startsWith('-')) return filterByPrefix(typed, flagCandidates(table));
+  if (command !== undefined) return before.rest.length === 0 ? { kind: 'folders' } : nothing;
+  const commands = doozerdCommands.map(
+    ({ name }): Candidate => [name, 'operate on a data directory'],
   );
   return before.given.length === 0 ? filterByPrefix(typed, commands) : nothing;
 }
@@ -104,7 +88,7 @@ function completeFlagValue(
     return { kind: 'paths', prefix: typed, flags: { kind: 'parsed', given, rest: [] } };
   }
   if (flag?.value === 'file') return { kind: 'files' };
-  return flag?.value === 'folder' || flag?.value === 'store' ? { kind: 'folders' } : nothing;
+  return ['dir', 'folder', 'store'].includes(flag?.value ?? '') ? { kind: 'folders' } : nothing;
 }
 
 type CursorContext = {
@@ -164,6 +148,6 @@ const filterByPrefix = (typed: string, words: readonly Candidate[]): Completions
 const subcommandCandidates = (verbs: readonly Subcommand[]): Candidate[] =>
   verbs.toSorted((a, b) => (a.name < b.name ? -1 : 1)).map(({ name, summary }) => [name, summary]);
 
-/** Returns the flags of `doozerd` as they are spelled in its help. */
+/** Returns the flags as they are spelled in the help. */
 const flagCandidates = (table: readonly Flag[]): Candidate[] =>
-  table.map(({ name, text }) => [`-${name}`, text]);
+  table.flatMap((flag) => shownSpellings(flag).map((word): Candidate => [word, flag.text]));

@@ -1,7 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { doozerdFlagTable } from '../../../src/cli/doozerd/help.ts';
+import { loadSettings } from '../../../src/cli/doozerd/load-settings.ts';
+import { doozerdFlagTable } from '../../../src/cli/doozerd/names.ts';
 import { daemonOptions } from '../../../src/cli/doozerd/options.ts';
+import { parseGnuFlags } from '../../../src/cli/gnu-flags.ts';
 import { nodeOptions, optionEntries } from '../../../src/server/daemon/config/index.ts';
 import { resolveNodeConfig } from '../../../src/server/embed/options.ts';
 
@@ -12,14 +14,17 @@ const dayMs = 24 * hourMs;
  * Parses a command line of `flag=value` and `VARIABLE=value` words. The three options whose
  * defaults differ between `doozerd` and `startNode` get the defaults of `startNode`.
  */
-function fromCommandLine(line: string) {
+async function fromCommandLine(line: string) {
   const pairs = `l=127.0.0.1:0 data=none w=false ${line}`
     .trim()
     .split(' ')
     .map((word) => word.split(/=(.*)/).slice(0, 2));
   const env = Object.fromEntries(pairs.filter(([name]) => name.startsWith('DOOZER_')));
-  const given = pairs.filter(([name]) => !name.startsWith('DOOZER_'));
-  const { version: _version, ...config } = daemonOptions({ given }, env, '1');
+  const words = pairs
+    .filter(([name]) => !name.startsWith('DOOZER_'))
+    .map((pair) => `-${pair.join('=')}`);
+  const settings = await loadSettings(parseGnuFlags(words, doozerdFlagTable, 'leading'), { env });
+  const { version: _version, ...config } = daemonOptions(settings, '1');
   return withoutProgram(config);
 }
 
@@ -35,7 +40,7 @@ const accepted: [string, object][] = [
     'l=:1 advertise=a:2 w=b c=prod',
     { listen: ':1', advertise: 'a:2', web: 'b', clusterName: 'prod' },
   ],
-  ['data=/d log-level=debug', { data: '/d', logLevel: 'debug' }],
+  ['data=/d log-level=debug etcd=e', { data: '/d', logLevel: 'debug', etcd: 'e' }],
   ['seed=B:2,a,b:2', { seed: ['B:2', 'a', 'b:2'] }],
   ['a=a,b:1 replica=true', { attach: ['a', 'b:1'], replica: true }],
   ['b=doozer:?ca=h', { bootUri: 'doozer:?ca=h' }],
@@ -71,8 +76,8 @@ const accepted: [string, object][] = [
 
 test.each(accepted)(
   'doozerd and startNode produce the same configuration for "%s"',
-  (line, options) => {
-    expect(fromLibrary(options)).toEqual(fromCommandLine(line));
+  async (line, options) => {
+    expect(fromLibrary(options)).toEqual(await fromCommandLine(line));
   },
 );
 
@@ -106,18 +111,18 @@ test.each([
     { backup: { store: 'b', keepMs: 8 * dayMs, keepDailyMs: 2 * dayMs } },
     RangeError,
   ],
-])('doozerd and startNode both reject "%s"', (line, options, errorClass) => {
-  expect(() => fromCommandLine(line)).toThrow(expect.objectContaining({ status: 1 }));
+])('doozerd and startNode both reject "%s"', async (line, options, errorClass) => {
+  await expect(fromCommandLine(line)).rejects.toMatchObject({ status: 1 });
   expect(() => fromLibrary(options)).toThrow(errorClass);
 });
 
-test('doozerd and startNode still differ in the ways that they did in earlier releases', () => {
-  expect(fromCommandLine('backup=/b backup-keep=2d').backup.keep.dailyMs).toBe(2 * dayMs);
+test('doozerd and startNode still differ in the ways that they did in earlier releases', async () => {
+  expect((await fromCommandLine('backup=/b backup-keep=2d')).backup.keep.dailyMs).toBe(2 * dayMs);
   const backup = { store: '/b', keepMs: 2 * dayMs };
   expect(fromLibrary({ backup }).backup.keep.dailyMs).toBe(30 * dayMs);
-  expect(fromCommandLine('advertise=a').advertise).toBe('a');
+  expect((await fromCommandLine('advertise=a')).advertise).toBe('a');
   expect(fromLibrary({ advertise: 'a' }).advertise).toBe('a:8046');
-  expect(fromCommandLine('timeout=365d').silenceMs).toBe(365 * dayMs);
+  expect((await fromCommandLine('timeout=365d')).silenceMs).toBe(365 * dayMs);
   expect(() => fromLibrary({ silenceMs: 365 * dayMs })).toThrow(RangeError);
 });
 
@@ -127,9 +132,9 @@ test('the option table refers only to existing options, and has the same flags a
       expect(Object.keys(nodeOptions)).toContain(name);
     }
   }
-  const flags = optionEntries.flatMap(([, { flag }]) => flag ?? []);
   const documented = doozerdFlagTable.map(({ name }) => name);
-  expect(new Set([...flags, 'fill', 'v', 'h'])).toEqual(new Set(documented));
+  for (const [, { flag, secret }] of optionEntries)
+    expect(documented).toContain(secret === 'whole' ? `${flag}-file` : flag);
 });
 
 test('validation does not load the server', () => {

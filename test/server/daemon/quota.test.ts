@@ -108,9 +108,11 @@ test.each([
   ['1.5 MiB', 1.5 * mib],
   ['512', /-quota 512: must be from 1M to .*without a unit is in bytes/],
   ['0', /from 1M/],
-  ['much', /invalid value "much" for flag -quota/],
+  ['much', /invalid value "much" for --quota/],
 ])('-quota %s', (text, expected) => {
-  const parse = () => daemonOptions({ given: [['quota', text]] }, {}, '1').quotaBytes;
+  const parse = () =>
+    daemonOptions(new Map([['quota', { source: 'flag', name: '--quota', values: [text] }]]), '1')
+      .quotaBytes;
   if (typeof expected === 'number') expect(parse()).toBe(expected);
   else expect(parse).toThrow(expected);
 });

@@ -1,4 +1,4 @@
-// Fuzzes the parsers for user input: URIs, addresses, durations and flags.
+// Fuzzes the parsers for user input: URIs, addresses, durations, flags and configuration files.
 import { isIP } from 'node:net';
 import { ensure, ensureEqual } from '../check.mjs';
 import { load } from '../load.mjs';
@@ -6,7 +6,7 @@ import { textGenerator } from '../mutate.mjs';
 
 const { parseDuration } = await load('base/index');
 const { parseSpan } = await load('cli/durations');
-const flags = await load('cli/go-flags');
+const { parseConfigFile } = await load('cli/doozerd/config-file');
 const { parseGnuFlags } = await load('cli/gnu-flags');
 const { parseAddress, parseListenAddress } = await load('client/discovery/address');
 const { parseUri, uriWithAddress } = await load('client/discovery/uri');
@@ -110,18 +110,32 @@ export const parsers = [
     run(line) {
       // Limit the number of arguments, because real command lines are short.
       const words = line.split(' ', 2000);
-      flags.parseInterspersedFlags(words, kinds);
       for (const placement of ['anywhere', 'actions', 'program'])
         parseGnuFlags(words, table, placement);
-      const parsed = flags.parseGoFlags(words, kinds);
+      const parsed = parseGnuFlags(words, table, 'leading');
       if (parsed.kind === 'bad') return false;
       const canonical = [
         ...parsed.given.map(([name, value]) => `-${name}=${value}`),
         '--',
         ...parsed.rest,
       ];
-      ensureEqual(flags.parseGoFlags(canonical, kinds), parsed, 'round trip');
+      ensureEqual(parseGnuFlags(canonical, table, 'leading'), parsed, 'round trip');
       return true;
+    },
+  },
+  {
+    name: 'config-file',
+    generate: textGenerator(
+      ['cluster: prod\nseed:\n  - a\n  - &x b\njoin: [*x]\n', '{"web": false, "seed": ["a", 1]}'],
+      ['\n', ': ', '- ', '? ', '[', '{', '"', '!', '&x ', '*x', '|', '#', '---'],
+    ),
+    run(text) {
+      const results = ['yaml', 'json'].map((format) =>
+        parseConfigFile(text.slice(0, 4096), format),
+      );
+      for (const { line } of results.flatMap((result) => result.entries ?? [result]))
+        ensure(line >= 1 && line <= text.split('\n').length, 'a line number must be in the file');
+      return results.some(({ kind }) => kind === 'entries');
     },
   },
 ];

@@ -40,10 +40,21 @@ type StringSpec = {
 type ListSpec = { readonly type: 'list'; readonly format: Format; readonly maxItems?: number };
 
 export type OptionSpec = (NumberSpec | StringSpec | ListSpec | { readonly type: 'boolean' }) & {
-  /** The flag of `doozerd`, without the dash. */
-  readonly flag?: string;
-  /** The environment variable that `doozerd` reads if the flag is absent. */
+  /** The name in `doozerd`: its long flag, its configuration key, and its `DOOZERD_` variable. */
+  readonly flag: string;
+  /** Other names of the flag, starting with that of earlier releases. */
+  readonly aliases?: readonly string[];
+  /** The name of the value in the help. */
+  readonly placeholder?: string;
+  /** The description. If two options share a flag, only one of them has it. */
+  readonly help?: string;
+  /** The environment variable of earlier releases. */
   readonly variable?: string;
+  /**
+   * Set if the value must not be printed, and can be read from the file in `FLAG-file`. A `whole`
+   * secret has no flag of its own, because other users can read the command line.
+   */
+  readonly secret?: 'whole' | 'part';
   /** Options that must not be set together with this one, each with the reason. */
   readonly conflicts?: Readonly<Record<string, string>>;
   /** Options that must be set if this one is, each with the reason. */
@@ -80,7 +91,10 @@ const keyPair = 'TLS needs a certificate and its key';
 export const nodeOptions = {
   listen: {
     type: 'string',
-    flag: 'l',
+    flag: 'listen',
+    aliases: ['l'],
+    placeholder: 'addr',
+    help: 'the address to listen on for clients and peers, HOST or HOST:PORT',
     format: address(parseListenAddress),
     default: '127.0.0.1:0',
     flagDefault: '127.0.0.1:8046',
@@ -89,34 +103,60 @@ export const nodeOptions = {
   advertise: {
     type: 'string',
     flag: 'advertise',
+    placeholder: 'addr',
+    help: 'the address at which others reach this node, HOST or HOST:PORT (default: the address of --listen)',
     format: matching(reachable, (text) => parseAdvertisedAddress(text) !== null),
   },
   // By default `doozerd` uses ./CLUSTER.doozer/HOST-PORT, and `startNode` keeps the data in memory.
   data: {
     type: 'string',
-    flag: 'data',
+    flag: 'data-dir',
+    aliases: ['data'],
+    placeholder: 'dir',
+    help: 'the data directory, or "none" to keep data in memory (default ./CLUSTER.doozer/HOST-PORT)',
     format: matching('the name of a directory', (text) => text !== ''),
   },
   seed: {
     type: 'list',
     flag: 'seed',
+    placeholder: 'addrs',
+    help: 'the comma-separated addresses of all initial nodes, identical on each; together they bootstrap one cluster, once',
     format: lowerCase({ expected: reachable, parse: parseAdvertisedAddress }),
     maxItems: limits.votersMax,
     conflicts: { attach: 'a node with seeds finds its cluster through them' },
   },
-  attach: { type: 'list', flag: 'a', format: address(parseAddress) },
+  attach: {
+    type: 'list',
+    flag: 'join',
+    aliases: ['a'],
+    placeholder: 'addr',
+    help: 'join the cluster of the node at HOST or HOST:PORT; may be repeated or comma-separated',
+    format: address(parseAddress),
+  },
   // This option has no `format`, because a format error prints the value, and a URI can contain a
   // secret.
-  bootUri: { type: 'string', flag: 'b', variable: 'DOOZER_BOOT_URI' },
+  bootUri: {
+    type: 'string',
+    flag: 'boot-uri',
+    aliases: ['b', 'boot'],
+    placeholder: 'uri',
+    help: 'the boot cluster, in which this cluster is bootstrapped once, announced and looked up',
+    variable: 'DOOZER_BOOT_URI',
+    secret: 'part',
+  },
   clusterName: {
     type: 'string',
-    flag: 'c',
+    flag: 'cluster',
+    aliases: ['c'],
+    placeholder: 'name',
+    help: 'the name of the cluster',
     format: matching('1 to 255 letters, digits and characters of ".-_:@+=~,"', isClusterName),
     default: 'local',
   },
   replica: {
     type: 'boolean',
     flag: 'replica',
+    help: 'run as a replica, which copies the data from the node at --join or another node and serves clients, but is not a member and never counts towards a majority',
     requires: { attach: 'a replica reads from another node' },
     conflicts: {
       seed: membersOnly,
@@ -127,95 +167,162 @@ export const nodeOptions = {
       pulseMs: membersOnly,
     },
   },
-  secret: { type: 'string', variable: 'DOOZER_RWSECRET' },
+  secret: {
+    type: 'string',
+    flag: 'secret',
+    help: 'the secret that lets a client read and write',
+    secret: 'whole',
+    variable: 'DOOZER_RWSECRET',
+  },
   readOnlySecret: {
     type: 'string',
+    flag: 'read-only-secret',
+    help: 'the secret that lets a client only read',
+    secret: 'whole',
     variable: 'DOOZER_ROSECRET',
     requires: { secret: 'a read-only secret alone would let everyone write' },
   },
-  oldSecret: { type: 'string', variable: 'DOOZER_RWSECRET_OLD', requires: { secret: rotation } },
+  oldSecret: {
+    type: 'string',
+    flag: 'old-secret',
+    help: 'the previous secret, during a rotation',
+    secret: 'whole',
+    variable: 'DOOZER_RWSECRET_OLD',
+    requires: { secret: rotation },
+  },
   oldReadOnlySecret: {
     type: 'string',
+    flag: 'old-read-only-secret',
+    help: 'the previous read-only secret, during a rotation',
+    secret: 'whole',
     variable: 'DOOZER_ROSECRET_OLD',
     requires: { readOnlySecret: rotation },
   },
   'tls.certFile': {
     type: 'string',
-    flag: 'tlscert',
+    flag: 'tls-cert',
+    aliases: ['tlscert'],
+    placeholder: 'file',
+    help: 'accept only TLS connections, with this certificate (PEM, including any intermediates)',
     format: file,
     requires: { 'tls.keyFile': keyPair },
   },
   'tls.keyFile': {
     type: 'string',
-    flag: 'tlskey',
+    flag: 'tls-key',
+    aliases: ['tlskey'],
+    placeholder: 'file',
+    help: 'the key of --tls-cert',
     format: file,
     requires: { 'tls.certFile': keyPair },
   },
   'tls.caFile': {
     type: 'string',
-    flag: 'tlsca',
+    flag: 'tls-ca',
+    aliases: ['tlsca'],
+    placeholder: 'file',
+    help: 'the CA that must have signed the certificate of every node (mutual TLS)',
     format: file,
     requires: { 'tls.certFile': keyPair },
   },
   'tls.clientsCertified': {
     type: 'boolean',
-    flag: 'tlsclients',
+    flag: 'tls-client-auth',
+    aliases: ['tlsclients'],
+    help: 'require clients to present a certificate signed by --tls-ca',
     requires: { 'tls.caFile': 'client certificates are verified against that CA' },
   },
   // By default `doozerd` serves the web view on the first free port from 8000, and `startNode` serves none.
   web: {
     type: 'string',
-    flag: 'w',
+    flag: 'web',
+    aliases: ['w'],
+    placeholder: 'addr',
+    help: 'the address of the web view, HOST or HOST:PORT, or "false" to disable it (default: the host of --listen, port 8000 or the next free one)',
     format: address((text) => parseListenAddress(text, defaultWebPort)),
   },
   etcd: {
     type: 'string',
     flag: 'etcd',
+    placeholder: 'addr',
+    help: 'serve the etcd v3 API at HOST or HOST:PORT; the default port is 2379',
     format: address((text) => parseListenAddress(text, defaultEtcdPort)),
   },
   origins: {
     type: 'list',
-    flag: 'origin',
+    flag: 'allow-origin',
+    aliases: ['origin'],
+    placeholder: 'url',
+    help: 'allow HTTP requests from web pages of this origin, such as https://app.example; may be repeated or comma-separated',
     format: lowerCase(matching('a scheme and a host, such as https://app.example', isOrigin)),
   },
   hosts: {
     type: 'list',
-    flag: 'host',
+    flag: 'allow-host',
+    aliases: ['host'],
+    placeholder: 'name',
+    help: 'a host name of this node that HTTP requests without a secret may use; may be repeated or comma-separated',
     format: lowerCase(matching('a host name without a port, such as config.example', isHostName)),
   },
   historyMs: {
     type: 'duration',
-    flag: 'hist',
+    flag: 'history',
+    aliases: ['hist'],
+    placeholder: 'time',
+    help: `how much history to retain: a duration such as 12h or 7d, or a number of revisions (by default ${limits.historyRevisions} revisions stay readable, and change events are kept for a day)`,
     min: limits.historySecondsMin * 1000,
     max: limits.historySecondsMax * 1000,
     conflicts: { historyRevisions: 'history is limited either by time or by count' },
   },
   historyRevisions: {
     type: 'count',
-    flag: 'hist',
+    flag: 'history',
     min: 1,
     max: limits.historyRevisionsMax,
     default: limits.historyRevisions,
   },
   silenceMs: {
     ...interval,
-    flag: 'timeout',
+    flag: 'member-timeout',
+    aliases: ['timeout'],
+    placeholder: 'time',
+    help: 'remove a member that has been unresponsive for this long; 0 disables removal',
     min: limits.silenceMinMs,
     zeroDisables: true,
     default: limits.silenceMs,
   },
-  minVoters: { type: 'count', flag: 'min-voters', min: 1, max: limits.votersMax, default: 2 },
+  minVoters: {
+    type: 'count',
+    flag: 'min-voters',
+    placeholder: 'count',
+    help: 'never shrink the cluster below this many voters',
+    min: 1,
+    max: limits.votersMax,
+    default: 2,
+  },
   clientsPerAddress: {
     type: 'count',
     flag: 'clients-per-ip',
+    placeholder: 'count',
+    help: "the maximum number of client connections from one address; the default is the node's total limit",
     min: 1,
     max: limits.connectionsMax,
     default: limits.connectionsMax,
   },
-  pulseMs: { ...interval, flag: 'pulse', min: 10, default: 1000 },
+  pulseMs: {
+    ...interval,
+    flag: 'status-interval',
+    aliases: ['pulse'],
+    placeholder: 'time',
+    help: "the minimum interval between writes of this node's state while other writes occur",
+    min: 10,
+    default: 1000,
+  },
   logKeptBytes: {
     type: 'bytes',
     flag: 'log-kept',
+    placeholder: 'size',
+    help: 'how much old log to retain for backups and other readers, such as 512M, or 0 for none; limited to a tenth of the free disk space',
     min: 0,
     max: limits.logReadableBytesMax,
     default: limits.logReadableBytes,
@@ -223,34 +330,57 @@ export const nodeOptions = {
   quotaBytes: {
     type: 'bytes',
     flag: 'quota',
+    placeholder: 'size',
+    help: 'reject writes that add data once the data uses this much memory, such as 2G (default: derived from the heap limit and the memory of the container or machine)',
     min: limits.quotaBytesMin,
     max: limits.quotaBytesMax,
   },
   'backup.store': {
     type: 'string',
     flag: 'backup',
+    placeholder: 'store',
+    help: 'continuously back up committed data to this directory or s3://BUCKET/PREFIX; initialise it once with "doozer backup init"',
     format: matching('a directory or s3://BUCKET/PREFIX', (text) => text !== ''),
   },
   'backup.keyFile': {
     type: 'string',
     flag: 'backup-key',
+    placeholder: 'file',
+    help: 'encrypt the backup with the key in this file',
     format: file,
     requires: { 'backup.store': 'the key encrypts the backup' },
   },
-  'backup.everyMs': { ...interval, flag: 'backup-every', min: 100, default: 1000 },
-  'backup.keepMs': { ...retention, flag: 'backup-keep', default: 7 * dayMs },
-  // The default is raised to `keepMs` if that is longer. A single time in `-backup-keep` sets both options, so
-  // `-backup-keep 2d` retains daily copies for 2 days, whereas a `keepMs` of 2 days retains them for 30.
+  'backup.everyMs': {
+    ...interval,
+    flag: 'backup-every',
+    placeholder: 'time',
+    help: 'the backup interval, which bounds the data lost if all nodes are destroyed at once',
+    min: 100,
+    default: 1000,
+  },
+  'backup.keepMs': {
+    ...retention,
+    flag: 'backup-keep',
+    placeholder: 'times',
+    help: 'how long any moment stays restorable, and how long one state per day does, such as 12h,2w',
+    default: 7 * dayMs,
+  },
+  // The default is raised to `keepMs` if that is longer. A single time in `--backup-keep` sets both options, so
+  // `--backup-keep 2d` retains daily copies for 2 days, whereas a `keepMs` of 2 days retains them for 30.
   'backup.keepDailyMs': { ...retention, flag: 'backup-keep', default: 30 * dayMs },
   audit: {
     type: 'list',
     flag: 'audit',
+    placeholder: 'glob',
+    help: "log the client and revision, but never the contents, of each change to matching files, such as '/config/**'; may be repeated",
     format: matching("a path or glob, such as '/config/**'", (text) => compileGlob(text) !== null),
     maxItems: limits.auditGlobsMax,
   },
   logLevel: {
     type: 'string',
     flag: 'log-level',
+    placeholder: 'level',
+    help: 'the log level: error, info or debug',
     format: { expected: `one of ${logLevels.join(', ')}`, parse: parseLogLevel },
     default: 'info',
   },

@@ -1,0 +1,88 @@
+// The command line of `check`, `new-epoch` and `restore`, which can take their settings from the
+// variables and the configuration file of the node.
+import type { TlsFiles } from '../../io/interfaces/index.ts';
+import { CliError } from '../cli-error.ts';
+import type { Flag } from '../flag-table.ts';
+import { parseGnuFlags } from '../gnu-flags.ts';
+import { isFlagOn, type ParsedFlags } from '../go-flags.ts';
+import type { Terminal } from '../terminal.ts';
+import { tlsVariables } from '../variables.ts';
+import { formatHelp } from './help.ts';
+import { loadSettings } from './load-settings.ts';
+import { configFlag, helpFlag, settingSpecs } from './names.ts';
+import { type Settings, settingValue } from './setting.ts';
+
+export type CommandSpec = {
+  readonly name: string;
+  readonly usage: string;
+  readonly description: string;
+  readonly flags: readonly Flag[];
+  /** The settings of the node that the command uses, besides the data directory. */
+  readonly settings: readonly string[];
+};
+
+export type CommandLine = {
+  readonly directory: string;
+  readonly flags: ParsedFlags;
+  readonly settings: Settings;
+};
+
+/** The flags that all commands have. */
+export const commandFlags: readonly Flag[] = [
+  { name: 'data-dir', value: 'dir', text: 'the data directory, instead of the argument DIR' },
+  configFlag,
+  helpFlag,
+];
+
+/** What a command needs to read the backup, and to ask other members whether they are running. */
+export const recoverySettings = ['backup', 'backup-key', 'secret', 'tls-ca', 'tls-cert', 'tls-key'];
+
+export const recoveryFlags: readonly Flag[] = [
+  { name: 'backup-key', value: 'file', text: 'the key that encrypts the backup' },
+  ...settingSpecs.filter(({ name }) => name === 'secret-file'),
+  ...commandFlags,
+];
+
+export const commandUsageError = ({ usage }: CommandSpec, reason: string): CliError =>
+  new CliError(`doozerd: ${reason}; usage: doozerd ${usage}`, 2);
+
+/** Resolves with `null` if it printed the help. */
+export async function parseCommand(
+  spec: CommandSpec,
+  words: readonly string[],
+  terminal: Terminal,
+): Promise<CommandLine | null> {
+  const flags = parseGnuFlags(words, spec.flags, 'anywhere');
+  if (flags.kind === 'bad') throw commandUsageError(spec, flags.reason);
+  if (isFlagOn(flags, 'help')) {
+    await terminal.write(formatHelp(spec.usage, spec.description, spec.flags));
+    return null;
+  }
+  const settings = await loadSettings(flags, terminal, ['data-dir', ...spec.settings]);
+  const [argument, more] = flags.rest;
+  const extra = settings.get('data-dir')?.source === 'flag' ? argument : more;
+  if (extra !== undefined) throw commandUsageError(spec, `unexpected argument "${extra}"`);
+  const configured = settingValue(settings, 'data-dir');
+  const directory = argument ?? (configured === 'none' ? null : configured);
+  if (!directory) throw commandUsageError(spec, 'a directory is required');
+  return { directory, flags, settings };
+}
+
+/** The client's TLS variables take precedence over the node's own certificate. */
+export function probeCredentials(
+  settings: Settings,
+  { env }: Terminal,
+): { secret: string; tls: TlsFiles | null } {
+  const secret = settingValue(settings, 'secret') ?? '';
+  const tls = tlsVariables(env);
+  if (tls.caFile !== undefined) return { secret, tls };
+  const [caFile, certFile, keyFile] = ['tls-ca', 'tls-cert', 'tls-key'].map((name) =>
+    settingValue(settings, name),
+  );
+  const own = {
+    ...(caFile && { caFile }),
+    ...(certFile && { certFile }),
+    ...(keyFile && { keyFile }),
+  };
+  return { secret, tls: caFile || certFile ? own : null };
+}

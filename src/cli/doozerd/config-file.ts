@@ -1,0 +1,97 @@
+// Parses the configuration file of `doozerd`. Values stay text, so that `007` and `1e3` mean the
+// same as on the command line.
+import {
+  type Node as JsonNode,
+  type ParseError,
+  parseTree,
+  printParseErrorCode,
+} from 'jsonc-parser';
+import { isAlias, isMap, isScalar, isSeq, parseDocument } from 'yaml';
+import { isTooDeep, tooDeep } from '../../base/index.ts';
+
+type Entry = {
+  readonly key: string;
+  readonly line: number;
+  /** `null` if the value is missing, and `undefined` if it is nested. */
+  readonly value: string | readonly string[] | null | undefined;
+};
+
+export type ParsedConfig =
+  | { readonly kind: 'entries'; readonly entries: readonly Entry[] }
+  | { readonly kind: 'invalid'; readonly line: number; readonly reason: string };
+
+/** A reason never quotes the file, which may contain secrets. */
+export function parseConfigFile(text: string, format: 'json' | 'yaml'): ParsedConfig {
+  // An empty file is probably truncated, and the defaults would bootstrap a new cluster.
+  if (text.trim() === '') return invalid(1, 'the file is empty');
+  const lineAt = (offset: number): number => text.slice(0, offset).split('\n').length;
+  return (format === 'json' ? parseJson : parseYaml)(text, lineAt);
+}
+
+const invalid = (line: number, reason: string): ParsedConfig => ({ kind: 'invalid', line, reason });
+
+const toList = (items: readonly Entry['value'][]): Entry['value'] =>
+  items.every((item) => typeof item === 'string') ? items : undefined;
+
+function parseJson(text: string, lineAt: (offset: number) => number): ParsedConfig {
+  if (isTooDeep(text)) return invalid(1, tooDeep);
+  const errors: ParseError[] = [];
+  const root = parseTree(text, errors, { allowTrailingComma: true });
+  const [error] = errors;
+  if (error !== undefined) {
+    const code = printParseErrorCode(error.error);
+    const cause = code.replace(/(?<=.)[A-Z]/g, ' $&').toLowerCase();
+    const hint = code === 'InvalidEscapeCharacter' ? '; write a backslash as \\\\' : '';
+    return invalid(lineAt(error.offset), `invalid JSON: ${cause}${hint}`);
+  }
+  if (root?.type !== 'object') return invalid(1, 'expected an object, such as {"cluster": "prod"}');
+  const toValue = (node: JsonNode | undefined): Entry['value'] => {
+    if (node === undefined || node.type === 'null') return null;
+    if (node.type === 'object') return undefined;
+    if (node.type === 'array') return toList((node.children ?? []).map(toValue));
+    return node.type === 'string' ? node.value : text.slice(node.offset, node.offset + node.length);
+  };
+  const entries = (root.children ?? []).map(({ children: [key, value] = [], offset }) => ({
+    key: String(key?.value),
+    line: lineAt(offset),
+    value: toValue(value),
+  }));
+  return { kind: 'entries', entries };
+}
+
+function parseYaml(text: string, lineAt: (offset: number) => number): ParsedConfig {
+  const document = parseDocument(text, {
+    schema: 'failsafe',
+    prettyErrors: false,
+    uniqueKeys: false,
+  });
+  // An unknown tag is only a warning, but would remove the start of a value such as `!abc def`.
+  const [error] = [...document.errors, ...document.warnings];
+  if (error !== undefined) {
+    const line = lineAt(error.pos[0]);
+    if (error.code === 'MULTIPLE_DOCS') return invalid(line, 'expected only one YAML document');
+    const [cause = ''] = error.message.split(/: | "|(?<=^Invalid escape sequence) /);
+    const hint = /^[^:]*:\s+[^\w\s]/.test(text.split('\n')[line - 1] ?? '')
+      ? '; put a value that starts with punctuation or contains a backslash in single quotes'
+      : '';
+    return invalid(line, `invalid YAML: ${cause}${hint}`);
+  }
+  const root = document.contents;
+  if (root === null) return { kind: 'entries', entries: [] };
+  if (!isMap(root))
+    return invalid(lineAt(root.range[0]), 'expected lines of the form "key: value"');
+  const toScalar = (given: unknown): Entry['value'] => {
+    const node = isAlias(given) ? given.resolve(document) : given;
+    if (node === null || node === undefined) return null;
+    if (!isScalar(node)) return undefined;
+    const value = String(node.value);
+    if (node.type === 'PLAIN' && /^(~|null)$/i.test(value)) return null;
+    return value.replace(/\n$/, '');
+  };
+  const entries = root.items.map(({ key, value }) => ({
+    key: isScalar(key) ? String(key.value) : '',
+    line: lineAt(key?.range[0] ?? 0),
+    value: isSeq(value) ? toList(value.items.map(toScalar)) : toScalar(value),
+  }));
+  return { kind: 'entries', entries };
+}

@@ -1,0 +1,166 @@
+// Collects the settings of `doozerd` from its flags, its variables and its configuration file.
+import { createReadStream } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { decodeTextFile, formatByteSize, limits } from '../../base/index.ts';
+import { allGiven, lastGiven, type ParsedFlags } from '../go-flags.ts';
+import type { Terminal } from '../terminal.ts';
+import { readEnvVariable } from '../variables.ts';
+import {
+  nearestSetting,
+  type SettingSpec,
+  settingSpecs,
+  variableName,
+  variablePrefix,
+} from './names.ts';
+import { badUsage, describeSetting, rejected, type Setting, type Settings } from './setting.ts';
+
+type Environment = Terminal['env'];
+
+/**
+ * The variables that Kubernetes sets for a Service, and Docker for a link, whose name starts with
+ * "doozerd".
+ */
+const serviceLink =
+  /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_\w+)?)?)$|^DOOZERD_(NAME$|ENV_)/;
+
+/**
+ * Returns each setting from the first source that has it, with secrets read from their files. With
+ * `only`, other settings are omitted.
+ *
+ * @throws CliError
+ */
+export async function loadSettings(
+  flags: Pick<ParsedFlags, 'given'>,
+  terminal: Pick<Terminal, 'env' | 'printError'>,
+  only?: readonly string[],
+): Promise<Settings> {
+  const { env } = terminal;
+  const file = lastGiven(flags, 'config') ?? readEnvVariable(env, variableName('config'))?.trim();
+  const sources = [
+    fromFlags(flags),
+    fromVariables(env, 'variable'),
+    fromVariables(env, 'old-variable'),
+    file === undefined ? new Map<string, Setting>() : await fromFile(file),
+  ];
+  const settings = new Map<string, Setting>();
+  for (const { name, secret } of [...settingSpecs, { name: 'fill', secret: undefined }]) {
+    if (only !== undefined && !only.includes(name)) continue;
+    for (const source of sources) {
+      const setting = secret === undefined ? source.get(name) : await readSecret(source, name);
+      if (setting === undefined) continue;
+      settings.set(name, setting);
+      break;
+    }
+  }
+  reportUnknownVariables(terminal, only === undefined && !settings.has('secret'));
+  return settings;
+}
+
+function fromFlags(flags: Pick<ParsedFlags, 'given'>): Settings {
+  return new Map(
+    flags.given.map(([name]) => [
+      name,
+      { source: 'flag', name: `--${name}`, values: allGiven(flags, name) },
+    ]),
+  );
+}
+
+function fromVariables(env: Environment, source: 'variable' | 'old-variable'): Settings {
+  const settings = new Map<string, Setting>();
+  for (const spec of settingSpecs) {
+    const name = source === 'variable' ? variableName(spec.name) : spec.variable;
+    if (name === undefined) continue;
+    const text = readEnvVariable(env, name);
+    const value = spec.secret === undefined ? text?.trim() : text;
+    if (value) settings.set(spec.name, { source, name, values: [value] });
+  }
+  return settings;
+}
+
+/**
+ * Only warns, because scripts for earlier releases may use such variables for themselves. The
+ * exception is a misspelt secret that would leave the node open to everyone.
+ */
+function reportUnknownVariables(
+  terminal: Pick<Terminal, 'env' | 'printError'>,
+  isOpen: boolean,
+): void {
+  const known = new Set(['config', ...settingSpecs.map(({ name }) => name)].map(variableName));
+  for (const [name, value] of Object.entries(terminal.env)) {
+    if (!value || !name.startsWith(variablePrefix) || known.has(name) || serviceLink.test(name))
+      continue;
+    const near = nearestSetting(name.slice(variablePrefix.length));
+    const hint = near === null ? '' : `; did you mean ${variableName(near)}?`;
+    if (isOpen && (near === 'secret' || near === 'secret-file'))
+      throw badUsage(`unknown variable ${name}, and no secret is set${hint}`);
+    terminal.printError(`doozerd: warning: ignoring the unknown variable ${name}${hint}`);
+  }
+}
+
+async function fromFile(file: string): Promise<Settings> {
+  const text = await readText(file, 'the configuration file');
+  // Imported lazily, because the parsers would slow down every start.
+  const { parseConfigFile } = await import('./config-file.ts');
+  const parsed = parseConfigFile(text, /\.jsonc?$/i.test(file) ? 'json' : 'yaml');
+  const fail = (line: number, reason: string) => badUsage(`${file}, line ${line}: ${reason}`);
+  if (parsed.kind === 'invalid') throw fail(parsed.line, parsed.reason);
+  const settings = new Map<string, Setting>();
+  for (const { key, line, value } of parsed.entries) {
+    const spec = settingSpecs.find(({ name }) => name === key);
+    if (spec === undefined) {
+      const near = nearestSetting(key);
+      const hint = near === null || near === 'config' ? '' : `; did you mean "${near}"?`;
+      // A key such as "secret=VALUE" must not be printed in full.
+      throw fail(line, `unknown key "${key.replace(/([:=]).*/s, '$1...')}"${hint}`);
+    }
+    const earlier = settings.get(key);
+    if (earlier !== undefined) throw fail(line, `"${key}" is already set (${earlier.place})`);
+    if (value === null || value === '')
+      throw fail(line, `"${key}" has no value; give it one, or remove the key`);
+    if (value === undefined || (typeof value !== 'string' && spec.isList !== true)) {
+      const expected = spec.isList === true ? 'a value or a list of values' : 'a single value';
+      throw fail(line, `"${key}" must be ${expected}`);
+    }
+    const values = [value].flat().map((item) => resolvePath(spec, item, dirname(file)));
+    settings.set(key, { source: 'file', name: key, place: `${file}, line ${line}`, values });
+  }
+  return settings;
+}
+
+/** Resolves a path against the file's directory, so that the working directory does not matter. */
+function resolvePath({ value: kind }: SettingSpec, text: string, directory: string): string {
+  const isPath =
+    kind === 'file' ||
+    (kind === 'dir' && text !== 'none') ||
+    (kind === 'store' && !/^[a-z][a-z0-9+.-]+:/i.test(text));
+  return isPath ? resolve(directory, text) : text;
+}
+
+async function readSecret(source: Settings, name: string): Promise<Setting | undefined> {
+  const [direct, file] = [source.get(name), source.get(`${name}-file`)];
+  if (file === undefined) return direct;
+  const label = describeSetting(file);
+  if (direct !== undefined)
+    throw rejected(`${describeSetting(direct)} cannot be combined with ${label}: remove one`);
+  const path = file.values.at(-1) ?? '';
+  const secret = (await readText(path, `the file of ${label}`)).trim();
+  if (secret !== '' && !secret.includes('\n')) return { ...file, values: [secret] };
+  const problem = secret === '' ? 'is empty' : 'has several lines';
+  throw rejected(`${label}: "${path}" ${problem}; it must contain the value on one line`);
+}
+
+async function readText(path: string, what: string): Promise<string> {
+  const max = limits.configFileBytesMax;
+  let bytes: Uint8Array;
+  try {
+    bytes = await buffer(createReadStream(path, { end: max }));
+  } catch (error) {
+    throw rejected(`cannot read ${what}, "${path}": ${(error as Error).message}`);
+  }
+  if (bytes.length > max)
+    throw rejected(`${what}, "${path}", is larger than ${formatByteSize(max)}`);
+  const decoded = decodeTextFile(bytes);
+  if (decoded.kind === 'text') return decoded.text;
+  throw badUsage(`${path}, line ${decoded.line}: ${decoded.reason}`);
+}

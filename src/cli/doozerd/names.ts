@@ -1,0 +1,115 @@
+// Derives the flags, variables and configuration keys of `doozerd` from the table of node options.
+import {
+  type NumberSpec,
+  nodeOptions,
+  type OptionSpec,
+  optionEntries,
+} from '../../server/daemon/config/index.ts';
+import { type Flag, flagNames } from '../flag-table.ts';
+import { suggestName } from '../suggest-name.ts';
+
+/** Units for formatting, largest first. */
+const units = {
+  count: [],
+  bytes: [
+    ['T', 1024 ** 4],
+    ['G', 1024 ** 3],
+    ['M', 1024 ** 2],
+  ],
+  duration: [
+    ['d', 86_400_000],
+    ['h', 3_600_000],
+    ['s', 1000],
+    ['ms', 1],
+  ],
+} as const;
+
+/** Formats a number as it is written in a flag, in the largest unit that divides it. */
+export function formatFlagNumber(value: number, type: NumberSpec['type']): string {
+  for (const [unit, size] of units[type]) {
+    if (value !== 0 && value % size === 0) return `${value / size}${unit}`;
+  }
+  return String(value);
+}
+
+/** A setting of `doozerd`. Its name is also its key in the configuration file. */
+export type SettingSpec = Flag &
+  Pick<OptionSpec, 'secret' | 'variable'> & { readonly isList?: boolean };
+
+function formatDefault(spec: OptionSpec): string | undefined {
+  if (spec.type === 'string') return spec.flagDefault ?? spec.default;
+  if (spec.type === 'list' || spec.type === 'boolean' || spec.default === undefined)
+    return undefined;
+  const text = formatFlagNumber(spec.default, spec.type);
+  if (spec.flag !== 'backup-keep') return text;
+  return `${text},${formatFlagNumber(nodeOptions['backup.keepDailyMs'].default, spec.type)}`;
+}
+
+export const settingSpecs: readonly SettingSpec[] = optionEntries.flatMap(
+  ([, spec]): SettingSpec[] => {
+    const { aliases = [], flag: name, help: text, placeholder = null, secret, variable } = spec;
+    if (text === undefined) return [];
+    const own = {
+      name,
+      aliases,
+      value: placeholder,
+      text,
+      byDefault: formatDefault(spec),
+      isList: spec.type === 'list',
+    };
+    if (secret === undefined) return [own];
+    const contents =
+      secret === 'whole' ? text : `the value of --${name}, which may include a secret`;
+    return [
+      { ...own, secret, ...(variable !== undefined && { variable }) },
+      { name: `${name}-file`, value: 'file', text: `a file that contains ${contents}` },
+    ];
+  },
+);
+
+export const variablePrefix = 'DOOZERD_';
+
+export const variableName = (name: string): string =>
+  variablePrefix + name.toUpperCase().replaceAll('-', '_');
+
+/** Returns the setting that an unknown key or variable was probably meant to be, or `null`. */
+export function nearestSetting(text: string): string | null {
+  const normalise = (name: string) => name.toLowerCase().replace(/[-_. ]/g, '');
+  const names = new Map<string, string>([['config', 'config']]);
+  for (const spec of settingSpecs) {
+    const oldVariable = spec.variable?.replace('DOOZER_', '') ?? spec.name;
+    for (const name of [...flagNames(spec), oldVariable]) names.set(normalise(name), spec.name);
+  }
+  // The names in `startNode`, and the first part of a group such as `tls`.
+  for (const [name, { flag }] of optionEntries) {
+    for (const other of [name, name.replace(/\..*/, '')].map(normalise))
+      if (!names.has(other)) names.set(other, flag);
+  }
+  return names.get(suggestName(normalise(text), [...names.keys()]) ?? '') ?? null;
+}
+
+export const configFlag: Flag = {
+  name: 'config',
+  value: 'file',
+  text: 'read options from this YAML or JSON file',
+};
+
+export const helpFlag: Flag = {
+  name: 'help',
+  aliases: ['h'],
+  value: null,
+  text: 'print this help',
+};
+
+export const doozerdFlagTable: readonly Flag[] = [
+  configFlag,
+  {
+    name: 'print-config',
+    value: null,
+    text: 'validate the options, print each value and its source, and exit',
+  },
+  ...settingSpecs.filter(({ secret }) => secret !== 'whole'),
+  { name: 'fill', value: 'time', text: 'accepted for compatibility; has no effect' },
+  { name: 'version', aliases: ['v'], value: null, text: 'print the version' },
+  helpFlag,
+];

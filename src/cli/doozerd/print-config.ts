@@ -1,0 +1,50 @@
+import { limits } from '../../base/index.ts';
+import type { DaemonOptions } from '../../server/daemon/index.ts';
+import { type SettingSpec, settingSpecs } from './names.ts';
+import type { Settings } from './setting.ts';
+
+const valueWidth = 40;
+
+/** Describes the defaults that the node determines when it starts. */
+const automatic: Readonly<Record<string, string>> = {
+  advertise: '(derived from listen)',
+  history: `(${limits.historyRevisions} revisions, a day of events)`,
+  quota: '(derived from the memory)',
+};
+
+/** Returns the output of `--print-config`: a line for each option, with its value and source. */
+export function formatSettings(settings: Settings, options: DaemonOptions): string {
+  const computed: Readonly<Record<string, string | undefined>> = {
+    listen: options.listen,
+    'data-dir': options.dataDirectory ?? 'none',
+    web: options.web === 'default' ? '(first free port from 8000)' : (options.web ?? 'false'),
+    etcd: options.etcd,
+    join: options.attach.join() || undefined,
+    seed: options.seeds?.join(),
+    replica: String(options.isReplica === true),
+    'tls-client-auth': String(options.tls?.clientsCertified === true),
+    'log-level': options.logLevel,
+    // The whole URI is masked, because its secret can be spelt in several ways.
+    'boot-uri': options.bootUri === null ? '(not set)' : '***',
+  };
+  const formatValue = ({ byDefault, isList, name, secret }: SettingSpec): string => {
+    const values = settings.get(name)?.values;
+    const given = secret ? values && '***' : isList ? values?.join() : values?.at(-1);
+    return computed[name] ?? (given || automatic[name] || byDefault || '(not set)');
+  };
+  // A secret has one line, whose source is its file setting if that was used.
+  const shown = settingSpecs.filter(
+    ({ name }) => !name.endsWith('secret-file') && name !== 'boot-uri-file',
+  );
+  const rows = shown.map((spec) => {
+    const setting = settings.get(spec.name);
+    return [spec.name, formatValue(spec), setting?.place ?? setting?.name ?? 'default'] as const;
+  });
+  const nameWidth = Math.max(...rows.map(([name]) => name.length));
+  return [['OPTION', 'VALUE', 'SOURCE'] as const, ...rows]
+    .map(
+      ([name, value, source]) =>
+        `${name.padEnd(nameWidth)}  ${value.padEnd(valueWidth)}  ${source}\n`,
+    )
+    .join('');
+}

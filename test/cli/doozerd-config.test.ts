@@ -1,0 +1,238 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { doozerd } from '../../src/cli/doozerd/main.ts';
+import { settingSpecs, variableName } from '../../src/cli/doozerd/names.ts';
+import { FakeTerminal } from './fake-terminal.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'doozer-config-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+function file(name: string, contents: string | Uint8Array): string {
+  writeFileSync(join(directory, name), contents);
+  return join(directory, name);
+}
+
+async function run(words: string[], env: Record<string, string> = {}) {
+  const terminal = new FakeTerminal('', env);
+  let options = null;
+  const status = await doozerd(words, terminal, async (read) => {
+    options = read;
+  });
+  return { status, errors: terminal.errors, output: terminal.output, options };
+}
+
+const withYaml = (text: string | Uint8Array, env = {}) =>
+  run(['--config', file('c.yaml', text)], env);
+
+describe('the sources of options', () => {
+  const groups: Record<string, string>[] = [
+    {
+      listen: ':1',
+      advertise: 'a',
+      'data-dir': '/d',
+      seed: 'a,b',
+      cluster: '007',
+      web: 'false',
+      etcd: ':2',
+      'boot-uri': 'doozer:?ca=h',
+      'tls-cert': '/c',
+      'tls-key': '/k',
+      'tls-ca': '/a',
+      'tls-client-auth': 'true',
+      'allow-origin': 'https://a.example',
+      'allow-host': 'a',
+      history: '1d',
+      'member-timeout': '5m',
+      'min-voters': '3',
+      'clients-per-ip': '9',
+      'status-interval': '2',
+      'log-kept': '1M',
+      quota: '1G',
+      backup: 's3://b/p',
+      'backup-key': '/b',
+      'backup-every': '5',
+      'backup-keep': '1d,2d',
+      audit: '/a/**',
+      'log-level': 'debug',
+      'secret-file': file('1', 'a'),
+      'read-only-secret-file': file('2', 'b'),
+      'old-secret-file': file('3', 'c'),
+      'old-read-only-secret-file': file('4', 'd'),
+    },
+    { join: 'a', replica: 'true' },
+    { 'boot-uri-file': file('5', 'doozer:?ca=h\n') },
+  ];
+
+  it.each(groups)(
+    'give the same result as a flag, a variable, a YAML key and a JSON key (%#)',
+    async (group) => {
+      const entries = Object.entries(group);
+      const expected = await run(entries.map(([name, value]) => `--${name}=${value}`));
+      expect(expected).toMatchObject({ status: 0, errors: '' });
+      const env = Object.fromEntries(entries.map(([name, value]) => [variableName(name), value]));
+      expect(await run([], env)).toEqual(expected);
+      expect(
+        await withYaml(entries.map(([name, value]) => `${name}: ${value}\n`).join('')),
+      ).toEqual(expected);
+      expect(await run([], { DOOZERD_CONFIG: file('c.json', JSON.stringify(group)) })).toEqual(
+        expected,
+      );
+    },
+  );
+
+  it('are compared for every option that has a flag', () => {
+    const names = settingSpecs.filter(({ secret }) => secret !== 'whole').map(({ name }) => name);
+    expect(new Set(groups.flatMap(Object.keys))).toEqual(new Set(names));
+  });
+
+  it('take precedence in the order flag, variable, earlier variable, file', async () => {
+    const config = file('p.yaml', 'cluster: file\njoin: [a, b]\nmin-voters: 3\nsecret: file\n');
+    const env = { DOOZERD_CLUSTER: 'env', DOOZERD_JOIN: 'c', DOOZER_RWSECRET: 'old' };
+    const { options } = await run(['--config', config, '--cluster', 'flag'], env);
+    expect(options).toMatchObject({
+      clusterName: 'flag',
+      attach: ['c:8046'],
+      minVoters: 3,
+      secrets: { rw: 'old' },
+    });
+    const newer = await run([], { ...env, DOOZERD_SECRET_FILE: file('s', 'new\n') });
+    expect(newer.options.secrets.rw).toBe('new');
+  });
+
+  it('are printed by --print-config, without secrets', async () => {
+    const config = file('p.yaml', 'secret: hush\nboot-uri: doozer:?ca=h&sk=hush\nquota: 1G\n');
+    const env = { DOOZERD_CLUSTER: 'prod', DOOZERD_READ_ONLY_SECRET_FILE: file('s', 'hush2') };
+    const { options, output, status } = await run(
+      ['--config', config, '-l', ':1', '--print-config'],
+      env,
+    );
+    expect([status, options]).toEqual([0, null]);
+    expect(output).not.toContain('hush');
+    expect(output.split('\n').map((line) => line.split(/ {2,}/))).toEqual(
+      expect.arrayContaining([
+        ['listen', '0.0.0.0:1', '--listen'],
+        ['cluster', 'prod', 'DOOZERD_CLUSTER'],
+        ['secret', '***', `${config}, line 1`],
+        ['read-only-secret', '***', 'DOOZERD_READ_ONLY_SECRET_FILE'],
+        ['quota', '1G', `${config}, line 3`],
+        ['member-timeout', '60s', 'default'],
+      ]),
+    );
+  });
+
+  it('apply to subcommands', async () => {
+    const config = file('d.yaml', 'data-dir: absent\nsecret-file: missing\n');
+    expect((await run(['check', '--config', config])).errors).toContain(join(directory, 'absent'));
+    const env = {
+      DOOZERD_DATA_DIR: join(directory, 'new'),
+      DOOZERD_CLUSTER: 'a',
+      DOOZERD_BACKUP: join(directory, 'store'),
+    };
+    expect(await run(['restore'], env)).toMatchObject({
+      status: 1,
+      errors: expect.stringContaining(env.DOOZERD_BACKUP),
+    });
+  });
+});
+
+describe('the configuration file', () => {
+  const text = 'cluster: prod\nseed:\n  - a\n  - b\nsecret: 1e3\nweb: no\ndata-dir: data\n';
+  const crlf = text.replaceAll('\n', ' \r\n');
+
+  it.each([
+    ['clean', text],
+    ['UTF-8 with a BOM and CRLF', `\ufeff${crlf}`],
+    ['UTF-16LE', Buffer.from(`\ufeff${crlf}`, 'utf16le')],
+    ['UTF-16BE', Buffer.from(`\ufeff${crlf}`, 'utf16le').swap16()],
+  ])('keeps values as text and resolves paths against its directory: %s', async (_name, bytes) => {
+    expect((await withYaml(bytes)).options).toMatchObject({
+      clusterName: 'prod',
+      seeds: ['a:8046', 'b:8046'],
+      secrets: { rw: '1e3' },
+      web: null,
+      dataDirectory: join(directory, 'data'),
+    });
+  });
+
+  it.each([
+    ['cluster: a\nlisen: b', 2, 'line 2: unknown key "lisen"; did you mean "listen"?'],
+    ['dataDir: b', 2, 'did you mean "data-dir"?'],
+    ['timeout: 5', 2, 'did you mean "member-timeout"?'],
+    ['tls:\n  cert: a', 2, 'did you mean "tls-cert"?'],
+    ['web: a\nweb: b', 2, 'line 2: "web" is already set'],
+    ['secret:', 2, 'line 1: "secret" has no value'],
+    ['secret: null', 2, 'line 1: "secret" has no value'],
+    ['listen: [a, b]', 2, '"listen" must be a single value'],
+    ['web: a\nlisten: [::1]:1', 2, /line 2: invalid YAML.*single quotes/],
+    ['secret: !hush', 2, 'line 1: invalid YAML'],
+    ['secret=hush', 2, 'expected lines of the form'],
+    ['seed:\n\t- a', 2, /line 2: invalid YAML: Tabs/],
+    ['', 2, 'the file is empty'],
+    [Buffer.from('web: a\n# caf\xe9', 'latin1'), 2, 'line 2: the text is not UTF-8'],
+    ['\nquota: much', 2, /invalid value "much" for "quota" \(.*line 2\)/],
+    ['replica: maybe', 2, 'expected true or false'],
+    ['\nmin-voters: 99', 1, 'line 2: min-voters 99: must be from 1 to 15'],
+    ['seed: a\njoin: b', 1, /"seed" \(.*line 1\) cannot be combined with "join" \(.*line 2\)/],
+    ['secret: hush\nsecret-file: s', 1, 'cannot be combined'],
+    [`#${'x'.repeat(70_000)}`, 1, 'is larger than'],
+  ])(
+    'rejects invalid contents with the line and the cause (%#)',
+    async (contents, status, message) => {
+      const result = await withYaml(contents);
+      expect(result).toMatchObject({ status, options: null });
+      expect(result.errors).toMatch(message);
+      expect(result.errors).not.toContain('hush');
+    },
+  );
+
+  it('names the line of a JSON error', async () => {
+    const { errors } = await run(['--config', file('c.json', '{\n"web": false\n"cluster": "a"}')]);
+    expect(errors).toContain('line 3: invalid JSON: comma expected');
+  });
+});
+
+describe('secrets', () => {
+  it('are read from a file that a Windows shell wrote', async () => {
+    const path = file('s', Buffer.from('\ufeffa b \r\n', 'utf16le'));
+    expect((await run(['--secret-file', path])).options.secrets.rw).toBe('a b');
+  });
+
+  it.each([
+    [['--secret-file', file('empty', '\n')], 'is empty'],
+    [['--secret-file', file('lines', 'hush\nhush\n')], 'has several lines'],
+    [['--secret-file', join(directory, 'none')], 'cannot read the file of --secret-file'],
+    [['--secret=hush'], 'use --secret-file or DOOZERD_SECRET'],
+  ])('never fall back to an open node (%#)', async (words, message) => {
+    const { errors, options } = await run(words);
+    expect(options).toBe(null);
+    expect(errors).toContain(message);
+    expect(errors).not.toContain('hush');
+  });
+});
+
+describe('unknown variables', () => {
+  it('cause a warning with the nearest name', async () => {
+    expect(await run([], { DOOZERD_DATADIR: '/d', DOOZERD_OPTS: '-w false' })).toMatchObject({
+      status: 0,
+      errors:
+        'doozerd: warning: ignoring the unknown variable DOOZERD_DATADIR; did you mean DOOZERD_DATA_DIR?\n' +
+        'doozerd: warning: ignoring the unknown variable DOOZERD_OPTS\n',
+    });
+  });
+
+  it('are rejected if a misspelt secret would leave the node open', async () => {
+    expect(await run([], { DOOZERD_RWSECRET: 'a' })).toMatchObject({ status: 2, options: null });
+    expect((await run([], { DOOZERD_RWSECRET: 'a', DOOZER_RWSECRET: 'a' })).status).toBe(0);
+  });
+
+  it('are ignored silently if Kubernetes sets them for a Service', async () => {
+    const names =
+      'PORT SERVICE_HOST SERVICE_PORT SERVICE_PORT_DOOZER PORT_8046_TCP PORT_8046_TCP_ADDR WEB_PORT WEB_SERVICE_HOST';
+    const env = Object.fromEntries(
+      names.split(' ').map((name) => [`DOOZERD_${name}`, 'tcp://10.0.0.1:8046']),
+    );
+    expect(await run([], env)).toEqual(await run([]));
+  });
+});
