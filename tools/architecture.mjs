@@ -52,7 +52,7 @@ export const modules = {
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/health', 'io/interfaces', 'io/async', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
   cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['commander', 'dotenv', 'jsonc-parser', 'yaml', 'pino'] },
-  sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/lifecycle'], npm: [] },
+  sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'protocol/http2', 'io/interfaces', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle'], npm: [] },
 };
 
 /** The top-level directories of src/, each with the other areas that it may import. */

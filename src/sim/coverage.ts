@@ -1,4 +1,5 @@
 // Coverage thresholds. A random generator cannot find bugs in states that it never reaches.
+import { etcdFloors } from './etcd/counts.ts';
 import type { PlanFeatures } from './plan.ts';
 
 /**
@@ -87,14 +88,23 @@ export const addCounts = (sum: Record<string, number>, counts: CoverageCounts): 
  */
 const countersUnusedWithOldCopies: readonly string[] = ['rots', 'foldersLost'];
 
+/** Runs with etcd clients have few native clients, so only the floors of these faults apply. */
+const faultsWithEtcd = ['elections', 'installs', 'crashes', 'powerCuts', 'pauses', 'partitions'];
+
+const floorsWithEtcd: CoverageCounts = Object.fromEntries([
+  ...faultsWithEtcd.map((name) => [name, floors[name]]),
+  ...Object.entries(etcdFloors).map(([name, floor]) => [`etcd.${name}`, floor]),
+]);
+
 /** Lists the thresholds that a batch of runs missed. */
 export function findCoverageGaps(
   counts: CoverageCounts,
   runs: number,
-  { oldCopies }: PlanFeatures = {},
+  { oldCopies, backup, etcd }: PlanFeatures = {},
 ): string[] {
   const missed: string[] = [];
-  for (const [name, floor] of Object.entries(floors)) {
+  for (const [name, floor] of Object.entries(etcd === true ? floorsWithEtcd : floors)) {
+    if (name === 'etcd.replicaConnections' && (oldCopies === true || backup === true)) continue;
     if (oldCopies === true && countersUnusedWithOldCopies.includes(name)) continue;
     // A small batch may miss rare events by chance, so require only a third of the share.
     const required = Math.floor((floor * runs) / 3000);

@@ -30,7 +30,7 @@ const readLimits = [
  * Returns the node options for a plan. With a backup, every node gets the addresses of the first
  * voters as seeds.
  */
-export function getNodeOptions({ seed, shape, steps, loss }: Plan): InstanceOptions {
+export function getNodeOptions({ seed, shape, steps, loss, etcd }: Plan): InstanceOptions {
   return {
     clusterName: 'sim',
     attach: [],
@@ -52,6 +52,7 @@ export function getNodeOptions({ seed, shape, steps, loss }: Plan): InstanceOpti
     packedEntries: 5,
     serverLimits: readLimits[seed % readLimits.length] ?? {},
     ...(shape.smallLogs && { snapshotEveryBytes: 4000, logKeptBytes: 400 }),
+    ...(etcd && { etcdUrl: 'http://sim' }),
     ...(loss && { seeds: firstAddresses.slice(0, shape.voters) }),
   };
 }

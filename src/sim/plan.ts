@@ -3,6 +3,7 @@
 import { createPrng, type Prng } from '../base/index.ts';
 import type { Timing } from '../server/node/index.ts';
 import type { DiskSpeed } from './disk/disk.ts';
+import { type EtcdPlan, withEtcd } from './etcd/plan.ts';
 import { drawLoss, type LossPlan } from './faults/loss.ts';
 import type { NetSettings } from './net/network.ts';
 import type { ClockPace } from './process.ts';
@@ -90,6 +91,8 @@ export type Plan = {
   readonly loss?: LossPlan;
   /** If present, the run has replicas, which follow the log without being members. */
   readonly replicas?: ReplicaPlan;
+  /** If present, all nodes serve the etcd API. */
+  readonly etcd?: EtcdPlan;
 };
 
 /** Optional features of a run. */
@@ -103,6 +106,8 @@ export type PlanFeatures = {
    * runs have them.
    */
   readonly replicas?: boolean;
+  /** Replaces most clients with etcd clients. */
+  readonly etcd?: boolean;
 };
 
 /**
@@ -122,7 +127,7 @@ const dayMs = 86_400_000;
 
 export function drawPlan(
   seed: number,
-  { oldCopies = false, backup = false, replicas = false }: PlanFeatures = {},
+  { oldCopies = false, backup = false, replicas = false, etcd = false }: PlanFeatures = {},
 ): Plan {
   const prng = createPrng(seed);
   const shape = drawShape(prng, seed);
@@ -138,7 +143,8 @@ export function drawPlan(
     ...drawLockers(seed, shape),
     ...drawKeyTakers(seed, shape),
   ];
-  const plan = { seed, shape, steps, workloads };
+  const native = { seed, shape, steps, workloads };
+  const plan = etcd ? withEtcd(native) : native;
   if (backup) return withLoss(plan);
   if (oldCopies) return withOldCopies(plan);
   const hasReplicas = replicas || seed % 4 === 0;
@@ -273,7 +279,8 @@ const longRunMs = 30_000;
  * Adds rollback steps, from a separate PRNG. Disk corruption is disabled, because tracking which
  * node holds which data is hard enough without it.
  */
-function withOldCopies({ seed, shape, steps, workloads }: Plan): Plan {
+function withOldCopies(plan: Plan): Plan {
+  const { seed, shape, steps } = plan;
   const prng = createPrng(seed ^ 0x0c0b1e5);
   const { below } = prng;
   const lengthMs = below(4) === 0 ? longRunMs : shape.lengthMs;
@@ -283,10 +290,9 @@ function withOldCopies({ seed, shape, steps, workloads }: Plan): Plan {
     return stepAt(prng, atMs, kind, below(lengthMs - atMs));
   });
   return {
-    seed,
+    ...plan,
     shape: { ...shape, bad: null, lengthMs },
     steps: [...steps, ...copies],
-    workloads,
   };
 }
 
@@ -300,13 +306,9 @@ function drawLength(below: Prng['below']): number {
 }
 
 /** The chance, in percent, that each kind of client uses features beyond the legacy protocol. */
-const nativePercents: Readonly<Record<WorkloadKind, number>> = {
+const nativePercents: Readonly<Partial<Record<WorkloadKind, number>>> = {
   library: 60,
   caller: 100,
-  doozer: 0,
-  watcher: 0,
-  follower: 0,
-  locker: 0,
 };
 
 function drawWorkloads({ below }: Prng, shape: RunShape): WorkloadPlan[] {
@@ -325,7 +327,7 @@ function drawWorkloads({ below }: Prng, shape: RunShape): WorkloadPlan[] {
       name: `${kind.charAt(0)}${i}`,
       kind,
       seed,
-      tasks: drawTasks(createPrng(seed), tasks, meanPauseMs, nativePercents[kind]),
+      tasks: drawTasks(createPrng(seed), tasks, meanPauseMs, nativePercents[kind] ?? 0),
       diesMs: below(6) === 0 ? below(shape.lengthMs) : null,
       waitMaxMs: below(3) === 0 ? 20_000 : 5500,
       sessionLengthMs: [1000, 1500, 4000, 30_000, 30_000, null][below(6)] ?? null,
@@ -374,12 +376,12 @@ function drawKeyTakers(seed: number, shape: RunShape): WorkloadPlan[] {
  * Adds the loss of all machines to a plan. Disables other lasting faults, so that until then every
  * machine restarts with its data and at its old address.
  */
-function withLoss({ seed, shape, steps, workloads }: Plan): Plan {
+function withLoss(plan: Plan): Plan {
+  const { seed, shape, steps } = plan;
   return {
-    seed,
+    ...plan,
     shape: { ...shape, bad: null, bareCore: false, halfCut: false },
     steps: steps.filter(({ kind }) => kind !== 'move' && kind !== 'overrule'),
-    workloads,
     loss: drawLoss(seed, shape),
   };
 }

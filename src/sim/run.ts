@@ -4,6 +4,7 @@ import { bootstrap } from './bootstrap.ts';
 import { haveSameState } from './checkers/states.ts';
 import { SimCluster } from './cluster.ts';
 import { addCounts, type CoverageCounts } from './coverage.ts';
+import { drainEtcdWatches, prepareEtcd } from './etcd/phases.ts';
 import { partitionPartly } from './faults/partial-partition.ts';
 import { checkSlowLink } from './faults/slow-links.ts';
 import { executeStep } from './faults/steps.ts';
@@ -126,6 +127,7 @@ export class Run {
         ...happened,
         ...prefixed('frames', net.counts),
         ...prefixed('disk', disks),
+        ...(this.#plan.etcd && prefixed('etcd', checkers.etcd.counts)),
       },
       madeUpMs: this.#world.nowMs,
       actions: this.#world.happened,
@@ -147,12 +149,13 @@ export class Run {
   // The scenario
 
   async #runScenario(): Promise<void> {
-    const { shape, loss } = this.#plan;
+    const { shape, loss, etcd } = this.#plan;
     const { store } = this.#cluster;
     const total = loss && store && new TotalLoss(this.#cluster, loss, store);
     // Await only when necessary, because the driver may start stepping immediately.
     if (total) await total.prepare();
     await bootstrap(this.#cluster);
+    if (etcd !== undefined) await prepareEtcd(this.#cluster, etcd);
     total?.begin();
     this.#world.say(() => '-- founded');
     this.#cluster.net.settings = shape.net;
@@ -443,6 +446,7 @@ export class Run {
     }
     await this.#replicas?.awaitCaughtUp(core);
     await checkLeasesExpire(cluster, core);
+    if (this.#plan.etcd !== undefined) await drainEtcdWatches(cluster);
     const { checkers } = cluster;
     const areWatchesDrained = (): boolean => !this.#hasNoLoss || checkers.watchesDrained();
     await this.#until(areWatchesDrained, 'all watches have caught up', drainWithinMs);

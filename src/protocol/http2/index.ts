@@ -5,5 +5,8 @@
 // Invalid input fails its stream or its connection and never throws. Large messages are sent
 // without copying, and streams take turns frame by frame.
 export { GrpcConnection } from './connection.ts';
+export { frameFlags, frameTypes } from './frames.ts';
+export { HpackDecoder } from './hpack.ts';
 export { parseTimeoutMs } from './request.ts';
+export { encodeField } from './responses.ts';
 export type { CallHead, GrpcConnectionDeps, GrpcStream, StreamHandler } from './types.ts';

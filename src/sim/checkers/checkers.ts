@@ -5,11 +5,12 @@ import {
   type Membership,
   type NodeId,
 } from '../../base/index.ts';
-import { controlDirectory } from '../../core/paths/index.ts';
+import { controlDirectory, isInEtcd } from '../../core/paths/index.ts';
 import type { Persist } from '../../core/raft/index.ts';
 import type { Event, TreeState } from '../../core/tree/index.ts';
 import type { PeerFrame } from '../../protocol/index.ts';
 import type { NodeStatus } from '../../server/node/index.ts';
+import { EtcdChecker } from '../etcd/checker.ts';
 import type { History, HistoryOperation } from '../history.ts';
 import { type InstanceId, Violation, type Witness } from '../witness.ts';
 import { AgeChecker } from './ages.ts';
@@ -91,6 +92,7 @@ export class Checkers implements Omit<Witness, 'met'> {
   readonly streams = new StreamChecker(this.counts);
   /** Checks the entries that readers of the log feed receive. */
   readonly copies = new FeedChecker(this.counts);
+  readonly etcd = new EtcdChecker();
   readonly #leases: LeaseChecker;
 
   constructor(deps: CheckersDeps) {
@@ -268,7 +270,7 @@ export class Checkers implements Omit<Witness, 'met'> {
    * will never arrive.
    */
   finish(isDrained = true): ReplayedLog {
-    const { counts } = this;
+    const { counts, etcd } = this;
     const { history } = this.#deps;
     this.#events.checkNoGaps();
     const book = new ReferenceModel();
@@ -276,7 +278,14 @@ export class Checkers implements Omit<Witness, 'met'> {
     const writes = new WriteChecker({ history, tree, isShared });
     const views = new Map<string, TreeState>();
     for (const { id, view } of this.cluster.nodes.values()) if (view !== null) views.set(id, view);
-    const commands = new CommandChecker({ counts, events: this.#events, book, writes, views });
+    const commands = new CommandChecker({
+      counts,
+      events: this.#events,
+      book,
+      writes,
+      views,
+      etcd,
+    });
     commands.run(this.cluster.committed);
     this.copies.check(this.cluster.committed);
     const { endOfRange } = commands;
@@ -291,6 +300,7 @@ export class Checkers implements Omit<Witness, 'met'> {
     }
     checkFencing(history, tree, counts);
     this.streams.check(tree, endOfRange);
+    etcd.finish(this.#deps.clocks());
     return { tree, endOfRange, revisionAt: commands.revisionAt };
   }
 
@@ -313,6 +323,7 @@ export class Checkers implements Omit<Witness, 'met'> {
     if (fresh.length > 0) this.#memberships.checkQuorum(node, entry);
     for (const freshEntry of fresh) {
       this.#memberships.committed(node, freshEntry);
+      this.etcd.applied(freshEntry.index, history.nowMs);
       const envelope = decodeEntryCommand(freshEntry);
       if (envelope !== null) this.#leases.committed(freshEntry, envelope.command, view);
     }
@@ -320,6 +331,9 @@ export class Checkers implements Omit<Witness, 'met'> {
   }
 }
 
-/** Returns true for paths that the nodes or the run driver also write to. */
+/** Returns true for paths that the nodes, the run driver or the etcd clients also write to. */
 const isShared = (path: string): boolean =>
-  path === '/alive' || path === controlDirectory || path.startsWith(`${controlDirectory}/`);
+  path === '/alive' ||
+  isInEtcd(path) ||
+  path === controlDirectory ||
+  path.startsWith(`${controlDirectory}/`);

@@ -12,6 +12,7 @@ import {
   type TreeState,
 } from '../../core/tree/index.ts';
 import { decodeEnvelope } from '../../protocol/index.ts';
+import type { EtcdChecker } from '../etcd/checker.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
 import { type EventTable, sameEvent } from './events.ts';
@@ -58,6 +59,7 @@ export type CommandsDeps = {
   readonly events: EventTable;
   readonly book: ReferenceModel;
   readonly writes: Pick<WriteChecker, 'ran'>;
+  readonly etcd?: Pick<EtcdChecker, 'replayed' | 'compare'>;
   /** The final state of each node, by node id. */
   readonly views: ReadonlyMap<string, TreeState>;
 };
@@ -101,7 +103,17 @@ export class CommandChecker {
       }
       const { index, term } = made;
       const [before, after] = [state.revision, done.state.revision];
-      this.take({ index, term, envelope, before, after, reply: done.reply, events: done.events });
+      const entry = {
+        index,
+        term,
+        envelope,
+        before,
+        after,
+        reply: done.reply,
+        events: done.events,
+      };
+      this.#deps.etcd?.replayed(entry, done.state);
+      this.take(entry);
       state = done.state;
     }
     if (emitted.newest <= state.revision) return;
@@ -192,6 +204,7 @@ export class CommandChecker {
       made,
       held.sort((a, b) => a.id - b.id),
     );
+    this.#deps.etcd?.compare(id, view);
     try {
       checkTree(view);
     } catch (error) {

@@ -80,6 +80,7 @@ function sameState(a: TreeState, b: TreeState): boolean {
     a.lastEvent?.kind === b.lastEvent?.kind &&
     a.lastEvent?.path === b.lastEvent?.path &&
     a.leases.size === b.leases.size &&
+    (a.etcd === b.etcd || summariseEtcd(a) === summariseEtcd(b)) &&
     a.lineage?.clusterId === b.lineage?.clusterId &&
     a.lineage?.epoch === b.lineage?.epoch &&
     (a.membership === b.membership || sameMembership(a.membership, b.membership)) &&
@@ -87,6 +88,9 @@ function sameState(a: TreeState, b: TreeState): boolean {
       sameMembership(a.membershipInForce, b.membershipInForce))
   );
 }
+
+const summariseEtcd = ({ etcd }: TreeState): string =>
+  `${etcd?.revision} ${etcd?.compactRevision} ${etcd?.history.bytes} ${etcd?.digest.a}`;
 
 /** Returns true if all these nodes have the same state. */
 export function haveSameState(nodes: readonly NodeHandle[]): boolean {

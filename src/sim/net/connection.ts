@@ -9,7 +9,7 @@ import type { Network, NetworkRoute } from './network.ts';
  * The protocol of a connection. The real listener detects it from the first byte and the request
  * path.
  */
-export type WireKind = 'peer' | 'native' | 'doozer';
+export type WireKind = 'peer' | 'native' | 'doozer' | 'etcd';
 
 /** The size of the kernel's send buffer. The writer sees backpressure beyond it. */
 const kernelBytes = 64 * 1024;
@@ -131,7 +131,8 @@ export class Endpoint implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   send(bytes: Uint8Array): void {
     if (!this.isOpen) return;
     const { kind, network } = this.#deps;
-    const isSplit = kind === 'doozer' && bytes.length > 1 && network.hits(splitPercent);
+    const isByteStream = kind === 'doozer' || kind === 'etcd';
+    const isSplit = isByteStream && bytes.length > 1 && network.hits(splitPercent);
     const at = isSplit ? 1 + network.prng.below(bytes.length - 1) : bytes.length;
     this.#lane?.put({ kind: 'message', bytes: bytes.subarray(0, at) });
     if (isSplit) this.#lane?.put({ kind: 'message', bytes: bytes.subarray(at) });

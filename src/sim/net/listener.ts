@@ -1,5 +1,7 @@
-import { ClusterError, limits } from '../../base/index.ts';
+import { ClusterError, concatBytes, limits } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
+import { GrpcAdapter, type GrpcWire } from '../../server/api/etcd/grpc/index.ts';
+import { EtcdServer } from '../../server/api/etcd/index.ts';
 import {
   type Connection,
   drainAndClose,
@@ -36,6 +38,8 @@ export class SimListener implements Listener {
   readonly #connections = new Map<Connection, Endpoint>();
   readonly #unsent = new UnsentBudget();
   readonly #unfinished: PartialFrameBudget;
+  /** Created for the first etcd client, so that other runs are not affected. */
+  #etcd: EtcdServer | null = null;
   #stopped: Promise<void> | null = null;
 
   constructor(deps: SimListenerDeps) {
@@ -70,17 +74,13 @@ export class SimListener implements Listener {
     const isDrained = () => this.#connections.size === 0;
     await drainAndClose(() => this.#connections.keys(), process, isDrained);
     for (const end of this.#connections.values()) end.cut('the node stops');
+    this.#etcd?.close();
   }
 
   accept(end: Endpoint): boolean {
-    const { logger, net, peer, process, server } = this.#deps;
-    if (end.kind === 'peer') return peer(end);
+    if (end.kind === 'peer') return this.#deps.peer(end);
     if (this.#stopped !== null || this.#connections.size >= limits.connectionsMax) return false;
-    const deps = { logger, clock: process, unsent: this.#unsent };
-    const connection =
-      end.kind === 'native'
-        ? new NativeConnection({ ...deps, server: tapped(server, net.tap) }, end)
-        : new LegacyConnection({ ...deps, server, unfinished: this.#unfinished }, end);
+    const connection = this.#createConnection(end);
     this.#connections.set(connection, end);
     end.events = {
       message: (bytes) => connection.received(bytes),
@@ -92,7 +92,34 @@ export class SimListener implements Listener {
     };
     return true;
   }
+
+  #createConnection(end: Endpoint): NativeConnection | LegacyConnection | GrpcAdapter {
+    const { logger, net, process, server } = this.#deps;
+    const deps = { logger, clock: process, unsent: this.#unsent, unfinished: this.#unfinished };
+    if (end.kind === 'native') {
+      return new NativeConnection({ ...deps, server: tapped(server, net.tap) }, end);
+    }
+    if (end.kind === 'doozer') return new LegacyConnection({ ...deps, server }, end);
+    this.#etcd ??= new EtcdServer({ server });
+    const etcd = this.#etcd.connect({ address: '', commonName: null });
+    return new GrpcAdapter({ ...deps, errors: server.errors }, toGrpcWire(end), etcd);
+  }
 }
+
+const toGrpcWire = (end: Endpoint): GrpcWire => ({
+  address: end.address,
+  get unsentBytes() {
+    return end.unsentBytes;
+  },
+  get isFull() {
+    return end.isFull;
+  },
+  pause: () => end.pause(),
+  resume: () => end.resume(),
+  cut: () => end.cut(),
+  write: (chunks) => end.send(concatBytes(chunks)),
+  close: () => end.close(1000, 'the node is done'),
+});
 
 /** Wraps the server so that `tap` sees every native request and reply. */
 function tapped(server: Server, tap: NativeTap | null): Pick<Server, 'openNative' | 'errors'> {

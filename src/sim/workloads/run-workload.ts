@@ -1,6 +1,9 @@
 // Runs one client's workload from start to finish.
 import type { Client } from '../../client/index.ts';
 import type { SimCluster } from '../cluster.ts';
+import { EtcdClient } from '../etcd/client.ts';
+import { runEtcdWatcher } from '../etcd/watcher.ts';
+import { runKvTasks, runLeaseTasks } from '../etcd/workloads.ts';
 import type { SimProcess } from '../process.ts';
 import { runCallerTasks } from './caller.ts';
 import { copyLog } from './copier.ts';
@@ -14,7 +17,7 @@ import { runWatcher } from './watcher.ts';
 /** Resolves when the client has all its responses. For a watcher it resolves immediately. */
 export async function runWorkload(
   cluster: SimCluster,
-  { name, kind, sessionLengthMs, waitMaxMs }: WorkloadPlan,
+  { name, kind, seed, sessionLengthMs, waitMaxMs }: WorkloadPlan,
   process: SimProcess,
   tasks: Iterable<Task>,
 ): Promise<void> {
@@ -46,6 +49,15 @@ export async function runWorkload(
       return endWorkload(cluster, process);
     case 'follower':
       return followByWait(workload);
+    case 'etcdKv':
+      await runKvTasks(new EtcdClient(cluster, name, process), tasks);
+      return endWorkload(cluster, process);
+    case 'etcdLeases':
+      await runLeaseTasks(new EtcdClient(cluster, name, process), BigInt(seed) << 32n, tasks);
+      return endWorkload(cluster, process);
+    case 'etcdWatcher':
+      runEtcdWatcher(new EtcdClient(cluster, name, process)).catch(cluster.failed);
+      return;
   }
 }
 

@@ -69,7 +69,16 @@ export function getDisconnection({ choice }: Task): Disconnection | null {
   };
 }
 
-export type WorkloadKind = 'library' | 'caller' | 'doozer' | 'watcher' | 'follower' | 'locker';
+export type WorkloadKind =
+  | 'library'
+  | 'caller'
+  | 'doozer'
+  | 'watcher'
+  | 'follower'
+  | 'locker'
+  | 'etcdKv'
+  | 'etcdLeases'
+  | 'etcdWatcher';
 
 export type WorkloadPlan = {
   readonly name: string;

@@ -1,6 +1,7 @@
 // A reference model of sessions and leases, written from the data model page. It predicts the reply
 // to each command.
 import {
+  compareText,
   decodeUtf8,
   type ErrorCode,
   fileLeaseWindow,
@@ -8,8 +9,8 @@ import {
   unreachable,
   utf8,
 } from '../../../base/index.ts';
-import { path } from '../../../core/paths/index.ts';
-import type { Command, CommandEnvelope, Reply } from '../../../core/tree/index.ts';
+import { etcdPathToKey, path } from '../../../core/paths/index.ts';
+import type { Command, CommandEnvelope, Event, Reply } from '../../../core/tree/index.ts';
 import { recordRejection, transact, write } from './commands.ts';
 import { NaiveTree } from './tree.ts';
 
@@ -49,7 +50,12 @@ const uncheckedCodes: readonly ErrorCode[] = [
 const isQuiet = ({ kind }: Command): boolean =>
   kind === 'grant' || kind === 'revoke' || kind === 'expire' || kind === 'checkpoint';
 
-type EntryPosition = { readonly index: number; readonly term: number };
+type EntryPosition = {
+  readonly index: number;
+  readonly term: number;
+  /** The actual events, which are needed only for etcd commands. */
+  readonly events?: readonly Event[];
+};
 
 /** The reference model of a cluster: its leases and its tree. */
 export class ReferenceModel {
@@ -163,8 +169,7 @@ export class ReferenceModel {
       case 'takeKeys':
         return takeKeys(this.tree, command);
       case 'etcd':
-        // The model has no etcd index.
-        return actual;
+        return this.#followEtcd(at, actual);
       case 'found':
       case 'publish':
       case 'raiseVersion':
@@ -194,8 +199,27 @@ export class ReferenceModel {
     return { kind: 'granted', revision: this.#revision, lease: index } as Reply;
   }
 
+  /** Copies the effect of an etcd command. `EtcdChecker` checks it against the client's request. */
+  #followEtcd({ index, events = [] }: EntryPosition, actual: Reply): Reply {
+    const outcome = actual.kind === 'etcd' ? actual.outcome : null;
+    if (outcome?.kind === 'granted') {
+      const lease = { id: index, lengthMs: outcome.ttlSeconds * 1000, owner: this.#name ?? '' };
+      this.leases.set(index, { ...lease, window: 0, ackedBelow: 1, answers: new Map() });
+    } else if (outcome?.kind === 'revoked') this.#end(outcome.lease);
+    else {
+      for (const { kind, path, body, lease } of events) {
+        if (kind === 'set') this.tree.set(path, body, lease);
+        else this.tree.delete(path);
+      }
+    }
+    return actual;
+  }
+
   #end(id: number): void {
-    for (const path of this.tree.filesOf(id)) this.tree.delete(path);
+    // The keys of an etcd lease are deleted in key order.
+    const toKey = (path: string): string => etcdPathToKey(path) ?? '';
+    const paths = this.tree.filesOf(id).toSorted((a, b) => compareText(toKey(a), toKey(b)));
+    for (const path of paths) this.tree.delete(path);
     this.leases.delete(id);
   }
 }

@@ -1,0 +1,50 @@
+import type { TreeState } from '../../core/tree/index.ts';
+import type { ReplayedEntry } from '../checkers/commands.ts';
+import { Violation } from '../witness.ts';
+import { type Clocks, checkLeases } from './check-leases.ts';
+import { checkRequests } from './check-requests.ts';
+import { WatchCheck } from './check-watches.ts';
+import { createEtcdCounts } from './counts.ts';
+import { formatKey } from './format.ts';
+import { EtcdRecords } from './records.ts';
+import { Timeline } from './timeline.ts';
+
+/** Checks what the etcd clients of a run observed against the committed log. */
+export class EtcdChecker {
+  readonly counts = createEtcdCounts();
+  readonly records = new EtcdRecords();
+  readonly #timeline = new Timeline();
+  /** When any node first applied each entry, by log index. */
+  readonly #appliedAtMs: number[] = [];
+
+  applied(index: number, nowMs: number): void {
+    this.#appliedAtMs[index] ??= nowMs;
+  }
+
+  /** Takes the next entry of the replayed log, and the state after it. */
+  replayed(entry: ReplayedEntry, { etcd }: TreeState): void {
+    if (etcd === null) return;
+    const { compactRevision } = this.#timeline.latest;
+    this.#timeline.add(entry, this.#appliedAtMs[entry.index] ?? 0, etcd.compactRevision);
+    if (entry.events.length > 0 && etcd.compactRevision > compactRevision) {
+      this.counts.automaticCompactions++;
+    }
+  }
+
+  /** Checks the rule `etcdState`: a node's index has the model's keys after the same entries. */
+  compare(id: string, { etcd }: TreeState): void {
+    if (etcd === null) return;
+    const { keys, revision } = this.#timeline.latest;
+    const held = [etcd.revision, ...[...etcd.keys].map(formatKey).sort()].join(' ');
+    const expected = [revision, ...[...keys.values()].map(formatKey).sort()].join(' ');
+    if (held !== expected) throw new Violation('etcdState', `${id} has ${held}, not ${expected}`);
+  }
+
+  /** Runs the checks that need the whole log. */
+  finish(clocks: Clocks): void {
+    const { counts, records } = this;
+    checkRequests(this.#timeline, records.requests, counts);
+    checkLeases(this.#timeline, records.leases, clocks, counts);
+    for (const watch of records.watches) new WatchCheck(this.#timeline, watch, counts).run();
+  }
+}

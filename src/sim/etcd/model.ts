@@ -1,0 +1,150 @@
+// A reference model of etcd's requests. It predicts the response to a request at a given moment.
+import { compareText } from '../../base/index.ts';
+import { etcdErrors } from '../../protocol/etcd/index.ts';
+import {
+  formatDelete,
+  formatDone,
+  formatKey,
+  formatPut,
+  formatRange,
+  formatTxn,
+  type ModelKey,
+} from './format.ts';
+import {
+  type Comparison,
+  type EtcdRequest,
+  isInRange,
+  type KeyRange,
+  type KvRequest,
+  type Txn,
+} from './records.ts';
+import { type ModelChange, type Moment, type Timeline, writeKey } from './timeline.ts';
+
+export type Prediction = {
+  readonly answer: string;
+  /** Recognises the next moment as the request's effect. `null` if the request changes nothing. */
+  readonly isEffect: ((next: Moment) => boolean) | null;
+};
+
+const rejected = ({ message }: { message: string }): Prediction => ({
+  answer: message,
+  isEffect: null,
+});
+
+const sortedKeys = (keys: Moment['keys']): ModelKey[] =>
+  [...keys.values()].sort((a, b) => compareText(a.key, b.key));
+
+const select = (keys: Moment['keys'], range: KeyRange): ModelKey[] =>
+  sortedKeys(keys).filter(({ key }) => isInRange(key, range));
+
+const formatChanges = (changes: readonly ModelChange[]): string =>
+  changes.map(({ kv }) => formatKey(kv)).join();
+
+export function predict(timeline: Timeline, moment: Moment, request: EtcdRequest): Prediction {
+  const { compactRevision, leases, revision } = moment;
+  const done = formatDone(revision);
+  switch (request.kind) {
+    case 'compact':
+      if (request.revision <= compactRevision) return rejected(etcdErrors.compacted);
+      if (request.revision > revision) return rejected(etcdErrors.futureRevision);
+      return {
+        answer: done,
+        isEffect: (next) => next.revision === revision && next.compactRevision >= request.revision,
+      };
+    case 'leaseGrant':
+      return {
+        answer: done,
+        isEffect: (next) => !leases.has(request.id) && next.leases.has(request.id),
+      };
+    case 'leaseRevoke': {
+      if (!leases.has(request.id)) return rejected(etcdErrors.leaseNotFound);
+      const hasKeys = sortedKeys(moment.keys).some(({ lease }) => lease === request.id);
+      const answer = formatDone(revision + (hasKeys ? 1 : 0));
+      return { answer, isEffect: (next) => !next.leases.has(request.id) };
+    }
+    default:
+      return new Execution(timeline, moment).run(request);
+  }
+}
+
+/** Runs one KV request on a copy of the keys. */
+class Execution {
+  readonly #timeline: Timeline;
+  readonly #before: Moment;
+  readonly #keys: Map<string, ModelKey>;
+  readonly #changes: ModelChange[] = [];
+
+  constructor(timeline: Timeline, before: Moment) {
+    this.#timeline = timeline;
+    this.#before = before;
+    this.#keys = new Map(before.keys);
+  }
+
+  run(request: KvRequest): Prediction {
+    const { compactRevision, leases, revision } = this.#before;
+    const selected = this.#flatten(request);
+    if (selected.some((it) => it.kind === 'put' && it.lease !== 0n && !leases.has(it.lease))) {
+      return rejected(etcdErrors.leaseNotFound);
+    }
+    for (const it of selected) {
+      if (it.kind !== 'range' || it.revision === 0) continue;
+      if (it.revision > revision) return rejected(etcdErrors.futureRevision);
+      if (it.revision < compactRevision) return rejected(etcdErrors.compacted);
+    }
+    const answer = this.#execute(request, false);
+    const changes = formatChanges(this.#changes);
+    const isEffect = (next: Moment): boolean =>
+      next.leases.size === leases.size && formatChanges(next.changes) === changes;
+    return { answer, isEffect: changes === '' ? null : isEffect };
+  }
+
+  get #revision(): number {
+    return this.#before.revision + (this.#changes.length > 0 ? 1 : 0);
+  }
+
+  #flatten(request: KvRequest): KvRequest[] {
+    if (request.kind !== 'txn') return [request];
+    const branch = this.#succeeds(request) ? request.success : request.failure;
+    return branch.flatMap((it) => this.#flatten(it));
+  }
+
+  /** Nested comparisons also see the state before the transaction. */
+  #succeeds({ compares }: Txn): boolean {
+    return compares.every(({ key, target, result, operand }: Comparison) => {
+      const actual = this.#before.keys.get(key)?.[target] ?? 0;
+      return result === 'EQUAL' ? actual === operand : actual > operand;
+    });
+  }
+
+  #execute(request: KvRequest, isNested: boolean): string {
+    switch (request.kind) {
+      case 'range': {
+        const { limit, revision } = request;
+        const all = select(revision === 0 ? this.#keys : this.#timeline.keysAt(revision), request);
+        const kvs = limit === 0 ? all : all.slice(0, limit);
+        return formatRange(this.#revision, kvs, all.length, kvs.length < all.length);
+      }
+      case 'put': {
+        const previous = this.#write(request);
+        return formatPut(this.#revision, request.prevKv ? previous : null);
+      }
+      case 'deleteRange': {
+        const deleted = select(this.#keys, request);
+        for (const { key } of deleted) this.#write({ key, value: null, lease: 0n });
+        return formatDelete(this.#revision, deleted.length, request.prevKv ? deleted : []);
+      }
+      case 'txn': {
+        const succeeded = this.#succeeds(request);
+        const branch = succeeded ? request.success : request.failure;
+        const parts = branch.map((it) => this.#execute(it, true));
+        return formatTxn(isNested ? 0 : this.#revision, succeeded, parts);
+      }
+    }
+  }
+
+  #write(write: Parameters<typeof writeKey>[1]): ModelKey | null {
+    const change = writeKey(this.#keys, write, this.#before.revision + 1);
+    if (change !== null) this.#changes.push(change);
+    return change?.previous ?? null;
+  }
+}

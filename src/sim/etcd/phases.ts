@@ -1,0 +1,43 @@
+// The steps that a run with etcd clients adds before and after its faults.
+import type { SimCluster } from '../cluster.ts';
+import { SimProcess } from '../process.ts';
+import { sleep, until } from '../until.ts';
+import { EtcdClient } from './client.ts';
+import type { EtcdPlan } from './plan.ts';
+import { createRequestSource } from './workloads.ts';
+
+const withinMs = 30_000;
+
+/** Waits until the nodes have enabled the API, and sets the history limit of the plan. */
+export async function prepareEtcd(cluster: SimCluster, plan: EtcdPlan): Promise<void> {
+  const action = { kind: 'setHistoryLimit', ...plan } as const;
+  const isPrepared = (): boolean => {
+    const leader = cluster.leader();
+    if (leader?.node?.view().etcd?.historyBytesMax === plan.historyBytesMax) return true;
+    leader?.ask((node) => node.propose({ kind: 'etcd', action }, { applied() {}, failed() {} }));
+    return false;
+  };
+  await until(cluster.world, isPrepared, 'the etcd API is enabled', withinMs);
+}
+
+/**
+ * Waits until a write succeeds, and until every watch has passed it, by events or by progress
+ * responses. It keeps writing, because a watch that starts in the future delays those responses.
+ */
+export async function drainEtcdWatches(cluster: SimCluster): Promise<void> {
+  const { checkers, failed, world } = cluster;
+  const client = new EtcdClient(cluster, 'drain', new SimProcess(world));
+  const source = createRequestSource(client);
+  let target = Number.POSITIVE_INFINITY;
+  const isDrained = (): boolean => checkers.etcd.records.cursors.every(({ next }) => next > target);
+  const write = async (): Promise<void> => {
+    while (!isDrained()) {
+      const response = await client.request({ ...source.put(), lease: 0n });
+      if (response !== null) target = Math.min(target, client.revision);
+      await sleep(world, 200);
+    }
+  };
+  const writing = write().catch(failed);
+  await until(world, isDrained, 'all etcd watches have caught up', withinMs);
+  await writing;
+}

@@ -1,0 +1,98 @@
+// Draws the requests of the etcd clients. Few keys are used, so that the clients conflict.
+import type { Prng } from '../../base/index.ts';
+import { draw } from '../weights.ts';
+import type { Comparison, EtcdRequest, KeyRange, KvRequest, Put, Range, Txn } from './records.ts';
+
+/** Their byte order differs from the order of their paths. */
+const keys = ['/a', '/a-b', '/a/b', '/b c', '/c//', 'd'];
+const ranges: readonly KeyRange[] = [
+  { key: '/a', rangeEnd: '/b' },
+  { key: '/a/', rangeEnd: '/d' },
+  { key: '\0', rangeEnd: '\0' },
+];
+
+const weights = { put: 30, range: 25, txn: 25, deleteRange: 8, compact: 5 };
+
+export class RequestSource {
+  readonly #prng: Prng;
+  readonly #client: { readonly name: string; readonly revision: number };
+  readonly #leases: () => readonly { readonly id: bigint }[];
+  #values = 0;
+
+  /** @param leases  returns the latest responses about leases, whichever client received them. */
+  constructor(
+    client: { readonly name: string; readonly revision: number; readonly prng: Prng },
+    leases: () => readonly { readonly id: bigint }[],
+  ) {
+    this.#prng = client.prng;
+    this.#client = client;
+    this.#leases = leases;
+  }
+
+  next(): EtcdRequest {
+    const kind = draw([weights], this.#prng);
+    switch (kind) {
+      case 'put':
+        return this.put();
+      case 'range':
+        return { ...this.#range(), serializable: this.#oneIn(5) };
+      case 'txn':
+        return this.#txn([...keys], 0);
+      case 'deleteRange':
+        return { kind, ...this.keyRange(), prevKv: this.#oneIn(2) };
+      case 'compact':
+        return { kind, revision: this.nearRevision() };
+    }
+  }
+
+  put(key = this.#pick(keys)): Put {
+    const lease = this.#oneIn(4) ? (this.#leases().at(-1 - this.#prng.below(3))?.id ?? 0n) : 0n;
+    const value = `${this.#client.name}.${++this.#values}`;
+    return { kind: 'put', key, value, lease, prevKv: this.#oneIn(2) };
+  }
+
+  keyRange(): KeyRange {
+    return this.#oneIn(2) ? this.#pick(ranges) : { key: this.#pick(keys), rangeEnd: '' };
+  }
+
+  /** Returns a recent revision, or sometimes one that does not exist yet. */
+  nearRevision(): number {
+    return Math.max(1, this.#client.revision + 2 - this.#prng.below(14));
+  }
+
+  #range(): Range {
+    const revision = this.#oneIn(3) ? this.nearRevision() : 0;
+    const limit = this.#prng.below(4);
+    return { kind: 'range', ...this.keyRange(), revision, limit, serializable: false };
+  }
+
+  /** @param unused  the keys that it may write. It removes those that it takes. */
+  #txn(unused: string[], depth: number): Txn {
+    const list = <T>(max: number, create: () => T): T[] =>
+      Array.from({ length: this.#prng.below(max + 1) }, create);
+    const operation = (): KvRequest => {
+      const choice = this.#prng.below(8);
+      if (choice === 0 && depth === 0) return this.#txn(unused, 1);
+      const [key] = choice < 3 ? [] : unused.splice(this.#prng.below(unused.length || 1), 1);
+      if (key === undefined) return this.#range();
+      return choice < 7 ? this.put(key) : { kind: 'deleteRange', key, rangeEnd: '', prevKv: true };
+    };
+    const compares = list(2, () => this.#comparison());
+    return { kind: 'txn', compares, success: list(4, operation), failure: list(2, operation) };
+  }
+
+  #comparison(): Comparison {
+    const target = this.#pick(['modRevision', 'createRevision', 'version'] as const);
+    const operand = target === 'version' ? this.#prng.below(3) : this.nearRevision();
+    const result = this.#oneIn(4) ? 'EQUAL' : 'GREATER';
+    return { key: this.#pick(keys), target, result, operand };
+  }
+
+  #oneIn(n: number): boolean {
+    return this.#prng.below(n) === 0;
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return items[this.#prng.below(items.length)] as T;
+  }
+}

@@ -1,0 +1,107 @@
+// An independent record of the etcd store after each committed entry. It is built from the events
+// of the tree, and shares no code with the etcd index.
+import { decodeUtf8, must } from '../../base/index.ts';
+import { etcdPathToKey } from '../../core/paths/index.ts';
+import type { Event } from '../../core/tree/index.ts';
+import type { ReplayedEntry } from '../checkers/commands.ts';
+import type { ModelKey } from './format.ts';
+
+/** `kv` has version 0 for a delete. */
+export type ModelChange = { readonly kv: ModelKey; readonly previous: ModelKey | null };
+
+/** The store after an entry that changed it. */
+export type Moment = {
+  /** When any node first applied the entry. */
+  readonly atMs: number;
+  /** `cluster` if no etcd client requested the entry. */
+  readonly cause: 'client' | 'expiry' | 'cluster';
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly keys: ReadonlyMap<string, ModelKey>;
+  readonly leases: ReadonlySet<bigint>;
+  readonly changes: readonly ModelChange[];
+};
+
+/** Writes or, if `value` is `null`, deletes a key. Returns `null` for a delete of a missing key. */
+export function writeKey(
+  keys: Map<string, ModelKey>,
+  { key, value, lease }: Pick<ModelKey, 'key' | 'lease'> & { readonly value: string | null },
+  modRevision: number,
+): ModelChange | null {
+  const previous = keys.get(key) ?? null;
+  if (value === null) {
+    const kv = { key, value: '', createRevision: 0, modRevision, version: 0, lease: 0n };
+    return keys.delete(key) ? { kv, previous } : null;
+  }
+  const createRevision = previous?.createRevision ?? modRevision;
+  const version = (previous?.version ?? 0) + 1;
+  const kv = { key, value, createRevision, modRevision, version, lease };
+  keys.set(key, kv);
+  return { kv, previous };
+}
+
+export class Timeline {
+  readonly moments: Moment[] = [
+    {
+      ...{ atMs: Number.NEGATIVE_INFINITY, cause: 'cluster', revision: 1, compactRevision: 0 },
+      ...{ keys: new Map(), leases: new Set(), changes: [] },
+    },
+  ];
+  /** The etcd ids of the current leases, by their ids in the tree. */
+  readonly #leaseIds = new Map<number, bigint>();
+
+  get latest(): Moment {
+    return must(this.moments.at(-1), 'the timeline must have a first moment');
+  }
+
+  /** @param compactRevision  is taken from the real index, which decides on automatic compactions. */
+  add(entry: ReplayedEntry, atMs: number, compactRevision: number): void {
+    const before = this.latest;
+    const keys = new Map(before.keys);
+    const changes = entry.events.flatMap((event) => this.#follow(keys, event) ?? []);
+    this.#followLeases(entry);
+    const isSame = compactRevision === before.compactRevision && changes.length === 0;
+    if (isSame && this.#leaseIds.size === before.leases.size) return;
+    const command = entry.envelope?.command;
+    const isOperator = command?.kind === 'etcd' && command.action.kind === 'setHistoryLimit';
+    const cause = command?.kind === 'expire' ? 'expiry' : isOperator ? 'cluster' : 'client';
+    const revision = before.revision + (changes.length > 0 ? 1 : 0);
+    const leases = new Set(this.#leaseIds.values());
+    this.moments.push({ atMs, cause, revision, compactRevision, keys, leases, changes });
+  }
+
+  /** Returns the position of the last moment before `ms`. */
+  before(ms: number): number {
+    return this.moments.findLastIndex(({ atMs }) => atMs < ms);
+  }
+
+  /** Returns the position of the last moment that a client can know of at `ms`. */
+  through(ms: number): number {
+    return this.moments.findLastIndex(({ atMs }) => atMs <= ms);
+  }
+
+  at(position: number): Moment {
+    return must(this.moments[position], 'the position must be in the timeline');
+  }
+
+  keysAt(revision: number): Moment['keys'] {
+    const moment = this.moments.find((each) => each.revision === revision);
+    return must(moment, 'every revision must have a moment').keys;
+  }
+
+  #follow(keys: Map<string, ModelKey>, { kind, path, body, lease }: Event): ModelChange | null {
+    const key = path.startsWith('/etcd/') ? etcdPathToKey(path) : null;
+    if (key === null) return null;
+    const value = kind === 'set' ? decodeUtf8(body) : null;
+    const write = { key, value, lease: this.#leaseIds.get(lease) ?? 0n };
+    return writeKey(keys, write, this.latest.revision + 1);
+  }
+
+  #followLeases({ envelope, reply }: ReplayedEntry): void {
+    const outcome = reply?.kind === 'etcd' ? reply.outcome : null;
+    if (outcome?.kind === 'granted') this.#leaseIds.set(outcome.lease, outcome.id);
+    if (outcome?.kind === 'revoked') this.#leaseIds.delete(outcome.lease);
+    if (envelope?.command.kind !== 'expire' || reply?.kind !== 'applied') return;
+    for (const lease of envelope.command.leases) this.#leaseIds.delete(lease);
+  }
+}
