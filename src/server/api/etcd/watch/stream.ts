@@ -20,6 +20,9 @@ type StreamWatch = TrackedWatch & {
   readonly abandon: () => void;
 };
 
+/** Some clients never cancel a compacted watch, so a stream remembers only the latest ones. */
+const compactedIdsMax = 256;
+
 /** Handles the requests of one Watch call. */
 export class WatchStream implements Receiver<WatchRequest> {
   readonly #context: ServiceContext;
@@ -28,6 +31,8 @@ export class WatchStream implements Receiver<WatchRequest> {
   readonly #watches: WatchSet;
   readonly #progress: ProgressReporter;
   readonly #byId = new Map<bigint, StreamWatch>();
+  /** As in etcd, the id of a compacted watch stays in use until the client cancels it. */
+  readonly #compactedIds = new Set<bigint>();
   #nextId = 0n;
 
   constructor(context: ServiceContext, call: WatchCall) {
@@ -94,7 +99,7 @@ export class WatchStream implements Receiver<WatchRequest> {
         from: startRevision === 0 ? header.revision + 1 : startRevision,
         options: toEventOptions(request),
         onEvents: (events, through) => this.#sendEvents(entry, events, through),
-        onCompacted: (compactRevision) => this.#end(entry, { compactRevision }),
+        onCompacted: (compactRevision) => this.#endCompacted(entry, compactRevision),
       }),
       revisionMin: startRevision === 0 ? header.revision : startRevision,
       isIdle: true,
@@ -124,12 +129,16 @@ export class WatchStream implements Receiver<WatchRequest> {
     if (rangeEnd !== '' && rangeEnd !== '\0' && key >= rangeEnd) {
       return 'mvcc: watcher range is empty';
     }
-    const isTaken = watchId === noWatchId || (watchId !== 0n && this.#byId.has(watchId));
+    const isTaken = watchId === noWatchId || (watchId !== 0n && this.#isInUse(watchId));
     return isTaken ? 'mvcc: duplicate watch ID provided on the WatchStream' : null;
   }
 
+  #isInUse(id: bigint): boolean {
+    return this.#byId.has(id) || this.#compactedIds.has(id);
+  }
+
   #findFreeId(): bigint {
-    while (this.#byId.has(this.#nextId)) this.#nextId++;
+    while (this.#isInUse(this.#nextId)) this.#nextId++;
     return this.#nextId++;
   }
 
@@ -143,7 +152,17 @@ export class WatchStream implements Receiver<WatchRequest> {
 
   #cancel(watchId: bigint): void {
     const entry = this.#byId.get(watchId);
-    if (entry !== undefined) this.#end(entry, { header: this.#context.header() });
+    const header = this.#context.header();
+    if (entry !== undefined) this.#end(entry, { header });
+    else if (this.#compactedIds.delete(watchId))
+      this.#outbox.send({ header, watchId, canceled: true });
+  }
+
+  #endCompacted(entry: StreamWatch, compactRevision: number): void {
+    const ids = this.#compactedIds.add(entry.id);
+    const [oldest = entry.id] = ids;
+    if (ids.size > compactedIdsMax) ids.delete(oldest);
+    this.#end(entry, { compactRevision });
   }
 
   /** Returns true if the client has lost the permission to read the range. */
