@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { etcdErrors } from '../../../../src/protocol/etcd/index.ts';
 import { noQuorum } from '../rpc/support/fake-node.ts';
 import { FakeEtcd } from './fake-server.ts';
 
@@ -26,7 +25,7 @@ describe('Lock', () => {
     expect(owners()).toEqual(['l/c', 'l/b']);
     etcd.call('leaseRevoke', { id: 11n });
     expect(owners()).toEqual(['l/c', 'l/b', 'l/a']);
-    expect([etcd.server.waiting.waits, etcd.node.listeners.size]).toEqual([0, 0]);
+    expect([etcd.server.waiting.waits, etcd.node.etcdListeners.size]).toEqual([0, 0]);
   });
 
   test('removes the key of a cancelled waiter, and keeps the next one waiting', () => {
@@ -63,8 +62,8 @@ describe('Lock', () => {
     const { etcd, lock } = start();
     const [, waiter] = [10n, 11n].map(lock);
     etcd.call('leaseRevoke', { id: 11n });
-    expect(waiter?.error?.message).toBe('mutex: session is expired');
-    expect(lock(11n).error).toBe(etcdErrors.leaseNotFound);
+    expect(waiter?.status).toBe('mutex: session is expired');
+    expect(lock(11n).status).toBe('requested lease not found');
   });
 
   test('grants a lease to a request without one', () => {
@@ -75,11 +74,13 @@ describe('Lock', () => {
   });
 
   test('needs permission to write the key and to read the queue', () => {
-    const etcd = new FakeEtcd({ secret: 'operator' });
+    const etcd = new FakeEtcd({ secrets: { rw: 'operator', ro: '' } });
     etcd.setAccess('app', { read: ['/etcd/r/**'], write: ['/etcd/w/**'] });
-    const errors = ['/w', '/r', '/x'].map((name) => etcd.call('lock', { name }, 'app').error);
-    expect(errors).toEqual([null, etcdErrors.permissionDenied, etcdErrors.permissionDenied]);
-    expect(etcd.call('observe', { name: '/x' }, 'app').error).toBe(etcdErrors.permissionDenied);
+    const errors = ['/w', '/r', '/x'].map(
+      (name) => etcd.call('lock', { name }, etcd.as('app')).status,
+    );
+    expect(errors).toEqual(['ok', 'permission denied', 'permission denied']);
+    expect(etcd.call('observe', { name: '/x' }, etcd.as('app')).status).toBe('permission denied');
   });
 });
 
@@ -87,7 +88,7 @@ describe('Election', () => {
   test('passes leadership on, and shows each leader and proclaimed value to observers', () => {
     const { etcd, campaign } = start();
     const observer = etcd.call('observe', { name: 'e' });
-    expect(etcd.call('leader', { name: 'e' }).error?.message).toBe('election: no leader');
+    expect(etcd.call('leader', { name: 'e' }).status).toBe('election: no leader');
     const leader = campaign(11n, 'first').responses[0]?.leader;
     expect(leader).toEqual({ name: 'e', key: 'e/b', rev: 2, lease: 11n });
     const next = campaign(10n, 'second');
@@ -98,8 +99,8 @@ describe('Election', () => {
     expect(etcd.call('leader', { name: 'e' }).responses).toMatchObject([{ kv: { key: 'e/a' } }]);
     const values = observer.responses.map(({ kv }) => Buffer.from(kv?.value ?? []).toString());
     expect(values).toEqual(['first', 'changed', 'second']);
-    expect(etcd.call('proclaim', { leader }).error?.message).toBe('election: not leader');
-    expect(etcd.call('resign', {}).error?.message).toBe('"leader" field must be provided');
+    expect(etcd.call('proclaim', { leader }).status).toBe('election: not leader');
+    expect(etcd.call('resign', {}).status).toBe('"leader" field must be provided');
   });
 
   test('does not elect a candidate whose lease has ended', () => {
@@ -108,6 +109,6 @@ describe('Election', () => {
     const candidate = campaign(11n, 'second');
     etcd.apply({ kind: 'revoke', id: 10n });
     etcd.call('leaseRevoke', { id: 11n });
-    expect(candidate).toMatchObject({ responses: [], error: { message: 'election: not leader' } });
+    expect(candidate).toMatchObject({ responses: [], status: 'election: not leader' });
   });
 });

@@ -1,4 +1,5 @@
 // An `EtcdServer` on a fake node and clock, with calls that bypass the transports.
+import type { EtcdAction, EtcdState } from '../../../../src/core/tree/index.ts';
 import { systemRandom } from '../../../../src/io/system/index.ts';
 import {
   decodeProtobuf,
@@ -19,7 +20,7 @@ import {
 import { Server, type ServerDeps } from '../../../../src/server/api/rpc/index.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { lineLogger } from '../../../support/line-logger.ts';
-import { sha256 } from '../rpc/support/accounts.ts';
+import { accessFile, type Patterns, sha256 } from '../rpc/support/accounts.ts';
 import { FakeNode } from '../rpc/support/fake-node.ts';
 
 type CallOptions = Partial<
@@ -27,6 +28,9 @@ type CallOptions = Partial<
 > & {
   readonly connection?: EtcdConnection;
 };
+
+const roundTrip = (type: Method['request'], message: unknown) =>
+  decodeProtobuf(type, encodeProtobuf(type, message as never));
 
 export function createEnabledNode(): FakeNode {
   const node = new FakeNode();
@@ -44,7 +48,7 @@ export class FakeEtcd {
   readonly connection: EtcdConnection;
 
   constructor(deps: Partial<ServerDeps> = {}, node = createEnabledNode()) {
-    this.node = Object.assign(node, { onEtcdChange: () => () => {} });
+    this.node = node;
     this.server = new Server({
       node,
       clock: this.clock,
@@ -72,7 +76,11 @@ export class FakeEtcd {
   ) {
     const method: Method = methods[name];
     const call = { responses: [] as ResponseOf<Name>[], status: 'open', code: 0, isSliced: false };
-    const send = (message: unknown) => void call.responses.push(message as never);
+    let capacity = Number.POSITIVE_INFINITY;
+    const send = (message: unknown) => {
+      capacity--;
+      call.responses.push(roundTrip(method.response, message) as never);
+    };
     const end = (error: EtcdError | null) => {
       if (call.status !== 'open') throw new Error('the call ended twice');
       call.status = error?.message.replace('etcdserver: ', '') ?? 'ok';
@@ -80,7 +88,7 @@ export class FakeEtcd {
     };
     const input = (options.connection ?? this.connection).open({
       ...{ method, token: '', requiresLeader: false, timeoutMs: null, send, end },
-      hasCapacity: () => true,
+      hasCapacity: () => capacity > 0,
       *sendInSlices(message) {
         call.isSliced = true;
         yield 1_000_000;
@@ -88,8 +96,16 @@ export class FakeEtcd {
       },
       ...options,
     });
-    input.message(decodeProtobuf(method.request, encodeProtobuf(method.request, request as never)));
-    return Object.assign(call, { input });
+    input.message(roundTrip(method.request, request));
+    return Object.assign(call, {
+      input,
+      send: (next: Init<RequestOf<Name>>) => input.message(roundTrip(method.request, next)),
+      /** Sets the number of responses after which the send buffer is full. */
+      setCapacity: (responses: number) => {
+        capacity = responses;
+        if (responses > 0) input.drain();
+      },
+    });
   }
 
   /** Like `open`, but also runs the work that the call has scheduled. */
@@ -101,5 +117,33 @@ export class FakeEtcd {
     const call = this.open(name, request, options);
     this.clock.runAll();
     return call;
+  }
+
+  get state(): EtcdState {
+    return this.node.state.etcd as EtcdState;
+  }
+
+  /** Returns the options for a call with the certificate of this access name. */
+  as(name: string): CallOptions {
+    return { connection: this.connect(name) };
+  }
+
+  setAccess(name: string, patterns: Patterns): void {
+    this.node.set(`/ctl/access/${name}`, accessFile(patterns, `${name}.secret`));
+  }
+
+  apply(action: EtcdAction): void {
+    this.node.apply({ kind: 'etcd', action });
+  }
+
+  /** Writes keys at one revision. `null` deletes a key. */
+  write(values: Readonly<Record<string, string | null>>, lease = 0n): void {
+    const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
+    const success = Object.entries(values).map(([key, value]) =>
+      value === null
+        ? { kind: 'deleteRange' as const, key, rangeEnd: '', prevKv: false }
+        : { kind: 'put' as const, key, value: Buffer.from(value), lease, ...flags },
+    );
+    this.apply({ kind: 'txn', compares: [], success, failure: [] });
   }
 }

@@ -1,13 +1,12 @@
 import { expect, test, vi } from 'vitest';
-import { etcdErrors } from '../../../../src/protocol/etcd/index.ts';
 import { noQuorum } from '../rpc/support/fake-node.ts';
 import { FakeEtcd } from './fake-server.ts';
 
 test('grants, lists, describes and revokes a lease', () => {
   const etcd = new FakeEtcd();
   expect(etcd.call('leaseGrant', { id: 7n, ttl: 1 }).responses).toMatchObject([{ id: 7n, ttl: 2 }]);
-  expect(etcd.call('leaseGrant', { id: 7n, ttl: 9 }).error).toBe(etcdErrors.leaseExists);
-  expect(etcd.call('leaseGrant', { ttl: 9e9 + 1 }).error).toBe(etcdErrors.leaseTtlTooLarge);
+  expect(etcd.call('leaseGrant', { id: 7n, ttl: 9 }).status).toBe('lease already exists');
+  expect(etcd.call('leaseGrant', { ttl: 9e9 + 1 }).status).toBe('too large lease TTL');
   etcd.write({ a: '', '/b c': '' }, 7n);
   etcd.node.leftMs = (lengthMs) => lengthMs - 1;
   expect(etcd.call('leaseLeases', {}).responses).toMatchObject([{ leases: [{ id: 7n }] }]);
@@ -16,18 +15,20 @@ test('grants, lists, describes and revokes a lease', () => {
   ]);
   expect(etcd.node.kept).toEqual([]);
   expect(etcd.call('leaseRevoke', { id: 7n }).responses[0]?.header?.revision).toBe(3);
-  expect(etcd.call('leaseRevoke', { id: 7n }).error).toBe(etcdErrors.leaseNotFound);
+  expect(etcd.call('leaseRevoke', { id: 7n }).status).toBe('requested lease not found');
   expect(etcd.call('leaseTimeToLive', { id: 7n }).responses).toMatchObject([{ id: 7n, ttl: -1 }]);
 });
 
 test('responds to keep-alives in order, and ends a half-closed stream after the last', () => {
   const etcd = new FakeEtcd();
   etcd.apply({ kind: 'grant', id: 1n, ttlSeconds: 10 });
-  const call = etcd.open('leaseKeepAlive').send({ id: 1n }).send({ id: 2n }).send({ id: 1n });
+  const call = etcd.open('leaseKeepAlive', { id: 1n });
+  call.send({ id: 2n });
+  call.send({ id: 1n });
   call.input.halfClose();
   etcd.clock.runAll();
   expect(call.responses.map(({ id, ttl }) => `${id}: ${ttl}`)).toEqual(['1: 10', '2: 0', '1: 10']);
-  expect(call.error).toBeNull();
+  expect(call.status).toBe('ok');
 });
 
 test('renews the leases of many streams with one keep-alive of the node', () => {
@@ -35,7 +36,7 @@ test('renews the leases of many streams with one keep-alive of the node', () => 
   const keepAlive = vi.spyOn(etcd.node, 'keepAlive');
   const calls = [3, 4, 5].map((ttlSeconds) => {
     etcd.apply({ kind: 'grant', id: BigInt(ttlSeconds), ttlSeconds });
-    return etcd.open('leaseKeepAlive').send({ id: BigInt(ttlSeconds) });
+    return etcd.open('leaseKeepAlive', { id: BigInt(ttlSeconds) });
   });
   etcd.clock.runAll();
   expect(calls.map(({ responses }) => responses[0]?.ttl)).toEqual([3, 4, 5]);
@@ -52,7 +53,7 @@ test('reports no expiry because the node lags behind the grant or has no leader'
   expect(lagging.responses).toMatchObject([{ ttl: 10 }]);
   etcd.node.failsWith = noQuorum;
   for (const id of [1n, 2n]) {
-    const expected = { responses: [], error: etcdErrors.noLeader };
+    const expected = { responses: [], status: 'no leader' };
     expect(etcd.call('leaseKeepAlive', { id })).toMatchObject(expected);
     expect(etcd.call('leaseTimeToLive', { id })).toMatchObject(expected);
   }
@@ -79,17 +80,17 @@ test('reports the remaining time of a lease that was not renewed in full', () =>
 });
 
 test('hides the leases of other names, and the keys that a client may not read', () => {
-  const etcd = new FakeEtcd({ secret: 'operator' });
+  const etcd = new FakeEtcd({ secrets: { rw: 'operator', ro: '' } });
   for (const name of ['a', 'b']) etcd.setAccess(name, { write: [`/etcd/${name}/**`] });
   const id = 1n;
-  etcd.call('leaseGrant', { id, ttl: 10 }, 'a');
-  expect(etcd.call('leaseKeepAlive', { id }, 'b').responses).toMatchObject([{ ttl: 0 }]);
-  expect(etcd.call('leaseTimeToLive', { id }, 'b').responses).toMatchObject([{ ttl: -1 }]);
-  expect(etcd.call('leaseLeases', {}, 'b').responses).toMatchObject([{ leases: [] }]);
-  expect(etcd.call('leaseRevoke', { id }, 'b').error).toBe(etcdErrors.leaseNotFound);
+  etcd.call('leaseGrant', { id, ttl: 10 }, etcd.as('a'));
+  expect(etcd.call('leaseKeepAlive', { id }, etcd.as('b')).responses).toMatchObject([{ ttl: 0 }]);
+  expect(etcd.call('leaseTimeToLive', { id }, etcd.as('b')).responses).toMatchObject([{ ttl: -1 }]);
+  expect(etcd.call('leaseLeases', {}, etcd.as('b')).responses).toMatchObject([{ leases: [] }]);
+  expect(etcd.call('leaseRevoke', { id }, etcd.as('b')).status).toBe('requested lease not found');
   expect(etcd.node.kept).toEqual([]);
-  expect(etcd.call('leaseKeepAlive', { id }, 'a').responses).toMatchObject([{ ttl: 10 }]);
+  expect(etcd.call('leaseKeepAlive', { id }, etcd.as('a')).responses).toMatchObject([{ ttl: 10 }]);
   etcd.write({ '/b/x': '' }, id);
-  const { error } = etcd.call('leaseTimeToLive', { id, keys: true }, 'a');
-  expect(error).toBe(etcdErrors.permissionDenied);
+  const { status } = etcd.call('leaseTimeToLive', { id, keys: true }, etcd.as('a'));
+  expect(status).toBe('permission denied');
 });

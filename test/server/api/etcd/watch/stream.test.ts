@@ -22,8 +22,8 @@ function format(response: WatchResponse): string {
   return `${watchId} ${created ? 'created' : 'progress'} at ${header?.revision}`;
 }
 
-function openStream(etcd = new FakeEtcd(), name: string | null = null) {
-  const call = etcd.open('watch', name);
+function openStream(etcd = new FakeEtcd(), name = '') {
+  const call = etcd.open('watch', {}, etcd.as(name));
   return {
     etcd,
     call,
@@ -58,7 +58,8 @@ describe('creating and cancelling', () => {
     create({ key: 'x'.repeat(limits.pathBytesMax + 1) });
     create({ key: 'a' });
     create({ key: 'a' });
-    call.send({ cancelRequest: { watchId: 0n } }).send({ cancelRequest: { watchId: 7n } });
+    call.send({ cancelRequest: { watchId: 0n } });
+    call.send({ cancelRequest: { watchId: 7n } });
     create({ key: 'a', watchId: 5n });
     etcd.write({ a: '1' });
     expect(take()).toEqual([
@@ -79,7 +80,7 @@ describe('creating and cancelling', () => {
     etcd.write({ a: '1' });
     expect(take()).toEqual(['0 created at 1', '0 a=1@2']);
     call.input.cancel();
-    expect([etcd.server.waiting.waits, etcd.node.listeners.size]).toEqual([0, 0]);
+    expect([etcd.server.waiting.waits, etcd.node.etcdListeners.size]).toEqual([0, 0]);
   });
 });
 
@@ -220,7 +221,7 @@ describe('progress', () => {
 });
 
 test('checks permissions at creation, and again before an event follows their change', () => {
-  const etcd = new FakeEtcd({ secret: 'operator' });
+  const etcd = new FakeEtcd({ secrets: { rw: 'operator', ro: '' } });
   etcd.setAccess('app', { read: ['/etcd/a/**', '/etcd/b/**'] });
   const { create, take } = openStream(etcd, 'app');
   const denied = 'canceled rpc error: code = PermissionDenied desc = etcdserver: permission denied';

@@ -85,6 +85,9 @@ export class FakeNode implements NodeHandle {
   isLeading = true;
   isDiverged = false;
   readonly divergedListeners = new Set<() => void>();
+  readonly etcdListeners = new Set<() => void>();
+  /** While true, etcd changes are not announced, as if they arrived in a snapshot. */
+  isSilent = false;
   readonly membersListeners = new Set<() => void>();
   leader: NodeId | null = fakeId;
   peers: NodeStatus['peers'] = [];
@@ -230,6 +233,11 @@ export class FakeNode implements NodeHandle {
     return () => this.divergedListeners.delete(listener);
   }
 
+  onEtcdChange(listener: () => void): Cancel {
+    this.etcdListeners.add(listener);
+    return () => this.etcdListeners.delete(listener);
+  }
+
   onMembers(listener: () => void): Cancel {
     this.membersListeners.add(listener);
     return () => this.membersListeners.delete(listener);
@@ -331,6 +339,7 @@ export class FakeNode implements NodeHandle {
       this.events.push(event);
       this.#deliver(event);
     }
+    if (!this.isSilent) for (const listener of this.etcdListeners) listener();
     return applied.reply as Reply;
   }
 
