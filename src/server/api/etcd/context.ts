@@ -5,9 +5,10 @@ import type { EtcdError, ResponseHeader } from '../../../protocol/etcd/index.ts'
 import type { NodeHandle } from '../../node/index.ts';
 import type { Server } from '../rpc/index.ts';
 import type { Call } from './call.ts';
-import { divergedError, importingError, notEnabledError } from './errors.ts';
+import { divergedError, importingError, notEnabledError, startingError } from './errors.ts';
 import { toEtcdId } from './ids.ts';
 import { LongReads } from './kv/long-reads.ts';
+import { StartupGate } from './startup-gate.ts';
 import { WatchHub } from './watch/hub.ts';
 
 /** What all services of one node share. */
@@ -19,6 +20,7 @@ export class ServiceContext {
   readonly random: Random;
   readonly logger: Logger;
   readonly watchHub: WatchHub;
+  readonly startup: StartupGate;
   readonly longReads = new LongReads();
   readonly #memberId: bigint;
   #lineage: Lineage | null = null;
@@ -33,6 +35,7 @@ export class ServiceContext {
     this.random = random;
     this.logger = logger;
     this.watchHub = new WatchHub(server);
+    this.startup = new StartupGate(this.node, clock);
     this.#memberId = toEtcdId(this.node.id);
   }
 
@@ -64,6 +67,7 @@ export class ServiceContext {
   /** Returns the error with which this node rejects all calls at the moment, or `null`. */
   checkAvailable(): EtcdError | null {
     if (!this.node.serves()) return divergedError;
+    if (!this.startup.isOpen) return startingError;
     const { etcd } = this.node.view();
     if (etcd === null) return notEnabledError;
     return etcd.importId === 0 ? null : importingError;

@@ -11,6 +11,10 @@ export const divergedError = unavailable(
   "the state of this node differs from the majority's and is being replaced; use another node",
 );
 
+export const startingError = unavailable(
+  'this node has not caught up with a leader since it started; retry, or use another node',
+);
+
 export const notEnabledError = unavailable(
   "this node is still catching up, or the etcd API is not enabled yet; if this persists, see the node's log",
 );

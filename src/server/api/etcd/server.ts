@@ -7,6 +7,7 @@ import { ServiceContext } from './context.ts';
 import { divergedError } from './errors.ts';
 import { LeaderMonitor } from './leader-monitor.ts';
 import { services } from './services.ts';
+import type { StartupGate } from './startup-gate.ts';
 import type { EtcdPeer } from './transport.ts';
 
 /** Serves the etcd API of one node, over any transport. */
@@ -36,6 +37,10 @@ export class EtcdServer {
     });
   }
 
+  get startup(): StartupGate {
+    return this.#connectionDeps.context.startup;
+  }
+
   connect(peer: EtcdPeer): EtcdConnection {
     const connection = new EtcdConnection(this.#connectionDeps, peer);
     this.#connections.add(connection);
@@ -50,6 +55,7 @@ export class EtcdServer {
   /** Ends all calls and releases the node. */
   close(): void {
     this.#cancelDiverged();
+    this.startup.stop();
     for (const connection of [...this.#connections]) {
       connection.end();
       connection.closed();

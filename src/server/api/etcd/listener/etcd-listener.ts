@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { limits } from '../../../../base/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
 import { certifiedName } from '../../../../io/tls/index.ts';
 import { type EtcdError, grpcCodes } from '../../../../protocol/etcd/index.ts';
@@ -62,6 +63,8 @@ export class EtcdListener {
   readonly #etcd: EtcdServer;
   readonly #port: ListenerPort;
   readonly #connections = new Map<Socket, GrpcAdapter | JsonConnection>();
+  /** The gRPC connections that wait for the node to start. */
+  readonly #delayed = new Set<Socket>();
   #stopped: Promise<void> | null = null;
 
   constructor(deps: EtcdListenerDeps) {
@@ -121,6 +124,7 @@ export class EtcdListener {
 
   async #stop(): Promise<void> {
     this.#port.close();
+    for (const socket of this.#delayed) socket.destroy();
     const isClosed = () => this.#port.connections === 0;
     await drainAndClose(() => this.#connections.values(), this.#deps.clock, isClosed);
     this.#port.destroyAll();
@@ -142,14 +146,39 @@ export class EtcdListener {
     });
   }
 
+  /**
+   * A starting node delays the HTTP/2 handshake, so that gRPC clients use other nodes or wait. An
+   * error instead would end the watches that they are resuming, and Kubernetes would drop its caches.
+   */
   readonly #acceptGrpc = (socket: Socket, first: Buffer, rejection: ConnectionRejection | null) => {
+    const { clock, server } = this.#deps;
+    const { startup } = this.#etcd;
+    const serve = () => this.#serveGrpc(socket, first, rejection);
+    if (rejection !== null || startup.isOpen) return serve();
+    const destroy = () => void socket.destroy();
+    // A paused socket does not notice that the client has gone.
+    const timeout = clock.after(limits.httpIdleTimeoutMs, destroy);
+    const cancel = startup.onOpen(() => {
+      release();
+      if (!socket.destroyed) server.errors.guard('etcd', 'connection', serve, destroy);
+      socket.resume();
+    });
+    const release = () => {
+      timeout.cancel();
+      cancel();
+      this.#delayed.delete(socket);
+    };
+    this.#delayed.add(socket.pause().once('close', release));
+  };
+
+  #serveGrpc(socket: Socket, first: Buffer, rejection: ConnectionRejection | null): void {
     const deps = { ...this.#deps, errors: this.#deps.server.errors };
     const refusal = rejection && toRefusal(rejection);
     const adapter = new GrpcAdapter(deps, new SocketWire(socket), this.#connect(socket), refusal);
     this.#track(socket, adapter);
     socket.on('data', (chunk: Buffer) => adapter.received(chunk));
     adapter.received(first);
-  };
+  }
 
   readonly #admitJson = (socket: Socket): JsonConnection | EtcdError => {
     const known = this.#connections.get(socket);
