@@ -156,7 +156,7 @@ export const limits = {
   watchersMax: 1_000_000,
   /** The share of the memory quota at which the alarm `memory-low` is raised, in percent. */
   quotaAlarmPercent: 80,
-  /** The range of `-quota`. */
+  /** The range of `--quota`. */
   quotaBytesMin: mib,
   quotaBytesMax: 1024 * 1024 * mib,
   /**
@@ -332,7 +332,7 @@ export const limits = {
    * rotation.
    */
   oldSecretLastSeenUpdateMs: 60_000,
-  /** Globs in `-audit`, each of which is tested on every write. More are rejected. */
+  /** Globs in `--audit`, each of which is tested on every write. More are rejected. */
   auditGlobsMax: 64,
   /** The configuration file of `doozerd`, or a file with a secret. A larger one is rejected. */
   configFileBytesMax: 64 * kib,
@@ -501,7 +501,7 @@ export const limits = {
   logKeptBytes: 8 * mib,
   /** A node writes a snapshot after this many log bytes. */
   snapshotEveryBytes: 64 * mib,
-  /** A member is reported as unresponsive after this long. `-timeout` removes it later. */
+  /** A member is reported as unresponsive after this long. `--member-timeout` removes it later. */
   memberUnresponsiveMs: 5000,
   /**
    * A member does not count as available after this long without contact, by which time an election
@@ -537,16 +537,16 @@ export const limits = {
    * with a notice.
    */
   logLinesWaitingMax: 10_000,
-  /** The default and maximum number of readable revisions (`-hist`). */
+  /** The default and maximum number of readable revisions (`--history`). */
   historyRevisions: 2000,
   historyRevisionsMax: 1_000_000,
-  /** The range of `-hist` when it is a duration. */
+  /** The range of `--history` when it is a duration. */
   historySecondsMin: 15,
   historySecondsMax: 31_536_000,
   /**
    * How long events are retained after their revision becomes unreadable, and their size limit. A
    * watching client abandons a dead node after 3.5 s and must then find another; if its events are
-   * gone by then, the watch ends with an error. Unless `-hist` overrides it, events are retained
+   * gone by then, the watch ends with an error. Unless `--history` overrides it, events are retained
    * for a day, so that an operator can see who changed a file overnight.
    */
   historyEventSeconds: 15,
@@ -661,7 +661,7 @@ export const limits = {
   lockSettleMs: 3000,
   /** The size of a WAL segment. */
   segmentBytes: 64 * mib,
-  /** The default and maximum of `-log-kept`: extra log that a node retains for log feed readers. */
+  /** The default and maximum of `--log-kept`: extra log that a node retains for log feed readers. */
   logReadableBytes: 1024 * mib,
   logReadableBytesMax: 1024 * 1024 * mib,
   /**
@@ -756,7 +756,7 @@ export const limits = {
   linkHintTicksMax: 3,
   /** A learner is promoted after staying caught up for this long. */
   promoteAfterMs: 1000,
-  /** The default and minimum of `-timeout`, after which an unresponsive member is removed. */
+  /** The default and minimum of `--member-timeout`, after which an unresponsive member is removed. */
   silenceMs: 60_000,
   silenceMinMs: 1000,
   /** The uncompressed size of one backup object. Larger data is split into several objects. */

@@ -71,7 +71,7 @@ const getErrorPath = (error: ClusterError): string | null =>
 
 /** Advice that is appended to messages that do not say what to do. */
 const advice: Partial<Record<ErrorCode, string>> = {
-  ERR_COMPACTED: "the nodes' -hist option sets how much history is retained",
+  ERR_COMPACTED: "the nodes' --history option sets how much history is retained",
   ERR_IS_DIRECTORY: '"doozer find" lists its contents',
   ERR_NO_LEADER: '"doozer status" shows which members are down',
   ERR_NOT_DIRECTORY: 'a file cannot contain other files',

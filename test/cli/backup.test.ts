@@ -158,11 +158,11 @@ describe('doozer backup', () => {
     ['get :one config', 2, 'invalid path or glob "config"'],
     ['get --at 2026-02-30 :one /x', 2, 'expected a revision or a valid time'],
     ['get --at 2999-01-01 :one /x', 2, 'is in the future'],
-    ['get --at 2025-01-01T00:00Z :one /x', 2, 'the earliest state is -at 2025-01-02T10:00:0'],
+    ['get --at 2025-01-01T00:00Z :one /x', 2, 'the earliest state is --at 2025-01-02T10:00:0'],
     ['get --at 999 :one /x', 2, 'the store has epoch 1 up to revision'],
-    ['get -c other :one /x', 2, 'nothing for cluster "other"; it contains prod'],
+    ['get --cluster other :one /x', 2, 'nothing for cluster "other"; it contains prod'],
     ['get :two /x', 2, '2 clusters are in'],
-    ['get -c prod :two /x', 2, '2 clusters named "prod" are in'],
+    ['get --cluster prod :two /x', 2, '2 clusters named "prod" are in'],
     ['list :none', 2, 'does not exist: mount it'],
     ['list --backup-key :key :one', 2, 'it does not exist'],
   ])('rejects "%s" and explains the fix', async (words, status, error) => {
@@ -188,30 +188,32 @@ describe('doozerd restore', () => {
 
   it('rejects a non-empty directory or a file, and leaves it unchanged', async () => {
     writeFileSync(join(directory, 'file'), 'x');
-    expect(await restore(':one --from :one -c prod')).toMatchObject({
+    expect(await restore(':one --from :one --cluster prod')).toMatchObject({
       status: 1,
       errors: expect.stringContaining('choose an empty directory'),
     });
-    expect(await restore(':file --from :one -c prod')).toMatchObject({ status: 1 });
+    expect(await restore(':file --from :one --cluster prod')).toMatchObject({ status: 1 });
     expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('x');
   });
 
   it.each(['', '"copy"', ' copy'])('does not create a directory named %j', async (name) => {
     const terminal = new FakeTerminal();
-    const words = ['restore', name, '-from', join(directory, 'one'), '-c', 'prod'];
+    const words = ['restore', name, '--from', join(directory, 'one'), '--cluster', 'prod'];
     expect(await doozerd(words, terminal, async () => {})).toBeGreaterThan(0);
-    expect(terminal.errors).toMatch(/a directory, -from and -c are required|correct the name/);
+    expect(terminal.errors).toMatch(
+      /a directory is required|--from and --cluster are required|correct the name/,
+    );
   });
 
-  it('rejects -force without -replace', async () => {
-    expect(await restore(':copy --from :one -c prod --force')).toMatchObject({
+  it('rejects --force without --replace', async () => {
+    expect(await restore(':copy --from :one --cluster prod --force')).toMatchObject({
       status: 2,
-      errors: expect.stringContaining('-force needs -replace'),
+      errors: expect.stringContaining('--force needs --replace'),
     });
   });
 
   it('quotes the suggested command for the shell', async () => {
-    const { output } = await restore(':a&b --from :one -c prod');
-    expect(output).toContain(`-data '${directory}/a&b' -l`);
+    const { output } = await restore(':a&b --from :one --cluster prod');
+    expect(output).toContain(`--data-dir '${directory}/a&b' --listen`);
   });
 });

@@ -34,7 +34,7 @@ describe('cluster status', () => {
 
   test('lists each replica below its source', () => {
     const reader = (address: string, index: number) => ({ address, index: logIndex(index) });
-    const alarm = { name: 'no-leader', cause: 'it finds no source', next: 'start it with -a' };
+    const alarm = { name: 'no-leader', cause: 'it finds no source', next: 'start it with --join' };
     const replica = (i: number, source: string, readers: Health['replicas'] = []) =>
       health(i, {
         alarms: i === 4 ? [alarm] : [],
@@ -153,10 +153,10 @@ describe('backup status', () => {
     });
   });
 
-  test('is degraded if a node lacks -backup, uses another store, or failed a verification', () => {
+  test('is degraded if a node lacks --backup, uses another store, or failed a verification', () => {
     expect(statusOf(copying, null, 'no answer')).toMatchObject({
       verdict: 'degraded',
-      problems: [{ at: ['n1:1'], what: expect.stringContaining('without -backup') }],
+      problems: [{ at: ['n1:1'], what: expect.stringContaining('without --backup') }],
     });
     expect(statusOf(copying, backup({ store: '/mnt' })).problems).toMatchObject([
       { what: expect.stringContaining('s3://b/p, /mnt') },
@@ -168,7 +168,7 @@ describe('backup status', () => {
     expect(statusOf({ ...copying, behindMs: 20_000 }).verdict).toBe('degraded');
   });
 
-  test('ignores replicas, which have no -backup', () => {
+  test('ignores replicas, which have no --backup', () => {
     const replica = { source: 'n0:1', ageMs: 300 };
     const one = health(1, { replica, protocol: 6 });
     const member = health(0, { backup: copying, protocol: 6 });
@@ -368,7 +368,7 @@ describe('on a real cluster', () => {
     expect(typo.errors).toMatch(
       /^doozer: waiting for 127.0.0.1:1 to join .*\nError: no member "127/,
     );
-    expect((await run('promote', addressOf(1), '--', '-force')).errors).toContain(
+    expect((await run('promote', addressOf(1), '--', '--force')).errors).toContain(
       'must not begin with a dash',
     );
     expect(await run('promote', addressOf(1))).toMatchObject({

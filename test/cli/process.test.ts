@@ -120,7 +120,7 @@ describe('the doozer process', () => {
 describe('the doozerd process', () => {
   // SIGTERM is covered by secrets-process.test.ts.
   it('ignores SIGHUP, and exits with 0 on SIGINT', async () => {
-    const words = ['-l', '127.0.0.1:0', '-w', 'false', '-data', 'none'];
+    const words = ['--listen', '127.0.0.1:0', '--web', 'false', '--data-dir', 'none'];
     const { child, exit, said } = start('doozerd', ...words);
     await until(() => said.errors.includes('listening'), 'the node');
     // The process has no terminal, so SIGHUP does not stop it.
@@ -132,9 +132,9 @@ describe('the doozerd process', () => {
   });
 
   it('reports an invalid option in one line and exits with 1', async () => {
-    const { exit, said } = start('doozerd', '-timeout', '0.1');
+    const { exit, said } = start('doozerd', '--member-timeout', '0.1');
     expect(await exit).toEqual({ code: 1, signal: null });
-    const line = 'doozerd: -timeout 0.1: must be 0 (never) or from 1s to 365d\n';
+    const line = 'doozerd: --member-timeout 0.1: must be 0 (never) or from 1s to 365d\n';
     expect(said).toEqual({ output: '', errors: line });
   });
 });

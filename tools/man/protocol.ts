@@ -82,7 +82,7 @@ const errorTexts: Readonly<Record<DoozerError, string>> = {
 
 const revisions = `Every operation takes the next revision. A rejected one does too, and writes /ctl/err at that revision. A request with a
 rev reads the state after that revision, and waits if the revision is in the future. A rev below 1 counts as 1. Nodes
-retain the last ${limits.historyRevisions} revisions, or as set by "doozerd -hist"; older ones fail with TOO_LATE. Without a rev, the
+retain the last ${limits.historyRevisions} revisions, or as set by "doozerd --history"; older ones fail with TOO_LATE. Without a rev, the
 response reflects every write that was acknowledged to any client before the request arrived.
 
 Three values are special: 0 is the revision of a missing file, -2 is that of a directory, and -1 in a request matches any

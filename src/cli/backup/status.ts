@@ -116,11 +116,11 @@ function findProblems(
     add('these nodes run a release without backups; upgrade them');
   } else if (copiers.length === 0) {
     add(
-      'no backup is configured; initialise a store with `doozer backup init STORE` and start every node with -backup STORE',
+      'no backup is configured; initialise a store with `doozer backup init STORE` and start every node with --backup STORE',
     );
   } else if (idle.length > 0) {
     add(
-      'started without -backup, so it cannot restore if all data directories are lost; start it with the same -backup as the others',
+      'started without --backup, so it cannot restore if all data directories are lost; start it with the same --backup as the others',
       idle,
     );
   } else if (hasNoCopier && addressesByProblem.size === 0)

@@ -55,7 +55,7 @@ export const list: BackupAction = {
     else if (listings.length > 0) await context.terminal.write(formatEpochTable(listings));
     else
       context.note(
-        `${backupStore.store.name} contains no backups yet; start the nodes with -backup`,
+        `${backupStore.store.name} contains no backups yet; start the nodes with --backup`,
       );
     return undefined;
   },

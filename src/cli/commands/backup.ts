@@ -38,7 +38,7 @@ export const backup: Subcommand = {
   summary: 'check the backup and recover files from it',
   help: `A store is a directory or s3://BUCKET/PREFIX. An encrypted store needs --backup-key FILE.
 
-  init STORE      initialises the store for doozerd -backup STORE. Nodes never write to or restore from a store that
+  init STORE      initialises the store for doozerd --backup STORE. Nodes never write to or restore from a store that
                   is not initialised, so an empty mount point is not mistaken for a backup
   status          shows, for the cluster at --address, the age of the backup, which node writes it, any problems, and the
                   last test restore. Exit status 0: healthy. 1: needs attention. 2: no new data is being backed up

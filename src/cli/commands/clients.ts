@@ -29,7 +29,7 @@ second.
   doozer clients --close 10.0.0.7:41234    closes one connection
   doozer clients --close 10.0.0.7          closes all connections from that address, except this command's
 
-A running program may reconnect; "doozerd -clients-per-ip" limits its connections. Needs the read-write secret.
+A running program may reconnect; "doozerd --clients-per-ip" limits its connections. Needs the read-write secret.
 
   WAITS     pending waits and watches
   UNSENT    bytes queued for the client to read

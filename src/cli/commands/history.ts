@@ -40,7 +40,7 @@ that existed then. To recover a deleted or overwritten file, use the revision be
   doozer history --at 41 /config/db | doozer add /config/db
   doozer history --json --at 41 '/config/**' | doozer backup put
 
-The nodes' -hist sets how much history is retained, by default a day. Standard error shows the oldest revision and its time.
+The nodes' --history sets how much history is retained, by default a day. Standard error shows the oldest revision and its time.
 
 With --json, prints one line per change, in the format of "doozer watch".
 ${byHelp}`,

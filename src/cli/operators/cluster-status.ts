@@ -171,7 +171,7 @@ function twoClustersProblem(best: Health, others: readonly Health[]): readonly S
     {
       name: 'two-clusters',
       cause: `this cluster is at ${best.address}, and another one called "${best.clusterName}" responds at ${addresses}, so clients may write to either`,
-      next: 'decide which one to keep; stop the nodes of the other, and start them with empty data directories and -a',
+      next: 'decide which one to keep; stop the nodes of the other, and start them with empty data directories and --join',
       forMs: null,
       at: null,
     },

@@ -185,7 +185,7 @@ function createBlockedAlarm(
   const spares = view.members.filter((member) => member.part !== 'voter' && isResponsive(member));
   const moved =
     missing.length === voters.length && spares.length > 0
-      ? `if the voters have moved, restart ${formatAddresses(spares)} with the new address of one: \`-a HOST:PORT\`; otherwise `
+      ? `if the voters have moved, restart ${formatAddresses(spares)} with the new address of one: \`--join HOST:PORT\`; otherwise `
       : '';
   return {
     name: 'no-leader',
@@ -275,9 +275,9 @@ function checkVoterCount(view: ClusterView, voters: number): readonly ClusterAla
 }
 
 function formatNewNodeAdvice({ backup, clusterName, leaderAddress }: ClusterView): string {
-  const store = backup?.store ? ['-backup', backup.store] : [];
-  const key = store.length > 0 && backup?.keyFingerprint ? ['-backup-key', 'FILE'] : [];
-  const at = ['-l', 'HOST:8046', '-a', leaderAddress ?? 'HOST:8046'];
-  const command = lineForShell(['doozerd', '-c', clusterName, ...at, ...store, ...key]);
+  const store = backup?.store ? ['--backup', backup.store] : [];
+  const key = store.length > 0 && backup?.keyFingerprint ? ['--backup-key', 'FILE'] : [];
+  const at = ['--listen', 'HOST:8046', '--join', leaderAddress ?? 'HOST:8046'];
+  const command = lineForShell(['doozerd', '--cluster', clusterName, ...at, ...store, ...key]);
   return `on a new machine with the same secrets and TLS options: \`${command}\``;
 }

@@ -45,7 +45,7 @@ const isOriginErrorStatus = (status: number): boolean => status >= 520 && status
 export const unencryptedFailure: S3Failure = {
   code: 'ERR_STORE_REFUSED',
   message:
-    'the server stored an object without confirming server-side encryption: unset DOOZER_S3_SSE and DOOZER_S3_SSE_KMS_KEY_ID, and use -backup-key',
+    'the server stored an object without confirming server-side encryption: unset DOOZER_S3_SSE and DOOZER_S3_SSE_KMS_KEY_ID, and use --backup-key',
   isTransient: false,
   isSent: true,
 };

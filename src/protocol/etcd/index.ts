@@ -1,7 +1,7 @@
 // The messages of the etcd v3 API: their types, the method table, etcd's errors, the protobuf and
 // JSON codecs, and etcd's snapshot files. Start at `methods`. The message decoders throw only
 // `MessageError`, do bounded work, and return nothing that shares memory with their input.
-// `protocol` does not re-export this directory, so that a node without `-etcd` never loads it.
+// `protocol` does not re-export this directory, so that a node without `--etcd` never loads it.
 export type { EtcdError } from './errors.ts';
 export { etcdErrors, grpcCodes, MessageError, toHttpStatus } from './errors.ts';
 export { eventBytes } from './hot-responses.ts';

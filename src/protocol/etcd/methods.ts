@@ -72,9 +72,13 @@ const useStatus = 'nodes compare their digests continuously; use "doozer status"
 /** The gRPC method, its JSON path, and what to do instead. */
 const unsupported = [
   ['KV/RangeStream', 'kv/rangestream', 'use Range with a limit'],
-  ['Cluster/MemberAdd', 'cluster/member/add', 'start the new node with "doozerd -a ADDRESS"'],
+  ['Cluster/MemberAdd', 'cluster/member/add', 'start the new node with "doozerd --join ADDRESS"'],
   ['Cluster/MemberRemove', 'cluster/member/remove', 'use "doozer kick"'],
-  ['Cluster/MemberUpdate', 'cluster/member/update', 'restart the node with "doozerd -l ADDRESS"'],
+  [
+    'Cluster/MemberUpdate',
+    'cluster/member/update',
+    'restart the node with "doozerd --listen ADDRESS"',
+  ],
   ['Cluster/MemberPromote', 'cluster/member/promote', 'use "doozer promote"'],
   ['Maintenance/MoveLeader', 'maintenance/transfer-leadership', 'use "doozer transfer"'],
   ['Maintenance/Downgrade', 'maintenance/downgrade', 'see "doozer help finish-upgrade"'],

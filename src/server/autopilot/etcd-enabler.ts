@@ -20,7 +20,7 @@ const obstacles = {
 } as const;
 
 /**
- * Enables the etcd API for the cluster on behalf of a node that was started with `-etcd`. It retries
+ * Enables the etcd API for the cluster on behalf of a node that was started with `--etcd`. It retries
  * until the API is enabled, so the operator can remove an obstacle without restarting the node.
  */
 export class EtcdEnabler {

@@ -4,7 +4,7 @@
 // under /ctl/node.
 //
 // The controller makes one change at a time, only after the leader has committed an entry of its
-// own term (R10, R11), and never removes an unresponsive voter below -min-voters.
+// own term (R10, R11), and never removes an unresponsive voter below --min-voters.
 export type { MembershipControllerDeps } from './controller.ts';
 export { MembershipController } from './controller.ts';
 export { EtcdEnabler } from './etcd-enabler.ts';

@@ -165,8 +165,8 @@ function unresponsiveVoters(view: MembershipView, options: ControllerOptions): O
 }
 
 /**
- * Replaces a voter that has been unresponsive for -timeout with a spare, in one joint change, or
- * removes it if there is no spare. Never shrinks below -min-voters. Acts at most once per -timeout,
+ * Replaces a voter that has been unresponsive for --member-timeout with a spare, in one joint change, or
+ * removes it if there is no spare. Never shrinks below --min-voters. Acts at most once per --member-timeout,
  * and only if all other voters respond and form a majority of both the old and the new membership.
  */
 function removeUnresponsiveVoter(

@@ -41,9 +41,9 @@ export type MembershipView = {
 };
 
 export type ControllerOptions = {
-  /** The -timeout flag. 0 disables the removal of unresponsive members. */
+  /** The --member-timeout flag. 0 disables the removal of unresponsive members. */
   readonly silenceMs: number;
-  /** The -min-voters flag. Unresponsive voters are not removed below this count. */
+  /** The --min-voters flag. Unresponsive voters are not removed below this count. */
   readonly minVoters: number;
   /** How long a learner must stay caught up before it is promoted. */
   readonly promoteAfterMs: number;

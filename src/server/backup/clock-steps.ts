@@ -62,7 +62,7 @@ export class ClockSteps<State extends Candidate> {
     // A restore usually undoes a mistake, so the earlier state is the safer guess.
     const [chosen, other] = step.isCorrection ? [shown, earlier] : [earlier, shown];
     const seconds = Math.round(step.sizeMs / 1000);
-    const warning = `the clock was set back by ${seconds} s, so this time is ambiguous: using revision ${chosen.state.revision}; for the other candidate use -at ${other.state.revision}`;
+    const warning = `the clock was set back by ${seconds} s, so this time is ambiguous: using revision ${chosen.state.revision}; for the other candidate use --at ${other.state.revision}`;
     return { chosen, warning };
   }
 

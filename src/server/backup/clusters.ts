@@ -90,7 +90,7 @@ export async function findCluster(
   const called = wanted === null ? '' : ` named "${wanted}"`;
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `${named.length} clusters${called} are in ${backupStore.store.name}; select one by its id with -c ID: ${each.join(', ')}`,
+    `${named.length} clusters${called} are in ${backupStore.store.name}; select one by its id with --cluster ID: ${each.join(', ')}`,
   );
 }
 
@@ -158,7 +158,7 @@ async function clusterNotFoundError(
   const what = name === null ? 'nothing' : `nothing for cluster "${name}"`;
   const hint =
     others.length === 0
-      ? `start the nodes with -backup ${store.name} to back up to it`
+      ? `start the nodes with --backup ${store.name} to back up to it`
       : `it contains ${others.join(', ')}`;
   return new ClusterError('ERR_BAD_ARGUMENT', `${store.name} contains ${what}; ${hint}`);
 }

@@ -71,16 +71,16 @@ export async function enterEpoch(backupStore: BackupStore, claim: EpochClaim): P
  * store.
  */
 export const nextEpochCommand = ({ key, store }: BackupStore): string =>
-  `\`${lineForShell(['doozerd', 'new-epoch', '-backup', store.name, ...keyOption(key), 'DIR'])}\``;
+  `\`${lineForShell(['doozerd', 'new-epoch', '--backup', store.name, ...keyOption(key), 'DIR'])}\``;
 
 /** Returns the command that replaces the cluster with its backup. */
 export const restoreCommand = ({ key, store }: BackupStore, clusterName: string): string => {
-  const from = ['-from', store.name, ...keyOption(key), '-c', clusterName];
-  return lineForShell(['doozerd', 'restore', 'DIR', ...from, '-replace']);
+  const from = ['--from', store.name, ...keyOption(key), '--cluster', clusterName];
+  return lineForShell(['doozerd', 'restore', 'DIR', ...from, '--replace']);
 };
 
 const keyOption = (key: BackupStore['key']): string[] =>
-  key === null ? [] : ['-backup-key', 'FILE'];
+  key === null ? [] : ['--backup-key', 'FILE'];
 
 /**
  * Epochs up to this one are already decided and are not read again, so that a running member can

@@ -32,7 +32,7 @@ export function forkError(
   stored: Position,
   { clusterName, committed }: NodeResponse,
 ): ClusterError {
-  // Suggest `new-epoch` without `-backup`, which would reject a rolled-back directory that ends
+  // Suggest `new-epoch` without `--backup`, which would reject a rolled-back directory that ends
   // before the stored log.
   const command = restoreCommand(backupStore, clusterName);
   return new ClusterError(

@@ -75,8 +75,8 @@ export async function checkReadable(backupStore: BackupStore): Promise<void> {
 const wrongKeyError = ({ store, key }: BackupStore): ClusterError =>
   unusableStoreError(
     key === null
-      ? `${store.name} contains encrypted backups, but no key was given: pass the key file with -backup-key`
-      : `key ${key.fingerprint} does not decrypt the backups in ${store.name}: pass the correct key file with -backup-key`,
+      ? `${store.name} contains encrypted backups, but no key was given: pass the key file with --backup-key`
+      : `key ${key.fingerprint} does not decrypt the backups in ${store.name}: pass the correct key file with --backup-key`,
   );
 
 /** Returns the message for a store that has data but has lost its marker object. */
@@ -88,7 +88,7 @@ const initCommand = ({ store, key }: BackupStore): string =>
     'doozer',
     'backup',
     'init',
-    ...(key === null ? [] : ['-backup-key', 'FILE']),
+    ...(key === null ? [] : ['--backup-key', 'FILE']),
     store.name,
   ]);
 
@@ -115,7 +115,7 @@ export async function checkStore(backupStore: BackupStore): Promise<StoreMarker>
   if (keyFingerprint === null)
     throw unusableStoreError(`${store.name} is not encrypted: omit the key`);
   throw unusableStoreError(
-    `${store.name} is encrypted with key ${keyFingerprint}, ${key === null ? 'but no key was given: pass the key file with -backup-key' : `but the given file contains key ${key.fingerprint}: pass the correct key file`}`,
+    `${store.name} is encrypted with key ${keyFingerprint}, ${key === null ? 'but no key was given: pass the key file with --backup-key' : `but the given file contains key ${key.fingerprint}: pass the correct key file`}`,
   );
 }
 

@@ -111,7 +111,7 @@ async function restoreFrom(
   if (!hasLogFromStart && first !== undefined && damage.length > 0) {
     const { epoch } = lineage;
     const at = formatWallTime(first.wallMs - 1);
-    if (epoch > 1) damage.push(`the states before epoch ${epoch} can be restored with -at ${at}`);
+    if (epoch > 1) damage.push(`the states before epoch ${epoch} can be restored with --at ${at}`);
     throw new ClusterError('ERR_BACKUP_CORRUPT', damage.join('; '));
   }
   if (!hasLogFromStart) throw tooEarlyError(fulls, target);
@@ -161,7 +161,7 @@ function tooEarlyError(
   const from =
     first === undefined
       ? 'nothing is stored yet'
-      : `the backup starts later; the earliest state is -at ${formatWallTime(first.wallMs)}`;
+      : `the backup starts later; the earliest state is --at ${formatWallTime(first.wallMs)}`;
   return new ClusterError('ERR_BAD_ARGUMENT', `Cannot restore ${what}: ${from}`);
 }
 
@@ -327,7 +327,7 @@ class LogReplay {
     const what = formatTarget(target);
     return new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot restore ${what}: only one state is kept for that day; the closest earlier state is -at ${revision} (from ${formatWallTime(this.#wallMs)})`,
+      `Cannot restore ${what}: only one state is kept for that day; the closest earlier state is --at ${revision} (from ${formatWallTime(this.#wallMs)})`,
     );
   }
 
@@ -335,7 +335,7 @@ class LogReplay {
     if (this.#position.index === 0) return 'nothing is stored before it';
     const { revision } = this.#state;
     const at = formatWallTime(this.#wallMs);
-    return `everything before it can be restored with -at ${revision} (revision ${revision}, from ${at})`;
+    return `everything before it can be restored with --at ${revision} (revision ${revision}, from ${at})`;
   }
 
   #read(name: string): Promise<Increment> {
@@ -434,7 +434,7 @@ class LogReplay {
     this.#expectedDigests.delete(index);
     if (expected.version !== this.#state.behaviourVersion) return;
     if (formatStateDigest(this.#state) !== expected.digest) {
-      const message = `at index ${index} the restored state differs from that of a majority of the voters; revision ${this.#verifiedRevision} is verified, restore it with -at ${this.#verifiedRevision}`;
+      const message = `at index ${index} the restored state differs from that of a majority of the voters; revision ${this.#verifiedRevision} is verified, restore it with --at ${this.#verifiedRevision}`;
       throw new ClusterError('ERR_BACKUP_CORRUPT', message);
     }
     this.#verifiedIndex = index;

@@ -72,7 +72,7 @@ export function unseal(
   if (key === null)
     throw corruptObjectError(
       name,
-      'it is encrypted (pass the key file with -backup-key), or damaged',
+      'it is encrypted (pass the key file with --backup-key), or damaged',
     );
   const { secret, nonce } = deriveKey(key, bytes.subarray(headBytes, headBytes + 16));
   const cipher = createDecipheriv('aes-256-gcm', secret, nonce, { authTagLength: 16 });
@@ -91,7 +91,7 @@ export function unseal(
 }
 
 const notEncrypted =
-  'it is not encrypted, although a key was given; if it predates the key, run: doozer backup encrypt -backup-key FILE STORE';
+  'it is not encrypted, although a key was given; if it predates the key, run: doozer backup encrypt --backup-key FILE STORE';
 
 /** Whether `bytes` start with the header of an unencrypted object. */
 export const isUnencrypted = (bytes: Uint8Array): boolean =>

@@ -113,7 +113,7 @@ async function abandonOpenClaim(
 const restoreInProgressError = ({ clusterName, lineage, address }: EpochClaim): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot replace cluster "${clusterName || lineage.clusterId}": its epoch ${formatEpoch(lineage)} is being restored at ${address || 'an unknown address'}; wait for that node, or add -force if it is gone`,
+    `Cannot replace cluster "${clusterName || lineage.clusterId}": its epoch ${formatEpoch(lineage)} is being restored at ${address || 'an unknown address'}; wait for that node, or add --force if it is gone`,
   );
 
 /**
@@ -148,6 +148,6 @@ export async function startNextEpoch(
   }
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot replace cluster "${cluster.clusterName}": it is still running, and one of its copiers objected; add -force to replace it anyway`,
+    `Cannot replace cluster "${cluster.clusterName}": it is still running, and one of its copiers objected; add --force to replace it anyway`,
   );
 }

@@ -65,7 +65,7 @@ export function publishedAddress(
   const hosts = [only, ...more].map(hostOf);
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot listen on "${address}": other nodes need a single address for this node, but the machine has ${hosts.length}: ${hosts.join(', ')}; listen on one of them, or choose one with -advertise`,
+    `Cannot listen on "${address}": other nodes need a single address for this node, but the machine has ${hosts.length}: ${hosts.join(', ')}; listen on one of them, or choose one with --advertise`,
   );
 }
 
@@ -120,9 +120,9 @@ export function explainUnreachable(
   const [only] = own;
   const flags =
     only !== undefined && own.length === 1
-      ? `-l ${formatHostPort(only, port)}`
-      : `-l 0.0.0.0:${port} -advertise HOST`;
-  return `${reason}; use ${flags}, and -data with the current data directory`;
+      ? `--listen ${formatHostPort(only, port)}`
+      : `--listen 0.0.0.0:${port} --advertise HOST`;
+  return `${reason}; use ${flags}, and --data-dir with the current data directory`;
 }
 
 /**

@@ -65,7 +65,7 @@ function readKey(file: string): BackupKey {
   } catch (error) {
     const reason =
       systemErrorCode(error) === 'ENOENT' ? 'it does not exist' : systemErrorCode(error);
-    const message = `Cannot read the key file "${file}": ${reason}; correct -backup-key, or restore the file from your saved copy`;
+    const message = `Cannot read the key file "${file}": ${reason}; correct --backup-key, or restore the file from your saved copy`;
     throw new ClusterError('ERR_BAD_ARGUMENT', message, { cause: error });
   }
   return parseBackupKey(bytes, file);

@@ -102,11 +102,11 @@ async function readKnownEpochs(
     const command = restoreCommand(backupStore, cluster.clusterName);
     const { epoch } =
       cluster.epochs.findLast(({ state }) => state === 'begun')?.claim.lineage ?? from;
-    // Without `-at`, the suggested command would restore a successor's data.
+    // Without `--at`, the suggested command would restore a successor's data.
     const deps = { ...backupStore, clock: systemClock() };
     const at =
       epoch > from.epoch
-        ? ` -at ${(await restore(deps, from, { kind: 'newest' })).state.revision}`
+        ? ` --at ${(await restore(deps, from, { kind: 'newest' })).state.revision}`
         : '';
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',

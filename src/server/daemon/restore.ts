@@ -156,5 +156,5 @@ async function checkClusterStopped(
 const clusterRunningError = (clusterName: string, reason: string): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot replace cluster "${clusterName}": ${reason}; omit -replace to restore a separate copy. If the cluster is permanently lost, stop its remaining nodes and add -force`,
+    `Cannot replace cluster "${clusterName}": ${reason}; omit --replace to restore a separate copy. If the cluster is permanently lost, stop its remaining nodes and add --force`,
   );

@@ -8,36 +8,36 @@ import type { Added } from '../../client/index.ts';
 export type StartNodeOptions = {
   /**
    * The HOST or HOST:PORT to listen on for clients and peers. Defaults to `127.0.0.1:0`, which
-   * picks a free port. (-l)
+   * picks a free port. (--listen)
    */
   readonly listen?: string;
   /**
    * The HOST or HOST:PORT at which others reach this node. Defaults to the listen address.
-   * (-advertise)
+   * (--advertise)
    */
   readonly advertise?: string;
   /**
    * The data directory. Without one the node runs in memory: it is a new node on every start, and
-   * the cluster's data is lost if all its nodes stop. (-data)
+   * the cluster's data is lost if all its nodes stop. (--data-dir)
    */
   readonly data?: string;
   /**
    * The advertised addresses of all initial nodes, including this one. Give every node the same
-   * list. They bootstrap one cluster together, only once. (-seed)
+   * list. They bootstrap one cluster together, only once. (--seed)
    */
   readonly seed?: readonly string[];
-  /** Addresses of nodes in an existing cluster to join. (-a) */
+  /** Addresses of nodes in an existing cluster to join. (--join) */
   readonly attach?: readonly string[];
   /**
    * The URI of a boot cluster, through which this cluster is announced, discovered and bootstrapped
-   * only once. (-b)
+   * only once. (--boot-uri)
    */
   readonly bootUri?: string;
-  /** The name of the cluster. Defaults to `local`. (-c) */
+  /** The name of the cluster. Defaults to `local`. (--cluster) */
   readonly clusterName?: string;
   /**
    * Runs as a replica, which copies the data from a node in `attach` and serves clients, but is not
-   * a member and does not vote. (-replica)
+   * a member and does not vote. (--replica)
    */
   readonly replica?: boolean;
   /**
@@ -53,53 +53,53 @@ export type StartNodeOptions = {
    */
   readonly oldSecret?: string;
   readonly oldReadOnlySecret?: string;
-  /** Enables TLS on all ports and for peer connections. (-tlscert, -tlskey, -tlsca, -tlsclients) */
+  /** Enables TLS on all ports and for peer connections. (--tls-cert, --tls-key, --tls-ca, --tls-client-auth) */
   readonly tls?: NodeTls;
-  /** The HOST or HOST:PORT of the web view, which is disabled by default. (-w) */
+  /** The HOST or HOST:PORT of the web view, which is disabled by default. (--web) */
   readonly web?: string;
-  /** The HOST or HOST:PORT of the etcd v3 API, which is disabled by default. Default port: 2379. (-etcd) */
+  /** The HOST or HOST:PORT of the etcd v3 API, which is disabled by default. Default port: 2379. (--etcd) */
   readonly etcd?: string;
-  /** Browser origins that may use the HTTP API, such as `https://app.example`. (-origin) */
+  /** Browser origins that may use the HTTP API, such as `https://app.example`. (--allow-origin) */
   readonly origins?: readonly string[];
-  /** Host names of this node that HTTP requests without a secret may use. (-host) */
+  /** Host names of this node that HTTP requests without a secret may use. (--allow-host) */
   readonly hosts?: readonly string[];
-  /** How much history to retain. Defaults to 2,000 revisions, and one day of events. (-hist) */
+  /** How much history to retain. Defaults to 2,000 revisions, and one day of events. (--history) */
   readonly historyMs?: number;
-  /** How much history to retain, as a number of revisions. (-hist) */
+  /** How much history to retain, as a number of revisions. (--history) */
   readonly historyRevisions?: number;
   /**
    * Removes a member that has been unresponsive for this long; 0 disables removal. Defaults to
-   * 60,000. (-timeout)
+   * 60,000. (--member-timeout)
    */
   readonly silenceMs?: number;
   /**
-   * The cluster never shrinks automatically below this many voters. Defaults to 2. (-min-voters)
+   * The cluster never shrinks automatically below this many voters. Defaults to 2. (--min-voters)
    */
   readonly minVoters?: number;
   /**
    * The maximum number of client connections from one IP address. Defaults to the node's total
-   * limit, 10,000. (-clients-per-ip)
+   * limit, 10,000. (--clients-per-ip)
    */
   readonly clientsPerAddress?: number;
   /**
-   * The minimum interval between two writes of this node's own status. Defaults to 1,000. (-pulse)
+   * The minimum interval between two writes of this node's own status. Defaults to 1,000. (--status-interval)
    */
   readonly pulseMs?: number;
-  /** How much old log to retain for backups and other readers. Defaults to 1 GiB. (-log-kept) */
+  /** How much old log to retain for backups and other readers. Defaults to 1 GiB. (--log-kept) */
   readonly logKeptBytes?: number;
   /**
    * Writes that add data are rejected once the data uses this much memory. Default: derived from the heap limit and
-   * from half the memory of the container or machine. (-quota)
+   * from half the memory of the container or machine. (--quota)
    */
   readonly quotaBytes?: number;
-  /** Backs up committed data continuously, in a separate process. (-backup) */
+  /** Backs up committed data continuously, in a separate process. (--backup) */
   readonly backup?: NodeBackup;
-  /** Paths or globs, such as `/config/**`. The node logs which client changed a matching file, but never its contents. (-audit) */
+  /** Paths or globs, such as `/config/**`. The node logs which client changed a matching file, but never its contents. (--audit) */
   readonly audit?: readonly string[];
   /** Receives the node's log lines. By default nothing is logged. */
   readonly log?: (line: LogLine) => void;
   /**
-   * The log level. Without `log`, setting it writes the log to standard error as JSON. (-log-level)
+   * The log level. Without `log`, setting it writes the log to standard error as JSON. (--log-level)
    */
   readonly logLevel?: 'error' | 'info' | 'debug';
   /** The timeout for startup, including the wait for other nodes. Defaults to 300,000. */
@@ -125,18 +125,18 @@ export type NodeBackup = {
    * `doozerd`.
    */
   readonly store: string;
-  /** Encrypts the backup with the key in this file. (-backup-key) */
+  /** Encrypts the backup with the key in this file. (--backup-key) */
   readonly keyFile?: string;
   /**
    * The backup interval, which bounds the writes lost if all nodes are lost at once. Defaults to
-   * 1,000. (-backup-every)
+   * 1,000. (--backup-every)
    */
   readonly everyMs?: number;
-  /** How far back any moment can be restored. Defaults to one week. (-backup-keep) */
+  /** How far back any moment can be restored. Defaults to one week. (--backup-keep) */
   readonly keepMs?: number;
   /**
    * How long one state per day is retained. Default: 30 days, or `keepMs` if that is longer. This differs from
-   * `-backup-keep`, where a single duration sets both periods.
+   * `--backup-keep`, where a single duration sets both periods.
    */
   readonly keepDailyMs?: number;
 };

@@ -117,6 +117,6 @@ function checkQuota(quotaBytes: number, { memory }: Health): void {
   if (!memory || quotaBytes >= memory.quotaBytes || quotaBytes > memory.usedBytes) return;
   throw new ClusterError(
     'ERR_QUOTA_EXCEEDED',
-    `its data uses ${formatByteSize(memory.usedBytes)} and this node's memory quota is ${formatByteSize(quotaBytes)}; start this node with more memory or a larger -quota`,
+    `its data uses ${formatByteSize(memory.usedBytes)} and this node's memory quota is ${formatByteSize(quotaBytes)}; start this node with more memory or a larger --quota`,
   );
 }

@@ -80,7 +80,7 @@ export class BackupSearch {
       }
       if (!(await wasRecentlyRejected(back))) return back;
       return waitDecision(
-        `for cluster "${clusterName}" to stop: a running member objected to the restore; give these nodes another -backup, or, to replace that cluster: ${command} -force`,
+        `for cluster "${clusterName}" to stop: a running member objected to the restore; give these nodes another --backup, or, to replace that cluster: ${command} --force`,
         true,
       );
     } catch (error) {
@@ -97,7 +97,7 @@ export class BackupSearch {
     if (env.backup === undefined) return null;
     const backupStore = await env.backup.backupStore();
     const { holdsClaims } = await checkStore(backupStore);
-    // A cluster that is restored by its id without -replace becomes an additional cluster with this
+    // A cluster that is restored by its id without --replace becomes an additional cluster with this
     // name.
     const cluster = await findCluster(backupStore, options.clusterName, this.#names).catch(
       withCommand('ERR_BAD_ARGUMENT', restoreCommand(backupStore, 'ID')),

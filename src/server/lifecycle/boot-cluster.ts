@@ -188,7 +188,7 @@ const isTransient = (error: unknown): boolean =>
 
 function describeUnreachable({ addresses }: BootCluster, self: string, error: unknown): string {
   const hint = addresses.includes(self)
-    ? "; this node's own address is in the boot URI: start the first node of a boot cluster without -b"
+    ? "; this node's own address is in the boot URI: start the first node of a boot cluster without --boot-uri"
     : '';
   const reason = errorMessage(error);
   return `for the boot cluster at ${addresses.join(', ')} (${reason})${hint}`;

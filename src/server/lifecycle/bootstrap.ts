@@ -48,7 +48,7 @@ export async function bootstrapIfAlone(deps: InstanceDeps, store: NodeStore): Pr
   if (store.lineage !== null) {
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot start from "${options.dataDirectory}": the node started to join cluster "${options.clusterName}" but has no data yet; start it with -a and the address of a member`,
+      `Cannot start from "${options.dataDirectory}": the node started to join cluster "${options.clusterName}" but has no data yet; start it with --join and the address of a member`,
     );
   }
   for (;;) {
@@ -77,7 +77,7 @@ async function waitForBackup(
     if (back.kind === 'wait') waitLogger.report(back.why, back.isWrong);
     else
       waitLogger.report(
-        `to be started with -a ${back.through[0]}, where its cluster is running`,
+        `to be started with --join ${back.through[0]}, where its cluster is running`,
         true,
       );
     await pause(clock, limits.backupStandbyPollMs, deps.stopping);

@@ -87,6 +87,6 @@ const cannotRejoinError = (
 ): ClusterError =>
   new ClusterError(
     'ERR_DISK_CORRUPT',
-    `${cause.message}. The node rejoins automatically once it is given the address of the cluster (${reason}): ${lineForShell(['doozerd', '-c', options.clusterName, '-data', `${options.dataDirectory}`, '-a', 'HOST:PORT'])}`,
+    `${cause.message}. The node rejoins automatically once it is given the address of the cluster (${reason}): ${lineForShell(['doozerd', '--cluster', options.clusterName, '--data-dir', `${options.dataDirectory}`, '--join', 'HOST:PORT'])}`,
     { cause },
   );

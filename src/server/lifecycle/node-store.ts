@@ -114,8 +114,8 @@ async function checkRole(wal: Wal, isReplica: boolean): Promise<void> {
   if (wal.identity === null) return wal.setReplica(isReplica);
   if (isReplica === (await wal.isReplica())) return;
   const reason = isReplica
-    ? 'it belongs to a member: give the replica its own directory with -data'
-    : 'it belongs to a replica: start with -replica, or choose another directory with -data';
+    ? 'it belongs to a member: give the replica its own directory with --data-dir'
+    : 'it belongs to a replica: start with --replica, or choose another directory with --data-dir';
   throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot start: ${reason}`);
 }
 
@@ -123,7 +123,7 @@ function checkClusterName(stored: string, requested: string): void {
   if (stored === requested) return;
   throw new ClusterError(
     'ERR_WRONG_CLUSTER',
-    `Cannot start as cluster "${requested}": this data directory belongs to cluster "${stored}"; start with -c ${stored}, or with another directory`,
+    `Cannot start as cluster "${requested}": this data directory belongs to cluster "${stored}"; start with --cluster ${stored}, or with another directory`,
   );
 }
 

@@ -54,7 +54,8 @@ const queryTimeoutMs = 3000;
 /** Interval for resending a snapshot chunk that the receiver had no capacity for. */
 const resendIntervalMs = 1000;
 
-const noSourceMessage = 'the only known source is this replica itself: name another node with -a';
+const noSourceMessage =
+  'the only known source is this replica itself: name another node with --join';
 
 /**
  * Replaces the peer links of a replica. It reads the log of one node at a time and gives the Raft
@@ -201,7 +202,7 @@ export class ReplicaFeed implements PeerLinks {
       const health = await client.health({ timeoutMs: queryTimeoutMs });
       const { nodeId, replicas } = health;
       if (nodeId === node().id) {
-        const message = `${address} is this replica itself: name another node with -a`;
+        const message = `${address} is this replica itself: name another node with --join`;
         throw new ClusterError('ERR_BAD_ARGUMENT', message);
       }
       if (replicas === null) {
@@ -303,7 +304,7 @@ export class ReplicaFeed implements PeerLinks {
     const { requestReload, node, sources } = this.#deps;
     if (via?.includes(node().id)) {
       throw unusableSource(
-        `${address} reads from this replica: use -a to name a member, or a replica closer to a member`,
+        `${address} reads from this replica: use --join to name a member, or a replica closer to a member`,
       );
     }
     this.#checkCluster(lineage, address);
@@ -451,7 +452,7 @@ const isReplicaFull = (replica: Replica): boolean =>
 const tooLargeFor = (replica: Replica, usedBytes = treeUsage(replica.view())): ClusterError =>
   new ClusterError(
     'ERR_QUOTA_EXCEEDED',
-    `the data uses ${formatByteSize(usedBytes)} and this replica can hold ${formatByteSize(replica.memory.replicaBytes)}; start it with more memory or a larger -quota`,
+    `the data uses ${formatByteSize(usedBytes)} and this replica can hold ${formatByteSize(replica.memory.replicaBytes)}; start it with more memory or a larger --quota`,
   );
 
 /**

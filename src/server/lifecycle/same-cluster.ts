@@ -1,5 +1,5 @@
-// A node that was once started without -a has bootstrapped its own cluster. When it is later
-// started with -a, it must not silently continue in that cluster.
+// A node that was once started without --join has bootstrapped its own cluster. When it is later
+// started with --join, it must not silently continue in that cluster.
 import { ClusterError, type Lineage, quoteForShell } from '../../base/index.ts';
 import type { Node } from '../node/index.ts';
 import { queryNode } from './query.ts';
@@ -57,14 +57,14 @@ export async function checkSameCluster(
     // this node.
     logger.error(
       { error: other.message },
-      'an address given with -a or -seed belongs to another cluster',
+      'an address given with --join or --seed belongs to another cluster',
     );
     return;
   }
   const move = `mv ${quoteForShell(`${dataDirectory}`)} ${quoteForShell(`${dataDirectory}.old`)}`;
   throw new ClusterError(
     'ERR_WRONG_CLUSTER',
-    `Cannot continue: data directory "${dataDirectory}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that cluster, move this directory away and start again: ${move}. To keep this cluster, start without -a and -seed`,
+    `Cannot continue: data directory "${dataDirectory}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that cluster, move this directory away and start again: ${move}. To keep this cluster, start without --join and --seed`,
     { cause: other },
   );
 }

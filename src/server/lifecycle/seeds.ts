@@ -127,8 +127,8 @@ function findMisconfiguration(
   if (response.nodeId === plan.nodeId) return null;
   const [ours, theirs] = [plan.seeds.join(','), response.seeds.join(',')];
   if (ours === theirs) return null;
-  const theirFlag = theirs === '' ? 'no -seed' : `-seed ${theirs}`;
-  return `the seed lists differ: this node was given -seed ${ours}, ${address} was given ${theirFlag}`;
+  const theirFlag = theirs === '' ? 'no --seed' : `--seed ${theirs}`;
+  return `the seed lists differ: this node was given --seed ${ours}, ${address} was given ${theirFlag}`;
 }
 
 /**
@@ -140,7 +140,7 @@ function findDuplicateNode(responses: ReadonlyMap<string, DiscoveryResponse>): s
   for (const [address, response] of responses) {
     if (response.kind !== 'home') continue;
     const other = at.get(response.nodeId);
-    if (other !== undefined) return `${other} and ${address} in the -seed list are the same node`;
+    if (other !== undefined) return `${other} and ${address} in the --seed list are the same node`;
     at.set(response.nodeId, address);
   }
   return null;

@@ -124,7 +124,7 @@ export class Quota {
       : 'the leader rejected the write';
     return new ClusterError(
       'ERR_QUOTA_EXCEEDED',
-      `memory quota exceeded: ${figures}; delete files, or restart each node with more memory or a larger -quota`,
+      `memory quota exceeded: ${figures}; delete files, or restart each node with more memory or a larger --quota`,
     );
   }
 

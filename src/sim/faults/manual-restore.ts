@@ -1,5 +1,5 @@
-// Simulates an operator who restores an older state of a lost cluster, as `doozerd restore -replace
-// -at` does.
+// Simulates an operator who restores an older state of a lost cluster, as `doozerd restore --replace
+// --at` does.
 
 import { ClusterError, encodeBase32, soleMembership } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';

@@ -107,7 +107,7 @@ test('the advice contains copyable commands in backquotes', () => {
     '`doozer promote 10.0.0.2:8046`; `doozer promote 10.0.0.3:8046`',
   );
   expect(next([member(1), member(2), member(3, silent)])).toBe(
-    "at 10.0.0.3:8046: `systemctl restart doozerd`; if that does not help, check its log: `journalctl -u doozerd -n 20`; if a machine is permanently lost, on a new machine with the same secrets and TLS options: `doozerd -c '~prod' -l HOST:8046 -a 10.0.0.1:8046`",
+    "at 10.0.0.3:8046: `systemctl restart doozerd`; if that does not help, check its log: `journalctl -u doozerd -n 20`; if a machine is permanently lost, on a new machine with the same secrets and TLS options: `doozerd --cluster '~prod' --listen HOST:8046 --join 10.0.0.1:8046`",
   );
   // After losing all data directories, the nodes may be waiting for their backup, so do not advise
   // a forced recovery.
@@ -117,7 +117,7 @@ test('the advice contains copyable commands in backquotes', () => {
   expect(next(starting, { emptySlots: ['1', '2'] })).toMatch(/^on a new machine/);
   const backup = { store: '/mnt/our backup', keyFingerprint: 'ab12' };
   expect(next([member(1), member(2)], { backup })).toContain(
-    "`doozerd -c '~prod' -l HOST:8046 -a 10.0.0.1:8046 -backup '/mnt/our backup' -backup-key FILE`",
+    "`doozerd --cluster '~prod' --listen HOST:8046 --join 10.0.0.1:8046 --backup '/mnt/our backup' --backup-key FILE`",
   );
 });
 
@@ -125,6 +125,6 @@ test("if a spare cannot reach any voter, the advice starts with restarting it wi
   const members = [member(1, { silentMs: null }), member(2, { part: 'spare' })];
   const view = { clusterName: 'prod', leaderAddress: null, members, emptySlots: [], alarms: [] };
   expect(evaluateCluster({ ...view, uncommittedMs: null }).alarms[0].next).toMatch(
-    /^if the voters have moved, restart 10\.0\.0\.2:8046 with the new address of one: `-a /,
+    /^if the voters have moved, restart 10\.0\.0\.2:8046 with the new address of one: `--join /,
   );
 });

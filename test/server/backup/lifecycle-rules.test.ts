@@ -41,7 +41,7 @@ async function backedUp(options = {}) {
       throw new ClusterError('ERR_STORE_REFUSED', 'cold storage', { cause: { isArchived: true } });
     };
   };
-  /** Does what `doozerd restore -replace` does. */
+  /** Does what `doozerd restore --replace` does. */
   const replace = async (epochId, found = undefined) => {
     const from = found ?? (await newest());
     let keys = null;
@@ -146,7 +146,7 @@ describe('after objects expired', () => {
       await expect(initStore({ store, key }, true)).rejects.toThrow(message);
       await expect(newest({ store, key })).rejects.toThrow(message);
     }
-    await expect(checkStore(backupStore)).rejects.toThrow('init -backup-key FILE');
+    await expect(checkStore(backupStore)).rejects.toThrow('init --backup-key FILE');
     await newest();
     await initStore(backupStore, true);
   });

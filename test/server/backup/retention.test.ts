@@ -48,7 +48,7 @@ test('after pruning, any time in the last week and one state for each of 30 days
       Math.floor(Math.max(fakeCluster.wallFrom + dayMs, nowMs - prng.below(29 * dayMs)) / dayMs) *
       dayMs;
     const daily = await restored({ kind: 'time', wallMs: daysMs }).catch(({ message }) => {
-      const [, revision] = /only one state is kept; .* -at (\d+) /.exec(message) ?? [];
+      const [, revision] = /only one state is kept; .* --at (\d+) /.exec(message) ?? [];
       return restored({ kind: 'revision', revision: Number(revision) });
     });
     expect(formatStateDigest(daily.state)).toBe(formatStateDigest(stateAt(daily.wallMs)));

@@ -29,7 +29,7 @@ describe('publishedAddress()', () => {
 
   it('rejects a wildcard if the machine has several addresses', () => {
     expect(() => publishedAddress('0.0.0.0:1', [], ['10.0.0.1', '172.17.0.1'])).toThrow(
-      /has 2: 10\.0\.0\.1, 172\.17\.0\.1; listen on one of them, or choose one with -advertise$/,
+      /has 2: 10\.0\.0\.1, 172\.17\.0\.1; listen on one of them, or choose one with --advertise$/,
     );
   });
 });
@@ -50,14 +50,14 @@ describe('explainUnreachable()', () => {
       'db1',
       [],
       own,
-      /^"db1" resolves to the loopback .*; use -l 10[.]0[.]0[.]1:8046,/,
+      /^"db1" resolves to the loopback .*; use --listen 10[.]0[.]0[.]1:8046,/,
     ],
     [
       '127.0.1.1:8046',
       'db1:8046',
       [],
       [...own, 'fd00::1'],
-      /use -l 0[.]0[.]0[.]0:8046 -advertise HOST,/,
+      /use --listen 0[.]0[.]0[.]0:8046 --advertise HOST,/,
     ],
     [
       '127.0.0.1:8046',

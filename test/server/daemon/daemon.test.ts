@@ -98,7 +98,7 @@ describe('a node that attaches', () => {
     expect(await (await nodes.client(again)).self()).toBe(self);
   });
 
-  test('fails if it bootstrapped its own cluster in an earlier start without -a', async () => {
+  test('fails if it bootstrapped its own cluster in an earlier start without --join', async () => {
     const { address } = await nodes.start('a');
     await (await nodes.start('b')).stop();
     const again = await nodes.start('b', { attach: [address] });
@@ -188,7 +188,7 @@ describe('startup errors', () => {
     await (await nodes.start('a')).stop();
     await expect(nodes.start('a', { clusterName: 'prod' })).rejects.toMatchObject({
       code: 'ERR_WRONG_CLUSTER',
-      message: `Data directory "${nodes.data('a')}": Cannot start as cluster "prod": this data directory belongs to cluster "test"; start with -c test, or with another directory`,
+      message: `Data directory "${nodes.data('a')}": Cannot start as cluster "prod": this data directory belongs to cluster "test"; start with --cluster test, or with another directory`,
     });
   });
 

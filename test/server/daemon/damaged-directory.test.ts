@@ -67,7 +67,7 @@ describe('a node that lost its vote and term', () => {
     await expect(nodes.start('0')).rejects.toMatchObject({
       code: 'ERR_DISK_CORRUPT',
       message: expect.stringMatching(
-        /"state" at byte 0: expected the term and vote of this node, found .*; the term and vote of this node are lost.*no other member is known.*doozerd -c test -data \S+ -a HOST:PORT/,
+        /"state" at byte 0: expected the term and vote of this node, found .*; the term and vote of this node are lost.*no other member is known.*doozerd --cluster test --data-dir \S+ --join HOST:PORT/,
       ),
     });
     expect(existsSync(join(nodes.data('0'), 'aside'))).toBe(false);

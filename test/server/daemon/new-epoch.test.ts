@@ -118,10 +118,10 @@ test('two survivors that use the same backup store start different epochs', asyn
   const directory = nodes.data('the store');
   mkdirSync(directory);
   await initStore({ store: await openStore(directory, {}), key: null }, true);
-  const dryRun = await newEpoch('-backup', directory, nodes.data('0'));
-  const command = `doozerd new-epoch --yes -backup '${directory}' ${nodes.data('0')}`;
+  const dryRun = await newEpoch('--backup', directory, nodes.data('0'));
+  const command = `doozerd new-epoch --yes --backup '${directory}' ${nodes.data('0')}`;
   expect(dryRun.output).toContain(`no epoch was started; run "${command}" to start it`);
-  const begin = (name: string) => newEpoch('--yes', '-backup', directory, nodes.data(name));
+  const begin = (name: string) => newEpoch('--yes', '--backup', directory, nodes.data(name));
   expect((await begin('0')).output).toMatch(/^becomes {3}epoch 2 /m);
   expect((await begin('1')).output).toMatch(/^becomes {3}epoch 3 /m);
 });
@@ -147,8 +147,8 @@ test('if the backup is ahead of the directory, suggests restoring the end of the
     await claimEpoch(backupStore, { ...about, lineage: next, index, revision });
     await settleEpoch(backupStore, next, true);
   }
-  const { errors } = await newEpoch('--yes', '-backup', directory, nodes.data('0'));
-  expect(errors).toContain(`-c test -replace -at ${revision}`);
+  const { errors } = await newEpoch('--yes', '--backup', directory, nodes.data('0'));
+  expect(errors).toContain(`--cluster test --replace --at ${revision}`);
 });
 
 test('changes nothing while another member responds or a node is using the directory', async () => {

@@ -161,7 +161,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
   it('when a client without TLS connects to a node with TLS', async () => {
     const [node] = nodes as [Daemon];
     expect(await connectError({ uri: `doozer:?ca=${node.address}` })).toContain(
-      'This node accepts only TLS: use https: or doozers:, or start the connecting node with -tlscert',
+      'This node accepts only TLS: use https: or doozers:, or start the connecting node with --tls-cert',
     );
     const socket = dialTcp(Number(node.address.split(':')[1]), '127.0.0.1');
     socket.write(encodeDoozerRequest({ ...emptyDoozerRequest, verb: doozerVerbs.REV }));
@@ -187,7 +187,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     ['an expired certificate', pemFiles('expired'), 'expired at 2021-01-01'],
     ["a certificate from the node's CA", pemFiles('client'), 'it is connected'],
   ])(
-    'when a client with %s connects to a node started with -tlsclients',
+    'when a client with %s connects to a node started with --tls-client-auth',
     async (_, files, reason) => {
       mutualTlsNode ??= testNodes.start('demanding', { tls: nodeTls('node', 'ca', true) });
       const { address } = await mutualTlsNode;

@@ -29,7 +29,7 @@ test('if two clusters share its name, an empty node prints the command to restor
   }
   expect(await createSearch({ clock, backupStore })()).toMatchObject({
     ...{ kind: 'wait', isWrong: true },
-    why: expect.stringMatching(/: doozerd restore DIR -from memory -c ID -replace$/),
+    why: expect.stringMatching(/: doozerd restore DIR --from memory --cluster ID --replace$/),
   });
 });
 
@@ -41,7 +41,9 @@ test('if the backup is damaged, an empty node prints the command to restore the 
   store.objects.delete(incrementNames(store)[2]);
   expect(await createSearch({ clock, backupStore })()).toMatchObject({
     ...{ kind: 'wait', isWrong: true },
-    why: expect.stringMatching(/ -at \d+ .*: doozerd restore DIR -from memory -c prod -replace$/),
+    why: expect.stringMatching(
+      / --at \d+ .*: doozerd restore DIR --from memory --cluster prod --replace$/,
+    ),
   });
 });
 

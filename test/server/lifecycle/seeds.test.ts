@@ -73,12 +73,12 @@ describe('an empty node with a seed list', () => {
     const responses = { 'b:1': empty('b:1', ['a:1', 'b:1']), 'c:1': empty('c:1') };
     expect(evaluate('a:1', responses)).toEqual({
       kind: 'wait',
-      why: 'the seed lists differ: this node was given -seed a:1,b:1,c:1, b:1 was given -seed a:1,b:1',
+      why: 'the seed lists differ: this node was given --seed a:1,b:1,c:1, b:1 was given --seed a:1,b:1',
       isWrong: true,
     });
     const none = { 'b:1': empty('b:1', []), 'c:1': empty('c:1') };
     expect(evaluate('a:1', none)).toMatchObject({
-      why: expect.stringMatching(/b:1 was given no -seed$/),
+      why: expect.stringMatching(/b:1 was given no --seed$/),
     });
   });
 
@@ -109,7 +109,7 @@ describe('an empty node with a seed list', () => {
     const responses = { 'b:1': empty('b:1'), 'c:1': empty('b:1') };
     expect(evaluate('a:1', responses)).toMatchObject({
       isWrong: true,
-      why: 'b:1 and c:1 in the -seed list are the same node',
+      why: 'b:1 and c:1 in the --seed list are the same node',
     });
   });
 });

@@ -52,7 +52,7 @@ test('at the quota, every node rejects writes that add data without proposing th
   expect(cluster.status('A').raft.last.index).toBe(index);
   const { error } = await cluster.write('C', '/new', '');
   expect(error.effect).toBe('none');
-  expect(error.message).toMatch(/C:8046 allows 100 KiB; delete files, or .* -quota/);
+  expect(error.message).toMatch(/C:8046 allows 100 KiB; delete files, or .* --quota/);
 });
 
 test('overwrites, sessions, changes to voter slots and deletes work at the quota, and a delete frees space', async () => {

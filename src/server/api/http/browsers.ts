@@ -36,7 +36,7 @@ export function checkOrigin(
     from?.hostname === stripPort(own) && from.port !== '' && Number(from.port) === webPort();
   if (!isWebView && !origins.includes(origin)) {
     const reason = `origin ${origin.slice(0, 200)} may not access ${own || 'this node'}`;
-    const hint = 'to allow it, start the nodes with -origin';
+    const hint = 'to allow it, start the nodes with --allow-origin';
     throw new Problem('ERR_ACCESS_DENIED', `Refused: ${reason}; ${hint}`);
   }
   response.setHeader('access-control-allow-origin', origin);
@@ -52,7 +52,7 @@ export function hostRefusal(host: string, allowed: readonly string[]): string | 
   const name = stripPort(host.toLowerCase()).replace(/\.$/, '');
   if (isLocalHostName(host) || allowed.includes(name)) return null;
   const reason = `host name "${name.slice(0, 200)}" is not allowed without a secret`;
-  return `Refused: ${reason}; to allow it, start the nodes with -host`;
+  return `Refused: ${reason}; to allow it, start the nodes with --allow-host`;
 }
 
 /**

@@ -233,7 +233,7 @@ export class ConnectionLimiter {
     alarms.raise({
       name: addressAlarm,
       cause: `${address} has reached the per-address limit of ${this.perAddressMax} connections: new connections are rejected`,
-      next: `list the connections with \`doozer clients ${address}\`; stop programs that leak connections, or start the nodes with a higher -clients-per-ip`,
+      next: `list the connections with \`doozer clients ${address}\`; stop programs that leak connections, or start the nodes with a higher --clients-per-ip`,
     });
   }
 }

@@ -59,7 +59,7 @@ assert(
 const tlsHandshake = 0x16;
 
 const tlsRequiredStatus =
-  '400 This node accepts only TLS: use https: or doozers:, or start the connecting node with -tlscert';
+  '400 This node accepts only TLS: use https: or doozers:, or start the connecting node with --tls-cert';
 
 const handshakeKey = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
   `${localAddress} ${remoteAddress} ${remotePort}`;
@@ -303,7 +303,7 @@ export class ListenerPort {
   #dispatch(socket: Socket, first: Buffer, binary: BinaryProtocol | null): void {
     if (this.#secure === null && first[0] === tlsHandshake) {
       const from = socket.remoteAddress ?? null;
-      this.#deps.logger.debug({ from }, 'rejected a TLS client because -tlscert is not set');
+      this.#deps.logger.debug({ from }, 'rejected a TLS client because --tls-cert is not set');
     }
     if (binary !== null) {
       this.markOwned(socket);

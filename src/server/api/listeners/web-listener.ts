@@ -33,7 +33,7 @@ export type WebListenerDeps = {
   readonly nodeAddress: () => string;
   /** The time taken to make a log batch durable, for a chart. Omitted if it is not measured. */
   readonly saveSeconds?: HistogramView | null;
-  /** The names given with `-host`, under which a node without secrets may also be accessed. */
+  /** The names given with `--allow-host`, under which a node without secrets may also be accessed. */
   readonly hosts?: readonly string[];
   /** The connection limiter, shared with the node's main port. */
   readonly limiter?: ConnectionLimiter;

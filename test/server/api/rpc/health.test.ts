@@ -109,7 +109,7 @@ test('raises the slot-empty alarm on the leader once a spare has had time to fil
   expect(names(host)).toEqual(['slot-empty']);
   expect(host.alarms.active[0]).toMatchObject({
     cause: 'slot 1 is empty: the cluster has 1 of 2 voters',
-    next: expect.stringContaining('`doozerd -c test ') as string,
+    next: expect.stringContaining('`doozerd --cluster test ') as string,
   });
   node.isLeading = false;
   clock.pass(1000);
@@ -134,7 +134,7 @@ test.each([
   ['connect ECONNREFUSED', true],
   [null, false],
 ])(
-  'without a leader and with peer error %s, the alarm advises restarting with -a: %s',
+  'without a leader and with peer error %s, the alarm advises restarting with --join: %s',
   (trouble, advises) => {
     const host = new FakeHost();
     const { node, clock } = new NativeConversation();
@@ -146,7 +146,7 @@ test.each([
     monitor.start();
     clock.pass(7000);
     const { next } = host.alarms.active.find(({ name }) => name === 'no-leader');
-    expect(next.includes('-a HOST:PORT')).toBe(advises);
+    expect(next.includes('--join HOST:PORT')).toBe(advises);
     monitor.stop();
   },
 );

@@ -167,7 +167,7 @@ function formatPeerErrors({ peers }: NodeStatus): string {
 function movedAdvice({ peers }: NodeStatus): string {
   const reachesNoPeer = peers.length > 0 && peers.every(({ trouble }) => trouble !== null);
   return reachesNoPeer
-    ? 'if the cluster has moved, restart this node with the new address of a voter: `-a HOST:PORT`. Otherwise '
+    ? 'if the cluster has moved, restart this node with the new address of a voter: `--join HOST:PORT`. Otherwise '
     : '';
 }
 
@@ -221,7 +221,7 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
             ? 'this replica cannot find a node to read from'
             : `${replica.source}, the source of this replica, has no leader`,
           replica.source === null
-            ? 'restart it with -a and the address of a running member: `doozer status` lists them'
+            ? 'restart it with --join and the address of a running member: `doozer status` lists them'
             : 'start the missing voters: `doozer status` lists them',
           leaderlessMs,
         )
@@ -248,7 +248,7 @@ export const isMemoryFull = (memory: NonNullable<NodeStatus['memory']>): boolean
   100 * memory.usedBytes >= fullPercent * memory.quotaBytes;
 
 const enlarge =
-  'restart this node with more memory (`NODE_OPTIONS=--max-old-space-size=MIB`) or a larger -quota';
+  'restart this node with more memory (`NODE_OPTIONS=--max-old-space-size=MIB`) or a larger --quota';
 
 /**
  * Returns the memory alarms. Their `cause` texts omit the current usage, because every change of
@@ -282,7 +282,7 @@ function memoryAlarms({ isSnapshotTooLarge, members, memory, replica }: NodeStat
   const address = members.addresses.get(memory.limitedBy) ?? memory.limitedBy;
   const quota = `the memory quota of ${size}, set by the node at ${address}`;
   const next =
-    'delete files: `doozer del -recursive PATH`; or restart each node with more memory or a larger -quota (docs/operations/memory.md)';
+    'delete files: `doozer del -recursive PATH`; or restart each node with more memory or a larger --quota (docs/operations/memory.md)';
   return isMemoryFull(memory)
     ? alarm('memory-full', `the data has reached ${quota}: writes that add data are rejected`, next)
     : alarm('memory-low', `${over} ${quota}`, next);
