@@ -25,10 +25,29 @@ export function readBatch({ history }: EtcdState, from: number, to: number): Bat
     bytes += changeBytes(change);
     return i === limits.etcdWatchBatchEvents || bytes > limits.etcdWatchBatchBytes;
   });
-  if (excess === undefined) return { changes, through: to };
+  if (excess === undefined) return { changes: rewindDeletes(changes), through: to };
   const first = changes[0] ?? excess;
   const through = Math.max(first.kv.modRevision, excess.kv.modRevision - 1);
-  return { changes: history.slice(start, history.positionOf(through + 1)), through };
+  return { changes: rewindDeletes(history.slice(start, history.positionOf(through + 1))), through };
+}
+
+const followsPutInRevision = ({ kv, previous }: EtcdChange): boolean =>
+  kv.version === 0 && previous?.modRevision === kv.modRevision;
+
+/**
+ * A transaction can put a key and then delete it. As in etcd, the previous value of that delete is
+ * the one from before the transaction.
+ */
+function rewindDeletes(changes: readonly EtcdChange[]): readonly EtcdChange[] {
+  if (!changes.some(followsPutInRevision)) return changes;
+  const firstChanges = new Map<string, EtcdChange>();
+  return changes.map((change) => {
+    const { kv } = change;
+    const first = firstChanges.get(kv.key);
+    if (first?.kv.modRevision !== kv.modRevision) firstChanges.set(kv.key, change);
+    else if (followsPutInRevision(change)) return { kv, previous: first.previous };
+    return change;
+  });
 }
 
 /** A change with its two event objects. Watches share them, so that each is encoded only once. */
