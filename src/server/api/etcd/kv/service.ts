@@ -1,7 +1,16 @@
 import { assert } from '../../../../base/index.ts';
-import { methods } from '../../../../protocol/etcd/index.ts';
+import { checkEtcdTxn, type EtcdTxn } from '../../../../core/tree/index.ts';
+import {
+  etcdErrors,
+  type Init,
+  methods,
+  type PutResponse,
+} from '../../../../protocol/etcd/index.ts';
+import type { Call } from '../call.ts';
 import { proposeAction } from '../commands.ts';
+import type { ServiceContext } from '../context.ts';
 import { type Service, unary } from '../handler.ts';
+import { findLease } from '../lease/lookup.ts';
 import { executeRange, executeTxn, proposeTxn } from './execute.ts';
 import { isSerializable, toDeleteRange, toPut, toRange, toSingleTxn, toTxn } from './requests.ts';
 import { toResponseOp } from './responses.ts';
@@ -17,14 +26,13 @@ export const kvService: Service = (context) => [
 
   unary(methods.put, (call, request) => {
     const txn = toSingleTxn(toPut(request));
-    if (!request.prevKv) {
-      return proposeTxn(context, call, txn, (_, revision) =>
-        call.respond({ header: context.header(revision) }),
-      );
-    }
-    executeTxn(context, call, txn, ({ results: [result] }, revision) => {
-      assert(result?.kind === 'put', 'a put has the result of a put');
-      call.respond({ header: context.header(revision), prevKv: result.previous });
+    const { ignoreValue, lease, prevKv } = request;
+    if (!ignoreValue || lease === 0n || checkEtcdTxn(txn) !== null)
+      return put(context, call, txn, prevKv);
+    // If both the lease and the key are missing, etcd's Put reports the lease, and its Txn the key.
+    call.read(() => {
+      if (findLease(context, call, lease) === null) call.fail(etcdErrors.leaseNotFound);
+      else put(context, call, txn, prevKv);
     });
   }),
 
@@ -61,3 +69,20 @@ export const kvService: Service = (context) => [
     ),
   ),
 ];
+
+function put(
+  context: ServiceContext,
+  call: Call<Init<PutResponse>>,
+  txn: EtcdTxn,
+  prevKv: boolean,
+): void {
+  if (!prevKv) {
+    return proposeTxn(context, call, txn, (_, revision) =>
+      call.respond({ header: context.header(revision) }),
+    );
+  }
+  executeTxn(context, call, txn, ({ results: [result] }, revision) => {
+    assert(result?.kind === 'put', 'a put has the result of a put');
+    call.respond({ header: context.header(revision), prevKv: result.previous });
+  });
+}
