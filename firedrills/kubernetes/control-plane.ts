@@ -1,0 +1,137 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { generateKeyPairSync } from 'node:crypto';
+import { once } from 'node:events';
+import { closeSync, openSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { type Authority, type Credentials, readCredentials } from '../support/authority.ts';
+import { hubIp } from '../support/network.ts';
+import type { Scratch } from '../support/processes.ts';
+import { expect, until } from '../support/wait.ts';
+import { HttpsClient } from './https-client.ts';
+import type { Store } from './store.ts';
+
+const url = `https://${hubIp}:6443`;
+
+/** Only the drill needs these. Without them, it would wait for an hour. */
+const drillArgs = [
+  '--event-ttl=5s',
+  '--lease-reuse-duration-seconds=1',
+  '--etcd-compaction-interval=20s',
+  // Lists of secrets then reach the store, and are not served from the watch cache.
+  '--watch-cache-sizes=secrets#0',
+];
+
+/** kube-apiserver and kube-controller-manager, and the clients of their administrator. */
+export class ControlPlane {
+  readonly api: HttpsClient;
+  readonly #scratch: Scratch;
+  readonly #serving: Credentials;
+  readonly #servers: ChildProcess[] = [];
+
+  constructor(scratch: Scratch, authority: Authority) {
+    this.#scratch = scratch;
+    this.#serving = authority.create('apiserver', '/CN=kube-apiserver', hubIp);
+    const admin = authority.create('admin', '/O=system:masters/CN=admin', null);
+    this.api = new HttpsClient(url, readCredentials(admin));
+    writeFileSync(this.#file('kubeconfig'), JSON.stringify(createKubeconfig(admin)));
+    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+    writeFileSync(this.#file('accounts.pem'), privateKey.export({ type: 'sec1', format: 'pem' }));
+  }
+
+  /** True if neither server has exited. The drill never restarts them. */
+  get isRunning(): boolean {
+    return this.#servers.every(isRunning);
+  }
+
+  async start({ urls, credentials }: Store): Promise<void> {
+    const accountKey = this.#file('accounts.pem');
+    this.#startServer('kube-apiserver', [
+      `--etcd-servers=${urls.join()}`,
+      `--etcd-cafile=${credentials.caFile}`,
+      `--etcd-certfile=${credentials.certFile}`,
+      `--etcd-keyfile=${credentials.keyFile}`,
+      `--bind-address=${hubIp}`,
+      `--advertise-address=${hubIp}`,
+      `--tls-cert-file=${this.#serving.certFile}`,
+      `--tls-private-key-file=${this.#serving.keyFile}`,
+      `--client-ca-file=${this.#serving.caFile}`,
+      '--authorization-mode=RBAC',
+      '--service-cluster-ip-range=10.96.0.0/24',
+      `--service-account-issuer=${url}`,
+      `--service-account-key-file=${accountKey}`,
+      `--service-account-signing-key-file=${accountKey}`,
+      ...drillArgs,
+    ]);
+    await this.waitUntilReady();
+    this.#startServer('kube-controller-manager', [
+      `--kubeconfig=${this.#file('kubeconfig')}`,
+      `--service-account-private-key-file=${accountKey}`,
+      '--secure-port=0',
+      // With leader election, it exits by design when the store is down for 10 s.
+      '--leader-elect=false',
+    ]);
+  }
+
+  async waitUntilReady(): Promise<void> {
+    const isReady = async () => {
+      if (!this.isRunning) return false;
+      const { status, body } = await this.api.send('GET', '/readyz');
+      if (status === 200) return true;
+      throw new Error(body.match(/^\[-\].*/gm)?.join('; ') ?? body);
+    };
+    const { value } = await until('kube-apiserver to be ready', 60_000, isReady, 500);
+    expect(value, 'Kubernetes is running; see kube-*.log');
+  }
+
+  /** Runs `kubectl ARGS` to completion and returns its output. @throws if it fails. */
+  async kubectl(args: readonly string[], stdin = ''): Promise<string> {
+    const child = this.startKubectl(args);
+    child.stdin.on('error', () => {}).end(stdin);
+    const [stdout, stderr, [status]] = await Promise.all([
+      text(child.stdout),
+      text(child.stderr),
+      once(child, 'exit'),
+    ]);
+    expect(status === 0, `kubectl ${args.join(' ')} succeeds (${stderr.trim()})`);
+    return stdout;
+  }
+
+  startKubectl(args: readonly string[]) {
+    const files = [
+      `--kubeconfig=${this.#file('kubeconfig')}`,
+      `--cache-dir=${this.#file('cache')}`,
+    ];
+    return this.#killAtEnd(spawn('kubectl', [...files, ...args]));
+  }
+
+  #startServer(name: string, args: readonly string[]): void {
+    const log = openSync(this.#file(`${name}.log`), 'a');
+    const child = spawn(name, args, { cwd: this.#scratch.folder, stdio: ['ignore', log, log] });
+    closeSync(log);
+    this.#servers.push(this.#killAtEnd(child));
+  }
+
+  #killAtEnd<Child extends ChildProcess>(child: Child): Child {
+    this.#scratch.atEnd(async () => {
+      if (isRunning(child) && child.kill('SIGKILL')) await once(child, 'exit');
+    });
+    return child;
+  }
+
+  #file(name: string): string {
+    return join(this.#scratch.folder, name);
+  }
+}
+
+export const isRunning = ({ exitCode, signalCode }: ChildProcess): boolean =>
+  exitCode === null && signalCode === null;
+
+const createKubeconfig = ({ caFile, certFile, keyFile }: Credentials) => ({
+  apiVersion: 'v1',
+  kind: 'Config',
+  clusters: [{ name: 'drill', cluster: { server: url, 'certificate-authority': caFile } }],
+  users: [{ name: 'admin', user: { 'client-certificate': certFile, 'client-key': keyFile } }],
+  contexts: [{ name: 'drill', context: { cluster: 'drill', user: 'admin' } }],
+  'current-context': 'drill',
+});

@@ -1,0 +1,50 @@
+import { spawnSync } from 'node:child_process';
+import { homedir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { CannotRun } from '../support/cannot-run.ts';
+import type { Reporter } from '../support/reporter.ts';
+
+const release = '1.34';
+const versionCommands = [
+  ['kube-apiserver', '--version'],
+  ['kube-controller-manager', '--version'],
+  ['kubectl', 'version', '--client'],
+] as const;
+const installMsMax = 5 * 60_000;
+
+/**
+ * Returns a value for `PATH` on which the Kubernetes programs are found. If they are missing or of
+ * another release, installs them into the user's cache directory.
+ *
+ * @throws CannotRun if they cannot be installed.
+ */
+export function findOrInstallKubernetes(reporter: Reporter): string {
+  const { PATH = '', XDG_CACHE_HOME } = process.env;
+  if (hasPrograms(PATH)) return PATH;
+  const cache = XDG_CACHE_HOME || join(homedir(), '.cache');
+  const prefix = join(cache, 'doozer', `kubernetes-${release}`);
+  const path = `${join(prefix, 'bin')}${delimiter}${PATH}`;
+  if (hasPrograms(path)) return path;
+
+  reporter.log(`installing Kubernetes ${release} from conda-forge into ${prefix}`);
+  const packages = [`kubernetes-server=${release}`, `kubernetes-client=${release}`];
+  const argv = ['create', '-y', '-q', '-p', prefix, '-c', 'conda-forge', ...packages];
+  const { error, stderr } = spawnSync('micromamba', argv, {
+    encoding: 'utf8',
+    timeout: installMsMax,
+  });
+  if (hasPrograms(path)) return path;
+  const names = versionCommands.map(([name]) => name).join(', ');
+  throw new CannotRun(
+    `needs ${names} ${release} on PATH, and micromamba could not install them: ${error?.message ?? stderr.trim()}`,
+  );
+}
+
+const hasPrograms = (PATH: string): boolean =>
+  versionCommands.every(([name, ...argv]) => {
+    const { status, stdout } = spawnSync(name, argv, {
+      encoding: 'utf8',
+      env: { ...process.env, PATH },
+    });
+    return status === 0 && stdout.includes(` v${release}.`);
+  });
