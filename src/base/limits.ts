@@ -1009,6 +1009,17 @@ export const limits = {
   /** An incomplete line is buffered up to this length and time, and then printed in parts. */
   runLineBytesMax: mib,
   runLineWaitMs: 1000,
+  /**
+   * The files of `run --env-from`, the size of one value, and the size of all names and values.
+   * Beyond them the program keeps its previous variables. Linux cannot start a program with a
+   * variable of 128 KiB, and macOS allows 1 MiB for all variables and arguments.
+   */
+  runEnvFilesMax: 2000,
+  runEnvValueBytesMax: 100 * kib,
+  runEnvBytesMax: 512 * kib,
+  /** Changes to those files are applied after a pause this long, or at the latest after the maximum. */
+  runEnvQuietMs: 1000,
+  runEnvDelayMsMax: 30_000,
   /** The output lines recorded when a program dies, and the length at which each is truncated. */
   runLinesKept: 10,
   runLineCharactersMax: 300,
