@@ -1,5 +1,5 @@
 // An etcd client: one connection to a random node at a time, and no retries.
-import { ClusterError, limits, type Prng, utf8 } from '../../base/index.ts';
+import { ClusterError, type Prng, utf8 } from '../../base/index.ts';
 import {
   type EtcdError,
   etcdErrors,
@@ -20,9 +20,10 @@ import { formatDone, formatResponse } from './format.ts';
 import { GrpcConnection } from './grpc-connection.ts';
 import type { EtcdRequest, KvRequest, RequestRecord, Txn } from './records.ts';
 
-/** The client drops a connection that does not respond within this time. */
-const responseTimeoutMs = 7000;
-const redialMs = 100;
+/** Longer than a node's request timeout, even on a slow clock. */
+const patientMs = 7000;
+const dialTimeoutMs = 300;
+const redialMs = 20;
 
 const targets = { modRevision: 'MOD', createRevision: 'CREATE', version: 'VERSION' } as const;
 const responseFields = {
@@ -39,6 +40,8 @@ export class EtcdClient {
   readonly prng: Prng;
   /** The highest revision in any response. */
   revision = 1;
+  /** The client drops a connection that does not respond within this time. */
+  readonly #timeoutMs: number;
   #connection: GrpcConnection | null = null;
 
   constructor(cluster: SimCluster, name: string, process: SimProcess) {
@@ -46,6 +49,8 @@ export class EtcdClient {
     this.name = name;
     this.process = process;
     this.prng = cluster.world.prng(`etcd client ${name}`);
+    // An impatient client keeps sending requests during a fault. A patient one sees the nodes' errors.
+    this.#timeoutMs = this.prng.below(2) === 0 ? 250 : patientMs;
   }
 
   /** Returns `null`, after a delay, if the chosen node cannot be reached. */
@@ -57,7 +62,7 @@ export class EtcdClient {
     const at = this.prng.below(hosts.length);
     try {
       const address = hosts[at]?.address ?? '';
-      const socket = await connect(net, this.process, 'etcd', address, limits.requestTimeoutMs);
+      const socket = await connect(net, this.process, 'etcd', address, dialTimeoutMs);
       if (at >= machines.length) checkers.etcd.counts.replicaConnections++;
       this.#connection = new GrpcConnection(socket, this.prng.below(4) === 0 ? 200 : 65_535);
     } catch (error) {
@@ -111,8 +116,9 @@ export class EtcdClient {
     name: Name,
     request: Init<RequestOf<Name>>,
   ): Promise<ResponseOf<Name> | EtcdError | null> {
+    const timeoutMs = this.cluster.calm ? patientMs : this.#timeoutMs;
     return new Promise((resolve) => {
-      const timer = this.process.after(responseTimeoutMs, () => connection.close());
+      const timer = this.process.after(timeoutMs, () => connection.close());
       let response: ResponseOf<Name> | null = null;
       const message = (received: ResponseOf<Name>): void => {
         response = received;

@@ -25,11 +25,11 @@ export async function runEtcdWatcher(client: EtcdClient): Promise<void> {
     const connection = await client.connection();
     if (connection !== null) await new WatchStream(client, connection, cursors).run();
     client.hangUp();
-    if (!cluster.calm && prng.below(3) === 0) {
+    if (!cluster.calm && prng.below(2) === 0) {
       // Fall behind, replay the past, or start in the future.
       const cursor = cursors[prng.below(cursors.length)] as Cursor;
       cursor.next = source.nearRevision();
-      await process.sleep(prng.below(600));
+      await process.sleep(prng.below(300));
     }
     await process.sleep(20);
   }
@@ -60,7 +60,7 @@ class WatchStream {
   /** Requests progress at intervals. Resolves when the client should move to another node. */
   async run(): Promise<void> {
     const { cluster, prng, process } = this.#client;
-    const leavesAtMs = cluster.world.nowMs + 300 + prng.below(3000);
+    const leavesAtMs = cluster.world.nowMs + (cluster.calm ? 4000 : prng.below(1000));
     for (;;) {
       this.#call.send({ progressRequest: {} });
       await process.sleep(cluster.calm ? 500 : 20 + prng.below(200));

@@ -1,4 +1,5 @@
 import { client } from './client.mjs';
+import { etcd } from './etcd.mjs';
 import { laterMutants } from './later.mjs';
 import { life } from './life.mjs';
 import { node } from './node.mjs';
@@ -22,6 +23,7 @@ export const mutants = [
   ...sessions,
   ...recipes,
   ...slowLinks,
+  ...etcd,
 ];
 
 /** Bugs that the simulator cannot catch yet. */

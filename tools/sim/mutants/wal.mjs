@@ -160,7 +160,7 @@ export const wal = [
       {
         file: 'src/core/tree/snapshot-decoder.js',
         edits: [
-          ['if (!sameBytes(encodeDigest(snapshotDigest(state)), this.#digest)) {', 'if (false) {'],
+          ['if (!sameBytes(encodeDigest(digest), this.#digest)) {', 'if (false) {'],
         ],
       },
     ],

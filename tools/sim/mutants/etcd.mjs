@@ -1,0 +1,78 @@
+// Bugs in the etcd API. They need runs with etcd clients.
+const api = 'src/server/api/etcd';
+
+const bugs = [
+  {
+    id: 'etcd-range-is-local',
+    bug: 'a linearizable range skips the read barrier',
+    file: `${api}/kv/service.js`,
+    edits: [['toRange(request), request.serializable,', 'toRange(request), true,']],
+  },
+  {
+    id: 'etcd-unknown-is-no-leader',
+    bug: 'a write with an unknown outcome is reported as having no effect',
+    file: `${api}/errors.js`,
+    edits: [
+      [
+        "if (error.effect === 'unknown')",
+        "if (error.effect === 'unknown') return etcdErrors.noLeader; if (false)",
+      ],
+    ],
+  },
+  {
+    id: 'etcd-compaction-drops-its-revision',
+    bug: 'a watch that starts at the compacted revision misses the events of that revision',
+    source: 'etcd#18089',
+    file: 'src/core/tree/etcd/state.js',
+    edits: [['etcd.history.positionOf(revision))', 'etcd.history.positionOf(revision + 1))']],
+  },
+  {
+    id: 'etcd-compacted-is-silent',
+    bug: 'a watch skips compacted revisions without being cancelled',
+    file: `${api}/watch/watch-set.js`,
+    edits: [['if (etcd.compactRevision > 0 && next < etcd.compactRevision) {', 'if (false) {']],
+  },
+  {
+    id: 'etcd-progress-overtakes',
+    bug: 'a progress response is sent while a watch of the stream is behind',
+    file: `${api}/watch/progress.js`,
+    edits: [[' || !watches.isCaughtUp)', ')']],
+  },
+  {
+    id: 'etcd-progress-below-start',
+    bug: "a lagging node sends a progress response below a watch's start revision",
+    file: `${api}/watch/progress.js`,
+    edits: [['if (revision < tracked.revisionMin)', 'if (false)']],
+  },
+  {
+    id: 'etcd-lagging-lease-is-gone',
+    bug: 'a node that has not applied a grant yet reports the lease as expired',
+    file: `${api}/lease/lookup.js`,
+    edits: [['if (results.includes(null))', 'if (false)']],
+  },
+  {
+    id: 'etcd-snapshot-forgets-compaction',
+    bug: 'a node that loads a snapshot forgets the compacted revision',
+    file: 'src/core/tree/etcd/snapshot-reader.js',
+    edits: [['revision, compactRevision, importId };', 'revision, importId };']],
+    also: [
+      {
+        file: 'src/core/tree/etcd/snapshot.js',
+        edits: [['writer.number(etcd.compactRevision);', 'writer.number(0);']],
+      },
+    ],
+  },
+  {
+    id: 'etcd-hub-skips-backlog',
+    bug: 'watches miss events when a node catches up by many revisions at once',
+    file: `${api}/watch/hub.js`,
+    edits: [
+      [
+        'const from = this.#revision + 1;',
+        'const from = Math.max(this.#revision + 1, (this.#states[0]?.revision ?? 0) - 5);',
+      ],
+    ],
+  },
+];
+
+export const etcd = bugs.map((bug) => ({ ...bug, wanted: { etcd: true } }));
