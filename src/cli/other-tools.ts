@@ -44,7 +44,8 @@ const commandAdvice: Readonly<Record<string, string>> = {
   operator: 'use "doozer members", "transfer" or "kick"',
   role: permissions,
   snapshot: backups,
-  'snapshot restore': 'use "doozer import / FILE" for an export, or "doozerd restore" for a backup',
+  'snapshot restore':
+    'use "doozer import / FILE" for an export, "doozer etcd import FILE" for a snapshot of etcd, or "doozerd restore" for a backup',
   user: permissions,
 };
 

@@ -51,6 +51,7 @@ describe('reading a document', () => {
     ['a: 1\n---\nb: 1', 'line 2: invalid YAML: there is a second document'],
     ['a: 1\nb: !!binary AAA', 'line 2: the value is not valid base64: it is truncated'],
     ['a: &x\n  b: *x', 'line 2: the alias *x is inside its own anchor'],
+    ['a: 1\nb:\u00a02\nc: 3', 'line 2: a no-break space follows the colon'],
     ['a: !secret x', 'line 1: the tag !secret is not supported'],
     ['A=1\nB 2', 'line 2: expected NAME=VALUE'],
     ['A=1\nB="x\nC="y"', 'line 2: the quote " is not closed'],

@@ -84,7 +84,7 @@ const flagArbitrary = (
   flags: readonly Shape[],
   valueFor: (flag: Shape) => fc.Arbitrary<string>,
 ) => {
-  const ending = (flag: Shape): boolean => flag.name === 'h' || flag.name === 'v';
+  const ending = (flag: Shape): boolean => ['h', 'v', 'help', 'version'].includes(flag.name);
   return fc
     .tuple(
       fc.oneof(
@@ -122,11 +122,13 @@ export function doozerLines(uri: string): fc.Arbitrary<string[]> {
     });
   const line = fc.constantFrom(...verbs).chain((verb) => {
     const flag = flagOf(verb);
+    // The default admin port may belong to a real gateway on this machine.
+    const admin = verb.flags?.some(({ name }) => name === 'admin') ? ['--admin=127.0.0.1:0'] : [];
     const given = fc.tuple(...verb.args.map((name) => argumentArbitrary(verb, name)));
     const odd = fc.array(fc.oneof(path, number, duration, anything), { maxLength: 4 });
     return fc
       .tuple(some(flag, 2), some(flag, 2), fc.oneof({ weight: 9, arbitrary: given }, odd))
-      .map(([before, after, rest]) => [...before, verb.name, ...after, ...rest]);
+      .map(([before, after, rest]) => [...before, verb.name, ...admin, ...after, ...rest]);
   });
   const nonsense = fc.array(anything, { maxLength: 4 });
   return fc.oneof({ weight: 15, arbitrary: line }, nonsense).map(asArgv);
@@ -141,6 +143,8 @@ function argumentArbitrary(verb: Subcommand, name: string): fc.Arbitrary<string>
     path,
     glob: path,
     more: path,
+    source: path,
+    target: path,
     rev: number,
     name: fc.constantFrom('a', '/lock/b', '/d'),
     word: fc.oneof(duration, number),

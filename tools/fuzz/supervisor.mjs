@@ -10,6 +10,7 @@ export const targetNames = [
   'http2',
   'dns',
   'txn',
+  'documents',
   'etcd-messages',
   'xml',
   'log',

@@ -71,6 +71,9 @@ export async function readDocument(
   const firstLine = /^[^\S\n]*([^\s#].*)/m.exec(text)?.[1];
   // With --prune, the empty output of a failed command would delete everything.
   if (firstLine === undefined) throw new CliError(`Error: ${source} is empty; nothing was written`);
+  if (firstLine.startsWith('```')) {
+    throw lineError(source, 1, 'the text is in a Markdown code block; remove the lines with ```');
+  }
   const lineAt = (offset: number): number => text.slice(0, offset).split('\n').length;
   const files = new Map<string, Uint8Array>();
   const offsets = new Map<string, number>();

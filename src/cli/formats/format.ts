@@ -104,3 +104,14 @@ export async function* nest(entries: AsyncIterable<Entry>): AsyncGenerator<Nesti
 }
 
 export const indent = (depth: number): string => '  '.repeat(depth);
+
+/** Runs a recursive parser. @throws InputError if the document overflows the stack. */
+export function withDepthCheck<T>(parse: () => T): T {
+  try {
+    return parse();
+  } catch (error) {
+    throw error instanceof RangeError
+      ? new InputError(0, 'the document is nested too deeply')
+      : error;
+  }
+}

@@ -15,6 +15,7 @@ import {
   quoteKey,
   quoteText,
   toText,
+  withDepthCheck,
 } from './format.ts';
 
 export const format: Format = { parse, print };
@@ -38,13 +39,7 @@ const causes: Readonly<Record<string, string>> = {
 /** Parses JSON, in which comments and trailing commas are allowed. @throws InputError */
 export function parseJsonTree(text: string): Node {
   const errors: ParseError[] = [];
-  let root: Node | undefined;
-  try {
-    root = parseTree(text, errors, { allowTrailingComma: true });
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
-    throw new InputError(0, 'the document is nested too deeply');
-  }
+  const root = withDepthCheck(() => parseTree(text, errors, { allowTrailingComma: true }));
   const [first] = errors;
   if (first === undefined && root !== undefined) return root;
   throw new InputError(

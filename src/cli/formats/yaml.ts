@@ -15,9 +15,13 @@ import {
   nest,
   quoteText,
   toText,
+  withDepthCheck,
 } from './format.ts';
 
-export const format: Format = { parse, print };
+export const format: Format = {
+  parse: (text, add) => withDepthCheck(() => parse(text, add)),
+  print,
+};
 
 const standardTag = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|timestamp|binary|map|seq)$/;
 /** YAML allows a key of at most 1,024 characters, with its quotes, before a colon. */
@@ -26,6 +30,8 @@ const implicitKeyLengthMax = 1000;
 const offsetOf = (node: Node): number => node.range?.[0] ?? 0;
 
 const causes: Readonly<Record<string, string>> = {
+  MULTILINE_IMPLICIT_KEY: 'expected "name: value", with a space after the colon',
+  RESOURCE_EXHAUSTION: 'the document is nested too deeply',
   MULTIPLE_DOCS: 'there is a second document; import one at a time',
   BLOCK_AS_IMPLICIT_KEY:
     'check the indentation of the next line, and put a value that contains ": " in quotes',
@@ -48,6 +54,13 @@ function parse(text: string, add: AddEntry): void {
   } as const;
   const { contents, errors } = parseDocument(text, options);
   const [error] = errors;
+  const noBreakSpace = error !== undefined || !isMap(contents) ? text.search(/:\u00a0/) : -1;
+  if (noBreakSpace >= 0) {
+    throw new InputError(
+      noBreakSpace,
+      'a no-break space follows the colon; replace it with an ordinary space',
+    );
+  }
   if (error !== undefined)
     throw new InputError(error.pos[0], `invalid YAML: ${causes[error.code] ?? error.message}`);
   if (!isMap(contents)) {

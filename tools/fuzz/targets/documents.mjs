@@ -1,0 +1,49 @@
+// Fuzzes the parsers for the input of `doozer import` and `doozer backup put`.
+
+import { unlessRejected } from '../check.mjs';
+import { load } from '../load.mjs';
+import { encodeText, textGenerator } from '../mutate.mjs';
+
+const { parseExportedFiles } = await load('cli/backup/exported-files');
+const { InputError } = await load('cli/formats/format');
+
+const tokens = [...'{}[]"\'`\\:,#=&*!|>-? \t\n', '$base64', '!!binary ', '<<: ', '__', '\\u'];
+const samples = {
+  json: [
+    '{"a": {"b": [1e3, null, "\\u00e9"]}, "c": {"$base64": "AP8="}}',
+    '[{"key": "a/b", "flags": 0, "value": "AP8="}]',
+  ],
+  yaml: ['a: &a\n  b: [007, no]\nc:\n  <<: *a\n  d: !!binary AP8=\n  e: |\n    text\n'],
+  env: ['export A=1 # note\nB__C="x\\n\ny"\nD=AP8= # doozer:base64\n'],
+};
+
+async function documentParser([name, documents]) {
+  const { format } = await load(`cli/formats/${name}`);
+  return {
+    name: `import-${name}`,
+    generate: textGenerator(documents, tokens),
+    run(text) {
+      try {
+        // The yaml package is linear, but can exceed the time budget per byte.
+        format.parse(name === 'yaml' ? text.slice(0, 4096) : text, () => undefined);
+        return true;
+      } catch (error) {
+        if (error instanceof InputError) return false;
+        throw error;
+      }
+    },
+  };
+}
+
+export const parsers = [
+  ...(await Promise.all(Object.entries(samples).map(documentParser))),
+  {
+    name: 'backup-put',
+    generate: textGenerator(
+      ['{"path":"/a","lease":0,"body":"x"}\n{"path":"/b","lease":7,"bodyBase64":"AP8="}\n'],
+      tokens,
+    ),
+    run: (text) =>
+      Boolean(unlessRejected(['CliError'], () => parseExportedFiles(encodeText(text)))),
+  },
+];
