@@ -22,7 +22,10 @@ function check(observe) {
   };
   apply(100, { kind: 'etcd', action: txn(put('/a', 'one')) });
   apply(200, { kind: 'etcd', action: txn(put('/a', 'two')) });
-  const { outcome } = apply(300, { kind: 'etcd', action: { kind: 'grant', id: 7n, ttlSeconds: 2 } });
+  const { outcome } = apply(300, {
+    kind: 'etcd',
+    action: { kind: 'grant', id: 7n, ttlSeconds: 2 },
+  });
   apply(2400, { kind: 'expire', leases: [outcome.lease], term: 1 });
   checker.records.requests.push(
     request(90, 110, putA('one'), 'put@2 was -'),

@@ -13,10 +13,10 @@ import {
 /** Drives a run to its end, as `tools/sim/drive.mjs` does. */
 function runSeed(
   seed: number,
-  options: { left?: PlanSubset; lines?: string[] } = {},
+  options: { left?: PlanSubset; lines?: string[]; etcd?: boolean } = {},
 ): Promise<RunOutcome> {
-  const { left, lines } = options;
-  const run = new Run(drawPlan(seed), {
+  const { left, lines, etcd } = options;
+  const run = new Run(drawPlan(seed, { etcd }), {
     ...(left && { left }),
     ...(lines && { listener: (line) => lines.push(line) }),
   });
@@ -49,6 +49,13 @@ describe('a run', () => {
       expect(happened['committed']).toBeGreaterThan(10);
     },
   );
+
+  test('with etcd clients passes all checks and is reproducible', { timeout: 60_000 }, async () => {
+    const [first, again] = [await runSeed(4, { etcd: true }), await runSeed(4, { etcd: true })];
+    expect(first.violation).toBe(null);
+    expect(again.fingerprint).toBe(first.fingerprint);
+    expect(first.happened['etcd.progress']).toBeGreaterThan(0);
+  });
 
   test('skips the steps and tasks that are omitted', { timeout: 60_000 }, async () => {
     const nothing: PlanSubset = { steps: new Set(), tasks: new Set() };

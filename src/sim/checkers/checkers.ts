@@ -71,6 +71,7 @@ export type CheckersDeps = {
 /** The result of replaying the committed log. */
 export type ReplayedLog = Pick<CommandChecker, 'endOfRange' | 'revisionAt'> & {
   readonly tree: NaiveTree;
+  readonly etcdRevision: number;
 };
 
 /**
@@ -301,7 +302,7 @@ export class Checkers implements Omit<Witness, 'met'> {
     checkFencing(history, tree, counts);
     this.streams.check(tree, endOfRange);
     etcd.finish(this.#deps.clocks());
-    return { tree, endOfRange, revisionAt: commands.revisionAt };
+    return { tree, endOfRange, revisionAt: commands.revisionAt, etcdRevision: etcd.revision };
   }
 
   #commit(node: NodeLog, view: TreeState): void {

@@ -17,6 +17,7 @@ export type LostCluster = {
   readonly lineage: Lineage;
   /** The highest revision that any client may have seen. */
   readonly revision: number;
+  readonly etcdRevision: number;
   readonly revisionAt: (index: number) => number;
   /**
    * Returns the last revision at which the tree contained exactly these files, or `null` if it
@@ -37,11 +38,12 @@ const getClientFiles = (
 
 /** Builds the history of a cluster from its replayed log. */
 export const toLostCluster = (
-  { tree, endOfRange, revisionAt }: ReplayedLog,
+  { tree, endOfRange, revisionAt, etcdRevision }: ReplayedLog,
   lineage: Lineage,
 ): LostCluster => ({
   lineage,
   revision: tree.revision,
+  etcdRevision,
   revisionAt,
   revisionOf: (files) => {
     for (let revision = tree.revision; revision >= 0; revision--) {
@@ -69,6 +71,7 @@ export class RestoreChecker implements Witness {
   readonly #events = new Map<number, Event>();
   /** The revision at each applied index. */
   readonly #revisions = new Map<number, number>();
+  #etcdRevision = 0;
   /** The initial state of the first restored node, or `null` if none has started. */
   first: TreeState | null = null;
 
@@ -102,6 +105,7 @@ export class RestoreChecker implements Witness {
   #recordView(view: TreeState): void {
     if (view.lineage === null) return;
     this.first ??= view;
+    this.#etcdRevision = Math.max(this.#etcdRevision, view.etcd?.revision ?? 0);
     this.#revisions.set(view.appliedIndex, view.revision);
   }
 
@@ -123,6 +127,12 @@ export class RestoreChecker implements Witness {
         `the restored cluster resumes at revision ${first.revision}, but clients saw ${past.revision}`,
       );
     }
+    if (first.etcd !== null && first.etcd.compactRevision <= past.etcdRevision) {
+      throw new Violation(
+        'return',
+        `the restored cluster serves etcd revisions from ${first.etcd.compactRevision}, but clients saw ${past.etcdRevision}`,
+      );
+    }
     const files = getClientFiles(first.files.entries());
     const revision = past.revisionOf(files);
     if (revision !== null) return revision;
@@ -138,6 +148,7 @@ export class RestoreChecker implements Witness {
     return {
       lineage: must(first.lineage, 'the restored cluster must have a lineage'),
       revision: Math.max(first.revision, ...this.#events.keys()),
+      etcdRevision: this.#etcdRevision,
       revisionAt: (index) =>
         Math.max(0, ...[...this.#revisions].flatMap(([at, is]) => (at <= index ? is : []))),
       revisionOf: (files) => this.#findRevision(files, first),

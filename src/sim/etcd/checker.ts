@@ -17,6 +17,11 @@ export class EtcdChecker {
   /** When any node first applied each entry, by log index. */
   readonly #appliedAtMs: number[] = [];
 
+  /** The etcd revision at the end of the replayed log. */
+  get revision(): number {
+    return this.#timeline.latest.revision;
+  }
+
   applied(index: number, nowMs: number): void {
     this.#appliedAtMs[index] ??= nowMs;
   }

@@ -159,9 +159,7 @@ export const wal = [
     also: [
       {
         file: 'src/core/tree/snapshot-decoder.js',
-        edits: [
-          ['if (!sameBytes(encodeDigest(digest), this.#digest)) {', 'if (false) {'],
-        ],
+        edits: [['if (!sameBytes(encodeDigest(digest), this.#digest)) {', 'if (false) {']],
       },
     ],
   },
