@@ -5,28 +5,28 @@ import { createTally } from '../tally.ts';
  * prints these names with the prefix `etcd.`.
  */
 export const etcdFloors = {
-  reads: 1,
-  pastReads: 1,
-  staleReads: 1,
-  writes: 1,
-  ifTrue: 1,
-  ifFalse: 1,
-  compactedRequests: 1,
+  reads: 3000,
+  pastReads: 1000,
+  staleReads: 100,
+  writes: 8000,
+  ifTrue: 1500,
+  ifFalse: 2000,
+  compactedRequests: 600,
   /** Requests with an unknown outcome that took effect. */
-  unknownApplied: 1,
+  unknownApplied: 2000,
   /** Requests that were reported as having no effect. */
-  failed: 1,
-  compactions: 1,
-  automaticCompactions: 1,
-  events: 1,
-  progress: 1,
-  watchesCompacted: 1,
+  failed: 2000,
+  compactions: 500,
+  automaticCompactions: 1000,
+  events: 15_000,
+  progress: 20_000,
+  watchesCompacted: 500,
   /** Watches that received events of exactly the compacted revision. */
-  watchesAtCompaction: 1,
-  renewals: 1,
-  leasesExpired: 1,
-  leasesReportedGone: 1,
-  replicaConnections: 1,
+  watchesAtCompaction: 150,
+  renewals: 1500,
+  leasesExpired: 1000,
+  leasesReportedGone: 400,
+  replicaConnections: 1000,
 } as const;
 
 export type EtcdCounts = Record<keyof typeof etcdFloors, number>;
