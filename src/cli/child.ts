@@ -1,15 +1,20 @@
-import { type StdioOptions, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { CliError, status } from './cli-error.ts';
+import { observeSharedGroup } from './shared-group.ts';
 
 /** A child program and its descendants. */
 export type Child = {
-  /**
-   * The process group and the id in the environment, by which other processes can find it. `null`
-   * for a fake in tests.
-   */
-  readonly identity: { readonly group: number; readonly id: string } | null;
+  /** How other processes can find it. `null` for a fake in tests. */
+  readonly identity: {
+    readonly pid: number;
+    /** The id in its environment. */
+    readonly id: string;
+    readonly hasSession: boolean;
+  } | null;
   /**
    * Resolves with the exit status, which as in a shell is 128 plus the signal number if it was
    * killed.
@@ -17,9 +22,16 @@ export type Child = {
   readonly ended: Promise<number>;
   /** Sends a signal to the program and all its descendants. */
   readonly signal: (name: NodeJS.Signals) => void;
+  /** Like `signal`, for a signal that this process received and that some of them may have too. */
+  readonly forward: (name: NodeJS.Signals) => void;
+  /** Stops the helpers that a program on the terminal needs. */
+  readonly close: () => void;
   /** The ids of its running processes, including descendants that outlived it. */
   readonly running: () => readonly number[];
 };
+
+/** How long a signal that has been sent may take to reach its handler. */
+const signalLagMs = 20;
 
 /** The text in `DOOZER_HOLD_ID` that identifies the descendants of one program. */
 export const holdMark = (id: string): string => `doozer-hold-${id}`;
@@ -27,26 +39,34 @@ export const holdMark = (id: string): string => `doozer-hold-${id}`;
 export const statusOfSignal = (name: NodeJS.Signals): number => 128 + constants.signals[name];
 
 /**
- * Starts a program in its own session, so that signals reach all its processes: killing only a
- * shell would leave its children running. The program has no controlling terminal, though its
- * streams may be a terminal.
+ * Starts a program in its own session, by which its descendants are found. It then has no
+ * controlling terminal. If `needsTerminal` is set and this process has one, the program stays in
+ * this process's group instead, and the caller must call `close`.
  *
  * @throws CliError with status 127 if the program does not exist, or 126 if it cannot be run.
  */
 export async function startChild(
   words: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
-  stdio: StdioOptions,
+  streams: 'inherit' | 'ignore',
+  needsTerminal = false,
 ): Promise<Child> {
   const [program = '', ...args] = words;
-  const { Descendants } = await import('../agent/supervisor/index.ts');
+  const { canOpenTerminal, Descendants, markFileFd, openMarkFile } = await import(
+    '../agent/supervisor/index.ts'
+  );
   const id = randomUUID();
   // Append to the inherited value, so that a program under nested locks is found as a descendant of
   // each.
-  const marks = [env['DOOZER_HOLD_ID'], holdMark(id)].filter(Boolean).join(' ');
+  const marks = (own: string) => [env['DOOZER_HOLD_ID'], holdMark(own)].filter(Boolean).join(' ');
+  const hasSession = !(needsTerminal && canOpenTerminal());
+  const markFile = hasSession ? null : openMarkFile(holdMark(id));
+  const stdio: (typeof streams | number)[] = [streams, streams, streams];
+  if (markFile !== null) stdio.push(...Array(markFileFd - stdio.length).fill('ignore'), markFile);
   return new Promise((started, failed) => {
-    const options = { env: { ...env, DOOZER_HOLD_ID: marks }, stdio, detached: true };
+    const options = { env: { ...env, DOOZER_HOLD_ID: marks(id) }, stdio, detached: hasSession };
     const child = spawn(program, args, options);
+    if (markFile !== null) closeSync(markFile);
     child.once('error', (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === 'ENOENT';
       const reason = isMissing ? 'no such program' : (error.code ?? error.message);
@@ -59,12 +79,22 @@ export async function startChild(
       });
     });
     child.once('spawn', () => {
-      const { pid: group = 0 } = child;
-      const descendants = new Descendants(group, holdMark(id));
+      const { pid = 0 } = child;
+      const descendants = new Descendants(pid, holdMark(id), hasSession);
+      // With a mark of its own, the witness gets no signals from an outer `doozer lock`.
+      const group = hasSession
+        ? null
+        : observeSharedGroup(marks('witness'), () => descendants.signal('SIGCONT'));
       started({
-        identity: { group, id },
-        ended,
+        identity: { pid, id, hasSession },
+        // A signal to the group may end the program before this process has handled its own copy.
+        ended: group === null ? ended : ended.then((exit) => sleep(signalLagMs, exit)),
         signal: (name) => descendants.signal(name),
+        forward: (name) => {
+          if (group === null) descendants.signal(name);
+          else void group.wasSignalled().then((was) => descendants.signal(name, was));
+        },
+        close: () => group?.close(),
         running: () => descendants.running(),
       });
     });

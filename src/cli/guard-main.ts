@@ -1,6 +1,6 @@
 // Terminates a program that ran under a lock, and its descendants. The guard shell (guard.ts)
-// starts this script if doozer is killed. Arguments: the program's process group, the id in its
-// `DOOZER_HOLD_ID`, and the time until SIGKILL in tenths of a second.
+// starts this script if doozer is killed. Arguments: the program's pid (negative if it has its own
+// session), the id in its `DOOZER_HOLD_ID`, and the time until SIGKILL in tenths of a second.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Descendants } from '../agent/supervisor/index.ts';
 import { holdMark } from './child.ts';
@@ -11,8 +11,8 @@ const pollMs = 50;
 const giveUpMs = 5000;
 
 ignoreDebugSignal();
-const [group, id = '', tenths] = process.argv.slice(2);
-const descendants = new Descendants(Number(group), holdMark(id));
+const [target, id = '', tenths] = process.argv.slice(2);
+const descendants = new Descendants(Math.abs(Number(target)), holdMark(id), Number(target) < 0);
 // `performance.now()` counts from the start of this process, so Node's start-up is part of the time.
 const killAtMs = Number(tenths) * 100;
 if (performance.now() < killAtMs) {

@@ -17,27 +17,31 @@ const graceFraction = 0.7;
 
 /**
  * The guard script. It blocks on its input until this process dies; any line that it reads cancels
- * the grace period. `$1` is the program's process group, `$2` the grace period in tenths of a
- * second, and the rest is the command that terminates all descendants. In case Node starts too
+ * the grace period. `$1` is the program's process group or, if it has none, its process. `$2` is the
+ * grace period in tenths of a second, and the rest is the command that terminates all descendants. In case Node starts too
  * slowly or not at all, the shell suspends the group at the deadline. It kills the group only after
  * Node has finished, because Node finds some descendants through their parents.
  */
 const script = `trap '' HUP INT QUIT TERM USR1 USR2
-group=$1 left=$2
+target=$1 left=$2
 shift 2
 while read -r line; do left=0; done
-{ "$@" "$left" || { kill -TERM "-$group"; kill -CONT "-$group"; }; } &
-while [ "$left" -gt 0 ] && kill -0 "-$group" 2>/dev/null; do
+{ "$@" "$left" || { kill -TERM "$target"; kill -CONT "$target"; }; } &
+while [ "$left" -gt 0 ] && kill -0 "$target" 2>/dev/null; do
   sleep 0.1 2>/dev/null || { sleep 1; left=$((left - 9)); }
   left=$((left - 1))
 done
-kill -STOP "-$group" 2>/dev/null && { wait; kill -KILL "-$group"; }`;
+kill -STOP "$target" 2>/dev/null && { wait; kill -KILL "$target"; }`;
 
 /** Starts the guard: a shell in its own session, which needs far less memory than a second Node. */
-export function startGuard({ group, id }: NonNullable<Child['identity']>, graceMs: number): Guard {
+export function startGuard(
+  { hasSession, id, pid }: NonNullable<Child['identity']>,
+  graceMs: number,
+): Guard {
   const tenths = String(Math.floor((graceMs * graceFraction) / 100));
   const main = fileURLToPath(new URL('./guard-main.js', import.meta.url));
-  const args = [String(group), tenths, process.execPath, main, String(group), id];
+  const target = String(hasSession ? -pid : pid);
+  const args = [target, tenths, process.execPath, main, target, id];
   const shell = spawn('/bin/sh', ['-c', script, 'doozer: guard', ...args], {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],

@@ -17,11 +17,14 @@ type HoldPlan<H extends Hold> = {
   readonly name: string;
   /** The prefix of the environment variables that pass the path and token to the program. */
   readonly prefix: string;
+  /** Resolves with `null` if another process holds it and this one should not wait. */
   readonly take: (
     client: Client,
     options: { readonly lengthMs: number; readonly signal: AbortSignal },
-  ) => Promise<H>;
+  ) => Promise<H | null>;
   readonly release: (held: H) => Promise<void>;
+  /** How long to hold it at least, counted from the program's start. */
+  readonly minHoldMs?: number;
 };
 type HoldTimes = { readonly lengthMs: number; readonly graceMs: number };
 
@@ -36,7 +39,7 @@ const releaseTimeoutMs = 2000;
 export const holdHelp = `SIGINT, SIGTERM, SIGHUP and SIGQUIT are forwarded to the program and all its descendants. doozer then releases only
 when all of them have exited, and kills them after --grace. After SIGHUP or SIGQUIT that time starts when the program
 itself exits. If the program exits without a signal, doozer releases at once and leaves its descendants running.
-The program runs in its own session: it has no controlling terminal, though its input may be one.
+The program can prompt on the terminal. Ctrl-C counts as SIGINT, and Ctrl-Z has no effect.
 
 If the cluster is unreachable until less than --grace of the lease is left, the program gets SIGTERM, and then SIGKILL
 before the lease expires and another process can take over. If the file is deleted or the lease is revoked, the program
@@ -99,29 +102,44 @@ export async function runWithHold<H extends Hold>(
   let signalled: TerminatingSignal | null = null;
   let child: Child | null = null;
   let guard: Guard | null = null;
+  let hasEnded = false;
   const releaseSignals = terminal.takeSignals((signal) => {
     signalled = signal;
     if (child === null) waiting.abort();
-    else child.signal(signal);
+    else if (!hasEnded) child.forward(signal);
     any.abort();
     if (signal === 'SIGTERM' || signal === 'SIGINT') stop.abort();
   });
   try {
     const held = await acquire(context, plan, times.lengthMs, waiting.signal);
+    if (held === null) {
+      // Cron mails any output, so only a person or a JSON reader is told.
+      if (context.isJson || terminal.showLine !== undefined) {
+        context.note(`doozer: ${plan.name} is held by another process; the program was not run`);
+      }
+      return status.busy;
+    }
     try {
       if (waiting.signal.aborted) throw waiting.signal.reason;
-      child = await terminal.start(command, {
+      const heldUntilMs = performance.now() + (plan.minHoldMs ?? 0);
+      const env = {
         DOOZER_URI: uri,
         ...(bootUri && { DOOZER_BOOT_URI: bootUri }),
         [`${plan.prefix}_PATH`]: held.path,
         [`${plan.prefix}_TOKEN`]: String(held.token),
-      });
+      };
+      child = await terminal.start(command, env, true);
       guard = child.identity && startGuard(child.identity, times.graceMs);
       if (signalled !== null) child.signal(signalled);
       const note = (line: string): void => context.note(`doozer: ${plan.name} ${line}`);
       const running = { child, program: command[0] ?? '', graceMs: times.graceMs, note };
-      return await untilEnd(running, { any: any.signal, stop: stop.signal }, held, guard);
+      const exit = await untilEnd(running, { any: any.signal, stop: stop.signal }, held, guard);
+      hasEnded = true;
+      guard?.end();
+      await holdUntil(heldUntilMs, AbortSignal.any([any.signal, held.lost]));
+      return exit;
     } finally {
+      child?.close();
       guard?.end();
       await release(context, plan, times.lengthMs, held);
     }
@@ -133,13 +151,20 @@ export async function runWithHold<H extends Hold>(
   }
 }
 
-/** Acquires the lock or leadership, giving up after `-t`. */
+async function holdUntil(endMs: number, signal: AbortSignal): Promise<void> {
+  // One timer cannot wait longer than 24 days.
+  for (let now = performance.now(); now < endMs && !signal.aborted; now = performance.now()) {
+    await sleep(Math.min(endMs - now, 2 ** 30), null, { signal }).catch(() => null);
+  }
+}
+
+/** Acquires the lock or leadership, giving up after `--timeout`. */
 async function acquire<H extends Hold>(
   { connect, timeoutMs }: CommandContext,
   { name, take }: HoldPlan<H>,
   lengthMs: number,
   stopped: AbortSignal,
-): Promise<H> {
+): Promise<H | null> {
   const deadline = timeoutMs === 0 ? null : signalAfter(timeoutMs);
   const signal = deadline === null ? stopped : AbortSignal.any([stopped, deadline]);
   try {

@@ -35,6 +35,7 @@ const numericFlags = {
   t: duration,
   length: duration,
   grace: duration,
+  'min-hold': duration,
   lease: { parse: parseLease, wanted: 'expected a positive integer' },
   n: whole,
   start: whole,

@@ -53,6 +53,7 @@ export type Terminal = {
   readonly start: (
     words: readonly string[],
     env: Readonly<Record<string, string | undefined>>,
+    needsTerminal?: boolean,
   ) => Promise<Child>;
   /** Runs the shell command `editor` on a local file, and resolves with its exit status. */
   readonly edit: (editor: string, file: string) => Promise<number>;
@@ -104,7 +105,8 @@ export function processTerminal({ interrupted, take }: Signals): Terminal {
     ask: isStderrTty && isatty(0) ? prompt : undefined,
     interrupted,
     takeSignals: take,
-    start: (words, env) => startChild(words, { ...process.env, ...env }, 'inherit'),
+    start: (words, env, needsTerminal) =>
+      startChild(words, { ...process.env, ...env }, 'inherit', needsTerminal),
     edit: (editor, file) => runEditor(editor, file, take),
   };
 }

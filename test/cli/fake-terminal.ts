@@ -25,6 +25,8 @@ export class FakeChild implements Child {
     this.signals.push(name);
     this.onSignal(name);
   };
+  readonly forward = this.signal;
+  readonly close = (): void => undefined;
 }
 
 /** A fake terminal that records output and lets tests send input and signals. */

@@ -2,13 +2,14 @@
 
 import { once } from 'node:events';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { allProcesses, readProcess, signalIfAlive } from '../../src/agent/supervisor/processes.ts';
+import { readProcess, signalIfAlive } from '../../src/agent/supervisor/processes.ts';
 import type { Client } from '../../src/client/connect/index.ts';
 import { isRunning } from '../agent/supervisor/runs.ts';
 import { canHideProc, startWithoutProc } from '../agent/supervisor/without-proc.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../client/fake-server.ts';
 import { until } from '../support/until.ts';
+import { untilGuarded } from './guard.ts';
 import { startProgram } from './program.ts';
 
 let server: FakeServer;
@@ -100,8 +101,7 @@ for (const { isAvailable, launch, name } of systems) {
     ])('sends %s to all descendants after kill -9 of doozer', async (_name, grace, each, count) => {
       const options = ['lock', '-length', '60s', '-grace', grace];
       const { child, pids, terms } = await start(options, family, each, 3);
-      const children = () => allProcesses().filter(({ parent }) => parent === child.pid);
-      await until(() => children().length === 2, 'the guard');
+      await untilGuarded(child.pid);
       child.kill('SIGKILL');
       await until(() => !pids.some(isRunning), 'the exit of all descendants');
       await until(() => terms() === count, 'their output');

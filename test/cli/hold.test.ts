@@ -51,6 +51,36 @@ async function pollUntil(what: string, holds: () => Promise<boolean>): Promise<v
   }
 }
 
+describe('doozer lock --try', () => {
+  it('exits with 122 if the lock is taken, and is silent without a terminal', async () => {
+    const held = await client.lock('/lock/a');
+    const terminal = new FakeTerminal('', { DOOZER_URI: uri() });
+    terminal.showLine = undefined;
+    expect(await doozer(['lock', '--try', 'a', '--', 'job'], terminal)).toBe(122);
+    expect([terminal.children, terminal.errors]).toEqual([[], '']);
+    expect(await listLockFiles('/lock/a')).toEqual([held.path]);
+  });
+
+  it('skips a late machine while --min-hold lasts, which a signal ends', async () => {
+    const line = ['lock', '--try', '--min-hold', '1h', 'a', '--', 'job'];
+    const first = startCommand(...line);
+    const program = await first.child();
+    program.end(3);
+    const late = startCommand(...line);
+    expect(await late.ended).toBe(122);
+    expect(late.terminal.errors).toContain('is held by another process');
+    first.terminal.receive('SIGTERM');
+    expect([await first.ended, program.signals]).toEqual([3, []]);
+    expect(await listLockFiles('/lock/a')).toEqual([]);
+  });
+
+  it('releases the lock when --min-hold has elapsed', async () => {
+    const { child, ended } = startCommand('lock', '--try', '--min-hold', '50ms', 'a', '--', 'job');
+    (await child()).end(0);
+    expect([await ended, await listLockFiles('/lock/a')]).toEqual([0, []]);
+  });
+});
+
 describe('doozer lock', () => {
   it('runs the program with the token in its environment, and returns its exit status', async () => {
     const { child, ended, terminal } = startCommand(

@@ -79,6 +79,21 @@ describe('doozer run', () => {
     [['-local', '-port', 'a=1', 'web', '--', 'node'], 127, 'expected a number from 1 to 65535'],
     [['-local', '-port', '1', '-alive', '/', 'web', '--', 'node'], 127, 'use http:/'],
     [['-local', '-start', '5', 'web', '--', 'node'], 127, 'such as 30s'],
+    [['--logs'], 127, 'for example: doozer run --logs web'],
+    [['--logs', 'web'], 1, 'there is no run "web"'],
+    [['-f', 'web'], 127, '--follow needs --logs'],
+    [['--logs', '--forget', 'web'], 127, '--logs and --forget cannot be combined'],
+    [['--signal', 'web'], 127, '"web" is not a signal'],
+    [['--signal', 'hup', 'web', '--', 'node'], 127, 'use: doozer run --signal SIGHUP web'],
+    [['--forget', 'web'], 1, 'there is no run "web"'],
+    [['--local', '--env-from', 'config', 'web', '--', 'node'], 2, 'did you mean "/config"'],
+    [['--local', '--env-from', '/', 'web', '--', 'node'], 127, "the program's own directory"],
+    [['--local', '--env-allow', 'PATH', 'web', '--', 'node'], 127, 'needs --env-from'],
+    [
+      ['--local', '--env-from', '/a', '--env-allow', 'DOOZER_URI', 'web', '--', 'node'],
+      127,
+      'does not start with DOOZER_',
+    ],
     [['-restart', 'web'], 1, 'there is no run "web" for this user on this machine'],
   ])('rejects %j and explains why', async (words, status, expected) => {
     expect(await run(...words)).toMatchObject({

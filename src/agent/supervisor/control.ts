@@ -1,5 +1,6 @@
-import { statfsSync } from 'node:fs';
+import { rmSync, statfsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { removeAliveFile } from './alive-file.ts';
 import {
   claim,
   claimByFile,
@@ -128,6 +129,19 @@ async function claimSupervisor(runDirectory: RunDirectory): Promise<NameClaim | 
     await sleep(25 + Math.random() * 50);
   }
   return null;
+}
+
+/** Deletes the state and output of a stopped run. Resolves with false if a supervisor has started. */
+export async function removeRun(runDirectory: RunDirectory): Promise<boolean> {
+  const name = await claimSupervisor(runDirectory);
+  if (name === null) return false;
+  try {
+    removeAliveFile(runDirectory);
+    rmSync(runDirectory.path, { recursive: true, force: true });
+    return true;
+  } finally {
+    name.release();
+  }
 }
 
 /** Returns true if a supervisor or a watchdog is running. */

@@ -1,22 +1,34 @@
+import { hasMarkFile } from './mark-file.ts';
 import {
+  allProcesses,
   findProgramProcesses,
+  hasProc,
   type ProcessInfo,
+  readProcess,
   sendSignal,
   withEnvironment,
 } from './processes.ts';
 
 /**
- * A program that was started in its own session with `mark` in its environment, and all processes that it started. A process
- * that was found once stays a member, even after its parent has exited.
+ * A program that was started with `mark` in its environment, and all processes that it started. A process that was found once
+ * stays a member, even after its parent has exited. The program has either its own session or a mark file.
  */
 export class Descendants {
   readonly #leader: number;
   readonly #mark: string;
+  readonly #hasSession: boolean;
   #known: readonly ProcessInfo[] = [];
 
-  constructor(leader: number, mark: string) {
+  constructor(leader: number, mark: string, hasSession: boolean) {
     this.#leader = leader;
     this.#mark = mark;
+    this.#hasSession = hasSession;
+    if (hasSession) return;
+    try {
+      this.#known = [readProcess(leader) ?? []].flat();
+    } catch {
+      // See `#scan`.
+    }
   }
 
   /** Returns the ids of the running members. */
@@ -26,14 +38,19 @@ export class Descendants {
     // and exits during the scan.
     if (found?.length === 0) found = this.#scan();
     if (found !== null) return found.map(({ pid }) => pid);
-    return sendSignal(-this.#leader, 0) ? [this.#leader] : [];
+    return sendSignal(this.#hasSession ? -this.#leader : this.#leader, 0) ? [this.#leader] : [];
   }
 
-  /** Sends a signal to each member, once. */
-  signal(name: NodeJS.Signals): void {
+  /** Sends a signal to each member, once. `skipsOwnGroup` omits those in this process's group. */
+  signal(name: NodeJS.Signals, skipsOwnGroup = false): void {
     // Scan first: the signal may end a parent, which is the only link to some of its children.
-    const found = this.#scan() ?? [];
-    const others = found.filter(({ group }) => group !== this.#leader);
+    const found = this.#scan();
+    if (found === null) {
+      if (!skipsOwnGroup) sendSignal(this.#hasSession ? -this.#leader : this.#leader, name);
+      return;
+    }
+    const skipped = skipsOwnGroup ? readProcess(process.pid)?.group : undefined;
+    const others = found.filter(({ group }) => group !== this.#leader && group !== skipped);
     const isForwarded = others.length > 0 && name !== 'SIGKILL' && name !== 'SIGCONT';
     const nested = isForwarded ? this.#nested(found) : new Set();
     sendSignal(-this.#leader, name);
@@ -59,10 +76,12 @@ export class Descendants {
     return nested;
   }
 
-  /** Returns `null` if the system cannot list processes. Only the process group is reachable then. */
+  /** Returns `null` if the system cannot list processes. Only the program or its group is reachable then. */
   #scan(): readonly ProcessInfo[] | null {
     try {
-      this.#known = findProgramProcesses(this.#mark, { pid: this.#leader }, this.#known);
+      const candidates = this.#hasSession || !hasProc ? [] : allProcesses();
+      const known = [...this.#known, ...candidates.filter((one) => hasMarkFile(one, this.#mark))];
+      this.#known = findProgramProcesses(this.#mark, { pid: this.#leader }, known);
       return this.#known;
     } catch {
       return null;

@@ -53,7 +53,7 @@ export function forwardSignals(forward: (signal: NodeJS.Signals) => void): () =>
 }
 
 /** Whether this process has a controlling terminal that has not hung up. */
-function canOpenTerminal(): boolean {
+export function canOpenTerminal(): boolean {
   try {
     closeSync(openSync('/dev/tty', constants.O_RDONLY | constants.O_NONBLOCK));
     return true;

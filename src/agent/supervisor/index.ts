@@ -7,8 +7,9 @@
 // files of the run directory, whose format must stay compatible with release 0.2.0.
 export type { RunCluster, Tenure } from './cluster.ts';
 export type { RunView } from './control.ts';
-export { isSupervised, readRunView, sendOrder, supervise } from './control.ts';
+export { isSupervised, readRunView, removeRun, sendOrder, supervise } from './control.ts';
 export { Descendants } from './descendants.ts';
+export { canOpenTerminal } from './forward.ts';
 export { execInitShell, isRestartedExternally, unitName } from './init-shell.ts';
 export { choiceNames, writeAnswer } from './keep/choices.ts';
 export type { KeptDirectorySpec } from './keep/data-sync.ts';
@@ -17,8 +18,11 @@ export { keptDataPrefixes } from './keep/identity.ts';
 export type { LastStart } from './keep/kept-data.ts';
 export { keptObjectBytesMax } from './keep/save-list.ts';
 export { choiceCommands } from './keep/views.ts';
+export { markFileFd, openMarkFile } from './mark-file.ts';
+export { readLog } from './output/follow-log.ts';
 export { lastLines } from './output/last-lines.ts';
 export { hasProc } from './processes.ts';
 export { RunDirectory, runNames, stateDirectory } from './run-directory.ts';
 export type { RunPlan } from './supervisor.ts';
 export { isSuccessor } from './supervisor.ts';
+export type { VariableSource } from './variables.ts';

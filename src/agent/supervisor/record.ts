@@ -29,6 +29,8 @@ export type RunRecord = {
     readonly reason: string;
     readonly since: string;
   } | null;
+  /** Why the variables of `--env-from` are missing, outdated or rejected by the program. */
+  readonly envProblem?: string | null;
   /** The time of the next start during a backoff; otherwise `null`. */
   readonly nextStart: string | null;
   /** How often the program has died since the run was started. */

@@ -42,6 +42,7 @@ const files = ['keeper', 'second', 'order', 'status', 'signal', 'lock', 'run.jso
  * - `signal`: that shell's standard error, where it reports that a signal killed the program
  * - `alive`: touched by the program under `--watchdog`; `alive-path` can name another file for that
  * - `run.json`, `kept`: the status of the run and of its data
+ * - `env`: a hash of the variables that the program got from `--env-from`
  * - `data`: the cluster's last-start record from when the program last started here
  */
 export class RunDirectory {

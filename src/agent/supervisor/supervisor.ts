@@ -31,6 +31,7 @@ import {
 import { type RunRecord, readRecord, writeRecord } from './record.ts';
 import type { RunDirectory } from './run-directory.ts';
 import { StallDetector } from './stall-detector.ts';
+import { clearVariablesDigest, ProgramVariables, type VariableSource } from './variables.ts';
 import { crashSupervisor, supervisorVariables, Watchdog } from './watchdog.ts';
 
 export type RunPlan = HealthPlan & {
@@ -44,6 +45,8 @@ export type RunPlan = HealthPlan & {
   readonly cwd: string;
   /** Added to this process's environment for the program. */
   readonly env: Readonly<Record<string, string>>;
+  /** Further variables, whose change restarts the program. */
+  readonly variables: VariableSource | null;
   /** Asks the main process to exit. */
   readonly stopSignal: NodeJS.Signals;
   /** The time between the stop signal and SIGKILL. */
@@ -73,6 +76,7 @@ type RunOutcome =
   | { readonly kind: 'ended'; readonly ending: ProgramExit }
   | { readonly kind: 'hangs'; readonly ending: ProgramExit }
   | { readonly kind: 'order' }
+  | { readonly kind: 'variables' }
   | { readonly kind: 'turn'; readonly why: string };
 
 /**
@@ -121,6 +125,7 @@ export class Supervisor {
   /** The time of the previous supervisor's last heartbeat. */
   readonly #previousHeartbeatMs: number;
   readonly #cluster: RunCluster | null;
+  readonly #variables: ProgramVariables | null;
   /** `null` if the run needs no lock, or this machine does not hold it. */
   #tenure: Tenure | null = null;
   /** When the program was last healthy for long enough, or when this machine acquired the lock. */
@@ -158,6 +163,14 @@ export class Supervisor {
     if (this.#cluster !== null) {
       this.#record = { ...this.#record, among: this.#cluster.turns === null ? 'many' : 'one' };
     }
+    this.#variables =
+      plan.variables &&
+      new ProgramVariables(plan.variables, {
+        runDirectory: folder,
+        inherited: this.#environment,
+        note: this.#note,
+        onProblem: (envProblem) => this.#updateRecord({ envProblem }),
+      });
   }
 
   /** Stops the run gracefully. A second call stops it immediately. */
@@ -179,7 +192,7 @@ export class Supervisor {
       await this.#plan.kept?.saveFinal(this.#note, this.#expedite.signal);
       return status;
     } finally {
-      await this.#cluster?.close();
+      await Promise.all([this.#cluster?.close(), this.#variables?.close()]);
       await this.#output.close();
       clearInterval(timer);
       removeAliveFile(this.#plan.folder);
@@ -197,11 +210,7 @@ export class Supervisor {
     for (;;) {
       const order = this.#readOrder();
       if (order !== 'run') {
-        this.#updateRecord({ state: 'stopping' });
-        if (program !== null) {
-          await this.#drain();
-          await this.#terminate(program.shell, graceMs);
-        }
+        await this.#stopGracefully(program);
         program = null;
         this.#output.note(`${folder.name} was stopped on request (${order})`);
         if (order === 'stop') return 0;
@@ -211,12 +220,26 @@ export class Supervisor {
         this.#failures = 0;
       }
       this.#ordered = new AbortController();
-      program ??= (await this.#acquireTenure()) ? await this.#start() : null;
+      if (
+        program === null &&
+        (await this.#untilVariablesKnown()) &&
+        (await this.#acquireTenure())
+      ) {
+        program = await this.#start();
+      }
       if (program === null) continue;
       const over = await this.#untilOver(program);
       if (over.kind === 'order') continue;
       const { shell } = program;
+      if (over.kind === 'variables') {
+        this.#output.note(`restarting ${folder.name}, because its variables have changed`);
+        await this.#stopGracefully(program);
+        this.#failures = 0;
+        program = null;
+        continue;
+      }
       program = null;
+      this.#variables?.endRestart();
       if (over.kind === 'turn') {
         this.#output.note(`${folder.name} must stop on this machine: ${over.why}`);
         await this.#terminate(shell, graceMs);
@@ -229,9 +252,33 @@ export class Supervisor {
         shell,
         isStillRunning ? graceMs : Math.min(graceMs, limits.runLeftoverGraceMs),
       );
-      if (over.ending.status === configErrorStatus) return configErrorStatus;
-      await this.#backOff();
+      if (over.ending.status !== configErrorStatus) await this.#backOff();
+      else if (this.#variables === null) return configErrorStatus;
+      else await this.#untilVariablesCorrected(this.#variables);
     }
+  }
+
+  async #stopGracefully(program: SupervisedProgram | null): Promise<void> {
+    this.#updateRecord({ state: 'stopping' });
+    if (program === null) return;
+    await this.#drain();
+    await this.#terminate(program.shell, this.#plan.graceMs);
+  }
+
+  /** Returns false if a stop or restart is requested first. */
+  async #untilVariablesKnown(): Promise<boolean> {
+    if (this.#variables === null) return true;
+    if (this.#record.state !== 'standby') this.#updateRecord({ state: 'waiting' });
+    return this.#variables.untilKnown(this.#ordered.signal);
+  }
+
+  /** Ending the run instead would make one wrong value stop it on every machine for good. */
+  async #untilVariablesCorrected(variables: ProgramVariables): Promise<void> {
+    const envProblem = 'the program rejects its configuration';
+    this.#updateRecord({ envProblem });
+    this.#output.note(`waiting for the variables to change: ${envProblem}`);
+    await variables.untilChanged(this.#interrupted);
+    if (this.#record.envProblem === envProblem) this.#updateRecord({ envProblem: null });
   }
 
   /**
@@ -312,8 +359,10 @@ export class Supervisor {
     const { cwd, folder, program } = this.#plan;
     const name = await this.#claimProgram(interrupted);
     if (name === null) return null;
+    if (this.#variables === null) clearVariablesDigest(folder);
     const env: Record<string, string | undefined> = {
       ...this.#environment,
+      ...this.#variables?.take(),
       ...this.#plan.env,
       ...this.#tenure?.env,
     };
@@ -350,9 +399,13 @@ export class Supervisor {
     const turn = untilEnding(this.#tenure).then(
       (reason): RunOutcome => ({ kind: 'turn', why: reason }),
     );
+    const changed = this.#variables
+      ?.untilRestart(over.signal)
+      .then((): RunOutcome => ({ kind: 'variables' }));
     this.#watchHealth(program, over.signal);
     try {
-      return await Promise.race([ended, ordered, turn, ...this.#detectHangs(program, over.signal)]);
+      const hangs = this.#detectHangs(program, over.signal);
+      return await Promise.race([ended, ordered, turn, ...hangs, ...(changed ? [changed] : [])]);
     } finally {
       over.abort();
     }
@@ -365,6 +418,7 @@ export class Supervisor {
       if (result === null) return;
       this.#healthySinceMs = result === 'passing' ? performance.now() : null;
       this.#cluster?.tell(result, health?.reason);
+      if (result === 'passing') this.#variables?.endRestart();
     });
   }
 
@@ -414,7 +468,12 @@ export class Supervisor {
     if (pauseMs === 0) return;
     this.#updateRecord({ nextStart: new Date(Date.now() + pauseMs).toISOString() });
     this.#output.note(`restarting in ${(pauseMs / 1000).toFixed(1)} s`);
-    await sleep(pauseMs, null, { signal: this.#interrupted }).catch(() => null);
+    const over = new AbortController();
+    const signal = AbortSignal.any([this.#interrupted, over.signal]);
+    const paused = sleep(pauseMs, null, { signal }).catch(() => null);
+    // New variables may be the fix.
+    await Promise.race([paused, this.#variables?.untilChanged(signal) ?? paused]);
+    over.abort();
     this.#updateRecord({ nextStart: null });
   }
 

@@ -1,16 +1,45 @@
+import { CliError } from '../cli-error.ts';
+import { isFlagOn } from '../go-flags.ts';
 import { describeThisProcess, holdHelp, resolveHoldDirectory, runWithHold } from '../hold.ts';
+import { getNumberFlag, numberValidator } from '../numbers.ts';
 import { graceFlag, lengthFlag, timeoutFlag } from '../shared-flags.ts';
 import type { Subcommand } from '../subcommand.ts';
+
+/** The default `--timeout` with `--try`. */
+const tryTimeoutMs = 30_000;
 
 export const lock: Subcommand = {
   name: 'lock',
   args: ['name', 'program...'],
   hasProgram: true,
   usage: '<name> -- <program> [args]',
-  flags: [timeoutFlag, lengthFlag, graceFlag],
+  flags: [
+    {
+      name: 'try',
+      value: null,
+      text: 'exit with status 122 instead of waiting if another process holds the lock; --timeout then defaults to 30s',
+    },
+    {
+      name: 'min-hold',
+      value: 'duration',
+      text: 'hold the lock for at least this long, even if the program exits sooner',
+      validate: numberValidator('min-hold'),
+    },
+    timeoutFlag,
+    lengthFlag,
+    graceFlag,
+  ],
   summary: 'run a program while holding a lock',
   help: `Acquires the lock <name>, runs the program, and releases the lock when the program exits. <name> is either the path of a
 directory used only for this lock, or a bare name, which means /lock/<name>. Waiters acquire the lock in order of arrival.
+
+With --try, doozer exits with status 122 if the lock is taken, and says so only on a terminal or with --json. This crontab
+line runs a job on only one of several machines:
+
+  0 3 * * *  doozer lock --try --min-hold 5m backup -- ./backup.sh
+
+Without --min-hold, a short job could finish before a machine with a late clock tries, and would then run twice. Choose a
+time that is longer than the difference between the clocks, and shorter than the job's interval. A signal ends it early.
 
 The program's environment contains:
   DOOZER_LOCK_TOKEN  the fencing token, which is greater than that of every previous holder
@@ -26,13 +55,19 @@ The program's environment contains:
 ${holdHelp}`,
   run: (context, [name = '', ...words]) => {
     const directory = resolveHoldDirectory(name, '/lock');
-    return runWithHold(context, words, {
+    const isTry = isFlagOn(context.flags, 'try');
+    const minHoldMs = getNumberFlag(context.flags, 'min-hold') ?? 0;
+    if (minHoldMs < 0) throw new CliError('Error: --min-hold must not be negative');
+    // A cron job must not start hours late, when an outage ends.
+    const timeoutMs = context.timeoutMs || (isTry ? tryTimeoutMs : 0);
+    return runWithHold({ ...context, timeoutMs }, words, {
       verb: 'lock',
       name: `lock "${directory}"`,
       prefix: 'DOOZER_LOCK',
       take: (client, options) =>
-        client.lock(directory, { ...options, body: describeThisProcess() }),
+        client[isTry ? 'tryLock' : 'lock'](directory, { ...options, body: describeThisProcess() }),
       release: (held) => held.release(),
+      minHoldMs,
     });
   },
 };

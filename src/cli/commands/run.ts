@@ -28,12 +28,14 @@ import {
   readClusterRunState,
   withTemporaryClient,
 } from '../run/cluster-state.ts';
+import { createVariableSource } from '../run/env-from.ts';
 import { createDataSync } from '../run/kept.ts';
+import { forget, printLogs, signalProgram } from '../run/manage.ts';
 import { parseRunAction } from '../run/options.ts';
 import { checkProgram } from '../run/program-file.ts';
 import { restartAll } from '../run/restarts.ts';
 import { formatRunState, formatRunStatus } from '../run/screen.ts';
-import { parseStopSignal } from '../run/stop-signal.ts';
+import { parseSignal, parseStopSignal } from '../run/signal-names.ts';
 import { containsSecret, formatUnit, omittedVariables, removeUnitFlag } from '../run/unit.ts';
 import { runUsageError } from '../run/usage-error.ts';
 import {
@@ -91,6 +93,30 @@ export const run: Subcommand = {
     },
     { name: 'stop', value: null, text: 'stop the program without restarting it' },
     { name: 'restart', value: null, text: 'stop the program and start it again' },
+    { name: 'logs', value: null, text: "print the program's recent output" },
+    {
+      name: 'follow',
+      aliases: ['f'],
+      value: null,
+      text: 'with --logs, also print new output until the run stops',
+    },
+    {
+      name: 'signal',
+      value: 'name',
+      text: "send a signal, such as HUP, to the program's main process on this machine",
+    },
+    { name: 'forget', value: null, text: 'delete the state and the output of a stopped run' },
+    { name: 'force', value: null, text: 'with --forget, proceed even if data may be unsaved' },
+    {
+      name: 'env-from',
+      value: 'path',
+      text: 'pass the files below this directory in the cluster as environment variables, and restart the program when they change; may be repeated',
+    },
+    {
+      name: 'env-allow',
+      value: 'name',
+      text: 'let --env-from set a protected variable, such as NODE_OPTIONS; may be repeated',
+    },
     {
       name: 'unit',
       value: null,
@@ -154,11 +180,14 @@ The program is restarted whenever it exits, even with status 0. The first restar
 30 s, and the backoff resets once the program has been healthy for 10 s. Leftover processes are terminated before a
 restart. Only exit status 78, which means a configuration error, stops the restarts.
 
-  doozer run web            shows the state, uptime, last exit, recent output and suggested next step
-  doozer run                lists this user's runs on this machine
-  doozer run --restart web   restarts the program gracefully; with a cluster, on all machines, one at a time
-  doozer run --stop web      stops the program and its supervisor
-  doozer run --unit ...      prints a systemd unit instead of starting the program
+  doozer run web               shows the state, uptime, last exit, recent output and suggested next step
+  doozer run                   lists this user's runs on this machine
+  doozer run --logs -f web     prints the recent output, and then new output
+  doozer run --signal HUP web  sends a signal to the main process
+  doozer run --restart web     restarts the program gracefully; with a cluster, on all machines, one at a time
+  doozer run --stop web        stops the program and its supervisor
+  doozer run --forget web      removes a stopped run from the list, with its output
+  doozer run --unit ...        prints a systemd unit instead of starting the program
 
 Ctrl-C and SIGTERM also stop the run. The main process gets --stop-signal (TERM) first, and the other processes get SIGTERM
 once it has exited. All get SIGKILL after --grace, or at a second Ctrl-C. SIGUSR1, SIGUSR2, SIGWINCH and SIGHUP are forwarded
@@ -183,6 +212,15 @@ not respond, the program gets SIGTERM when a third of the lease is left, and SIG
 unhealthy for a minute, or for --start, another machine takes over. If both supervisor and watchdog are killed or
 suspended, two instances may run for a while, so guard their writes with the token (see "doozer help lock").
 
+With --env-from, the files below a directory in the cluster become environment variables, also with --local:
+
+  doozer run --port 8080 --env-from /config/web web -- node server.js
+
+/config/web/PORT becomes PORT, and /config/web/DB/HOST becomes DB__HOST, as in "doozer export --format env". The program
+starts once they have been read, and restarts after each burst of changes. If the cluster is unreachable or a value is not
+text, it keeps its previous variables. Variables such as PATH, LD_PRELOAD and NODE_OPTIONS need --env-allow. After exit
+status 78, the run waits for the next change.
+
 A kept directory moves between machines with the program, through a store (a directory or s3://BUCKET/PREFIX):
 
   doozer run --local --keep /srv/shop=s3://bucket/shop shop -- node shop.js
@@ -196,13 +234,21 @@ separately, and the most recent output is kept in a file.
 
 "doozer run NAME" exits with status 0 if the program is running. The status is 1 if it is not, if its saves are
 inconsistent, or if a choice is needed. With --json it prints {"name", "record", "program", "keepers", "stopped",
-"isDiskFull", "kept", "folder", "host", "lines", "others"}, or {"name", "others"} for a run that exists only on other machines.`,
+"isDiskFull", "kept", "folder", "host", "lines", "others"}, or {"name", "others"} for a run that exists only on other machines.
+--logs prints {"name", "text"} for each part of the output, --signal {"name", "signal", "pid"}, and --forget
+{"name", "forgotten"}.`,
   run: async (context, [name, ...words]) => {
     const { flags } = context;
     const runs = await import('../../agent/supervisor/index.ts');
     const state = resolve(lastGiven(flags, 'state') ?? runs.stateDirectory(context.terminal.env));
     const action = parseRunAction(flags);
+    const signal = parseSignal(flags);
     if (name === undefined && action === 'look') return list(context, state);
+    const order = action === 'start' || action === 'look' || action === 'choose' ? null : action;
+    const orderExample = `doozer run --${order}${signal === null ? '' : ` ${signal}`}`;
+    if (name === undefined && order !== null) {
+      throw runUsageError(`missing name; for example: ${orderExample} web`);
+    }
     if (name === undefined || name === '--') {
       const program = words.length === 0 ? 'node server.js' : lineForShell(words);
       throw runUsageError(
@@ -224,27 +270,28 @@ inconsistent, or if a choice is needed. With --json it prints {"name", "record",
       if (words.length > 0) throw runUsageError('--choose takes the name of a run, and no program');
       return choose(context, folder, lastGiven(flags, 'choose') ?? '');
     }
-    const order = action === 'stop' || action === 'restart' ? action : undefined;
-    if (order === undefined && (action === 'start' || words.length > 0)) {
+    if (order === null && (action === 'start' || words.length > 0)) {
       return start(context, folder, words);
     }
     if (words.length > 0) {
-      throw runUsageError(`--${order} takes no program; use: doozer run --${order} ${name}`);
+      throw runUsageError(`--${order} takes no program; use: ${orderExample} ${name}`);
     }
     const view = runs.readRunView(folder);
     const isShared = view === null || view.record?.among !== undefined;
-    const others = isShared && order !== 'stop' ? await queryClusterState(context, name) : null;
+    const needsCluster = isShared && (order === null || order === 'restart');
+    const others = needsCluster ? await queryClusterState(context, name) : null;
     const isKnown = others !== null && typeof others !== 'string' && !isEmpty(others);
     if (order === 'restart' && isKnown) return restartEverywhere(context, name, others);
-    if (view === null && order === undefined && isKnown)
-      return showRemoteRun(context, name, others);
+    if (view === null && order === null && isKnown) return showRemoteRun(context, name, others);
     if (view === null) {
       const where = `for this user on this machine (${folder.path})`;
       throw new CliError(`Error: there is no run "${name}" ${where}`, status.not);
     }
-    return order === undefined
-      ? show(context, folder, view, others)
-      : sendRunRequest(context, folder, order);
+    if (order === 'stop' || order === 'restart') return sendRunRequest(context, folder, order);
+    if (order === 'logs') return printLogs(context, folder);
+    if (order === 'forget') return forget(context, folder, view);
+    if (signal !== null) return signalProgram(context, view, signal);
+    return show(context, folder, view, others);
   },
 };
 
@@ -275,6 +322,7 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
     ? localOnly
     : await createClusterPlan(context, folder, times);
   const checks = await createChecks(flags, cluster.place);
+  const variables = await createVariableSource(context, folder.name, times.stopMs);
   const kept = await createDataSync(context, folder, cluster.env);
   const {
     hasProc,
@@ -313,6 +361,7 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
       stopSignal,
       ...checks,
       env: cluster.env,
+      variables,
       join: cluster.join,
       unhealthyHandoverMs: Math.max(limits.runUnhealthyMs, givenStartMs(flags) ?? 0),
       kept,

@@ -3,6 +3,7 @@
 import { parse as parseDotenv } from 'dotenv';
 import { CliError } from '../cli-error.ts';
 import { typographicQuotes } from '../quoted.ts';
+import { toRelativePath, toVariableName } from './env-names.ts';
 import {
   type AddEntry,
   decodeBase64,
@@ -19,9 +20,6 @@ export const format: Format = { parse, print };
 
 /** The comment after a binary value. A prefix such as "base64:" occurs in real values. */
 const base64Comment = '# doozer:base64';
-
-/** Two underscores between other characters separate a directory from the names in it. */
-const toName = (variable: string): string => variable.replace(/(?<=[^_])__(?=[^_])/g, '/');
 
 function endOfLine(text: string, from: number): number {
   const end = text.indexOf('\n', from);
@@ -46,7 +44,7 @@ function parse(text: string, add: AddEntry): void {
     const source = text.slice(valueAt, end).trimEnd();
     const { V: value = '' } = parseDotenv(`V=${source}`);
     const decode = source.endsWith(base64Comment) ? decodeBase64 : encodeText;
-    add({ name: toName(variable), body: decode(value, start) }, start);
+    add({ name: toRelativePath(variable), body: decode(value, start) }, start);
   }
 }
 
@@ -92,8 +90,8 @@ function formatValue(body: Uint8Array): string {
 
 async function* print(entries: AsyncIterable<Entry>): AsyncGenerator<string> {
   for await (const { body, name } of entries) {
-    const variable = name.replaceAll('/', '__');
-    if (!/^[\w.-]+$/.test(variable) || toName(variable) !== name) {
+    const variable = toVariableName(name);
+    if (variable === null) {
       throw new CliError(
         `Error: the name "${name}" cannot be written in a .env file; use --format json or yaml`,
       );

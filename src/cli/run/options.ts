@@ -1,4 +1,4 @@
-import { isFlagOn, type ParsedFlags } from '../go-flags.ts';
+import { isFlagOn, lastGiven, type ParsedFlags } from '../go-flags.ts';
 import { runUsageError } from './usage-error.ts';
 
 /** The options that apply only when starting a program. */
@@ -8,6 +8,8 @@ const startOptions = [
     'alive',
     'before-save',
     'check',
+    'env-allow',
+    'env-from',
     'exclude',
     'from',
     'id',
@@ -20,14 +22,22 @@ const startOptions = [
 /** The start options that apply only with a cluster. */
 const clusterOptions = ['advertise', 'id', 'length', 'meta', 'tag'];
 
+/** The options that act on an existing run. */
+const orders = ['stop', 'restart', 'logs', 'signal', 'forget'] as const;
+
 /** Determines the requested action from the flags. @throws CliError if the options conflict. */
 export function parseRunAction(
   flags: Pick<ParsedFlags, 'given'>,
-): 'start' | 'stop' | 'restart' | 'choose' | 'look' {
+): (typeof orders)[number] | 'start' | 'choose' | 'look' {
   const given = new Set(flags.given.flatMap(([name, value]) => (value === 'false' ? [] : [name])));
-  const [order, other] = (['stop', 'restart'] as const).filter((name) => isFlagOn(flags, name));
+  const [order, other] = orders.filter((name) =>
+    name === 'signal' ? lastGiven(flags, name) !== null : isFlagOn(flags, name),
+  );
   const start = startOptions.find((name) => given.has(name));
-  if (other !== undefined) throw runUsageError('--stop and --restart cannot be combined');
+  if (other !== undefined) throw runUsageError(`--${order} and --${other} cannot be combined`);
+  if (isFlagOn(flags, 'follow') && order !== 'logs') {
+    throw runUsageError('--follow needs --logs, as in: doozer run --logs --follow web');
+  }
   if (flags.given.some(([name]) => name === 'choose')) {
     const stray = order ?? start;
     if (stray === undefined) return 'choose';

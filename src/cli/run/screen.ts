@@ -27,6 +27,7 @@ export function formatRunStatus(run: RunStatus, listChoices: typeof choiceComman
   }
   if (typeof others === 'string') rows.push(['cluster', others]);
   else if (others !== null) rows.push(...clusterRunRows(others));
+  if (record?.envProblem && keepers.length > 0) rows.push(['variables', record.envProblem]);
   rows.push(['died', last === null ? 'never' : formatLastExit(last, record?.deaths ?? 0)]);
   if (last !== null) rows.push(['because', `it ${last.why}`]);
   if (run.isDiskFull) {
@@ -65,6 +66,7 @@ export function formatRunState({ keepers, kept, program, record, stopped }: RunV
     if (next === null && kept.some(({ problem }) => problem !== null)) {
       return 'DOES NOT RUN: waiting for its data';
     }
+    if (next === null && record?.envProblem) return 'DOES NOT RUN: waiting for its variables';
     const inMs = next === null ? 0 : -sinceMs(next);
     return `DOES NOT RUN, and will restart ${inMs < 1000 ? 'now' : `in ${formatElapsed(inMs)}`}`;
   }
@@ -91,6 +93,8 @@ function formatNextStep({
         ? `find out why the cluster does not respond, since no machine can start ${name} without it`
         : 'nothing on this machine; the output is on the machine that runs it';
     }
+    if (record?.envProblem)
+      return 'fix the problem with its variables; they are then applied at once';
     if (program === null && record?.lastDeath?.lines.some(isPortTaken) === true) {
       return 'another program is using its port; to find it, run `sudo ss -ltnp`';
     }

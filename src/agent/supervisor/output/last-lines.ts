@@ -49,7 +49,7 @@ function readLines(runDirectory: RunDirectory): readonly string[] {
 }
 
 /** Output that is not in the log yet, because a line is unfinished or no supervisor runs. */
-function readUnlogged(runDirectory: RunDirectory): readonly string[] {
+export function readUnlogged(runDirectory: RunDirectory): readonly string[] {
   const checkpoint = readCheckpoint(runDirectory);
   if (checkpoint === null || typeof checkpoint === 'number') return [];
   return streams.map((stream) => {

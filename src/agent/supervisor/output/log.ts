@@ -3,7 +3,9 @@ import {
   closeSync,
   fstatSync,
   openSync,
+  readFileSync,
   readSync,
+  renameSync,
   statSync,
   truncateSync,
   writeFileSync,
@@ -33,10 +35,15 @@ export class Log {
     try {
       if (isInterrupted) appendFileSync(this.path, '\n', { mode: 0o600 });
       appendFileSync(this.path, bytes, { mode: 0o600 });
-      if (statSync(this.path).size <= limits.runOutputBytesMax) return false;
+      const { size } = statSync(this.path);
+      if (size <= limits.runOutputBytesMax) return false;
+      const start = this.startOffset() + size;
       const tail = readTail(this.path);
       truncateSync(this.path);
       writeFileSync(`${this.path}.old`, tail, { mode: 0o600 });
+      // Rename the file into place, so that a reader never finds it empty.
+      writeFileSync(`${this.path}.next`, String(start), { mode: 0o600 });
+      renameSync(`${this.path}.next`, `${this.path}.start`);
       return true;
     } catch {
       // The disk is full or the directory was removed. Printing does not depend on this file.
@@ -44,20 +51,44 @@ export class Log {
     }
   }
 
+  /** Returns how many bytes were logged before the first one in the file. */
+  startOffset(): number {
+    try {
+      return Number(readFileSync(`${this.path}.start`, 'utf8')) || 0;
+    } catch {
+      return 0;
+    }
+  }
+
+  /** Returns the file from `offset` on, or `null` if it is shorter than that. */
+  readFrom(offset: number): Buffer | null {
+    const size = statSync(this.path, { throwIfNoEntry: false })?.size ?? 0;
+    if (size < offset) return null;
+    return size === offset ? Buffer.alloc(0) : readRange(this.path, () => [offset, size]);
+  }
+
+  /** Returns the end of what the file contained when it was last emptied. */
+  readOld(): Buffer {
+    return readTail(`${this.path}.old`);
+  }
+
   /** Returns the end of the log. */
   read(): string {
-    const tail = Buffer.concat([readTail(`${this.path}.old`), readTail(this.path)]);
+    const tail = Buffer.concat([this.readOld(), readTail(this.path)]);
     return tail.subarray(-limits.runOutputKeptBytes).toString();
   }
 }
 
+const readTail = (path: string): Buffer =>
+  readRange(path, (size) => [Math.max(0, size - limits.runOutputKeptBytes), size]);
+
 /** Returns no bytes if the file cannot be read. */
-function readTail(path: string): Buffer {
-  const bytes = Buffer.alloc(limits.runOutputKeptBytes);
+function readRange(path: string, range: (size: number) => readonly [number, number]): Buffer {
   try {
     const fd = openSync(path, 'r');
     try {
-      const at = Math.max(0, fstatSync(fd).size - bytes.length);
+      const [at, end] = range(fstatSync(fd).size);
+      const bytes = Buffer.alloc(end - at);
       return bytes.subarray(0, readSync(fd, bytes, 0, bytes.length, at));
     } finally {
       closeSync(fd);

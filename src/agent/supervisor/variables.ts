@@ -1,0 +1,131 @@
+// Decides when a program has to restart because its variables from the cluster have changed.
+import { createHash } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
+import type { RunDirectory } from './run-directory.ts';
+
+export type Variables = Readonly<Record<string, string>>;
+
+/** Supplies the variables of `--env-from`. */
+export type VariableSource = {
+  /**
+   * Reports each new state until `signal` aborts: a complete set of variables, or the reason why
+   * none is available. Neither a reason nor a note may contain a value.
+   */
+  readonly follow: (
+    report: (state: Variables | string) => void,
+    note: (line: string) => void,
+    signal: AbortSignal,
+  ) => Promise<void>;
+  /**
+   * Waits until no other machine is restarting the program, or `signal` aborts. Resolves with a
+   * function that lets the next machine continue. Never rejects.
+   */
+  readonly lockRestart: (signal: AbortSignal) => Promise<() => void>;
+};
+
+/** Stores a hash of the program's variables, so that the next supervisor can compare them. */
+const digestFile = 'env';
+
+/** Records that the program has no variables from the cluster. */
+export function clearVariablesDigest(runDirectory: RunDirectory): void {
+  if (runDirectory.read(digestFile)) runDirectory.write(digestFile, '');
+}
+
+type ProgramVariablesDeps = {
+  readonly runDirectory: RunDirectory;
+  /** The environment to which the variables are added. */
+  readonly inherited: Readonly<Record<string, string | undefined>>;
+  readonly note: (line: string) => void;
+  readonly onProblem: (problem: string | null) => void;
+};
+
+export class ProgramVariables {
+  readonly #source: VariableSource;
+  readonly #deps: ProgramVariablesDeps;
+  readonly #events = new EventEmitter();
+  readonly #closing = new AbortController();
+  readonly #following: Promise<void>;
+  /** The last valid set. It is kept only in memory, because it may contain secrets. */
+  #latest: { readonly variables: Variables; readonly digest: string } | null = null;
+  #startedDigest: string;
+  #problem: string | null = null;
+  #unlock: (() => void) | null = null;
+
+  constructor(source: VariableSource, deps: ProgramVariablesDeps) {
+    this.#source = source;
+    this.#deps = deps;
+    this.#startedDigest = deps.runDirectory.read(digestFile) ?? '';
+    const { signal } = this.#closing;
+    this.#following = source.follow((state) => this.#update(state), deps.note, signal);
+  }
+
+  /** Waits for the first valid set. Resolves with false if `signal` aborts first. */
+  untilKnown(signal: AbortSignal): Promise<boolean> {
+    return this.#until(() => this.#latest !== null, signal);
+  }
+
+  /** Waits until the set differs from that of the last start. Resolves with false if `signal` aborts first. */
+  untilChanged(signal: AbortSignal): Promise<boolean> {
+    return this.#until(() => this.#isChanged, signal);
+  }
+
+  /** Like `untilChanged`, but also waits for other machines. Call `endRestart` afterwards. */
+  async untilRestart(signal: AbortSignal): Promise<boolean> {
+    while (await this.untilChanged(signal)) {
+      if (this.#unlock !== null) return true;
+      const unlock = await this.#source.lockRestart(signal);
+      // The change may have been undone meanwhile.
+      if (signal.aborted || !this.#isChanged) unlock();
+      else this.#unlock = unlock;
+    }
+    return false;
+  }
+
+  /** Lets the next machine restart its program. */
+  endRestart(): void {
+    this.#unlock?.();
+    this.#unlock = null;
+  }
+
+  /** Returns the variables for a program that is about to start. */
+  take(): Variables {
+    this.#startedDigest = this.#latest?.digest ?? '';
+    this.#deps.runDirectory.write(digestFile, this.#startedDigest);
+    return this.#latest?.variables ?? {};
+  }
+
+  close(): Promise<void> {
+    this.endRestart();
+    this.#closing.abort();
+    return this.#following;
+  }
+
+  get #isChanged(): boolean {
+    return this.#latest !== null && this.#latest.digest !== this.#startedDigest;
+  }
+
+  #update(state: Variables | string): void {
+    const { inherited, note, onProblem } = this.#deps;
+    const problem = typeof state === 'string' ? state : null;
+    if (typeof state !== 'string') {
+      const effective = Object.entries(state).filter(([name, value]) => inherited[name] !== value);
+      const lines = effective.map(([name, value]) => `${name}=${value}\0`).sort();
+      const digest = createHash('sha256').update(lines.join('')).digest('hex');
+      this.#latest = { variables: state, digest };
+      this.#events.emit('update');
+    }
+    if (problem === this.#problem) return;
+    this.#problem = problem;
+    onProblem(problem);
+    const effect =
+      this.#latest === null ? 'waiting for the variables' : 'keeping the previous variables';
+    note(problem === null ? 'the variables are up to date' : `${effect}: ${problem}`);
+  }
+
+  async #until(holds: () => boolean, signal: AbortSignal): Promise<boolean> {
+    while (!signal.aborted && !holds()) {
+      await once(this.#events, 'update', { signal }).catch(() => null);
+    }
+    return !signal.aborted;
+  }
+}
