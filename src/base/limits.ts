@@ -253,7 +253,7 @@ export const limits = {
    * The keys and values in one response of the etcd API, which is held in memory until it is sent.
    * A larger read is rejected, and must use pages.
    */
-  etcdResponseBytesMax: 192 * mib,
+  etcdResponseBytesMax: 256 * mib,
   /** Reads of many etcd keys that one node computes and encodes at once. Further ones wait. */
   etcdLongReadsMax: 2,
   /** etcd streams with the header `hasleader` are closed when the node has no leader for this long. */

@@ -88,8 +88,8 @@ describe('long reads', () => {
   });
 
   test('are rejected beyond the size limit, as an unknown outcome if they also write', () => {
-    const fake = createFilled(2);
-    const success = Array(limits.etcdResponseBytesMax / 2 ** 21).fill({ requestRange: all });
+    const fake = createFilled(4);
+    const success = Array(limits.etcdResponseBytesMax / 2 ** 22).fill({ requestRange: all });
     const read = fake.call('txn', { success });
     expect([read.code, read.status]).toEqual([8, expect.stringContaining('in pages')]);
     const write = fake.call('txn', { success: [...success, { requestPut: { key } }] });
