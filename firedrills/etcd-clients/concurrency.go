@@ -160,6 +160,6 @@ func main() {
 	}
 	fmt.Println("running")
 	group.Wait()
-	must(transfer(client, 0))
+	retry(func() error { return transfer(client, 0) })
 	fmt.Printf("done: %d locks, %d elections, %d STM transfers\n", mutex.turns, election.turns, transfers)
 }
