@@ -1,4 +1,5 @@
 // `npm start`: runs a three-node demo cluster on this machine. Installs and builds first if needed.
+// cmd.exe has no `exec`, so the script in package.json falls back to plain `node` there.
 import { spawn } from 'node:child_process';
 import {
   closeSync,
@@ -35,9 +36,10 @@ const doozerd = join(top, 'bin', 'doozerd.js');
 const doozer = join(top, 'bin', 'doozer.js');
 const tether = pathToFileURL(join(top, 'tools', 'tether.mjs')).href;
 
-/** The environment without URIs, which could point to another cluster. Secrets still apply. */
+/** The environment without settings that were meant for another cluster. DOOZER_RWSECRET still applies. */
 const env = { ...process.env };
 for (const name of ['DOOZER_URI', 'DOOZER_BOOT_URI']) delete env[name];
+for (const name of Object.keys(env)) if (name.startsWith('DOOZERD_')) delete env[name];
 const secret = env.DOOZER_RWSECRET ? `&sk=${encodeURIComponent(env.DOOZER_RWSECRET)}` : '';
 
 /** Thrown when a stop is requested during startup. */
@@ -141,7 +143,11 @@ class DemoCluster {
     if (this.stopping) return this.ended;
     this.stopping = true;
     if (this.#running.size > 0) console.log('\nstopping');
-    for (const child of this.#running) child.kill('SIGTERM');
+    for (const child of this.#running) {
+      // Windows cannot deliver SIGTERM, but the tether reacts to the end of stdin.
+      if (process.platform === 'win32') child.stdin.end();
+      else child.kill('SIGTERM');
+    }
     for (const child of this.#cliProcesses) child.kill('SIGKILL');
     const force = setTimeout(() => {
       for (const child of this.#running) child.kill('SIGKILL');
@@ -164,8 +170,8 @@ class DemoCluster {
 
   async #spawn(i, { listen, web }) {
     const data = join(folder, String(i));
-    const args = ['-l', listen, '-w', web, '-data', data];
-    if (i > 0) args.push('-a', nodes[0].listen);
+    const args = ['--listen', listen, '--web', web, '--data-dir', data];
+    if (i > 0) args.push('--join', nodes[0].listen);
     else if (this.#servesEtcd) args.push('-etcd', etcdAddress);
     for (const address of [listen, web]) await this.#reservations.get(address)();
     if (this.stopping) throw interrupted;
@@ -178,6 +184,7 @@ class DemoCluster {
       cwd: top,
       env,
       detached: true,
+      windowsHide: true,
       stdio: ['pipe', 'ignore', fd],
     });
     closeSync(fd);
