@@ -40,6 +40,7 @@ const names = readdirSync(directory, { withFileTypes: true })
  * an idle machine.
  */
 const excludedFromAll: ReadonlySet<string> = new Set([
+  'containers',
   'embedded',
   'etcd-clients',
   'hostile',
