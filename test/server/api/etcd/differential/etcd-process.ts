@@ -1,0 +1,57 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { allocateInitialMembers } from '../../../../../src/server/daemon/index.ts';
+import { until } from '../../../../support/until.ts';
+
+/** The version of the `etcd` on PATH, or `null` if there is none. */
+export const etcdVersion =
+  /etcd Version: (\S+)/.exec(
+    spawnSync('etcd', ['--version'], { encoding: 'utf8' }).stdout ?? '',
+  )?.[1] ?? null;
+
+/** Starts a real etcd with one member. Its data is in memory if possible, because it syncs every write. */
+export async function startEtcd(): Promise<{ address: string; stop: () => Promise<void> }> {
+  const directory = mkdtempSync(
+    join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'doozer-etcd-'),
+  );
+  // The gateway dials the configured address, so port 0 does not work.
+  const [address = '', peer] = (await allocateInitialMembers(2)).values();
+  const flags = {
+    'data-dir': directory,
+    'listen-client-urls': `http://${address}`,
+    'advertise-client-urls': `http://${address}`,
+    'listen-peer-urls': `http://${peer}`,
+    'initial-advertise-peer-urls': `http://${peer}`,
+    'initial-cluster': `default=http://${peer}`,
+  };
+  const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
+  const child = spawn('etcd', args, { stdio: ['ignore', 'ignore', 'pipe'] });
+  const exited = once(child, 'exit');
+  let log = '';
+  child.stderr.on('data', (chunk) => {
+    log = `${log}${chunk}`.slice(-2000);
+  });
+  const stop = async () => {
+    child.kill('SIGKILL');
+    await exited;
+    rmSync(directory, { recursive: true, force: true });
+  };
+  const isServing = () => {
+    if (child.exitCode !== null) throw new Error(`etcd exited: ${log}`);
+    const request = { method: 'POST', body: '{"key":"YQ=="}' };
+    return fetch(`http://${address}/v3/kv/range`, request).then(
+      ({ ok }) => ok,
+      () => false,
+    );
+  };
+  try {
+    await until(isServing, 'etcd to start', 25);
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  return { address, stop };
+}
