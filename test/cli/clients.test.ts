@@ -52,7 +52,8 @@ async function connectAs(client: string, ...counts: number[]) {
 test('lists the program with the most connections across nodes first, and sanitises its name', async () => {
   const [first] = await connectAs('leaky\u001b[2J', 5, 4);
   const watch = first?.watch('/**');
-  void watch?.next();
+  // Closing the client rejects this, unless an event has arrived by then.
+  watch?.next().catch(() => {});
   await connectAs('modest', 1);
   const [most, ...others] = lines(await run(['-json', 'clients']));
   expect(most).toMatchObject({
