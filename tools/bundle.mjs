@@ -6,7 +6,7 @@
 //   default, ws cannot run in an ES module bundle, and Bun and jsdom replace ws with their own version.
 import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, relative, sep } from 'node:path';
 import { build } from 'esbuild';
 import { top } from './files.mjs';
 
@@ -16,6 +16,8 @@ const includedPackages = ['ws', 'msgpackr'];
 
 const compiled = (file) => join(top, 'dist', 'src', file);
 const lib = join(top, 'dist', 'lib');
+/** Uses forward slashes on Windows too, as `filesUnder` does. */
+const projectPath = (path) => relative(top, path).replaceAll(sep, '/');
 const library = { doozer: 'client/connect', node: 'server/embed' };
 const common = { outdir: lib, write: false, bundle: true, platform: 'node' };
 
@@ -23,8 +25,8 @@ const common = { outdir: lib, write: false, bundle: true, platform: 'node' };
 export async function bundle() {
   const results = await Promise.all([bundleModules(), bundleClient(), bundleEmbeddedNode()]);
   const outputs = results.flatMap(({ outputFiles }) => outputFiles);
-  const files = new Map(outputs.map(({ path, contents }) => [relative(top, path), contents]));
-  const add = (name, text) => files.set(join('dist', 'lib', name), Buffer.from(text));
+  const files = new Map(outputs.map(({ path, contents }) => [projectPath(path), contents]));
+  const add = (name, text) => files.set(projectPath(join(lib, name)), Buffer.from(text));
   const names = results[0].metafile.outputs['dist/lib/doozer.js'].exports.join(', ');
   add(
     'doozer-bundled.js',

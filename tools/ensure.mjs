@@ -2,7 +2,7 @@
 // fresh clone. Must not import any installed package.
 import { spawn } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { top } from './files.mjs';
 
 const nodeVersionMin = [20, 19];
@@ -34,6 +34,13 @@ export function runNode(...args) {
   return run(process.execPath, args);
 }
 
+/** On Windows, `npm` is a batch file, which only a shell can start. */
+function runNpm(args) {
+  if (process.platform !== 'win32') return run('npm', args);
+  const bundled = join(dirname(process.execPath), 'node_modules', 'npm', 'bin', 'npm-cli.js');
+  return runNode(process.env.npm_execpath ?? bundled, ...args);
+}
+
 /** Runs `npm ci` if node_modules is missing or older than package-lock.json. */
 export async function ensureInstalled() {
   const [major, minor] = process.versions.node.split('.').map(Number);
@@ -57,7 +64,7 @@ export async function ensureInstalled() {
   const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
   // A calling npm exports its own options, and these would skip the compiler.
   const local = ['--global=false', '--location=project', '--include=dev', `--prefix=${top}`];
-  const code = await run('npm', [...args, ...local]);
+  const code = await runNpm([...args, ...local]);
   if (code !== 0) process.exit(code);
 }
 

@@ -341,6 +341,8 @@ async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
 }
 
 async function syncDirectory(path: string): Promise<void> {
+  // Windows rejects this with EPERM. NTFS journals changes to directories.
+  if (process.platform === 'win32') return;
   const directory = await open(path, 'r');
   try {
     await withFile(directory, () => directory.sync());

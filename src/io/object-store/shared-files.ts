@@ -1,7 +1,6 @@
 // The files that AWS's tools share: ~/.aws/config and ~/.aws/credentials.
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
-import { join } from 'node:path';
 import { decodeText, errorCodeOf, trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
 
@@ -30,7 +29,7 @@ export async function readProfile(
     variable: string,
     defaultName: string,
   ): Promise<ReadonlyMap<string, Settings>> => {
-    const path = expandHome(env, env[variable] || join('~', '.aws', defaultName));
+    const path = expandHome(env, env[variable] || `~/.aws/${defaultName}`);
     try {
       const text = decodeText(await readFile(path));
       if (text !== null) return parseIni(text);
@@ -59,7 +58,16 @@ export async function readProfile(
 }
 
 export const expandHome = (env: Env, path: string): string =>
-  path.replace(/^~(?=\/|$)/, () => env['HOME'] || homedir());
+  path.replace(/^~(?=\/|$)/, () => env['HOME'] || findHome());
+
+/** A container may run as a user that has no entry in /etc/passwd, and therefore no home. */
+function findHome(): string {
+  try {
+    return homedir();
+  } catch {
+    return '/nonexistent';
+  }
+}
 
 /** Returns the configured endpoint of a service, or `null` for AWS's own. */
 export function getEndpoint(env: Env, profile: Profile, service: 's3' | 'sts'): string | null {

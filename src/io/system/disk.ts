@@ -1,5 +1,6 @@
 import { access, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { assert, ClusterError } from '../../base/index.ts';
 import type { Disk } from '../interfaces/index.ts';
 import { diskFailed, systemErrorCode } from './failure.ts';
@@ -7,6 +8,9 @@ import { openFile } from './file.ts';
 import { freeSpaceAt } from './free-space.ts';
 import { type DirectoryLock, lockFile } from './lock.ts';
 import { retryWhileOutOfFiles } from './open-files.ts';
+
+const renameAttemptsMax = 100;
+const renameRetryMs = 50;
 
 /**
  * Opens a directory as a `Disk`, creating it if necessary.
@@ -38,7 +42,7 @@ export async function openDisk(directory: string): Promise<Disk> {
     list: (path) => listSorted(at(path)),
     exists: (path) => pathExists(at(path)),
     makeDirectory: (path) => change('make', at(path), () => createDirectoryDurably(at(path))),
-    rename: (from, to) => change('rename', at(from), () => rename(at(from), at(to))),
+    rename: (from, to) => change('rename', at(from), () => renameWhenClosed(at(from), at(to))),
     remove: (path) =>
       change('remove', at(path), () => rm(at(path), { recursive: true, force: true })),
     syncDirectory: (path) => syncDirectory(at(path)),
@@ -63,6 +67,19 @@ async function withDiskErrors<T>(
     return await retryWhileOutOfFiles(run);
   } catch (error) {
     throw diskFailed(operation, path, error);
+  }
+}
+
+/** On Windows, a rename fails while another program, such as a virus scanner, has either file open. */
+async function renameWhenClosed(from: string, to: string): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await rename(from, to);
+    } catch (error) {
+      const isBusy = ['EPERM', 'EACCES', 'EBUSY'].includes(systemErrorCode(error));
+      if (process.platform !== 'win32' || !isBusy || attempt === renameAttemptsMax) throw error;
+    }
+    await pause(renameRetryMs);
   }
 }
 
@@ -113,6 +130,8 @@ async function makeDirectory(path: string): Promise<void> {
 }
 
 async function syncDirectory(path: string): Promise<void> {
+  // Windows rejects this with EPERM. NTFS journals changes to directories.
+  if (process.platform === 'win32') return;
   await withDiskErrors('sync directory', path, async () => {
     const directory = await open(path, 'r');
     try {
