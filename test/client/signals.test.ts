@@ -53,6 +53,7 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   entries: (client, bounds) => client.admin.entries({ epochId: '', index: 0, term: 0 }, bounds),
   state: (client, bounds) => client.admin.state(bounds),
   relay: (client, bounds) => client.admin.relay(new Uint8Array([1]), bounds),
+  barrier: (client, bounds) => client.admin.barrier(bounds),
   leftOf: (client, bounds) => client.admin.leftOf([7], true, bounds),
   lock: (client, bounds) => client.lock('/a', bounds),
   withLock: (client, bounds) => client.withLock('/a', () => {}, bounds),

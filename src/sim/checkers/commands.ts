@@ -12,7 +12,6 @@ import {
   type TreeState,
 } from '../../core/tree/index.ts';
 import { decodeEnvelope } from '../../protocol/index.ts';
-import type { EtcdChecker } from '../etcd/checker.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
 import { type EventTable, sameEvent } from './events.ts';
@@ -59,7 +58,10 @@ export type CommandsDeps = {
   readonly events: EventTable;
   readonly book: ReferenceModel;
   readonly writes: Pick<WriteChecker, 'ran'>;
-  readonly etcd?: Pick<EtcdChecker, 'replayed' | 'compare'>;
+  readonly etcd?: {
+    readonly replayed: (entry: ReplayedEntry, after: TreeState) => void;
+    readonly compare: (id: string, view: TreeState) => void;
+  };
   /** The final state of each node, by node id. */
   readonly views: ReadonlyMap<string, TreeState>;
 };

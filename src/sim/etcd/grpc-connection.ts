@@ -66,7 +66,7 @@ export class GrpcConnection {
     const method: Method = methods[name];
     const id = this.#nextId;
     this.#nextId += 2;
-    this.#calls.set(id, { method, events: events as CallEvents<never>, rest: noBytes });
+    this.#calls.set(id, { method, events, rest: noBytes });
     const fields = Object.entries({
       ...{ ':method': 'POST', ':scheme': 'http', ':path': method.path },
       ...{ 'content-type': 'application/grpc', ...(requiresLeader && { hasleader: 'true' }) },

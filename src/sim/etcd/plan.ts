@@ -1,15 +1,20 @@
 // Adds etcd clients to the plan of a run.
 import { createPrng } from '../../base/index.ts';
-import type { Plan } from '../plan.ts';
 import { drawTasks, type WorkloadKind, type WorkloadPlan } from '../workloads/tasks.ts';
 
 export type EtcdPlan = { readonly historyBytesMax: number };
+
+type BasePlan = {
+  readonly seed: number;
+  readonly shape: { readonly lengthMs: number; readonly smallLogs: boolean };
+  readonly workloads: readonly WorkloadPlan[];
+};
 
 /** The native clients that stay in the plan. More would only make the run slower. */
 const nativeWorkloadsMax = 2;
 
 /** Keeps all faults. Uses a separate PRNG. */
-export function withEtcd(plan: Plan): Plan {
+export function withEtcd<Plan extends BasePlan>(plan: Plan): Plan & { readonly etcd: EtcdPlan } {
   const { seed, shape } = plan;
   const { below } = createPrng(seed ^ 0xe7cd);
   const workloads = plan.workloads.slice(0, 1 + below(nativeWorkloadsMax));
