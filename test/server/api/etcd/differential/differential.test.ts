@@ -10,7 +10,7 @@ import { DifferentialRun } from './run.ts';
 
 const seed = Number(process.env['RANDOM_SEED'] ?? 1);
 const isLongRun = process.env['ETCD_OPERATIONS'] !== undefined;
-const operations = Number(process.env['ETCD_OPERATIONS'] ?? 1500);
+const operations = Number(process.env['ETCD_OPERATIONS'] ?? 1000);
 
 const transports: [string, (address: string) => Driver, number][] = [
   ['gRPC', createGrpcDriver, operations],

@@ -122,11 +122,15 @@ export class DifferentialRun {
   }
 
   async #compact(): Promise<void> {
-    // Otherwise it would depend on timing whether a watch is compacted.
+    const random = this.#requests;
+    if (random.chance(15)) for (const watch of this.#watches) await this.#cancel(watch);
+    const [chosen, latest] = [random.someRevision(), random.revision];
+    // Every watch must be past the revision. Otherwise it would depend on timing whether etcd
+    // cancels the watch, and whether it still finds a `prev_kv`.
     for (const watch of this.#watches) await this.#catchUp(watch);
-    const revision = this.#requests.someRevision();
+    const revision = chosen > latest ? random.revision + 1 : chosen;
     const compacted = await this.#call('compact', { revision, physical: true });
-    if (compacted !== null) this.#requests.compactRevision = revision;
+    if (compacted !== null) random.compactRevision = revision;
   }
 
   async #watch(): Promise<void> {
