@@ -102,7 +102,7 @@ async function runKubernetes(
 }
 
 async function runCompose(runtime: Runtime, reporter: Reporter): Promise<void> {
-  const service = (name: string) => readComposeService(name, { DOOZER_SECRET: secret });
+  const service = (name: string) => readComposeService(name, { CLUSTER_SECRET: secret });
   await runtime.start(service('init-backup'), 0).finish();
   const group = new Group(runtime, ['doozer-1', 'doozer-2', 'doozer-3'].map(service));
   for (const places of [

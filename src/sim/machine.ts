@@ -76,7 +76,7 @@ export class Machine {
   #watched: ObservedInstance | null = null;
   /** The number of process starts. */
   starts = 0;
-  /** The addresses of other nodes (the `-a` flag) that the last process was started with. */
+  /** The addresses of other nodes (the `--join` flag) that the last process was started with. */
   attach: readonly string[] = [];
   #retired = false;
   #instanceCount = 0;

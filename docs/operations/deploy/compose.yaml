@@ -1,5 +1,5 @@
 # Three doozer nodes on one machine, with a backup. See docs/operations/containers.md.
-#   export DOOZER_SECRET=$(openssl rand -hex 24)    # keep it: every later command needs it
+#   export CLUSTER_SECRET=$(openssl rand -hex 24)    # keep it: every later command needs it
 #   docker compose build
 #   docker compose run --rm init-backup             # once
 #   docker compose up --detach --wait
@@ -21,9 +21,9 @@ x-environment: &environment
   DOOZERD_CLUSTER: prod
   DOOZERD_SEED: doozer-1,doozer-2,doozer-3
   DOOZERD_BACKUP: /backup
-  DOOZERD_SECRET: ${DOOZER_SECRET:?set DOOZER_SECRET to the secret of the cluster}
+  DOOZERD_SECRET: ${CLUSTER_SECRET:?set CLUSTER_SECRET to the secret of the cluster}
   # For "docker compose exec doozer-1 doozer ...".
-  DOOZER_URI: doozer:?ca=127.0.0.1&sk=${DOOZER_SECRET}
+  DOOZER_URI: doozer:?ca=127.0.0.1&sk=${CLUSTER_SECRET}
 
 services:
   doozer-1:

@@ -132,7 +132,7 @@ export class EtcdListener {
   }
 
   #connect(socket: Socket): EtcdConnection {
-    // Without -tlsclients, a certificate from the CA grants nothing.
+    // Without --tls-client-auth, a certificate from the CA grants nothing.
     const commonName = this.#deps.tls?.clientsCertified === true ? certifiedName(socket) : null;
     return this.#etcd.connect({ address: socket.remoteAddress ?? '', commonName });
   }
