@@ -272,7 +272,7 @@ export class Call<Response> implements CallInput {
   #release(error: EtcdError | null): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
-    this.#owner.release(this as Call<unknown>);
+    this.#owner.release(this);
     this.#transport.end(error);
   }
 }

@@ -51,7 +51,7 @@ export type AuthResult =
   | { readonly kind: 'unknown'; readonly why: ClusterError };
 
 /** The result of logging in with a user name and a secret. */
-export type LoginResult =
+type LoginResult =
   | { readonly kind: 'right'; readonly token: string }
   | Exclude<AuthResult, { kind: 'right' }>;
 

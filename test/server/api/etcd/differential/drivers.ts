@@ -18,7 +18,7 @@ import { until } from '../../../../support/until.ts';
 import { bytes, GrpcClient, GrpcError } from '../support.ts';
 
 /** A response or an error. Over JSON, an error includes its HTTP status. */
-export type Outcome = { response: object } | { error: EtcdError & { status?: number } };
+type Outcome = { response: object } | { error: EtcdError & { status?: number } };
 
 export type Watch = {
   /** All responses so far, starting with `created`. */
