@@ -14,6 +14,15 @@ export type WatchCall = Call<Init<WatchResponse>>;
 /** Room for the header and the other fields of a fragment. */
 const responseOverheadBytes = 128;
 
+/** Exceeds the size of an event with the largest key, value and previous value. */
+const eventBytesMax = 3 * limits.etcdRequestBytesMax;
+
+/** Only a single revision can be too large, because other batches are limited. */
+export const fitsOneResponse = (events: readonly WatchEvent[]): boolean =>
+  events.length * eventBytesMax <= limits.etcdResponseBytesMax ||
+  events[0]?.kv?.modRevision !== events.at(-1)?.kv?.modRevision ||
+  events.reduce((sum, event) => sum + eventBytes(event), 0) <= limits.etcdResponseBytesMax;
+
 /**
  * Sends the responses of one stream in order. Fragments wait here until the stream has capacity,
  * and other responses wait behind them, because clients expect a watch's fragments in a row.

@@ -9,7 +9,7 @@ import {
 import type { Receiver } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { EventOption } from './changes.ts';
-import { Outbox, type WatchCall } from './outbox.ts';
+import { fitsOneResponse, Outbox, type WatchCall } from './outbox.ts';
 import { noWatchId, ProgressReporter, type TrackedWatch } from './progress.ts';
 import { WatchSet } from './watch-set.ts';
 
@@ -22,6 +22,8 @@ type StreamWatch = TrackedWatch & {
 
 /** Some clients never cancel a compacted watch, so a stream remembers only the latest ones. */
 const compactedIdsMax = 256;
+
+const tooLargeReason = `the events of one revision exceed ${limits.etcdResponseBytesMax} bytes; watch with fragment`;
 
 /** Handles the requests of one Watch call. */
 export class WatchStream implements Receiver<WatchRequest> {
@@ -147,7 +149,9 @@ export class WatchStream implements Receiver<WatchRequest> {
     const header = this.#context.header(through);
     entry.isIdle = false;
     if (entry.allowsFragments) this.#outbox.sendInFragments(header, entry.id, events);
-    else this.#outbox.send({ header, watchId: entry.id, events });
+    else if (fitsOneResponse(events)) this.#outbox.send({ header, watchId: entry.id, events });
+    // A compaction is the only result after which every client reloads instead of resuming.
+    else this.#endCompacted(entry, through + 1, tooLargeReason);
   }
 
   #cancel(watchId: bigint): void {
@@ -158,11 +162,11 @@ export class WatchStream implements Receiver<WatchRequest> {
       this.#outbox.send({ header, watchId, canceled: true });
   }
 
-  #endCompacted(entry: StreamWatch, compactRevision: number): void {
+  #endCompacted(entry: StreamWatch, compactRevision: number, cancelReason = ''): void {
     const ids = this.#compactedIds.add(entry.id);
     const [oldest = entry.id] = ids;
     if (ids.size > compactedIdsMax) ids.delete(oldest);
-    this.#end(entry, { compactRevision });
+    this.#end(entry, { compactRevision, cancelReason });
   }
 
   /** Returns true if the client has lost the permission to read the range. */

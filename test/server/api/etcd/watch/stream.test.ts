@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createPrng, limits } from '../../../../../src/base/index.ts';
 import { etcdChangesAt } from '../../../../../src/core/tree/index.ts';
 import type {
@@ -172,6 +172,15 @@ describe('events', () => {
       [2n, 0, false],
       [1n, 3, false],
     ]);
+  });
+
+  test('makes a client reload if one revision is too large for a response', () => {
+    const { etcd, create, take } = openStream();
+    const limit = vi.spyOn(limits, 'etcdResponseBytesMax', 'get').mockReturnValue(1000);
+    onTestFinished(() => limit.mockRestore());
+    create(all);
+    etcd.write({ a: 'x'.repeat(600), b: 'x'.repeat(600) });
+    expect(take().slice(1)).toEqual(['0 compacted at 3']);
   });
 
   test('never splits a revision at the end of a batch', () => {
