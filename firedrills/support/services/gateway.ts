@@ -18,7 +18,7 @@ type Instance = { readonly instance: { readonly address: string } | null; readon
 export class DrillGateway {
   readonly http: string;
   readonly dnsPort: number;
-  readonly #admin: string;
+  readonly admin: string;
   readonly #tableFile: string;
   readonly #scratch: Scratch;
   readonly #uri: string;
@@ -30,7 +30,7 @@ export class DrillGateway {
     this.#uri = uri;
     this.http = `127.0.0.1:${http}`;
     this.dnsPort = dns;
-    this.#admin = `127.0.0.1:${admin}`;
+    this.admin = `127.0.0.1:${admin}`;
     this.#tableFile = join(scratch.folder, `gateway-${dns}.table`);
   }
 
@@ -50,7 +50,7 @@ export class DrillGateway {
       'gateway',
       ...['-l', this.http],
       ...['-dns', `127.0.0.1:${this.dnsPort}`],
-      ...['-admin', this.#admin],
+      ...['-admin', this.admin],
       ...['-table', this.#tableFile],
     ];
     this.#process = startLogged(this.#scratch, this.#uri, argv, name);
@@ -62,6 +62,11 @@ export class DrillGateway {
 
   kill(): Promise<void> {
     return stopProcess(this.#process, 'SIGKILL');
+  }
+
+  /** Stops the gateway cleanly, so that it saves its latest table. */
+  stop(): Promise<void> {
+    return stopProcess(this.#process, 'SIGTERM');
   }
 
   /** Waits until the gateway lists exactly these instances of `service`. */
@@ -86,6 +91,6 @@ export class DrillGateway {
   }
 
   #fetchAdmin(path: string): Promise<Response> {
-    return fetch(`http://${this.#admin}${path}`, { signal: AbortSignal.timeout(2000) });
+    return fetch(`http://${this.admin}${path}`, { signal: AbortSignal.timeout(2000) });
   }
 }
