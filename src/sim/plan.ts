@@ -63,7 +63,7 @@ export type RunShape = {
   readonly voters: number;
   readonly spares: number;
   readonly timing: Timing;
-  /** The value of the `-timeout` flag. 0 disables it. */
+  /** The value of the `--member-timeout` flag. 0 disables it. */
   readonly silenceMs: number;
   readonly minVoters: number;
   readonly smallLogs: boolean;
