@@ -1,7 +1,7 @@
 // Configuration that follows each change, without a restart. During an outage of the cluster the last values apply.
 //
-//   doozer set /config/shop/currency -1 <<< '"EUR"'
-//   doozer set /config/shop/discount -1 <<< '0.1'
+//   doozer put /config/shop/currency '"EUR"'
+//   doozer put /config/shop/discount 0.1
 //   node config.mjs
 import { connect } from 'doozer';
 

@@ -1,7 +1,7 @@
 // Feature flags: a percentage of the users gets a new feature. A user always gets the same result, and keeps the feature
 // when the percentage rises. During an outage of the cluster the last known flags apply.
 //
-//   doozer set /flags/new-cart -1 <<< 25
+//   doozer put /flags/new-cart 25
 //   node flags.mjs new-cart ada
 import { createHash } from 'node:crypto';
 import { connect } from 'doozer';
