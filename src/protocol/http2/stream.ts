@@ -1,11 +1,20 @@
 import { limits } from '../../base/index.ts';
+import type { ControlFrames } from './control-frames.ts';
 import { http2Errors, uint31Max } from './frames.ts';
 import type { Linked, LinkedQueue } from './linked-queue.ts';
 import { MessageQueue } from './message-queue.ts';
 import { MessageReader } from './message-reader.ts';
 import { encodeStatus, grpcCodes, type Status, toStatus } from './responses.ts';
-import type { Sender } from './sender.ts';
 import type { GrpcStream, StreamHandler } from './types.ts';
+
+/** The part of the connection's `Sender` that a stream uses. */
+type StreamSender = {
+  readonly control: ControlFrames;
+  readonly initialStreamWindow: number;
+  queuedBytes: number;
+  schedule(stream: Stream): void;
+  wake(): void;
+};
 
 /** The streams of one connection, and their totals. */
 export class StreamTable {
@@ -35,7 +44,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
   previous: Stream | null = null;
   next: Stream | null = null;
   readonly #table: StreamTable;
-  readonly #sender: Sender;
+  readonly #sender: StreamSender;
   readonly #input = new MessageReader();
   #handler: StreamHandler | null = null;
   /** The bytes that `content-length` still announces, or -1 without that header. */
@@ -53,7 +62,7 @@ export class Stream implements GrpcStream, Linked<Stream> {
   #hasDeliveredEnd = false;
   #needsDrain = false;
 
-  constructor(id: number, table: StreamTable, sender: Sender, contentLength: number) {
+  constructor(id: number, table: StreamTable, sender: StreamSender, contentLength: number) {
     this.id = id;
     this.#table = table;
     this.#sender = sender;
