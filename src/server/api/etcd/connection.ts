@@ -109,7 +109,11 @@ export class EtcdConnection implements CallOwner {
       return new Rejection({ code: grpcCodes.unimplemented, message });
     }
     if (this.#isStopping) return new Rejection(etcdErrors.stopped);
-    if (transport.requiresLeader && !leader.hasLeader()) return new Rejection(etcdErrors.noLeader);
+    // Clients resume their watches here during the election that follows the loss of the leader's
+    // node. An error would end them, and Kubernetes would drop its caches.
+    if (transport.requiresLeader && (handler.isLong ? leader.isLost() : !leader.hasLeader())) {
+      return new Rejection(etcdErrors.noLeader);
+    }
     const unavailable = context.checkAvailable();
     if (unavailable !== null) return new Rejection(unavailable);
     const permissions = handler.isPublic

@@ -24,23 +24,32 @@ export class LeaderMonitor {
     return (ageMs !== null && ageMs < pollMs) || this.#node.status().raft.leader !== null;
   }
 
+  /** True if the node has been seen without a leader for `limits.etcdLeaderlessMs`, until now. */
+  isLost(): boolean {
+    return this.#leaderlessPolls * pollMs > limits.etcdLeaderlessMs && !this.hasLeader();
+  }
+
   /** Calls `listener` when the node has had no leader for `limits.etcdLeaderlessMs`. */
   onLost(listener: () => void): Cancel {
     this.#listeners.add(listener);
     this.#timer ??= this.#clock.after(pollMs, this.#poll);
     return () => {
       this.#listeners.delete(listener);
-      if (this.#listeners.size > 0) return;
-      this.#timer?.cancel();
-      this.#timer = null;
-      this.#leaderlessPolls = 0;
+      // Without a leader, polling continues so that `isLost` stays current.
+      if (this.#listeners.size === 0 && this.#leaderlessPolls === 0) this.stop();
     };
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
   }
 
   readonly #poll = (): void => {
     this.#timer = this.#clock.after(pollMs, this.#poll);
     this.#leaderlessPolls = this.hasLeader() ? 0 : this.#leaderlessPolls + 1;
-    if (this.#leaderlessPolls * pollMs <= limits.etcdLeaderlessMs) return;
+    if (this.#listeners.size === 0 && this.#leaderlessPolls === 0) this.stop();
+    if (!this.isLost()) return;
     for (const listener of [...this.#listeners]) listener();
   };
 }

@@ -60,5 +60,6 @@ export class EtcdServer {
       connection.end();
       connection.closed();
     }
+    this.#connectionDeps.leader.stop();
   }
 }

@@ -91,6 +91,20 @@ test('with hasleader, rejects calls at once and ends streams after 3 s without a
   expect([strict.status, lenient.status]).toEqual(['no leader', 'open']);
 });
 
+test('with hasleader, admits a stream during an election, but not after 3 s without a leader', () => {
+  const fake = new FakeEtcd();
+  const open = () => fake.call('watch', watch, { requiresLeader: true });
+  Object.assign(fake.node, { leader: null, age: null });
+  const resumed = open();
+  expect(resumed.status).toBe('open');
+  fake.clock.pass(limits.etcdLeaderlessMs + 1000);
+  expect([resumed.status, open().status]).toEqual(['no leader', 'no leader']);
+  fake.node.leader = otherId;
+  fake.clock.pass(1000);
+  expect(fake.clock.timers).toBe(0);
+  expect(open().status).toBe('open');
+});
+
 test('ends a stream at its deadline, and leaves no timer behind', () => {
   const fake = new FakeEtcd();
   const stream = fake.call('watch', watch, { timeoutMs: 100, requiresLeader: true });
