@@ -940,6 +940,21 @@ export const limits = {
   proxyIdleMax: 256,
   proxyIdleMs: 1000,
   /**
+   * How long a connection may have been idle for a request that cannot be retried. It is far below
+   * the idle timeouts of servers. With an older connection, the request gets a new one.
+   */
+  proxyRecentMs: 250,
+  /** How long such requests get only new connections after an instance has closed a recent one. */
+  proxyNoReuseMs: 60_000,
+  /**
+   * A client that closes its sending side within the first time after its request still gets the
+   * response, unless nothing is sent for the second time. A later close cancels the request.
+   */
+  proxyHalfCloseMs: 1000,
+  proxyHalfClosedIdleMs: 30_000,
+  /** Unwritten lines of a gateway's access log. Further lines are dropped and counted. */
+  proxyAccessLogBytesMax: 4 * mib,
+  /**
    * Surplus connections to one instance that are closed normally, per minute. Further ones are
    * reset, which frees the local port immediately.
    */

@@ -7,6 +7,7 @@ import { type CertificateFiles, CertificateSet } from './certificates.ts';
 import { DnsServer } from './dns.ts';
 import { createRegistry, type Metric } from './metrics.ts';
 import { handleOutages } from './outage.ts';
+import { AccessLog } from './proxy/access-log.ts';
 import { implicitPolicy } from './proxy/implicit.ts';
 import { proxyMetrics } from './proxy/metrics.ts';
 import { HttpProxy } from './proxy/proxy.ts';
@@ -32,6 +33,8 @@ export type GatewayOptions = {
    * Default: private addresses.
    */
   readonly implicit?: readonly string[];
+  /** The file for the access log, or `-` for standard output. Default: no access log. */
+  readonly accessLog?: string | null;
   /** The HOST:PORT addresses for DNS. */
   readonly dns: readonly string[];
   /** The file in which the table is cached. */
@@ -50,7 +53,7 @@ export type GatewayOptions = {
 export type Gateway = {
   /** The bound HOST:PORT addresses, in the order HTTP, TLS, DNS, admin. */
   readonly places: readonly string[];
-  /** Reloads the certificate files immediately. */
+  /** Reloads the certificate files immediately, and reopens the access log. */
   readonly reload: () => void;
   /** Resolves when everything is closed. */
   readonly stop: () => Promise<void>;
@@ -65,6 +68,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const table = new GatewayTable({ clock, logger, errors, domain });
   const isTrusted = trustedProxyTest(options.trusted);
   const allowsImplicit = implicitPolicy(options.implicit);
+  const { accessLog: logPath = null } = options;
+  const accessLog = logPath === null ? null : new AccessLog(logPath, logger);
   const certificates = options.tls && new CertificateSet(options.tls.certificates, clock, logger);
   const proxy = new HttpProxy({
     directory: table,
@@ -73,6 +78,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     errors,
     isTrusted,
     allowsImplicit,
+    accessLog,
+    cookieKey: () => table.cluster?.id ?? '',
   });
   const dns = new DnsServer({ directory: table, domain, logger, errors });
   const metrics = [...gatewayMetrics(table, dns, errors), ...proxyMetrics(proxy)];
@@ -83,6 +90,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     stopped.abort();
     certificates?.stop();
     await proxy.stop();
+    await accessLog?.close();
     dns.close();
     admin.close();
   };
@@ -112,7 +120,10 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   logger.info({ listening: places, domain }, 'gateway started');
   return {
     places,
-    reload: () => certificates?.reload(),
+    reload: () => {
+      certificates?.reload();
+      accessLog?.reopen();
+    },
     stop: async () => {
       await stop();
       await following;

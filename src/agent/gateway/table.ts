@@ -12,6 +12,7 @@ import {
   type ServiceFile,
   ServiceTable,
   serviceOfHost,
+  wildcardLabel,
 } from '../../core/services/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
 import type { ServiceDirectory } from './service-directory.ts';
@@ -96,13 +97,17 @@ export class GatewayTable implements ServiceDirectory {
 
   /**
    * Finds the route for a request. Tries the routes configured for the host, then a service named
-   * by the host (such as NAME.localhost), then the default routes.
+   * by the host (such as NAME.localhost), then the longest wildcard, then the default routes.
    */
   route(host: string, path: string, allowsImplicit: () => boolean): Route | null {
     const own = this.#hosts.get(host);
     if (own !== undefined) return matchRoute(own.routes, path);
     const service = serviceOfHost(host, this.#deps.domain);
     if (service !== null) return allowsImplicit() ? { service, tag: null } : null;
+    for (let dot = host.indexOf('.'); dot !== -1; dot = host.indexOf('.', dot + 1)) {
+      const wildcard = this.#hosts.get(wildcardLabel + host.slice(dot));
+      if (wildcard !== undefined) return matchRoute(wildcard.routes, path);
+    }
     const others = this.#hosts.get(anyHost);
     return others === undefined ? null : matchRoute(others.routes, path);
   }

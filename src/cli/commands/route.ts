@@ -11,6 +11,8 @@ import { baseName, parsePath } from '../../core/paths/index.ts';
 import {
   anyHost,
   checkServiceName,
+  createRoute,
+  enabledRouteOptions,
   formatRoutes,
   type HostRoutes,
   normaliseRouteHost,
@@ -18,9 +20,11 @@ import {
   parseRoutes,
   type Route,
   routeFile,
+  routeOptions,
   routePrefix,
   routesDirectory,
   serviceDirectory,
+  wildcardLabel,
 } from '../../core/services/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { isFlagOn, lastGiven } from '../go-flags.ts';
@@ -35,25 +39,46 @@ const attemptsMax = 20;
 export const route: Subcommand = {
   name: 'route',
   args: ['[host/path]', '[service]'],
-  flags: [tagFlag, { name: 'remove', value: null, text: 'remove the route' }],
+  flags: [
+    tagFlag,
+    { name: 'sticky', value: null, text: 'send each client to the same instance, using a cookie' },
+    { name: 'https', value: null, text: 'redirect plain HTTP requests to HTTPS' },
+    { name: 'strip', value: null, text: 'remove the path prefix before forwarding a request' },
+    { name: 'remove', value: null, text: 'remove the route' },
+  ],
   summary: 'route requests for a host and path to a service',
   help: `Sets the service to which "doozer gateway" forwards requests for a host, or for a path prefix on that host. The longest
-prefix wins; "/api" matches /api and /api/x, but not /apix. The host "-" matches every host that has no routes.
+prefix wins; "/api" matches /api and /api/x, but not /apix. The host "*.shop.example" matches every name below
+shop.example that has no routes, and "-" matches all remaining hosts.
 
   doozer route shop.example web            routes the whole host
   doozer route shop.example/api api        routes one path prefix
   doozer route --tag blue shop.example web  uses only instances with the tag
   doozer route --remove shop.example/api    removes a route
 
-Changes apply immediately to new requests. For private clients, NAME.localhost and NAME.service.doozer reach the service
-NAME without a route.
+Setting a route replaces its tag and options. Changes apply immediately to new requests. For private clients,
+NAME.localhost and NAME.service.doozer reach the service NAME without a route.
 
-Without arguments, lists all routes. With --json, each line is {"host", "path", "service", "tag"}.`,
+Without arguments, lists all routes. With --json, each line is {"host", "path", "service", "tag"}, and has
+"sticky", "https" or "strip" if that option is set.`,
   run: async (context, [hostAndPath, service]) => {
     if (hostAndPath === undefined) return print(context);
     const { host, prefix } = parseHostAndPath(hostAndPath);
     const isRemoval = isFlagOn(context.flags, 'remove');
-    const to = isRemoval ? null : parseTarget(service, lastGiven(context.flags, 'tag'));
+    const target = isRemoval ? null : parseTarget(service, lastGiven(context.flags, 'tag'));
+    const to = target && createRoute(prefix, target, (option) => isFlagOn(context.flags, option));
+    if (to?.strip === '/') {
+      throw new CliError(
+        'Error: --strip needs a path prefix, as in shop.example/api',
+        status.usage,
+      );
+    }
+    if (isRemoval && routeOptions.some((option) => isFlagOn(context.flags, option))) {
+      throw new CliError(
+        'Error: --remove removes the whole route; to drop an option, set the route again without it',
+        status.usage,
+      );
+    }
     if (isRemoval && service !== undefined) {
       throw new CliError(
         'Error: --remove takes only a host and path, without a service',
@@ -61,7 +86,7 @@ Without arguments, lists all routes. With --json, each line is {"host", "path", 
       );
     }
     const client = await context.connect();
-    const before = await updateRoute(client, host, prefix, to);
+    const before = await updateRoute(client, host.replace('*', wildcardLabel), prefix, to);
     const existed = before !== undefined;
     if (to === null && !existed) {
       throw new CliError(`Error: there is no route ${host}${prefix}`, status.not);
@@ -77,9 +102,16 @@ Without arguments, lists all routes. With --json, each line is {"host", "path", 
   },
 };
 
-const formatTarget = ({ service, tag }: Route): string =>
-  tag === null ? service : `${service} (${escapeControls(tag)})`;
-const routeToJson = (to: Route | null) => ({ service: to?.service ?? null, tag: to?.tag ?? null });
+function formatTarget(to: Route): string {
+  const tag = to.tag === null ? [] : [`(${escapeControls(to.tag)})`];
+  return [to.service, ...tag, ...enabledRouteOptions(to).map((name) => `--${name}`)].join(' ');
+}
+
+const routeToJson = (to: Route | null) => ({
+  service: to?.service ?? null,
+  tag: to?.tag ?? null,
+  ...Object.fromEntries((to === null ? [] : enabledRouteOptions(to)).map((name) => [name, true])),
+});
 
 /** Splits an argument such as `shop.example/api` into a host and a path prefix. */
 function parseHostAndPath(text: string): { readonly host: string; readonly prefix: string } {
@@ -91,13 +123,19 @@ function parseHostAndPath(text: string): { readonly host: string; readonly prefi
   const slash = text.includes('/') ? text.indexOf('/') : text.length;
   const named = text.slice(0, slash);
   if (/:[0-9]*$/.test(named)) throw invalid('omit the port, since a route applies to all ports');
+  const wildcard = named.startsWith('*.') ? '*.' : '';
+  const domain = named.slice(wildcard.length);
+  if (domain.includes('*'))
+    throw invalid(
+      'a wildcard must be the first label, as in *.shop.example; "-" matches all hosts',
+    );
   // Browsers send international host names in Punycode.
-  const host = named === anyHost ? anyHost : normaliseRouteHost(domainToASCII(named));
+  const host = named === anyHost ? anyHost : normaliseRouteHost(domainToASCII(domain));
   if (host === null) throw invalid('the host name is invalid');
   const prefix = routePrefix(text.slice(slash) || '/');
   if (prefix === null)
     throw invalid('the path cannot contain "?", "#", spaces, or "." and ".." segments');
-  return { host, prefix };
+  return { host: wildcard + host, prefix };
 }
 
 function parseTarget(service: string | undefined, tag: string | null): Route {
@@ -165,21 +203,24 @@ async function print(context: CommandContext): Promise<number> {
   const rows: string[][] = [];
   for await (const { body, path } of client.walk(`${routesDirectory}/*`)) {
     const known = parsePath(path);
-    const host = known === null ? path : baseName(known);
-    const routes = parseRouteFile(host, body);
+    const name = known === null ? path : baseName(known);
+    const host = name.startsWith(`${wildcardLabel}.`) ? `*${name.slice(1)}` : name;
+    const routes = parseRouteFile(name, body);
     if (typeof routes === 'string') {
       context.note(`doozer: ${path} is not a valid route file: ${routes}`);
       continue;
     }
     for (const [prefix, to] of [...routes].sort(([a], [b]) => (a < b ? -1 : 1))) {
-      rows.push([host, prefix, to.service, to.tag ?? '']);
+      rows.push([host, prefix, to.service, to.tag ?? '', enabledRouteOptions(to).join(',')]);
       const json = jsonLine({ host, path: prefix, ...routeToJson(to) });
       if (context.isJson) await context.terminal.write(json);
     }
   }
   if (rows.length === 0) context.note('there are no routes; see "doozer help route"');
   else if (!context.isJson) {
-    await context.terminal.write(formatTable([['HOST', 'PATH', 'SERVICE', 'TAG'], ...rows]));
+    const columns = rows.some((row) => row[4] !== '') ? 5 : 4;
+    const table = [['HOST', 'PATH', 'SERVICE', 'TAG', 'OPTIONS'], ...rows];
+    await context.terminal.write(formatTable(table.map((row) => row.slice(0, columns))));
   }
   return status.done;
 }

@@ -32,6 +32,8 @@ export {
 export type { HostRoutes, Route } from './routes.ts';
 export {
   anyHost,
+  createRoute,
+  enabledRouteOptions,
   formatRoutes,
   matchRoute,
   normaliseRouteHost,
@@ -39,9 +41,11 @@ export {
   parseRouteFile,
   parseRoutes,
   routeFile,
+  routeOptions,
   routePrefix,
   routesDirectory,
   serviceOfHost,
+  wildcardLabel,
 } from './routes.ts';
 export type { Endpoint, ListedInstance, ServiceFile } from './table.ts';
 export { ServiceTable } from './table.ts';

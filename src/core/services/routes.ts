@@ -11,7 +11,35 @@ import { joinPath, type Path, path } from '../paths/index.ts';
 import { checkServiceName } from './names.ts';
 
 /** The target of a route: a service, optionally restricted to the instances with a tag. */
-export type Route = { readonly service: string; readonly tag: string | null };
+export type Route = {
+  readonly service: string;
+  readonly tag: string | null;
+  /** A cookie pins each client to one instance. */
+  readonly sticky?: true;
+  /** Plain HTTP is redirected to HTTPS. */
+  readonly https?: true;
+  /** The route's own prefix, if it is removed from the path. */
+  readonly strip?: string;
+};
+
+/** The options of a route, which are booleans in its file. Release 0.2.0 ignores them. */
+export const routeOptions = ['sticky', 'https', 'strip'] as const;
+type RouteOption = (typeof routeOptions)[number];
+
+export const createRoute = (
+  prefix: string,
+  { service, tag }: Route,
+  isOn: (option: RouteOption) => boolean,
+): Route => ({
+  service,
+  tag,
+  ...(isOn('sticky') && { sticky: true }),
+  ...(isOn('https') && { https: true }),
+  ...(isOn('strip') && { strip: prefix }),
+});
+
+export const enabledRouteOptions = (route: Route): RouteOption[] =>
+  routeOptions.filter((option) => route[option] !== undefined);
 
 /** The routes of one host, by path prefix. `/` matches all paths. */
 export type HostRoutes = ReadonlyMap<string, Route>;
@@ -22,6 +50,8 @@ export type HostRoutes = ReadonlyMap<string, Route>;
  */
 export const routesDirectory: Path = path('/route');
 export const anyHost = '-';
+/** The file of the host `*.example.com` is named `+.example.com`, because paths cannot contain `*`. */
+export const wildcardLabel = '+';
 /** `host` must already be validated. */
 export const routeFile = (host: string): Path => joinPath(routesDirectory, host);
 
@@ -86,14 +116,22 @@ export function parseRoutes(body: Uint8Array): HostRoutes | string {
     if (path === null) {
       return `${JSON.stringify(truncateForMessage(prefix))} is not a valid path: expected one like "/api", without "?", "#", or "." and ".." segments`;
     }
-    const { service, tag = null } = isRecord(to) ? to : { service: to };
+    const fields: Readonly<Record<string, unknown>> = isRecord(to) ? to : { service: to };
+    const { service, tag = null } = fields;
     if (typeof service !== 'string' || (tag !== null && typeof tag !== 'string')) {
       return `${JSON.stringify(truncateForMessage(prefix))} must map to a service, such as "web" or {"service":"web","tag":"blue"}`;
     }
     const reason = checkServiceName(service);
     if (reason !== null)
       return `${JSON.stringify(truncateForMessage(service))} is not a valid service name: ${reason}`;
-    routes.set(path, { service, tag });
+    const invalid = routeOptions.find((option) => typeof (fields[option] ?? false) !== 'boolean');
+    if (invalid !== undefined) {
+      return `"${invalid}" of ${JSON.stringify(truncateForMessage(prefix))} must be true or false`;
+    }
+    routes.set(
+      path,
+      createRoute(path, { service, tag }, (option) => fields[option] === true),
+    );
   }
   return routes;
 }
@@ -109,10 +147,12 @@ export const routePrefix = (text: string): string | null =>
 export const formatRoutes = (routes: HostRoutes): string =>
   JSON.stringify(
     Object.fromEntries(
-      [...routes].map(([prefix, { service, tag }]) => [
-        prefix,
-        tag === null ? service : { service, tag },
-      ]),
+      [...routes].map(([prefix, route]) => {
+        const { service, tag } = route;
+        const fields: [string, unknown][] = enabledRouteOptions(route).map((name) => [name, true]);
+        if (tag !== null) fields.unshift(['tag', tag]);
+        return [prefix, fields.length === 0 ? service : { service, ...Object.fromEntries(fields) }];
+      }),
     ),
   );
 

@@ -1,57 +1,56 @@
-import type { ClientRequest, IncomingMessage } from 'node:http';
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Readable } from 'node:stream';
 import { limits } from '../../../base/index.ts';
 import { filterTrailers } from './headers.ts';
+
+export type BodyDeps = {
+  readonly request: IncomingMessage;
+  /** The request itself, except for some upgrades. */
+  readonly source: Readable;
+  readonly isChunked: boolean;
+  /** Called when the whole body has been written to the current socket. */
+  readonly onSent: () => void;
+};
 
 /**
  * Forwards a request body to an instance. Buffers a short body, so that the request can be retried
  * on another instance.
  */
 export class RequestBody {
-  readonly #request: IncomingMessage;
-  readonly #onException: (error: unknown) => void;
+  readonly #deps: BodyDeps;
   /** `null` once the body is too long or can no longer be needed. */
   #buffered: Buffer[] | null = [];
   #bufferedBytes = 0;
   #isComplete = false;
-  #upstream: ClientRequest | null = null;
-  #isReading = false;
+  #socket: Socket | null = null;
+  #isStarted = false;
+  readonly #resume = (): void => void this.#deps.source.resume();
 
-  /** @param onException  receives an exception from forwarding the end of the body and its trailers. */
-  constructor(request: IncomingMessage, onException: (error: unknown) => void) {
-    this.#onException = onException;
-    this.#request = request;
+  constructor(deps: BodyDeps) {
+    this.#deps = deps;
   }
 
   get canReplay(): boolean {
     return this.#buffered !== null;
   }
 
-  /** Sends the whole body to `to`, with backpressure. */
-  sendTo(to: ClientRequest): void {
-    this.#upstream = to;
-    const resume = (): void => {
-      if (this.#upstream === to) this.#request.resume();
-    };
-    // Listen on the socket, because a ClientRequest stops emitting `drain` once it has a response.
-    const { socket } = to;
-    socket?.on('drain', resume);
-    to.once('close', () => {
-      socket?.off('drain', resume);
-      // The instance responded and closed, so discard the rest of the body.
-      resume();
-    });
-    for (const chunk of this.#buffered ?? []) to.write(chunk);
-    if (this.#isComplete) return this.#end(to);
-    if (!this.#isReading) this.#startReading();
+  /** Sends the whole body to `socket`, with backpressure. */
+  sendTo(socket: Socket): void {
+    this.#socket = socket;
+    for (const chunk of this.#buffered ?? []) this.#write(socket, chunk);
+    if (this.#isComplete) return this.#onEnd();
+    if (!this.#isStarted) this.#start();
     // Resume explicitly: a failed connection attempt may have left the stream paused, and adding a
     // listener does not resume it.
-    this.#request.resume();
+    if (!this.#isComplete) this.#resume();
   }
 
   /** Pauses the body after an instance failed, until the next `sendTo`. */
   stop(): void {
-    this.#upstream = null;
-    if (!this.#isComplete) this.#request.pause();
+    this.#socket?.off('drain', this.#resume);
+    this.#socket = null;
+    if (!this.#isComplete) this.#deps.source.pause();
   }
 
   /** Drops the buffer. Called when a response has started and a retry is no longer possible. */
@@ -59,28 +58,54 @@ export class RequestBody {
     this.#buffered = null;
   }
 
-  #startReading(): void {
-    this.#isReading = true;
-    this.#request.on('data', (chunk: Buffer) => {
-      this.#bufferedBytes += chunk.length;
-      if (this.#bufferedBytes > limits.proxyRetryBodyBytesMax) this.#buffered = null;
-      this.#buffered?.push(chunk);
-      const to = this.#upstream;
-      if (to !== null && !to.destroyed && !to.write(chunk)) this.#request.pause();
+  #start(): void {
+    const { request, source } = this.#deps;
+    this.#isStarted = true;
+    // Most bodies have arrived by now, and can share one write with the headers.
+    if (source === request && request.complete) {
+      for (let chunk = source.read(); chunk !== null; chunk = source.read()) this.#onData(chunk);
+      return this.#onEnd();
+    }
+    source.on('data', (chunk: Buffer) => {
+      if (this.#onData(chunk)) return;
+      source.pause();
+      this.#socket?.once('drain', this.#resume);
     });
-    this.#request.on('end', () => {
-      this.#isComplete = true;
-      try {
-        if (this.#upstream !== null) this.#end(this.#upstream);
-      } catch (error) {
-        this.#onException(error);
-      }
-    });
+    source.on('end', () => this.#onEnd());
   }
 
-  #end(to: ClientRequest): void {
-    const trailers = filterTrailers(this.#request);
-    if (trailers.length > 0) to.addTrailers(trailers);
-    to.end();
+  /** Returns false if the socket is full. */
+  #onData(chunk: Buffer): boolean {
+    this.#bufferedBytes += chunk.length;
+    if (this.#bufferedBytes > limits.proxyRetryBodyBytesMax) this.#buffered = null;
+    this.#buffered?.push(chunk);
+    return this.#socket === null || this.#write(this.#socket, chunk);
+  }
+
+  #write(socket: Socket, chunk: Buffer): boolean {
+    // An empty chunk would end the body.
+    if (chunk.length === 0) return true;
+    if (!this.#deps.isChunked) return socket.write(chunk);
+    socket.cork();
+    socket.write(`${chunk.length.toString(16)}\r\n`, 'latin1');
+    socket.write(chunk);
+    const hasSpace = socket.write('\r\n', 'latin1');
+    socket.uncork();
+    return hasSpace;
+  }
+
+  #onEnd(): void {
+    const { isChunked, onSent, request } = this.#deps;
+    const socket = this.#socket;
+    this.#isComplete = true;
+    if (socket === null) return;
+    if (isChunked) {
+      const lines = filterTrailers(request.rawTrailers).map(
+        ([name, text]) => `${name}: ${text}\r\n`,
+      );
+      socket.write(`0\r\n${lines.join('')}\r\n`, 'latin1');
+    }
+    this.stop();
+    onSent();
   }
 }

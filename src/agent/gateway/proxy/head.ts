@@ -14,10 +14,18 @@ export type RequestHead = {
   readonly target: string;
   readonly authority: string;
   readonly body: 'none' | 'chunked' | number;
+  /** The value of Max-Forwards, which applies only to OPTIONS (RFC 9110, 7.6.2). */
+  readonly maxForwards: number | null;
+  /** The route prefix that was removed from `target`, or `''`. */
+  readonly strippedPrefix: string;
 };
 
-/** An error response. `text` is human-readable and never echoes client input. */
-export type ProxyRejection = { readonly status: number; readonly text: string };
+/** A response from the gateway itself. `text` is human-readable and never echoes client input. */
+export type ProxyRejection = {
+  readonly status: number;
+  readonly text: string;
+  readonly location?: string;
+};
 
 export const isProxyRejection = (result: RequestHead | ProxyRejection): result is ProxyRejection =>
   'status' in result;
@@ -60,10 +68,14 @@ export function parseRequestHead(request: IncomingMessage): RequestHead | ProxyR
   }
   const length = Number(headers['content-length'] ?? 0);
   const body = coding === undefined ? length || 'none' : 'chunked';
-  return parseRequestTarget(url, headers.host ?? '', method === 'OPTIONS', body);
+  if (!Number.isSafeInteger(length)) return badRequest('The Content-Length is too large.');
+  const isOptions = method === 'OPTIONS';
+  const forwards = isOptions ? String(headers['max-forwards']) : '';
+  const maxForwards = /^[0-9]{1,15}$/.test(forwards) ? Number(forwards) : null;
+  return parseRequestTarget(url, headers.host ?? '', isOptions, body, maxForwards);
 }
 
-/** Each gateway adds it to the header CDN-Loop (RFC 8586). */
+/** Each gateway adds it to the headers Via and CDN-Loop (RFC 8586). */
 export const hopName = 'doozer-gateway';
 
 function parseRequestTarget(
@@ -71,6 +83,7 @@ function parseRequestTarget(
   hostHeader: string,
   isOptions: boolean,
   body: RequestHead['body'],
+  maxForwards: number | null,
 ): RequestHead | ProxyRejection {
   // The host of an absolute-form target overrides the Host header (RFC 9112, 3.2.2).
   const [, named, rest] = (!url.startsWith('/') && absoluteForm.exec(url)) || [];
@@ -78,7 +91,7 @@ function parseRequestTarget(
   if (!authorityForm.test(authority)) return badRequest('The host is not a valid name or address.');
   const target = rest === undefined ? url : rest.startsWith('/') ? rest : `/${rest}`;
   const isAsteriskForm = target === '*' && isOptions;
-  if ((!target.startsWith('/') && !isAsteriskForm) || target.includes('#')) {
+  if ((!target.startsWith('/') && !isAsteriskForm) || /[^!-~\x80-\xff]|#/.test(target)) {
     return badRequest('The request target is not a path.');
   }
   const path = normaliseRoutePath(isAsteriskForm ? '/' : target);
@@ -87,5 +100,6 @@ function parseRequestTarget(
       'The path contains "." or ".." segments. Resolve them before sending the request.',
     );
   }
-  return { host: normaliseRouteHost(authority) ?? '', path, target, authority, body };
+  const host = normaliseRouteHost(authority) ?? '';
+  return { host, path, target, authority, body, maxForwards, strippedPrefix: '' };
 }

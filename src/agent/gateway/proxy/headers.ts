@@ -1,5 +1,7 @@
-import type { IncomingMessage } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { hopName, type RequestHead } from './head.ts';
+import type { InstanceResponse } from './response-parser.ts';
+import { portOfAuthority } from './route-options.ts';
 
 /** Alternating names and values, in wire order. */
 type RawHeaders = string[];
@@ -39,76 +41,107 @@ export type RequestOrigin = {
   readonly isTrusted: boolean;
 };
 
-/** Returns the request headers to send to an instance. */
-export function upstreamRequestHeaders(
-  { headers, method = '', rawHeaders }: IncomingMessage,
-  { authority, body }: RequestHead,
+/** Returns true if the client used HTTPS, to this gateway or to a trusted proxy in front of it. */
+export function usesHttps({ headers }: IncomingMessage, origin: RequestOrigin): boolean {
+  const forwarded = origin.isTrusted ? headers['x-forwarded-proto'] : undefined;
+  return forwarded === undefined ? origin.isSecure : /^(?:https|wss)\b/i.test(String(forwarded));
+}
+
+/**
+ * Returns the request line and headers to send to an instance, as Latin-1. Node's parser has
+ * verified that no part contains a line break.
+ */
+export function formatRequestHead(
+  request: IncomingMessage,
+  head: RequestHead,
+  authority: string,
   origin: RequestOrigin,
   upgrade: string | null,
-): RawHeaders {
+): string {
+  const { headers, method = '', rawHeaders } = request;
+  const { body, maxForwards } = head;
   const named = parseConnectionHeader(headers.connection);
-  const out: RawHeaders = ['Host', authority];
+  let out = `${method} ${head.target} HTTP/1.1\r\nHost: ${authority}\r\n`;
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] ?? '';
     const lower = normalizeHeaderName(name);
-    if (lower === 'host' || lower === 'cdn-loop') continue;
-    if (hopByHopHeaders.has(lower) || named?.has(lower)) continue;
-    if (forwardingHeader.test(lower) && !(origin.isTrusted && !regeneratedHeaders.has(lower)))
-      continue;
-    out.push(name, rawHeaders[i + 1] ?? '');
+    if (regeneratedHeaders.has(lower) || hopByHopHeaders.has(lower) || named?.has(lower)) continue;
+    if (!origin.isTrusted && forwardingHeader.test(lower)) continue;
+    const isCounted = maxForwards !== null && lower === 'max-forwards';
+    out += `${name}: ${isCounted ? maxForwards - 1 : rawHeaders[i + 1]}\r\n`;
   }
-  const trustedValue = (name: string): string | undefined =>
-    origin.isTrusted ? headers[name]?.toString() : undefined;
-  const before = trustedValue('x-forwarded-for');
-  out.push('X-Forwarded-For', before ? `${before}, ${origin.address}` : origin.address);
-  out.push(
-    'X-Forwarded-Proto',
-    trustedValue('x-forwarded-proto') ?? (origin.isSecure ? 'https' : 'http'),
-  );
-  out.push('X-Forwarded-Host', trustedValue('x-forwarded-host') ?? authority);
-  const hops = headers['cdn-loop'];
-  out.push('CDN-Loop', hops ? `${hops}, ${hopName}` : hopName);
-  if (/\btrailers\b/i.test(headers['te']?.toString() ?? '')) out.push('TE', 'trailers');
-  if (upgrade !== null) out.push('Connection', 'Upgrade', 'Upgrade', upgrade);
-  // These come last, because Node changes the encoding of a Content-Disposition that follows
-  // Content-Length.
+  out += formatForwardingHeaders(request, head, authority, origin);
+  if (headers['te'] !== undefined && /\btrailers\b/i.test(String(headers['te']))) {
+    out += 'TE: trailers\r\n';
+  }
+  if (upgrade === null) out += 'Connection: keep-alive\r\n';
+  else out += `Connection: Upgrade\r\nUpgrade: ${upgrade}\r\n`;
   if (body === 'chunked') {
-    const { trailer } = headers;
-    if (trailer !== undefined) out.push('Trailer', trailer);
-    out.push('Transfer-Encoding', 'chunked');
-  } else if (body !== 'none') out.push('Content-Length', String(body));
-  else if (!bodilessMethods.has(method)) out.push('Content-Length', '0');
+    if (headers.trailer !== undefined) out += `Trailer: ${headers.trailer}\r\n`;
+    out += 'Transfer-Encoding: chunked\r\n';
+  } else if (body !== 'none') out += `Content-Length: ${body}\r\n`;
+  else if (!bodilessMethods.has(method)) out += 'Content-Length: 0\r\n';
+  return `${out}\r\n`;
+}
+
+function formatForwardingHeaders(
+  request: IncomingMessage,
+  { strippedPrefix }: RequestHead,
+  authority: string,
+  origin: RequestOrigin,
+): string {
+  const { headers, httpVersion } = request;
+  const trusted = origin.isTrusted ? headers : noHeaders;
+  const host = String(trusted['x-forwarded-host'] ?? authority);
+  const port =
+    trusted['x-forwarded-port'] ?? portOfAuthority(host) ?? (usesHttps(request, origin) ? 443 : 80);
+  const prefix = `${trusted['x-forwarded-prefix'] ?? ''}${strippedPrefix}`;
+  return (
+    `X-Forwarded-For: ${appendItem(trusted['x-forwarded-for'], origin.address)}\r\n` +
+    `X-Forwarded-Proto: ${trusted['x-forwarded-proto'] ?? (origin.isSecure ? 'https' : 'http')}\r\n` +
+    `X-Forwarded-Host: ${host}\r\nX-Forwarded-Port: ${port}\r\n` +
+    (prefix === '' ? '' : `X-Forwarded-Prefix: ${prefix}\r\n`) +
+    `Via: ${appendItem(headers['via'], `${httpVersion} ${hopName}`)}\r\n` +
+    `CDN-Loop: ${appendItem(headers['cdn-loop'], hopName)}\r\n`
+  );
+}
+
+const noHeaders: IncomingHttpHeaders = {};
+
+const appendItem = (list: string | string[] | undefined, item: string): string =>
+  list ? `${list}, ${item}` : item;
+
+/** Some servers require a length for any other method, even if the request has no body. */
+const bodilessMethods = new Set(['GET', 'HEAD', 'OPTIONS', 'DELETE']);
+
+const regeneratedHeaders = new Set([
+  ...['host', 'cdn-loop', 'via', 'x-forwarded-for', 'x-forwarded-proto', 'x-forwarded-host'],
+  ...['x-forwarded-port', 'x-forwarded-prefix'],
+]);
+
+/** Returns the end-to-end headers of a response, without those that frame its body. */
+export function clientResponseHeaders({ fields, options }: InstanceResponse): RawHeaders {
+  const named = options.length > 1 ? new Set(options) : null;
+  const out: RawHeaders = [];
+  for (let i = 0; i < fields.length; i += 2) {
+    const name = fields[i] ?? '';
+    const lower = name.toLowerCase();
+    if (hopByHopHeaders.has(lower) || lower === options[0] || named?.has(lower)) continue;
+    out.push(name, fields[i + 1] ?? '');
+  }
   return out;
 }
 
-/** For any other method, Node uses chunked encoding even if the request has no body. */
-const bodilessMethods = new Set(['GET', 'HEAD', 'OPTIONS', 'DELETE']);
-
-const regeneratedHeaders = new Set(['x-forwarded-for', 'x-forwarded-proto', 'x-forwarded-host']);
-
-/**
- * Returns the response headers to send to the client. `mayTrail` is true if the response can carry
- * trailers.
- */
-export function clientResponseHeaders(answer: IncomingMessage, mayTrail: boolean): RawHeaders {
-  const { headers, rawHeaders } = answer;
-  const named = parseConnectionHeader(headers.connection);
-  const out: RawHeaders = [];
-  for (let i = 0; i < rawHeaders.length; i += 2) {
-    const name = rawHeaders[i] ?? '';
-    const lower = name.toLowerCase();
-    if (hopByHopHeaders.has(lower) || named?.has(lower)) continue;
-    out.push(name, rawHeaders[i + 1] ?? '');
-  }
-  const length = headers['content-length'];
-  if (mayTrail && headers.trailer !== undefined && headers['transfer-encoding'] !== undefined) {
-    out.push('Trailer', headers.trailer, 'Transfer-Encoding', 'chunked');
-  } else if (length !== undefined) out.push('Content-Length', length);
-  return out;
+/** Formats a 1xx response for the client, as Latin-1. */
+export function formatResponseHead(answer: InstanceResponse, more: RawHeaders): string {
+  const headers = [...clientResponseHeaders(answer), ...more];
+  let text = `HTTP/1.1 ${answer.status} ${answer.reason}\r\n`;
+  for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`;
+  return `${text}\r\n`;
 }
 
 /** Returns a message's trailers, except those that would change how the message is interpreted. */
-export function filterTrailers({ rawTrailers }: IncomingMessage): [string, string][] {
+export function filterTrailers(rawTrailers: readonly string[]): [string, string][] {
   const out: [string, string][] = [];
   for (let i = 0; i < rawTrailers.length; i += 2) {
     const name = rawTrailers[i] ?? '';

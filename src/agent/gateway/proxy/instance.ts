@@ -18,8 +18,6 @@ export class ProxiedInstance {
   endpoint: Endpoint;
   /** The instance fails its checks while others pass, so it is only a fallback. */
   readonly isSpare: boolean;
-  readonly host: string;
-  readonly port: number;
   readonly connections: InstancePool;
   /** The number of requests in flight. */
   open = 0;
@@ -44,11 +42,10 @@ export class ProxiedInstance {
     this.endpoint = endpoint;
     this.isSpare = isSpare;
     this.#times = times;
-    this.connections = new InstancePool(times.idleMs);
     const { address } = endpoint;
     const colon = address.lastIndexOf(':');
-    this.host = address.slice(0, colon).replace(/^\[(.*)\]$/, '$1');
-    this.port = Number(address.slice(colon + 1));
+    const host = address.slice(0, colon).replace(/^\[(.*)\]$/, '$1');
+    this.connections = new InstancePool(host, Number(address.slice(colon + 1)), times);
   }
 
   /**

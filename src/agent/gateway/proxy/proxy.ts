@@ -6,23 +6,39 @@ import {
   ServerResponse,
 } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
-import type { Socket } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { InternalErrors, limits, plainAddress } from '../../../base/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
 import type { CertificateSet } from '../certificates.ts';
 import type { ServiceDirectory } from '../service-directory.ts';
+import type { AccessLog } from './access-log.ts';
 import { RequestCounts, unnamedService } from './counts.ts';
-import { Exchange, type Upgrade, type UpgradeHandler } from './exchange.ts';
-import { isProxyRejection, type ProxyRejection, parseRequestHead } from './head.ts';
-import type { RequestOrigin } from './headers.ts';
+import { Exchange } from './exchange.ts';
+import {
+  isProxyRejection,
+  type ProxyRejection,
+  parseRequestHead,
+  type RequestHead,
+} from './head.ts';
+import { type RequestOrigin, usesHttps } from './headers.ts';
 import { type ImplicitPolicy, implicitPolicy } from './implicit.ts';
+import { type ParserError, rejectMalformed } from './malformed.ts';
+import { type OpenRequest, toAccessEntry } from './open-request.ts';
 import { PipelineQueue } from './pipeline-queue.ts';
 import { endWith, rejectRequest, rejectSocket } from './reject.ts';
-import { type ProxiedService, ProxiedServices } from './services.ts';
+import { httpsRedirect, stripPrefix } from './route-options.ts';
+import { ProxiedServices } from './services.ts';
+import { StickyCookies } from './sticky.ts';
 import { type ProxyTimes, proxyTimes } from './times.ts';
-import { completeUpgrade, declineUpgrade, requestedUpgrade } from './upgrade.ts';
+import {
+  completeUpgrade,
+  declineUpgrade,
+  requestedUpgrade,
+  type Upgrade,
+  upgradeBody,
+} from './upgrade.ts';
 import { WaitSet } from './wait-set.ts';
 
 export type ProxyDeps = {
@@ -38,6 +54,9 @@ export type ProxyDeps = {
    * route. Default: those from private addresses.
    */
   readonly allowsImplicit?: ImplicitPolicy;
+  readonly accessLog?: Pick<AccessLog, 'add' | 'lost'> | null;
+  /** Returns the key for sticky cookies, which all gateways share and clients do not know. */
+  readonly cookieKey?: () => string;
   /** Overrides for tests. */
   readonly times?: Partial<ProxyTimes>;
   readonly random?: () => number;
@@ -49,6 +68,7 @@ export type ProxyStats = {
   /** Requests waiting for an instance or for the first table. */
   readonly waiting: number;
   readonly open: number;
+  readonly lostLogLines: number;
 };
 
 /** Forwards HTTP requests to the services in a service directory. */
@@ -66,7 +86,10 @@ export class HttpProxy {
   readonly #pipeline = new PipelineQueue();
   readonly #counts = new RequestCounts();
   readonly #unsubscribe: () => void;
-  readonly #inFlight = new Set<ServerResponse>();
+  readonly #inFlight = new Map<ServerResponse, OpenRequest>();
+  readonly #cookies: StickyCookies;
+  /** The port of the first HTTPS listener. */
+  #tlsPort: number | null = null;
   #isStopping = false;
   #onIdle: (() => void) | null = null;
 
@@ -75,6 +98,7 @@ export class HttpProxy {
     this.#errors = deps.errors ?? new InternalErrors(deps);
     this.#allowsImplicit = deps.allowsImplicit ?? implicitPolicy();
     this.#times = proxyTimes(deps.times);
+    this.#cookies = new StickyCookies(deps.cookieKey ?? (() => ''));
     const { clock, directory, logger, random = Math.random } = deps;
     this.#services = new ProxiedServices({ clock, directory, logger, random, times: this.#times });
     this.#unsubscribe = directory.onChange(() => {
@@ -94,6 +118,7 @@ export class HttpProxy {
       this.#deps.logger.error({ address, reason: message }, 'failed to accept a connection');
     });
     this.#servers.add(server);
+    if (certificates !== null) this.#tlsPort ??= (server.address() as AddressInfo).port;
     return getBoundAddress(server);
   }
 
@@ -115,6 +140,7 @@ export class HttpProxy {
       failures: [...failures.values()].slice(0, limits.proxyNamesMax),
       waiting,
       open: this.#inFlight.size + this.#upgraded.size,
+      lostLogLines: this.#deps.accessLog?.lost ?? 0,
     };
   }
 
@@ -152,6 +178,8 @@ export class HttpProxy {
       keepAlive: true,
       keepAliveInitialDelay: limits.proxyKeepAliveMs,
       requireHostHeader: false,
+      // Headers are forwarded as parsed, so NODE_OPTIONS must not relax the parser.
+      insecureHTTPParser: false,
       // Newer Node versions call this to decide on an upgrade. Older ones emit `upgrade` for every
       // such request.
       shouldUpgradeCallback: (request: IncomingMessage) => requestedUpgrade(request) !== null,
@@ -168,11 +196,17 @@ export class HttpProxy {
     // Node would silently drop headers beyond a count limit. `maxHeaderSize` bounds them instead.
     server.maxHeadersCount = 0;
     server.maxConnections = limits.proxyConnectionsMax;
+    // Without this undocumented property, Node drops the response to a half-closed client.
+    Object.assign(server, { httpAllowHalfOpen: true });
+    server.on(certificates === null ? 'connection' : 'secureConnection', (socket: Socket) => {
+      socket.allowHalfOpen = true;
+      socket.on('end', () => this.#onClientEnd(socket));
+    });
     server.setTimeout(this.#times.stalledMs, (socket) => {
       const response = this.#pipeline.current(socket);
       // Do not disconnect a client that is only waiting for a slow service.
       const isWaitingForService = response?.req.complete === true && socket.writableLength === 0;
-      if (isWaitingForService) socket.setTimeout(this.#times.stalledMs);
+      if (isWaitingForService && !socket.readableEnded) socket.setTimeout(this.#times.stalledMs);
       else socket.destroy();
     });
     const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
@@ -211,53 +245,95 @@ export class HttpProxy {
   }
 
   #route(request: IncomingMessage, response: ServerResponse, upgrade: Upgrade | null): void {
-    this.#inFlight.add(response);
-    let service: ProxiedService | null = null;
-    response.once('close', () => {
-      this.#onResponseEnd(response);
-      const { headersSent, statusCode } = response;
-      const status = headersSent || statusCode === 101 ? statusCode : null;
-      this.#counts.add(service?.name ?? unnamedService, service?.isKnown ?? true, status);
-      if (service !== null) this.#services.release(service);
-    });
+    const { clock, directory } = this.#deps;
+    const origin = this.#getOrigin(request.socket);
+    const open: OpenRequest = {
+      request,
+      response,
+      origin,
+      upgrade,
+      startMs: clock.now(),
+      service: null,
+      exchange: null,
+    };
+    this.#inFlight.set(response, open);
+    response.on('close', () => this.#onClose(open));
     // After a declined upgrade, Node 26 loses the bytes that follow the request.
     const isDeclinedUpgrade = upgrade === null && request.headers.upgrade !== undefined;
     if (this.#isStopping || isDeclinedUpgrade) response.shouldKeepAlive = false;
-    const sendRejection = (refusal: ProxyRejection): void => {
-      rejectRequest(request, response, refusal, this.#times.restMs);
-    };
     const head = parseRequestHead(request);
     if (isProxyRejection(head)) {
       // The start of the next request cannot be determined.
       response.shouldKeepAlive = false;
-      return sendRejection(head);
+      return this.#respond(open, head);
     }
-    const { clock, directory } = this.#deps;
-    const dispatch = (): void => {
-      if (!directory.isKnown) return sendRejection(noTable);
-      const origin = this.#getOrigin(request.socket);
-      const route = directory.route(head.host, head.path, () =>
-        this.#allowsImplicit(origin.address, request.headers),
-      );
-      if (route === null) return sendRejection(noRoute);
-      service = this.#services.acquire(route);
-      const times = this.#times;
-      new Exchange({
-        clock,
-        errors: this.#errors,
-        head,
-        origin,
-        request,
-        response,
-        service,
-        times,
-        upgrade,
-      }).start();
-    };
-    if (directory.isKnown) return dispatch();
-    const end = this.#awaitingTable.wait(this.#times.waitMs, () => this.#guard(response, dispatch));
-    if (end === null) sendRejection(noTable);
+    if (head.maxForwards === 0) return this.#respond(open, lastHop);
+    if (directory.isKnown) return this.#dispatch(open, head);
+    const end = this.#awaitingTable.wait(this.#times.waitMs, () =>
+      this.#guard(response, () => this.#dispatch(open, head)),
+    );
+    if (end === null) this.#respond(open, noTable);
     else response.once('close', end);
+  }
+
+  #dispatch(open: OpenRequest, head: RequestHead): void {
+    const { origin, request, response, upgrade } = open;
+    const { clock, directory } = this.#deps;
+    if (!directory.isKnown) return this.#respond(open, noTable);
+    const route = directory.route(head.host, head.path, () =>
+      this.#allowsImplicit(origin.address, request.headers),
+    );
+    if (route === null) return this.#respond(open, noRoute);
+    const isHttps = usesHttps(request, origin);
+    if (route.https && !isHttps) {
+      return this.#respond(open, httpsRedirect(head, request.socket.localPort, this.#tlsPort));
+    }
+    const service = this.#services.acquire(route);
+    open.service = service;
+    open.exchange = new Exchange({
+      clock,
+      errors: this.#errors,
+      head: route.strip === undefined ? head : stripPrefix(head, route.strip),
+      origin,
+      request,
+      response,
+      service,
+      session: route.sticky
+        ? this.#cookies.session(service, request.headers.cookie, isHttps)
+        : null,
+      times: this.#times,
+      upgrade,
+    });
+    open.exchange.start();
+  }
+
+  #respond({ request, response }: OpenRequest, rejection: ProxyRejection): void {
+    rejectRequest(request, response, rejection, this.#times.restMs);
+  }
+
+  #onClose(open: OpenRequest): void {
+    const { exchange, response, service } = open;
+    const { accessLog, clock } = this.#deps;
+    const { headersSent, statusCode } = response;
+    const status = headersSent || statusCode === 101 ? statusCode : null;
+    exchange?.close();
+    this.#counts.add(service?.name ?? unnamedService, service?.isKnown ?? true, status);
+    if (service !== null) this.#services.release(service);
+    accessLog?.add(toAccessEntry(open, status, clock.now()));
+    this.#onResponseEnd(response);
+  }
+
+  /**
+   * Handles the end of a client's input. A client that has left looks like one that has only
+   * closed its sending side, but the latter does so directly after its request.
+   */
+  #onClientEnd(socket: Socket): void {
+    const response = this.#pipeline.current(socket);
+    if (response === undefined) return;
+    const sentAtMs = this.#inFlight.get(response)?.exchange?.sentAtMs ?? Number.POSITIVE_INFINITY;
+    const hasLeft = this.#deps.clock.now() - sentAtMs > this.#times.halfCloseMs;
+    if (hasLeft && !response.writableEnded) socket.destroy();
+    else socket.setTimeout(this.#times.halfClosedIdleMs);
   }
 
   #onResponseEnd(response: ServerResponse): void {
@@ -288,14 +364,15 @@ export class HttpProxy {
     response.assignSocket(socket as Socket);
     socket.on('drain', () => response.emit('drain'));
     response.once('finish', () => endWith(socket, ''));
-    const join: UpgradeHandler = (answer, instance, first) => {
+    if (head.length > 0) socket.unshift(head);
+    const join: Upgrade['join'] = (...accepted) => {
       this.#upgraded.add(socket);
       socket.once('close', () => this.#upgraded.delete(socket));
       response.statusCode = 101;
-      completeUpgrade(socket, head, answer, instance, first);
+      completeUpgrade(socket, ...accepted);
       this.#onResponseEnd(response);
     };
-    this.#handle(request, response, { protocol, join });
+    this.#handle(request, response, { protocol, body: upgradeBody(request, socket), join });
   }
 
   #clientError(error: ParserError, socket: Duplex): void {
@@ -312,42 +389,5 @@ const internalError = {
   text: 'Internal error in the gateway. The request was not forwarded.',
 };
 const noTable = { status: 503, text: 'This gateway has not loaded its service table yet.' };
+const lastHop = { status: 200, text: 'Max-Forwards is 0, so the gateway is the final recipient.' };
 const noRoute = { status: 404, text: 'No route matches this host and path.' };
-
-/** An error of Node's HTTP parser, with the last packet read, or a socket error. */
-type ParserError = NodeJS.ErrnoException & { readonly rawPacket?: Buffer };
-
-/** Sends an error response if possible, and closes the connection. */
-function rejectMalformed(error: ParserError, socket: Duplex): void {
-  if (!socket.writable || error.code === 'ECONNRESET') socket.destroy();
-  else if (error.rawPacket?.toString('latin1', 0, 14) !== 'PRI * HTTP/2.0') {
-    rejectSocket(socket, toRejection(error));
-  } else endWith(socket, http1RequiredFrames);
-}
-
-function toRejection({ code = '', rawPacket }: ParserError): ProxyRejection {
-  if (code === 'HPE_HEADER_OVERFLOW') {
-    const text = `The request headers exceed ${limits.proxyHeadBytesMax} bytes.`;
-    return { status: 431, text };
-  }
-  if (code === 'ERR_HTTP_REQUEST_TIMEOUT') {
-    return { status: 408, text: 'Timed out waiting for the request headers.' };
-  }
-  const isOtherMethod = /^[A-Z]+ \S+ HTTP\/1\.[01]\r\n/.test(rawPacket?.toString('latin1') ?? '');
-  if (code === 'HPE_INVALID_METHOD' && isOtherMethod) {
-    return { status: 501, text: 'The request method is not supported.' };
-  }
-  return { status: 400, text: 'The request is not valid HTTP/1.1.' };
-}
-
-/**
- * HTTP/2 and gRPC clients get the error as HTTP/2 frames: SETTINGS, then GOAWAY with
- * HTTP_1_1_REQUIRED and this text.
- */
-const goAwayText = Buffer.from('doozer gateway: HTTP/2 and gRPC are not supported, only HTTP/1.1');
-const http1RequiredFrames = Buffer.concat([
-  Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]),
-  Buffer.from([0, 0, 8 + goAwayText.length, 7, 0, 0, 0, 0, 0]),
-  Buffer.from([0, 0, 0, 0, 0, 0, 0, 0x0d]),
-  goAwayText,
-]);

@@ -3,14 +3,15 @@ import type { Duplex } from 'node:stream';
 import { limits } from '../../../base/index.ts';
 import type { ProxyRejection } from './head.ts';
 
-const rejectionHeaders = ({ status, text }: ProxyRejection): string[] => [
+const rejectionHeaders = ({ location, status, text }: ProxyRejection): string[] => [
   ...['Content-Type', 'text/plain; charset=utf-8'],
   ...['Content-Length', String(Buffer.byteLength(text) + 1)],
   ...['Cache-Control', 'no-store'],
   ...(status === 503 ? ['Retry-After', '1'] : []),
+  ...(location === undefined ? [] : ['Location', location]),
 ];
 
-/** Sends an error response from the gateway itself. */
+/** Sends a response from the gateway itself. */
 export function rejectRequest(
   request: IncomingMessage,
   response: ServerResponse,

@@ -87,9 +87,12 @@ export class ProxiedService {
   /**
    * Chooses an instance that is not in `tried`. Ejected instances are used only if no other
    * remains. Instances that fail their health checks are used only if all others have failed again
-   * after an ejection.
+   * after an ejection. Among the remaining ones, a pinned instance wins.
    */
-  pick(tried: ReadonlySet<ProxiedInstance>): ProxiedInstance | null {
+  pick(
+    tried: ReadonlySet<ProxiedInstance>,
+    isPinned?: (instance: ProxiedInstance) => boolean,
+  ): ProxiedInstance | null {
     this.refresh();
     const nowMs = this.#deps.clock.now();
     const ejected: ProxiedInstance[] = [];
@@ -100,7 +103,8 @@ export class ProxiedService {
       if (tried.has(instance) || (isServed && instance.isSpare)) continue;
       (instance.isReady(nowMs) ? ready : ejected).push(instance);
     }
-    return chooseInstance(ready.length > 0 ? ready : ejected, this.#deps.random);
+    const candidates = ready.length > 0 ? ready : ejected;
+    return (isPinned && candidates.find(isPinned)) ?? chooseInstance(candidates, this.#deps.random);
   }
 
   /** Adds a completed request to the retry budget. */

@@ -1,6 +1,8 @@
 import { BlockList, isIP } from 'node:net';
 import { ClusterError, truncateForMessage } from '../../../base/index.ts';
 
+const cachedAddressesMax = 256;
+
 /** Returns false for anything that is not an IP address. */
 export type AddressTest = (address: string) => boolean;
 
@@ -32,5 +34,16 @@ export function inNetworks(
     }
     list.addSubnet(address, Number(bits ?? width), family === 4 ? 'ipv4' : 'ipv6');
   }
-  return (address) => list.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');
+  // Each check allocates a native object, which is too slow for every request.
+  const cache = new Map<string, boolean>();
+  return (address) => {
+    const cached = cache.get(address);
+    if (cached !== undefined) return cached;
+    const family = isIP(address);
+    if (family === 0) return false;
+    const isInside = list.check(address, family === 6 ? 'ipv6' : 'ipv4');
+    if (cache.size >= cachedAddressesMax) cache.clear();
+    cache.set(address, isInside);
+    return isInside;
+  };
 }

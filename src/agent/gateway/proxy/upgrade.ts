@@ -1,17 +1,30 @@
 import type { IncomingMessage, Server } from 'node:http';
-import { type Duplex, pipeline } from 'node:stream';
-import { clientResponseHeaders } from './headers.ts';
+import { type Duplex, pipeline, Readable } from 'node:stream';
+import { formatResponseHead } from './headers.ts';
+import { fieldValue, type InstanceResponse } from './response-parser.ts';
+
+/** A client's request to switch protocols. */
+export type Upgrade = {
+  readonly protocol: string;
+  readonly body: Readable;
+  /** Connects client and instance. `first` contains the instance's bytes after its 101 response. */
+  readonly join: (
+    answer: InstanceResponse,
+    cookie: string | null,
+    instance: Duplex,
+    first: Buffer,
+  ) => void;
+};
 
 /**
  * Returns the protocol that a request wants to upgrade to, or `null` if the upgrade cannot be
  * forwarded. Such a request is served as plain HTTP/1.1, which RFC 9110, 7.8 allows. Java's client
  * and `curl --http2` offer HTTP/2 with every request.
  */
-export function requestedUpgrade({ headers, httpVersion, method }: IncomingMessage): string | null {
+export function requestedUpgrade({ headers, httpVersion }: IncomingMessage): string | null {
   const { upgrade } = headers;
-  const hasBody =
-    headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > 0;
-  if (upgrade === undefined || method !== 'GET' || hasBody || httpVersion !== '1.1') return null;
+  const isChunked = headers['transfer-encoding'] !== undefined;
+  if (upgrade === undefined || isChunked || httpVersion !== '1.1') return null;
   return /\bh2c\b|\btls\b/i.test(upgrade) ? null : upgrade;
 }
 
@@ -40,22 +53,36 @@ export function declineUpgrade(
   socket.resume();
 }
 
+/**
+ * Returns the body of an upgrade request, and leaves the bytes after it in `socket`. Node 26 parses
+ * such a body, while older versions report a complete request and leave the body in the socket.
+ */
+export function upgradeBody(request: IncomingMessage, socket: Duplex): Readable {
+  let left = Number(request.headers['content-length'] ?? 0);
+  if (left === 0 || !request.complete || request.readableLength > 0) return request;
+  const body = new Readable({ read: () => void socket.resume() });
+  const onData = (chunk: Buffer): void => {
+    const part = chunk.subarray(0, left);
+    left -= part.length;
+    if (!body.push(part) || left === 0) socket.pause();
+    if (left > 0) return;
+    socket.off('data', onData).off('end', onEnd);
+    if (part.length < chunk.length) socket.unshift(chunk.subarray(part.length));
+    body.push(null);
+  };
+  const onEnd = (): void => void socket.destroy();
+  socket.pause().on('data', onData).on('end', onEnd);
+  return body;
+}
+
 /** Forwards the instance's 101 response, then pipes bytes in both directions. */
 export function completeUpgrade(
   client: Duplex,
-  early: Buffer,
-  answer: IncomingMessage,
-  instance: Duplex,
-  first: Buffer,
+  ...[answer, cookie, instance, first]: Parameters<Upgrade['join']>
 ): void {
-  const headers = [...clientResponseHeaders(answer, false), 'Connection', 'Upgrade'];
-  headers.push('Upgrade', answer.headers.upgrade ?? '');
-  let text = 'HTTP/1.1 101 Switching Protocols\r\n';
-  for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`;
-  client.write(Buffer.concat([Buffer.from(`${text}\r\n`, 'latin1'), first]));
-  if (early.length > 0) instance.write(early);
-  // Node has removed its own error listener.
-  instance.on('error', () => instance.destroy());
+  const more = ['Connection', 'Upgrade', 'Upgrade', fieldValue(answer.fields, 'upgrade') ?? ''];
+  if (cookie !== null) more.push('Set-Cookie', cookie);
+  client.write(Buffer.concat([Buffer.from(formatResponseHead(answer, more), 'latin1'), first]));
   pipeline(client, instance, () => {});
   pipeline(instance, client, () => {});
 }

@@ -25,11 +25,12 @@ function shares(clients: number, backends: Backend[]): number[] {
   const counts = backends.map(() => 0);
   const send = () => {
     const instance = service.pick(new Set());
-    const { ms = 20, status = () => 200 } = backends[instance.port];
+    const { ms = 20, status = () => 200 } =
+      backends[Number(instance.endpoint.address.split(':')[1])];
     instance.startRequest();
     return {
       instance,
-      status: status(++counts[instance.port]),
+      status: status(++counts[Number(instance.endpoint.address.split(':')[1])]),
       endsAt: now + ms * (0.5 + random()),
     };
   };

@@ -19,7 +19,7 @@ async function backend(handler: Parameters<typeof instance>[0]) {
 it.each([1, 4])(
   'keeps no more connections than %i clients need for POST and GET',
   async (clients) => {
-    const { directory, port } = await startProxy();
+    const { directory, port } = await startProxy({ times: { recentMs: 600_000 } });
     const { port: own, counts } = await backend((_, response) => response.end());
     directory.serve('web', [own]);
     const agent = new Agent({ keepAlive: true });
@@ -32,8 +32,7 @@ it.each([1, 4])(
     };
     await Promise.all(Array.from({ length: clients }, run));
     await until(() => expect(counts.open).toBeLessThanOrEqual(clients));
-    expect(counts.total).toBeGreaterThanOrEqual(10 * clients);
-    expect(counts.total).toBeLessThanOrEqual(11 * clients);
+    expect(counts.total).toBeLessThanOrEqual(clients);
     expect(counts.resets).toBe(0);
   },
 );

@@ -58,11 +58,11 @@ it('the set of clients that may use implicit service names can be narrowed, wide
   expect(allows(['all'], '203.0.113.7', { via: '1.1 proxy' })).toBe(true);
 });
 
-it('rejects invalid values of -implicit', () => {
+it('rejects invalid values of --implicit', () => {
   for (const value of ['', 'privat', '10.0.0.0/33', 'constructor']) {
-    expect(() => implicitPolicy([value])).toThrow(`Invalid -implicit "${value}": expected`);
+    expect(() => implicitPolicy([value])).toThrow(`Invalid --implicit "${value}": expected`);
   }
-  expect(() => implicitPolicy(['private', 'none'])).toThrow('Cannot combine -implicit none');
+  expect(() => implicitPolicy(['private', 'none'])).toThrow('Cannot combine --implicit none');
 });
 
 it('does not route NAME.localhost or NAME.service.DOMAIN for an outside client, whatever form the request has', async () => {

@@ -89,10 +89,11 @@ it.each<Row>([
     '200 good',
   ],
   [
-    'sends a POST on a new connection, in case a pooled one would be reset',
+    'sends a POST on a new connection if the pooled one is not recent',
     [() => perRequest((socket, nth) => (nth === 1 ? socket.write(ok) : reset(socket)))],
     { method: 'POST', body: 'once' },
     '200 good',
+    { recentMs: 0 },
   ],
   [
     'retries when an instance resets after receiving the request',

@@ -169,6 +169,8 @@ it('sets the forwarding headers and discards those from the client', async () =>
     'x-forwarded-for': '127.0.0.1',
     'x-forwarded-proto': 'http',
     'x-forwarded-host': 'shop.example',
+    'x-forwarded-port': '80',
+    via: '1.1 doozer-gateway',
     'cdn-loop': 'doozer-gateway',
     connection: 'keep-alive',
   });

@@ -1,0 +1,172 @@
+import { connect, type Socket } from 'node:net';
+import {
+  type InstanceResponse,
+  InvalidResponse,
+  type ResponseListener,
+  ResponseParser,
+} from './response-parser.ts';
+
+/** The request that currently owns a connection. */
+export type ConnectionUser = ResponseListener & {
+  readonly onConnect: () => void;
+  /** Called after each read that leaves the response incomplete. */
+  readonly onReadEnd: () => void;
+  readonly onEnd: (trailers: readonly string[]) => void;
+  /** Hands over the socket after a 101 response. `first` contains the bytes after that response. */
+  readonly onUpgrade: (response: InstanceResponse, socket: Socket, first: Buffer) => void;
+  /** The connection is closed. This may follow `onEnd` if the request is still being sent. */
+  readonly onFailure: (error: Error) => void;
+  /** Receives an exception from any other callback. */
+  readonly onException: (error: unknown) => void;
+};
+
+export type ConnectionOwner = {
+  /** The exchange is over. The connection can take another request if `isReusable`. */
+  readonly release: (connection: InstanceConnection, isReusable: boolean) => void;
+  /** The instance closed or broke a kept connection before the next response began. */
+  readonly onLost: (connection: InstanceConnection) => void;
+  readonly onClose: (connection: InstanceConnection) => void;
+};
+
+/** All connections read into one buffer, because each read is parsed before the next one starts. */
+export const readBytesMax = 128 * 1024;
+const readBuffer = Buffer.allocUnsafeSlow(readBytesMax);
+
+/**
+ * A connection to an instance, which carries one request at a time. It is reused only if the whole
+ * request was sent before the response ended, and no byte followed that response.
+ */
+export class InstanceConnection {
+  readonly socket: Socket;
+  /** When the last response ended, by `performance.now`, or `null` if this is the first request. */
+  idleSinceMs: number | null = null;
+  readonly #owner: ConnectionOwner;
+  #user: ConnectionUser | null = null;
+  /** Exists from the start of a request to the end of its response. */
+  #parser: ResponseParser | null = null;
+  #response: InstanceResponse | null = null;
+  #mayReuse = false;
+  #isRequestEnded = false;
+  #isClosed = false;
+  readonly #onData = (chunk: Buffer): void => this.#onRead(chunk, chunk.length);
+  readonly #listener: ResponseListener = {
+    onInterim: (response) => this.#user?.onInterim(response),
+    onHead: (response) => {
+      this.#response = response;
+      this.#user?.onHead(response);
+    },
+    onBody: (bytes, start, end) => this.#user?.onBody(bytes, start, end),
+  };
+
+  /** @param isStream  reads as an ordinary stream, which is slower but can be piped after an upgrade. */
+  constructor(host: string, port: number, isStream: boolean, owner: ConnectionOwner) {
+    this.#owner = owner;
+    const callback = (length: number): boolean => {
+      this.#onRead(readBuffer, length);
+      return true;
+    };
+    const reading = isStream ? {} : { onread: { buffer: readBuffer, callback } };
+    const keepAlive = { keepAlive: true, keepAliveInitialDelay: 1000 };
+    // After an upgrade, each direction ends separately.
+    const options = { host, port, noDelay: true, allowHalfOpen: isStream };
+    const socket = connect({ ...options, ...keepAlive, ...reading });
+    this.socket = socket;
+    if (isStream) socket.on('data', this.#onData);
+    socket.on('connect', () => this.#guard(() => this.#user?.onConnect()));
+    socket.on('end', () => this.#guard(() => this.#onEndOfInput()));
+    socket.on('error', (error) => this.#guard(() => this.#fail(error)));
+    socket.on('close', () => owner.onClose(this));
+  }
+
+  /** Reserves the connection. Until `startRequest`, any input fails it. */
+  assign(user: ConnectionUser): void {
+    this.#user = user;
+    this.#isRequestEnded = false;
+  }
+
+  /** Writes the request line and headers. The caller writes any body to `socket`. */
+  startRequest(head: string, isHeadRequest: boolean, mayReuse: boolean): void {
+    this.#parser = new ResponseParser(this.#listener, isHeadRequest);
+    this.#mayReuse = mayReuse;
+    this.socket.write(head, 'latin1');
+  }
+
+  endRequest(): void {
+    this.#isRequestEnded = true;
+    if (this.#parser === null && !this.#isClosed) this.#closeAfterWriting();
+  }
+
+  /** Closes the connection without notifying its user. */
+  destroy(): void {
+    this.#detach();
+    this.socket.destroy();
+  }
+
+  #detach(): void {
+    this.#isClosed = true;
+    this.#parser?.stop();
+    this.#parser = null;
+    this.#user = null;
+  }
+
+  #closeAfterWriting(): void {
+    this.#detach();
+    this.socket.destroySoon();
+  }
+
+  #guard(task: () => void): void {
+    const user = this.#user;
+    try {
+      task();
+    } catch (error) {
+      user?.onException(error);
+    }
+  }
+
+  #onRead(bytes: Buffer, length: number): void {
+    const [parser, user] = [this.#parser, this.#user];
+    try {
+      if (parser === null) return this.#fail(new InvalidResponse('no response was expected'));
+      const used = parser.push(bytes, length);
+      if (this.#parser !== parser) return;
+      if (!parser.isDone) user?.onReadEnd();
+      else if (this.#response?.status !== 101) this.#onResponseEnd(parser, used === length);
+      else this.#handOver(this.#response, Buffer.from(bytes.subarray(used, length)));
+    } catch (error) {
+      if (error instanceof InvalidResponse) this.#guard(() => this.#fail(error));
+      else user?.onException(error);
+    }
+  }
+
+  #onResponseEnd({ trailers }: ResponseParser, isInputEmpty: boolean): void {
+    const user = this.#user;
+    const isReusable = this.#mayReuse && isInputEmpty && this.#response?.isPersistent === true;
+    this.#parser = null;
+    this.#response = null;
+    if (this.#isRequestEnded && this.socket.writableLength === 0) {
+      this.#user = null;
+      this.#owner.release(this, isReusable);
+    } else if (this.#isRequestEnded) this.#closeAfterWriting();
+    user?.onEnd(trailers);
+  }
+
+  #handOver(response: InstanceResponse, first: Buffer): void {
+    const user = this.#user;
+    this.#detach();
+    this.socket.pause().off('data', this.#onData);
+    user?.onUpgrade(response, this.socket, first);
+  }
+
+  #onEndOfInput(): void {
+    if (this.#parser?.endsAtClose === true) this.#onResponseEnd(this.#parser, false);
+    else this.#fail(new Error('the instance closed the connection'));
+  }
+
+  #fail(error: Error): void {
+    if (this.#isClosed) return;
+    const user = this.#user;
+    if (this.idleSinceMs !== null && this.#response === null) this.#owner.onLost(this);
+    this.destroy();
+    user?.onFailure(error);
+  }
+}
