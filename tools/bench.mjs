@@ -8,6 +8,7 @@ import { cases } from './bench/cases/cases.mjs';
 import { parseOptions, usage } from './bench/options.mjs';
 import { cleanUp, cleanUpOnSignals, createScratchDirectory } from './bench/processes.mjs';
 import { runCases } from './bench/run.mjs';
+import { readEtcdVersion } from './bench/systems/etcd.mjs';
 import { formatPairedTable, formatTable } from './bench/table.mjs';
 import { installPeers, prepareLoadTools } from './bench/toolchain.mjs';
 import { ensureBuilt } from './ensure.mjs';
@@ -36,10 +37,11 @@ async function main() {
   const contenders = createContenders(options, scratch);
   // This process also loads its client library from the first build.
   process.env.BENCH_DIST = contenders[0].stand.dist;
-  if (options.peers) await installPeers();
+  await installPeers(options);
+  const etcd = options.etcd === null ? null : await readEtcdVersion(options.etcd);
   const tools = await prepareLoadTools({ scratch, peers: options.peers, load: options.load });
-  const selectedCases = cases.filter(({ name }) => options.cases.includes(name));
-  const machine = { cpus: cpus().map(({ model }) => model), node: process.version, ...began };
+  const selectedCases = selectCases(options, tools);
+  const machine = { cpus: cpus().map(({ model }) => model), node: process.version, etcd, ...began };
   const saveResults = (results) => {
     if (options.json === null) return;
     writeFileSync(options.json, `${JSON.stringify({ machine, options, results }, null, 1)}\n`);
@@ -51,14 +53,25 @@ async function main() {
   console.log(
     `load generators: ${loads.join(', ')}; load average before the run: ${began.load[0].toFixed(2)}`,
   );
+  if (etcd !== null) console.log(`etcd version: ${etcd}`);
   if (results.some(({ faults }) => Object.values(faults).flat().length > 0)) process.exitCode = 1;
 }
 
-function createContenders({ builds, peers }, scratch) {
+/** Omits the cases whose load generator could not be built. */
+function selectCases(options, tools) {
+  return cases.filter(({ name, tool }) => {
+    if (!options.cases.includes(name)) return false;
+    if (tool === undefined || tool in tools) return true;
+    logProgress(`${name}: skipped, because etcd's Go client is missing; --etcd installs it`);
+    return false;
+  });
+}
+
+function createContenders({ builds, peers, etcd }, scratch) {
   const ours = builds.map(({ name, folder, nodeArgs, env }) => ({
     ...{ name, system: 'doozer', nodeArgs, env },
     stand: copyBuild(scratch, folder ?? join(top, 'dist'), name),
   }));
-  const others = ['etcd', 'zookeeper'].map((name) => ({ name, system: name, stand: null }));
-  return [...ours, ...(peers ? others : [])];
+  const others = [...(etcd === null ? [] : ['etcd']), ...(peers ? ['zookeeper'] : [])];
+  return [...ours, ...others.map((name) => ({ name, system: name, stand: null }))];
 }

@@ -9,6 +9,7 @@ Runs each case for several rounds on three loopback nodes, with data on disk and
   --rounds N          rounds per case (default 5)
   --secs S            measured seconds per round (default 5)
   --peers             also run etcd and ZooKeeper; installs Debian's packages if they are missing
+  --etcd PROGRAM      also run this etcd, such as "etcd" for the one on the PATH; installs what its client needs
   --paired DIST DIST  alternate between two builds, and report B relative to A
   --together          run the loads concurrently; best for comparing "node us" on a busy machine
   --dist FOLDER       measure another build: a built checkout or its dist directory
@@ -28,6 +29,7 @@ const spec = {
   rounds: { type: 'string', default: '5' },
   secs: { type: 'string', default: '5' },
   peers: { type: 'boolean', default: false },
+  etcd: { type: 'string' },
   paired: { type: 'string' },
   together: { type: 'boolean', default: false },
   dist: { type: 'string' },
@@ -68,6 +70,7 @@ export function parseOptions(words, names) {
     cases: parseCases(values.micro ? 'micro' : values.cases, names),
     builds: parseBuilds(values, positionals),
     peers: values.peers,
+    etcd: values.etcd ?? (values.peers ? 'etcd' : null),
     together: values.together,
     load: values.load ?? null,
     json: values.json ?? null,

@@ -6,14 +6,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { runForOutput } from './processes.mjs';
 
-const packages = [
-  'etcd-server',
-  'etcd-client',
-  'golang-go',
-  'golang-etcd-server-dev',
-  'zookeeper',
-  'default-jdk-headless',
-];
+const etcdClientPackages = ['etcd-client', 'golang-go', 'golang-etcd-server-dev'];
+const zooKeeperPackages = ['zookeeper', 'default-jdk-headless'];
 /** Where Debian installs Go sources and Java archives. */
 const goPath = '/usr/share/gocode';
 const javaPath = '/usr/share/java/*';
@@ -22,7 +16,12 @@ const fileOf = (name) => fileURLToPath(new URL(name, import.meta.url));
 const has = (command, ...words) => spawnSync(command, words).status === 0;
 
 /** Installs any missing packages, printing the command first. */
-export async function installPeers() {
+export async function installPeers({ etcd, peers }) {
+  const packages = [
+    ...(etcd === null ? [] : etcdClientPackages),
+    ...(etcd === 'etcd' && !has('etcd', '--version') ? ['etcd-server'] : []),
+    ...(peers ? zooKeeperPackages : []),
+  ];
   const isInstalled = (name) => has('dpkg', '-s', name);
   const missing = packages.filter((name) => !isInstalled(name));
   if (missing.length === 0) return;
@@ -37,9 +36,11 @@ export async function installPeers() {
  */
 export async function prepareLoadTools({ scratch, peers, load }) {
   const program = join(scratch, 'peerload');
-  const withGo = load !== 'node' && (peers || has('go', 'version'));
+  const hasGo = has('go', 'version');
+  const withGo = load !== 'node' && hasGo;
+  const withEtcd = hasGo && existsSync(join(goPath, 'src/go.etcd.io/etcd/clientv3'));
   if (load === 'go' && !withGo) throw new Error('--load go requires Go, which is not installed');
-  if (withGo) await buildGo(program, peers);
+  if (withGo || withEtcd) await buildGo(program, withEtcd);
   if (peers) await buildJava(scratch);
   return {
     doozer: withGo
@@ -49,7 +50,7 @@ export async function prepareLoadTools({ scratch, peers, load }) {
     http: { name: 'http-load (Node)', ...nodeProgram('http-load') },
     dns: { name: 'dns-load (Node)', ...nodeProgram('dns-load') },
     watch: { name: 'watch-load (Node)', ...nodeProgram('watch-load') },
-    etcd: { name: 'peerload (Go)', command: program, words: ['target=etcd'] },
+    ...(withEtcd && { etcd: { name: 'peerload (Go)', command: program, words: ['target=etcd'] } }),
     zookeeper: {
       name: 'ZkLoad (Java)',
       command: 'java',

@@ -1,5 +1,6 @@
 // All benchmark cases, in table order.
 import { backupCases } from './backup.mjs';
+import { etcdApiCases } from './etcd-api.mjs';
 import { failoverCases } from './failover.mjs';
 import { gatewayCases } from './gateway.mjs';
 import { growthCases } from './growth.mjs';
@@ -20,15 +21,17 @@ import { watchCases } from './watching.mjs';
 import { webViewCases } from './web-view.mjs';
 
 /**
- * A case is { name, about, systems, metrics, open, rounds? }. `open(stage)` sets up one contender
+ * A case is { name, about, systems, metrics, open, rounds?, tool? }. `open(stage)` sets up one contender
  * and resolves with { round, close }. `round(n)` resolves with that round's measurements, which
  * include the keys of `metrics`. `rounds(options, contender)` overrides --rounds. A metric is
- * { key, unit, target? }. Higher is better for the unit `/s`, and lower for all others.
+ * { key, unit, target? }. Higher is better for the unit `/s`, and lower for all others. A case is
+ * skipped if the load generator that `tool` names is not available.
  */
 export const cases = [
   ...trafficCases,
   ...putCostCases,
   ...watchCases,
+  ...etcdApiCases,
   ...stalledCases,
   stallsCase,
   ...backupCases,

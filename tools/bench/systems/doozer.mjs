@@ -5,21 +5,23 @@ import { connectTo, freeAddress, startNode, until, waitUntilServing } from '../n
 import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
 
 /**
- * @param plan { folder, doozerd?, nodeArgs?, env?, args?, voters?, first? }. `doozerd` is the
- * build's launcher, and `args` are flags for every node. `first` is { address, data } if the first
- * node starts on existing data.
+ * @param plan { folder, doozerd?, nodeArgs?, env?, args?, voters?, first?, etcd? }. `doozerd` is
+ * the build's launcher, and `args` are flags for every node. `first` is { address, data } if the first
+ * node starts on existing data. With `etcd`, the nodes serve the etcd API on `etcdAddresses`.
  */
 export async function startDoozer(plan) {
   const { folder, doozerd, nodeArgs = [], env = {}, args = [], voters = memberCount } = plan;
   mkdirSync(folder, { recursive: true });
   const addresses = [plan.first?.address ?? (await freeAddress())];
   while (addresses.length < voters) addresses.push(await freeAddress());
+  const etcdAddresses = [];
+  while (plan.etcd && etcdAddresses.length < voters) etcdAddresses.push(await freeAddress());
   const members = [];
   const startMember = (index) => {
     const data = (index === 0 ? plan.first?.data : undefined) ?? join(folder, `n${index}`);
     const more = index === 0 ? [] : ['-a', addresses[0]];
     const address = addresses[index];
-    const words = [...args, ...more];
+    const words = [...args, ...more, ...(plan.etcd ? ['--etcd', etcdAddresses[index]] : [])];
     return startNode({ folder, address, data, args: words, doozerd, nodeArgs, env });
   };
   const healthy = async () => {
@@ -33,9 +35,17 @@ export async function startDoozer(plan) {
     await healthy();
     await addVoters(addresses[0], voters);
     const leader = () => findLeader(addresses);
-    return createCluster({ system: 'doozer', addresses, members, leader, healthy, startMember });
+    for (const address of etcdAddresses) await waitForEtcdApi(address);
+    const parts = { addresses, etcdAddresses, members, leader, healthy, startMember };
+    return createCluster({ system: 'doozer', ...parts });
   });
 }
+
+const waitForEtcdApi = (address) =>
+  until(`${address} does not serve the etcd API`, async () => {
+    const response = await fetch(`http://${address}/health`);
+    return (await response.json()).health === 'true';
+  });
 
 /** Creates a slot for each additional voter and waits until a node holds it. */
 async function addVoters(address, voters) {

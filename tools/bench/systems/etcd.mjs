@@ -1,4 +1,4 @@
-// Starts three members of Debian's etcd on loopback with default settings. Like doozer, etcd syncs
+// Starts three members of etcd on loopback with default settings. Like doozer, etcd syncs
 // every write.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,14 @@ import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
 
 const env = { ETCDCTL_API: '3' };
 
-export async function startEtcd({ folder }) {
+export async function readEtcdVersion(program) {
+  const output = await runForOutput(program, ['--version']);
+  const version = /^etcd Version: (\S+)/m.exec(output)?.[1];
+  if (version === undefined) throw new Error(`"${program}" does not report an etcd version`);
+  return version;
+}
+
+export async function startEtcd({ folder, program }) {
   mkdirSync(folder, { recursive: true });
   const addresses = [];
   const peers = [];
@@ -27,7 +34,7 @@ export async function startEtcd({ folder }) {
       ...['--initial-cluster', initialCluster, '--initial-cluster-state', 'new'],
       ...['--logger', 'zap', '--log-level', 'error'],
     ];
-    return start('etcd', args, { log: join(folder, `m${index}.log`) });
+    return start(program, args, { log: join(folder, `m${index}.log`) });
   };
   const etcdctl = (...args) =>
     runForOutput('etcdctl', [`--endpoints=${addresses}`, ...args], { env });
@@ -49,6 +56,7 @@ export async function startEtcd({ folder }) {
   return await killOnFailure(members, async () => {
     for (let index = 0; index < memberCount; index++) members.push(startMember(index));
     await healthy();
-    return createCluster({ system: 'etcd', addresses, members, leader, healthy, startMember });
+    const parts = { addresses, etcdAddresses: addresses, members, leader, healthy, startMember };
+    return createCluster({ system: 'etcd', ...parts });
   });
 }

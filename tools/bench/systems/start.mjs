@@ -7,12 +7,12 @@ import { startZooKeeper } from './zookeeper.mjs';
 let started = 0;
 
 /**
- * @param stage { contender: { name, system, stand, nodeArgs, env }, scratch }
+ * @param stage { contender: { name, system, stand, nodeArgs, env }, scratch, options }
  * @param more Additional options for `startDoozer`.
  */
-export function startCluster({ contender, scratch }, more = {}) {
+export function startCluster({ contender, scratch, options }, more = {}) {
   const folder = join(scratch, `${contender.name}-${++started}`);
-  if (contender.system === 'etcd') return startEtcd({ folder });
+  if (contender.system === 'etcd') return startEtcd({ folder, program: options.etcd });
   if (contender.system === 'zookeeper') return startZooKeeper({ folder });
   const { doozerd, nodeArgs, env } = getLaunchOptions(contender);
   return startDoozer({

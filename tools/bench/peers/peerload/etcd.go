@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -62,10 +63,41 @@ func (e etcdConn) call(l *load, next request) error {
 	switch {
 	case next.put:
 		_, err = e.c.Put(ctx, next.key, string(l.value))
+	case l.op == "list":
+		err = e.list(ctx, l)
 	case l.op == "sget":
 		_, err = e.c.Get(ctx, next.key, clientv3.WithSerializable())
 	default:
 		_, err = e.c.Get(ctx, next.key)
 	}
 	return err
+}
+
+// The page size of Kubernetes' clients.
+const pageKeys = 500
+
+// list reads all keys in pages, at the revision of the first page, and verifies the number of bytes.
+func (e etcdConn) list(ctx context.Context, l *load) error {
+	from, end := l.keyOf(0), clientv3.WithRange(l.keyOf(l.keys))
+	revision, bytes := int64(0), 0
+	for {
+		page, err := e.c.Get(ctx, from, end, clientv3.WithLimit(pageKeys), clientv3.WithRev(revision))
+		if err != nil {
+			return err
+		}
+		for _, kv := range page.Kvs {
+			bytes += len(kv.Value)
+		}
+		if !page.More {
+			break
+		}
+		if revision == 0 {
+			revision = page.Header.Revision
+		}
+		from = string(page.Kvs[len(page.Kvs)-1].Key) + "\x00"
+	}
+	if bytes != l.keys*l.size {
+		return fmt.Errorf("the list has %d bytes of values instead of %d", bytes, l.keys*l.size)
+	}
+	return nil
 }

@@ -22,7 +22,7 @@ const errorPause = time.Millisecond
 type load struct {
 	target   string        // "doozer" or "etcd"
 	addrs    []string      // HOST:PORT each; connection i goes to address i modulo their number
-	op       string        // put, get (linearizable), sget (local), mixed (90 gets, 10 puts), fill (each key once), watch (etcd)
+	op       string        // put, get (linearizable), sget (local), mixed (90 gets, 10 puts), fill (each key once), watch and list (etcd)
 	clients  int           // connections
 	depth    int           // outstanding requests on each
 	secs     float64       // seconds to measure; 0 measures until stdin closes
