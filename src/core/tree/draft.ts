@@ -156,8 +156,9 @@ export class Draft {
   }
 
   /** Like `delete`, but the caller must update the etcd index. Returns true if the file existed. */
-  deleteFile(path: Path): boolean {
-    const old = this.#files.get(path);
+  deleteFile(at: Path): boolean {
+    const old = this.#files.get(at);
+    const path = old instanceof WrittenFile ? old.path : at;
     this.#emit('delete', path, null, old ?? null);
     if (old === undefined) return false;
     this.#files = this.#files.without(path);

@@ -31,6 +31,9 @@ type PathChunk<V> = Path[] | PathRun<V>;
 export class SortedPaths<V> {
   /** No chunk is empty. */
   readonly #chunks: PathChunk<V>[];
+  /** Where the last deleted path was. A bulk delete finds its next path there without a search. */
+  #deletedChunk = 0;
+  #deletedAt = 0;
 
   /**
    * @param chunks sorted and non-empty, with arrays of at most `chunkPathsMax` paths. The set takes
@@ -56,11 +59,14 @@ export class SortedPaths<V> {
 
   /** The path must be present. */
   delete(path: Path): void {
-    const [nth, chunk] = this.open(path);
-    const at = lowerBound(chunk, path);
-    assert(chunk[at] === path, 'cannot delete a path that is not in the set');
-    if (chunk.length > 1) chunk.splice(at, 1);
-    else this.#chunks.splice(nth, 1);
+    let chunk = this.#chunks[this.#deletedChunk];
+    if (!Array.isArray(chunk) || chunk[this.#deletedAt] !== path) {
+      [this.#deletedChunk, chunk] = this.open(path);
+      this.#deletedAt = lowerBound(chunk, path);
+      assert(chunk[this.#deletedAt] === path, 'cannot delete a path that is not in the set');
+    }
+    if (chunk.length > 1) chunk.splice(this.#deletedAt, 1);
+    else this.#chunks.splice(this.#deletedChunk, 1);
   }
 
   /**
