@@ -7,14 +7,15 @@ const loadCoresMax = 0.8;
 
 /** Formats one doozer build and any peers: median, range, ratio to the better peer, and target. */
 export function formatTable(results) {
-  const withPeers = results.some(({ samples }) => peers.some((peer) => peer in samples));
-  const head = ['case', 'figure', 'doozer', ...(withPeers ? [...peers, 'to the better'] : [])];
+  const present = peers.filter((peer) => results.some(({ samples }) => peer in samples));
+  const withPeers = present.length > 0;
+  const head = ['case', 'figure', 'doozer', ...(withPeers ? [...present, 'to the better'] : [])];
   const rows = [[...head, 'aim', '']];
   for (const result of results) {
     for (const metric of result.metrics) {
       const row = [result.name, formatTitle(metric), formatCell(result, metric, 'doozer')];
       if (withPeers) {
-        row.push(...peers.map((peer) => formatCell(result, metric, peer)));
+        row.push(...present.map((peer) => formatCell(result, metric, peer)));
         row.push(ratioTo(result, metric, 'peer')?.toFixed(2) ?? '');
       }
       rows.push([...row, ...formatTarget(result, metric)]);

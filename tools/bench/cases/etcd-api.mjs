@@ -9,8 +9,8 @@ const shared = { systems: ['doozer', 'etcd'], tool: 'etcd' };
 const largeValueBytes = 2048;
 const watches = 1000;
 const memoryKeys = 100_000;
-/** The time between the last write and the reading of the memory. */
-const settleMs = 5000;
+/** The time between the last write and the reading, in which a node finishes its snapshot. */
+const settleMs = 15_000;
 const fillSecondsMax = 600;
 
 const rate = (target) => ({ key: 'opsPerS', unit: '/s', target });
