@@ -8,6 +8,7 @@ import {
   nextIndex,
   type Term,
 } from '../../base/index.ts';
+import { PackedEntries } from './packed-entries.ts';
 import type { Entry, EntryPayload, Position } from './types.ts';
 
 /** The position just before the first entry. It is covered by a snapshot, or its index is 0. */
@@ -44,7 +45,7 @@ export class Log {
   readonly #packedCount: number;
   #base: LogBase;
   /** The first chunk may start at or before the base. */
-  #packed: PackedEntries[] = [];
+  readonly #packed: PackedEntries[] = [];
   #entries: Entry[] = [];
   /** Slot and index of the first unpacked entry. Earlier slots are unused. */
   #start = 0;
@@ -165,10 +166,10 @@ export class Log {
     const entry = must(this.at(through), 'compaction must end at an entry in the log');
     this.#base = { index: entry.index, term: entry.term, time: entry.time };
     if (this.firstIndex >= this.#startIndex) {
-      this.#packed = [];
+      this.#dropPacked(this.#packed.length);
       this.#startAt(this.firstIndex);
     } else {
-      this.#packed.splice(0, this.#packedSlot(this.firstIndex));
+      this.#dropPacked(this.#packedSlot(this.firstIndex));
       this.#packed[0]?.releaseThrough(through);
     }
   }
@@ -176,7 +177,7 @@ export class Log {
   /** Resets to an empty log that follows a snapshot at `base`. */
   restart(base: LogBase): void {
     this.#base = base;
-    this.#packed = [];
+    this.#dropPacked(this.#packed.length);
     this.#entries = [];
     this.#start = 0;
     this.#startIndex = nextIndex(base.index);
@@ -216,6 +217,10 @@ export class Log {
     return Math.floor((index - (this.#packed[0]?.first ?? 0)) / this.#packedCount);
   }
 
+  #dropPacked(count: number): void {
+    for (const packed of this.#packed.splice(0, count)) packed.release();
+  }
+
   #startAt(index: LogIndex): void {
     this.#start = this.#slot(index);
     this.#startIndex = index;
@@ -231,61 +236,4 @@ export const maxIndex = (a: LogIndex, b: LogIndex): LogIndex => logIndex(Math.ma
 /** Orders logs by how up to date they are: by last term, then by length (Raft 5.4.1). */
 export function comparePositions(a: Position, b: Position): number {
   return a.term !== b.term ? a.term - b.term : a.index - b.index;
-}
-
-/** Copying a larger command costs more than keeping its entry object. */
-const commandBytesMax = 4096;
-
-type CommandEntry = Extract<Entry, { kind: 'command' }>;
-
-const isSmall = (entry: Entry): entry is CommandEntry =>
-  entry.kind === 'command' && entry.bytes.length <= commandBytesMax;
-
-/**
- * Consecutive entries whose commands share one buffer. The log holds hundreds of thousands of
- * entries that may never be read again. As separate objects, each would be visited by the garbage
- * collector and would retain the whole frame that it arrived in.
- */
-class PackedEntries {
-  readonly first: LogIndex;
-  readonly #bytes: Uint8Array;
-  /** The end offset of each command in `#bytes`. */
-  readonly #ends: number[];
-  readonly #terms: Term[];
-  readonly #times: ClusterTime[];
-  /** Entries other than small commands, by index. */
-  readonly #unpacked = new Map<LogIndex, Entry>();
-
-  constructor(entries: readonly Entry[]) {
-    this.first = must(entries[0], 'cannot pack an empty list of entries').index;
-    this.#terms = entries.map(({ term }) => term);
-    this.#times = entries.map(({ time }) => time);
-    let end = 0;
-    this.#ends = entries.map((entry) => (end += isSmall(entry) ? entry.bytes.length : 0));
-    this.#bytes = new Uint8Array(end);
-    let at = 0;
-    for (const entry of entries) {
-      if (isSmall(entry)) {
-        this.#bytes.set(entry.bytes, at);
-        at += entry.bytes.length;
-      } else {
-        this.#unpacked.set(entry.index, entry);
-      }
-    }
-  }
-
-  /** Returns the entry at `index`. For a small command, each call allocates a new object. */
-  at(index: LogIndex): Entry {
-    const unpacked = this.#unpacked.get(index);
-    if (unpacked !== undefined) return unpacked;
-    const nth = index - this.first;
-    const term = must(this.#terms[nth], 'the index must be within the packed entries');
-    const bytes = this.#bytes.subarray(this.#ends[nth - 1] ?? 0, this.#ends[nth]);
-    return { index, term, time: this.#times[nth] as ClusterTime, kind: 'command', bytes };
-  }
-
-  /** Releases the unpacked entries up to and including `through`, which will not be read again. */
-  releaseThrough(through: LogIndex): void {
-    for (const index of this.#unpacked.keys()) if (index <= through) this.#unpacked.delete(index);
-  }
 }

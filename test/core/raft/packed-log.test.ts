@@ -74,3 +74,17 @@ test('a packed command does not retain the frame that it arrived in', () => {
   expect(log.at(logIndex(1)).bytes.buffer.byteLength).toBe(packedCount * 10);
   expect(() => log.truncateFrom(logIndex(packedCount))).toThrow('packed entries are committed');
 });
+
+test('an entry that was read from a large chunk stays intact after the chunk is compacted', () => {
+  const count = 128;
+  const entries = Array.from({ length: 2 * count + 1 }, (_, i) => ({
+    ...command(i + 1, 1),
+    bytes: new Uint8Array(4096).fill(i + 1),
+  }));
+  const log = new Log(emptyBase, entries, count);
+  log.pack(logIndex(2 * count + 1));
+  const first = log.at(logIndex(1));
+  log.compact(logIndex(count + 1));
+  expect(first).toEqual(entries[0]);
+  expect(log.at(logIndex(count + 2))).toEqual(entries[count + 1]);
+});

@@ -1,0 +1,75 @@
+/// <reference lib="es2024.arraybuffer" />
+import { type ClusterTime, type LogIndex, must, type Term } from '../../base/index.ts';
+import type { Entry } from './types.ts';
+
+/** Copying a larger command costs more than keeping its entry object. */
+const commandBytesMax = 4096;
+
+/**
+ * A buffer of at least this size is resizable. V8 maps such a buffer directly, so shrinking it returns
+ * the memory to the operating system at once. An ordinary one would wait for a full collection, and
+ * then leave a hole between the tree's values, which `malloc` cannot return.
+ */
+const resizableBytesMin = 256 * 1024;
+
+type CommandEntry = Extract<Entry, { kind: 'command' }>;
+
+const isSmall = (entry: Entry): entry is CommandEntry =>
+  entry.kind === 'command' && entry.bytes.length <= commandBytesMax;
+
+/**
+ * Consecutive entries whose commands share one buffer. The log holds hundreds of thousands of
+ * entries that may never be read again. As separate objects, each would be visited by the garbage
+ * collector and would retain the whole frame that it arrived in.
+ */
+export class PackedEntries {
+  readonly first: LogIndex;
+  readonly #bytes: Uint8Array<ArrayBuffer>;
+  /** The end offset of each command in `#bytes`. */
+  readonly #ends: number[];
+  readonly #terms: Term[];
+  readonly #times: ClusterTime[];
+  /** Entries other than small commands, by index. */
+  readonly #unpacked = new Map<LogIndex, Entry>();
+
+  constructor(entries: readonly Entry[]) {
+    this.first = must(entries[0], 'cannot pack an empty list of entries').index;
+    this.#terms = entries.map(({ term }) => term);
+    this.#times = entries.map(({ time }) => time);
+    let end = 0;
+    this.#ends = entries.map((entry) => (end += isSmall(entry) ? entry.bytes.length : 0));
+    const options = end >= resizableBytesMin ? { maxByteLength: end } : undefined;
+    this.#bytes = new Uint8Array(new ArrayBuffer(end, options));
+    let at = 0;
+    for (const entry of entries) {
+      if (isSmall(entry)) {
+        this.#bytes.set(entry.bytes, at);
+        at += entry.bytes.length;
+      } else {
+        this.#unpacked.set(entry.index, entry);
+      }
+    }
+  }
+
+  /** Returns the entry at `index`. For a small command, each call allocates a new object. */
+  at(index: LogIndex): Entry {
+    const unpacked = this.#unpacked.get(index);
+    if (unpacked !== undefined) return unpacked;
+    const nth = index - this.first;
+    const term = must(this.#terms[nth], 'the index must be within the packed entries');
+    const view = this.#bytes.subarray(this.#ends[nth - 1] ?? 0, this.#ends[nth]);
+    // The entry may outlive `release`.
+    const bytes = view.buffer.resizable ? view.slice() : view;
+    return { index, term, time: this.#times[nth] as ClusterTime, kind: 'command', bytes };
+  }
+
+  /** Frees the commands, which will not be read again. */
+  release(): void {
+    if (this.#bytes.buffer.resizable) this.#bytes.buffer.resize(0);
+  }
+
+  /** Releases the unpacked entries up to and including `through`, which will not be read again. */
+  releaseThrough(through: LogIndex): void {
+    for (const index of this.#unpacked.keys()) if (index <= through) this.#unpacked.delete(index);
+  }
+}
