@@ -44,6 +44,15 @@ export class GrpcConnection {
   }
 
   /**
+   * True if the only output is the acknowledgement of one PING, for which `receive` does not call
+   * `wake`. gRPC clients ping after nearly every response, so sending the acknowledgement with the
+   * next response halves the socket writes. The caller must take it soon if none follows.
+   */
+  get hasOnlyPingAck(): boolean {
+    return this.#sender.queuedBytes === 0 && this.#sender.control.isSinglePing;
+  }
+
+  /**
    * The queued responses and control frames. Do not stop reading because of it: the client's
    * WINDOW_UPDATE frames are what releases them.
    */
@@ -83,7 +92,7 @@ export class GrpcConnection {
       this.#sender.control.goAway(this.#receiver.lastAcceptedId, error.code, error.message);
       this.#closeStreams();
     }
-    if (this.hasOutput || this.#isOver) this.#sender.wake();
+    if ((this.hasOutput && !this.hasOnlyPingAck) || this.#isOver) this.#sender.wake();
   }
 
   /**

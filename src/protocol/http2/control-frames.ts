@@ -25,6 +25,10 @@ export class ControlFrames {
   size = 0;
   #bytes: Uint8Array = noBytes;
 
+  get isSinglePing(): boolean {
+    return this.size === frameHeaderBytes + 8 && this.#bytes[3] === frameTypes.ping;
+  }
+
   settings(streamsMax: number): void {
     const settings = [
       [settingIds.maxConcurrentStreams, streamsMax],

@@ -145,7 +145,7 @@ function serve(chunks, random) {
   });
   function take(bytesMax) {
     ensure(
-      isAwake || !connection.hasOutput || output.length === 0,
+      isAwake || !connection.hasOutput || connection.hasOnlyPingAck || output.length === 0,
       'new output must wake the caller',
     );
     do output.push(...connection.takeOutput(bytesMax));

@@ -1,5 +1,5 @@
 import { limits } from '../../../../base/index.ts';
-import type { Clock } from '../../../../io/interfaces/index.ts';
+import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import type { GrpcConnection } from '../../../../protocol/http2/index.ts';
 import type { UnsentBudget, Wire } from '../../rpc/index.ts';
 
@@ -27,6 +27,9 @@ export type OutputDeps = {
 /** Schedules microtasks without the async context that `queueMicrotask` creates for each call. */
 const settled = Promise.resolve();
 
+/** How long the acknowledgement of a PING waits for a response. Clients allow at least a second. */
+const pingAckDelayMs = 100;
+
 /** Writes a connection's output in batches, and counts its backlog in the node's budget. */
 export class Output {
   readonly threw: (error: unknown) => void;
@@ -35,6 +38,7 @@ export class Output {
   readonly #deps: OutputDeps;
   /** This connection's share of the budget. It is 0 unless the client is behind. */
   #countedBytes = 0;
+  #later: Timer | null = null;
   #isScheduled = false;
   #isFlushing = false;
   #isClosed = false;
@@ -82,8 +86,17 @@ export class Output {
     else void settled.then(this.#flush);
   }
 
+  /** Schedules a write for output that can wait for the next response. */
+  scheduleLater(): void {
+    this.#later ??= this.#deps.clock.after(pingAckDelayMs, () => {
+      this.#later = null;
+      this.schedule();
+    });
+  }
+
   close(): void {
     this.#isClosed = true;
+    this.#later?.cancel();
     this.starved.clear();
     this.count();
   }

@@ -12,6 +12,7 @@ import {
   join,
   message,
   openWindows,
+  ping,
   preface,
   repeat,
   reset,
@@ -71,6 +72,21 @@ function connect({ first = handshake, unsent = new UnsentBudget(), refusal = nul
   adapter.received(first);
   return { adapter, calls, clock, errors, send, unfinished, wire, writes };
 }
+
+test('acknowledges a ping with the next response, or after a delay if there is none', async () => {
+  const { calls, clock, send, writes } = connect();
+  await send();
+  writes.length = 0;
+  await send(ping, open(1), request(1));
+  expect(writes).toEqual([]);
+  calls[0].transport.end(null);
+  await clock.quiet();
+  expect(writes).toEqual([expect.stringMatching(/12345678.*grpc-status/s)]);
+  await send(ping);
+  expect(writes).toHaveLength(1);
+  await clock.advance(100);
+  expect(writes[1]).toContain('12345678');
+});
 
 test('passes the token, the leader requirement and the timeout to the call', async () => {
   const { calls, send } = connect();
