@@ -890,7 +890,29 @@ export const limits = {
   tableProbesMax: 200,
   tableProbeTimeoutMs: 1000,
   /** Connections to a gateway's admin port. Further ones are closed. */
-  adminConnectionsMax: 100,
+  adminConnectionsMax: 5100,
+  /**
+   * Catalog requests in progress on one node or gateway, including blocking queries. Further ones
+   * get status 429. Prometheus holds one for each service.
+   */
+  catalogRequestsMax: 5000,
+  /** The default and the longest wait of a blocking query. They are the same as Consul's. */
+  catalogWaitMs: 300_000,
+  catalogWaitMsMax: 600_000,
+  /** The `tag` parameters of one catalog request. More are rejected. */
+  catalogTagsMax: 32,
+  /** The size of a catalog response. A request for a larger one is rejected. */
+  catalogResponseBytesMax: 64 * mib,
+  /** Cached catalog responses. The least recently used ones are evicted. */
+  catalogCacheBytesMax: 64 * mib,
+  /** The time for a client to read a catalog response. Its connection is then closed. */
+  catalogSendTimeoutMs: 60_000,
+  /** The time per iteration of the event loop for computing and sending catalog responses. */
+  catalogSliceMs: 2,
+  /** The catalog reports no known leader if the cluster has not confirmed it for this long. */
+  catalogContactMs: 10_000,
+  /** A node frees its parsed copy of the services after this long without a catalog request. */
+  catalogIdleMs: 600_000,
   /** Hosts with routes. A gateway ignores further ones. */
   routeHostsMax: 10_000,
   /** The size of a host's route file. With a larger one, the host has no routes. */

@@ -1,20 +1,25 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Registry } from 'prom-client';
 import { type InternalErrors, isLocalHostName, limits } from '../../base/index.ts';
+import { CatalogError, isCatalogPath, parseCatalogQuery } from '../../core/catalog/index.ts';
 import { listedToJson } from '../../core/services/index.ts';
-import { getBoundAddress, listenOn, sendText } from '../../io/system/index.ts';
+import { CatalogServer } from '../../io/catalog/index.ts';
+import { getBoundAddress, listenOn, sendText, systemClock } from '../../io/system/index.ts';
 import { hopName } from './proxy/head.ts';
 import type { GatewayTable } from './table.ts';
 
-/** The admin port, which serves health checks, metrics and the service table. */
+/** The admin port, which serves health checks, metrics, the service table and the catalog. */
 export class AdminPort {
   readonly #server: Server;
   readonly #table: GatewayTable;
   readonly #registry: Registry;
+  readonly #catalog: CatalogServer;
 
   constructor(table: GatewayTable, registry: Registry, errors: InternalErrors) {
     this.#table = table;
     this.#registry = registry;
+    this.#catalog = new CatalogServer(table, systemClock());
+    table.onChange(() => this.#catalog.notify());
     this.#server = createServer((request, response) => {
       this.#handle(request, response).catch((error: unknown) => {
         errors.report('admin', error, request.method ?? '');
@@ -52,8 +57,10 @@ export class AdminPort {
     if (!isLocalHostName(headers.host ?? '')) {
       return sendText(response, 403, 'The Host header must be an IP address or localhost.\n');
     }
+    const [path = '', query = ''] = url.split(/\?(.*)/s);
+    if (isCatalogPath(path)) return this.#sendCatalog(response, method, path, query);
     if (method !== 'GET' && method !== 'HEAD') return sendText(response, 405, '');
-    switch (url.replace(/\?.*$/, '')) {
+    switch (path) {
       case '/livez':
         return sendText(response, 200, 'live\n');
       case '/readyz':
@@ -66,6 +73,28 @@ export class AdminPort {
         return this.#sendServices(response);
       default:
         return sendText(response, 404, 'Not found. Try /services, /metrics, /livez or /readyz.\n');
+    }
+  }
+
+  async #sendCatalog(
+    response: ServerResponse,
+    method: string,
+    path: string,
+    queryText: string,
+  ): Promise<void> {
+    try {
+      const query = parseCatalogQuery(method, path, queryText);
+      if (query.consistency === 'consistent') {
+        const text = 'A gateway serves its own copy: omit "consistent", or query a node.\n';
+        return sendText(response, 400, text);
+      }
+      // An empty list would make a proxy remove its routes.
+      if (!this.#table.isKnown) return sendText(response, 503, 'no table yet\n');
+      const ageMs = () => this.#table.ageMs;
+      await this.#catalog.respond({ query, response, authorize: () => null, ageMs });
+    } catch (error) {
+      if (!(error instanceof CatalogError)) throw error;
+      sendText(response, error.status, `${error.message}\n`);
     }
   }
 

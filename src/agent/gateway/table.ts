@@ -117,6 +117,14 @@ export class GatewayTable implements ServiceDirectory {
     return () => this.#listeners.delete(call);
   }
 
+  names(): Iterable<string> {
+    return this.#services.names();
+  }
+
+  instances(service: string): readonly ListedInstance[] {
+    return this.#services.instances(service);
+  }
+
   /** Returns every service with its instances, sorted by name in byte order. */
   list(): readonly (readonly [name: string, instances: readonly ListedInstance[]])[] {
     this.#expireInstances();

@@ -2,9 +2,11 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ClusterError, type Effect, internalError } from '../../../base/index.ts';
+import { CatalogError, isCatalogPath, parseCatalogQuery } from '../../../core/catalog/index.ts';
 import type { Server } from '../rpc/index.ts';
 import { discardBody } from './body.ts';
 import { type BrowserRules, checkHost, checkOrigin } from './browsers.ts';
+import { getConsulToken, NodeCatalog } from './catalog.ts';
 import { type ConnectionDeps, HttpConnection, type QueuedRequest } from './connection.ts';
 import type { Exchange } from './exchange.ts';
 import { takeKeys } from './keys.ts';
@@ -84,9 +86,16 @@ export class HttpApi {
   readonly #deps: HttpApiDeps;
   readonly #texts = new EventTextCache();
   readonly #connections = new Map<Duplex, HttpConnection>();
+  readonly #catalog: NodeCatalog;
 
   constructor(deps: HttpApiDeps) {
     this.#deps = deps;
+    this.#catalog = new NodeCatalog(deps.server, deps.clock);
+  }
+
+  /** Frees what outlives the connections. */
+  stop(): void {
+    this.#catalog.stop();
   }
 
   /** The connections that have sent a request to this API. */
@@ -126,6 +135,9 @@ export class HttpApi {
 
   #toProblem(request: IncomingMessage, error: unknown, effect: Effect): Problem {
     if (error instanceof Problem) return error;
+    if (error instanceof CatalogError) {
+      return new Problem(error.code, error.message, { status: error.status });
+    }
     this.#deps.server.errors.report('http', error, request.method ?? '');
     const { code, message } = internalError(effect);
     return new Problem(code, message);
@@ -135,12 +147,16 @@ export class HttpApi {
     const { browsers, secretIn, server } = this.#deps;
     const target = parseTarget(request);
     checkOrigin(request, response, target.host, browsers);
-    const { methods, path } = resolveRoute(target);
+    const isCatalog = isCatalogPath(target.path);
+    const { methods, path } = isCatalog ? this.#resolveCatalogRoute(target) : resolveRoute(target);
     const allow = `${Object.keys(methods).join(', ')}, OPTIONS`;
-    const method = methods[request.method ?? ''];
+    // The catalog rejects other methods itself, with an explanation for Consul's clients.
+    const method = methods[isCatalog ? 'GET' : (request.method ?? '')];
     // Browsers send preflight requests without credentials.
     if (request.method === 'OPTIONS') return sendOptions(response, allow);
-    const secret = server.guarded ? secretIn(request) : '';
+    const secret = server.guarded
+      ? (isCatalog && getConsulToken(request)) || secretIn(request)
+      : '';
     if (secret === '') checkHost(target.host, browsers, server.guarded);
     if (method === undefined) {
       const detail = `Method ${request.method} is not allowed here: use one of ${allow}`;
@@ -153,7 +169,7 @@ export class HttpApi {
     try {
       const reason = method.authorize(session.client, path);
       if (reason !== null) throw new Problem(reason.code, reason.message);
-      const parameters = new QueryParameters(target.query, method.parameters);
+      const parameters = new QueryParameters(isCatalog ? '' : target.query, method.parameters);
       await method.answer({ request, response, connection, session, parameters }, path);
     } catch (thrown) {
       const error = this.#toProblem(request, thrown, session.writes > writes ? 'unknown' : 'none');
@@ -167,6 +183,17 @@ export class HttpApi {
       }
       throw error;
     }
+  }
+
+  /** The catalog parses its own query string, because Consul's rules for it differ from ours. */
+  #resolveCatalogRoute({ path, query }: RequestTarget): ReturnType<typeof resolveRoute> {
+    const answer = async (exchange: Exchange): Promise<void> =>
+      this.#catalog.respond(
+        exchange,
+        parseCatalogQuery(exchange.request.method ?? '', path, query),
+      );
+    const handler = { authorize: authorizeRead, parameters: [], answer };
+    return { methods: { GET: handler, HEAD: handler }, path };
   }
 }
 

@@ -1,4 +1,5 @@
-// The HTTP API under `/v1`: files, watches, transactions and unique keys (docs/guides/http.md).
+// The HTTP API under `/v1`: files, watches, transactions and unique keys (docs/guides/http.md),
+// and the service catalog (docs/reference/catalog.md).
 // Start at `HttpApi`. Every request runs through a native-protocol session, so both protocols share
 // permission checks and limits. A request is authorised before its parameters and body are parsed,
 // and only status 504 means that a write may have been applied.

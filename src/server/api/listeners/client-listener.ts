@@ -132,6 +132,7 @@ export class ClientListener {
     ];
     await drainAndClose(all, this.#deps.clock, () => this.#port.connections === 0);
     this.#port.destroyAll();
+    this.#httpApi.stop();
   }
 
   readonly #upgradePeer: UpgradeHandler = (request, socket, head) => {

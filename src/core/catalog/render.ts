@@ -1,0 +1,86 @@
+import { limits, utf8 } from '../../base/index.ts';
+import { hashBytes, initialHash } from './blocking-index.ts';
+import { agent, toCatalogEntry, toCheck, toHealthEntry } from './consul.ts';
+import { type Entry, isSelected } from './entries.ts';
+import { toTargetGroup } from './prometheus.ts';
+import { CatalogError, datacenter, type Selection } from './query.ts';
+
+const chunkCharacters = 32 * 1024;
+
+/** A JSON response body. */
+export class Body {
+  readonly chunks: Uint8Array[] = [];
+  bytes = 0;
+  hash = initialHash;
+  #pending = '';
+  #separator = '';
+
+  constructor(opening: string) {
+    this.#pending = opening;
+  }
+
+  /** Appends an element of the outermost array or object. */
+  add(json: string): void {
+    this.#pending += this.#separator + json;
+    this.#separator = ',';
+    if (this.#pending.length >= chunkCharacters) this.#flush();
+  }
+
+  end(closing: string): this {
+    this.#pending += `${closing}\n`;
+    this.#flush();
+    return this;
+  }
+
+  #flush(): void {
+    const chunk = utf8(this.#pending);
+    this.#pending = '';
+    this.chunks.push(chunk);
+    this.bytes += chunk.length;
+    this.hash = hashBytes(this.hash, chunk);
+    if (this.bytes <= limits.catalogResponseBytesMax) return;
+    const message = `The response exceeds ${limits.catalogResponseBytesMax} bytes: select one service or tag`;
+    throw new CatalogError(400, 'ERR_TOO_LARGE', message);
+  }
+}
+
+const elements = {
+  catalog: toCatalogEntry,
+  health: toHealthEntry,
+  checks: toCheck,
+  targets: toTargetGroup,
+} as const;
+
+/** Renders the entries of each service, and yields between entries. @throws CatalogError */
+export function* render(
+  selection: Selection,
+  services: readonly (readonly Entry[])[],
+): Generator<void, Body> {
+  const { format, port } = selection;
+  if (format === 'agent') return new Body(JSON.stringify(agent)).end('');
+  if (format === 'datacenters') return new Body(JSON.stringify([datacenter])).end('');
+  if (format === 'services') return yield* renderServices(services);
+  const body = new Body('[');
+  for (const entries of services) {
+    for (const entry of entries) {
+      if (isSelected(entry, selection)) body.add(JSON.stringify(elements[format](entry, port)));
+      yield;
+    }
+  }
+  return body.end(']');
+}
+
+/** Maps each service to the tags of all its instances. */
+function* renderServices(services: readonly (readonly Entry[])[]): Generator<void, Body> {
+  const body = new Body('{');
+  for (const entries of services) {
+    const tags = new Set<string>();
+    for (const { instance } of entries) {
+      for (const tag of instance.tags) tags.add(tag);
+      yield;
+    }
+    const [first] = entries;
+    if (first !== undefined) body.add(`"${first.service}":${JSON.stringify([...tags].sort())}`);
+  }
+  return body.end('}');
+}

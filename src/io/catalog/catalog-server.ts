@@ -1,0 +1,170 @@
+import type { ServerResponse } from 'node:http';
+import { limits } from '../../base/index.ts';
+import {
+  Catalog,
+  CatalogError,
+  type CatalogQuery,
+  type CatalogResult,
+  type CatalogSource,
+  type ServiceFilter,
+  toIndex,
+} from '../../core/catalog/index.ts';
+import type { Clock } from '../interfaces/index.ts';
+import { Rounds } from './rounds.ts';
+import { WorkQueue } from './work-queue.ts';
+
+export type CatalogCall = {
+  readonly query: CatalogQuery;
+  readonly response: ServerResponse;
+  /**
+   * Runs before each evaluation. Returns the services that the client may see, or `null` for all.
+   * If it throws, the request fails with that error.
+   */
+  readonly authorize: () => ServiceFilter | null;
+  /** The time since the cluster confirmed the source, or `null` if that is unknown. */
+  readonly ageMs: () => number | null;
+  /** Ends the wait of a blocking query early. */
+  readonly signal?: AbortSignal;
+};
+
+/** Evaluates one blocking query again, and ends its wait if the result has changed. */
+type Waiter = (since: number) => Promise<void>;
+
+/** Responds to catalog queries from one source. */
+export class CatalogServer {
+  readonly #clock: Clock;
+  readonly #catalog: Catalog;
+  readonly #queue: WorkQueue;
+  readonly #waiters = new Set<Waiter>();
+  readonly #rounds: Rounds;
+  readonly #requestsMax: number;
+  #requests = 0;
+  /** Counts notifications, so that a query notices one that came before it began to wait. */
+  #changes = 0;
+
+  constructor(
+    source: CatalogSource,
+    clock: Clock,
+    requestsMax: number = limits.catalogRequestsMax,
+  ) {
+    this.#clock = clock;
+    this.#catalog = new Catalog(source);
+    this.#queue = new WorkQueue(clock);
+    this.#requestsMax = requestsMax;
+    const runRound = async (): Promise<void> => {
+      const since = this.#catalog.now();
+      await Promise.all([...this.#waiters].map((waiter) => waiter(since)));
+    };
+    this.#rounds = new Rounds(clock, runRound, () => this.#waiters.size > 0);
+  }
+
+  /** Reports that the source may have changed. */
+  notify(): void {
+    this.#changes += 1;
+    this.#rounds.notify();
+  }
+
+  clearCache(): void {
+    this.#catalog.clear();
+  }
+
+  /** @throws CatalogError, or the error of `call.authorize`, before anything is sent. */
+  async respond(call: CatalogCall): Promise<void> {
+    if (this.#requests >= this.#requestsMax) {
+      const message = `There are already ${this.#requestsMax} catalog requests in progress: retry later, or use another server`;
+      throw new CatalogError(429, 'ERR_OVERLOADED', message);
+    }
+    this.#requests += 1;
+    try {
+      const changes = this.#changes;
+      let result = await this.#evaluate(call, this.#catalog.now());
+      if (isKnown(call, result) && !isClosed(call.response) && call.signal?.aborted !== true) {
+        if (changes !== this.#changes) this.#rounds.notify();
+        result = await this.#waitForChange(call);
+      }
+      await this.#send(call, result);
+    } finally {
+      this.#requests -= 1;
+    }
+  }
+
+  async #evaluate({ authorize, query }: CatalogCall, since: number): Promise<CatalogResult> {
+    return this.#queue.run(this.#catalog.evaluate(query.selection, authorize(), since));
+  }
+
+  /** Resolves with the first different result, or with the current one when the wait ends. */
+  async #waitForChange(call: CatalogCall): Promise<CatalogResult> {
+    const { query, response, signal } = call;
+    let finish: (result: Promise<CatalogResult> | null) => void = () => {};
+    const finished = new Promise<CatalogResult | null>((resolve) => {
+      finish = resolve;
+    });
+    const waiter: Waiter = async (since) => {
+      const result = this.#evaluate(call, since);
+      const isOver = await result.then((value) => !isKnown(call, value), Boolean);
+      if (isOver) finish(result);
+    };
+    const end = (): void => finish(null);
+    const timer = this.#clock.after(query.waitMs, end);
+    response.req.socket.once('close', end);
+    signal?.addEventListener('abort', end);
+    this.#waiters.add(waiter);
+    this.#rounds.schedule();
+    try {
+      return (await finished) ?? (await this.#evaluate(call, this.#catalog.now()));
+    } finally {
+      timer.cancel();
+      response.req.socket.off('close', end);
+      signal?.removeEventListener('abort', end);
+      this.#waiters.delete(waiter);
+      this.#rounds.schedule();
+    }
+  }
+
+  async #send({ ageMs, query, response }: CatalogCall, result: CatalogResult): Promise<void> {
+    const age = ageMs();
+    response.writeHead(200, {
+      'content-type': 'application/json',
+      'content-length': result.bytes,
+      'cache-control': 'no-store',
+      'x-content-type-options': 'nosniff',
+      'cross-origin-resource-policy': 'same-origin',
+      'x-consul-index': toIndex(result.hash, query.index),
+      'x-consul-knownleader': `${age !== null && age < limits.catalogContactMs}`,
+      'x-consul-lastcontact': Math.round(age ?? limits.catalogContactMs),
+    });
+    const { socket } = response.req;
+    // A client that does not read would otherwise keep an old result in memory.
+    const timer = this.#clock.after(limits.catalogSendTimeoutMs, () => socket.destroy());
+    for (const chunk of response.req.method === 'HEAD' ? [] : result.chunks) {
+      if (isClosed(response)) break;
+      if (await this.#queue.run(write(response, chunk))) continue;
+      await waitForDrain(response);
+    }
+    timer.cancel();
+    response.end();
+  }
+}
+
+const isKnown = ({ query: { index } }: CatalogCall, { hash }: CatalogResult): boolean =>
+  toIndex(hash, index) === index;
+
+const isClosed = (response: ServerResponse): boolean => response.req.socket.destroyed;
+
+const write = (response: ServerResponse, chunk: Uint8Array): Iterator<void, boolean> => ({
+  next: () => ({ done: true, value: response.write(chunk) }),
+});
+
+function waitForDrain(response: ServerResponse): Promise<void> {
+  const { socket } = response.req;
+  return new Promise((resolve) => {
+    if (socket.destroyed || !response.writableNeedDrain) return resolve();
+    const done = (): void => {
+      response.off('drain', done);
+      socket.off('close', done);
+      resolve();
+    };
+    response.on('drain', done);
+    socket.on('close', done);
+  });
+}

@@ -1,0 +1,112 @@
+import type { IncomingMessage } from 'node:http';
+import { limits } from '../../../base/index.ts';
+import type { CatalogQuery, ServiceFilter } from '../../../core/catalog/index.ts';
+import { serviceDirectory, servicesDirectory } from '../../../core/services/index.ts';
+import { CatalogServer } from '../../../io/catalog/index.ts';
+import type { Clock, Timer } from '../../../io/interfaces/index.ts';
+import type { Server } from '../rpc/index.ts';
+import type { Exchange } from './exchange.ts';
+import { Problem } from './problem.ts';
+import { ServiceMirror } from './service-mirror.ts';
+import type { HttpSession } from './session.ts';
+
+type Client = HttpSession['client'];
+type Scope = NonNullable<Client['scope']>;
+
+/** Returns the secret in `X-Consul-Token`, or an empty string. Node decodes headers as Latin-1. */
+export const getConsulToken = ({ headers }: IncomingMessage): string =>
+  Buffer.from(`${headers['x-consul-token'] ?? ''}`, 'latin1').toString('utf8');
+
+/** Serves the catalog API from this node's tree (docs/reference/catalog.md). */
+export class NodeCatalog {
+  readonly #node: Server['node'];
+  readonly #clock: Clock;
+  readonly #mirror: ServiceMirror;
+  readonly #server: CatalogServer;
+  readonly #filters = new WeakMap<Scope, ServiceFilter>();
+  /** A node that has just started has an old or empty tree, which would remove a proxy's routes. */
+  #hasBeenCurrent = false;
+  #requests = 0;
+  #idleTimer: Timer | null = null;
+  #isStopped = false;
+
+  constructor({ errors, node }: Pick<Server, 'errors' | 'node'>, clock: Clock) {
+    this.#node = node;
+    this.#clock = clock;
+    this.#mirror = new ServiceMirror({
+      node,
+      clock,
+      errors,
+      onChange: () => this.#server.notify(),
+    });
+    this.#server = new CatalogServer(this.#mirror, clock);
+  }
+
+  async respond(exchange: Exchange, query: CatalogQuery): Promise<void> {
+    const { connection, response, session } = exchange;
+    const ended = new AbortController();
+    this.#requests += 1;
+    this.#idleTimer?.cancel();
+    try {
+      this.#authorize(session.client, query);
+      if (query.consistency !== 'stale' || !this.#hasBeenCurrent) {
+        await session.request({ kind: 'rev', tag: session.nextTag() });
+        this.#hasBeenCurrent = true;
+      }
+      if (!(await this.#mirror.catchUp())) throw notLoaded();
+      const authorize = (): ServiceFilter | null => {
+        if (!this.#mirror.isLoaded) throw notLoaded();
+        return this.#authorize(session.client, query);
+      };
+      if (query.index > 0) connection.setWatchCanceller(() => ended.abort());
+      const ageMs = () => this.#node.ageMs();
+      await this.#server.respond({ query, response, authorize, ageMs, signal: ended.signal });
+    } finally {
+      connection.setWatchCanceller(null);
+      if (--this.#requests === 0) this.#onIdle();
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    if (this.#requests === 0) this.#onIdle();
+  }
+
+  #onIdle(): void {
+    const release = (): void => {
+      this.#mirror.stop();
+      this.#server.clearCache();
+    };
+    this.#idleTimer?.cancel();
+    if (this.#isStopped) release();
+    else this.#idleTimer = this.#clock.after(limits.catalogIdleMs, release);
+  }
+
+  /**
+   * A client sees a service only if it may read its whole directory, because the status of an
+   * instance depends on the other instances and on the weights.
+   */
+  #authorize(client: Client, { selection: { service } }: CatalogQuery): ServiceFilter | null {
+    const refusal = client.getRefusal('read');
+    if (refusal !== null) throw new Problem(refusal.code, refusal.message);
+    const { scope } = client;
+    if (scope === null || scope.mayReadAllIn(servicesDirectory)) return null;
+    const filter = this.#filters.get(scope) ?? createFilter(scope);
+    this.#filters.set(scope, filter);
+    if (service === null ? scope.mayReadBelow(servicesDirectory) : filter(service)) return filter;
+    const needed = service === null ? servicesDirectory : serviceDirectory(service);
+    const detail = `permission denied: this needs permission to read ${needed}/**`;
+    throw new Problem('ERR_ACCESS_DENIED', detail);
+  }
+}
+
+const createFilter =
+  (scope: Scope): ServiceFilter =>
+  (service) =>
+    scope.mayReadAllIn(serviceDirectory(service));
+
+const notLoaded = (): Problem =>
+  new Problem(
+    'ERR_OVERLOADED',
+    'This node has not loaded the services: retry, or use another node',
+  );

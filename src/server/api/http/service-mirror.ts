@@ -1,0 +1,136 @@
+import { type InternalErrors, limits, must, nextRevision } from '../../../base/index.ts';
+import type { CatalogSource } from '../../../core/catalog/index.ts';
+import { compileGlob } from '../../../core/paths/index.ts';
+import { ServiceTable, servicesDirectory } from '../../../core/services/index.ts';
+import { pause } from '../../../io/async/index.ts';
+import { WorkQueue } from '../../../io/catalog/index.ts';
+import type { Clock } from '../../../io/interfaces/index.ts';
+import type { Server } from '../rpc/index.ts';
+
+type Deps = {
+  readonly node: Server['node'];
+  readonly clock: Clock;
+  readonly errors: InternalErrors;
+  readonly onChange: () => void;
+};
+
+const prefix = `${servicesDirectory}/`;
+const pollMs = 5;
+
+/** A node's parsed copy of /service, regardless of permissions. `catchUp` starts following it. */
+export class ServiceMirror implements CatalogSource {
+  readonly #deps: Deps;
+  #table = new ServiceTable();
+  #isLoaded = false;
+  /** Aborted to end the current load and watch. `null` if there are none. */
+  #following: AbortController | null = null;
+  /** `null` until the watch has caught up with the history. */
+  #subscription: { readonly isDelayed: boolean } | null = null;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** False while the table is missing, or may hold damaged data. */
+  get isLoaded(): boolean {
+    return this.#isLoaded && this.#deps.node.serves();
+  }
+
+  names(): Iterable<string> {
+    return this.#table.names();
+  }
+
+  instances(service: string): ReturnType<CatalogSource['instances']> {
+    return this.#table.instances(service);
+  }
+
+  endpoints(service: string): ReturnType<CatalogSource['endpoints']> {
+    return this.#table.endpoints(service, this.#deps.clock.now());
+  }
+
+  /** Waits, for at most the request timeout, until the table has every applied change. */
+  async catchUp(): Promise<boolean> {
+    const { clock, node } = this.#deps;
+    const endMs = clock.now() + limits.requestTimeoutMs;
+    while (node.serves() && clock.now() < endMs) {
+      if (this.#following === null) this.#start();
+      if (this.#subscription?.isDelayed === false) return true;
+      await pause(clock, pollMs);
+    }
+    return false;
+  }
+
+  /** Stops following the tree, and frees the table. */
+  stop(): void {
+    this.#unfollow();
+    this.#table = new ServiceTable();
+    this.#isLoaded = false;
+  }
+
+  #unfollow(): void {
+    this.#following?.abort();
+    this.#following = null;
+    this.#subscription = null;
+  }
+
+  #start(): void {
+    this.#unfollow();
+    this.#following = new AbortController();
+    const { signal } = this.#following;
+    signal.addEventListener('abort', this.#deps.node.onDiverged(this.#discard));
+    new WorkQueue(this.#deps.clock).run(this.#load(signal)).catch(this.#onError);
+  }
+
+  /** Queries that are being evaluated still read the table, so it is only marked as unusable. */
+  readonly #discard = (): void => {
+    this.#unfollow();
+    this.#isLoaded = false;
+    this.#deps.onChange();
+  };
+
+  readonly #onError = (error: unknown): void => {
+    this.#deps.errors.report('http', error, 'catalog');
+    this.#discard();
+  };
+
+  *#load(signal: AbortSignal): Generator<void, void> {
+    const { errors, node, onChange } = this.#deps;
+    const { files, revision } = node.view();
+    const table = new ServiceTable(errors);
+    for (const path of files.scan(servicesDirectory, true)) {
+      yield;
+      if (signal.aborted) return;
+      if (path === null) continue;
+      if (!path.startsWith(prefix)) break;
+      const file = files.get(path);
+      if (file !== undefined) table.set({ path, body: file.body, lease: file.lease, atMs: null });
+    }
+    if (signal.aborted) return;
+    this.#table = table;
+    this.#isLoaded = true;
+    onChange();
+    this.#watch(nextRevision(revision), signal);
+  }
+
+  /** Applies every event, because the table must see that an instance drained before it left. */
+  #watch(from: ReturnType<typeof nextRevision>, signal: AbortSignal): void {
+    const { clock, node, onChange } = this.#deps;
+    const cancel = node.watch(must(compileGlob(`${prefix}*/*`), 'the glob is valid'), from, {
+      event: ({ body, kind, lease, path }) => {
+        try {
+          if (kind === 'set') this.#table.set({ path, body, lease, atMs: null });
+          else this.#table.delete(path, clock.now());
+          onChange();
+        } catch (error) {
+          this.#onError(error);
+        }
+      },
+      compacted: () => this.#start(),
+      subscribed: (state) => {
+        this.#subscription = state;
+      },
+    });
+    if (signal.aborted) cancel();
+    else signal.addEventListener('abort', cancel);
+  }
+}
