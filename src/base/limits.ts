@@ -862,6 +862,12 @@ export const limits = {
    * drops queries.
    */
   dnsUnsentBytesMax: 256 * kib,
+  /**
+   * The default size of a DNS response over UDP, which avoids fragmentation (RFC 9715), and the most
+   * that `--dns-udp-size` allows. A larger response is truncated.
+   */
+  dnsDatagramBytes: 1232,
+  dnsDatagramBytesMax: 65_507,
   /** Names with cached DNS responses. At the limit, the cache is cleared. */
   dnsCachedNamesMax: 50_000,
   /**

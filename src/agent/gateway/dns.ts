@@ -9,13 +9,15 @@ import {
   systemClock,
   systemErrorCode,
 } from '../../io/system/index.ts';
-import { bareAnswer, dnsCodes, readQuery, writeAnswer } from './dns-wire/index.ts';
+import { dnsCodes } from './dns-wire/index.ts';
 import type { ServiceDirectory } from './service-directory.ts';
 import { Zone } from './zone.ts';
 
 type DnsDeps = {
   readonly directory: ServiceDirectory;
   readonly domain: string;
+  /** The largest UDP response. Default: `limits.dnsDatagramBytes`. */
+  readonly datagramBytesMax?: number | undefined;
   readonly logger: Logger;
   /** Shared so that exceptions are counted in the metric. If absent, they are only logged. */
   readonly errors?: InternalErrors;
@@ -36,9 +38,15 @@ export class DnsServer {
 
   constructor(deps: DnsDeps) {
     this.#deps = deps;
-    const { directory, domain, logger } = deps;
+    const { datagramBytesMax, directory, domain, logger } = deps;
     this.#errors = deps.errors ?? new InternalErrors({ clock: systemClock(), logger });
-    this.#zone = new Zone({ directory, domain, servers: () => this.#ips, random: Math.random });
+    this.#zone = new Zone({
+      directory,
+      domain,
+      servers: () => this.#ips,
+      random: Math.random,
+      datagramBytesMax,
+    });
   }
 
   /**
@@ -118,12 +126,12 @@ export class DnsServer {
   #reply(socket: Datagrams, message: Buffer, { address, port }: RemoteInfo): void {
     // Dropping is safe because the client retries.
     if (port === 0 || socket.getSendQueueSize() > limits.dnsUnsentBytesMax) return;
-    const answer = this.#answer(message, 'udp');
+    const answer = this.#answer(message, 'udp', address);
     if (answer !== null) socket.send(answer, port, address);
   }
 
-  #answer(message: Uint8Array, over: 'udp' | 'tcp'): Uint8Array | null {
-    const answer = this.#resolve(message, over === 'udp');
+  #answer(message: Uint8Array, over: 'udp' | 'tcp', client: string): Uint8Array | null {
+    const answer = this.#resolve(message, over === 'udp', client);
     if (answer === null) return null;
     const code = (answer[3] ?? 0) & 0x0f;
     const counts = this.#responseCounts[over];
@@ -135,16 +143,14 @@ export class DnsServer {
    * Returns the response to a query. After an exception, returns SERVFAIL, or `null` (no response)
    * if the query itself caused the exception.
    */
-  #resolve(message: Uint8Array, isDatagram: boolean): Uint8Array | null {
+  #resolve(message: Uint8Array, isDatagram: boolean, client: string): Uint8Array | null {
     try {
-      return this.#zone.answer(message, isDatagram);
+      return this.#zone.answer(message, isDatagram, client);
     } catch (error) {
       this.#errors.report('dns', error, 'query');
     }
     try {
-      const query = readQuery(message);
-      const failure = bareAnswer(dnsCodes.SERVFAIL);
-      return query && writeAnswer(message, query, failure, 0, isDatagram, Buffer.allocUnsafe);
+      return this.#zone.fail(message);
     } catch {
       return null;
     }
@@ -164,7 +170,7 @@ export class DnsServer {
       while (rest.length >= at + 2 && socket.writableLength < limits.dnsUnsentBytesMax) {
         const end = at + 2 + rest.readUInt16BE(at);
         if (end > rest.length) break;
-        const answer = this.#answer(rest.subarray(at + 2, end), 'tcp');
+        const answer = this.#answer(rest.subarray(at + 2, end), 'tcp', socket.remoteAddress ?? '');
         if (answer === null) return void socket.destroy();
         socket.write(
           Buffer.concat([Buffer.from([answer.length >> 8, answer.length & 0xff]), answer]),

@@ -37,6 +37,8 @@ export type GatewayOptions = {
   readonly accessLog?: string | null;
   /** The HOST:PORT addresses for DNS. */
   readonly dns: readonly string[];
+  /** The largest DNS response over UDP. Default: `limits.dnsDatagramBytes`. */
+  readonly dnsDatagramBytes?: number;
   /** The file in which the table is cached. */
   readonly tableFile: string;
   /** The HOST:PORT of the admin port. */
@@ -81,7 +83,13 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     accessLog,
     cookieKey: () => table.cluster?.id ?? '',
   });
-  const dns = new DnsServer({ directory: table, domain, logger, errors });
+  const dns = new DnsServer({
+    directory: table,
+    domain,
+    datagramBytesMax: options.dnsDatagramBytes,
+    logger,
+    errors,
+  });
   const metrics = [...gatewayMetrics(table, dns, errors), ...proxyMetrics(proxy)];
   const admin = new AdminPort(table, createRegistry(metrics), errors);
   const stopped = new AbortController();

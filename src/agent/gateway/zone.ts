@@ -1,85 +1,92 @@
 import { limits } from '../../base/index.ts';
 import { type Endpoint, parseIp } from '../../core/services/index.ts';
+import { AnswerSet } from './answer-set.ts';
 import {
-  addressRecord,
   bareAnswer,
   type DnsAnswer,
   type DnsQuery,
+  type DnsTransport,
   dnsClasses,
   dnsCodes,
   dnsTypes,
-  hostInfoRecord,
-  joinRecords,
   nameServerRecord,
   readQuery,
-  serviceRecord,
+  recordCapacity,
   soaRecord,
   writeAnswer,
 } from './dns-wire/index.ts';
 import type { ServiceDirectory } from './service-directory.ts';
+import {
+  addressAnswer,
+  endpointsAnswer,
+  findNamedPort,
+  negativeAnswer,
+  parseIpAndPort,
+  selectRecords,
+} from './zone-records.ts';
 
 export type ZoneDeps = {
-  readonly directory: Pick<ServiceDirectory, 'isKnown' | 'endpoints' | 'address'>;
+  readonly directory: Pick<ServiceDirectory, 'isKnown' | 'endpoints' | 'usable' | 'address'>;
   /** Lower case, without a leading or trailing dot. */
   readonly domain: string;
   /** Returns the known addresses of this server, which are served as ns.DOMAIN. */
   readonly servers: () => readonly string[];
   /** Returns a number in [0, 1). */
   readonly random: () => number;
+  /** The largest UDP response. Default: `limits.dnsDatagramBytes`. */
+  readonly datagramBytesMax?: number | undefined;
 };
 
-type WeightedAnswer = {
-  readonly answer: DnsAnswer;
-  /** The weight of each record, or empty if all are equal. */
-  readonly weights: readonly number[];
-};
 /** The cached answers for a name, by query type. */
 type ZoneCacheEntry = {
-  readonly answers: Map<number, WeightedAnswer>;
+  readonly answers: Map<number, AnswerSet>;
   readonly service: string;
   /** The entry is valid while the service has this same endpoint list. */
   readonly endpoints: readonly Endpoint[];
 };
-type IpAndPort = { readonly ip: readonly number[]; readonly port: number };
 
 const cachedTypes = new Set<number>([dnsTypes.A, dnsTypes.AAAA, dnsTypes.SRV]);
-const noWeights: readonly number[] = [];
 
 /** Resolves queries for service names. */
 export class Zone {
   readonly #deps: ZoneDeps;
   readonly #suffix: string;
   readonly #cache = new Map<string, ZoneCacheEntry>();
+  readonly #udp: DnsTransport;
+  readonly #tcp: DnsTransport;
 
   constructor(deps: ZoneDeps) {
     this.#deps = deps;
     this.#suffix = `.${deps.domain}`;
+    const { datagramBytesMax = limits.dnsDatagramBytes } = deps;
+    this.#udp = { isDatagram: true, datagramBytesMax };
+    this.#tcp = { isDatagram: false, datagramBytesMax };
   }
 
-  /** Returns the encoded response, or `null` if the message must be ignored. */
-  answer(message: Uint8Array, isDatagram: boolean): Uint8Array | null {
+  /**
+   * Returns the encoded response, or `null` if the message must be ignored. `client` is the
+   * sender's IP address, which selects the records of a truncated response.
+   */
+  answer(message: Uint8Array, isDatagram: boolean, client = ''): Uint8Array | null {
     const query = readQuery(message);
     if (query === null) return null;
-    const { answer, weights } = this.#resolve(query);
-    const first = this.#pickFirstRecord(answer, weights);
-    return writeAnswer(message, query, answer, first, isDatagram, Buffer.allocUnsafe);
+    const transport = isDatagram ? this.#udp : this.#tcp;
+    const all = this.#resolve(query);
+    const sent = all.fit(recordCapacity(query, all.answer, transport), client);
+    const first = sent.pickFirst(this.#deps.random);
+    return writeAnswer(message, query, sent.answer, first, transport, Buffer.allocUnsafe);
   }
 
-  #pickFirstRecord({ records: { ends } }: DnsAnswer, weights: readonly number[]): number {
-    if (ends.length < 2) return 0;
-    const { random } = this.#deps;
-    if (weights.length === 0) return Math.floor(random() * ends.length);
-    let left = random() * weights.reduce((sum, weight) => sum + weight, 0);
-    for (const [i, weight] of weights.entries()) {
-      left -= weight;
-      if (left < 0) return i;
-    }
-    return 0;
+  /** Returns a SERVFAIL response, or `null` if the message must be ignored. */
+  fail(message: Uint8Array): Uint8Array | null {
+    const query = readQuery(message);
+    const failure = bareAnswer(dnsCodes.SERVFAIL);
+    return query && writeAnswer(message, query, failure, 0, this.#udp, Buffer.allocUnsafe);
   }
 
-  #resolve(query: DnsQuery): WeightedAnswer {
+  #resolve(query: DnsQuery): AnswerSet {
     const { class: kind, fault, name, type } = query;
-    if (fault !== dnsCodes.NOERROR) return unweighted(bareAnswer(fault));
+    if (fault !== dnsCodes.NOERROR) return new AnswerSet(bareAnswer(fault));
     const { directory, domain } = this.#deps;
     const isSupportedClass = kind === dnsClasses.IN || kind === dnsClasses.ANY;
     const cached = this.#cache.get(name);
@@ -89,22 +96,28 @@ export class Zone {
     if (known !== undefined) return known;
     const isOurs = name === domain || name.endsWith(this.#suffix);
     const isTransfer = type === dnsTypes.AXFR || type === dnsTypes.IXFR;
-    if (!isOurs || isTransfer || !isSupportedClass) return unweighted(bareAnswer(dnsCodes.REFUSED));
+    if (!isOurs || isTransfer || !isSupportedClass)
+      return new AnswerSet(bareAnswer(dnsCodes.REFUSED));
     const inner = name === domain ? '' : name.slice(0, -this.#suffix.length);
-    const [service = null, ...subLabels] = inner.endsWith('.service')
-      ? inner.split('.').reverse().slice(1)
-      : [];
-    if (service === null) return unweighted(this.#resolveFixedName(query, inner));
+    if (!inner.endsWith('.service')) return new AnswerSet(this.#resolveFixedName(query, inner));
     // No service table is loaded yet. Respond with SERVFAIL, because resolvers would cache an
     // NXDOMAIN.
-    if (!directory.isKnown) return unweighted(bareAnswer(dnsCodes.SERVFAIL));
+    if (!directory.isKnown) return new AnswerSet(bareAnswer(dnsCodes.SERVFAIL));
+    const labels = inner.split('.').slice(0, -1);
+    const last = labels.pop() ?? '';
+    // In _web._tcp.service.DOMAIN, the service comes first.
+    const isRfc2782 = last.startsWith('_');
+    if (isRfc2782 && labels.length === 0) return this.#noRecords(query);
+    const service = isRfc2782 ? (/^_([^.]+)$/.exec(labels.join('.'))?.[1] ?? '') : last;
     const endpoints = directory.endpoints(service);
-    if (endpoints === null) return unweighted(this.#negativeAnswer(query, dnsCodes.NXDOMAIN));
-    const result = this.#resolveService(query, service, subLabels, endpoints);
+    if (endpoints === null) return this.#noSuchName(query);
+    const result = isRfc2782
+      ? this.#resolveRfc2782(query, service, last.slice(1), endpoints)
+      : this.#resolveService(query, service, labels.join('.'), endpoints);
     // Cache only existing names and common types, because clients can invent any number of others.
     if (result.answer.code === dnsCodes.NOERROR && cachedTypes.has(type)) {
       if (this.#cache.size >= limits.dnsCachedNamesMax) this.#cache.clear();
-      const answers = isCacheValid ? cached.answers : new Map<number, WeightedAnswer>();
+      const answers = isCacheValid ? cached.answers : new Map<number, AnswerSet>();
       this.#cache.set(name, { service, endpoints, answers: answers.set(type, result) });
     }
     return result;
@@ -115,150 +128,97 @@ export class Zone {
     const { domain, servers } = this.#deps;
     const server = `ns.${domain}`;
     if (inner === '') {
-      return this.#selectRecords(query, {
+      return selectRecords(query, domain, {
         [dnsTypes.SOA]: [soaRecord(query, domain, server)],
         [dnsTypes.NS]: [nameServerRecord(query, domain, server)],
       });
     }
-    if (inner === 'ns')
-      return this.#selectRecords(
+    if (inner === 'ns') {
+      return addressAnswer(
         query,
-        addressRecordsByType(query, servers().flatMap(parseIpAsList)),
+        domain,
+        servers()
+          .map(parseIp)
+          .filter((ip) => ip !== null),
       );
-    // An empty non-terminal: the name has no records, but names below it exist.
-    if (inner === 'service') return this.#selectRecords(query, {});
-    return this.#negativeAnswer(query, dnsCodes.NXDOMAIN);
+    }
+    return (inner === 'service' ? this.#noRecords(query) : this.#noSuchName(query)).answer;
   }
 
-  /** `subLabels` are the labels to the left of the service name, from right to left. */
+  /** Resolves _SERVICE._PROTOCOL.service.DOMAIN. As in Consul, a protocol other than tcp is a tag. */
+  #resolveRfc2782(
+    query: DnsQuery,
+    service: string,
+    protocol: string,
+    all: readonly Endpoint[],
+  ): AnswerSet {
+    const endpoints =
+      protocol === 'tcp' ? all : this.#withTag(service, all, (tag) => tag === protocol);
+    if (endpoints === null) return this.#noSuchName(query);
+    return endpointsAnswer(query, this.#deps.domain, {
+      service,
+      endpoints,
+      port: null,
+      isRfc2782: true,
+    });
+  }
+
+  /** Resolves PREFIX.SERVICE.service.DOMAIN. `prefix` is empty, a named port, an instance or a tag. */
   #resolveService(
     query: DnsQuery,
     service: string,
-    subLabels: readonly string[],
-    endpoints: readonly Endpoint[],
-  ): WeightedAnswer {
-    const [first, port, ...more] = subLabels;
-    if (more.length > 0) return unweighted(this.#negativeAnswer(query, dnsCodes.NXDOMAIN));
-    if (first === undefined) return this.#resolveEndpoints(query, service, endpoints, null);
-    if (first === '_tcp') {
-      const withPort = endpoints.filter(({ ports }) =>
-        port === undefined ? Object.keys(ports).length > 0 : findNamedPort(ports, port) !== null,
-      );
-      if (withPort.length === 0) return unweighted(this.#negativeAnswer(query, dnsCodes.NXDOMAIN));
-      if (port === undefined) return unweighted(this.#selectRecords(query, {}));
-      return this.#resolveEndpoints(query, service, withPort, port);
+    prefix: string,
+    all: readonly Endpoint[],
+  ): AnswerSet {
+    const { directory, domain } = this.#deps;
+    const answer = (endpoints: readonly Endpoint[], port: string | null = null): AnswerSet =>
+      endpointsAnswer(query, domain, { service, endpoints, port, isRfc2782: port !== null });
+    if (prefix === '') return answer(all);
+    if (prefix === '_tcp') {
+      const hasPorts = all.some(({ ports }) => Object.keys(ports).length > 0);
+      return hasPorts ? this.#noRecords(query) : this.#noSuchName(query);
     }
-    const parsed = parseIpAndPort(this.#deps.directory.address(service, first));
-    if (parsed === null || port !== undefined) {
-      return unweighted(this.#negativeAnswer(query, dnsCodes.NXDOMAIN));
+    if (prefix.endsWith('._tcp')) {
+      const port = prefix.slice(0, -'._tcp'.length);
+      const withPort = all.filter(({ ports }) => findNamedPort(ports, port) !== null);
+      return withPort.length > 0 ? answer(withPort, port) : this.#noSuchName(query);
     }
-    return unweighted(this.#selectRecords(query, addressRecordsByType(query, [parsed.ip])));
+    const instance = parseIpAndPort(directory.address(service, prefix));
+    if (instance !== null) return new AnswerSet(addressAnswer(query, domain, [instance.ip]));
+    const tagged = this.#withTag(service, all, (tag) => tag === prefix);
+    if (tagged !== null) return answer(tagged);
+    // The tag v1.2 makes 2.SERVICE.service.DOMAIN exist.
+    const isParent = this.#withTag(service, all, (tag) => tag.endsWith(`.${prefix}`)) !== null;
+    return isParent ? this.#noRecords(query) : this.#noSuchName(query);
   }
 
-  /** `port` is the label of a named port, or `null` for the port of the instance's address. */
-  #resolveEndpoints(
-    query: DnsQuery,
+  /**
+   * Returns the endpoints with a matching tag, or else the failing instances with one, or `null`.
+   * Tags are compared in lower case, like all DNS names.
+   */
+  #withTag(
     service: string,
     endpoints: readonly Endpoint[],
-    port: string | null,
-  ): WeightedAnswer {
-    const targets = endpoints.flatMap((endpoint) => {
-      const parsed = parseIpAndPort(endpoint.address);
-      const portNumber = port === null ? parsed?.port : findNamedPort(endpoint.ports, port);
-      return parsed === null || portNumber === null || portNumber === undefined
-        ? []
-        : [{ ...parsed, port: portNumber, endpoint }];
-    });
-    const { type } = query;
-    if (type === dnsTypes.SRV && targets.length > 0) {
-      const target = (id: string): string => `${id}.${service}.service.${this.#deps.domain}`;
-      const records = targets.map(({ endpoint: { id, weight }, port: portNumber }) =>
-        serviceRecord(query, query.name, { port: portNumber, target: target(id), weight }),
+    matches: (tag: string) => boolean,
+  ): readonly Endpoint[] | null {
+    for (const candidates of [endpoints, this.#deps.directory.usable(service, null) ?? []]) {
+      const tagged = candidates.filter(({ tags }) =>
+        tags.some((tag) => matches(tag.toLowerCase())),
       );
-      const additional = targets.map(({ endpoint: { id }, ip }) =>
-        addressRecord(query, target(id), ip),
-      );
-      return {
-        answer: { ...positive, records: joinRecords(records), additional: joinRecords(additional) },
-        weights: unequalWeights(targets.map(({ endpoint: { weight } }) => weight)),
-      };
+      if (tagged.length > 0) return tagged;
     }
-    // Several instances may share an address.
-    const byAddress = new Map<string, { readonly ip: readonly number[]; weight: number }>();
-    const length = type === dnsTypes.A ? 4 : 16;
-    for (const { endpoint, ip } of port === null ? targets : []) {
-      if (ip.length !== length && type !== dnsTypes.ANY) continue;
-      const known = byAddress.get(ip.join());
-      if (known === undefined) byAddress.set(ip.join(), { ip, weight: endpoint.weight });
-      else known.weight += endpoint.weight;
-    }
-    const all = [...byAddress.values()];
-    return {
-      answer: this.#selectRecords(
-        query,
-        addressRecordsByType(
-          query,
-          all.map(({ ip }) => ip),
-        ),
-      ),
-      weights: unequalWeights(all.map(({ weight }) => weight)),
-    };
+    return null;
   }
 
-  /** Answers for an existing name with the records in `sets` that have the queried type. */
-  #selectRecords(
-    query: DnsQuery,
-    sets: Readonly<Record<number, readonly Uint8Array[]>>,
-  ): DnsAnswer {
-    const { name, type } = query;
-    if (type === dnsTypes.ANY)
-      return { ...positive, records: joinRecords([hostInfoRecord(query, name)]) };
-    const records = sets[type] ?? [];
-    return records.length > 0
-      ? { ...positive, records: joinRecords(records) }
-      : this.#negativeAnswer(query, dnsCodes.NOERROR);
+  /**
+   * Answers for a name that has no records, but may have names below it. After an NXDOMAIN, a
+   * resolver would not ask for those (RFC 8020).
+   */
+  #noRecords(query: DnsQuery): AnswerSet {
+    return new AnswerSet(selectRecords(query, this.#deps.domain, {}));
   }
 
-  #negativeAnswer(query: DnsQuery, code: number): DnsAnswer {
-    const { domain } = this.#deps;
-    return {
-      ...positive,
-      code,
-      authority: joinRecords([soaRecord(query, domain, `ns.${domain}`)]),
-    };
+  #noSuchName(query: DnsQuery): AnswerSet {
+    return new AnswerSet(negativeAnswer(query, this.#deps.domain, dnsCodes.NXDOMAIN));
   }
 }
-
-const positive: DnsAnswer = { ...bareAnswer(dnsCodes.NOERROR), isOurs: true };
-
-const unweighted = (answer: DnsAnswer): WeightedAnswer => ({ answer, weights: noWeights });
-
-/** Returns no weights if all are equal, which allows a cheaper uniform draw. */
-const unequalWeights = (weights: readonly number[]): readonly number[] =>
-  weights.every((weight) => weight === weights[0]) ? noWeights : weights;
-
-function addressRecordsByType(
-  query: DnsQuery,
-  ips: readonly (readonly number[])[],
-): Readonly<Record<number, readonly Uint8Array[]>> {
-  const of = (length: number): Uint8Array[] =>
-    ips.filter((ip) => ip.length === length).map((ip) => addressRecord(query, query.name, ip));
-  return { [dnsTypes.A]: of(4), [dnsTypes.AAAA]: of(16) };
-}
-
-/** Finds a named port by its DNS label, ignoring case. */
-function findNamedPort(ports: Endpoint['ports'], label: string): number | null {
-  const result = Object.entries(ports).find(([name]) => `_${name.toLowerCase()}` === label);
-  return result?.[1] ?? null;
-}
-
-function parseIpAndPort(address: string | null): IpAndPort | null {
-  const [, host = '', port] = /^\[?(.*?)\]?:([0-9]+)$/.exec(address ?? '') ?? [];
-  const ip = parseIp(host);
-  return ip === null ? null : { ip, port: Number(port) };
-}
-
-const parseIpAsList = (ip: string): (readonly number[])[] => {
-  const bytes = parseIp(ip);
-  return bytes === null ? [] : [bytes];
-};

@@ -1,6 +1,6 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { ClusterError } from '../../base/index.ts';
+import { ClusterError, limits } from '../../base/index.ts';
 import { checkServiceName } from '../../core/services/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { allGiven, lastGiven } from '../go-flags.ts';
@@ -50,6 +50,11 @@ export const gateway: Subcommand = {
       text: 'the address to serve DNS on, over UDP and TCP, HOST:PORT; may be repeated',
     },
     {
+      name: 'dns-udp-size',
+      value: 'bytes',
+      text: 'the largest DNS response over UDP, for clients that accept it, such as HAProxy (default 1232)',
+    },
+    {
       name: 'table',
       value: 'file',
       text: 'the file that caches the services, for starting while the cluster is unreachable; use one per cluster (default gateway-table in $STATE_DIRECTORY, $XDG_STATE_HOME/doozer or ~/.local/state/doozer)',
@@ -80,6 +85,7 @@ TCP load balancer or NAT, where all clients look private, use --implicit none.`,
       implicit: allGiven(flags, 'implicit'),
       accessLog: lastGiven(flags, 'access-log'),
       dns: allGiven(flags, 'dns'),
+      dnsDatagramBytes: parseDatagramBytes(flags),
       tableFile: lastGiven(flags, 'table') ?? defaultTableFile(terminal.env),
       admin,
       adminFallback: lastGiven(flags, 'admin') === null,
@@ -119,6 +125,21 @@ function parseTlsFlags(flags: CommandContext['flags']) {
     );
   }
   return { places, certificates: [first, ...others] as const };
+}
+
+function parseDatagramBytes(flags: CommandContext['flags']): number {
+  const text = lastGiven(flags, 'dns-udp-size');
+  if (text === null) return limits.dnsDatagramBytes;
+  if (lastGiven(flags, 'dns') === null) {
+    throw new CliError(
+      'Error: --dns-udp-size needs --dns, such as --dns 127.0.0.1:8053',
+      status.usage,
+    );
+  }
+  const bytes = /^[0-9]+$/.test(text) ? Number(text) : 0;
+  if (bytes >= 512 && bytes <= limits.dnsDatagramBytesMax) return bytes;
+  const expected = `expected a number from 512 to ${limits.dnsDatagramBytesMax}, such as 8192`;
+  throw new CliError(`Error: --dns-udp-size ${JSON.stringify(text)}: ${expected}`, status.usage);
 }
 
 function defaultTableFile({

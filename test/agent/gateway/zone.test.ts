@@ -6,20 +6,26 @@ import { createTable } from './support/tables.ts';
 
 const files = {
   '/service/web/a': { address: '10.0.0.5:80', ports: { Metrics: 9090 } },
-  '/service/web/b': { address: '10.0.0.6:80' },
+  '/service/web/b': { address: '10.0.0.6:80', tags: ['Primary', 'a', 'v1.2'] },
   '/service/web/c': { address: '[fd00::1]:80' },
   '/service/db/one': { address: '10.0.0.9:5432' },
+  '/service/web/d': { address: '10.0.0.8:80', tags: ['primary', 'old'], state: 'failing' },
   '/service/off/x': { address: '10.0.0.7:80' },
   '/service/off/x.weight': '0',
 };
 
-function createZone(given: Readonly<Record<string, unknown>> = files, random = () => 0) {
+function createZone(
+  given: Readonly<Record<string, unknown>> = files,
+  random = () => 0,
+  datagramBytesMax?: number,
+) {
   const of = createTable(given);
   const zone = new Zone({
     directory: of.table,
     domain: 'doozer',
     servers: () => ['10.0.0.1'],
     random,
+    datagramBytesMax,
   });
   const ask = (name: string, type = 'A', edns: number | null = null, isDatagram = true) => {
     const answer = zone.answer(encodeQuery(name, type, edns), isDatagram);
@@ -38,10 +44,24 @@ test.each([
   ['a.web.service.doozer', 'A', 'NOERROR', ['A 10.0.0.5']],
   ['a.web.service.doozer', 'AAAA', 'NOERROR', []],
   ['x.off.service.doozer', 'A', 'NOERROR', ['A 10.0.0.7']],
-  ['_metrics._tcp.web.service.doozer', 'SRV', 'NOERROR', ['SRV 100 9090 a.web.service.doozer']],
+  ['_metrics._tcp.web.service.doozer', 'SRV', 'NOERROR', ['SRV 25600 9090 a.web.service.doozer']],
   ['_tcp.web.service.doozer', 'SRV', 'NOERROR', []],
   ['_tcp.db.service.doozer', 'SRV', 'NXDOMAIN', []],
   ['_other._tcp.web.service.doozer', 'SRV', 'NXDOMAIN', []],
+  ['_db._tcp.service.doozer', 'SRV', 'NOERROR', ['SRV 25600 5432 one.db.service.doozer']],
+  ['_db._tcp.service.doozer', 'A', 'NOERROR', []],
+  ['_off._tcp.service.doozer', 'SRV', 'NOERROR', []],
+  ['_tcp.service.doozer', 'SRV', 'NOERROR', []],
+  ['_none._tcp.service.doozer', 'SRV', 'NXDOMAIN', []],
+  ['db._tcp.service.doozer', 'SRV', 'NXDOMAIN', []],
+  ['x._db._tcp.service.doozer', 'SRV', 'NXDOMAIN', []],
+  ['_web._primary.service.doozer', 'SRV', 'NOERROR', ['SRV 25600 80 b.web.service.doozer']],
+  ['_web._other.service.doozer', 'SRV', 'NXDOMAIN', []],
+  ['primary.web.service.doozer', 'A', 'NOERROR', ['A 10.0.0.6']],
+  ['primary.web.service.doozer', 'SRV', 'NOERROR', ['SRV 100 80 b.web.service.doozer']],
+  ['old.web.service.doozer', 'A', 'NOERROR', ['A 10.0.0.8']],
+  ['v1.2.web.service.doozer', 'A', 'NOERROR', ['A 10.0.0.6']],
+  ['2.web.service.doozer', 'A', 'NOERROR', []],
   ['z.web.service.doozer', 'A', 'NXDOMAIN', []],
   ['y.a.web.service.doozer', 'A', 'NXDOMAIN', []],
   ['none.service.doozer', 'A', 'NXDOMAIN', []],
@@ -132,6 +152,51 @@ test('truncates a response that does not fit a datagram, and sets TC', () => {
     200,
     200,
   ]);
+});
+
+const createInstances = (count: number) =>
+  Object.fromEntries(
+    Array.from({ length: count }, (_, i) => [
+      `/service/web/i-${100 + i}`,
+      { address: `10.0.0.${i + 1}:80` },
+    ]),
+  );
+
+test('sends a larger datagram only if the option and the client both allow it', () => {
+  const { ask } = createZone(createInstances(60), Math.random, 8192);
+  const whole = ask('_web._tcp.service.doozer', 'SRV', 8192);
+  expect([whole.flag_tc, whole.answers.length, whole.additionals.length]).toEqual([false, 60, 61]);
+  expect(whole.additionals.at(-1)).toMatchObject({ type: 'OPT', udpPayloadSize: 8192 });
+  expect(ask('_web._tcp.service.doozer', 'SRV', 1232).bytes.length).toBeLessThanOrEqual(1232);
+});
+
+test.each(['A', 'SRV'])('truncates %s records to a stable subset for each client', (type) => {
+  let draws = 0;
+  const { remove, zone } = createZone(createInstances(100), () => (draws++ % 7) / 7);
+  const ask = (client: string) =>
+    formatAnswers(readMessage(zone.answer(encodeQuery('web.service.doozer', type), true, client)!));
+  const [first, second] = [ask('10.1.0.1'), ask('::ffff:10.1.0.1')];
+  expect(second).not.toEqual(first);
+  expect(second.toSorted()).toEqual(first.toSorted());
+  const seen = Array.from({ length: 200 }, (_, i) => ask(`10.1.0.${i}`));
+  expect(new Set(seen.flat()).size).toBe(100);
+  let before = first;
+  for (let i = 100; i < 160; i++) {
+    remove(`/service/web/i-${i}`);
+    const after = ask('10.1.0.1');
+    const removed = type === 'A' ? `A 10.0.0.${i - 99}` : `SRV 100 80 i-${i}.web.service.doozer`;
+    expect(after).toEqual(expect.arrayContaining(before.filter((record) => record !== removed)));
+    before = after;
+  }
+});
+
+test('scales the weights of RFC 2782 names as far as 16 bits allow, and keeps their ratio', () => {
+  const { ask, set } = createZone({ ...createInstances(2), '/service/web/i-101.weight': '10' });
+  const weights = () =>
+    formatAnswers(ask('_web._tcp.service.doozer', 'SRV')).map((line) => line.split(' ')[1]);
+  expect(weights()).toEqual(['25600', '2560']);
+  set('/service/web/i-100.weight', '1000');
+  expect(weights()).toEqual(['65000', '650']);
 });
 
 test('compresses names so that ten instances and their addresses fit a datagram', () => {

@@ -7,7 +7,13 @@ import { concat, mutateBytes, mutateText } from '../mutate.mjs';
 const { Zone } = await load('agent/gateway/zone');
 const { readQuery } = await load('agent/gateway/dns-wire/index');
 
-const endpoint = (id, address, weight = 100) => ({ id, address, weight, ports: { Metrics: 9090 } });
+const endpoint = (id, address, weight = 100) => ({
+  id,
+  address,
+  weight,
+  ports: { Metrics: 9090 },
+  tags: ['v1.2', 'Blue'],
+});
 const services = new Map([
   [
     'web',
@@ -20,13 +26,23 @@ const services = new Map([
 const directory = {
   isKnown: true,
   endpoints: (service) => services.get(service) ?? null,
+  usable: (service) => services.get(service) ?? null,
   address: (service, id) => services.get(service)?.find((it) => it.id === id)?.address ?? null,
 };
 
 const names = ['doozer', 'ns.doozer', 'service.doozer', 'example.com'].concat(
-  ['web', 'WEB', 'big', 'off', 'a.web', '_tcp.web', '_metrics._tcp.web'].map(
-    (name) => `${name}.service.doozer`,
-  ),
+  [
+    'web',
+    'WEB',
+    'big',
+    'off',
+    'a.web',
+    '_tcp.web',
+    '_metrics._tcp.web',
+    '_big._tcp',
+    '_web._blue',
+    'v1.2.big',
+  ].map((name) => `${name}.service.doozer`),
 );
 const types = ['A', 'AAAA', 'SRV', 'SOA', 'NS', 'ANY', 'AXFR', 'TXT'];
 const words = ['.', '_tcp.', 'web.', 'service.', 'x'.repeat(63)];

@@ -23,6 +23,8 @@ export type DnsAnswer = {
   /** True if the name is in this server's zone. Sets the AA flag. */
   readonly isOurs: boolean;
   readonly records: DnsRecords;
+  /** True if records were left out. Sets the TC flag of a datagram, so that the client uses TCP. */
+  readonly isTruncated: boolean;
   /** The authority section, which explains an empty answer. */
   readonly authority: DnsRecords;
   /** Records that the client is likely to need next. They are included only if all of them fit. */
@@ -31,20 +33,35 @@ export type DnsAnswer = {
 
 const headerBytes = 12;
 const optionBytes = 11;
-/**
- * The UDP response size that every client accepts, and the largest one that avoids fragmentation
- * (RFC 9715).
- */
+/** The UDP response size that every client accepts. */
 const plainBytes = 512;
-const datagramBytesMax = 1232;
+
+export type DnsTransport = {
+  readonly isDatagram: boolean;
+  /** The largest datagram that this server sends, which it also advertises with EDNS. */
+  readonly datagramBytesMax: number;
+};
+
+/** Returns the number of bytes that a response has for its answer and additional sections. */
+export function recordCapacity(
+  { edns, end }: DnsQuery,
+  { authority }: DnsAnswer,
+  { datagramBytesMax, isDatagram }: DnsTransport,
+): number {
+  const sizeMax = isDatagram
+    ? Math.max(plainBytes, Math.min(edns?.sizeMax ?? 0, datagramBytesMax))
+    : 0xffff;
+  return sizeMax - overheadBytes(end, edns, authority);
+}
+
+const overheadBytes = (end: number, edns: DnsQuery['edns'], authority: DnsRecords): number =>
+  end + (edns === null ? 0 : optionBytes) + authority.bytes.length;
 
 /**
  * Encodes the response to `message`, which was parsed as `query`. The case of the question's name
- * is preserved.
+ * is preserved. The answer's records must fit into `recordCapacity`.
  *
  * @param first the index of the first record to write. Earlier records wrap around to the end.
- * @param isDatagram if true, a response that does not fit is truncated, so that the client retries
- * over TCP.
  * @param allocate returns the output buffer, which need not be zeroed.
  */
 export function writeAnswer(
@@ -52,19 +69,17 @@ export function writeAnswer(
   query: DnsQuery,
   answer: DnsAnswer,
   first: number,
-  isDatagram: boolean,
+  transport: DnsTransport,
   allocate: (size: number) => Uint8Array,
 ): Uint8Array {
-  const { authority, code, isOurs, records } = answer;
+  const { authority, code, isOurs, isTruncated, records } = answer;
   const { edns, end } = query;
-  const capacity = isDatagram
-    ? Math.max(plainBytes, Math.min(edns?.sizeMax ?? 0, datagramBytesMax))
-    : 0xffff;
-  const fixed = end + (edns === null ? 0 : optionBytes) + authority.bytes.length;
-  const { before, count, from, to } = fitRecords(records, first, capacity - fixed);
-  const isTruncated = count < records.ends.length;
-  const size = fixed + to - from + before;
-  const hasCapacity = !isTruncated && size + answer.additional.bytes.length <= capacity;
+  const { datagramBytesMax, isDatagram } = transport;
+  const from = first === 0 ? 0 : (records.ends[first - 1] ?? 0);
+  const to = records.bytes.length;
+  const size = overheadBytes(end, edns, authority) + to;
+  const hasCapacity =
+    !isTruncated && to + answer.additional.bytes.length <= recordCapacity(query, answer, transport);
   const additional = hasCapacity ? answer.additional : noRecords;
   const bytes = allocate(size + additional.bytes.length);
   let at = copy(message, 0, end, bytes, 0);
@@ -73,11 +88,11 @@ export function writeAnswer(
   bytes[2] = 0x80 | ((message[2] ?? 0) & 0x79) | (isOurs ? 0x04 : 0) | cut;
   bytes[3] = code & 0x0f;
   putUint16(bytes, 4, end > headerBytes ? 1 : 0);
-  putUint16(bytes, 6, count);
+  putUint16(bytes, 6, records.ends.length);
   putUint16(bytes, 8, authority.ends.length);
   putUint16(bytes, 10, additional.ends.length + (edns === null ? 0 : 1));
   at = copy(records.bytes, from, to, bytes, at);
-  at = copy(records.bytes, 0, before, bytes, at);
+  at = copy(records.bytes, 0, from, bytes, at);
   at = copy(authority.bytes, 0, authority.bytes.length, bytes, at);
   at = copy(additional.bytes, 0, additional.bytes.length, bytes, at);
   if (edns !== null) {
@@ -90,26 +105,6 @@ export function writeAnswer(
     putUint16(bytes, at + 9, 0);
   }
   return bytes;
-}
-
-/** The records that fit: the bytes from `from` to `to`, followed by those from 0 to `before`. */
-type FittingRecords = {
-  readonly from: number;
-  readonly to: number;
-  readonly before: number;
-  readonly count: number;
-};
-
-function fitRecords({ bytes, ends }: DnsRecords, first: number, capacity: number): FittingRecords {
-  const endOf = (count: number): number => (count === 0 ? 0 : (ends[count - 1] ?? 0));
-  const from = endOf(first);
-  if (bytes.length <= capacity) return { from, to: bytes.length, before: from, count: ends.length };
-  let last = first;
-  while (last < ends.length && endOf(last + 1) - from <= capacity) last++;
-  const to = endOf(last);
-  let before = 0;
-  if (last === ends.length) while (endOf(before + 1) <= capacity - (to - from)) before++;
-  return { from, to, before: endOf(before), count: last - first + before };
 }
 
 /** Up to this many bytes, copying in a loop is faster than creating a subarray. */
@@ -132,6 +127,7 @@ export const bareAnswer = (code: number): DnsAnswer => ({
   code,
   isOurs: false,
   records: noRecords,
+  isTruncated: false,
   authority: noRecords,
   additional: noRecords,
 });
