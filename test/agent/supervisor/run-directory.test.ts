@@ -57,6 +57,7 @@ it('stops on a signal even if the stop request cannot be written to its state fi
     join: null,
     unhealthyHandoverMs: 60_000,
     kept: null,
+    variables: null,
   };
   const ended = supervise(plan, (it) => {
     stop = it;

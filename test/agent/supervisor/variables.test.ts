@@ -1,0 +1,58 @@
+import { expect, it } from 'vitest';
+import { ProgramVariables } from '../../../src/agent/supervisor/variables.ts';
+import { until } from '../../support/until.ts';
+import { createTestRun } from './runs.ts';
+
+/** Returns the variables of a program that was started with A=1, and the requests for the lock. */
+function startVariables() {
+  const locks = [];
+  let report;
+  const source = {
+    follow: async (given) => {
+      report = given;
+    },
+    lockRestart: () =>
+      new Promise((resolve) => {
+        const lock = { isReleased: false, grant: () => resolve(unlock) };
+        const unlock = () => {
+          lock.isReleased = true;
+        };
+        locks.push(lock);
+      }),
+  };
+  const { folder: runDirectory } = createTestRun();
+  const deps = { runDirectory, inherited: {}, note: () => {}, onProblem: () => {} };
+  const variables = new ProgramVariables(source, deps);
+  report({ A: '1' });
+  variables.take();
+  return { variables, report, locks };
+}
+
+it('restarts only under the lock, and holds it until the restart has ended', async () => {
+  const { locks, report, variables } = startVariables();
+  let isDue = false;
+  const due = variables.untilRestart(new AbortController().signal).then((result) => {
+    isDue = result;
+  });
+  report({ A: '2' });
+  await until(() => locks.length === 1);
+  expect(isDue).toBe(false);
+  locks[0].grant();
+  await due;
+  expect([isDue, variables.take(), locks[0].isReleased]).toEqual([true, { A: '2' }, false]);
+  variables.endRestart();
+  expect(locks[0].isReleased).toBe(true);
+});
+
+it('does not restart if the change is undone while another machine restarts', async () => {
+  const { locks, report, variables } = startVariables();
+  const over = new AbortController();
+  const due = variables.untilRestart(over.signal);
+  report({ A: '2' });
+  await until(() => locks.length === 1);
+  report({ A: '1' });
+  locks[0].grant();
+  await until(() => locks[0].isReleased);
+  over.abort();
+  expect(await due).toBe(false);
+});
