@@ -9,17 +9,6 @@ const bugs = [
     edits: [['toRange(request), request.serializable,', 'toRange(request), true,']],
   },
   {
-    id: 'etcd-unknown-is-no-leader',
-    bug: 'a write with an unknown outcome is reported as having no effect',
-    file: `${api}/errors.js`,
-    edits: [
-      [
-        "if (error.effect === 'unknown')",
-        "if (error.effect === 'unknown') return etcdErrors.noLeader; if (false)",
-      ],
-    ],
-  },
-  {
     id: 'etcd-compaction-drops-its-revision',
     bug: 'a watch that starts at the compacted revision misses the events of that revision',
     source: 'etcd#18089',

@@ -122,4 +122,17 @@ export const laterMutants = [
     ],
     needs: 'a watch that stalls for 500 revisions',
   },
+  // Needs a write that commits although its node, which stays up, has stopped waiting for it.
+  {
+    id: 'etcd-unknown-is-no-leader',
+    bug: 'a write with an unknown outcome is reported as having no effect',
+    file: 'src/server/api/etcd/errors.js',
+    wanted: { etcd: true },
+    edits: [
+      [
+        "if (error.effect === 'unknown')",
+        "if (error.effect === 'unknown') return etcdErrors.noLeader; if (false)",
+      ],
+    ],
+  },
 ];
