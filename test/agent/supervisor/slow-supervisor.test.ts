@@ -23,6 +23,7 @@ it('writes a heartbeat in every iteration of a slow event loop', async () => {
     join: null,
     unhealthyHandoverMs: 60_000,
     kept: null,
+    variables: null,
   });
   const ended = supervisor.run();
   const heartbeats = new Set();
