@@ -250,7 +250,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     const prng = createPrng(seed);
     const etcd = new FakeEtcd({ limits: { scanSliceSteps: 12 } });
     const keys = ['a', 'b', 'c', 'd'];
-    const pick = <T>(items: readonly T[]) => items[prng.below(items.length)] as T;
+    const pick = <T>(items: readonly T[]) => items[prng.below(items.length)];
     const streams = [0, 1, 2].map(() => ({
       ...openStream(etcd),
       watches: [] as { key: string; rangeEnd: string; next: number }[],
@@ -284,7 +284,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
       etcd.clock.runAll();
       const open = new Map<bigint, (typeof watches)[number]>();
       for (const { watchId, created, canceled, header, events } of call.responses) {
-        if (created) open.set(watchId, watches[Number(watchId)] as never);
+        if (created) open.set(watchId, watches[Number(watchId)]);
         if (canceled) open.delete(watchId);
         if (created || canceled) continue;
         const through = header?.revision ?? 0;
