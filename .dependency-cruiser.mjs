@@ -92,9 +92,9 @@ const commonRules = [
   ),
   rule(
     'bin-only-starts-cli',
-    'bin/ may only import the built cli bundle.',
+    'bin/ may only import the bundles of the programs.',
     { path: '^bin/' },
-    { path: '(^|/)(src|dist)/', pathNot: '(^|/)dist/lib/cli\\.js$' },
+    { path: '(^|/)(src|dist)/', pathNot: '(^|/)dist/lib/(cli|doozerd)\\.js$' },
   ),
   rule(
     'src-never-imports-tests',

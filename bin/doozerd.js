@@ -1,4 +1,4 @@
 #!/usr/bin/env node
-import { runDoozerd } from '../dist/lib/cli.js';
+import { runDoozerd } from '../dist/lib/doozerd.js';
 
 await runDoozerd(process.argv.slice(2));

@@ -47,6 +47,8 @@ const bundleModules = () =>
     ...common,
     entryPoints: {
       cli: compiled('cli/index.js'),
+      // A node starts sooner without the commands of the client.
+      doozerd: compiled('cli/doozerd/main.js'),
       'guard-main': compiled('cli/guard-main.js'),
       doozer: compiled(`${library.doozer}/index.js`),
       node: compiled(`${library.node}/index.js`),

@@ -15,7 +15,7 @@ const every = Number(process.env.SNAPSHOT_EVERY_BYTES ?? 0);
 if (every > 0) {
   Object.assign(limits, { snapshotEveryBytes: every, logKeptBytes: every / 8 });
   // The bundle has its own copy of the limits, so the node must run the unbundled build.
-  const redirect = "specifier.replace('/dist/lib/cli.js', '/dist/src/cli/index.js')";
+  const redirect = "specifier.replace(/.dist.lib.(cli|doozerd).js$/, '/dist/src/cli/index.js')";
   register(
     `data:text/javascript,export const resolve = (specifier, context, next) => next(${redirect}, context);`,
   );
