@@ -7,6 +7,8 @@ import { HttpLoad } from '../support/services/http-load.ts';
 import { expect, pause, until } from '../support/wait.ts';
 import { Fleet, type FleetInstance } from './fleet.ts';
 import { type Follower, Observer, type Setup } from './follower.ts';
+import { startPrometheus } from './prometheus.ts';
+import { readTraefikTags, startTraefik } from './traefik.ts';
 
 const instanceCount = 30;
 const betweenRestartsMs = 100;
@@ -14,7 +16,10 @@ const betweenRestartsMs = 100;
 const inFlightMs = 500;
 
 /** Each function starts one program from its recipe. */
-const programs: readonly ((setup: Setup) => Promise<readonly Follower[]>)[] = [];
+const programs: readonly ((setup: Setup) => Promise<readonly Follower[]>)[] = [
+  startTraefik,
+  startPrometheus,
+];
 
 /** Runs proxies and monitors through a rolling restart of a service and an outage of the cluster. */
 export async function drill(
@@ -27,7 +32,7 @@ export async function drill(
   const node = cluster.start(0);
   await cluster.waitUntilReady(0);
   const gateway = await DrillGateway.open(scratch, `doozer:?ca=${cluster.address(0)}`);
-  const fleet = await Fleet.open(scratch, cluster.address(0), []);
+  const fleet = await Fleet.open(scratch, cluster.address(0), readTraefikTags());
   const old = await Promise.all(Array.from({ length: instanceCount }, () => fleet.add()));
 
   const { admin, dnsPort } = gateway;

@@ -24,7 +24,7 @@ export class ServiceMirror implements CatalogSource {
   #isLoaded = false;
   /** Aborted to end the current load and watch. `null` if there are none. */
   #following: AbortController | null = null;
-  /** `null` until the watch has caught up with the history. */
+  /** `null` until the watch has started. */
   #subscription: { readonly isDelayed: boolean } | null = null;
 
   constructor(deps: Deps) {
@@ -115,6 +115,7 @@ export class ServiceMirror implements CatalogSource {
   /** Applies every event, because the table must see that an instance drained before it left. */
   #watch(from: ReturnType<typeof nextRevision>, signal: AbortSignal): void {
     const { clock, node, onChange } = this.#deps;
+    this.#subscription = { isDelayed: false };
     const cancel = node.watch(must(compileGlob(`${prefix}*/*`), 'the glob is valid'), from, {
       event: ({ body, kind, lease, path }) => {
         try {
