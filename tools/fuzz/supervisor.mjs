@@ -8,6 +8,7 @@ export const targetNames = [
   'commands',
   'http',
   'http2',
+  'instance-response',
   'dns',
   'txn',
   'documents',

@@ -1,5 +1,5 @@
 // Measures the gateway's HTTP proxy and DNS server, one process each, alternating with the
-// alternatives that are installed: nginx and dnsmasq on PATH, http-proxy-3 on NODE_PATH.
+// alternatives that are installed: nginx, Traefik and dnsmasq on PATH, http-proxy-3 on NODE_PATH.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -12,14 +12,26 @@ import { start } from '../processes.mjs';
 
 const clients = 50;
 const [services, instancesEach] = [500, 20];
-const proxies = ['direct', 'doozer', 'nginx', 'httpProxy3'];
+const proxies = ['direct', 'doozer', 'nginx', 'traefik', 'httpProxy3'];
 const nameServers = ['doozer', 'doozerSrv', 'dnsmasq'];
 
 export const gatewayCases = [
   alternatingCase(
     'gateway',
     'requests from 50 clients, through a proxy and direct',
-    startProxies,
+    proxyStarter(256, {}),
+    proxies,
+  ),
+  alternatingCase(
+    'gateway-post',
+    'the same with POST',
+    proxyStarter(256, { op: 'put', post: 1 }),
+    proxies,
+  ),
+  alternatingCase(
+    'gateway-large',
+    'the same with responses of 1 MiB',
+    proxyStarter(1024 * 1024, {}),
     proxies,
   ),
   alternatingCase(
@@ -63,17 +75,30 @@ async function runRound(servers, n, secs) {
   return figures;
 }
 
-async function startProxies({ contender, scratch, tools }, servers) {
+function proxyStarter(responseBytes, load) {
+  return (stage, servers) => startProxies(stage, servers, responseBytes, load);
+}
+
+async function startProxies({ contender, scratch, tools }, servers, responseBytes, load) {
   const add = async (name, begin) => {
     const addrs = await freeAddress();
-    servers.push({ name, process: await begin(addrs), tool: tools.http, words: { addrs } });
+    servers.push({
+      name,
+      process: await begin(addrs),
+      tool: tools.http,
+      words: { addrs, ...load },
+    });
     return addrs;
   };
-  const instance = await add('direct', (at) => startHelper('http-part', ['instance', at]));
+  const instance = await add('direct', (at) =>
+    startHelper('http-part', ['instance', at, responseBytes]),
+  );
   const env = { BENCH_DIST: contender.stand.dist };
   const part = (name) => (at) => startHelper('http-part', [name, at, instance], env);
   await add('doozer', part('doozer'));
   if (hasProgram('nginx')) await add('nginx', (at) => startNginx(scratch, at, instance));
+  if (hasProgram('traefik', 'version'))
+    await add('traefik', (at) => startTraefik(scratch, at, instance));
   if (hasPackage('http-proxy-3')) await add('httpProxy3', part('http-proxy-3'));
 }
 
@@ -96,7 +121,7 @@ function startNginx(scratch, address, instance) {
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'];
   const settings = `daemon off; master_process off; pid nginx.pid; events {}
     http {
-      access_log off; keepalive_requests 1000000000;
+      access_log off; proxy_max_temp_file_size 0; keepalive_requests 1000000000;
       ${temporary.map((name) => `${name}_temp_path ${name};`).join(' ')}
       upstream web { server ${instance}; keepalive ${clients}; }
       server {
@@ -106,6 +131,26 @@ function startNginx(scratch, address, instance) {
     }`;
   writeFileSync(join(folder, 'nginx.conf'), settings);
   return startPeer('nginx', ['-p', folder, '-c', 'nginx.conf', '-e', 'stderr'], folder, address);
+}
+
+async function startTraefik(scratch, address, instance) {
+  const folder = mkdtempSync(join(scratch, 'traefik-'));
+  const http = {
+    routers: { web: { rule: 'PathPrefix(`/`)', service: 'web' } },
+    services: { web: { loadBalancer: { servers: [{ url: `http://${instance}` }] } } },
+  };
+  const routes = join(folder, 'routes.yml');
+  writeFileSync(routes, JSON.stringify({ http }));
+  const words = [
+    ...['--global.checkNewVersion=false', '--global.sendAnonymousUsage=false'],
+    ...[`--entryPoints.web.address=${address}`, `--providers.file.filename=${routes}`],
+  ];
+  const peer = await startPeer('traefik', words, folder, address);
+  await until('traefik did not load its route', async () => {
+    const response = await fetch(`http://${address}/`, { method: 'HEAD' });
+    return response.ok;
+  });
+  return peer;
 }
 
 /** Serves the same names as dns-part.mjs from a hosts file, with no upstream server. */
@@ -134,7 +179,7 @@ async function startPeer(command, words, folder, address) {
   return peer;
 }
 
-const hasProgram = (command) => spawnSync(command, ['-v']).status === 0;
+const hasProgram = (command, word = '-v') => spawnSync(command, [word]).status === 0;
 
 function hasPackage(name) {
   try {

@@ -1,10 +1,11 @@
 // A closed-loop HTTP load generator (docs/guides/http.md) with peerload's arguments and output.
 // Each client has its own connection with one outstanding request. It uses raw sockets to keep its
-// own CPU usage low.
+// own CPU usage low. With `post=1`, writes use POST instead of PUT.
 import { connect } from 'node:net';
 import { closedLoop, now, parseLoadArgs } from './closed-loop.mjs';
 
 const spec = parseLoadArgs(process.argv.slice(2));
+const writeMethod = spec.post === 1 ? 'POST' : 'PUT';
 const value = 'v'.repeat(spec.size);
 
 await closedLoop(spec, (address) => {
@@ -22,20 +23,25 @@ await closedLoop(spec, (address) => {
 function runOn(socket, address, loop) {
   let sentMs = 0;
   let answer = '';
+  /** The body bytes still to come, or `null` until the headers are complete. */
+  let missing = null;
   const send = () => {
     const next = loop.next();
     if (next === null) return void socket.end();
     const { key, put } = next;
-    const head = `${put ? 'PUT' : 'GET'} /v1/tree${key} HTTP/1.1\r\nHost: ${address}\r\n`;
+    const head = `${put ? writeMethod : 'GET'} /v1/tree${key} HTTP/1.1\r\nHost: ${address}\r\n`;
     sentMs = now();
     socket.write(put ? `${head}Content-Length: ${value.length}\r\n\r\n${value}` : `${head}\r\n`);
   };
   socket.on('data', (chunk) => {
-    answer += chunk;
-    const end = answer.indexOf('\r\n\r\n');
-    if (end === -1) return;
-    const length = Number(/\r\ncontent-length: (\d+)/i.exec(answer)?.[1]);
-    if (answer.length < end + 4 + length) return;
+    if (missing === null) {
+      answer += chunk;
+      const end = answer.indexOf('\r\n\r\n');
+      if (end === -1) return;
+      missing = end + 4 + Number(/\r\ncontent-length: (\d+)/i.exec(answer)?.[1]) - answer.length;
+    } else missing -= chunk.length;
+    if (missing > 0) return;
+    missing = null;
     const [status] = answer.split('\r\n', 1);
     answer = '';
     if (status.startsWith('HTTP/1.1 20')) {

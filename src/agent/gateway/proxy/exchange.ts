@@ -34,7 +34,7 @@ export type ExchangeDeps = {
 /** Idempotent methods (RFC 9110, 9.2.2). */
 const idempotentMethods = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE']);
 /** A server may ignore the body of these methods, and read it as another request. */
-const bodyIgnoringMethods = new Set(['GET', 'HEAD', 'OPTIONS']);
+const bodyIgnoringMethods = new Set(['GET', 'OPTIONS']);
 
 const invalidResponseText = `sent a response that is not valid HTTP/1.1 or has more than ${limits.proxyHeadBytesMax} bytes of headers`;
 
@@ -175,7 +175,9 @@ export class Exchange implements ConnectionUser {
     // HTTP/1.0 clients may omit Host, but instances require it.
     const authority = head.authority || instance.endpoint.address;
     const text = formatRequestHead(request, head, authority, origin, upgrade?.protocol ?? null);
-    const mayReuse = upgrade === null && (body === null || !bodyIgnoringMethods.has(method));
+    // Faulty servers send a body in response to HEAD, which would arrive as the next response.
+    const mayReuse =
+      upgrade === null && method !== 'HEAD' && (body === null || !bodyIgnoringMethods.has(method));
     this.#sent = 'head';
     if (body !== null) connection.socket.cork();
     connection.startRequest(text, method === 'HEAD', mayReuse);

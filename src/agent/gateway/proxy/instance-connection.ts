@@ -140,12 +140,13 @@ export class InstanceConnection {
 
   #onResponseEnd({ trailers }: ResponseParser, isInputEmpty: boolean): void {
     const user = this.#user;
-    const isReusable = this.#mayReuse && isInputEmpty && this.#response?.isPersistent === true;
+    const isPersistent = this.#response?.isPersistent === true;
     this.#parser = null;
     this.#response = null;
     if (this.#isRequestEnded && this.socket.writableLength === 0) {
       this.#user = null;
-      this.#owner.release(this, isReusable);
+      if (isPersistent) this.#owner.release(this, this.#mayReuse && isInputEmpty);
+      else this.destroy();
     } else if (this.#isRequestEnded) this.#closeAfterWriting();
     user?.onEnd(trailers);
   }

@@ -195,7 +195,7 @@ function interpretHead(line: string, fields: string[], isHeadRequest: boolean): 
   // An instance that announces a body where none is allowed may also send it.
   const isFramed = hasResponseBody(status, isHeadRequest)
     ? length !== null || chunkedAt !== -1
-    : !isHeadRequest && status !== 101 && !length && codings.length === 0;
+    : isHeadRequest || (status !== 101 && !length && codings.length === 0);
   const isPersistent =
     isFramed && !options.includes('close') && (!isOld || options.includes('keep-alive'));
   return { status, reason: line.slice(13), fields, length, codings, options, isPersistent };

@@ -66,12 +66,12 @@ export function upgradeBody(request: IncomingMessage, socket: Duplex): Readable 
     left -= part.length;
     if (!body.push(part) || left === 0) socket.pause();
     if (left > 0) return;
-    socket.off('data', onData).off('end', onEnd);
+    socket.off('data', onData).off('end', abort).off('timeout', abort);
     if (part.length < chunk.length) socket.unshift(chunk.subarray(part.length));
     body.push(null);
   };
-  const onEnd = (): void => void socket.destroy();
-  socket.pause().on('data', onData).on('end', onEnd);
+  const abort = (): void => void socket.destroy();
+  socket.pause().on('data', onData).on('end', abort).on('timeout', abort);
   return body;
 }
 
@@ -83,6 +83,8 @@ export function completeUpgrade(
   const more = ['Connection', 'Upgrade', 'Upgrade', fieldValue(answer.fields, 'upgrade') ?? ''];
   if (cookie !== null) more.push('Set-Cookie', cookie);
   client.write(Buffer.concat([Buffer.from(formatResponseHead(answer, more), 'latin1'), first]));
+  // Together with Node's own listeners, two pipelines exceed the threshold of its leak warning.
+  client.setMaxListeners(20);
   pipeline(client, instance, () => {});
   pipeline(instance, client, () => {});
 }
