@@ -1028,6 +1028,14 @@ export const limits = {
   checksFailedMax: 3,
   /** Bytes read from a health check response before the connection is closed. */
   checkResponseBytesMax: 16 * kib,
+  /** The output of a check command. A command that prints more is killed, and the check fails. */
+  checkOutputBytesMax: mib,
+  /** The total size of a check's headers, and of a file of them. More is rejected. */
+  checkHeadersBytesMax: 32 * kib,
+  /** The range of a check's interval and timeout, and its largest threshold. Others are rejected. */
+  checkTimeMsMin: 50,
+  checkTimeMsMax: 86_400_000,
+  checkThresholdMax: 1000,
   /**
    * A program that dies is restarted immediately the first time, and then with exponential backoff.
    * The backoff resets once the program has been healthy for `respawnResetMs`.

@@ -19,13 +19,24 @@ export function nameProcess(name: 'doozer' | 'doozerd'): void {
  */
 export const maskSecrets = (text: string): string => text.replaceAll(/(sk=)[^&;\s"']+/gi, '$1***');
 
+/** Masks the secrets in a command line: those in URIs, and the values of `--check-header`. */
+export const maskArguments = (words: readonly string[]): string[] =>
+  words.map((word, i) => {
+    const [option = ''] = /^--?check-header=/.exec(word) ?? [];
+    const isHeader = option !== '' || /^--?check-header$/.test(words[i - 1] ?? '');
+    const header = word.slice(option.length);
+    if (!isHeader || /^(?:@|host:)/i.test(header)) return maskSecrets(word);
+    return `${option}${/^[\w-]+: ?/.exec(header)?.[0] ?? ''}***`;
+  });
+
 /**
  * Masks secrets in the arguments that other users see in `ps`. They are still visible from the
  * start of the process until this call, so passing them in the environment is safer.
  */
 export function hideSecrets(): void {
   const shown = [...process.execArgv, ...process.argv.slice(1)];
-  if (shown.every((word) => maskSecrets(word) === word)) return;
+  const masked = maskArguments(shown);
+  if (masked.every((word, i) => word === shown[i])) return;
   // A title longer than the original arguments is truncated, and a shorter one wipes the remainder.
-  process.title = [process.argv0, ...shown.map(maskSecrets)].join(' ');
+  process.title = [process.argv0, ...masked].join(' ');
 }

@@ -88,12 +88,6 @@ export const startFlag: Flag = {
   text: 'the first key of a new key space in the "short" format (default 1); run: how long the program may take to start (default 5m)',
 };
 
-export const checkFlag: Flag = {
-  name: 'check',
-  value: 'check',
-  text: 'the readiness check: tcp, http:/path, https:/path or none (default tcp)',
-};
-
 export const advertiseFlag: Flag = {
   name: 'advertise',
   value: 'host',

@@ -31,6 +31,16 @@ it.each([
   expect(terminal.errors).toContain(message);
 });
 
+it.each([
+  ['--dns 127.0.0.1:0 --dns-udp-size 511', 'expected a number from 512 to 65507'],
+  ['--dns 127.0.0.1:0 --dns-udp-size 8k', 'expected a number from 512 to 65507'],
+  ['--dns-udp-size 8192', '--dns-udp-size needs --dns'],
+])('rejects %s', async (flags, message) => {
+  const terminal = new FakeTerminal('', {});
+  expect(await doozer(['gateway', ...flags.split(' ')], terminal)).not.toBe(0);
+  expect(terminal.errors).toContain(message);
+});
+
 it('the documented example uses no port that "npm start" occupies', () => {
   const [, example = ''] =
     /```sh\n(.*?)```/s.exec(readFileSync('docs/guides/services.md', 'utf8')) ?? [];

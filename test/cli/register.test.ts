@@ -67,7 +67,7 @@ describe('doozer register', () => {
     [['"web"', '80'], 'as in "web"'],
     [['-id', 'i_7', 'web', '80'], 'not a valid name for an instance'],
     [['web', 'http://10.0.0.5'], 'it is a URL; use 10.0.0.5:80'],
-    [['-check', 'ping', 'web', '80'], 'expected tcp, http:/path, https:/path or none'],
+    [['-check', 'ping', 'web', '80'], 'expected tcp, http:/path, https:/path, cmd:COMMAND or none'],
     [['-port', '9090', 'web', '80'], '--port expects NAME=VALUE, not "9090"'],
     [['-port', 'a=0', 'web', '80'], 'invalid port "0": expected 1 to 65535'],
     [['-length', '5ms', 'web', '80'], '--length 5 ms: must be from 1 s'],

@@ -6,15 +6,17 @@ import { bareHost, hostOf, portOf } from '../../io/system/index.ts';
 import { networkReasons } from '../../io/tls/index.ts';
 import { isOwnAddress } from './address.ts';
 
-/** A health check. */
-export type HealthCheck =
+type NetworkCheck =
   | { readonly kind: 'tcp' }
   | { readonly kind: 'http' | 'https'; readonly path: string };
+
+/** A health check. `line` is a shell command. */
+export type HealthCheck = NetworkCheck | { readonly kind: 'cmd'; readonly line: string };
 
 /** `code` is the system's error code, if a socket error caused the failure. */
 type CheckFailure = { readonly reason: string; readonly code: string | undefined };
 
-const expectedChecks = 'expected tcp, http:/path, https:/path or none';
+const expectedChecks = 'expected tcp, http:/path, https:/path, cmd:COMMAND or none';
 
 /**
  * Parses a check. Returns `null` for `none`. @throws TypeError that explains what is wrong with
@@ -26,6 +28,11 @@ export function parseCheck(text: string): HealthCheck | null {
   if (given === 'tcp') return { kind: 'tcp' };
   const invalid = (reason: string): TypeError =>
     new TypeError(`Invalid check ${JSON.stringify(truncateForMessage(text))}: ${reason}`);
+  if (/^cmd(?::|$)/.test(given)) {
+    const line = given.slice('cmd:'.length).trim();
+    if (line === '') throw invalid("the command is missing; use, for example, 'cmd:pg_isready -q'");
+    return { kind: 'cmd', line };
+  }
   const [, kind, rest = ''] = /^(https?)(?::(.*))?$/s.exec(given) ?? [];
   if (kind !== 'http' && kind !== 'https') {
     if (/^https?:/i.test(given))
@@ -48,15 +55,22 @@ export function parseCheck(text: string): HealthCheck | null {
   return { kind, path: rest };
 }
 
-type CheckOptions = { readonly name?: string; readonly signal?: AbortSignal };
+type CheckOptions = {
+  /** The HOST:PORT for the `Host` header, if it differs from the address. */
+  readonly name?: string;
+  /** Additional headers, by lower-case name. They replace the default ones. */
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+};
 
 /**
  * Checks the service at `address` once, on a new connection. Returns `null` if it is healthy, or a
  * human-readable reason. An HTTP check passes with a status from 200 to 399, does not verify
- * certificates and does not follow redirects. `name` overrides the HOST:PORT in the `Host` header.
+ * certificates and does not follow redirects.
  */
 export async function runCheck(
-  check: HealthCheck,
+  check: NetworkCheck,
   address: string,
   options: CheckOptions = {},
 ): Promise<string | null> {
@@ -77,22 +91,24 @@ export async function runCheck(
 }
 
 async function attemptCheck(
-  check: HealthCheck,
+  check: NetworkCheck,
   address: string,
-  { name = address, signal }: CheckOptions,
+  { headers, name = address, signal, timeoutMs = limits.checkTimeoutMs }: CheckOptions,
 ): Promise<CheckFailure | null> {
-  const { checkTimeoutMs } = limits;
   const label = check.kind === 'tcp' ? address : `GET ${check.path}`;
   return new Promise((resolve) => {
-    const started = check.kind === 'tcp' ? openTcp(address) : sendGet(check, address, name);
+    const started =
+      check.kind === 'tcp'
+        ? openTcp(address)
+        : sendGet(check, address, { host: name, 'user-agent': 'doozer-check', ...headers });
     const end = (reason: string | null, code?: string): void => {
       resolve(reason === null ? null : { reason: `${label}: ${reason}`, code });
     };
     const stop = (): void => void started.destroy();
     const timer = setTimeout(() => {
-      end(`no response within ${checkTimeoutMs / 1000} s`);
+      end(`no response within ${timeoutMs / 1000} s`);
       stop();
-    }, checkTimeoutMs);
+    }, timeoutMs);
     if (signal?.aborted === true) stop();
     signal?.addEventListener('abort', stop, { once: true });
     started.on('error', (error: NodeJS.ErrnoException) =>
@@ -125,15 +141,15 @@ const openTcp = (address: string): Socket =>
 function sendGet(
   { kind, path }: Extract<HealthCheck, { readonly path: string }>,
   address: string,
-  name: string,
+  headers: Readonly<Record<string, string>> & { readonly host: string },
 ): ClientRequest {
-  const servername = bareHost(hostOf(name));
+  const servername = bareHost(headers.host.replace(/:[0-9]+$/, ''));
   const options = {
     host: bareHost(hostOf(address)),
     port: portOf(address),
     path,
     agent: false,
-    headers: { host: name, 'user-agent': 'doozer-check' },
+    headers,
   };
   if (kind === 'http') return getHttp(options);
   // Skip verification: the certificate is usually for the service's public name, not for this

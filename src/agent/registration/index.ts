@@ -9,6 +9,7 @@ export type { HealthCheck } from './check.ts';
 export { parseCheck, runCheck } from './check.ts';
 export type { RegisterPlan } from './keep-registered.ts';
 export { keepRegistered } from './keep-registered.ts';
+export type { CheckSchedule, ScheduledCheck } from './monitor-health.ts';
 export { monitorHealth } from './monitor-health.ts';
 export type { SingletonLockOptions } from './singleton-lock.ts';
 export { SingletonLock } from './singleton-lock.ts';

@@ -3,8 +3,7 @@ import type { ConnectOptions } from '../../client/connect/index.ts';
 import type { Client, InstanceOptions, Registration } from '../../client/index.ts';
 import { onAbort } from '../../io/async/index.ts';
 import { reachabilityWarning, resolveAddress } from './address.ts';
-import { type HealthCheck, runCheck } from './check.ts';
-import { monitorHealth } from './monitor-health.ts';
+import { monitorHealth, type ScheduledCheck } from './monitor-health.ts';
 import { stayConnected } from './stay-connected.ts';
 
 /** Options for registering a service on its behalf, from a separate process. */
@@ -17,7 +16,7 @@ export type RegisterPlan = {
   readonly place: string;
   /** The HOST:PORT at which clients reach the service. */
   readonly advertised: string;
-  readonly check: HealthCheck | null;
+  readonly check: ScheduledCheck | null;
   /**
    * Set if the caller checks the service itself. Receives the function through which to report its
    * state.
@@ -58,7 +57,7 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
         registration?.move(address);
         note(`${service} moved to ${address}`);
       }
-      return check && (await runCheck(check, checkAddress, { name: plan.place, signal: ended }));
+      return check && (await check.probe(checkAddress, plan.place, ended));
     } catch (error) {
       return errorMessage(error);
     }
@@ -107,9 +106,12 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
       resolveFirst();
     };
     // Run the loop even with `watch`, because it also detects address changes.
-    void monitorHealth(checkOnce, plan.watch ? () => undefined : report, ended).finally(
-      resolveFirst,
-    );
+    void monitorHealth(
+      checkOnce,
+      plan.watch ? () => undefined : report,
+      ended,
+      check?.schedule,
+    ).finally(resolveFirst);
     plan.watch?.(report);
   });
   await firstResult;

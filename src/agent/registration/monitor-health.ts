@@ -3,24 +3,48 @@ import type { Registration } from '../../client/index.ts';
 import { pause } from '../../io/async/index.ts';
 import { systemClock } from '../../io/system/index.ts';
 
+export type CheckSchedule = {
+  /** The delay after a successful check. */
+  readonly intervalMs: number;
+  /** The delay after a failed check. */
+  readonly retryMs: number;
+  /** The consecutive failures that make a service `failing`. */
+  readonly failures: number;
+  /** The consecutive successes that make a service `passing`. */
+  readonly successes: number;
+};
+
+export type ScheduledCheck = {
+  /** Checks `address`, whose unresolved form is `name`. Resolves with the failure reason, or `null`. */
+  readonly probe: (address: string, name: string, signal: AbortSignal) => Promise<string | null>;
+  readonly schedule: CheckSchedule;
+};
+
+const defaultSchedule: CheckSchedule = {
+  intervalMs: limits.checkEveryMs,
+  retryMs: limits.checkRetryMs,
+  failures: limits.checksFailedMax,
+  successes: 1,
+};
+
 /** The initial delay and its growth factor, used until the check first passes. */
 const startMsMin = 50;
 const startGrowth = 1.25;
 
 /**
- * Runs `check` repeatedly until `signal` aborts, and reports each change of state. Three
- * consecutive failures make a service `failing`, and one success makes it `passing`. A service that
- * has never passed is `failing` immediately. A new failure reason is reported after it occurs three
- * times in a row. `check` resolves with the failure reason, or `null`.
+ * Runs `check` repeatedly until `signal` aborts, and reports each change of state. A service
+ * that has never passed is `failing` immediately. A new failure reason is reported after it occurs
+ * `schedule.failures` times in a row. `check` resolves with the failure reason, or `null`.
  */
 export async function monitorHealth(
   check: () => Promise<string | null>,
   report: Registration['report'],
   signal: AbortSignal,
+  schedule = defaultSchedule,
   clock = systemClock(),
 ): Promise<void> {
-  const { checkRetryMs, checkEveryMs, checksFailedMax } = limits;
-  let failures = checksFailedMax - 1;
+  const { intervalMs, retryMs, successes } = schedule;
+  let failures = schedule.failures - 1;
   let last: string | null = null;
   let sameReasonCount = 0;
   // Poll quickly at first: a starting service is usually healthy soon, and a user may be waiting
@@ -35,13 +59,18 @@ export async function monitorHealth(
     sameReasonCount = reason === last ? sameReasonCount + 1 : 1;
     last = reason;
     const isConfirmed =
-      reason === null || (reported ? sameReasonCount : failures) >= checksFailedMax;
+      reason === null
+        ? sameReasonCount >= successes
+        : (reported ? sameReasonCount : failures) >= schedule.failures;
     if (isConfirmed && reason !== reported) {
       reported = reason;
       report(reason === null ? 'passing' : 'failing', reason ?? '');
+    } else if (reported === undefined) {
+      reported = `waiting for ${successes} consecutive successful checks`;
+      report('failing', reported);
     }
-    if (reason === null) startMs = checkRetryMs;
-    await pause(clock, reason === null ? checkEveryMs : startMs, signal);
-    startMs = Math.min(startGrowth * startMs, checkRetryMs);
+    if (reason === null) startMs = retryMs;
+    await pause(clock, reason === null ? intervalMs : startMs, signal);
+    startMs = Math.min(startGrowth * startMs, retryMs);
   }
 }

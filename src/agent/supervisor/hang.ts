@@ -3,10 +3,24 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../../base/index.ts';
 import type { StallDetector } from './stall-detector.ts';
 
+type ProbeSchedule = {
+  readonly intervalMs: number;
+  readonly retryMs: number;
+  readonly failures: number;
+};
+
+const defaultSchedule: ProbeSchedule = {
+  intervalMs: limits.checkEveryMs,
+  retryMs: limits.checkRetryMs,
+  failures: limits.checksFailedMax,
+};
+
 /** How to detect that a program hangs. */
 export type HangOptions = {
   /** A liveness probe. Resolves with the reason for a failure, or `null`. */
-  readonly ask: (() => Promise<string | null>) | null;
+  readonly ask: ((signal: AbortSignal) => Promise<string | null>) | null;
+  /** When to probe, and after how many failures the program hangs. Default: as in `limits`. */
+  readonly schedule?: ProbeSchedule | undefined;
   /** The program must touch its alive file at least this often. */
   readonly watchdogMs: number | null;
   /** The time allowed for the first sign of life. */
@@ -25,11 +39,11 @@ type HangContext = {
  * `null` when `signal` aborts.
  */
 export const detectHangs = (
-  { ask, startMs, watchdogMs }: HangOptions,
+  { ask, schedule, startMs, watchdogMs }: HangOptions,
   aliveFile: string,
   context: HangContext,
 ): readonly Promise<string | null>[] => [
-  ...(ask === null ? [] : [untilUnresponsive(ask, startMs, context)]),
+  ...(ask === null ? [] : [untilUnresponsive(ask, startMs, context, schedule)]),
   ...(watchdogMs === null ? [] : [untilUntouched(aliveFile, watchdogMs, startMs, context)]),
 ];
 
@@ -41,21 +55,23 @@ export async function untilUnresponsive(
   ask: NonNullable<HangOptions['ask']>,
   startMs: number,
   { ageMs, pace, signal }: HangContext,
+  schedule = defaultSchedule,
 ): Promise<string | null> {
   const countsFromMs = performance.now() + startMs - ageMs;
   let hasResponded = false;
   let failures = 0;
   while (!signal.aborted) {
     const probedAtMs = performance.now();
-    const failure = await ask();
+    const failure = await ask(signal);
+    if (signal.aborted) break;
     if (failure === null) {
       hasResponded = true;
       failures = 0;
     } else if (pace.isOnTimeSince(probedAtMs) && (hasResponded || probedAtMs >= countsFromMs)) {
       failures += 1;
-      if (failures >= limits.checksFailedMax) return failure;
+      if (failures >= schedule.failures) return failure;
     }
-    await pause(failure === null ? limits.checkEveryMs : limits.checkRetryMs, signal);
+    await pause(failure === null ? schedule.intervalMs : schedule.retryMs, signal);
   }
   return null;
 }

@@ -5,6 +5,7 @@
 // A run has at most one supervisor and one program on a machine. The supervisor and a shell
 // watchdog restart each other, and the program outlives both. They share state only through the
 // files of the run directory, whose format must stay compatible with release 0.2.0.
+export { runCheckCommand } from './check-command.ts';
 export type { RunCluster, Tenure } from './cluster.ts';
 export type { RunView } from './control.ts';
 export { isSupervised, readRunView, removeRun, sendOrder, supervise } from './control.ts';

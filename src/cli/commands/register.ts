@@ -1,31 +1,27 @@
+import { checkFlags, parseChecks } from '../check-options.ts';
 import { status } from '../cli-error.ts';
 import { allGiven, lastGiven } from '../go-flags.ts';
 import { parseInstanceFlags, withUsageErrors } from '../instance.ts';
-import {
-  advertiseFlag,
-  checkFlag,
-  idFlag,
-  lengthFlag,
-  metaFlag,
-  portFlag,
-  tagFlag,
-} from '../shared-flags.ts';
+import { advertiseFlag, idFlag, lengthFlag, metaFlag, portFlag, tagFlag } from '../shared-flags.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 export const register: Subcommand = {
   name: 'register',
   args: ['service', 'address'],
-  flags: [lengthFlag, checkFlag, advertiseFlag, idFlag, tagFlag, portFlag, metaFlag],
+  flags: [lengthFlag, ...checkFlags, advertiseFlag, idFlag, tagFlag, portFlag, metaFlag],
   summary: 'register a service instance and check its health',
   help: `Registers the server at <address>, HOST:PORT, as an instance of <service>, so that clients can find it by name. A port
 alone means this machine. The command stays in the foreground, checks the server every two seconds, and logs changes to
 standard error. It keeps running while the cluster is unreachable, and registers again afterwards.
 
   doozer register --check http:/health web 8080
+  doozer register --check http:/health --check-host shop.example shop 8000
+  doozer register --check 'cmd:pg_isready -q' --check-interval 10s db 5432
   doozer register --tag blue --port metrics=9090 web 10.0.0.5:8080
 
 After three consecutive failed checks, the instance gets requests only if no other instance is passing. One successful
-check restores it. A tcp check passes if it can connect, and an HTTP check if the status is from 200 to 399.
+check restores it. A tcp check passes if it can connect, an HTTP check if the status is from 200 to 399, and a command if
+it exits with status 0. The last line of a failed command's output is published as the reason.
 
 SIGTERM or Ctrl-C deregisters the instance immediately, with exit status 0. If this command or its machine dies, the
 registration expires after --length.
@@ -40,7 +36,9 @@ again at each check.`,
       const given = lastGiven(context.flags, 'advertise');
       const place = registrar.parseServiceAddress(address, given !== null);
       const advertised = given === null ? place : registrar.parseAdvertisedAddress(given, place);
-      const check = registrar.parseCheck(lastGiven(context.flags, 'check') ?? 'tcp');
+      // As in 0.2.0, --alive is accepted and ignored.
+      const checkOptions = context.flags.given.filter(([name]) => name !== 'alive');
+      const { check } = await parseChecks({ given: checkOptions }, 'tcp', '.');
       const instance = parseInstanceFlags(
         context,
         service,

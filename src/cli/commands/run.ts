@@ -12,12 +12,13 @@ import {
   truncateForMessage,
 } from '../../base/index.ts';
 import { checkServiceName } from '../../core/services/index.ts';
+import { aliveFlags, checkFlags } from '../check-options.ts';
 import { CliError, status } from '../cli-error.ts';
 import { durationText } from '../durations.ts';
 import { allGiven, isFlagOn, lastGiven } from '../go-flags.ts';
 import { formatTable } from '../operators/table.ts';
 import { formatTitledRows } from '../operators/wrap-text.ts';
-import { maskSecrets } from '../process-name.ts';
+import { maskArguments } from '../process-name.ts';
 import { createChecks, givenStartMs } from '../run/checks.ts';
 import { choose } from '../run/choose.ts';
 import { checkCluster, createClusterPlan } from '../run/cluster.ts';
@@ -41,7 +42,6 @@ import { runUsageError } from '../run/usage-error.ts';
 import {
   advertiseFlag,
   backupKeyFlag,
-  checkFlag,
   graceFlag,
   idFlag,
   lengthFlag,
@@ -65,12 +65,8 @@ export const run: Subcommand = {
     graceFlag,
     backupKeyFlag,
     startFlag,
-    checkFlag,
-    {
-      name: 'alive',
-      value: 'check',
-      text: 'the liveness check; the program is restarted when it fails',
-    },
+    ...checkFlags,
+    ...aliveFlags,
     {
       name: 'watchdog',
       value: 'duration',
@@ -201,7 +197,8 @@ Readiness and liveness are checked separately:
 --check decides whether the program gets requests. It never causes a restart, so that a database outage does not restart
 every web server. --alive detects a hang: the program is restarted after three consecutive failures. Failures count from
 the first success, or once --start has elapsed. A program without a port can use --watchdog 30s instead, and touch the file
-$DOOZER_ALIVE at least that often.
+$DOOZER_ALIVE at least that often. Either check can also be a command, as in --check 'cmd:pg_isready -q'. --check-host and
+--check-header apply to both.
 
 With a cluster, the program is registered as by "doozer register", with --advertise, --tag, --meta, and --port NAME=PORT for
 additional ports. It starts even if the cluster is unreachable. Clients are notified one second before it is stopped.
@@ -321,7 +318,8 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
   const cluster = isFlagOn(flags, 'local')
     ? localOnly
     : await createClusterPlan(context, folder, times);
-  const checks = await createChecks(flags, cluster.place);
+  const cwd = getWorkingDirectory(terminal.env);
+  const checks = await createChecks(flags, cluster.place, cwd);
   const variables = await createVariableSource(context, folder.name, times.stopMs);
   const kept = await createDataSync(context, folder, cluster.env);
   const {
@@ -333,7 +331,6 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
     execInitShell,
     unitName,
   } = await import('../../agent/supervisor/index.ts');
-  const cwd = getWorkingDirectory(terminal.env);
   if (!isSuccessor()) {
     checkProgram(file, terminal.env['PATH'], cwd);
     if (isFlagOn(flags, 'unit')) return printUnit(context, folder, cwd, times.stopMs);
@@ -355,7 +352,7 @@ async function start(context: CommandContext, folder: RunDirectory, words: reado
     {
       folder,
       program,
-      launchedBy: { line: process.argv.slice(2).map(maskSecrets), unit: unitName() },
+      launchedBy: { line: maskArguments(process.argv.slice(2)), unit: unitName() },
       cwd,
       graceMs,
       stopSignal,
@@ -407,7 +404,7 @@ async function printUnit(
   const text = formatUnit({ name, line, cwd, env, stopMs });
   if (containsSecret({ env, line })) {
     context.note(
-      'doozer: the unit contains a secret, and units are world-readable; use chmod 0600, or move DOOZER_URI to an EnvironmentFile=',
+      'doozer: the unit contains a secret, and units are world-readable; use chmod 0600, or move DOOZER_URI to an EnvironmentFile= and headers to --check-header @FILE',
     );
   }
   const stores = [...allGiven(context.flags, 'keep'), ...allGiven(context.flags, 'from')];

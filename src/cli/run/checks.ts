@@ -1,5 +1,6 @@
 import type { RunPlan } from '../../agent/supervisor/index.ts';
 import { errorMessage, parseDuration, truncateForMessage } from '../../base/index.ts';
+import { parseChecks } from '../check-options.ts';
 import { allGiven, isFlagOn, lastGiven, type ParsedFlags } from '../go-flags.ts';
 import { runUsageError } from './usage-error.ts';
 
@@ -23,45 +24,52 @@ export const givenStartMs = (flags: Pick<ParsedFlags, 'given'>): number | null =
 export async function createChecks(
   flags: Pick<ParsedFlags, 'given'>,
   address: string | null,
+  cwd: string,
 ): Promise<Pick<RunPlan, 'watchHealth' | 'hangSigns' | 'port'>> {
-  const [check, alive] = ['check', 'alive'].map((name) => lastGiven(flags, name));
   const port = mainPort(flags);
   const watchdogMs = getDurationFlag(flags, 'watchdog');
   const startMs = givenStartMs(flags) ?? defaultStartMs;
-  const hangSigns = { ask: null, watchdogMs, startMs };
-  if (port === null) {
-    const stray = check ? '--check' : alive ? '--alive' : null;
-    if (stray === null) return { watchHealth: null, hangSigns, port: null };
-    throw runUsageError(`${stray} needs the program's port, such as --port 8080`);
-  }
-  if (!/^[0-9]{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535) {
+  if (port !== null && (!/^[0-9]{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535)) {
     throw runUsageError(
       `invalid --port ${truncateForMessage(port)}: expected a number from 1 to 65535, such as 8080`,
     );
   }
+  const hangSigns = { ask: null, watchdogMs, startMs };
+  if (
+    port === null &&
+    !flags.given.some(([name, value]) => value && /^(?:check|alive)/.test(name))
+  ) {
+    return { watchHealth: null, hangSigns, port: null };
+  }
+  const { alive, check } = await parseChecks(flags, port === null ? 'none' : 'tcp', cwd).catch(
+    (error: unknown) => {
+      throw runUsageError(errorMessage(error));
+    },
+  );
+  const stray = check?.needsPort ? '--check' : alive?.needsPort ? '--alive' : null;
+  if (port === null && stray !== null) {
+    throw runUsageError(`${stray} needs the program's port, such as --port 8080`);
+  }
   // Imported lazily, because it is slow to load.
-  const { monitorHealth, parseCheck, runCheck } = await import('../../agent/registration/index.ts');
+  const { monitorHealth } = await import('../../agent/registration/index.ts');
   // Some programs listen on 127.0.0.1, others on ::1.
   const here = `localhost:${port}`;
-  const createProbe = (text: string, at: string) => {
-    try {
-      const parsed = parseCheck(text);
-      return parsed && (() => runCheck(parsed, at));
-    } catch (error) {
-      throw runUsageError(errorMessage(error));
-    }
-  };
-  const readinessProbe = createProbe(check ?? 'tcp', address ?? here);
+  const at = address ?? here;
   return {
     watchHealth:
-      readinessProbe &&
+      check &&
       ((report, verify, signal) => {
         const reportState = (state: string, reason?: string) =>
           report(state === 'passing' ? state : 'failing', reason);
-        return monitorHealth(async () => verify(await readinessProbe()), reportState, signal);
+        const probe = async () => verify(await check.probe(at, at, signal));
+        return monitorHealth(probe, reportState, signal, check.schedule);
       }),
-    port: readinessProbe && Number(port),
-    hangSigns: { ...hangSigns, ask: alive ? createProbe(alive, here) : null },
+    port: check === null || port === null ? null : Number(port),
+    hangSigns: {
+      ...hangSigns,
+      ask: alive && ((signal) => alive.probe(here, here, signal)),
+      schedule: alive?.schedule,
+    },
   };
 }
 

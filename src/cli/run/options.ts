@@ -1,3 +1,4 @@
+import { aliveFlags, checkFlags } from '../check-options.ts';
 import { isFlagOn, lastGiven, type ParsedFlags } from '../go-flags.ts';
 import { runUsageError } from './usage-error.ts';
 
@@ -5,9 +6,7 @@ import { runUsageError } from './usage-error.ts';
 const startOptions = [
   ...[
     'advertise',
-    'alive',
     'before-save',
-    'check',
     'env-allow',
     'env-from',
     'exclude',
@@ -18,6 +17,7 @@ const startOptions = [
     'local',
   ],
   ...['load', 'meta', 'one', 'port', 'save', 'start', 'stop-signal', 'tag', 'unit', 'watchdog'],
+  ...[...checkFlags, ...aliveFlags].map(({ name }) => name),
 ];
 /** The start options that apply only with a cluster. */
 const clusterOptions = ['advertise', 'id', 'length', 'meta', 'tag'];

@@ -1,4 +1,5 @@
 import { userInfo } from 'node:os';
+import { maskArguments } from '../process-name.ts';
 
 export type UnitPlan = {
   readonly name: string;
@@ -28,9 +29,8 @@ export function removeUnitFlag(words: readonly string[]): string[] {
 
 /** Returns true if the unit would contain a secret. */
 export const containsSecret = ({ env, line }: Pick<UnitPlan, 'env' | 'line'>): boolean =>
-  [...line, ...copiedVariables.map((name) => env[name] ?? '')].some((text) =>
-    /[?&;]sk=[^&;]/.test(text),
-  );
+  maskArguments(line).some((word, i) => word !== line[i]) ||
+  copiedVariables.map((name) => env[name] ?? '').some((text) => /[?&;]sk=[^&;]/.test(text));
 
 /**
  * Returns the store-related variables that are omitted from the unit, because most of them are

@@ -12,14 +12,16 @@ describe('parsing a check', () => {
     ['none', null],
     [' tcp ', { kind: 'tcp' }],
     ['http:/health?full=1', { kind: 'http', path: '/health?full=1' }],
+    ['cmd: test -e "a b"', { kind: 'cmd', line: 'test -e "a b"' }],
     ['https:/', { kind: 'https', path: '/' }],
   ])('%j is %j', (text, check) => {
     expect(parseCheck(text)).toEqual(check);
   });
 
   it.each([
-    ['', 'expected tcp, http:/path, https:/path or none'],
-    ['ping', 'expected tcp, http:/path, https:/path or none'],
+    ['', 'expected tcp, http:/path, https:/path, cmd:COMMAND or none'],
+    ['ping', 'expected tcp, http:/path, https:/path, cmd:COMMAND or none'],
+    ['cmd: ', 'the command is missing'],
     ['tcp:80', 'use "tcp" alone'],
     ['/health', 'use http:/health'],
     ['http', 'use http:/'],
@@ -114,7 +116,7 @@ describe('monitorHealth()', () => {
    * Returns the reports for a sequence of check results, one character each: `.` passes, and a
    * letter is a failure reason.
    */
-  async function reported(outcomes: string): Promise<string[]> {
+  async function reported(outcomes: string, failures = 3, successes = 1): Promise<string[]> {
     const clock = new FakeClock();
     const end = new AbortController();
     const left = [...outcomes];
@@ -128,6 +130,7 @@ describe('monitorHealth()', () => {
       (state, reason = '') =>
         reports.push(`${outcomes.length - left.length} ${state} ${reason}`.trim()),
       end.signal,
+      { intervalMs: 2000, retryMs: 1000, failures, successes },
       clock,
     );
     while (!end.signal.aborted) await clock.advance(1000);
@@ -141,6 +144,15 @@ describe('monitorHealth()', () => {
 
   it('reports the first failure of a service that has never passed', async () => {
     expect(await reported('abc..')).toEqual(['1 failing a', '4 passing']);
+  });
+
+  it('applies the thresholds to consecutive results', async () => {
+    expect(await reported('..a.a...', 1, 2)).toEqual([
+      '1 failing waiting for 2 consecutive successful checks',
+      '2 passing',
+      '3 failing a',
+      '7 passing',
+    ]);
   });
 
   it('reports a new reason after it occurs three times in a row', async () => {
