@@ -6,7 +6,9 @@ import { textGenerator } from '../mutate.mjs';
 const { isProxyRejection, parseRequestHead } = await load('agent/gateway/proxy/head');
 const { Preconditions } = await load('server/api/http/preconditions');
 const { QueryParameters, parseTarget, decodeTreePath } = await load('server/api/http/target');
-const { normaliseRouteHost, normaliseRoutePath } = await load('core/services/index');
+const { parseCatalogQuery } = await load('core/catalog/index');
+const { checkServiceName, normaliseRouteHost, normaliseRoutePath } =
+  await load('core/services/index');
 
 const problems = ['ERR_BAD_ARGUMENT', 'ERR_BAD_PATH', 'ERR_TOO_LARGE'];
 const names = ['rev', 'length', 'list', 'limit', 'form', 'glob'];
@@ -71,6 +73,27 @@ export const parsers = [
     weight: 2,
     generate: (random) => latin1(generateTarget(random)),
     run: (url) => unlessRejected(problems, () => readTarget(url)),
+  },
+  {
+    name: 'catalog query',
+    generate: textGenerator(
+      [
+        '/v1/health/service/web?passing=1&tag=a+b%3Dc&index=4294967297&wait=60000ms&stale=',
+        '/v1/health/state/any?dc=dc1',
+        '/v1/prometheus/targets?service=web&port=metrics',
+      ],
+      [...'/?&=%+-.', '%2F', '%ff', 'index=', 'wait=', 'tag=', '99999999999999999'],
+    ),
+    run(url) {
+      const { path, query } = parseTarget({ url: latin1(url), headers: {} });
+      const rejections = ['ERR_BAD_ARGUMENT', 'ERR_UNKNOWN_VERB'];
+      const parsed = unlessRejected(rejections, () => parseCatalogQuery('GET', path, query));
+      if (parsed === null) return false;
+      const { index, selection, waitMs } = parsed;
+      ensure([index, waitMs].every(Number.isSafeInteger), 'numbers must be safe integers');
+      ensure(checkServiceName(selection.service ?? 'all') === null, 'the name must be valid');
+      return true;
+    },
   },
   {
     name: 'conditions',
