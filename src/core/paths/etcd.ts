@@ -1,4 +1,4 @@
-import { limits } from '../../base/index.ts';
+import { decodeAsciiRange, limits } from '../../base/index.ts';
 import { type Path, path } from './path.ts';
 
 /*
@@ -12,14 +12,20 @@ import { type Path, path } from './path.ts';
 
 export const etcdDirectory: Path = path('/etcd');
 
-const escapedBytes = /[^A-Za-z0-9._:@+,/-]/g;
-const escapes = /=([0-9A-F]{2})/g;
-const emptyNames = /\/(?=\/)/g;
 /** Matches the keys that need neither an escape nor a `~`, except those with an empty name. */
 const plainKey = /^\/[A-Za-z0-9._:@+,/-]*$/;
+const isPlainByte = Array.from({ length: 256 }, (_, byte) =>
+  plainKey.test(`/${String.fromCharCode(byte)}`),
+);
 
-const escapeByte = (byte: string): string =>
-  `=${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`;
+const [slash, tilde, equals] = [0x2f, 0x7e, 0x3d];
+const toHexDigit = (value: number): number => value + (value < 10 ? 0x30 : 0x37);
+const fromHexDigit = (code: number): number => code - (code < 0x41 ? 0x30 : 0x37);
+
+// One log entry can convert 25,000 binary keys. Replacing with regular expressions would take seconds.
+const scratch = new Uint8Array(3 * limits.pathBytesMax + 2);
+const getBuffer = (length: number): Uint8Array =>
+  length <= scratch.length ? scratch : new Uint8Array(length);
 
 /** Returns true for /etcd and its descendants. */
 export const isInEtcd = (file: string): boolean =>
@@ -33,9 +39,23 @@ export const isInEtcd = (file: string): boolean =>
 export function etcdPathPrefix(prefix: string): string {
   if (prefix === '') return `${etcdDirectory}/`;
   if (plainKey.test(prefix) && !prefix.includes('//')) return etcdDirectory + prefix;
-  const escaped = prefix.replace(escapedBytes, escapeByte);
-  const rooted = escaped.startsWith('/') ? escaped : `/~${escaped}`;
-  return etcdDirectory + rooted.replace(emptyNames, '/~');
+  const bytes = getBuffer(3 * prefix.length + 2);
+  let at = 0;
+  if (prefix.charCodeAt(0) !== slash) {
+    bytes[at++] = slash;
+    bytes[at++] = tilde;
+  }
+  for (let i = 0; i < prefix.length; i++) {
+    const byte = prefix.charCodeAt(i);
+    if (byte === slash && at > 0 && bytes[at - 1] === slash) bytes[at++] = tilde;
+    if (isPlainByte[byte]) bytes[at++] = byte;
+    else {
+      bytes[at++] = equals;
+      bytes[at++] = toHexDigit(byte >>> 4);
+      bytes[at++] = toHexDigit(byte & 15);
+    }
+  }
+  return etcdDirectory + decodeAsciiRange(bytes, 0, at);
 }
 
 /** Returns the path of the file that stores `key`, which must not be empty. */
@@ -45,9 +65,16 @@ export const etcdKeyToPath = (key: string): Path => `${etcdPathPrefix(key)}=` as
 export function etcdPathToKey(file: string): string | null {
   const names = file.slice(etcdDirectory.length, -1);
   const isRooted = !names.startsWith('/~') || names.startsWith('/~/');
-  const key = (isRooted ? names : names.slice(2))
-    .replaceAll('~', '')
-    .replace(escapes, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
+  const bytes = getBuffer(names.length);
+  let at = 0;
+  for (let i = isRooted ? 0 : 2; i < names.length; i++) {
+    const code = names.charCodeAt(i);
+    if (code === equals) {
+      bytes[at++] = 16 * fromHexDigit(names.charCodeAt(++i)) + fromHexDigit(names.charCodeAt(++i));
+    } else if (code !== tilde) bytes[at++] = code;
+  }
+  const key = decodeAsciiRange(bytes, 0, at);
+  // A malformed path does not survive the round trip.
   return key !== '' && etcdKeyToPath(key) === file ? key : null;
 }
 

@@ -50,3 +50,9 @@ it('gives every key a valid path, which starts with the paths of exactly its pre
 it('recognises /etcd and its descendants', () => {
   expect(['/etcd', '/etcd/a', '/etcd2', '/'].map(isInEtcd)).toEqual([true, true, false, false]);
 });
+
+it('maps every byte, also in a key that is too long to store', () => {
+  const key = String.fromCharCode(...Array(256).keys()).repeat(100);
+  expect(etcdKeyToPath('/\x00\x9a\xaf\xff')).toBe('/etcd/=00=9A=AF=FF=');
+  expect(etcdPathToKey(etcdKeyToPath(key))).toBe(key);
+});
