@@ -173,13 +173,17 @@ export class EtcdHistory {
   #listForAppend(keysBefore: EtcdKeys): ChunkList {
     const { chunks } = this.#list;
     const last = chunks[chunks.length - 1];
-    // If the chunk extends beyond `end`, another history has appended to it, and it cannot be shared.
+    const length = this.end - (last?.first ?? 0);
     const isOpen =
       last !== undefined &&
-      last.first + last.versions.length === this.end &&
-      last.versions.length < chunkChangesMax &&
+      length < chunkChangesMax &&
       this.#endBytes - last.bytesBefore < chunkBytesMax;
-    if (isOpen) return this.#list;
+    if (isOpen && last.versions.length === length) return this.#list;
+    if (isOpen) {
+      // A rejected entry has appended to the chunk. Keeping its values would evade the size limit.
+      const [versions, previous] = [last.versions.slice(0, length), last.previous.slice(0, length)];
+      return { chunks: chunks.with(-1, { ...last, versions, previous }), cached: null };
+    }
     const bytesBefore = this.#endBytes;
     const chunk = { first: this.end, keysBefore, bytesBefore, versions: [], previous: [] };
     return { chunks: [...chunks, chunk], cached: null };

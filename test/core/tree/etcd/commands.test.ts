@@ -1,6 +1,11 @@
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { leaseId, limits, utf8 } from '../../../../src/base/index.ts';
 import { path } from '../../../../src/core/paths/index.ts';
+import { EtcdKeyValue } from '../../../../src/core/tree/etcd/key-value.ts';
+import { createEtcdState, withChange } from '../../../../src/core/tree/etcd/state.ts';
 import {
   decodeReply,
   type EtcdCompare,
@@ -294,3 +299,19 @@ it('encodes and decodes every kind of reply', () => {
   });
   expect(new Set(kinds).size).toBe(7);
 });
+
+it.each([1, 1024])(
+  'frees a rejected change that follows %i others in the history',
+  async (count) => {
+    const version = (n: number) => new EtcdKeyValue('a', 2, n + 1, n, 0n, null);
+    let etcd = createEtcdState(2 ** 30);
+    for (let n = 1; n <= count; n++) etcd = withChange(etcd, version(n));
+    const rejected = (() => new WeakRef(withChange(etcd, version(count + 1)).keys.get('a')))();
+    etcd = withChange(etcd, version(count + 1));
+    await setImmediate();
+    setFlagsFromString('--expose-gc');
+    runInNewContext('gc')();
+    expect(rejected.deref()).toBeUndefined();
+    expect(etcd.history.slice(count - 1, count + 1).at(-1)?.kv).toBe(etcd.keys.get('a'));
+  },
+);
