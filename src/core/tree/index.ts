@@ -23,6 +23,7 @@ export { checkEtcdTxn, emptyEtcdOperation, isReadOnlyEtcdTxn } from './etcd/shap
 export { scanSort } from './etcd/sort.ts';
 export type { EtcdState } from './etcd/state.ts';
 export { findEtcdLease, jumpEtcdRevision } from './etcd/state.ts';
+export { importedLeaseOwner } from './etcd/txn.ts';
 export type {
   EtcdAction,
   EtcdCompare,

@@ -6,7 +6,7 @@ import type { TreeState } from '../state.ts';
 import { beginImport, importedRevisionMax, importKeys } from './import.ts';
 import { grantLease, revokeLease } from './leases.ts';
 import { compactAt, createEtcdState, type EtcdState, jumpEtcdRevision } from './state.ts';
-import { applyTxn } from './txn.ts';
+import { applyTxn, importedLeaseOwner } from './txn.ts';
 import type { EtcdAction, EtcdOutcome, EtcdReason } from './types.ts';
 
 const done: EtcdOutcome = { kind: 'done' };
@@ -37,8 +37,9 @@ export function applyEtcdAction(
     case 'compact':
       return compact(draft, etcd, action.revision);
     case 'grant':
-    case 'importLease':
       return grantLease(draft, state, etcd, action, index, owner);
+    case 'importLease':
+      return grantLease(draft, state, etcd, action, index, importedLeaseOwner);
     case 'revoke':
       return revokeLease(draft, etcd, action.id);
     case 'importBegin':

@@ -42,10 +42,17 @@ export function applyTxn(
   return { kind: 'decided', branches: plan.branches, deleted };
 }
 
+/**
+ * The owner of imported leases, which is not a valid access name. etcd records no owners, so every
+ * etcd client may use them. The Lease service checks a client's permissions before it revokes one.
+ */
+export const importedLeaseOwner = '*';
+
 /** Returns the tree's id of an etcd lease, if it exists and the command's author may use it. */
 export function findUsableLease(draft: Draft, etcd: EtcdState, id: bigint): LeaseId | undefined {
   const lease = findEtcdLease(etcd, id);
-  return lease === undefined ? undefined : draft.usableLease(lease)?.id;
+  if (lease === undefined) return undefined;
+  return draft.lease(lease)?.owner === importedLeaseOwner ? lease : draft.usableLease(lease)?.id;
 }
 
 /** Returns true if no further key can be attached to the lease. */

@@ -94,3 +94,19 @@ test('hides the leases of other names, and the keys that a client may not read',
   const { status } = etcd.call('leaseTimeToLive', { id, keys: true }, etcd.as('a'));
   expect(status).toBe('permission denied');
 });
+
+test('lets every name use an imported lease, and revoke it if it may write all its keys', () => {
+  const etcd = new FakeEtcd({ secrets: { rw: 'w', ro: 'r' } });
+  etcd.apply({ kind: 'importBegin' });
+  const { importId } = etcd.state;
+  etcd.apply({ kind: 'importLease', importId, id: 7n, ttlSeconds: 10 });
+  etcd.apply({ kind: 'importFinish', importId, revision: 1 });
+  etcd.setAccess('app', { write: ['/etcd/app/**'] });
+  etcd.setAccess('other', { read: ['/**'], write: ['/etcd/other/**'] });
+  const [app, other] = [etcd.as('app'), etcd.as('other')];
+  expect(etcd.call('leaseKeepAlive', { id: 7n }, app).responses).toMatchObject([{ ttl: 10 }]);
+  expect(etcd.call('put', { key: '/app/a', lease: 7n }, app).status).toBe('ok');
+  expect(etcd.call('leaseRevoke', { id: 7n }, other).status).toBe('permission denied');
+  expect(etcd.call('leaseRevoke', { id: 7n }, app).status).toBe('ok');
+  expect(etcd.state.keys.size).toBe(0);
+});

@@ -1,4 +1,9 @@
-import { findEtcdLease, type Lease, leaseKey } from '../../../../core/tree/index.ts';
+import {
+  findEtcdLease,
+  importedLeaseOwner,
+  type Lease,
+  leaseKey,
+} from '../../../../core/tree/index.ts';
 import type { Call } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import type { KeepAliveBatcher } from './batcher.ts';
@@ -6,15 +11,15 @@ import type { KeepAliveBatcher } from './batcher.ts';
 /** A lease that the leader has confirmed, with the time that it is certain to last. */
 export type LiveLease = { readonly lease: Lease; readonly leftMs: number };
 
-/** Returns the lease in this node's state. Leases of other names appear not to exist. */
-export function findLease(
-  context: ServiceContext,
-  { client }: Call<never>,
-  id: bigint,
-): Lease | null {
+/** Leases of other names appear not to exist. */
+export const seesLease = ({ client }: Call<never>, lease: Lease): boolean =>
+  lease.owner === importedLeaseOwner || client.scope?.seesLease(lease) !== false;
+
+/** Returns the lease in this node's state, if the client may see it. */
+export function findLease(context: ServiceContext, call: Call<never>, id: bigint): Lease | null {
   const treeId = findEtcdLease(context.etcd(), id);
   const lease = treeId === undefined ? undefined : context.node.view().leases.get(leaseKey(treeId));
-  return lease === undefined || client.scope?.seesLease(lease) === false ? null : lease;
+  return lease !== undefined && seesLease(call, lease) ? lease : null;
 }
 
 /**

@@ -1,13 +1,19 @@
 import { assert } from '../../../../base/index.ts';
 import { etcdPathToKey } from '../../../../core/paths/index.ts';
-import { type Lease, leaseKey, type Scan, type TreeState } from '../../../../core/tree/index.ts';
-import { type LeaseReference, methods } from '../../../../protocol/etcd/index.ts';
+import {
+  importedLeaseOwner,
+  type Lease,
+  leaseKey,
+  type Scan,
+  type TreeState,
+} from '../../../../core/tree/index.ts';
+import { etcdErrors, type LeaseReference, methods } from '../../../../protocol/etcd/index.ts';
 import type { Call } from '../call.ts';
 import { proposeAction } from '../commands.ts';
 import { type Service, stream, unary } from '../handler.ts';
 import { KeepAliveBatcher } from './batcher.ts';
 import { KeepAliveStream } from './keep-alive.ts';
-import { confirmLeases, findLease } from './lookup.ts';
+import { confirmLeases, findLease, seesLease } from './lookup.ts';
 
 /** The Lease service. */
 export const leaseService: Service = (context) => {
@@ -21,11 +27,23 @@ export const leaseService: Service = (context) => {
       }),
     ),
 
-    unary(methods.leaseRevoke, (call, { id }) =>
-      proposeAction(context, call, { kind: 'revoke', id }, (_, revision) =>
-        call.respond({ header: context.header(revision) }),
-      ),
-    ),
+    unary(methods.leaseRevoke, (call, { id }) => {
+      const revoke = () =>
+        proposeAction(context, call, { kind: 'revoke', id }, (_, revision) =>
+          call.respond({ header: context.header(revision) }),
+        );
+      if (call.client.scope === null) return revoke();
+      const refusal = call.client.getRefusal('write');
+      if (refusal !== null) return call.fail(refusal);
+      call.read(() => {
+        const lease = findLease(context, call, id);
+        if (lease === null) return call.fail(etcdErrors.leaseNotFound);
+        if (lease.owner !== importedLeaseOwner) return revoke();
+        call.scan(scanMayDelete(call, lease), (isAllowed) =>
+          isAllowed ? revoke() : call.fail(call.denial),
+        );
+      });
+    }),
 
     stream(methods.leaseKeepAlive, (call) => new KeepAliveStream(context, call, renewals)),
 
@@ -74,12 +92,20 @@ function* scanKeys(call: Call<never>, { files }: Lease): Scan<string[] | null> {
   return keys;
 }
 
-function* scanLeases({ client }: Call<never>, { etcd, leases }: TreeState): Scan<LeaseReference[]> {
-  const { scope } = client;
+/** Returns true if the client may write all files of the lease. */
+function* scanMayDelete({ client }: Call<never>, { files }: Lease): Scan<boolean> {
+  for (const [path] of files.entries()) {
+    if (client.scope?.checkCommand({ kind: 'delete', path, guard: -1 })) return false;
+    yield 1;
+  }
+  return true;
+}
+
+function* scanLeases(call: Call<never>, { etcd, leases }: TreeState): Scan<LeaseReference[]> {
   const visible: LeaseReference[] = [];
   for (const link of etcd?.leases ?? []) {
     const lease = leases.get(leaseKey(link.lease));
-    if (lease !== undefined && scope?.seesLease(lease) !== false) visible.push(link);
+    if (lease !== undefined && seesLease(call, lease)) visible.push(link);
     yield 1;
   }
   return visible;
