@@ -78,6 +78,10 @@ describe.concurrent.each(releases)('a cluster of $version', ({ version, behaviou
     const current = (await sandbox.run('current', 'doozer -v')).out.match(/\d\S+/)[0];
     for (const step of ['1 current', '2 current', `1 ${version}`, '1 current', '0 current']) {
       const [i, to] = step.split(' ');
+      if (i === '0') {
+        const early = await sandbox.run('current', `doozer -a ${addresses[0]} finish-upgrade`);
+        expect(early.code).toBe(2);
+      }
       await nodes[i].stop();
       nodes[i] = sandbox.start(to, line(i));
       running[i] = to === 'current' ? current : to;
