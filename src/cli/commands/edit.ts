@@ -1,8 +1,9 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ClusterError, limits, lineForShell } from '../../base/index.ts';
+import { ClusterError, lineForShell } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
+import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { readLocalFile } from '../files/input.ts';
 import { exactText } from '../output.ts';
@@ -51,7 +52,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
     );
     await writeFile(draft, original, { mode: 0o600 });
     const exit = await terminal.edit(editor, draft);
-    const body = removeAddedNewline(original, await readLocalFile(draft, limits.valueBytesMax));
+    const body = removeAddedNewline(original, await readLocalFile(draft, valueBytesMaxAt(path)));
     const isChanged = Buffer.compare(body, original) !== 0;
     if (isChanged && exit === 0) {
       // The draft must be exactly what "put @FILE" should write if this write fails.

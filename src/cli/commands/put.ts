@@ -1,5 +1,6 @@
-import { ClusterError, limits, utf8 } from '../../base/index.ts';
+import { ClusterError, utf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
+import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { parseLeaseLength } from '../durations.ts';
 import { readLocalFile } from '../files/input.ts';
@@ -53,7 +54,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}. Exit stat
     if (isAbsent && expected !== null) throw conflict('--if-absent', '--if-revision');
     if (ttl !== null && lease !== null) throw conflict('--ttl', '--lease');
     const lengthMs = ttl === null ? null : parseLeaseLength(ttl, '--ttl');
-    const body = await readValue(context, value);
+    const body = await readValue(context, value, valueBytesMaxAt(path));
     const ifRevision = isAbsent ? 0 : expected;
     const client = await context.connect();
     const write = (id: number | null) =>
@@ -78,9 +79,10 @@ const conflict = (one: string, other: string): CliError =>
 async function readValue(
   { terminal }: CommandContext,
   value: string | undefined,
+  bytesMax: number,
 ): Promise<Uint8Array> {
   if (value === undefined || value === '-') {
-    const body = await terminal.readInput(limits.valueBytesMax);
+    const body = await terminal.readInput(bytesMax);
     if (body.length > 0 || value === '-') return body;
     throw new CliError(
       "Error: there is no value and standard input is empty, so nothing was written; for an empty file, pass ''",
@@ -89,7 +91,7 @@ async function readValue(
   if (/^@(?!@)/.test(value)) {
     return readLocalFile(
       value.slice(1),
-      limits.valueBytesMax,
+      bytesMax,
       '; for a value that starts with "@", write "@@"',
     );
   }
