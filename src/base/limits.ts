@@ -256,6 +256,11 @@ export const limits = {
   etcdResponseBytesMax: 256 * mib,
   /** Reads of many etcd keys that one node computes and encodes at once. Further ones wait. */
   etcdLongReadsMax: 2,
+  /**
+   * Large etcd responses wait while the node has too many unsent bytes. If these do not decrease for
+   * this long, the etcd connection with the most is closed.
+   */
+  etcdBacklogStallMs: 5000,
   /** etcd streams with the header `hasleader` are closed when the node has no leader for this long. */
   etcdLeaderlessMs: 3000,
   /** The interval of progress notifications for an idle etcd watch that asks for them. */

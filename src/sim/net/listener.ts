@@ -100,7 +100,7 @@ export class SimListener implements Listener {
       return new NativeConnection({ ...deps, server: tapped(server, net.tap) }, end);
     }
     if (end.kind === 'doozer') return new LegacyConnection({ ...deps, server }, end);
-    this.#etcd ??= new EtcdServer({ server });
+    this.#etcd ??= new EtcdServer({ server, unsent: this.#unsent, closeSlowest: () => {} });
     const etcd = this.#etcd.connect({ address: '', commonName: null });
     return new GrpcAdapter({ ...deps, errors: server.errors }, toGrpcWire(end), etcd);
   }

@@ -4,6 +4,7 @@ import type { Clock, Logger, Random } from '../../../io/interfaces/index.ts';
 import type { EtcdError, ResponseHeader } from '../../../protocol/etcd/index.ts';
 import type { NodeHandle } from '../../node/index.ts';
 import type { Server } from '../rpc/index.ts';
+import { Backlog, type BacklogDeps } from './backlog.ts';
 import type { Call } from './call.ts';
 import { divergedError, importingError, notEnabledError, startingError } from './errors.ts';
 import { toEtcdId } from './ids.ts';
@@ -21,19 +22,22 @@ export class ServiceContext {
   readonly logger: Logger;
   readonly watchHub: WatchHub;
   readonly startup: StartupGate;
-  readonly longReads = new LongReads();
+  readonly backlog: Backlog;
+  readonly longReads: LongReads;
   readonly #memberId: bigint;
   #lineage: Lineage | null = null;
   #clusterId = 0n;
   readonly #nextLogMs = new Map<string, number>();
 
-  constructor(server: Server) {
+  constructor(server: Server, output: BacklogDeps) {
     const { clock, random, logger } = server.environment;
     this.server = server;
     this.node = server.node;
     this.clock = clock;
     this.random = random;
     this.logger = logger;
+    this.backlog = new Backlog(output, clock);
+    this.longReads = new LongReads(this.backlog);
     this.watchHub = new WatchHub(server);
     this.startup = new StartupGate(this.node, clock);
     this.#memberId = toEtcdId(this.node.id);

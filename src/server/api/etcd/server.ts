@@ -1,6 +1,7 @@
 import type { Method } from '../../../protocol/etcd/index.ts';
 import type { Cancel } from '../../node/index.ts';
 import type { Server } from '../rpc/index.ts';
+import type { BacklogDeps } from './backlog.ts';
 import type { Handler } from './call.ts';
 import { EtcdConnection, type EtcdConnectionDeps } from './connection.ts';
 import { ServiceContext } from './context.ts';
@@ -18,8 +19,8 @@ export class EtcdServer {
   readonly #connections = new Set<EtcdConnection>();
   readonly #cancelDiverged: Cancel;
 
-  constructor({ server }: { readonly server: Server }) {
-    const context = new ServiceContext(server);
+  constructor({ server, ...output }: BacklogDeps & { readonly server: Server }) {
+    const context = new ServiceContext(server, output);
     const handlers = new Map<Method, Handler>(
       services.flatMap((service) => service(context)).map((handler) => [handler.method, handler]),
     );

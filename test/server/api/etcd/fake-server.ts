@@ -17,7 +17,7 @@ import {
   type EtcdConnection,
   EtcdServer,
 } from '../../../../src/server/api/etcd/index.ts';
-import { Server, type ServerDeps } from '../../../../src/server/api/rpc/index.ts';
+import { Server, type ServerDeps, UnsentBudget } from '../../../../src/server/api/rpc/index.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { lineLogger } from '../../../support/line-logger.ts';
 import { accessFile, type Patterns, sha256 } from '../rpc/support/accounts.ts';
@@ -42,6 +42,8 @@ export function createEnabledNode(): FakeNode {
 export class FakeEtcd {
   readonly clock = new FakeClock();
   readonly log: string[] = [];
+  readonly unsent = new UnsentBudget();
+  closeSlowest = (): void => {};
   readonly node: FakeNode;
   readonly server: Server;
   readonly etcd: EtcdServer;
@@ -60,7 +62,11 @@ export class FakeEtcd {
       about: { address: () => '127.0.0.1:8046', version: 'test' },
       ...deps,
     });
-    this.etcd = new EtcdServer({ server: this.server });
+    this.etcd = new EtcdServer({
+      server: this.server,
+      unsent: this.unsent,
+      closeSlowest: () => this.closeSlowest(),
+    });
     this.connection = this.connect();
   }
 

@@ -87,6 +87,20 @@ describe('long reads', () => {
     ]);
   });
 
+  test('wait while the node has too many unsent bytes, and displace a client that reads nothing', () => {
+    const fake = createFilled(5);
+    fake.unsent.bytes = fake.unsent.bytesMax + 1;
+    fake.closeSlowest = () => (fake.unsent.bytes = 0);
+    const read = fake.call('range', all);
+    expect(fake.call('range', { key: '/0' }).status).toBe('ok');
+    fake.clock.pass(limits.etcdBacklogStallMs - 100);
+    fake.clock.runAll();
+    expect(read.status).toBe('open');
+    fake.clock.pass(200);
+    fake.clock.runAll();
+    expect(read.responses[0].kvs.length).toBe(5);
+  });
+
   test('are rejected beyond the size limit, as an unknown outcome if they also write', () => {
     const fake = createFilled(4);
     const success = Array(limits.etcdResponseBytesMax / 2 ** 22).fill({ requestRange: all });

@@ -1,5 +1,6 @@
 import { limits } from '../../../../base/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
+import type { Backlog } from '../backlog.ts';
 import type { Call } from '../call.ts';
 
 /** The result of a read, and an upper bound on the size of its keys and values. */
@@ -12,11 +13,17 @@ const shortBytesMax = 4 * 1024 * 1024;
 
 /**
  * Bounds the memory that the reads of a node use. A read starts immediately. If it turns out to be
- * long, it discards its work and starts again once fewer than `limits.etcdLongReadsMax` are running.
+ * long, it discards its work and starts again once fewer than `limits.etcdLongReadsMax` are running
+ * and the backlog has space.
  */
 export class LongReads {
   readonly #waiting = new Set<() => void>();
+  readonly #backlog: Backlog;
   #running = 0;
+
+  constructor(backlog: Backlog) {
+    this.#backlog = backlog;
+  }
 
   /** @param start Returns a scan that has the same result each time. */
   run<T>(
@@ -59,13 +66,15 @@ export class LongReads {
     this.#startWaiting();
   }
 
-  #startWaiting(): void {
+  readonly #startWaiting = (): void => {
+    if (this.#waiting.size === 0) this.#backlog.cancel(this.#startWaiting);
     for (const begin of this.#waiting) {
+      if (this.#backlog.isFull) return this.#backlog.wait(this.#startWaiting);
       if (this.#running >= limits.etcdLongReadsMax) return;
       this.#waiting.delete(begin);
       begin();
     }
-  }
+  };
 }
 
 /** Returns `null` as soon as the read turns out to be long. */

@@ -69,9 +69,9 @@ export class EtcdListener {
 
   constructor(deps: EtcdListenerDeps) {
     this.#deps = deps;
-    const { browsers, clock, limiter, logger, metrics, server, tls } = deps;
+    const { browsers, clock, limiter, logger, metrics, server, tls, unsent } = deps;
     const { errors } = server;
-    this.#etcd = new EtcdServer({ server });
+    this.#etcd = new EtcdServer({ server, unsent, closeSlowest: () => this.#closeSlowest() });
     const unready = () => server.notReadyReason() ?? this.#etcd.unavailableReason();
     const probes = createProbes(unready);
     const gateway = new JsonGateway({ server, browsers, admit: this.#admitJson });
@@ -129,6 +129,18 @@ export class EtcdListener {
     await drainAndClose(() => this.#connections.values(), this.#deps.clock, isClosed);
     this.#port.destroyAll();
     this.#etcd.close();
+  }
+
+  #closeSlowest(): void {
+    let slowest: Socket | null = null;
+    let unsentBytes: number = limits.http2StreamUnsentBytes;
+    for (const [socket, { use }] of this.#connections) {
+      if (use.unsentBytes > unsentBytes) [slowest, unsentBytes] = [socket, use.unsentBytes];
+    }
+    if (slowest === null) return;
+    const fields = { from: slowest.remoteAddress ?? null, unsentBytes };
+    this.#deps.logger.info(fields, 'closing an etcd connection that does not read its responses');
+    slowest.destroy();
   }
 
   #connect(socket: Socket): EtcdConnection {

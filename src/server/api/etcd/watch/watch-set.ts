@@ -1,5 +1,6 @@
+import { limits } from '../../../../base/index.ts';
 import type { EtcdKeyRange } from '../../../../core/tree/index.ts';
-import type { WatchEvent } from '../../../../protocol/etcd/index.ts';
+import { eventBytes, type WatchEvent } from '../../../../protocol/etcd/index.ts';
 import type { Slice } from '../../../node/index.ts';
 import type { Call } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
@@ -45,6 +46,7 @@ export class WatchSet {
     deps.call.onEnd(() => {
       this.clear();
       deps.call.client.lane.cancel(this);
+      deps.context.backlog.cancel(this.resume);
       release();
     });
   }
@@ -86,16 +88,21 @@ export class WatchSet {
     for (const watch of this.#watches) this.delete(watch);
   }
 
-  resume(): void {
+  readonly resume = (): void => {
     if (this.#behind.size > 0) this.#deps.call.client.lane.enqueue(this);
-  }
+  };
 
   /** Lets the watches that are behind read the history in turn, for one time slice. */
   slice(slice: Slice): boolean {
     try {
       for (const watch of this.#behind) {
         if (!this.#deps.hasCapacity()) return false;
-        slice.spend(this.#catchUp(watch));
+        const steps = this.#catchUp(watch);
+        if (steps === null) {
+          this.#deps.context.backlog.wait(this.resume);
+          return false;
+        }
+        slice.spend(steps);
         if (slice.isOver && this.#behind.size > 0) return true;
       }
       this.#deps.onCaughtUp?.();
@@ -107,11 +114,18 @@ export class WatchSet {
 
   #deliver(watch: Watch, events: readonly WatchEvent[], from: number, through: number): void {
     try {
-      if (this.#deps.hasCapacity()) watch.request.onEvents(events, through);
+      if (this.#deps.hasCapacity() && !this.#mustWait(events))
+        watch.request.onEvents(events, through);
       else this.#fallBehind(watch, from);
     } catch (error) {
       this.#deps.call.threw(error);
     }
+  }
+
+  #mustWait(events: readonly WatchEvent[]): boolean {
+    if (!this.#deps.context.backlog.isFull) return false;
+    const bytes = events.reduce((sum, event) => sum + eventBytes(event), 0);
+    return bytes > limits.http2StreamUnsentBytes;
   }
 
   #fallBehind(watch: Watch, from: number): void {
@@ -124,8 +138,10 @@ export class WatchSet {
   /**
    * Delivers one batch, and returns its cost in scan steps. A watch never overtakes the hub, so
    * that the hub's revision is a position from which all watches can resume.
+   *
+   * Returns `null` if the batch must wait for the backlog.
    */
-  #catchUp(watch: Watch): number {
+  #catchUp(watch: Watch): number | null {
     const { context } = this.#deps;
     const hub = context.watchHub;
     const { key, end, options, next, request } = watch;
@@ -136,14 +152,15 @@ export class WatchSet {
       return responseSteps;
     }
     const { changes, through } = readBatch(etcd, next, Math.max(hub.revision, next - 1));
-    watch.next = through + 1;
-    this.#behind.delete(watch);
-    if (watch.next > hub.revision) hub.add(watch);
-    else this.#behind.add(watch);
     const matched = changes
       .filter(({ kv }) => (end === null ? kv.key === key : kv.key >= key && kv.key < end))
       .map((change) => new SharedChange(change));
     const events = toEvents(matched, options, next);
+    if (this.#mustWait(events)) return null;
+    watch.next = through + 1;
+    this.#behind.delete(watch);
+    if (watch.next > hub.revision) hub.add(watch);
+    else this.#behind.add(watch);
     if (events.length > 0) request.onEvents(events, through);
     return responseSteps + events.length + (changes.length >>> 3);
   }

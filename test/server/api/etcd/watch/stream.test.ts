@@ -303,3 +303,22 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     }
   },
 );
+
+test('delays large events while the node has too many unsent bytes', () => {
+  const { etcd, call, create, take } = openStream();
+  const revisions = () => {
+    etcd.clock.pass(100);
+    etcd.clock.runAll();
+    return call.responses.flatMap(({ events }) => events.map(({ kv }) => kv?.modRevision));
+  };
+  create(all);
+  take();
+  etcd.unsent.bytes = etcd.unsent.bytesMax + 1;
+  etcd.write({ a: 'small' });
+  expect(revisions()).toEqual([2]);
+  etcd.write({ a: 'x'.repeat(2 ** 20) });
+  etcd.write({ a: 'small' });
+  expect(revisions()).toEqual([2]);
+  etcd.unsent.bytes = 0;
+  expect(revisions()).toEqual([2, 3, 4]);
+});

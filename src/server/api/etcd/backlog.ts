@@ -1,0 +1,67 @@
+import { limits } from '../../../base/index.ts';
+import type { Clock, Timer } from '../../../io/interfaces/index.ts';
+import type { UnsentBudget } from '../rpc/index.ts';
+
+export type BacklogDeps = {
+  readonly unsent: UnsentBudget;
+  /** Closes the connection with the most unsent bytes. */
+  readonly closeSlowest: () => void;
+};
+
+const pollMs = 20;
+
+/**
+ * Delays large responses while the node has too many unsent bytes. A transport accepts one response
+ * of any size from each connection, so many clients together could otherwise exhaust the memory.
+ */
+export class Backlog {
+  readonly #deps: BacklogDeps;
+  readonly #clock: Clock;
+  readonly #waiters = new Set<() => void>();
+  #timer: Timer | null = null;
+  #lastBytes = 0;
+  #stalledPolls = 0;
+
+  constructor(deps: BacklogDeps, clock: Clock) {
+    this.#deps = deps;
+    this.#clock = clock;
+  }
+
+  /** Above this size, the transports no longer produce responses for clients that are behind. */
+  get isFull(): boolean {
+    const { bytes, bytesMax } = this.#deps.unsent;
+    return bytes > bytesMax;
+  }
+
+  /** Calls `waiter`, which must not throw, once when the backlog is no longer full. */
+  wait(waiter: () => void): void {
+    this.#waiters.add(waiter);
+    this.#timer ??= this.#clock.after(pollMs, this.#poll);
+  }
+
+  cancel(waiter: () => void): void {
+    this.#waiters.delete(waiter);
+  }
+
+  readonly #poll = (): void => {
+    if (this.#waiters.size > 0 && this.isFull) {
+      this.#timer = this.#clock.after(pollMs, this.#poll);
+      return this.#checkProgress();
+    }
+    this.#timer = null;
+    this.#stalledPolls = 0;
+    const waiters = [...this.#waiters];
+    this.#waiters.clear();
+    for (const waiter of waiters) waiter();
+  };
+
+  /** A client that has stopped reading must not delay the others indefinitely. */
+  #checkProgress(): void {
+    const { bytes } = this.#deps.unsent;
+    this.#stalledPolls = bytes < this.#lastBytes ? 0 : this.#stalledPolls + 1;
+    this.#lastBytes = bytes;
+    if (this.#stalledPolls * pollMs < limits.etcdBacklogStallMs) return;
+    this.#stalledPolls = 0;
+    this.#deps.closeSlowest();
+  }
+}
