@@ -82,6 +82,10 @@ export class ConnectionManager {
     this.#addressBook = new AddressBook(options.addresses, deps.prng, options.prefer);
   }
 
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
   get isConnected(): boolean {
     return this.#connection !== null;
   }

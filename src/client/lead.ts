@@ -17,9 +17,15 @@ export type LeadOptions = EventOptions & {
   readonly onRetry?: (error: ClusterError) => void;
 };
 
+type LeadDeps = {
+  readonly clock: Clock;
+  readonly prng: Prng;
+  readonly connections: { readonly isClosed: boolean };
+};
+
 /** Implements `Namespace.lead`. */
 export async function lead(
-  { clock, prng }: { readonly clock: Clock; readonly prng: Prng },
+  { clock, connections, prng }: LeadDeps,
   campaign: () => Promise<Leadership>,
   task: LeaderTask,
   options: LeadOptions,
@@ -34,7 +40,7 @@ export async function lead(
       });
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      if (signal.aborted || error.code === 'ERR_STOPPED') return;
+      if (signal.aborted || connections.isClosed) return;
       if (!isCausedByOutage(error)) throw error;
       options.onRetry?.(error);
       await pause(clock, retryDelayMs(failures, prng), signal);
@@ -42,7 +48,10 @@ export async function lead(
   }
 }
 
-/** Holds the leadership until `cancel` is aborted. @throws ERR_LOCK_LOST, or the task's error. */
+/**
+ * Holds the leadership until `cancel` is aborted or the task resigns.
+ * @throws ERR_LOCK_LOST, or the task's error.
+ */
 async function runTask(
   leadership: Leadership,
   task: LeaderTask,
@@ -50,6 +59,8 @@ async function runTask(
 ): Promise<void> {
   const stop = new AbortController();
   forwardAbort(stop, leadership.lost);
+  // Resigning does not abort `lost`, but it releases the lease.
+  forwardAbort(stop, leadership.lease.lost);
   forwardAbort(stop, cancel);
   try {
     await task(stop.signal, leadership);

@@ -112,6 +112,34 @@ describe('lead', () => {
     expect([leading.of(), signals[1].aborted]).toEqual([undefined, true]);
   });
 
+  it('aborts the signal and campaigns again if the task resigns', async () => {
+    const { client, world } = begin();
+    const signals = [];
+    const task = (signal, { resign }) => signals.push(signal) === 1 && resign();
+    void client.lead('/e', 'me', task);
+    await world.clock.runUntil(() => signals.length === 2, 5000);
+    expect(signals.map(({ aborted }) => aborted)).toEqual([true, false]);
+    await client.close();
+  });
+
+  it('reports no retry when the client is closed', async () => {
+    const { client, world } = begin();
+    const retries = [];
+    const onRetry = ({ code }) => retries.push(code);
+    const leading = outcomeOf(client.lead('/e', 'me', () => {}, { onRetry }));
+    await world.settle();
+    await client.close();
+    await world.clock.runUntil(() => leading.of() !== 'pending', 5000);
+    expect([leading.of(), retries]).toEqual([undefined, []]);
+  });
+
+  it('rejects if the task uses another client that is closed', async () => {
+    const other = begin().client;
+    await other.close();
+    const leading = begin().client.lead('/e', 'me', () => other.get('/a'));
+    await expect(leading).rejects.toMatchObject({ code: 'ERR_STOPPED' });
+  });
+
   it('resigns and rejects if the task fails or the path is invalid', async () => {
     const { client, world } = begin();
     await expect(client.lead('/e', '', () => Promise.reject(new Error('own')))).rejects.toThrow(
