@@ -66,6 +66,14 @@ export function withErrorPath(path: string, error: unknown): unknown {
   return error instanceof ClusterError ? Object.assign(error, { path }) : error;
 }
 
+/** Throws `error` with an unknown effect, for a command that fails after it has made changes. */
+export function rethrowWithUnknownEffect(error: unknown): never {
+  const effect = 'unknown';
+  if (error instanceof CliError) throw new CliError(error.message, error.status, { effect });
+  if (!(error instanceof ClusterError)) throw error;
+  throw Object.assign(new ClusterError(error.code, error.message, { effect }), error);
+}
+
 const getErrorPath = (error: ClusterError): string | null =>
   (error as ClusterError & { readonly path?: string }).path ?? null;
 

@@ -2,6 +2,7 @@
 import { limits } from '../../base/index.ts';
 import type { Client, FileContent } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
+import { rethrowWithUnknownEffect } from '../errors.ts';
 import {
   directoryPrefix,
   findObstacles,
@@ -125,7 +126,8 @@ async function transfer(
   });
   if (count === 0) throw new CliError(missingPathLine(source), status.not);
   await context.print('', { source, target, files: count, atomic });
-  if (!isMove || !isDirectory || (await client.stat(source)) === null) return status.done;
+  if (!isMove || !isDirectory) return status.done;
+  if ((await client.stat(source).catch(rethrowWithUnknownEffect)) === null) return status.done;
   note(
     `doozer: files were written below ${source} during the move; "doozer find ${source}" lists them`,
   );

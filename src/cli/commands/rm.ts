@@ -1,5 +1,6 @@
 import { limits } from '../../base/index.ts';
 import { CliError, status } from '../cli-error.ts';
+import { rethrowWithUnknownEffect } from '../errors.ts';
 import { deleteFiles } from '../files/delete-tree.ts';
 import { listFiles, rejectClusterPath } from '../files/listing.ts';
 import { isFlagOn } from '../go-flags.ts';
@@ -50,10 +51,15 @@ With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for e
     }
     if (isRecursive) for (const path of paths) rejectClusterPath(path);
     let worst: number = status.done;
+    let hasDeleted = false;
     for (const path of paths) {
-      const result = await (isRecursive
+      const removal = isRecursive
         ? removeTree(context, path)
-        : removeFile(context, path, ifRevision));
+        : removeFile(context, path, ifRevision);
+      const result: number | null = await (hasDeleted
+        ? removal.catch(rethrowWithUnknownEffect)
+        : removal);
+      hasDeleted ||= result !== null;
       if (result === null && !context.isForced) context.note(missingPathLine(path));
       worst = Math.max(worst, result ?? (context.isForced ? status.done : status.not));
     }

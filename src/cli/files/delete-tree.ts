@@ -2,6 +2,7 @@
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
+import { rethrowWithUnknownEffect } from '../errors.ts';
 import { isFlagOn } from '../go-flags.ts';
 import { checkPathArgument, parsePrefixArgument } from '../path-argument.ts';
 import { withProgress } from '../progress.ts';
@@ -84,11 +85,11 @@ export async function deleteFiles(
     );
     return status.mismatch;
   }
-  const left = isPrefix
-    ? await collectFiles(context.terminal, walkPrefixResuming(client, path))
-    : null;
-  if (left === null ? path === '/' || (await client.stat(path)) === null : left.length === 0)
-    return status.done;
+  const isEmpty = async (): Promise<boolean> =>
+    isPrefix
+      ? (await collectFiles(context.terminal, walkPrefixResuming(client, path))).length === 0
+      : path === '/' || (await client.stat(path)) === null;
+  if (await isEmpty().catch(rethrowWithUnknownEffect)) return status.done;
   note(
     `doozer: files were written below ${parent} during the deletion; "doozer find ${parent}" lists them`,
   );
@@ -128,9 +129,9 @@ async function deleteAll(
       }
     });
   } catch (error) {
-    if (done > 0)
-      note(`doozer: ${done} of ${formatFileCount(listed.length)} were deleted before this error:`);
-    throw error;
+    if (done === 0) throw error;
+    note(`doozer: ${done} of ${formatFileCount(listed.length)} were deleted before this error:`);
+    rethrowWithUnknownEffect(error);
   }
   return changed;
 }

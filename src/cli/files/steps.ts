@@ -2,6 +2,7 @@
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
+import { rethrowWithUnknownEffect } from '../errors.ts';
 import { withProgress } from '../progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { formatFileCount, type ListedFile } from './listing.ts';
@@ -90,7 +91,10 @@ export async function applySteps(
     });
   } catch (error) {
     if (count > 0) note(`doozer: ${name} stopped after ${formatFileCount(count)}`);
-    if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') throw error;
+    if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') {
+      if (atomic) throw error;
+      rethrowWithUnknownEffect(error);
+    }
     const outcome = atomic ? 'nothing was changed' : `to finish, ${resume}`;
     const line = `Error: another client changed a file during ${name}; ${outcome} (${error.message})`;
     throw new CliError(line, status.mismatch, { effect: atomic ? 'none' : 'unknown' });
