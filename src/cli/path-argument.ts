@@ -70,6 +70,8 @@ export function parseFileArgument(text: string): string {
 
 /** Validates the start of a path, which may end in the middle of a name or after a slash. */
 export function parsePrefixArgument(text: string): string {
+  if (text === '')
+    throw new ClusterError('ERR_BAD_PATH', 'The prefix is empty; to select all files, use "/"');
   const path = parsePathArgument(text);
   return path === text ? path : `${path}/`;
 }

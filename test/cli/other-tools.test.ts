@@ -57,6 +57,12 @@ it.each([
   ['--user root:pw get /foo', 'sk=SECRET'],
   ['kv put -cas -modify-index=4 a b', '--if-revision'],
   ['kv get -keys redis/', 'doozer ls'],
+  ['get --prefix ', '"/"'],
+  ['get --from-key /a', '--prefix'],
+  ['get --prefix /a --limit=2', 'head'],
+  ['get --prefix /a --count-only', 'wc -l'],
+  ['put /a 1 --prev-kv', 'doozer history'],
+  ['endpoint health --cluster', 'whole cluster'],
   ['lock mutex echo hi', 'doozer lock NAME -- PROGRAM'],
 ])('names the right command for "%s"', async (line, advice) => {
   const { errors, status } = await run(line);
