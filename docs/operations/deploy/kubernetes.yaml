@@ -4,7 +4,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: doozer
-  labels: {app.kubernetes.io/name: doozer}
+  labels: { app.kubernetes.io/name: doozer }
 data:
   doozerd.yaml: |
     cluster: prod
@@ -16,41 +16,41 @@ apiVersion: v1
 kind: Service
 metadata:
   name: doozer-peers
-  labels: {app.kubernetes.io/name: doozer}
+  labels: { app.kubernetes.io/name: doozer }
 spec:
   clusterIP: None
   # A node is ready only once it has found the others.
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/name: doozer}
+  selector: { app.kubernetes.io/name: doozer }
   ports:
-    - {name: doozer, port: 8046, targetPort: doozer}
+    - { name: doozer, port: 8046, targetPort: doozer }
 ---
 # Routes clients to the nodes that are ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: doozer
-  labels: {app.kubernetes.io/name: doozer}
+  labels: { app.kubernetes.io/name: doozer }
 spec:
-  selector: {app.kubernetes.io/name: doozer}
+  selector: { app.kubernetes.io/name: doozer }
   ports:
-    - {name: doozer, port: 8046, targetPort: doozer}
+    - { name: doozer, port: 8046, targetPort: doozer }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: doozer
-  labels: {app.kubernetes.io/name: doozer}
+  labels: { app.kubernetes.io/name: doozer }
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {app.kubernetes.io/name: doozer}
+    matchLabels: { app.kubernetes.io/name: doozer }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: doozer
-  labels: {app.kubernetes.io/name: doozer}
+  labels: { app.kubernetes.io/name: doozer }
 spec:
   serviceName: doozer-peers
   replicas: 3
@@ -58,10 +58,10 @@ spec:
   podManagementPolicy: Parallel
   minReadySeconds: 10
   selector:
-    matchLabels: {app.kubernetes.io/name: doozer}
+    matchLabels: { app.kubernetes.io/name: doozer }
   template:
     metadata:
-      labels: {app.kubernetes.io/name: doozer}
+      labels: { app.kubernetes.io/name: doozer }
     spec:
       # On SIGTERM, a node transfers leadership and completes accepted requests within 9 seconds.
       terminationGracePeriodSeconds: 30
@@ -73,34 +73,34 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: {app.kubernetes.io/name: doozer}
+                matchLabels: { app.kubernetes.io/name: doozer }
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {app.kubernetes.io/name: doozer}
+            matchLabels: { app.kubernetes.io/name: doozer }
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
         runAsGroup: 1000
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: doozerd
           image: registry.example/doozer:0.3.0
           args: [--config, /etc/doozer/doozerd.yaml]
           envFrom:
             # DOOZERD_BACKUP, and the AWS_ variables for the store.
-            - secretRef: {name: doozer-backup}
+            - secretRef: { name: doozer-backup }
           env:
             - name: POD_NAME
               valueFrom:
-                fieldRef: {fieldPath: metadata.name}
+                fieldRef: { fieldPath: metadata.name }
             - name: POD_NAMESPACE
               valueFrom:
-                fieldRef: {fieldPath: metadata.namespace}
+                fieldRef: { fieldPath: metadata.namespace }
             - name: PEERS
               value: doozer-peers.$(POD_NAMESPACE).svc
             - name: DOOZERD_ADVERTISE
@@ -109,50 +109,50 @@ spec:
               value: doozer-0.$(PEERS),doozer-1.$(PEERS),doozer-2.$(PEERS)
             - name: DOOZERD_SECRET
               valueFrom:
-                secretKeyRef: {name: doozer, key: secret}
+                secretKeyRef: { name: doozer, key: secret }
             # For "kubectl exec doozer-0 -- doozer ...".
             - name: DOOZER_URI
               value: doozer:?ca=127.0.0.1&sk=$(DOOZERD_SECRET)
           ports:
-            - {name: doozer, containerPort: 8046}
+            - { name: doozer, containerPort: 8046 }
           # Allows ten minutes for reading a large data directory.
           startupProbe:
-            httpGet: {path: /livez, port: doozer}
+            httpGet: { path: /livez, port: doozer }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 300
           # Never /readyz, which fails on every node while there is no leader.
           livenessProbe:
-            httpGet: {path: /livez, port: doozer}
+            httpGet: { path: /livez, port: doozer }
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: doozer}
+            httpGet: { path: /readyz, port: doozer }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
           # The memory limit determines the quota. There is no CPU limit, because throttling delays heartbeats.
           resources:
-            requests: {cpu: 500m, memory: 2Gi}
-            limits: {memory: 2Gi}
+            requests: { cpu: 500m, memory: 2Gi }
+            limits: { memory: 2Gi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+            capabilities: { drop: [ALL] }
           volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: config, mountPath: /etc/doozer, readOnly: true}
-            - {name: secrets, mountPath: /run/secrets/doozer, readOnly: true}
+            - { name: data, mountPath: /data }
+            - { name: config, mountPath: /etc/doozer, readOnly: true }
+            - { name: secrets, mountPath: /run/secrets/doozer, readOnly: true }
       volumes:
         - name: config
-          configMap: {name: doozer}
+          configMap: { name: doozer }
         - name: secrets
-          secret: {secretName: doozer}
+          secret: { secretName: doozer }
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 10Gi}
+          requests: { storage: 10Gi }
