@@ -7,6 +7,8 @@ import { HttpLoad } from '../support/services/http-load.ts';
 import { expect, pause, until } from '../support/wait.ts';
 import { Fleet, type FleetInstance } from './fleet.ts';
 import { type Follower, Observer, type Setup } from './follower.ts';
+import { startHaproxy } from './haproxy.ts';
+import { startNginx } from './nginx.ts';
 import { startPrometheus } from './prometheus.ts';
 import { readTraefikTags, startTraefik } from './traefik.ts';
 
@@ -19,6 +21,8 @@ const inFlightMs = 500;
 const programs: readonly ((setup: Setup) => Promise<readonly Follower[]>)[] = [
   startTraefik,
   startPrometheus,
+  startHaproxy,
+  startNginx,
 ];
 
 /** Runs proxies and monitors through a rolling restart of a service and an outage of the cluster. */
@@ -36,7 +40,7 @@ export async function drill(
   const old = await Promise.all(Array.from({ length: instanceCount }, () => fleet.add()));
 
   const { admin, dnsPort } = gateway;
-  const setup = { scratch, node: cluster.address(0), admin, dnsPort };
+  const setup = { scratch, node: cluster.address(0), admin, dnsPort, instancePort: fleet.port };
   const followers = (await Promise.all(programs.map((start) => start(setup)))).flat();
   const retired = new Set<string>();
   const observers = followers.map((follower) => new Observer(follower, retired));

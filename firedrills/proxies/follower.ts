@@ -8,6 +8,8 @@ export type Setup = {
   /** The gateway's admin port, as HOST:PORT. */
   readonly admin: string;
   readonly dnsPort: number;
+  /** The port on which every instance listens. */
+  readonly instancePort: number;
 };
 
 /** A running proxy or monitor that follows the service `web`. */

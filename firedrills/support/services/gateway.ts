@@ -50,6 +50,7 @@ export class DrillGateway {
       'gateway',
       ...['-l', this.http],
       ...['-dns', `127.0.0.1:${this.dnsPort}`],
+      ...['--dns-udp-size', '8192'],
       ...['-admin', this.admin],
       ...['-table', this.#tableFile],
     ];
