@@ -3,6 +3,9 @@ import { limits } from '../../../src/base/index.ts';
 import { Catalog, parseCatalogQuery, toIndex } from '../../../src/core/catalog/index.ts';
 import { createTable } from '../../agent/gateway/support/tables.ts';
 
+type Check = { CheckID: string; Status: string; Output: string };
+type HealthEntry = { Service: { ID: string }; Checks: [Check] };
+
 const parse = (url: string, method = 'GET') => {
   const [path = '', query = ''] = url.split('?');
   return parseCatalogQuery(method, `/v1/${path}`, query);
@@ -20,7 +23,7 @@ function open(files: Record<string, unknown>) {
   };
   const get = (url: string) => JSON.parse(Buffer.concat(evaluate(url).chunks).toString());
   const statuses = (url = 'health/service/web') =>
-    get(url).map(({ Service, Checks }: any) => `${Service.ID} ${Checks[0].Status}`);
+    get(url).map(({ Service, Checks }: HealthEntry) => `${Service.ID} ${Checks[0].Status}`);
   return { ...fixture, catalog, evaluate, get, statuses };
 }
 
@@ -68,7 +71,7 @@ test('reports as critical exactly the instances that a gateway does not use', ()
   });
   expect(statuses()).toEqual(['a passing', 'b critical', 'c2 critical', 'd critical']);
   expect(statuses('health/service/web?passing=1')).toEqual(['a passing']);
-  expect(get('health/state/critical').map((c: any) => `${c.CheckID} ${c.Output}`)).toEqual([
+  expect(get('health/state/critical').map((c: Check) => `${c.CheckID} ${c.Output}`)).toEqual([
     'service:web:b status 503',
     '_service_maintenance:web:c2 draining',
     '_service_maintenance:web:d its weight is 0',
