@@ -65,8 +65,10 @@ function alternatingCase(name, about, startAll, names) {
 
 async function runRound(servers, n, secs) {
   const figures = {};
-  for (const { name, process, tool, words } of n % 2 === 0 ? servers : servers.toReversed()) {
-    const spec = { op: 'get', ...words, clients, secs, warm: n === 0 ? 5 : 1 };
+  for (const { firstWarm = 5, name, process, tool, words } of n % 2 === 0
+    ? servers
+    : servers.toReversed()) {
+    const spec = { op: 'get', ...words, clients, secs, warm: n === 0 ? firstWarm : 1 };
     const { errors, firstError, nodesCores, opsPerS } = await runLoad(tool, spec, [process.pid]);
     if (errors > 0) throw new Error(`${name}: ${errors} errors, first: ${firstError}`);
     figures[`${name}PerS`] = opsPerS;
@@ -84,6 +86,8 @@ async function startProxies({ contender, scratch, tools }, servers, responseByte
     const addrs = await freeAddress();
     servers.push({
       name,
+      // V8 needs tens of thousands of requests to optimise a proxy.
+      firstWarm: name === 'doozer' || name === 'httpProxy3' ? 30 : 5,
       process: await begin(addrs),
       tool: tools.http,
       words: { addrs, ...load },

@@ -93,6 +93,8 @@ export class ResponseRelay {
     if (trailers.length > 0 && response.chunkedEncoding) {
       response.addTrailers(filterTrailers(trailers));
     }
+    // With nothing left to send, `end` skips an empty write.
+    if (!response.chunkedEncoding) this.#uncork();
     response.end();
     this.#uncork();
   }
