@@ -95,7 +95,8 @@ export async function drill(
     expect(failures.length === 0, `no request through ${name} fails: ${failures.join('; ')}`);
     expect(flaps.length === 0, `${name} does not flap: ${flaps.join('; ')}`);
     const results = [`no flapping, instances dropped within ${dropMs[i]} ms`];
-    if (load !== undefined) results.push(`none of ${load.count} requests failed`);
+    if (load !== undefined)
+      results.push(`none of ${load.count} requests failed, the slowest took ${load.longestMs} ms`);
     if (verify !== undefined) results.push(await verify());
     reporter.result(`${name}: ${results.join(', ')}`);
   }
