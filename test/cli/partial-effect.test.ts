@@ -30,7 +30,7 @@ it('reports an unknown effect if a later batch of an import fails', async () => 
   // The warning that the import is not atomic comes after the checks, and before the first batch.
   const used = terminal(JSON.stringify({ ...numbered(batch), 'last/a': '' }));
   const { printError } = used;
-  let obstacle;
+  let obstacle: Promise<number> | undefined;
   Object.assign(used, {
     printError(line: string) {
       obstacle ??= client().set('/import/last', '');
