@@ -73,3 +73,16 @@ it('does not overwrite an invalid route file', async () => {
   expect(errors).toContain('/route/shop.example is not a valid route file: it is not valid JSON');
   expect((await run('')).errors).toContain('is not a valid route file');
 });
+
+it('sets options and wildcard hosts', async () => {
+  expect((await run('--sticky --strip *.Shop.Example/a web')).output).toBe(
+    '*.shop.example/a  web --sticky --strip\n',
+  );
+  await run('--https *.shop.example web');
+  expect((await run('')).output).toBe(`HOST            PATH  SERVICE  TAG  OPTIONS
+*.shop.example  /     web           https
+*.shop.example  /a    web           sticky,strip
+`);
+  expect((await run('--strip shop.example web')).errors).toContain('needs a path prefix');
+  expect((await run('a.*.example web')).errors).toContain('must be the first label');
+});

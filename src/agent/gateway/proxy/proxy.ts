@@ -1,11 +1,4 @@
-import {
-  createServer,
-  type IncomingMessage,
-  type Server,
-  type ServerOptions,
-  ServerResponse,
-} from 'node:http';
-import { createServer as createSecureServer } from 'node:https';
+import { type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { InternalErrors, limits, plainAddress } from '../../../base/index.ts';
@@ -29,6 +22,7 @@ import { type OpenRequest, toAccessEntry } from './open-request.ts';
 import { PipelineQueue } from './pipeline-queue.ts';
 import { endWith, rejectRequest, rejectSocket } from './reject.ts';
 import { httpsRedirect, stripPrefix } from './route-options.ts';
+import { createProxyServer } from './server.ts';
 import { ProxiedServices } from './services.ts';
 import { StickyCookies } from './sticky.ts';
 import { type ProxyTimes, proxyTimes } from './times.ts';
@@ -167,37 +161,7 @@ export class HttpProxy {
   }
 
   #createServer(certificates: CertificateSet | null): Server {
-    const options: ServerOptions & { shouldUpgradeCallback: unknown } = {
-      maxHeaderSize: limits.proxyHeadBytesMax,
-      headersTimeout: this.#times.headMs,
-      // Uploads have no time limit.
-      requestTimeout: 0,
-      connectionsCheckingInterval: Math.min(this.#times.headMs, 5000),
-      keepAliveTimeout: limits.proxyKeepAliveMs,
-      // TCP keep-alive detects clients that vanished without closing.
-      keepAlive: true,
-      keepAliveInitialDelay: limits.proxyKeepAliveMs,
-      requireHostHeader: false,
-      // Headers are forwarded as parsed, so NODE_OPTIONS must not relax the parser.
-      insecureHTTPParser: false,
-      // Newer Node versions call this to decide on an upgrade. Older ones emit `upgrade` for every
-      // such request.
-      shouldUpgradeCallback: (request: IncomingMessage) => requestedUpgrade(request) !== null,
-    };
-    const server =
-      certificates === null
-        ? createServer(options)
-        : createSecureServer({ ...options, ...certificates.serverOptions() });
-    certificates?.onChange(() => {
-      (server as ReturnType<typeof createSecureServer>).setSecureContext(
-        certificates.serverOptions(),
-      );
-    });
-    // Node would silently drop headers beyond a count limit. `maxHeaderSize` bounds them instead.
-    server.maxHeadersCount = 0;
-    server.maxConnections = limits.proxyConnectionsMax;
-    // Without this undocumented property, Node drops the response to a half-closed client.
-    Object.assign(server, { httpAllowHalfOpen: true });
+    const server = createProxyServer(certificates, this.#times);
     server.on(certificates === null ? 'connection' : 'secureConnection', (socket: Socket) => {
       socket.allowHalfOpen = true;
       socket.on('end', () => this.#onClientEnd(socket));
