@@ -34,7 +34,7 @@ async function probe(
   signal = new AbortController().signal,
 ) {
   const { check } = await parse({ 'check-timeout': '1m', ...options });
-  return check!.probe(address, address, signal);
+  return check?.probe(address, address, signal);
 }
 
 /** Starts a server that, like Django, responds with 400 to other hosts than its own. */
@@ -62,7 +62,9 @@ describe('an HTTP check', () => {
     const options = { check: 'http:/', 'check-host': 'shop.example', 'check-header': headers };
     expect(await probe(options, address)).toBe(null);
     expect(requests[1]).toMatchObject({ authorization: 'Bearer a:b', 'x-b': '2' });
-    expect(Buffer.from(requests[1]!['user-agent']!, 'latin1').toString()).toBe('$(id) \u20ac');
+    expect(Buffer.from(requests[1]?.['user-agent'] ?? '', 'latin1').toString()).toBe(
+      '$(id) \u20ac',
+    );
   });
 
   it('fails at its timeout', async () => {

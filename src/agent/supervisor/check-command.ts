@@ -50,10 +50,10 @@ export async function runCheckCommand(
 
   let output = Buffer.alloc(0);
   let readBytes = 0;
-  let killed: Promise<unknown> | null = null;
+  let killed: Promise<unknown> = Promise.resolve();
   const kill = (reason: string): void => {
     finish(reason);
-    killed ??= terminateRun({ leader: readProcess(pid), mark, name: mark }, 0).catch(() => null);
+    killed = terminateRun({ leader: readProcess(pid), mark, name: mark }, 0).catch(() => null);
   };
   const streams = [child.stdout, child.stderr];
   for (const stream of streams) {

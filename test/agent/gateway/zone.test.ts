@@ -174,7 +174,11 @@ test.each(['A', 'SRV'])('truncates %s records to a stable subset for each client
   let draws = 0;
   const { remove, zone } = createZone(createInstances(100), () => (draws++ % 7) / 7);
   const ask = (client: string) =>
-    formatAnswers(readMessage(zone.answer(encodeQuery('web.service.doozer', type), true, client)!));
+    formatAnswers(
+      readMessage(
+        zone.answer(encodeQuery('web.service.doozer', type), true, client) ?? new Uint8Array(),
+      ),
+    );
   const [first, second] = [ask('10.1.0.1'), ask('::ffff:10.1.0.1')];
   expect(second).not.toEqual(first);
   expect(second.toSorted()).toEqual(first.toSorted());
