@@ -16,7 +16,7 @@ import {
 type IpAndPort = { readonly ip: readonly number[]; readonly port: number };
 
 /** The instances that a name stands for. */
-export type Selection = {
+type Selection = {
   readonly service: string;
   readonly endpoints: readonly Endpoint[];
   /** The label of a named port, or `null` for the port of the instance's address. */
