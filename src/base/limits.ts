@@ -600,6 +600,8 @@ export const limits = {
    * take longer than an election timeout, so the request is rejected.
    */
   etcdDeleteKeysMax: 25_000,
+  /** The total length of those keys, because long keys take longer to delete. */
+  etcdDeleteKeyBytesMax: 8 * mib,
   /** The keys that one entry of an etcd import writes or removes. With more, it is rejected. */
   etcdImportKeysMax: 2000,
   /** The TTL of an etcd lease. A shorter one is raised, and a longer one is rejected. */
