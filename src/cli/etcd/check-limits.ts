@@ -1,5 +1,5 @@
 import { limits } from '../../base/index.ts';
-import { etcdKeyToPath } from '../../core/paths/index.ts';
+import { etcdKeyToPath, etcdLeaseKeysMax } from '../../core/paths/index.ts';
 import { importedRevisionMax, overheadBytes } from '../../core/tree/index.ts';
 import { SnapshotFileError, type SnapshotSummary } from '../../protocol/etcd/index.ts';
 import { quote } from '../quoted.ts';
@@ -27,6 +27,7 @@ export function checkLimits(
       problems.push(`${describe()} is ${value}, but the limit is ${max}`);
   };
   const leaseKeys = new Map(snapshot.leases.map(({ id }) => [id, 0]));
+  const leaseKeysMax = new Map<bigint, number>();
   const directories = new Set<string>();
   let memoryBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
   let count = 0;
@@ -39,6 +40,7 @@ export function checkLimits(
     const attached = leaseKeys.get(lease);
     if (attached !== undefined) {
       leaseKeys.set(lease, attached + 1);
+      if (attached >= etcdLeaseKeysMax(path)) leaseKeysMax.set(lease, etcdLeaseKeysMax(path));
       memoryBytes += overheadBytes.leasedFile;
     }
     memoryBytes += overheadBytes.file + overheadBytes.etcdKey + path.length + bytes;
@@ -53,7 +55,8 @@ export function checkLimits(
   for (const { id, ttl } of snapshot.leases) {
     const name = `lease ${id.toString(16).padStart(16, '0')}`;
     check(ttl, limits.etcdLeaseSecondsMax, () => `the TTL of ${name}`);
-    check(leaseKeys.get(id) ?? 0, limits.etcdDeleteKeysMax, () => `the number of keys of ${name}`);
+    const keysMax = leaseKeysMax.get(id) ?? limits.etcdDeleteKeysMax;
+    check(leaseKeys.get(id) ?? 0, keysMax, () => `the number of keys of ${name}`);
   }
   if (problemCount > problems.length) problems.push(`and ${problemCount - problems.length} more`);
   if (problemCount > 0) {

@@ -1,7 +1,7 @@
 // Selects the format of a document, and reads the files in it.
 import { basename } from 'node:path';
 import { decodeTextFile, limits } from '../../base/index.ts';
-import { parsePath } from '../../core/paths/index.ts';
+import { parsePath, valueBytesMaxAt } from '../../core/paths/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { findFileAbove } from '../files/listing.ts';
 import { type Format, InputError, lineError, quoteKey } from './format.ts';
@@ -123,6 +123,6 @@ function checkFile(path: string, name: string, body: Uint8Array): string | null 
   }
   if (path.length > limits.pathBytesMax)
     return `the path would have more than ${limits.pathBytesMax} bytes`;
-  if (body.length <= limits.valueBytesMax) return null;
-  return `the value of ${quoteKey(name)} has ${body.length} bytes, and the limit is ${limits.valueBytesMax}`;
+  if (body.length <= valueBytesMaxAt(path)) return null;
+  return `the value of ${quoteKey(name)} has ${body.length} bytes, and the limit is ${valueBytesMaxAt(path)}`;
 }

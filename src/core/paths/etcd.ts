@@ -78,6 +78,10 @@ export function etcdPathToKey(file: string): string | null {
   return key !== '' && etcdKeyToPath(key) === file ? key : null;
 }
 
+/** Returns the number of keys that a lease may have once `file` is attached to it. */
+export const etcdLeaseKeysMax = (file: string): number =>
+  Math.min(limits.etcdDeleteKeysMax, Math.floor(limits.etcdDeleteKeyBytesMax / file.length));
+
 /** Returns the size limit of a file. It is higher under /etcd, so that any key can be written back. */
 export const valueBytesMaxAt = (file: string, usual: number = limits.valueBytesMax): number =>
   isInEtcd(file) ? limits.etcdRequestBytesMax : usual;

@@ -4,6 +4,7 @@
 export {
   etcdDirectory,
   etcdKeyToPath,
+  etcdLeaseKeysMax,
   etcdPathPrefix,
   etcdPathToKey,
   isInEtcd,

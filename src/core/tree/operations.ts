@@ -55,7 +55,7 @@ function put(
 ): Refusal | null {
   const old = draft.files.get(path);
   const etcd = state.etcd !== null && isInEtcd(path) ? state.etcd : null;
-  const limits = etcd === null ? state.limits : etcdFileLimits(state.limits);
+  const limits = etcd === null ? state.limits : etcdFileLimits(state.limits, path);
   const refusal =
     checkSizes(limits, path, body) ??
     checkWrite(draft, path, old, guard) ??

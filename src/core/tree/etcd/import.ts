@@ -57,7 +57,7 @@ export function importKeys(
       continue;
     }
     const old = draft.files.get(path);
-    if (lease !== old?.lease && isLeaseFull(draft, lease)) return 'tooManyLeaseKeys';
+    if (lease !== old?.lease && isLeaseFull(draft, lease, path)) return 'tooManyLeaseKeys';
     const file = draft.setFile(path, value, lease, old);
     etcd = withKey(etcd, new EtcdKeyValue(key, createRevision, modRevision, version, id, file));
     revision = Math.max(revision, modRevision);

@@ -1,16 +1,16 @@
 // The rules for writes under /etcd that do not come through the etcd API. The refusal texts are
 // frozen (see `Refusal`).
 import { type LeaseId, limits, noLease } from '../../../base/index.ts';
-import { etcdPathToKey, type Path } from '../../paths/index.ts';
+import { etcdLeaseKeysMax, etcdPathToKey, type Path } from '../../paths/index.ts';
 import { badMutation, type Refusal } from '../guards.ts';
 import type { TreeLimits } from '../types.ts';
 import { type EtcdState, etcdLeaseId } from './state.ts';
 
 /** Returns the limits for a file under /etcd, so that any key can be written back from a backup. */
-export const etcdFileLimits = (treeLimits: TreeLimits): TreeLimits => ({
+export const etcdFileLimits = (treeLimits: TreeLimits, path: Path): TreeLimits => ({
   ...treeLimits,
   valueBytesMax: limits.etcdRequestBytesMax,
-  leaseFilesMax: limits.etcdDeleteKeysMax,
+  leaseFilesMax: etcdLeaseKeysMax(path),
 });
 
 export const checkNotImporting = ({ importId }: EtcdState): Refusal | null =>

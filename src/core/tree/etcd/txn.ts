@@ -1,6 +1,6 @@
 // Applies an etcd transaction to a draft.
 import { type LeaseId, limits, must, noLease } from '../../../base/index.ts';
-import { etcdKeyToPath } from '../../paths/index.ts';
+import { etcdKeyToPath, etcdLeaseKeysMax, type Path } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
 import { checkReads, type Plan, planTxn } from './plan.ts';
@@ -55,9 +55,9 @@ export function findUsableLease(draft: Draft, etcd: EtcdState, id: bigint): Leas
   return draft.lease(lease)?.owner === importedLeaseOwner ? lease : draft.usableLease(lease)?.id;
 }
 
-/** Returns true if no further key can be attached to the lease. */
-export const isLeaseFull = (draft: Draft, lease: LeaseId): boolean =>
-  lease !== noLease && (draft.lease(lease)?.files.size ?? 0) >= limits.etcdDeleteKeysMax;
+/** Returns true if `path` cannot be attached to the lease. */
+export const isLeaseFull = (draft: Draft, lease: LeaseId, path: Path): boolean =>
+  lease !== noLease && (draft.lease(lease)?.files.size ?? 0) >= etcdLeaseKeysMax(path);
 
 function checkPuts(draft: Draft, etcd: EtcdState, { operations }: Plan): EtcdReason | null {
   let reusedBytes = 0;
@@ -71,17 +71,20 @@ function checkPuts(draft: Draft, etcd: EtcdState, { operations }: Plan): EtcdRea
   return reusedBytes > limits.etcdReusedBytesMax ? 'requestTooLarge' : null;
 }
 
-/** Counts the keys in the union of the deleted ranges. */
+/** Limits the number and total length of the keys in the union of the deleted ranges. */
 function checkDeletes({ keys }: EtcdState, { operations }: Plan): EtcdReason | null {
-  if (keys.size <= limits.etcdDeleteKeysMax) return null;
   const ranks: [number, number][] = [];
   for (const it of operations) if (it.kind === 'deleteRange') ranks.push(findRanks(keys, it));
-  let [count, end] = [0, 0];
-  for (const [from, to] of ranks.sort((a, b) => a[0] - b[0])) {
-    count += Math.max(0, to - Math.max(from, end));
-    end = Math.max(end, to);
+  let [count, bytes, end] = [0, 0, 0];
+  for (const [first, to] of ranks.sort((a, b) => a[0] - b[0])) {
+    const from = Math.max(first, end);
+    if (to <= from) continue;
+    count += to - from;
+    if (count > limits.etcdDeleteKeysMax) return 'tooManyDeletes';
+    for (const { key } of keys.slice(from, to)) bytes += key.length;
+    end = to;
   }
-  return count > limits.etcdDeleteKeysMax ? 'tooManyDeletes' : null;
+  return bytes > limits.etcdDeleteKeyBytesMax ? 'tooManyDeletes' : null;
 }
 
 function put(draft: Draft, state: TreeState, etcd: EtcdState, it: EtcdPut): EtcdReason | null {
@@ -98,7 +101,7 @@ function put(draft: Draft, state: TreeState, etcd: EtcdState, it: EtcdPut): Etcd
     if (it.ignoreValue) value = old.body;
     if (it.ignoreLease) lease = old.lease;
   }
-  if (lease !== old?.lease && isLeaseFull(draft, lease)) return 'tooManyLeaseKeys';
+  if (lease !== old?.lease && isLeaseFull(draft, lease, path)) return 'tooManyLeaseKeys';
   draft.followEtcdKey(it.key, draft.setFile(path, value, lease, old));
   return null;
 }

@@ -130,6 +130,18 @@ describe('transactions', () => {
     expect(tree.act(txn(...touches.slice(1))).kind).toBe('decided');
   });
 
+  it('deletes and leases fewer keys at once if they are long', () => {
+    const tree = new EtcdDriver({ checked: false });
+    const prefix = `/${'k'.repeat(3987)}`;
+    const count = Math.floor(limits.etcdDeleteKeyBytesMax / 4000);
+    tree.act({ kind: 'grant', id: 1n, ttlSeconds: 5 });
+    tree.fill(prefix, count, { lease: 1n });
+    expect(tree.act(txn(put(`${prefix}zzzzzz`, 'v', { lease: 1n })))).toBe('tooManyLeaseKeys');
+    tree.fill(`${prefix}z`, 10);
+    expect(tree.act(txn(del('/k', '/l')))).toBe('tooManyDeletes');
+    expect(tree.act(txn(del('/k', `${prefix}z`))).deleted).toEqual([count]);
+  });
+
   it('bounds the work on a large range, and reads it in slices at one revision', () => {
     const tree = new EtcdDriver({ checked: false });
     const count = limits.etcdDeleteKeysMax;
