@@ -113,7 +113,7 @@ export async function runWithHold<H extends Hold>(
   try {
     const held = await acquire(context, plan, times.lengthMs, waiting.signal);
     if (held === null) {
-      // Cron mails any output, so only a person or a JSON reader is told.
+      // Cron mails any output, so report this only on a terminal or as JSON.
       if (context.isJson || terminal.showLine !== undefined) {
         context.note(`doozer: ${plan.name} is held by another process; the program was not run`);
       }

@@ -66,7 +66,7 @@ async function runTask(
     await task(stop.signal, leadership);
     await aborted(stop.signal);
   } catch (error) {
-    // A task that is told to stop may fail in any way, typically with an AbortError.
+    // A cancelled task may fail in any way, typically with an AbortError.
     if (!leadership.isLost && !cancel.aborted) throw error;
   } finally {
     stop.abort();
