@@ -224,13 +224,22 @@ export class ServiceTable {
     const service = this.#services.get(name);
     if (service === undefined) return null;
     const { answers, entries } = service;
-    if (answers.size === 0 || nowMs >= service.answersValidUntilMs)
-      this.#evictExpired(service, nowMs);
-    this.#dropEmpty(name, service);
+    this.#expireService(name, service, nowMs);
     if (entries.size === 0) return null;
     const answer = answers.get(tag) ?? computeEndpoints(service, tag);
     answers.set(tag, answer);
     return answer;
+  }
+
+  /** Frees expired fallbacks. Otherwise that happens only when their service is looked up. */
+  expire(nowMs: number): void {
+    for (const [name, service] of this.#services) this.#expireService(name, service, nowMs);
+  }
+
+  #expireService(name: string, service: ServiceRecord, nowMs: number): void {
+    if (service.answers.size === 0 || nowMs >= service.answersValidUntilMs)
+      this.#evictExpired(service, nowMs);
+    this.#dropEmpty(name, service);
   }
 
   /** Returns the time at which `endpoints` will change without a file change, or infinity. */

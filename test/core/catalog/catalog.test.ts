@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { Catalog, parseCatalogQuery, toIndex } from '../../../src/core/catalog/index.ts';
+import { Body } from '../../../src/core/catalog/render.ts';
 import { createTable } from '../../agent/gateway/support/tables.ts';
 
 type Check = { CheckID: string; Status: string; Output: string };
@@ -175,6 +176,15 @@ test.each([
 ])('rejects %s', (url, status, message) => {
   const error = { status, message: expect.stringContaining(message) };
   expect(() => parse(url)).toThrow(expect.objectContaining(error));
+});
+
+test('rejects a response beyond the size limit', () => {
+  const body = new Body('[');
+  const element = 'x'.repeat(1024 * 1024);
+  body.bytes = limits.catalogResponseBytesMax - element.length - 1;
+  body.add(element);
+  const error = { status: 400, code: 'ERR_TOO_LARGE' };
+  expect(() => body.end(']')).toThrow(expect.objectContaining(error));
 });
 
 test('rejects writes, and shortens a long wait', () => {

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { Writable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { parseCatalogQuery } from '../../../src/core/catalog/index.ts';
@@ -82,4 +83,19 @@ test('rejects requests beyond the limit until a waiting client disconnects', asy
   await Promise.all(blocked);
   await untilActive(0);
   expect((await get()).status).toBe(200);
+});
+
+test('disconnects a client that does not read its response', async () => {
+  const { clock, table } = createTable({ '/service/web/a': { address: '10.0.0.1:80' } });
+  const socket = new Writable({ highWaterMark: 1, write: () => {} });
+  const response = Object.assign(socket, { req: { method: 'GET', socket }, writeHead: () => {} });
+  const query = parseCatalogQuery('GET', '/v1/health/service/web', '');
+  const call = { query, response, authorize: () => null, ageMs: () => 0 };
+  const responded = new CatalogServer(table, clock).respond(call);
+  await until(() => socket.writableNeedDrain);
+  await clock.advance(limits.catalogSendTimeoutMs - 1);
+  expect(socket.destroyed).toBe(false);
+  await clock.advance(1);
+  expect(socket.destroyed).toBe(true);
+  await responded;
 });

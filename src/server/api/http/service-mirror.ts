@@ -22,6 +22,7 @@ export class ServiceMirror implements CatalogSource {
   readonly #deps: Deps;
   #table = new ServiceTable();
   #isLoaded = false;
+  #nextExpiryMs = 0;
   /** Aborted to end the current load and watch. `null` if there are none. */
   #following: AbortController | null = null;
   /** `null` until the watch has started. */
@@ -112,15 +113,24 @@ export class ServiceMirror implements CatalogSource {
     this.#watch(nextRevision(revision), signal);
   }
 
+  /** Deleted instances of services that nobody queries would otherwise fill the table. */
+  #delete(path: string): void {
+    const nowMs = this.#deps.clock.now();
+    this.#table.delete(path, nowMs);
+    if (nowMs < this.#nextExpiryMs) return;
+    this.#nextExpiryMs = nowMs + limits.serviceLengthMs;
+    this.#table.expire(nowMs);
+  }
+
   /** Applies every event, because the table must see that an instance drained before it left. */
   #watch(from: ReturnType<typeof nextRevision>, signal: AbortSignal): void {
-    const { clock, node, onChange } = this.#deps;
+    const { node, onChange } = this.#deps;
     this.#subscription = { isDelayed: false };
     const cancel = node.watch(must(compileGlob(`${prefix}*/*`), 'the glob is valid'), from, {
       event: ({ body, kind, lease, path }) => {
         try {
           if (kind === 'set') this.#table.set({ path, body, lease, atMs: null });
-          else this.#table.delete(path, clock.now());
+          else this.#delete(path);
           onChange();
         } catch (error) {
           this.#onError(error);
