@@ -983,9 +983,10 @@ export const limits = {
   proxyNoReuseMs: 60_000,
   /**
    * A client that closes its sending side within the first time after its request still gets the
-   * response, unless nothing is sent for the second time. A later close cancels the request.
+   * response, unless nothing is sent for the second time. A later close cancels the request. The
+   * first time is below common client timeouts, so that abandoned requests do not accumulate.
    */
-  proxyHalfCloseMs: 1000,
+  proxyHalfCloseMs: 250,
   proxyHalfClosedIdleMs: 30_000,
   /** Unwritten lines of a gateway's access log. Further lines are dropped and counted. */
   proxyAccessLogBytesMax: 4 * mib,

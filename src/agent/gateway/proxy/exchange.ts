@@ -85,6 +85,11 @@ export class Exchange implements ConnectionUser {
     this.#isRetryable = idempotentMethods.has(request.method ?? '') && isShort;
   }
 
+  /** True while the request is partly written to an instance. */
+  get isSending(): boolean {
+    return this.#sent === 'head';
+  }
+
   start(): void {
     this.#guard(this.#tryNext);
   }
@@ -266,7 +271,12 @@ export class Exchange implements ConnectionUser {
     }
     this.#received = 'head';
     this.#body?.dropBuffer();
-    if (status === 101 || this.#relay.head(answer, session?.cookieFor(instance) ?? null)) return;
+    // A server that rejects or redirects a request may leave its body unread, and take it for the
+    // start of the next request.
+    if (this.#body !== null && status >= 300) this.#connection?.preventReuse();
+    if (status === 101) return;
+    const cookie = status < 500 ? (session?.cookieFor(instance) ?? null) : null;
+    if (this.#relay.head(answer, cookie)) return;
     this.#abort();
     this.#reject(502, 'The response has a transfer coding, which HTTP/1.0 does not support.');
   }

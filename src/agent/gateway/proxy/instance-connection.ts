@@ -91,6 +91,11 @@ export class InstanceConnection {
     this.socket.write(head, 'latin1');
   }
 
+  /** Closes the connection after the current response. */
+  preventReuse(): void {
+    this.#mayReuse = false;
+  }
+
   endRequest(): void {
     this.#isRequestEnded = true;
     if (this.#parser === null && !this.#isClosed) this.#closeAfterWriting();

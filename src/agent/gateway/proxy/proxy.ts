@@ -293,10 +293,13 @@ export class HttpProxy {
    */
   #onClientEnd(socket: Socket): void {
     const response = this.#pipeline.current(socket);
-    if (response === undefined) return;
-    const sentAtMs = this.#inFlight.get(response)?.exchange?.sentAtMs ?? Number.POSITIVE_INFINITY;
-    const hasLeft = this.#deps.clock.now() - sentAtMs > this.#times.halfCloseMs;
-    if (hasLeft && !response.writableEnded) socket.destroy();
+    const open = response && this.#inFlight.get(response);
+    if (open === undefined) return;
+    const { exchange, startMs } = open;
+    const nowMs = this.#deps.clock.now();
+    const requestEndMs = exchange?.sentAtMs ?? (exchange?.isSending ? nowMs : startMs);
+    const hasLeft = nowMs - requestEndMs > this.#times.halfCloseMs;
+    if (hasLeft && !open.response.writableEnded) socket.destroy();
     else socket.setTimeout(this.#times.halfClosedIdleMs);
   }
 

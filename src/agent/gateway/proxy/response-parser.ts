@@ -187,8 +187,8 @@ function interpretHead(line: string, fields: string[], isHeadRequest: boolean): 
   }
   const chunkedAt = codings.indexOf('chunked');
   if (codings.length > 0) {
-    const isInOrder = chunkedAt === -1 || chunkedAt === codings.length - 1;
-    if (length !== null || isOld || !isInOrder || !codings.every((name) => token.test(name))) {
+    const isInOrder = chunkedAt === -1 || codings.slice(chunkedAt).every(isChunked);
+    if (length !== null || !isInOrder || !codings.every((name) => token.test(name))) {
       throw new InvalidResponse('Transfer-Encoding is invalid or contradicts other framing');
     }
   }
@@ -196,10 +196,17 @@ function interpretHead(line: string, fields: string[], isHeadRequest: boolean): 
   const isFramed = hasResponseBody(status, isHeadRequest)
     ? length !== null || chunkedAt !== -1
     : isHeadRequest || (status !== 101 && !length && codings.length === 0);
+  // Faulty servers send chunks in HTTP/1.0, or name the coding twice although they apply it once.
+  const isFaulty = chunkedAt !== -1 && (isOld || chunkedAt < codings.length - 1);
   const isPersistent =
-    isFramed && !options.includes('close') && (!isOld || options.includes('keep-alive'));
+    isFramed &&
+    !isFaulty &&
+    !options.includes('close') &&
+    (!isOld || options.includes('keep-alive'));
   return { status, reason: line.slice(13), fields, length, codings, options, isPersistent };
 }
+
+const isChunked = (coding: string): boolean => coding === 'chunked';
 
 function appendList(before: readonly string[], value: string): readonly string[] {
   const list = before === none ? [] : (before as string[]);

@@ -45,7 +45,7 @@ export class ResponseRelay {
       headers.push('Upgrade', upgrade, 'Connection', isKept ? 'Upgrade' : 'Upgrade, close');
     }
     if (codings.length > 0 && hasResponseBody(status, method === 'HEAD')) {
-      const others = codings.filter((coding) => coding !== 'chunked');
+      const others = codings.filter((coding) => coding !== 'chunked' && coding !== 'identity');
       if (httpVersion === '1.1') {
         const trailer = fieldValue(fields, 'trailer');
         if (trailer !== null) headers.push('Trailer', trailer);

@@ -35,6 +35,14 @@ it.each([
   ['HTTP/1.1 304 x\r\nContent-Length: 4\r\n\r\n', { body: '', isPersistent: false }],
   ['HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n', { isPersistent: false }],
   [`${ok}Connection: a, Close\r\nContent-Length: 0\r\n\r\n`, { isPersistent: false }],
+  [
+    'HTTP/1.0 200 OK\r\nConnection: keep-alive\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nh\r\n0\r\n\r\n',
+    { body: 'h', isPersistent: false },
+  ],
+  [
+    `${ok}${'Transfer-Encoding: chunked\r\n'.repeat(2)}\r\n1\r\nh\r\n0\r\n\r\n`,
+    { body: 'h', isPersistent: false },
+  ],
 ])('finds the end of %j', (text, expected) => {
   for (const step of [1, 7, 1000]) {
     expect(parse(`${text}next`, step)).toMatchObject({
@@ -58,7 +66,6 @@ it.each([
   ['a length with a coding', `${ok}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n`],
   ['a coding after chunked', `${ok}Transfer-Encoding: chunked, gzip\r\n\r\n`],
   ['an empty coding', `${ok}Transfer-Encoding:\r\n\r\n`],
-  ['a coding in HTTP/1.0', chunked.replace('1.1', '1.0')],
   ['a chunk size with 0x', `${chunked}0x1\r\n`],
   ['a huge chunk size', `${chunked}${'f'.repeat(16)}\r\n`],
   ['a chunk that exceeds its size', `${chunked}1\r\nab\r\n`],

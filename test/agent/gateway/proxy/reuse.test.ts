@@ -74,3 +74,19 @@ it('keeps concurrent large responses apart', async () => {
   for (const { body, headers } of await Promise.all(all))
     expect(hash(body)).toBe(headers['x-hash']);
 });
+
+it('does not let an unread body become the start of the next request', async () => {
+  const { directory, port } = await startProxy();
+  // Like Python's http.server, this instance leaves a body that its handler ignores in the input.
+  const own = await rawInstance((socket) => {
+    let input = '';
+    socket.on('data', (chunk) => {
+      const [head, rest] = (input + chunk).split('\r\n\r\n');
+      input = rest ?? head;
+      if (rest !== undefined) socket.write(reply(head.split(' ')[0]).replace('200', '401'));
+    });
+  });
+  directory.serve('web', [own]);
+  await sendRequest(port, 'web.localhost', { method: 'POST', body: 'secret' });
+  expect((await sendRequest(port, 'web.localhost')).body).toBe('GET');
+});

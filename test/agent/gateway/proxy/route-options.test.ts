@@ -98,3 +98,12 @@ it('stores options as booleans beside the service', () => {
     '"sticky" of "/a" must be true or false',
   );
 });
+
+it('does not pin a client to an instance that responds with a server error', async () => {
+  const { directory, port } = await startProxy();
+  const { port: own } = await instance((_, response) => response.writeHead(500).end());
+  directory.serve('web', [own]);
+  directory.routes('-', { '/': { service: 'web', sticky: true } });
+  const { headers, status } = await sendRequest(port, 'x');
+  expect([status, headers['set-cookie']]).toEqual([500, undefined]);
+});

@@ -119,3 +119,21 @@ it('appends to Via, and counts down Max-Forwards of OPTIONS', async () => {
   expect(upstream.text).toContain('\r\nMax-Forwards: 2\r\n');
   expect(upstream.text).toContain('\r\nVia: 1.0 front, 1.1 doozer-gateway\r\n');
 });
+
+it('cancels the request of a client that leaves while it waits for an instance', async () => {
+  const times = { halfCloseMs: -1, halfClosedIdleMs: 600_000, waitMs: 600_000 };
+  const { directory, port, proxy } = await startProxy({ times });
+  directory.serve('web', []);
+  const client = openClient(port, `${head('POST / HTTP/1.1', 'Content-Length: 1\r\n')}x`);
+  await until(() => expect(proxy.figures().waiting).toBe(1));
+  client.socket.destroy();
+  await until(() => expect(proxy.figures()).toMatchObject({ open: 0, waiting: 0 }));
+});
+
+it('does not forward the obsolete transfer coding "identity"', async () => {
+  const { port, upstream } = await proxyFor(null);
+  const received = sendRaw(port, get);
+  await until(() => expect(upstream.text).not.toBe(''));
+  upstream.socket.end('HTTP/1.1 200 OK\r\nTransfer-Encoding: identity\r\n\r\nok');
+  expect(await received).toMatch(/\r\nTransfer-Encoding: chunked\r\n.*\r\nok\r\n/s);
+});
