@@ -58,7 +58,7 @@ function loadCase(name, about, metrics, spec) {
     open: async (stage) => {
       const cluster = await startCluster(stage, { etcd: true });
       const words = { addrs: cluster.etcdAddresses, keys, size: valueBytes, depth: 1, ...spec };
-      await fill(stage.tools.etcd, words);
+      await fill(stage.tools.etcd, { ...words, secs: fillSecondsMax });
       let warm = warmSeconds.first;
       return {
         round: async () => {
