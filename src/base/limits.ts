@@ -614,7 +614,7 @@ export const limits = {
    * that it may have. Beyond the limit, the oldest history is compacted.
    */
   etcdHistoryBytes: 256 * mib,
-  etcdHistoryQuotaShare: 0.25,
+  etcdHistoryQuotaPercent: 25,
   /** The smallest history limit that an operator can set. */
   etcdHistoryBytesMin: mib,
   /** Files in one `doozer rm -r`, `cp` or `mv`. With more, the command fails and changes nothing. */

@@ -69,7 +69,7 @@ export class EtcdEnabler {
     );
     const historyBytesMax = Math.min(
       limits.etcdHistoryBytes,
-      Math.floor(quotaBytes * limits.etcdHistoryQuotaShare),
+      Math.floor((quotaBytes * limits.etcdHistoryQuotaPercent) / 100),
     );
     const applied = (): void => {
       const { etcd } = node.view();

@@ -24,7 +24,7 @@ it('the status command exits 1 while the backup store is lost or saves are incon
   await until(() => run.pid() > 0 && Boolean(view()?.question), 'the question');
   const [status, wrong] = [run.doozer('shop'), run.doozer('-choose', 'newest', 'shop')];
   expect([(await status.exit).code, (await wrong.exit).code]).toEqual([1, 1]);
-  expect(status.said.output).toContain(`doozer run -state ${run.state} -choose local shop`);
+  expect(status.said.output).toContain(`doozer run --state ${run.state} --choose local shop`);
   expect(readdirSync(store)).toEqual([]);
 
   expect((await run.doozer('-choose', 'local', 'shop').exit).code).toBe(0);

@@ -59,8 +59,8 @@ it('skips -load on the machine that ran last, and reports why -save fails', asyn
     await dataSync.saveFinal((line) => lines.push(line), never);
   }
   expect(readFileSync(join(state, 'log'), 'utf8')).toBe('load\nload\n');
-  expect(readKeptViews(folder)[0]?.problem).toBe('-save failed: no room (status 3)');
-  expect(lines.at(-1)).toContain('NOT SAVED: -save failed: no room');
+  expect(readKeptViews(folder)[0]?.problem).toBe('--save failed: no room (status 3)');
+  expect(lines.at(-1)).toContain('NOT SAVED: --save failed: no room');
 });
 
 it('-before-save copies excluded data into the first save, and its failure after a stop is reported', async () => {
@@ -79,7 +79,7 @@ it('-before-save copies excluded data into the first save, and its failure after
   const log = (line: string) => lines.push(line);
   await dataSync.prepare(null, log, never);
   await dataSync.saveFinal(log, never);
-  expect(lines.at(-1)).toContain('NOT SAVED: -before-save failed');
+  expect(lines.at(-1)).toContain('NOT SAVED: --before-save failed');
   const there = folder('there');
   await there.start();
   expect(readFileSync(join(there.root, 'copy'), 'utf8')).toBe('data');
