@@ -28,6 +28,7 @@ import {
   type Change,
   type Command,
   encodeSnapshot,
+  etcdVersion,
   fileAt,
   heldSpaces,
   jumpEtcdRevision,
@@ -290,6 +291,7 @@ export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState 
   const { etcdRevision = 0, isComplete = true } = next;
   // The API was enabled after the restored state. Enabling it again later would repeat revisions.
   if (etcdRevision > 0 && state.etcd === null) {
+    state = command(state, { kind: 'raiseVersion', behaviourVersion: etcdVersion });
     const action = { kind: 'enable', historyBytesMax: next.etcdHistoryBytesMax ?? 0 } as const;
     state = command(state, { kind: 'etcd', action });
   }

@@ -35,3 +35,19 @@ test('a new epoch keeps files and leases, ends sessions, and does not renew old 
   expect(isFromEarlierEpoch(after, lease)).toBe(true);
   expect(isFromEarlierEpoch(after, after.appliedIndex + 1)).toBe(false);
 });
+
+test('etcd revisions do not repeat after a restore to a state from before the upgrade', () => {
+  const driver = new Driver();
+  driver.found({}, {}, 3);
+  driver.members({ voters: ['A'] });
+  const restore = (etcdRevision) =>
+    nextEpoch(driver.state, {
+      ...{ term: 3, membership: soleMembership(idOf('B'), 'b:1'), keys: [] },
+      ...{ etcdRevision, etcdHistoryBytesMax: 2 ** 28 },
+      lineage: { clusterId: clusterId(idOf('C')), epoch: 2, epochId: 'X' },
+    });
+  expect(restore(0)).toMatchObject({ behaviourVersion: 3, etcd: null });
+  const after = restore(50);
+  checkTree(after);
+  expect([after.behaviourVersion, after.etcd?.revision]).toEqual([4, 1_000_000_050]);
+});
