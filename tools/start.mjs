@@ -275,10 +275,10 @@ Three nodes are up, ${voters === 3 ? 'all three' : voters} vote. Data and logs a
 Try, in another terminal:
 
   export DOOZER_URI='${uri}${secret === '' ? '' : '&sk=SECRET'}'
-  echo -n hello | node bin/doozer.js add /greeting
-  node bin/doozer.js get /greeting
+  node bin/doozer.js put /greeting hello
+  node bin/doozer.js cat /greeting
   node bin/doozer.js watch '/**'
-  node bin/doozer.js find /ctl${this.#servesEtcd ? '\n  etcdctl put /app/colour red' : ''}
+  node bin/doozer.js tree /ctl${this.#servesEtcd ? '\n  etcdctl put /app/colour red' : ''}
 
 The fire drill (firedrills/node-failure/drill.md): npm run drill -- node-failure
 Ctrl-C stops all three. The next npm start continues with the same data; remove ./${folder} to start empty.`);

@@ -2,9 +2,9 @@
 // `ETCD_OPERATIONS=100000 RANDOM_SEED=2`. Comments that start with "Exception" list what may differ.
 import { expect, it, onTestFinished } from 'vitest';
 import { createPrng } from '../../../../../src/base/index.ts';
+import { etcdVersion, startEtcd } from '../../../../support/etcd-process.ts';
 import { EtcdNode } from '../support.ts';
 import { createGrpcDriver, createJsonDriver, type Driver } from './drivers.ts';
-import { etcdVersion, startEtcd } from './etcd-process.ts';
 import { Requests } from './requests.ts';
 import { DifferentialRun } from './run.ts';
 

@@ -11,7 +11,7 @@ import type {
   TxnResponse,
   WatchEvent,
 } from '../../../../../src/protocol/etcd/index.ts';
-import { etcdVersion } from './etcd-process.ts';
+import { etcdVersion } from '../../../../support/etcd-process.ts';
 
 /** Go's sort is stable only up to this length. */
 const stableSortLengthMax = 12;
