@@ -5,7 +5,7 @@ import type { EtcdKeyValue } from './key-value.ts';
 import { writeEtcdLeaseId } from './outcomes.ts';
 import type { EtcdState } from './state.ts';
 
-/** What follows the key and `modRevision` of a version. A live version's value is in its file. */
+/** The tag after a version's key and `modRevision`. The value of a live version is stored in its file. */
 export const versionKinds = { tombstone: 0, live: 1, replaced: 2 } as const;
 
 const changesPerBatch = 256;

@@ -113,7 +113,7 @@ export class ServiceMirror implements CatalogSource {
     this.#watch(nextRevision(revision), signal);
   }
 
-  /** Deleted instances of services that nobody queries would otherwise fill the table. */
+  /** Also evicts expired entries, which would otherwise fill the table if no client queries their service. */
   #delete(path: string): void {
     const nowMs = this.#deps.clock.now();
     this.#table.delete(path, nowMs);
