@@ -17,6 +17,7 @@ import { snapshotCase } from './snapshot.mjs';
 import { stalledCases } from './stalled.mjs';
 import { stallsCase } from './stalls.mjs';
 import { trafficCases } from './traffic.mjs';
+import { valueSizeCases } from './value-sizes.mjs';
 import { watchCases } from './watching.mjs';
 import { webViewCases } from './web-view.mjs';
 
@@ -30,6 +31,7 @@ import { webViewCases } from './web-view.mjs';
 export const cases = [
   ...trafficCases,
   ...putCostCases,
+  ...valueSizeCases,
   ...watchCases,
   ...etcdApiCases,
   ...stalledCases,
