@@ -107,7 +107,9 @@ function checkNames() {
 function checkNumbers() {
   const values = new Map();
   const of = { kib: 1024, mib: 1024 ** 2 };
-  for (const [, name, sum] of read('src/base/limits.ts').matchAll(/^ {2}(\w+): ([\w *]+),$/gm)) {
+  const declarations = filesUnder('src/base/limits', '.ts').map(read).join('\n');
+  for (const [, name, sum] of declarations.matchAll(/^ {2}(\w+): ([\w *]+),$/gm)) {
+    if (values.has(`limits.${name}`)) fault('src/base/limits', `${name} is declared twice`);
     const factors = sum.split(' * ').map((word) => of[word] ?? Number(word.replaceAll('_', '')));
     values.set(
       `limits.${name}`,

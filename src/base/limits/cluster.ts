@@ -1,0 +1,159 @@
+// Limits of Raft, membership, peer links and replicas.
+import { kib, mib } from './units.ts';
+
+export const clusterLimits = {
+  /**
+   * The total size and number of entries in one append request. At least one entry is always sent.
+   */
+  appendBytesMax: mib,
+  appendEntriesMax: 4096,
+  /** The number of applied in-memory log entries that share one buffer. */
+  packedEntries: 256,
+  /** Unacknowledged appends to one follower. At the limit, the leader waits. */
+  inFlightBytesMax: 8 * mib,
+  inFlightMessagesMax: 256,
+  /** The leader's uncommitted entries. At the limit, proposals are rejected as overloaded. */
+  uncommittedBytesMax: 64 * mib,
+  /** Pending proposals on one node. Further ones are rejected as overloaded. */
+  proposalsMax: 65_536,
+  /** The total size of pending proposals. Further ones are rejected as overloaded. */
+  proposalBytesMax: 256 * mib,
+  /**
+   * The total size of the writes that peers have forwarded and that wait for the next loop
+   * iteration. Further writes are dropped and resent.
+   */
+  forwardedWriteBytesMax: 64 * mib,
+  /** Reads waiting for a read barrier on one node. Further ones are rejected as overloaded. */
+  readsMax: 65_536,
+  /**
+   * Concurrent membership changes and leadership transfers requested from one node. Further ones
+   * are rejected.
+   */
+  changesMax: 64,
+  /** Peer messages waiting for the next loop iteration. Further frames are dropped and resent. */
+  inboxMessagesMax: 65_536,
+  /** Unsent bytes to one peer. Further messages are dropped and resent later. */
+  unsentPeerBytesMax: 32 * mib,
+  /**
+   * Inbound peer links to one node, including those awaiting a hello. Further ones are closed
+   * immediately.
+   */
+  peerLinksMax: 256,
+  /**
+   * Peer addresses that a node dials. At the limit, addresses from outside the membership are
+   * skipped.
+   */
+  peerAddressesMax: 256,
+  /** The timeout from dialling, or from a link's first byte, to the peer's hello. */
+  peerHelloTimeoutMs: 3000,
+  /**
+   * An idle link is probed at this interval, and closed after the third interval without a
+   * response.
+   */
+  peerIdleMs: 1000,
+  peerIdleIntervalsMax: 3,
+  /**
+   * A slowly arriving message counts as progress each time `progressBytesMin` more bytes arrive,
+   * but at most once per `progressEveryMs`. A link that is slower than this is treated as idle.
+   */
+  progressBytesMin: 4 * kib,
+  progressEveryMs: 25,
+  /** The range of the exponential backoff, with jitter, before redialling a peer. */
+  peerRedialMsMin: 50,
+  peerRedialMsMax: 2000,
+  /** Voters and learners combined. At the limit, a joining node is rejected. */
+  membersMax: 64,
+  /**
+   * Characters in a member's address; a host name has at most 253. A longer one gets
+   * ERR_BAD_ARGUMENT.
+   */
+  addressLengthMax: 512,
+  votersMax: 15,
+  /**
+   * Voter slots, which are the files in /ctl/cal. While there are more, changes to the slots do not
+   * affect the membership.
+   */
+  slotsMax: 256,
+  /** Snapshots that a leader sends concurrently. Further followers wait. */
+  snapshotStreamsMax: 4,
+  /** The size of one snapshot chunk on the wire. */
+  snapshotChunkBytesMax: 256 * kib,
+  /**
+   * The size of one log feed response, and the longest that a request may wait for a commit.
+   * Remaining entries go in the next response.
+   */
+  feedBytesMax: mib,
+  feedEntriesMax: 1024,
+  feedWaitMsMax: 30_000,
+  /** Pending log feed requests on one connection. Further ones are rejected as overloaded. */
+  feedReadersMax: 16,
+  /** Snapshots that are open for log feed readers. Further ones are rejected as overloaded. */
+  feedSnapshotsMax: 4,
+  /**
+   * The timeout for creating a snapshot for a log feed reader, and the timeout for a reader that
+   * stops reading the snapshot.
+   */
+  feedSnapshotTimeoutMs: 60_000,
+  feedIdleTimeoutMs: 30_000,
+  /**
+   * A replica's polling interval when there are no new entries, and its minimum interval under
+   * load.
+   */
+  replicaPollMs: 500,
+  replicaPollMsMin: 5,
+  /**
+   * A replica's maximum backoff before it tries another source node, and how often it checks for a
+   * better source.
+   */
+  replicaRetryMsMax: 5000,
+  replicaSourceCheckMs: 60_000,
+  /** Replicas that a node lists as its readers. Further ones are omitted. */
+  replicasShownMax: 100,
+  /** The tree digests, each at a different index, that a node reports at once. */
+  digestPointsMax: 18,
+  /** How often nodes compare tree digests. */
+  digestEveryMs: 1000,
+  /** A member is reported as unresponsive after this long. `--member-timeout` removes it later. */
+  memberUnresponsiveMs: 5000,
+  /**
+   * A member does not count as available after this long without contact, by which time an election
+   * would have started.
+   */
+  memberAvailableMs: 1000,
+  /**
+   * The cluster counts as unable to write if the leader has had an uncommitted entry for this long.
+   */
+  uncommittedMs: 2000,
+  /**
+   * Clock skew between machines above this is reported. Only logs and certificates depend on these
+   * clocks.
+   */
+  clockSkewWarningMs: 2000,
+  /**
+   * How far the index and revision jump in a forced recovery, to exceed any value that a client may
+   * have seen. This covers 18 hours at 15,000 writes per second.
+   */
+  epochJump: 1_000_000_000,
+  /**
+   * Pending keep-alive requests that one node has forwarded to the leader. Further ones are
+   * rejected as overloaded.
+   */
+  keepAlivesMax: 65_536,
+  /** The tick interval of the Raft core. */
+  tickMs: 10,
+  heartbeatTicks: 10,
+  /** Each election timeout is drawn at random from [this, 2 * this). */
+  electionTimeoutTicks: 50,
+  /**
+   * The delay before an early campaign after the link to the leader closes, drawn from [min, max].
+   */
+  linkHintTicksMin: 1,
+  linkHintTicksMax: 3,
+  /** A learner is promoted after staying caught up for this long. */
+  promoteAfterMs: 1000,
+  /** The default and minimum of `--member-timeout`, after which an unresponsive member is removed. */
+  silenceMs: 60_000,
+  silenceMinMs: 1000,
+  /** Time spent applying entries before yielding to the event loop. */
+  applySliceMs: 4,
+} as const;

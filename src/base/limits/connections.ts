@@ -1,0 +1,153 @@
+// Limits of client connections, HTTP, TLS and authentication.
+import { kib, mib } from './units.ts';
+
+export const connectionsLimits = {
+  /** The size of one message in any protocol. A larger one closes the connection. */
+  frameBytesMax: 8 * mib,
+  /** Native requests or replies batched into one message. Any excess starts a new message. */
+  batchBytesMax: 256 * kib,
+  batchRepliesMax: 65_536,
+  /** Requests in flight on one client connection. At the limit, the node stops reading from it. */
+  requestsPerConnectionMax: 4096,
+  /**
+   * Uninterrupted time spent on one connection's requests. The rest wait for the next iteration of
+   * the event loop.
+   */
+  requestSliceMs: 4,
+  /**
+   * Items decoded from one list in a request. Further items are only counted, since the request is
+   * too large anyway.
+   */
+  requestItemsMax: 4096,
+  /**
+   * Unsent response bytes on one client connection. At the limit the node stops reading from it,
+   * and at twice the limit closes it.
+   */
+  unsentBytesMax: 16 * mib,
+  /**
+   * Unsent response bytes on all connections of a node. At the limit, a client that is not reading
+   * gets one response at a time. At twice the limit, such a client is disconnected if more
+   * responses are due.
+   */
+  unsentTotalBytesMax: 256 * mib,
+  /**
+   * The slowest link that timeouts allow for: 128 kbit/s. On a slower one, large messages time out.
+   */
+  slowLinkBytesPerSecond: 16 * kib,
+  /** The longest that slow transfers may extend the timeout of a client's request. */
+  transferMsMax: 120_000,
+  /**
+   * The timeout for receiving one client frame, message or body. It is extended by the time that
+   * the transfer would take on the slowest supported link. The second value limits the total size
+   * of all incomplete messages. Exceeding either limit closes the connection. Idle time between
+   * messages is not limited.
+   */
+  partialMessageTimeoutMs: 60_000,
+  partialMessageBytesMax: 256 * mib,
+  /**
+   * Client connections per node, reduced if the open file limit is lower. Further ones are
+   * rejected.
+   */
+  connectionsMax: 10_000,
+  /**
+   * Extra connections for peers, health checks and connections that have not identified themselves.
+   * Further ones are closed immediately.
+   */
+  connectionsReserve: 256,
+  /**
+   * The part of `connectionsReserve` for clients on the node's own machine. Further ones are
+   * rejected.
+   */
+  localConnectionsReserve: 16,
+  /** The length of a client's program name. A longer one is truncated in connection listings. */
+  programNameMax: 64,
+  /**
+   * The alarm about an address at its connection limit clears after this long without a rejection.
+   */
+  addressFullMs: 60_000,
+  /** File descriptors reserved for the log, snapshots and peer links. */
+  openFilesReserve: 192,
+  /**
+   * The response to a wrong secret is delayed with exponential backoff per address, from the
+   * minimum to the maximum. The backoff resets after `wrongSecretResetMs` without a failure.
+   */
+  wrongSecretMsMin: 100,
+  wrongSecretMsMax: 2000,
+  wrongSecretResetMs: 60_000,
+  /**
+   * Delayed responses per address. At the limit, connections from it are closed without checking
+   * their secrets.
+   */
+  wrongSecretsPendingMax: 8,
+  /**
+   * Addresses tracked for wrong secrets. At the limit, the one with the oldest failure is evicted.
+   */
+  wrongSecretAddressesMax: 4096,
+  /** How often the node rechecks connections whose permissions may have been revoked. */
+  accessCheckMs: 500,
+  /**
+   * After this long without a leader, a node cannot know which clients' secrets are still valid,
+   * and rejects them.
+   */
+  accessLeaderlessMs: 10_000,
+  /** The minimum interval between updates of a named client's last-seen time. */
+  lastSeenUpdateMs: 600_000,
+  /**
+   * The minimum interval between those updates for a client that still uses its old secret after a
+   * rotation.
+   */
+  oldSecretLastSeenUpdateMs: 60_000,
+  /**
+   * Patterns and secrets per client. An access file with more is treated as corrupt and grants no
+   * permissions.
+   */
+  accessPatternsMax: 64,
+  accessSecretsMax: 8,
+  /**
+   * Programs that a node tracks as users of an old secret. At the limit, a disconnected one is
+   * evicted.
+   */
+  oldSecretUsersMax: 100,
+  /** The timeout for a TLS handshake, measured from the connection. */
+  tlsHandshakeMs: 5000,
+  /** How often certificate files are checked for changes and reloaded. */
+  tlsReloadCheckMs: 2000,
+  /** The size of a certificate or key file. A larger one is rejected. */
+  tlsFileBytesMax: mib,
+  /** A certificate that expires within this time raises an alarm. */
+  tlsExpiryDays: 30,
+  /** Idle time before TCP keepalive probes start, which detect a machine that has vanished. */
+  keepAliveMs: 60_000,
+  /**
+   * The timeout for a plain HTTP connection that sends nothing or does not finish its request
+   * headers.
+   */
+  httpIdleTimeoutMs: 30_000,
+  /**
+   * The HTTP keep-alive timeout. It must exceed the one minute for which load balancers reuse
+   * connections.
+   */
+  httpKeepAliveMs: 75_000,
+  /** Pipelined requests on one HTTP connection. More close the connection. */
+  httpPipelinedMax: 64,
+  /**
+   * The heartbeat interval of an HTTP watch, because proxies drop connections that are idle for a
+   * minute.
+   */
+  httpHeartbeatMs: 10_000,
+  /** The largest `wait` parameter. A larger one is rejected. */
+  httpWaitMsMax: 300_000,
+  /** The size of a transaction in JSON. A larger one is rejected. */
+  httpJsonBytesMax: 2 * mib,
+  /** The JSON values in a transaction, counted before parsing. More are rejected. */
+  httpJsonValuesMax: 16_384,
+  /**
+   * How long a client has to close its connection after a rejection or a shutdown notice. The node
+   * then closes the connection itself.
+   */
+  closeGraceMs: 1000,
+  /** How long a closing listener waits for pending responses before it drops its connections. */
+  drainMs: 2000,
+  /** How long a request may wait for its result. */
+  requestTimeoutMs: 5000,
+} as const;

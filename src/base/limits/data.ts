@@ -1,0 +1,145 @@
+// Limits of files, transactions, leases, history, watches and scans.
+import { kib, mib } from './units.ts';
+
+export const dataLimits = {
+  /** The size of a file's body. A larger write is rejected before it is proposed. */
+  valueBytesMax: mib,
+  /** The length of a path or glob. A longer one is rejected. */
+  pathBytesMax: 4 * kib,
+  /**
+   * Pending WAIT requests and watches on one connection. Further ones are rejected as overloaded.
+   */
+  watchersPerConnectionMax: 10_000,
+  /**
+   * Pending WAIT requests and watches on all connections of a node. The limit is lower on a node
+   * with little memory.
+   */
+  watchersMax: 1_000_000,
+  /** The share of the memory quota at which the alarm `memory-low` is raised, in percent. */
+  quotaAlarmPercent: 80,
+  /** The range of `--quota`. */
+  quotaBytesMin: mib,
+  quotaBytesMax: 1024 * 1024 * mib,
+  /**
+   * An idle watch is checked every `watchProgressCheckMs`. It gets a progress notification once the
+   * revision has advanced by `watchProgressRevisions` since its last message. If the revision has
+   * advanced by less, it gets one every `watchProgressChecks` checks.
+   */
+  watchProgressCheckMs: 1000,
+  watchProgressRevisions: 500,
+  watchProgressChecks: 10,
+  /** The revisions examined and the events delivered per slice while a watch catches up. */
+  catchUpRevisions: 1024,
+  catchUpEvents: 128,
+  /**
+   * Long reads run in slices. A slice ends after `scanSliceMs`, or after `scanSliceSteps` steps of
+   * about one file each. In each iteration of the event loop, new reads share `scanSlices` slices
+   * and paused reads share the same number, across all clients.
+   */
+  scanSliceMs: 1,
+  scanSliceSteps: 2048,
+  scanSlices: 4,
+  /** Concurrent scans on one native connection. Further ones wait. */
+  scansPerConnectionMax: 8,
+  /**
+   * Paths examined to find out whether a client with restricted permissions may see the directory
+   * that blocks its write. Past the limit, the client gets ERR_ACCESS_DENIED.
+   */
+  refusalScanSteps: 256,
+  /**
+   * The glob matching budget for publishing one change, in the units of `Glob.cost`: a base amount
+   * plus an amount per event. Remaining watches get their events in later iterations of the event
+   * loop.
+   */
+  watchMatchWork: 30_000,
+  watchMatchWorkPerEvent: 3000,
+  /**
+   * Events delivered to watches for one change or in one later iteration. The rest are delivered
+   * later.
+   */
+  watchDeliveries: 1024,
+  /**
+   * The glob matching budget for one search of history, and the cost of reading one event. A longer
+   * search continues later.
+   */
+  watchSearchWork: 500_000,
+  watchEventReadWork: 50,
+  /** Names or files per page in the native protocol. A full page ends with `more`. */
+  pageEntriesMax: 1000,
+  /** Time spent on one page. The page then ends early, so that the request does not time out. */
+  pageMs: 250,
+  /**
+   * A paged listing keeps its revision readable (pins it) for this long after each page. After
+   * that, the next page fails with ERR_COMPACTED if the revision has been evicted from the history.
+   */
+  pinIdleSeconds: 60,
+  /** How long a listing's revision stays pinned after the last page. */
+  pinLingerSeconds: 3,
+  /** Revisions that listings can pin at once. At the limit, the least recently used is released. */
+  pinnedRevisionsMax: 64,
+  /**
+   * Writes that all pinned views together copy out of the undo log after one entry. The rest are
+   * copied later.
+   */
+  pinDetachWritesMax: 4096,
+  /**
+   * Cached positions for listings by offset, across all clients. At the limit, the oldest listing
+   * is evicted and must rescan.
+   */
+  cursorPositionsMax: 262_144,
+  /** The default and maximum number of readable revisions (`--history`). */
+  historyRevisions: 2000,
+  historyRevisionsMax: 1_000_000,
+  /** The range of `--history` when it is a duration. */
+  historySecondsMin: 15,
+  historySecondsMax: 31_536_000,
+  /**
+   * How long events are retained after their revision becomes unreadable, and their size limit. A
+   * watching client abandons a dead node after 3.5 s and must then find another; if its events are
+   * gone by then, the watch ends with an error. Unless `--history` overrides it, events are retained
+   * for a day, so that an operator can see who changed a file overnight.
+   */
+  historyEventSeconds: 15,
+  historyEventSecondsDefault: 86_400,
+  historyEventBytesMax: 64 * mib,
+  /**
+   * The total size of the bodies in the history. At the limit, the oldest revisions are evicted.
+   */
+  historyBytesMax: 256 * mib,
+  /**
+   * The compares and operations of one transaction, and the size of its paths, values and read
+   * results. A larger one is rejected.
+   */
+  transactionOperationsMax: 128,
+  transactionBytesMax: mib,
+  /** The permits of a client's semaphore. Each acquisition reads that many entries. */
+  semaphorePermitsMax: 1000,
+  /** Leases and sessions per cluster, combined. At the limit, no new one is granted. */
+  leasesMax: 100_000,
+  /** Files per lease, which are all deleted by one entry. Further ones are rejected. */
+  leaseFilesMax: 1024,
+  /** The range of lease durations. */
+  leaseLengthMsMin: 1000,
+  leaseLengthMsMax: 86_400_000,
+  /**
+   * A lease of at least this length has a deadline in the log. Each new leader restarts a shorter
+   * lease at its full length.
+   */
+  longLeaseMsMin: 60_000,
+  /** Leases in one keep-alive request. A request with more is rejected. */
+  keepAliveLeasesMax: 1024,
+  /**
+   * Keys per allocation, and the number of key spaces. Requests beyond either are rejected. These
+   * are rules of the state machine, so they must be equal in all releases with the same behaviour
+   * version.
+   */
+  keysPerSetMax: 1_000_000,
+  keySpacesMax: 10_000,
+  /**
+   * Requests in one session whose responses the client has not acknowledged. Further ones are
+   * rejected.
+   */
+  sessionWindowMax: 1024,
+  /** The total file data in those responses. Further requests are rejected as overloaded. */
+  sessionReplyBytesMax: 8 * mib,
+} as const;

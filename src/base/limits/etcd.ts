@@ -1,0 +1,122 @@
+// Limits of the etcd API, gRPC and HTTP/2.
+import { kib, mib } from './units.ts';
+
+export const etcdLimits = {
+  /**
+   * Streams on one HTTP/2 connection. Further ones are refused, and the client may retry them. A
+   * reset stream counts until its work ends, so resetting streams does not evade the limit.
+   */
+  http2StreamsMax: 10_000,
+  /**
+   * The headers of one HTTP/2 request. Exceeding it after decompression gives status 431, and
+   * before decompression closes the connection.
+   */
+  http2HeaderBytesMax: 16 * kib,
+  /**
+   * The flow-control windows for HTTP/2 requests. The first is also the most that a client can send
+   * to a paused stream.
+   */
+  http2StreamWindowBytes: mib,
+  http2ConnectionWindowBytes: 16 * mib,
+  /** Unsent bytes on one HTTP/2 stream at which its producer is asked to wait. */
+  http2StreamUnsentBytes: 256 * kib,
+  /**
+   * Unsent acknowledgements and resets on one HTTP/2 connection. Exceeding it closes the connection.
+   * It is twice what Node reads from a socket in one iteration, so a client that reads can ping at
+   * any rate.
+   */
+  http2ControlBytesMax: 4 * mib,
+  /** Consecutive HTTP/2 frames without content or effect. Exceeding it closes the connection. */
+  http2EmptyFramesMax: 1000,
+  /** One gRPC request message. A larger one fails its call with code 8. */
+  grpcMessageBytesMax: 2 * mib,
+  /** One request message of the etcd API in JSON, where values take a third more. A larger one is rejected. */
+  etcdJsonBytesMax: 4 * mib,
+  /** The encoded text of a gRPC status. A longer one is truncated, to stay within clients' limits. */
+  grpcStatusBytesMax: 4 * kib,
+  /**
+   * The fields in one request of the etcd API, or the tokens in its JSON form. A transaction of 128
+   * operations in each list has about 3,000. Larger requests are rejected as too large.
+   */
+  etcdRequestFieldsMax: 100_000,
+  /**
+   * The nesting depth of such a request. etcd allows 128 levels of transactions, each of which takes
+   * three in JSON. Deeper requests are rejected as having too many operations.
+   */
+  etcdRequestDepthMax: 400,
+  /**
+   * The `Snapshot` calls of the etcd API that one node serves at a time. Each retains the values of
+   * its revision. Further calls fail with `too many requests`.
+   */
+  etcdSnapshotsMax: 4,
+  /** A `Snapshot` call fails if its client reads nothing for this long. */
+  etcdSnapshotStallMs: 60_000,
+  /**
+   * The keys and values in one response of the etcd API, which is held in memory until it is sent.
+   * A larger read is rejected, and must use pages.
+   */
+  etcdResponseBytesMax: 256 * mib,
+  /** Reads of many etcd keys that one node computes and encodes at once. Further ones wait. */
+  etcdLongReadsMax: 2,
+  /**
+   * Large etcd responses wait while the node has too many unsent bytes. If these do not decrease for
+   * this long, the etcd connection with the most is closed.
+   */
+  etcdBacklogStallMs: 5000,
+  /** etcd streams with the header `hasleader` are closed when the node has no leader for this long. */
+  etcdLeaderlessMs: 3000,
+  /** The interval of progress notifications for an idle etcd watch that asks for them. */
+  etcdWatchProgressMs: 5000,
+  /**
+   * The events that an etcd watch receives in one response, and the size of their keys and values.
+   * A single revision may exceed both, because it is never split.
+   */
+  etcdWatchBatchEvents: 512,
+  etcdWatchBatchBytes: 512 * kib,
+  /**
+   * The pairs of an event and a watched range that are held for one batch. With more, each watch
+   * reads the batch from the history itself.
+   */
+  etcdWatchMatchesMax: 1_000_000,
+  /** The minimum interval between two log lines about the same exceeded limit of the etcd API. */
+  etcdLimitLogMs: 10_000,
+  // `apply` enforces the etcd limits from here to `etcdRevisionJump`, so changing one needs a new
+  // behaviour version.
+  /** The keys and values of one etcd request, and the size of a file under /etcd. A larger one is rejected. */
+  etcdRequestBytesMax: 1536 * kib,
+  /** The longest list of an etcd transaction. A nested one gets the remainder. A longer one is rejected. */
+  etcdTxnOperationsMax: 128,
+  /** The compares and operations of an etcd transaction at all levels. With more, it is rejected. */
+  etcdTxnItemsMax: 4096,
+  /**
+   * The keys that the range compares of one transaction examine, plus one per 64 bytes of values
+   * that they compare. With more, it is rejected.
+   */
+  etcdCompareWorkMax: 500_000,
+  /** The keys that the ranges of one transaction may return, besides its largest range. At the limit, it is rejected. */
+  etcdTxnReadKeysMax: 1_000_000,
+  /** The values that one transaction rewrites with `ignore_value`. With more, it is rejected. */
+  etcdReusedBytesMax: 16 * mib,
+  /**
+   * The keys that one etcd request deletes, and the keys of one lease. Deleting many more would
+   * take longer than an election timeout, so the request is rejected.
+   */
+  etcdDeleteKeysMax: 25_000,
+  /** The total length of those keys, because long keys take longer to delete. */
+  etcdDeleteKeyBytesMax: 8 * mib,
+  /** The keys that one entry of an etcd import writes or removes. With more, it is rejected. */
+  etcdImportKeysMax: 2000,
+  /** The TTL of an etcd lease. A shorter one is raised, and a longer one is rejected. */
+  etcdLeaseSecondsMin: 2,
+  etcdLeaseSecondsMax: 9_000_000_000,
+  /** The increase of the etcd revision at an import, a restore or a new epoch. */
+  etcdRevisionJump: 1_000_000_000,
+  /**
+   * The limit of the etcd history when the API is enabled, and the largest share of the memory quota
+   * that it may have. Beyond the limit, the oldest history is compacted.
+   */
+  etcdHistoryBytes: 256 * mib,
+  etcdHistoryQuotaPercent: 25,
+  /** The smallest history limit that an operator can set. */
+  etcdHistoryBytesMin: mib,
+} as const;

@@ -1,0 +1,46 @@
+// Limits of a process, its configuration and the command line.
+import { kib, mib } from './units.ts';
+
+export const processLimits = {
+  /**
+   * The minimum interval between log lines about internal errors from one source. Errors within the
+   * interval are only counted.
+   */
+  internalErrorLogMs: 10_000,
+  /** The length of a logged stack trace. A longer one is truncated. */
+  stackCharsMax: 4000,
+  /**
+   * The nesting depth of JSON in a request or a stored file. No format needs more than 3. Deeper
+   * JSON is rejected.
+   */
+  jsonDepthMax: 32,
+  /** Globs in `--audit`, each of which is tested on every write. More are rejected. */
+  auditGlobsMax: 64,
+  /** The configuration file of `doozerd`, or a file with a secret. A larger one is rejected. */
+  configFileBytesMax: 64 * kib,
+  /**
+   * The shutdown deadline, after which the process exits regardless. Containers are killed after
+   * ten seconds.
+   */
+  stopMs: 9000,
+  /** Active alarms per node. Further ones are only logged. */
+  alarmsMax: 32,
+  /** The default timeout for an embedded node to start and join its cluster. */
+  nodeStartMs: 300_000,
+  /**
+   * Log lines of an embedded node that its host program has not consumed. Further ones are dropped,
+   * with a notice.
+   */
+  logLinesWaitingMax: 10_000,
+  /** Files in one `doozer rm -r`, `cp` or `mv`. With more, the command fails and changes nothing. */
+  recursiveDeleteFilesMax: 2_000_000,
+  /**
+   * The input of `doozer import`, which is parsed in memory, and the keys in it. The YAML parser
+   * needs the most memory per byte. A larger input is rejected before anything is written.
+   */
+  importBytesMax: 64 * mib,
+  importYamlBytesMax: 16 * mib,
+  importKeysMax: 1_000_000,
+  /** The value that `doozer watch` passes in its command's environment. A larger one is omitted. */
+  watchVariableBytesMax: 64 * kib,
+} as const;

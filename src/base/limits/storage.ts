@@ -1,0 +1,65 @@
+// Limits of the data directory: its lock, the log, snapshots and free space.
+import { kib, mib } from './units.ts';
+
+export const storageLimits = {
+  /** Diverged states that a node saves for inspection. Further ones are not saved. */
+  divergedStatesMax: 4,
+  /** Log bytes retained in memory and on disk before the latest snapshot, for lagging followers. */
+  logKeptBytes: 8 * mib,
+  /** A node writes a snapshot after this many log bytes. */
+  snapshotEveryBytes: 64 * mib,
+  /**
+   * An alarm is raised if syncs of the log repeatedly take this long. A leader sends no heartbeat
+   * during a sync, so two such syncs plus the heartbeat interval add up to the shortest election
+   * timeout.
+   */
+  slowSyncMs: 200,
+  /**
+   * The holder of a data directory lock verifies and renews it every `lockRenewMs`, and writes only
+   * within `lockValidMs` of verifying it. Another process takes over after `lockStaleMs` without a
+   * renewal, then waits `lockSettleMs` for the old holder to stop writing.
+   */
+  lockRenewMs: 500,
+  lockValidMs: 1500,
+  lockStaleMs: 4000,
+  lockSettleMs: 3000,
+  /** The size of a WAL segment. */
+  segmentBytes: 64 * mib,
+  /** The default and maximum of `--log-kept`: extra log that a node retains for log feed readers. */
+  logReadableBytes: 1024 * mib,
+  logReadableBytesMax: 1024 * 1024 * mib,
+  /**
+   * Space reserved in the data directory for the next segment or a snapshot when the disk fills up.
+   */
+  diskReserveBytes: 8 * mib,
+  /**
+   * A leader rejects `set` requests when its free disk space falls below `diskLowBytes`, and
+   * accepts them again once the space reaches `diskClearBytes`.
+   */
+  diskLowBytes: 4 * mib,
+  diskClearBytes: 12 * mib,
+  /** How often free disk space is checked. */
+  diskCheckMs: 1000,
+  /**
+   * How often a leader with a full disk retries transferring leadership to a voter with free space.
+   */
+  diskTransferMs: 30_000,
+  /** The delay before retrying a snapshot that ran out of disk space. */
+  diskRetryMs: 5000,
+  /** The scrubber reads old segments and snapshots in chunks of this size, pausing after each. */
+  scrubSliceBytes: 64 * kib,
+  scrubPauseMs: 20,
+  /** The delay between scrub passes. */
+  scrubPassIntervalMs: 600_000,
+  /** How many of its most recent starts a node records in its data directory. */
+  startsKept: 32,
+  /** How often a running node persists a heartbeat and then announces it to its peers. */
+  startHeartbeatMs: 10_000,
+  /**
+   * Once a majority is reachable, a starting node waits this long for the remaining members to
+   * report what they know about its previous starts.
+   */
+  startConfirmMs: 1000,
+  /** Time spent encoding a snapshot before yielding to the event loop. */
+  snapshotSliceMs: 2,
+} as const;

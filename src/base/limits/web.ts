@@ -1,0 +1,61 @@
+// Limits of the web view.
+import { kib, mib } from './units.ts';
+
+export const webLimits = {
+  /** Web view streams and legacy dashboard streams, combined. Further ones get 503. */
+  webViewsMax: 256,
+  /** Legacy dashboard streams, each of which receives everything. Further ones get 503. */
+  webLegacyViewsMax: 32,
+  /**
+   * In the web view: open lists (directories and filters) per page, filters per page, and lists
+   * across all pages. Further ones get an error message.
+   */
+  webListsMax: 64,
+  webFiltersMax: 4,
+  webListsTotalMax: 1024,
+  /** The rows that a list sends per batch, and the number of batches that a page may request. */
+  webRows: 200,
+  webRowPagesMax: 10,
+  /**
+   * Changed names in one list, or changed files for filters, since the last update. With more, the
+   * lists are reloaded.
+   */
+  webChangedMax: 4096,
+  /** Bytes of a file that the web view shows. It reports the rest as truncated. */
+  webBodyBytesMax: 64 * kib,
+  /**
+   * The minimum interval between updates. Computing them may use at most 1/`webTickShare` of a
+   * processor.
+   */
+  webTickMs: 50,
+  webTickShare: 5,
+  /** Files that a filter examines before yielding. */
+  webScanFiles: 4000,
+  /** Service instances that are read before yielding. */
+  webScanInstances: 250,
+  /**
+   * The past changes shown when a file is opened, and how many recent revisions are searched for
+   * them.
+   */
+  webPastEvents: 20,
+  webPastRevisions: 2000,
+  /**
+   * Unsent bytes to one web view page. At the limit, updates pause, and the page gets the current
+   * state once it resumes reading. If it does not read for `webUnreadMs`, its stream is closed.
+   */
+  webUnsentBytesMax: mib,
+  webUnreadMs: 30_000,
+  /** Files sent to one legacy dashboard before yielding. */
+  webLegacyBatchFiles: 256,
+  /** Requests per second from one web view page. Exceeding the limit closes the page's stream. */
+  webRequestsMax: 200,
+  /** The cluster events, and the seconds of chart data, that a node retains. */
+  webTimelineMax: 100,
+  webSamplesMax: 120,
+  /**
+   * The lifetime and the number of single-use tickets for opening a page's stream. At the limit,
+   * the oldest is revoked.
+   */
+  webTicketMs: 10_000,
+  webTicketsMax: 1024,
+} as const;
