@@ -3,6 +3,7 @@
 import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { withFile } from './files.ts';
+import { slotBytes } from './hard-state.ts';
 import { type Identity, isUnfinished, readIdentity } from './identity.ts';
 import { isSnapshotName, names, parseSegmentNumber } from './layout.ts';
 import { tryRead, unreadable } from './unreadable.ts';
@@ -67,13 +68,23 @@ const describeOwner = ({ clusterName, lineage, nodeId }: Identity): string =>
 
 /**
  * Returns true if no node wrote this file. A node's files start with a magic string or with zeros,
- * even after a torn write.
+ * even after a torn write. The state file repeats the string in its second slot, which identifies
+ * the file if the first slot is corrupt.
  */
 async function isForeign(disk: Disk, path: string): Promise<boolean> {
-  const head = await tryRead(async () => {
+  const head = await readMagic(disk, path, 0);
+  if (head === null || head.every((byte) => byte === 0) || isMagic(head)) return false;
+  return path !== names.hardState || !isMagic(await readMagic(disk, path, slotBytes));
+}
+
+const isMagic = (bytes: Uint8Array | null): boolean =>
+  bytes !== null && decodeUtf8(bytes).startsWith('dzr-');
+
+/** Returns `null` if the file is missing or unreadable. */
+async function readMagic(disk: Disk, path: string, offset: number): Promise<Uint8Array | null> {
+  const bytes = await tryRead(async () => {
     const file = await disk.open(path, 'read');
-    return file && withFile(file, () => file.read(0, 8));
+    return file && withFile(file, () => file.read(offset, 8));
   });
-  if (head === null || head === unreadable) return false;
-  return head.some((byte) => byte !== 0) && !decodeUtf8(head).startsWith('dzr-');
+  return bytes === unreadable ? null : bytes;
 }

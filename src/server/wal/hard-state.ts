@@ -33,7 +33,7 @@ export type SavedState = HardState & {
  * the suspect index and term if set. Stored in two slots, one page apart.
  */
 const format = { magic: 'dzr-vows', version: 1 };
-const slotBytes = 4096;
+export const slotBytes = 4096;
 
 type Slot = { readonly generation: number; readonly state: SavedState };
 
