@@ -13,6 +13,7 @@ import { errorFile, nodeDirectoryPath, parsePath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
 import { Draft } from './draft.ts';
 import { applyEtcdAction } from './etcd/apply.ts';
+import { compactToLimit } from './etcd/state.ts';
 import type { EtcdOutcome } from './etcd/types.ts';
 import { badMutation, checkSizes, type Refusal } from './guards.ts';
 import { weighLeasedFile } from './lease.ts';
@@ -94,7 +95,12 @@ function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope)
   const outcome = applyCommand(draft, state, change, envelope);
   if ('note' in outcome) return refuse(state, change, envelope, outcome);
   if (outcome.kind === 'etcd' && outcome.outcome.kind === 'rejected') {
-    return finishRejected(new Draft(state, envelope), state, change, envelope, outcome);
+    const rejected = new Draft(state, envelope);
+    // A transaction treats a history above its limit as compacted, which must then hold for all reads.
+    if (outcome.outcome.reason === 'compacted' && state.etcd !== null) {
+      rejected.etcd = compactToLimit(state.etcd);
+    }
+    return finishRejected(rejected, state, change, envelope, outcome);
   }
   if (!saveReply(draft, state, envelope, outcome)) {
     return refuse(state, change, envelope, replyCacheFull(state));

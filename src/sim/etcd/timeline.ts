@@ -64,7 +64,10 @@ export class Timeline {
     if (isSame && this.#leaseIds.size === before.leases.size) return;
     const command = entry.envelope?.command;
     const isOperator = command?.kind === 'etcd' && command.action.kind === 'setHistoryLimit';
-    const cause = command?.kind === 'expire' ? 'expiry' : isOperator ? 'cluster' : 'client';
+    // A rejected request can trigger an overdue automatic compaction, but has no effect of its own.
+    const isRejected = entry.reply?.kind === 'etcd' && entry.reply.outcome.kind === 'rejected';
+    const isAutomatic = isOperator || (isRejected && changes.length === 0);
+    const cause = command?.kind === 'expire' ? 'expiry' : isAutomatic ? 'cluster' : 'client';
     const revision = before.revision + (changes.length > 0 ? 1 : 0);
     const leases = new Set(this.#leaseIds.values());
     this.moments.push({ atMs, cause, revision, compactRevision, keys, leases, changes });

@@ -207,6 +207,14 @@ describe('history', () => {
     expect(tree.etcd.history.bytes).toBeLessThan(6000);
   });
 
+  it('is compacted for all readers once a write has been told so', () => {
+    const tree = new EtcdDriver({ historyBytesMax: 5000 });
+    const request = txn(put('a'), range('a', '', { revision: 1 }));
+    while (tree.run(request) !== 'compacted') expect(tree.etcd.compactRevision).toBeLessThan(2);
+    expect(tree.etcd.compactRevision).toBeGreaterThan(1);
+    expect(tree.etcd.history.bytes).toBeLessThanOrEqual(5000);
+  });
+
   it('stays separate for two states that continue from the same one', () => {
     const tree = new EtcdDriver();
     tree.act(txn(put('a')));

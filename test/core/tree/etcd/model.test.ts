@@ -144,8 +144,10 @@ class Run {
     const { etcd } = tree;
     const isLocal = isReadOnlyEtcdTxn(request);
     const decision = isLocal ? decideEtcdTxn(etcd, request) : tree.act(request);
-    // A history above its limit counts as compacted for a write.
-    if (decision === 'compacted' && etcd.history.bytes > etcd.historyBytesMax) return;
+    // The rejecting entry compacts a history that is above its limit.
+    if (decision === 'compacted' && etcd.history.bytes > etcd.historyBytesMax) {
+      model.compactRevision = tree.etcd.compactRevision;
+    }
     const expected = model.txn(request);
     if (typeof decision === 'string') return deepStrictEqual(decision, expected);
     const { revision } = tree.etcd;
