@@ -25,6 +25,12 @@ export function readThreadSeconds(pid) {
   return { main: secondsOf(pid), others: sum(others.map(secondsOf)) };
 }
 
+/** Returns the CPU time of the processes' current threads, more precisely than `readCpuSeconds`. */
+export function readCpuMs(pids) {
+  const threads = pids.flatMap(listProcessTree).map(readThreadSeconds);
+  return sum(threads.map(({ main, others }) => main + others)) * 1000;
+}
+
 /**
  * Returns a function that reports the average number of cores each process has used since this
  * call. Descendants count unless `isAlone` is set.

@@ -10,6 +10,7 @@ import { keysCase } from './keys.mjs';
 import { largeCases } from './large.mjs';
 import { leasesCase } from './leases.mjs';
 import { microCase } from './micro.mjs';
+import { newMemberCase } from './new-member.mjs';
 import { putCostCases } from './put-costs.mjs';
 import { replicaCases } from './replicas.mjs';
 import { servicesCase } from './services.mjs';
@@ -18,6 +19,7 @@ import { stalledCases } from './stalled.mjs';
 import { stallsCase } from './stalls.mjs';
 import { trafficCases } from './traffic.mjs';
 import { valueSizeCases } from './value-sizes.mjs';
+import { walkCases } from './walk.mjs';
 import { watchCases } from './watching.mjs';
 import { webViewCases } from './web-view.mjs';
 
@@ -33,6 +35,8 @@ export const cases = [
   ...putCostCases,
   ...valueSizeCases,
   ...watchCases,
+  ...walkCases,
+  newMemberCase,
   ...etcdApiCases,
   ...stalledCases,
   stallsCase,

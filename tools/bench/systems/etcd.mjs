@@ -15,7 +15,7 @@ export async function readEtcdVersion(program) {
   return version;
 }
 
-export async function startEtcd({ folder, program }) {
+export async function startEtcd({ folder, program, args: more = [] }) {
   mkdirSync(folder, { recursive: true });
   const addresses = [];
   const peers = [];
@@ -33,6 +33,7 @@ export async function startEtcd({ folder, program }) {
       ...['--initial-advertise-peer-urls', `http://${peers[index]}`],
       ...['--initial-cluster', initialCluster, '--initial-cluster-state', 'new'],
       ...['--logger', 'zap', '--log-level', 'error'],
+      ...more,
     ];
     return start(program, args, { log: join(folder, `m${index}.log`) });
   };
@@ -57,6 +58,6 @@ export async function startEtcd({ folder, program }) {
     for (let index = 0; index < memberCount; index++) members.push(startMember(index));
     await healthy();
     const parts = { addresses, etcdAddresses: addresses, members, leader, healthy, startMember };
-    return createCluster({ system: 'etcd', ...parts });
+    return createCluster({ system: 'etcd', etcdctl, ...parts });
   });
 }

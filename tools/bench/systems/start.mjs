@@ -8,11 +8,13 @@ let started = 0;
 
 /**
  * @param stage { contender: { name, system, stand, nodeArgs, env }, scratch, options }
- * @param more Additional options for `startDoozer`.
+ * @param more Additional options for `startDoozer`, and `etcdArgs`, the flags for etcd's members.
  */
 export function startCluster({ contender, scratch, options }, more = {}) {
   const folder = join(scratch, `${contender.name}-${++started}`);
-  if (contender.system === 'etcd') return startEtcd({ folder, program: options.etcd });
+  if (contender.system === 'etcd') {
+    return startEtcd({ folder, program: options.etcd, args: more.etcdArgs });
+  }
   if (contender.system === 'zookeeper') return startZooKeeper({ folder });
   const { doozerd, nodeArgs, env } = getLaunchOptions(contender);
   return startDoozer({

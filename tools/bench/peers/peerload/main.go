@@ -31,11 +31,21 @@ type conn interface {
 // The build tag "etcd" adds a dialer.
 var dialers = map[string]func(l *load, addr string) (conn, error){"doozer": dialDoozer}
 
+// jobs are the values of `op` that do a fixed amount of work instead of running a closed loop.
+var jobs = map[string]func(l *load) error{}
+
 func main() {
 	l, err := parseLoad(os.Args[1:])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "peerload:", err)
 		os.Exit(2)
+	}
+	if job := jobs[l.op]; job != nil {
+		if err := job(l); err != nil {
+			fmt.Fprintln(os.Stderr, "peerload:", err)
+			os.Exit(1)
+		}
+		return
 	}
 	conns := make([]conn, l.clients)
 	for i := range conns {

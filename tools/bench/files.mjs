@@ -1,0 +1,39 @@
+// Writes many files to doozer or etcd quickly, in transactions.
+import { loadModule } from './dist.mjs';
+import { connectTo } from './nodes.mjs';
+import { runForOutput } from './processes.mjs';
+
+const transactionsInFlight = 32;
+
+/** Returns the path of file `n`, as the load generators name it. */
+export const benchPath = (n) => `/bench/k${String(n).padStart(7, '0')}`;
+
+/**
+ * Writes `count` files of `size` bytes under /bench.
+ *
+ * @param batch The number of files per transaction, at most 128.
+ */
+export async function writeFiles({ tools }, cluster, { count, size, batch = 128 }) {
+  if (cluster.system === 'etcd') {
+    const words = { op: 'load', addrs: cluster.addresses[0], keys: count, size, depth: batch };
+    const args = Object.entries(words).map(([name, value]) => `${name}=${value}`);
+    await runForOutput(tools.etcd.command, [...tools.etcd.words, ...args]);
+    return;
+  }
+  const { put } = await loadModule('client');
+  const body = new Uint8Array(size).map((_, i) => (i * 31) & 255);
+  const client = await connectTo(...cluster.addresses);
+  let next = 0;
+  const write = async () => {
+    while (next < count) {
+      const ifTrue = [];
+      while (next < count && ifTrue.length < batch) ifTrue.push(put(benchPath(next++), body));
+      await client.transact({ ifTrue }, { timeoutMs: 60_000 });
+    }
+  };
+  try {
+    await Promise.all(Array.from({ length: transactionsInFlight }, write));
+  } finally {
+    await client.close();
+  }
+}
