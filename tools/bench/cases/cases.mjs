@@ -17,6 +17,7 @@ import { servicesCase } from './services.mjs';
 import { snapshotCase } from './snapshot.mjs';
 import { stalledCases } from './stalled.mjs';
 import { stallsCase } from './stalls.mjs';
+import { startupCases } from './startup.mjs';
 import { trafficCases } from './traffic.mjs';
 import { valueSizeCases } from './value-sizes.mjs';
 import { walkCases } from './walk.mjs';
@@ -52,6 +53,7 @@ export const cases = [
   ...growthCases,
   httpWatchesCase,
   ...webViewCases,
+  ...startupCases,
   idleCase,
   microCase,
 ];

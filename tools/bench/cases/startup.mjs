@@ -1,0 +1,154 @@
+// Measures the CPU time that the programs need to start: one read by the command-line client, and
+// the restart of a small node.
+import { mkdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { readThreadSeconds } from '../kernel.mjs';
+import { connectTo, freeAddress, isListening, until } from '../nodes.mjs';
+import { runForOutput, start } from '../processes.mjs';
+import { median } from '../statistics.mjs';
+
+const key = '/config/colour';
+const value = 'blue';
+const getsPerRound = 10;
+const startsPerRound = 3;
+/** Longer than a program runs before it saves its code cache. */
+const warmUpMs = 1500;
+
+const cliGetCase = {
+  name: 'cli-get',
+  about: 'CPU time of one "doozer get" or "etcdctl get", and the part beyond an empty Node process',
+  systems: ['doozer', 'etcd'],
+  metrics: [
+    { key: 'cpuMs', unit: 'ms' },
+    { key: 'beyondRuntimeMs', unit: 'ms', target: { than: 'etcd', most: 4 } },
+  ],
+  open: async (stage) => {
+    const system = await createSystem(stage, 'cli-get');
+    const node = await system.start();
+    await system.put();
+    await measureRuns(system.getCommand, system.env, 1);
+    return {
+      round: async () => {
+        const { cpuMs, output } = await measureRuns(system.getCommand, system.env, getsPerRound);
+        if (output.replaceAll('\n', '') !== value.repeat(getsPerRound))
+          throw new Error(`unexpected output: ${output}`);
+        if (stage.contender.system === 'etcd') return { cpuMs, beyondRuntimeMs: cpuMs };
+        const empty = await measureRuns([process.execPath, '/dev/null'], {}, getsPerRound);
+        return { cpuMs, beyondRuntimeMs: cpuMs - empty.cpuMs };
+      },
+      close: () => node.end(),
+    };
+  },
+};
+
+const nodeStartCase = {
+  name: 'node-start',
+  about: 'CPU time of a single node from its restart until it has served a read',
+  systems: ['doozer', 'etcd'],
+  metrics: [{ key: 'cpuMs', unit: 'ms', target: { than: 'etcd', most: 6 } }],
+  open: async (stage) => {
+    const system = await createSystem(stage, 'node-start');
+    const first = await system.start();
+    await system.put();
+    await new Promise((resolve) => setTimeout(resolve, warmUpMs));
+    await first.end();
+    const restart = async () => {
+      const node = await system.start();
+      try {
+        const stored = await system.get();
+        const { main, others } = readThreadSeconds(node.pid);
+        if (stored !== value) throw new Error(`read "${stored}" instead of "${value}"`);
+        return (main + others) * 1000;
+      } finally {
+        await node.end();
+      }
+    };
+    return {
+      round: async () => {
+        const times = [];
+        while (times.length < startsPerRound) times.push(await restart());
+        return { cpuMs: median(times) };
+      },
+      close: async () => {},
+    };
+  },
+};
+
+export const startupCases = [cliGetCase, nodeStartCase];
+
+/** Runs a command `count` times, and returns the mean CPU time and all output. */
+async function measureRuns(command, env, count) {
+  const script = `for ((i = 0; i < ${count}; i++)); do "$@" || exit; done; echo; times`;
+  const text = await runForOutput('bash', ['-c', script, 'bash', ...command], {
+    env: { ...env, LC_ALL: 'C' },
+  });
+  // `times` prints the user and system time of the shell, and then those of its children.
+  const lines = text.trimEnd().split('\n');
+  const seconds = [...lines.at(-1).matchAll(/(\d+)m([\d.]+)s/g)].reduce(
+    (total, [, minutes, rest]) => total + minutes * 60 + Number(rest),
+    0,
+  );
+  return { cpuMs: (seconds * 1000) / count, output: lines.slice(0, -2).join('\n') };
+}
+
+/** Returns the commands for a single node of the contender, which keeps its data across restarts. */
+async function createSystem({ contender, options, scratch }, caseName) {
+  const folder = join(scratch, `${caseName}-${contender.name}`);
+  mkdirSync(folder, { recursive: true });
+  const address = await freeAddress();
+  const system =
+    contender.system === 'etcd'
+      ? describeEtcd(options.etcd, folder, address, await freeAddress())
+      : describeDoozer(contender, folder, address);
+  const [program, ...args] = system.nodeCommand;
+  return {
+    ...system,
+    start: async () => {
+      const node = start(program, args, { env: system.env, log: join(folder, 'node.log') });
+      const isUp = () => {
+        if (!node.isRunning()) throw new Error(`the node exited:\n${node.log().slice(-2000)}`);
+        return isListening(address);
+      };
+      await until('the node does not listen', isUp, { everyMs: 10 });
+      return node;
+    },
+  };
+}
+
+function describeDoozer({ stand, nodeArgs, env }, folder, address) {
+  const withClient = async (work) => {
+    const client = await connectTo(address);
+    return work(client).finally(() => client.close());
+  };
+  const doozer = join(dirname(stand.doozerd), 'doozer.js');
+  const flags = ['-l', address, '-w', 'false', '-data', join(folder, 'data')];
+  return {
+    env: { DOOZER_CODE_CACHE: join(folder, 'code-cache'), ...env },
+    nodeCommand: [process.execPath, ...nodeArgs, stand.doozerd, ...flags],
+    getCommand: [process.execPath, doozer, '-a', `doozer:?ca=${address}`, 'get', key],
+    put: () => withClient((client) => client.set(key, value, -1)),
+    get: () => withClient(async (client) => Buffer.from((await client.get(key)).body).toString()),
+  };
+}
+
+function describeEtcd(program, folder, address, peer) {
+  // Use the etcdctl of the same release.
+  const etcdctl = join(dirname(program), 'etcdctl');
+  const env = { ETCDCTL_API: '3' };
+  const options = [`--endpoints=${address}`, '--dial-timeout=30s', '--command-timeout=30s'];
+  const getArgs = [...options, 'get', '--print-value-only', key];
+  return {
+    env,
+    nodeCommand: [
+      ...[program, '--name', 'm', '--data-dir', join(folder, 'data')],
+      ...['--listen-client-urls', `http://${address}`],
+      ...['--advertise-client-urls', `http://${address}`],
+      ...['--listen-peer-urls', `http://${peer}`],
+      ...['--initial-advertise-peer-urls', `http://${peer}`],
+      ...['--initial-cluster', `m=http://${peer}`, '--logger', 'zap', '--log-level', 'error'],
+    ],
+    getCommand: [etcdctl, ...getArgs],
+    put: () => runForOutput(etcdctl, [...options, 'put', key, value], { env }),
+    get: async () => (await runForOutput(etcdctl, getArgs, { env })).trim(),
+  };
+}
