@@ -31,10 +31,16 @@ export const assetsPath = '/$web/';
 const directory = fileURLToPath(uiDirectory);
 const require = createRequire(import.meta.url);
 
+const resolveDiffModule = (name: string): string =>
+  join(dirname(require.resolve('diff')), '..', 'libesm', name);
+
 /** The web view's npm dependencies, keyed by the names under which its modules import them. */
 const packages: Readonly<Record<string, () => string>> = {
   'vendor/preact.js': () => require.resolve('preact'),
   'vendor/htm.js': () => join(dirname(require.resolve('htm')), 'htm.module.js'),
+  'vendor/diff/array.js': () => resolveDiffModule('diff/array.js'),
+  'vendor/diff/base.js': () => resolveDiffModule('diff/base.js'),
+  'vendor/util/yield.js': () => resolveDiffModule('util/yield.js'),
 };
 
 /**
