@@ -50,6 +50,7 @@ const requests = {
   finishUpgrade: { retry: 'repeat', reply: 'members' },
   set: { retry: 'session', reply: 'revision' },
   delete: { retry: 'session', reply: 'revision' },
+  deleteTree: { retry: 'session', reply: 'deleted' },
   nop: { retry: 'session', reply: 'revision' },
   create: { retry: 'session', reply: 'created' },
   count: { retry: 'session', reply: 'counted' },

@@ -211,6 +211,13 @@ const commands = byKind({
     skip: orNull(whole),
     begin: orNull(whole),
   }),
+  deleteTree: kind(17, {
+    path,
+    from: orNull(path),
+    upTo: orNull(whole),
+    limit: u32,
+    isCheck: flag,
+  }),
   checkpoint: kind(15, { term, leases: list(record({ lease: leaseId, leftMs: whole })) }),
   etcd: kind(16, { action: etcdAction }, (from) => ({
     kind: 'etcd',

@@ -112,6 +112,18 @@ export const dataLimits = {
    */
   transactionOperationsMax: 128,
   transactionBytesMax: mib,
+  /**
+   * One step of deleting a subtree ends after this many files, or once their paths and values reach
+   * this size. These are rules of the state machine, so they must be equal in all releases with the
+   * same behaviour version.
+   */
+  deleteTreeStepFilesMax: 1024,
+  deleteTreeStepBytes: 2 * mib,
+  /**
+   * Steps of one such deletion that find only newer files. Beyond that, writers add files faster
+   * than the deletion passes them, and it fails as overloaded.
+   */
+  deleteTreeIdleStepsMax: 1000,
   /** The permits of a client's semaphore. Each acquisition reads that many entries. */
   semaphorePermitsMax: 1000,
   /** Leases and sessions per cluster, combined. At the limit, no new one is granted. */

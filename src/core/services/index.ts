@@ -23,6 +23,7 @@ export {
   coversWeights,
   instanceFile,
   isWeightPath,
+  mayContainWeights,
   parseServicePath,
   serviceDirectory,
   servicesDirectory,

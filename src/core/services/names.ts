@@ -47,6 +47,10 @@ export const weightFile = (service: string, id: string): Path =>
 export const isWeightPath = (file: Path): boolean =>
   /^\/service\/[^/]+\/[^/]*\.weight(?:\/|$)/.test(file);
 
+/** Returns true if `isWeightPath` can be true for a path below `directory`. */
+export const mayContainWeights = (directory: Path): boolean =>
+  /^\/(?:service(?:\/[^/]+)?)?$/.test(directory) || isWeightPath(directory);
+
 /**
  * The path of a weight file for a service that cannot exist. Only a glob that covers the weights of
  * all services matches it.

@@ -11,6 +11,7 @@ import {
 } from '../../base/index.ts';
 import { errorFile, nodeDirectoryPath, parsePath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
+import { deleteTreeStep } from './delete-tree.ts';
 import { Draft } from './draft.ts';
 import { applyEtcdAction } from './etcd/apply.ts';
 import { compactToLimit } from './etcd/state.ts';
@@ -32,6 +33,7 @@ import {
   type Command,
   type CommandEnvelope,
   deadlinesVersion,
+  deleteTreeVersion,
   type Event,
   etcdVersion,
   newestVersion,
@@ -81,6 +83,7 @@ function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope)
   const isReadable =
     (given.by === null || behaviourVersion >= authorsVersion) &&
     (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion) &&
+    (given.command.kind !== 'deleteTree' || behaviourVersion >= deleteTreeVersion) &&
     (given.command.kind !== 'etcd' || behaviourVersion >= etcdVersion);
   const envelope = isReadable ? given : toUnreadable(given);
   const { command } = envelope;
@@ -250,6 +253,8 @@ function applyCommand(
       return applied(draft);
     case 'transaction':
       return applyTransaction(draft, state, command);
+    case 'deleteTree':
+      return deleteTreeStep(draft, command);
     case 'takeKeys':
       return takeKeys(draft, state, command);
     case 'grant':

@@ -17,6 +17,8 @@ export function describeReply(reply: Reply): string {
       return `granted ${reply.lease} revision=${revision}`;
     case 'decided':
       return `decided ${reply.succeeded ? 'then' : 'else'} [${reply.results.map(describeResult).join(' ')}] revision=${revision}`;
+    case 'deleted':
+      return `deleted ${reply.count} kept=${reply.kept} next=${reply.next ?? 'none'} revision=${revision}`;
     case 'keys':
       return `${reply.count} keys ${reply.form} from ${reply.first} revision=${revision}`;
     case 'etcd': {

@@ -101,6 +101,7 @@ export type {
 export {
   authorsVersion,
   deadlinesVersion,
+  deleteTreeVersion,
   etcdVersion,
   laterLimits,
   newestVersion,

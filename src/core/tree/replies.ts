@@ -7,14 +7,15 @@ import {
   leaseId,
   revision,
 } from '../../base/index.ts';
+import { type Path, parsePath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { readOutcome, writeOutcome } from './etcd/outcomes.ts';
 import type { File, OperationResult, Reply } from './types.ts';
 
 /*
- * A reply is its kind (0 applied, 1 counted, 2 granted, 3 decided, 4 refused, 5 keys, 6 etcd) and
- * revision, followed by:
+ * A reply is its kind (0 applied, 1 counted, 2 granted, 3 decided, 4 refused, 5 keys, 6 etcd,
+ * 7 deleted) and revision, followed by:
  *
  * - counted: the value
  * - granted: the lease
@@ -23,10 +24,20 @@ import type { File, OperationResult, Reply } from './types.ts';
  * - refused: code, detail
  * - keys: the form's index in `keyForms`, first, random, count
  * - etcd: the etcd revision and the outcome (`etcd/outcomes.ts`)
+ * - deleted: count, kept, then the paths firstKept and next, each empty if there is none
  *
  * A value is a sign byte (1 if negative) followed by its magnitude.
  */
-const kinds = ['applied', 'counted', 'granted', 'decided', 'refused', 'keys', 'etcd'] as const;
+const kinds = [
+  'applied',
+  'counted',
+  'granted',
+  'decided',
+  'refused',
+  'keys',
+  'etcd',
+  'deleted',
+] as const;
 
 /** Encodes a single reply, for forwarding. */
 export function encodeReply(reply: Reply): Uint8Array {
@@ -68,6 +79,11 @@ export function writeReply(writer: ByteWriter, reply: Reply): void {
     case 'etcd':
       writer.number(reply.etcdRevision);
       return writeOutcome(writer, reply.outcome);
+    case 'deleted':
+      writer.number(reply.count);
+      writer.number(reply.kept);
+      writer.text(reply.firstKept ?? '');
+      return writer.text(reply.next ?? '');
     case 'keys':
       writer.byte(keyForms.indexOf(reply.form));
       writer.number(reply.first);
@@ -125,6 +141,11 @@ export function readReply(reader: ByteReader): Reply {
     }
     case 'etcd':
       return { kind, revision: at, etcdRevision: reader.number(), outcome: readOutcome(reader) };
+    case 'deleted': {
+      const [count, kept] = [reader.number(), reader.number()];
+      const [firstKept, next] = [readPathOrNull(reader), readPathOrNull(reader)];
+      return { kind, revision: at, count, kept, firstKept, next };
+    }
     case 'keys': {
       const form = keyForms[reader.byte()] ?? reader.fail('unknown key form');
       const [first, random, count] = [reader.number(), reader.number(), reader.number()];
@@ -133,6 +154,11 @@ export function readReply(reader: ByteReader): Reply {
     default:
       return reader.fail('unknown reply kind');
   }
+}
+
+function readPathOrNull(reader: ByteReader): Path | null {
+  const text = reader.text();
+  return text === '' ? null : (parsePath(text) ?? reader.fail('invalid path'));
 }
 
 function readResult(reader: ByteReader): OperationResult {

@@ -20,6 +20,7 @@ const readFileBytes = 256;
 /** Estimates the parts of a response whose size varies, except the values that it read. */
 function estimateDetailBytes(reply: Reply): number {
   if (reply.kind === 'refused') return reply.detail.length;
+  if (reply.kind === 'deleted') return (reply.firstKept?.length ?? 0) + (reply.next?.length ?? 0);
   if (reply.kind !== 'decided') return 0;
   let bytes = 0;
   for (const result of reply.results) {

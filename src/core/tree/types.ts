@@ -165,6 +165,22 @@ export type Command =
       /** Sets where the space continues: the epoch for `number`, or the next number for `short`. */
       readonly begin: number | null;
     }
+  /**
+   * Deletes files below the directory `path` in walk order, one revision each, until the step's
+   * budget is used up. It never deletes a file below /ctl.
+   */
+  | {
+      readonly kind: 'deleteTree';
+      readonly path: Path;
+      /** The `next` of the previous step, or `null` to start at the first file. */
+      readonly from: Path | null;
+      /** Files that were written after this revision are kept. `null` keeps none. */
+      readonly upTo: number | null;
+      /** The most files to delete, from 1 to `limits.deleteTreeStepFilesMax`. */
+      readonly limit: number;
+      /** Deletes nothing, and only reports the files that would be kept. */
+      readonly isCheck: boolean;
+    }
   /** A command of the etcd API. Its reply has the kind `etcd`, even if it is rejected. */
   | { readonly kind: 'etcd'; readonly action: EtcdAction }
   /** A command that this release cannot decode. Every node rejects it in the same way. */
@@ -178,6 +194,8 @@ export const authorsVersion = 3;
 export const deadlinesVersion = 4;
 /** The behaviour version that added the etcd API. */
 export const etcdVersion = 4;
+/** The behaviour version that added the deletion of subtrees. */
+export const deleteTreeVersion = 4;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 4;
 
@@ -274,6 +292,18 @@ export type Reply =
   | { readonly kind: 'counted'; readonly revision: Revision; readonly value: number }
   | { readonly kind: 'granted'; readonly revision: Revision; readonly lease: LeaseId }
   | ({ readonly kind: 'keys'; readonly revision: Revision } & KeySet)
+  /**
+   * A step of `deleteTree` deleted `count` files and passed `kept` newer ones. The next step starts
+   * at `next`, which is `null` at the end of the subtree.
+   */
+  | {
+      readonly kind: 'deleted';
+      readonly revision: Revision;
+      readonly count: number;
+      readonly kept: number;
+      readonly firstKept: Path | null;
+      readonly next: Path | null;
+    }
   /** `etcdRevision` is the etcd revision after the command, or 0 if the API is not enabled. */
   | {
       readonly kind: 'etcd';

@@ -214,6 +214,18 @@ const kinds = {
   connections: kind(25, { tag, connections: list(connection) }),
   /** Reply to `barrier`: the log index that the node has applied. */
   index: kind(26, { tag, index: whole }),
+  /**
+   * Reply to `deleteTree`: the step deleted `count` files and passed `kept` newer ones. The next
+   * step starts at `next`, which is `null` at the end of the subtree.
+   */
+  deleted: kind(27, {
+    tag,
+    revision,
+    count: whole,
+    kept: whole,
+    firstKept: orNull(text),
+    next: orNull(text),
+  }),
 };
 
 export type NativeReply = OneOf<typeof kinds>;

@@ -209,6 +209,19 @@ const requests = {
   disconnect: kind(36, { tag, address: text, port: orNull(whole) }),
   /** Passes a read barrier. Unlike `rev`, it also covers entries that take no revision. */
   barrier: kind(37, { tag }),
+  /**
+   * One step of deleting the files below a directory: up to `limit` files, starting at `from`. Files
+   * written after revision `upTo` are kept. With `isCheck`, nothing is deleted.
+   */
+  deleteTree: kind(38, {
+    tag,
+    path: text,
+    from: orNull(text),
+    upTo: orNull(whole),
+    limit: whole,
+    isCheck: flag,
+    ...inSession,
+  }),
 };
 
 /**

@@ -1,7 +1,12 @@
 import { ClusterError, formatMembershipRefusal } from '../../base/index.ts';
 import { isSlot } from '../../core/paths/index.ts';
 import type { RaftView, RefusalReason } from '../../core/raft/index.ts';
-import type { Command, EtcdAction, EtcdOperation } from '../../core/tree/index.ts';
+import {
+  type Command,
+  deleteTreeVersion,
+  type EtcdAction,
+  type EtcdOperation,
+} from '../../core/tree/index.ts';
 
 export const overloaded = (what: string, max: number): ClusterError =>
   new ClusterError('ERR_OVERLOADED', `Too many pending ${what} on this node: the limit is ${max}`);
@@ -30,6 +35,18 @@ export const diverged = (): ClusterError =>
     'ERR_CONDEMNED',
     "The state of this node differs from the majority's and is being replaced; use another node",
   );
+
+/**
+ * Rejects a command that the cluster's behaviour version lacks. The tree would reject it too, but
+ * only as an unreadable command, which consumes a revision.
+ */
+export const checkVersion = (command: Command, behaviourVersion: number): ClusterError | null =>
+  command.kind === 'deleteTree' && behaviourVersion < deleteTreeVersion
+    ? new ClusterError(
+        'ERR_UNKNOWN_VERB',
+        'This cluster cannot delete a subtree with one command until `doozer finish-upgrade` is run',
+      )
+    : null;
 
 /** Creates the error for a proposal that timed out. */
 export const outcomeError = (sent: boolean, timeoutMs: number): ClusterError =>

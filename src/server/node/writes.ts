@@ -23,6 +23,7 @@ import { GroupCommit } from './group-commit.ts';
 import { type ProposalBatch, Proposals } from './proposals.ts';
 import { mayGrow, type Quota } from './quota.ts';
 import {
+  checkVersion,
   diskFull,
   diverged,
   grows,
@@ -144,7 +145,9 @@ export class Writes {
       waiter.failed(diskFull());
       return;
     }
-    const reserved = this.#deps.quota.admit(command, inSession, this.#proposals.reserved);
+    const reserved =
+      checkVersion(command, this.#deps.applier.state.behaviourVersion) ??
+      this.#deps.quota.admit(command, inSession, this.#proposals.reserved);
     if (typeof reserved !== 'number') {
       this.#deps.counters.proposalsFailed += 1;
       waiter.failed(reserved);

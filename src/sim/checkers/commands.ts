@@ -25,6 +25,7 @@ import type { WriteChecker } from './writes.ts';
 const ruleByCommand = {
   set: 'guard',
   delete: 'guard',
+  deleteTree: 'guard',
   nop: 'guard',
   create: 'sequence',
   count: 'counter',

@@ -112,6 +112,7 @@ export function replyToResponse(asked: ClientRequest, reply: Reply): ClientRespo
         kind: 'keys',
         keys: Array.from({ length: reply.count }, (_, i) => createKeyGetter(reply)(i)),
       };
+    case 'deleted':
     case 'etcd':
     case 'applied':
       if (asked.kind === 'revoke') return { kind: 'ended' };

@@ -12,6 +12,7 @@ import {
 import { etcdPathToKey, path } from '../../../core/paths/index.ts';
 import type { Command, CommandEnvelope, Event, Reply } from '../../../core/tree/index.ts';
 import { recordRejection, transact, write } from './commands.ts';
+import { deleteTree } from './delete-tree.ts';
 import { NaiveTree } from './tree.ts';
 
 export type NaiveLease = {
@@ -166,6 +167,10 @@ export class ReferenceModel {
       case 'checkpoint':
         // `LeaseChecker` checks deadlines by their effect.
         return command.term === at.term ? this.#applied() : this.#refused('ERR_BAD_ARGUMENT');
+      case 'deleteTree': {
+        const reply = deleteTree(this.tree, command);
+        return reply ?? this.#refuse('ERR_BAD_ARGUMENT');
+      }
       case 'takeKeys':
         return takeKeys(this.tree, command);
       case 'etcd':

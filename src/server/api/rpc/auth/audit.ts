@@ -56,10 +56,11 @@ function writes(change: Change, matches: PathPredicate): boolean {
     return getExecutedChanges(change, null).some((each) => writes(each, matches));
   }
   const path = getWrittenPath(change);
-  return path !== null && matches(path, change.kind === 'create' || isEtcdPrefix(change));
+  return path !== null && matches(path, change.kind === 'create' || isRange(change));
 }
 
-const isEtcdPrefix = (change: Change): boolean => 'paths' in change && !change.paths.isExact;
+const isRange = (change: Change): boolean =>
+  change.kind === 'deleteTree' || ('paths' in change && !change.paths.isExact);
 
 /** Returns the path or path prefix that `change` writes, or `null` if there is none. */
 function getWrittenPath(change: Change): string | null {
@@ -70,6 +71,8 @@ function getWrittenPath(change: Change): string | null {
       return change.path;
     case 'create':
       return change.prefix;
+    case 'deleteTree':
+      return change.isCheck ? null : change.path.replace(/\/?$/, '/');
     case 'put':
     case 'deleteRange':
       return change.paths.text;
@@ -148,7 +151,7 @@ function formatChanges(changes: readonly Change[], globs: readonly Glob[]): stri
   const isAudited = matchesAnyGlob(globs);
   const texts = changes
     .filter((change) => writes(change, isInControl) || writes(change, isAudited))
-    .map((change) => `${change.kind} ${getWrittenPath(change)}${isEtcdPrefix(change) ? '**' : ''}`);
+    .map((change) => `${change.kind} ${getWrittenPath(change)}${isRange(change) ? '**' : ''}`);
   const more = texts.length > changesMax ? [`${texts.length - changesMax} more`] : [];
   return [...texts.slice(0, changesMax), ...more].join(', ');
 }

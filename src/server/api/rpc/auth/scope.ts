@@ -14,7 +14,7 @@ import {
   rootPath,
   seenDirectory,
 } from '../../../../core/paths/index.ts';
-import { coversWeights, isWeightPath } from '../../../../core/services/index.ts';
+import { coversWeights, isWeightPath, mayContainWeights } from '../../../../core/services/index.ts';
 import type {
   Command,
   EtcdAction,
@@ -177,6 +177,8 @@ export class Scope {
         return this.#checkCanWrite();
       case 'etcd':
         return this.#checkEtcd(command.action);
+      case 'deleteTree':
+        return this.#checkDeleteTree(command.path);
       case 'takeKeys':
         return this.#checkTakeKeys(command);
       case 'transaction': {
@@ -194,6 +196,20 @@ export class Scope {
       default:
         return permissionDenied(operatorNeeded);
     }
+  }
+
+  /**
+   * Requires one pattern that covers every possible file below `directory`, because the tree applies
+   * the command without knowing the client's permissions.
+   */
+  #checkDeleteTree(directory: Path): ClusterError | null {
+    if (isAtOrBelow(directory, controlDirectory)) return permissionDenied(operatorNeeded);
+    const prefix = directory === rootPath ? '/' : `${directory}/`;
+    const globs = mayContainWeights(directory)
+      ? this.#writable.filter(coversWeights)
+      : this.#writable;
+    if (coversPrefix(globs, prefix)) return null;
+    return permissionDenied(`permission to write all of "${truncateForMessage(prefix)}**"`);
   }
 
   #checkCanWrite(): ClusterError | null {

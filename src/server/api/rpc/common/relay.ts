@@ -11,7 +11,7 @@ import type { NodeHandle, ProposalWaiter } from '../../../node/index.ts';
 import { permissionDenied } from '../auth/scope.ts';
 import { defaultServerLimits, type Responder } from './client-connection.ts';
 import { PendingRequest } from './pending-requests.ts';
-import { checkPath, checkPrefix } from './validation.ts';
+import { checkDeletableTree, checkPath, checkPrefix } from './validation.ts';
 
 type RelayRequest = Extract<NativeRequest, { readonly kind: 'relay' }>;
 
@@ -86,6 +86,10 @@ export function checkRelayed(command: Command, bytes: number): ClusterError | nu
   if (bytes > commandBytesMax) {
     const message = `Cannot relay a command of ${bytes} bytes: the limit is ${commandBytesMax}`;
     return new ClusterError('ERR_TOO_LARGE', message);
+  }
+  if (command.kind === 'deleteTree') {
+    const checked = checkDeletableTree(command.path, defaultServerLimits);
+    if (checked instanceof ClusterError) return checked;
   }
   for (const operation of listOperations(command)) {
     const checked =

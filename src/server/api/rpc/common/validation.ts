@@ -1,6 +1,7 @@
 import { ClusterError, truncateForMessage } from '../../../../base/index.ts';
 import {
   compileGlob,
+  controlDirectory,
   type Glob,
   keySpaceFile,
   type Path,
@@ -31,6 +32,15 @@ export function checkPath(
   // A valid path is ASCII, so its length equals its size in bytes.
   if (path.length > bounds.pathBytesMax) return pathTooLong(text, bounds);
   return path;
+}
+
+/** Validates the directory of a `deleteTree` request. */
+export function checkDeletableTree(text: string, bounds: ServerLimits): Path | ClusterError {
+  if (!`${text}/`.startsWith(`${controlDirectory}/`)) return checkPath(text, bounds, 'delete');
+  return new ClusterError(
+    'ERR_BAD_PATH',
+    `Cannot delete "${truncateForMessage(text)}": the cluster manages ${controlDirectory}`,
+  );
 }
 
 /** Validates the prefix of a sequential file. Returns `null` if it is valid. */

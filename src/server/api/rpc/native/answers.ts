@@ -59,6 +59,8 @@ export function toWriteReply(request: WriteRequest, reply: Reply): NativeReply {
       const lengthMs = request.kind === 'grant' ? request.lengthMs : 0;
       return { kind: 'lease', tag, lease: reply.lease, lengthMs, leftMs: lengthMs };
     }
+    case 'deleted':
+      return { ...reply, tag };
     case 'keys': {
       const { count, first, form, random } = reply;
       return { kind: 'keys', tag, revision, form, first, random, count };
@@ -77,6 +79,7 @@ export function toWriteReply(request: WriteRequest, reply: Reply): NativeReply {
 const expectedReplyKinds = {
   set: 'applied',
   delete: 'applied',
+  deleteTree: 'deleted',
   nop: 'applied',
   create: 'applied',
   revoke: 'applied',

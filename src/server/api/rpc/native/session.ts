@@ -151,6 +151,7 @@ export class NativeSession implements Responder<NativeRequest> {
         return;
       case 'set':
       case 'delete':
+      case 'deleteTree':
       case 'nop':
       case 'create':
       case 'count':

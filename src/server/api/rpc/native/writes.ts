@@ -1,4 +1,4 @@
-import { ClusterError, keyRandomBits, unreachable } from '../../../../base/index.ts';
+import { ClusterError, keyRandomBits, limits, unreachable } from '../../../../base/index.ts';
 import {
   type Command,
   type Compare,
@@ -14,7 +14,7 @@ import {
   transactionBytes,
 } from '../../../../protocol/native/index.ts';
 import type { ServerLimits } from '../common/client-connection.ts';
-import { checkBody, checkPath, checkPrefix } from '../common/validation.ts';
+import { checkBody, checkDeletableTree, checkPath, checkPrefix } from '../common/validation.ts';
 
 /** A request that is proposed as a command, with or without a session. */
 export type WriteRequest = Extract<NativeRequest, { readonly session: unknown }>;
@@ -38,6 +38,8 @@ export function toCommand(
     case 'create':
     case 'count':
       return toWrite(request, bounds);
+    case 'deleteTree':
+      return toDeleteTreeCommand(request, bounds);
     case 'nop':
       return { kind: 'nop' };
     case 'transact':
@@ -51,6 +53,19 @@ export function toCommand(
     default:
       return unreachable(request);
   }
+}
+
+function toDeleteTreeCommand(
+  request: OfKind<'deleteTree'>,
+  { server }: WriteLimits,
+): Command | ClusterError {
+  const path = checkDeletableTree(request.path, server);
+  if (path instanceof ClusterError) return path;
+  const from = request.from === null ? null : checkPath(request.from, server, 'continue at');
+  if (from instanceof ClusterError) return from;
+  const { isCheck, upTo } = request;
+  const limit = Math.min(request.limit, limits.deleteTreeStepFilesMax);
+  return { kind: 'deleteTree', path, from, upTo, limit, isCheck };
 }
 
 function toKeysCommand(
