@@ -218,6 +218,7 @@ const commands = byKind({
     limit: u32,
     isCheck: flag,
   }),
+  enqueue: kind(18, { lengthMs: whole, prefix, body }),
   checkpoint: kind(15, { term, leases: list(record({ lease: leaseId, leftMs: whole })) }),
   etcd: kind(16, { action: etcdAction }, (from) => ({
     kind: 'etcd',

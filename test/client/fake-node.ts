@@ -95,6 +95,8 @@ export class FakeNode {
   reportsProgress = false;
   /** The last revision that this node has applied. */
   appliedThrough = Number.POSITIVE_INFINITY;
+  /** The behaviour version in the welcome. Before version 4, locks do not use `enqueue`. */
+  behaviourVersion: number | null = null;
   /** The number of hellos received. */
   hellos = 0;
   readonly requests: NativeRequest[] = [];
@@ -260,6 +262,7 @@ export class FakeSession {
         clusterId: clusterId(cluster.id),
         epoch: cluster.epoch,
         epochId: cluster.epochId,
+        behaviourVersion: this.#node.behaviourVersion,
         nodeId: id,
         boot: bootNumber(1),
         leaderAddress: null,

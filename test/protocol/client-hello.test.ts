@@ -18,6 +18,7 @@ describe('native hellos', () => {
     clusterId: cluster,
     epoch: 1,
     epochId: '',
+    behaviourVersion: null,
     nodeId: nodeA,
     boot: bootNumber(2),
     leaderAddress: 'a:1',

@@ -115,6 +115,10 @@ class CommandGenerator {
 
   command(state: TreeState): Command {
     if (this.below(20) === 0) return this.keys();
+    if (this.below(10) === 0) {
+      const prefix = this.among('/', '/a/', '/a/b/', '/a/n', '/q/');
+      return { kind: 'enqueue', prefix, body: utf8('me'), lengthMs: this.among(500, 1000, 1000) };
+    }
     const operations = (): Operation[] =>
       Array.from({ length: this.below(4) }, () => this.operation(state));
     switch (this.below(8)) {
@@ -182,7 +186,7 @@ test('the reference model matches the tree for 20,000 random commands', { timeou
       state = done.state;
       const { reply, events } = done;
       if (reply === null) throw new TypeError('the command produced no reply');
-      if (reply.kind === 'granted') generator.leases.push(reply.lease);
+      if (reply.kind === 'granted' || reply.kind === 'enqueued') generator.leases.push(reply.lease);
       const expected = model.take({ index, term: 1 }, envelope, reply);
       const label = `${seed}.${n} ${JSON.stringify(envelope.command)}`;
       expect(describeReply(expected.reply), label).toBe(describeReply(reply));
@@ -198,6 +202,7 @@ test('the reference model matches the tree for 20,000 random commands', { timeou
   }
   for (const key of [
     'answered applied',
+    'new enqueued',
     'lost refused',
     'number refused',
     'new decided',

@@ -13,6 +13,7 @@ import { errorFile, nodeDirectoryPath, parsePath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
 import { deleteTreeStep } from './delete-tree.ts';
 import { Draft } from './draft.ts';
+import { createQueueEntry } from './enqueue.ts';
 import { applyEtcdAction } from './etcd/apply.ts';
 import { compactToLimit } from './etcd/state.ts';
 import type { EtcdOutcome } from './etcd/types.ts';
@@ -35,6 +36,7 @@ import {
   deadlinesVersion,
   deleteTreeVersion,
   type Event,
+  enqueueVersion,
   etcdVersion,
   newestVersion,
   type Reply,
@@ -84,6 +86,7 @@ function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope)
     (given.by === null || behaviourVersion >= authorsVersion) &&
     (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion) &&
     (given.command.kind !== 'deleteTree' || behaviourVersion >= deleteTreeVersion) &&
+    (given.command.kind !== 'enqueue' || behaviourVersion >= enqueueVersion) &&
     (given.command.kind !== 'etcd' || behaviourVersion >= etcdVersion);
   const envelope = isReadable ? given : toUnreadable(given);
   const { command } = envelope;
@@ -259,6 +262,13 @@ function applyCommand(
       return takeKeys(draft, state, command);
     case 'grant':
       return grant(draft, state, change, command, envelope.by?.name ?? '');
+    case 'enqueue': {
+      const plain = { kind: 'grant', lengthMs: command.lengthMs, window: 0 } as const;
+      const reply = grant(draft, state, change, plain, envelope.by?.name ?? '');
+      return reply.kind === 'granted'
+        ? createQueueEntry(draft, state, command, reply.lease)
+        : reply;
+    }
     case 'revoke': {
       const { detail, code } = noSuchLease(command.lease);
       if (draft.usableLease(command.lease) === undefined)

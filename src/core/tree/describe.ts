@@ -15,6 +15,8 @@ export function describeReply(reply: Reply): string {
       return `counted ${reply.value} revision=${revision}`;
     case 'granted':
       return `granted ${reply.lease} revision=${revision}`;
+    case 'enqueued':
+      return `enqueued ${reply.lease} after ${reply.previous} revision=${revision}`;
     case 'decided':
       return `decided ${reply.succeeded ? 'then' : 'else'} [${reply.results.map(describeResult).join(' ')}] revision=${revision}`;
     case 'deleted':

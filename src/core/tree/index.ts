@@ -102,6 +102,7 @@ export {
   authorsVersion,
   deadlinesVersion,
   deleteTreeVersion,
+  enqueueVersion,
   etcdVersion,
   laterLimits,
   newestVersion,

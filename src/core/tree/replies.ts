@@ -15,7 +15,7 @@ import type { File, OperationResult, Reply } from './types.ts';
 
 /*
  * A reply is its kind (0 applied, 1 counted, 2 granted, 3 decided, 4 refused, 5 keys, 6 etcd,
- * 7 deleted) and revision, followed by:
+ * 7 deleted, 8 enqueued) and revision, followed by:
  *
  * - counted: the value
  * - granted: the lease
@@ -25,6 +25,7 @@ import type { File, OperationResult, Reply } from './types.ts';
  * - keys: the form's index in `keyForms`, first, random, count
  * - etcd: the etcd revision and the outcome (`etcd/outcomes.ts`)
  * - deleted: count, kept, then the paths firstKept and next, each empty if there is none
+ * - enqueued: the lease, then 0 if `previous` is unknown, or else `previous` plus 1
  *
  * A value is a sign byte (1 if negative) followed by its magnitude.
  */
@@ -37,6 +38,7 @@ const kinds = [
   'keys',
   'etcd',
   'deleted',
+  'enqueued',
 ] as const;
 
 /** Encodes a single reply, for forwarding. */
@@ -67,6 +69,9 @@ export function writeReply(writer: ByteWriter, reply: Reply): void {
       return writeValue(writer, reply.value);
     case 'granted':
       return writer.number(reply.lease);
+    case 'enqueued':
+      writer.number(reply.lease);
+      return writer.number(reply.previous === null ? 0 : reply.previous + 1);
     case 'decided':
       writer.byte(reply.succeeded ? 1 : 0);
       writer.number(reply.results.length);
@@ -128,6 +133,10 @@ export function readReply(reader: ByteReader): Reply {
       return { kind, revision: at, value: readValue(reader) };
     case 'granted':
       return { kind, revision: at, lease: leaseId(reader.number()) };
+    case 'enqueued': {
+      const [lease, previous] = [leaseId(reader.number()), reader.number() - 1];
+      return { kind, revision: at, lease, previous: previous < 0 ? null : previous };
+    }
     case 'decided': {
       const succeeded = reader.byte() === 1;
       const results: OperationResult[] = [];

@@ -109,6 +109,16 @@ export type Command =
    * caches replies.
    */
   | { readonly kind: 'grant'; readonly lengthMs: number; readonly window: number }
+  /**
+   * Joins the queue of a lock: a `grant` of a plain lease and a `create` on that lease. If either is
+   * rejected, neither takes effect.
+   */
+  | {
+      readonly kind: 'enqueue';
+      readonly prefix: string;
+      readonly body: Uint8Array;
+      readonly lengthMs: number;
+    }
   /** Ends a lease and deletes its files in walk order, one revision each. */
   | { readonly kind: 'revoke'; readonly lease: LeaseId }
   /**
@@ -196,6 +206,8 @@ export const deadlinesVersion = 4;
 export const etcdVersion = 4;
 /** The behaviour version that added the deletion of subtrees. */
 export const deleteTreeVersion = 4;
+/** The behaviour version that added the `enqueue` command. */
+export const enqueueVersion = 4;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 4;
 
@@ -291,6 +303,16 @@ export type Reply =
   | { readonly kind: 'applied'; readonly revision: Revision }
   | { readonly kind: 'counted'; readonly revision: Revision; readonly value: number }
   | { readonly kind: 'granted'; readonly revision: Revision; readonly lease: LeaseId }
+  /**
+   * `previous` is the number in the name of the closest earlier file with the same prefix, or 0 if
+   * there is none. It is `null` if an unrelated file lies between them, so the client must search.
+   */
+  | {
+      readonly kind: 'enqueued';
+      readonly revision: Revision;
+      readonly lease: LeaseId;
+      readonly previous: number | null;
+    }
   | ({ readonly kind: 'keys'; readonly revision: Revision } & KeySet)
   /**
    * A step of `deleteTree` deleted `count` files and passed `kept` newer ones. The next step starts

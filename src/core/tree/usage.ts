@@ -80,6 +80,8 @@ export function commandGrowth(state: TreeState, command: Command | Operation): n
     }
     case 'create':
       return newFileBytes(command.prefix) + smallValueBytes + command.body.length;
+    case 'enqueue':
+      return overheadBytes.lease + commandGrowth(state, { ...command, kind: 'create' });
     case 'count':
       return smallFileGrowth(state, command.path);
     case 'takeKeys':

@@ -8,6 +8,7 @@ import {
   nodeId,
   orNull,
   pack,
+  sinceVersion,
   text,
   unpack,
   whole,
@@ -30,7 +31,8 @@ import { memberAddress } from './values.ts';
  * - 8: events carry the file's lease.
  * - 9: replicas, which forward writes.
  * - 10: `health` reports users of old secrets; listing client connections.
- * - 11: `after` in `list` and `walk`, whose pages may be empty although more items follow; `barrier`.
+ * - 11: `after` in `list` and `walk`, whose pages may be empty although more items follow; `barrier`;
+ *   `enqueue`, and the behaviour version in the welcome.
  */
 export const nativeProtocol = { newest: 11, oldest: 4 } as const;
 
@@ -93,6 +95,8 @@ const welcome = fields({
   members: list(memberAddress, limits.membersMax),
   /** Empty in the cluster's first epoch. */
   epochId: text,
+  /** The cluster's behaviour version, as far as this node has applied the log. */
+  behaviourVersion: sinceVersion(11, whole),
 });
 
 /**

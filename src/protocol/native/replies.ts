@@ -226,6 +226,11 @@ const kinds = {
     firstKept: orNull(text),
     next: orNull(text),
   }),
+  /**
+   * Reply to `enqueue`. `revision` names the new file. `previous` names the one before it, and is 0
+   * if there is none and `null` if it is unknown.
+   */
+  enqueued: kind(28, { tag, revision, lease: leaseId, previous: orNull(whole) }),
 };
 
 export type NativeReply = OneOf<typeof kinds>;

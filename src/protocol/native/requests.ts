@@ -222,6 +222,8 @@ const requests = {
     isCheck: flag,
     ...inSession,
   }),
+  /** Grants a lease and creates a file on it, like `grant` followed by `create`. */
+  enqueue: kind(39, { tag, prefix: text, body: bytes, lengthMs: whole, ...inSession }),
 };
 
 /**

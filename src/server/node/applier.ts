@@ -244,7 +244,8 @@ export class Applier {
     if (change.body.kind === 'membership')
       this.#setMembership(change.body.membership, this.#applied);
     if (change.body.kind === 'command' && reply !== null) {
-      if (reply.kind === 'granted') this.#deps.leases.granted(reply.lease);
+      if (reply.kind === 'granted' || reply.kind === 'enqueued')
+        this.#deps.leases.granted(reply.lease);
       const { command, origin } = change.body.envelope;
       if (command.kind === 'revoke') this.#deps.leases.revoked(command.lease);
       if (reply.kind === 'etcd') this.#trackEtcdLease(reply);

@@ -6,6 +6,7 @@ import {
   deleteTreeVersion,
   type EtcdAction,
   type EtcdOperation,
+  enqueueVersion,
 } from '../../core/tree/index.ts';
 
 export const overloaded = (what: string, max: number): ClusterError =>
@@ -40,13 +41,19 @@ export const diverged = (): ClusterError =>
  * Rejects a command that the cluster's behaviour version lacks. The tree would reject it too, but
  * only as an unreadable command, which consumes a revision.
  */
-export const checkVersion = (command: Command, behaviourVersion: number): ClusterError | null =>
-  command.kind === 'deleteTree' && behaviourVersion < deleteTreeVersion
-    ? new ClusterError(
-        'ERR_UNKNOWN_VERB',
-        'This cluster cannot delete a subtree with one command until `doozer finish-upgrade` is run',
-      )
-    : null;
+export function checkVersion({ kind }: Command, behaviourVersion: number): ClusterError | null {
+  if (kind === 'deleteTree' && behaviourVersion < deleteTreeVersion)
+    return upgradeNotFinished('delete a subtree');
+  if (kind === 'enqueue' && behaviourVersion < enqueueVersion)
+    return upgradeNotFinished('join the queue of a lock');
+  return null;
+}
+
+const upgradeNotFinished = (action: string): ClusterError =>
+  new ClusterError(
+    'ERR_UNKNOWN_VERB',
+    `This cluster cannot ${action} with one command until \`doozer finish-upgrade\` is run`,
+  );
 
 /** Creates the error for a proposal that timed out. */
 export const outcomeError = (sent: boolean, timeoutMs: number): ClusterError =>
@@ -69,6 +76,7 @@ export function grows(command: Command): boolean {
     case 'set':
       return !isSlot(command.path);
     case 'create':
+    case 'enqueue':
     case 'count':
     case 'takeKeys':
       return true;

@@ -31,6 +31,7 @@ const ruleByCommand = {
   count: 'counter',
   transaction: 'transaction',
   grant: 'lease',
+  enqueue: 'sequence',
   revoke: 'lease',
   expire: 'lease',
   checkpoint: 'lease',
@@ -166,7 +167,7 @@ export class CommandChecker {
     else if (standing === 'lost') counts.sessionsLost++;
     else if (standing === 'number') counts.numbersRefused++;
     if (standing !== 'new' || reply.kind === 'refused') return;
-    if (command.kind === 'grant') counts.leasesGranted++;
+    if (command.kind === 'grant' || command.kind === 'enqueue') counts.leasesGranted++;
     else if (command.kind === 'revoke') counts.leasesRevoked++;
     else if (command.kind === 'expire') counts.leasesExpired += command.leases.length;
     else if (command.kind === 'create') counts.sequences++;

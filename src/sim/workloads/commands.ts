@@ -113,6 +113,7 @@ export function replyToResponse(asked: ClientRequest, reply: Reply): ClientRespo
         keys: Array.from({ length: reply.count }, (_, i) => createKeyGetter(reply)(i)),
       };
     case 'deleted':
+    case 'enqueued':
     case 'etcd':
     case 'applied':
       if (asked.kind === 'revoke') return { kind: 'ended' };

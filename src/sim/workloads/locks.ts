@@ -15,6 +15,7 @@ export const lockLeaseMs = (n: number): number => 1001 + 2 * n;
 export function isLockCommand(command: Command): boolean {
   switch (command.kind) {
     case 'create':
+    case 'enqueue':
       return isLockPath(command.prefix);
     case 'transaction':
       return isLockPath(command.compares[0]?.path);

@@ -250,6 +250,7 @@ export class Server {
         clusterId: status.lineage?.clusterId ?? null,
         epoch: status.lineage?.epoch ?? 0,
         epochId: status.lineage?.epochId ?? '',
+        behaviourVersion: this.#deps.node.view().behaviourVersion,
         nodeId: status.id,
         boot: status.boot,
         leaderAddress: maySeeMembers ? getLeaderAddress(status) : null,

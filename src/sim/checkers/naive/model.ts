@@ -5,6 +5,7 @@ import {
   decodeUtf8,
   type ErrorCode,
   fileLeaseWindow,
+  leaseId,
   type Revision,
   unreachable,
   utf8,
@@ -130,7 +131,8 @@ export class ReferenceModel {
 
   #run(at: EntryPosition, command: Command, actual: Reply): Reply {
     if (actual.kind === 'refused' && uncheckedCodes.includes(actual.code)) {
-      if (!isQuiet(command)) recordRejection(this.tree, actual.code);
+      const isLeaseRefused = command.kind === 'enqueue' && actual.code === 'ERR_OVERLOADED';
+      if (!isQuiet(command) && !isLeaseRefused) recordRejection(this.tree, actual.code);
       return this.#refused(actual.code);
     }
     switch (command.kind) {
@@ -156,6 +158,8 @@ export class ReferenceModel {
       }
       case 'grant':
         return this.#grant(at, command, actual);
+      case 'enqueue':
+        return this.#enqueue(at, command, actual);
       case 'revoke':
         if (!this.#hasLease(command.lease)) return this.#refused('ERR_NO_LEASE');
         this.#end(command.lease);
@@ -202,6 +206,26 @@ export class ReferenceModel {
     const owner = this.#name ?? '';
     this.leases.set(index, { id: index, lengthMs, owner, window, ackedBelow: 1, answers });
     return { kind: 'granted', revision: this.#revision, lease: index } as Reply;
+  }
+
+  #enqueue(
+    at: EntryPosition,
+    { prefix, body, lengthMs }: Extract<Command, { kind: 'enqueue' }>,
+    actual: Reply,
+  ): Reply {
+    // Like a rejected grant, a rejected length takes no revision.
+    if (actual.kind === 'refused' && actual.revision === this.#revision)
+      return this.#refused('ERR_BAD_ARGUMENT');
+    const lease = leaseId(at.index);
+    const { code } = write(this.tree, () => true, { kind: 'create', prefix, body, lease });
+    if (code !== null) return this.#refuse(code);
+    this.#grant(at, { kind: 'grant', lengthMs, window: 0 }, this.#applied());
+    const revision = this.#revision;
+    const names = this.tree.walk(`${prefix}**`).map(([each]) => each.slice(prefix.length));
+    const before = names[names.indexOf(String(revision).padStart(16, '0')) - 1] ?? '';
+    const isFirst = (before.split('/')[0] ?? '') < '0'.repeat(16);
+    const previous = isFirst ? 0 : /^\d{16}$/.test(before) ? Number(before) || null : null;
+    return { kind: 'enqueued', revision, lease, previous };
   }
 
   /** Copies the effect of an etcd command. `EtcdChecker` checks it against the client's request. */

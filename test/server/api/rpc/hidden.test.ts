@@ -216,6 +216,7 @@ function randomRequest(rng: Prng, tag: number, newest: number, index: number): A
       request('transact', { tag, compares: [exists], ifTrue: [get], ifFalse: [get], ...inSession }),
     () => request('transact', { tag, compares: [], ifTrue: [put, get], ...inSession }),
     () => request('grant', { tag, lengthMs: 1000, window: rng.below(2), ...inSession }),
+    () => request('enqueue', { tag, prefix: `${at}/`, body, lengthMs: 1000, ...inSession }),
     () => request('revoke', { tag, lease, ...inSession }),
     () => asked(oneOf(rng, ['GET', 'STAT', 'GETDIR', 'WALK', 'WAIT', 'SET', 'DEL']), old),
     () => ({ look: at }),

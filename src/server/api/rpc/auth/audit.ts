@@ -56,7 +56,7 @@ function writes(change: Change, matches: PathPredicate): boolean {
     return getExecutedChanges(change, null).some((each) => writes(each, matches));
   }
   const path = getWrittenPath(change);
-  return path !== null && matches(path, change.kind === 'create' || isRange(change));
+  return path !== null && matches(path, 'prefix' in change || isRange(change));
 }
 
 const isRange = (change: Change): boolean =>
@@ -70,6 +70,7 @@ function getWrittenPath(change: Change): string | null {
     case 'count':
       return change.path;
     case 'create':
+    case 'enqueue':
       return change.prefix;
     case 'deleteTree':
       return change.isCheck ? null : change.path.replace(/\/?$/, '/');

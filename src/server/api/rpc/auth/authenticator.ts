@@ -328,7 +328,7 @@ export class Authenticator {
 
 const clientCommandKinds: ReadonlySet<Command['kind']> = new Set([
   ...(['set', 'delete', 'create', 'count', 'nop', 'transaction'] as const),
-  ...(['grant', 'revoke', 'takeKeys', 'deleteTree', 'etcd'] as const),
+  ...(['grant', 'enqueue', 'revoke', 'takeKeys', 'deleteTree', 'etcd'] as const),
 ]);
 
 /**

@@ -268,6 +268,7 @@ function writtenPaths(command: Command): readonly Path[] {
     case 'count':
       return [command.path];
     case 'create':
+    case 'enqueue':
       return [command.prefix as Path];
     case 'transaction':
       return [...command.ifTrue, ...command.ifFalse].flatMap((operation) =>

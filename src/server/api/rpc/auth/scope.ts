@@ -171,6 +171,8 @@ export class Scope {
       case 'count':
       case 'create':
         return this.#checkOperation(command);
+      case 'enqueue':
+        return this.#checkOperation({ ...command, kind: 'create' });
       case 'nop':
       case 'grant':
       case 'revoke':

@@ -108,6 +108,8 @@ function listOperations(command: Command): readonly Operation[] {
     case 'create':
     case 'count':
       return [command];
+    case 'enqueue':
+      return [{ ...command, kind: 'create' }];
     case 'transaction':
       return [...command.ifTrue, ...command.ifFalse];
     default:

@@ -61,6 +61,8 @@ export function toWriteReply(request: WriteRequest, reply: Reply): NativeReply {
     }
     case 'deleted':
       return { ...reply, tag };
+    case 'enqueued':
+      return { kind: 'enqueued', tag, revision, lease: reply.lease, previous: reply.previous };
     case 'keys': {
       const { count, first, form, random } = reply;
       return { kind: 'keys', tag, revision, form, first, random, count };
@@ -86,6 +88,7 @@ const expectedReplyKinds = {
   count: 'counted',
   transact: 'decided',
   grant: 'granted',
+  enqueue: 'enqueued',
   keys: 'keys',
 } as const satisfies Record<WriteRequest['kind'], Reply['kind']>;
 

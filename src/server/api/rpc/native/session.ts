@@ -157,6 +157,7 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'count':
       case 'transact':
       case 'grant':
+      case 'enqueue':
       case 'revoke':
       case 'keys':
         return this.#write(request);

@@ -46,6 +46,8 @@ export function toCommand(
       return toTransaction(request, bounds);
     case 'grant':
       return checkGrant(request, bounds) ?? toGrantCommand(request);
+    case 'enqueue':
+      return toEnqueueCommand(request, bounds);
     case 'revoke':
       return { kind: 'revoke', lease: request.lease };
     case 'keys':
@@ -116,8 +118,19 @@ const toGrantCommand = ({ lengthMs, window }: OfKind<'grant'>): Command => ({
   window,
 });
 
+function toEnqueueCommand(
+  { prefix, body, lengthMs }: OfKind<'enqueue'>,
+  bounds: WriteLimits,
+): Command | ClusterError {
+  const error =
+    checkGrant({ lengthMs, window: 0 }, bounds) ??
+    checkPrefix(prefix, bounds.server) ??
+    checkBody(prefix, body, bounds.server);
+  return error ?? { kind: 'enqueue', prefix, body, lengthMs };
+}
+
 function checkGrant(
-  { lengthMs, window }: OfKind<'grant'>,
+  { lengthMs, window }: Pick<OfKind<'grant'>, 'lengthMs' | 'window'>,
   { tree: { leaseLengthMsMin: minMs, leaseLengthMsMax: maxMs, sessionWindowMax } }: WriteLimits,
 ): ClusterError | null {
   if (lengthMs < minMs || lengthMs > maxMs) {

@@ -118,6 +118,7 @@ const defaultFields: Readonly<Record<string, object>> = {
   count: { rev: -1, ...noSession },
   transact: { compares: [], ifTrue: [], ifFalse: [], ...noSession },
   grant: { window: 0, ...noSession },
+  enqueue: noSession,
   revoke: noSession,
   keys: { count: 1, form: null, start: null, skip: null, begin: null, ...noSession },
 };
