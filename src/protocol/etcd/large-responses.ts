@@ -1,13 +1,13 @@
-// Encodes a KV response with many keys in steps, so that it does not hold the event loop.
+// Encodes a response with many keys or events in steps, so that it does not hold the event loop.
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { utf8 } from '../../base/index.ts';
 import type { Scan } from '../../core/tree/index.ts';
 import { type Fields, isAbsent } from './fields.ts';
 import { encodeJson } from './json-encoder.ts';
-import { keyValue } from './messages.ts';
+import { keyValue, watchEvent } from './messages.ts';
 import { encodeProtobuf } from './protobuf-encoder.ts';
 import type { Field, MessageType } from './schema.ts';
-import type { Init, KeyValue } from './types.ts';
+import type { Init, KeyValue, WatchEvent } from './types.ts';
 
 const batchBytesMax = 128 * 1024;
 /** Encoding a key's numbers takes about as long as copying this many bytes. */
@@ -19,8 +19,8 @@ export function* scanProtobufParts(type: MessageType, message: unknown): Scan<Ui
   const { scalars, nested } = splitFields(type, message as Fields);
   const parts = [encodeProtobuf(type, scalars)];
   for (const [field, items] of nested) {
-    if (field.isRepeated && field.type() === keyValue) {
-      for (const batch of toBatches(items)) {
+    if (isBatched(field)) {
+      for (const batch of toBatches(field, items)) {
         parts.push(encodeProtobuf(type, { [field.name]: batch }));
         yield batchCost;
       }
@@ -46,19 +46,21 @@ export function* scanJsonParts(type: MessageType, message: unknown): Scan<Uint8A
     const comma = parts.length === 1 && opening === '{' ? '' : ',';
     parts.push(utf8(`${comma}"${field.protoName}":${field.isRepeated ? '[' : ''}`));
     const start = parts.length;
-    const isKeys = field.type() === keyValue;
-    for (const item of isKeys ? toBatches(items) : items) {
+    const inBatches = isBatched(field);
+    for (const item of inBatches ? toBatches(field, items) : items) {
       if (parts.length > start) parts.push(utf8(','));
-      if (isKeys)
-        parts.push(utf8((item as KeyValue[]).map((kv) => encodeJson(keyValue, kv)).join(',')));
+      if (inBatches) parts.push(utf8(encodeJsonItems(field.type(), item as Fields[])));
       else parts.push(...(yield* scanJsonParts(field.type(), item)));
-      yield isKeys ? batchCost : 1;
+      yield inBatches ? batchCost : 1;
     }
     if (field.isRepeated) parts.push(utf8(']'));
   }
   parts.push(utf8('}'));
   return parts;
 }
+
+const encodeJsonItems = (type: MessageType, items: readonly Fields[]): string =>
+  items.map((item) => encodeJson(type, item)).join(',');
 
 /** Separates the fields that contain messages from the others. */
 function splitFields(type: MessageType, message: Fields) {
@@ -73,13 +75,21 @@ function splitFields(type: MessageType, message: Fields) {
   return { scalars, nested };
 }
 
-function* toBatches(kvs: readonly unknown[]): Generator<readonly unknown[]> {
+const isBatched = (field: Field): boolean =>
+  field.isRepeated && (field.type() === keyValue || field.type() === watchEvent);
+
+const weighKey = (kv: Init<KeyValue> | null | undefined): number =>
+  kv ? keyOverheadBytes + (kv.key?.length ?? 0) + (kv.value?.length ?? 0) : 0;
+
+const weighEvent = ({ kv, prevKv }: Init<WatchEvent>): number => weighKey(kv) + weighKey(prevKv);
+
+function* toBatches(field: Field, items: readonly unknown[]): Generator<readonly unknown[]> {
+  const weigh = field.type() === keyValue ? weighKey : weighEvent;
   let [start, bytes] = [0, 0];
-  for (let i = 0; i < kvs.length; i++) {
-    const { key, value } = kvs[i] as Init<KeyValue>;
-    bytes += keyOverheadBytes + (key?.length ?? 0) + (value?.length ?? 0);
-    if (bytes < batchBytesMax && i < kvs.length - 1) continue;
-    yield kvs.slice(start, i + 1);
+  for (let i = 0; i < items.length; i++) {
+    bytes += weigh(items[i] as never);
+    if (bytes < batchBytesMax && i < items.length - 1) continue;
+    yield items.slice(start, i + 1);
     [start, bytes] = [i + 1, 0];
   }
 }

@@ -1,5 +1,6 @@
 // The longest time that each kind of request holds a node's event loop, at its limits or at ten times its usual size.
 // STALLS=NAME,... in the environment selects scenarios.
+import { etcdScenarios } from '../stalls/etcd.mjs';
 import { leaseScenarios } from '../stalls/leases.mjs';
 import { Probe } from '../stalls/probe.mjs';
 import { readScenarios } from '../stalls/reads.mjs';
@@ -8,7 +9,7 @@ import { wireScenarios } from '../stalls/wire.mjs';
 import { writeScenarios } from '../stalls/writes.mjs';
 
 /**
- * A scenario is { name, figures, run, files?, env? }. It gets a new node with `files` files, and `run(probe)` records
+ * A scenario is { name, figures, run, files?, env?, etcd? }. It gets a new node with `files` files, and `run(probe)` records
  * each of `figures`: a stall if the key ends in `Ms`, the CPU time added to a write if it ends in `Us`.
  */
 const all = [
@@ -17,6 +18,7 @@ const all = [
   ...watchScenarios,
   ...leaseScenarios,
   ...wireScenarios,
+  ...etcdScenarios,
 ];
 const selected = process.env.STALLS?.split(',');
 const unknown = selected?.find((name) => !all.some((scenario) => scenario.name === name));

@@ -5,6 +5,7 @@ import { loadModule } from '../dist.mjs';
 import { readThreadSeconds } from '../kernel.mjs';
 import { freeAddress, isListening, pause, startNode, until } from '../nodes.mjs';
 import { createScratchDirectory, remove, runForOutput } from '../processes.mjs';
+import { waitForEtcdApi } from '../systems/doozer.mjs';
 import { getLaunchOptions } from '../systems/start.mjs';
 
 const inside = new URL('../programs/inside.mjs', import.meta.url).href;
@@ -31,6 +32,8 @@ export async function inParallel(count, width, run) {
 
 export class Probe {
   address = '';
+  /** The address of the etcd API, if the scenario sets `etcd`. */
+  etcdAddress = null;
   /** A library client, with the operator's secret if the scenario sets one. */
   client = null;
   #stage;
@@ -59,20 +62,23 @@ export class Probe {
       this.address = made.address;
       this.#data = made.copy('data');
     }
+    if (this.#scenario.etcd) this.etcdAddress = await freeAddress();
     await this.#launch();
   }
 
   async #launch() {
     const { doozerd, nodeArgs, env } = getLaunchOptions(this.#stage.contender);
-    const { address } = this;
+    const { address, etcdAddress } = this;
     this.#node = startNode({
       ...{ folder: this.#folder, address, data: this.#data, doozerd },
+      args: etcdAddress === null ? [] : ['--etcd', etcdAddress],
       nodeArgs: [...nodeArgs, '--import', inside],
       env: { ...env, BENCH_DIST: this.#stage.contender.stand.dist, ...this.#scenario.env },
     });
     await until('the node did not listen', () => isListening(address), { limitMs: patienceMs });
     this.client = await this.connect(this.#scenario.env?.DOOZER_RWSECRET);
     await this.client.get('/ctl/name');
+    if (etcdAddress !== null) await waitForEtcdApi(etcdAddress);
   }
 
   async connect(secret) {

@@ -41,7 +41,7 @@ export async function startDoozer(plan) {
   });
 }
 
-const waitForEtcdApi = (address) =>
+export const waitForEtcdApi = (address) =>
   until(`${address} does not serve the etcd API`, async () => {
     const response = await fetch(`http://${address}/health`);
     return (await response.json()).health === 'true';

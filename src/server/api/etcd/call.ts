@@ -104,11 +104,14 @@ export class Call<Response> implements CallInput {
     if (!this.#isEnded) this.#transport.send(message);
   }
 
+  /** Sends a response that is too large to encode at once. Nothing else may be sent before `sent`. */
+  sendInSlices(message: Response, sent: () => void): void {
+    this.scan(this.#transport.sendInSlices(message), sent);
+  }
+
   /** Sends the last response. */
   respond(message: Response): void {
-    if (this.respondsInSlices) {
-      return this.scan(this.#transport.sendInSlices(message), () => this.finish());
-    }
+    if (this.respondsInSlices) return this.sendInSlices(message, () => this.finish());
     this.send(message);
     this.finish();
   }
@@ -135,6 +138,11 @@ export class Call<Response> implements CallInput {
     if (this.#isEnded) return cleanup();
     this.#cleanups ??= [];
     this.#cleanups.push(cleanup);
+  }
+
+  /** Removes a cleanup, so that a long call does not accumulate them. */
+  offEnd(cleanup: () => void): void {
+    this.#cleanups = this.#cleanups?.filter((each) => each !== cleanup) ?? null;
   }
 
   // Error boundary
@@ -202,8 +210,7 @@ export class Call<Response> implements CallInput {
     let isDone = false;
     const finish = (result: T): void => {
       isDone = true;
-      if (cancel !== null)
-        this.#cleanups = this.#cleanups?.filter((each) => each !== cancel) ?? null;
+      if (cancel !== null) this.offEnd(cancel);
       done(result);
     };
     cancel = runScan(this.client.lane, scan, finish, (error) => this.threw(error));

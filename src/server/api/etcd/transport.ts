@@ -18,7 +18,7 @@ export type CallTransport = {
   readonly requiresLeader: boolean;
   readonly timeoutMs: number | null;
   readonly send: (message: unknown) => void;
-  /** Returns a scan that encodes the response of a unary call in steps, and then sends it. */
+  /** Returns a scan that encodes a large response in steps, and then sends it. */
   readonly sendInSlices: (message: unknown) => Scan<void>;
   /** Returns false while the send buffer is full. Call `drain` once it has space again. */
   readonly hasCapacity: () => boolean;

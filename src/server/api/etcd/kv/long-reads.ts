@@ -9,7 +9,7 @@ export type Measured<T> = { readonly result: T; readonly bytes: number };
 /** A read that takes more steps than this, which is about 10,000 keys, is long. */
 const shortStepsMax = 1024;
 /** A response with more bytes than this is encoded in slices. */
-const shortBytesMax = 4 * 1024 * 1024;
+export const shortBytesMax = 4 * 1024 * 1024;
 
 /**
  * Bounds the memory that the reads of a node use. A read starts immediately. If it turns out to be
@@ -33,37 +33,47 @@ export class LongReads {
   ): void {
     call.scan(scanIfShort(start()), (read) => {
       if (read !== null) done(read);
-      else this.#enqueue(call, start, done);
+      else this.#runLong(call, start, done);
     });
   }
 
-  #enqueue<T>(
-    call: Call<never>,
-    start: () => Scan<Measured<T>>,
-    done: (read: Measured<T>) => void,
-  ): void {
+  /**
+   * Calls `begin` once it is the turn of a long piece of work. The turn ends when the function that
+   * `begin` receives is called, or with the call.
+   */
+  acquire(call: Call<never>, begin: (release: () => void) => void): void {
     let isRunning = false;
     const release = (): void => {
-      this.#waiting.delete(begin);
+      call.offEnd(release);
+      this.#waiting.delete(start);
       if (!isRunning) return;
       isRunning = false;
       this.#running -= 1;
       this.#startWaiting();
     };
-    const finish = (read: Measured<T>): void => {
-      // A call that goes on waiting, such as Lock, does not send what it has read.
-      if (call.handler.isLong) release();
-      else call.respondsInSlices = true;
-      done(read);
-    };
-    const begin = (): void => {
+    const start = (): void => {
       isRunning = true;
       this.#running += 1;
-      call.guard(() => call.scan(start(), finish));
+      call.guard(() => begin(release));
     };
+    this.#waiting.add(start);
     call.onEnd(release);
-    this.#waiting.add(begin);
     this.#startWaiting();
+  }
+
+  #runLong<T>(
+    call: Call<never>,
+    start: () => Scan<Measured<T>>,
+    done: (read: Measured<T>) => void,
+  ): void {
+    this.acquire(call, (release) =>
+      call.scan(start(), (read) => {
+        // A call that goes on waiting, such as Lock, does not send what it has read.
+        if (call.handler.isLong) release();
+        else call.respondsInSlices = true;
+        done(read);
+      }),
+    );
   }
 
   readonly #startWaiting = (): void => {

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { limits } from '../../../../base/index.ts';
+import { limits, utf8 } from '../../../../base/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
 import {
@@ -122,6 +122,10 @@ export class JsonCall implements CallTransport {
     if (this.#isEnded) return;
     this.#write(() => {
       this.#startStream(200);
+      if (this.method.streamsResponses) {
+        this.#response.write(Buffer.concat([utf8('{"result":'), ...parts, utf8('}\n')]));
+        return;
+      }
       for (const part of parts) this.#response.write(part);
       this.#response.end();
     });

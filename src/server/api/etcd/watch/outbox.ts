@@ -8,6 +8,7 @@ import {
   type WatchResponse,
 } from '../../../../protocol/etcd/index.ts';
 import type { Call } from '../call.ts';
+import { type LongReads, shortBytesMax } from '../kv/long-reads.ts';
 
 export type WatchCall = Call<Init<WatchResponse>>;
 
@@ -23,24 +24,35 @@ export const fitsOneResponse = (events: readonly WatchEvent[]): boolean =>
   events[0]?.kv?.modRevision !== events.at(-1)?.kv?.modRevision ||
   events.reduce((sum, event) => sum + eventBytes(event), 0) <= limits.etcdResponseBytesMax;
 
+/** A fragment or a single event is never large, and other batches are limited. */
+function isLarge({ events = [] }: Init<WatchResponse>): boolean {
+  if (events.length < 2 || events[0]?.kv?.modRevision !== events.at(-1)?.kv?.modRevision)
+    return false;
+  return events.reduce((sum, event) => sum + eventBytes(event), 0) > shortBytesMax;
+}
+
 /**
  * Sends the responses of one stream in order. Fragments wait here until the stream has capacity,
- * and other responses wait behind them, because clients expect a watch's fragments in a row.
+ * and other responses wait behind them, because clients expect a watch's fragments in a row. They
+ * also wait while a large response is encoded in slices.
  */
 export class Outbox {
   readonly #call: WatchCall;
+  readonly #longReads: LongReads;
   readonly #waiting: Init<WatchResponse>[] = [];
+  #isSendingLarge = false;
 
-  constructor(call: WatchCall) {
+  constructor(call: WatchCall, longReads: LongReads) {
     this.#call = call;
+    this.#longReads = longReads;
   }
 
   hasCapacity(): boolean {
-    return this.#waiting.length === 0 && this.#call.hasCapacity();
+    return this.#waiting.length === 0 && !this.#isSendingLarge && this.#call.hasCapacity();
   }
 
   send(response: Init<WatchResponse>): void {
-    if (this.#waiting.length === 0) return this.#call.send(response);
+    if (this.#waiting.length === 0 && !this.#isSendingLarge) return this.#transmit(response);
     // A client that reads nothing can still create and cancel watches.
     if (this.#waiting.push(response) > 2 * limits.watchersPerConnectionMax) {
       this.#call.fail(etcdErrors.tooManyRequests);
@@ -65,12 +77,23 @@ export class Outbox {
   }
 
   flush(): void {
-    let sent = 0;
-    for (const response of this.#waiting) {
-      if (!this.#call.hasCapacity()) break;
-      this.#call.send(response);
-      sent++;
+    while (!this.#isSendingLarge && this.#call.hasCapacity()) {
+      const response = this.#waiting.shift();
+      if (response === undefined) return;
+      this.#transmit(response);
     }
-    this.#waiting.splice(0, sent);
+  }
+
+  #transmit(response: Init<WatchResponse>): void {
+    const call = this.#call;
+    if (!isLarge(response)) return call.send(response);
+    this.#isSendingLarge = true;
+    this.#longReads.acquire(call, (release) =>
+      call.sendInSlices(response, () => {
+        this.#isSendingLarge = false;
+        release();
+        call.drain();
+      }),
+    );
   }
 }

@@ -38,7 +38,7 @@ export class WatchStream implements Receiver<WatchRequest> {
   #nextId = 0n;
 
   constructor(context: ServiceContext, call: WatchCall) {
-    const outbox = new Outbox(call);
+    const outbox = new Outbox(call, context.longReads);
     const watches = new WatchSet({
       context,
       call,

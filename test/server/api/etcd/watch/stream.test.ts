@@ -174,6 +174,21 @@ describe('events', () => {
     ]);
   });
 
+  test('encodes a very large revision in slices, and keeps later responses behind it', () => {
+    const { etcd, call, create } = openStream();
+    const keys = [...'abcdef'];
+    for (const key of keys) etcd.write({ [key]: 'x'.repeat(1_000_000) });
+    for (let i = 0; i < 3; i++) create({ ...all, prevKv: true });
+    etcd.write(Object.fromEntries(keys.map((key) => [key, null])));
+    etcd.write({ a: '1' });
+    etcd.clock.runAll();
+    expect(call.isSliced).toBe(true);
+    for (const id of [0n, 1n, 2n]) {
+      const events = call.responses.flatMap((r) => (r.watchId === id ? r.events : []));
+      expect(events.map(({ kv }) => kv?.modRevision)).toEqual([8, 8, 8, 8, 8, 8, 9]);
+    }
+  });
+
   test('makes a client reload if one revision is too large for a response', () => {
     const { etcd, create, take } = openStream();
     const limit = vi.spyOn(limits, 'etcdResponseBytesMax', 'get').mockReturnValue(1000);
