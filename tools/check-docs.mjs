@@ -151,12 +151,12 @@ function checkMessages() {
 /** Checks that the dependency ADR lists exactly the packages in package.json. */
 function checkPackages() {
   const page = 'docs/internals/adr/0012-few-dependencies.md';
-  const { dependencies, devDependencies } = JSON.parse(read('package.json'));
+  const { dependencies, optionalDependencies, devDependencies } = JSON.parse(read('package.json'));
   const rows = read(page)
     .split('\n')
     .filter((line) => line.startsWith('| `'));
   const listed = rows.flatMap((row) => allMatches(row.split('|')[1], /`([^`]+)`/g));
-  const used = Object.keys({ ...dependencies, ...devDependencies });
+  const used = Object.keys({ ...dependencies, ...optionalDependencies, ...devDependencies });
   for (const name of used) if (!listed.includes(name)) fault(page, `${name} is missing`);
   for (const name of listed)
     if (!used.includes(name)) fault(page, `${name} is not in package.json`);
