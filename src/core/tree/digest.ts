@@ -138,6 +138,9 @@ export const copyDigest = ({ a, b, c, d }: Digest): Digest => ({ a, b, c, d });
 /** Returns the bits of a safe integer above the low 32. */
 const highBits = (n: number): number => Math.floor(n / 2 ** 32);
 
+/** For fewer bytes, creating a `DataView` costs more than it saves. */
+const viewBytesMin = 512;
+
 const rotate = (x: number, by: number): number => (x << by) | (x >>> (32 - by));
 
 function avalanche(lane: number): number {
@@ -189,8 +192,8 @@ class Mixer {
 
   /** Copies the lanes into locals to avoid loading and storing fields in every round. */
   bytes(bytes: Uint8Array, from = 0, to = bytes.length): void {
+    let i = to - from < viewBytesMin ? from : this.#mixWords(bytes, from, to);
     let { a, b, c, d } = this;
-    let i = from;
     for (; i + 16 <= to; i += 16) {
       a ^= Math.imul(rotate(Math.imul(readUint32LE(bytes, i), 0x239b961b), 15), 0xab0e9789);
       a = (Math.imul((rotate(a, 19) + b) | 0, 5) + 0x561ccd1b) | 0;
@@ -214,6 +217,28 @@ class Mixer {
       else k4 |= byte;
     }
     this.block(k1, k2, k3, k4);
+  }
+
+  /** Mixes all whole blocks like `bytes`, but loads a word at a time. Returns where they end. */
+  #mixWords(bytes: Uint8Array, from: number, to: number): number {
+    const length = (to - from) & ~15;
+    const view = new DataView(bytes.buffer, bytes.byteOffset + from, length);
+    let { a, b, c, d } = this;
+    for (let i = 0; i < length; i += 16) {
+      a ^= Math.imul(rotate(Math.imul(view.getInt32(i, true), 0x239b961b), 15), 0xab0e9789);
+      a = (Math.imul((rotate(a, 19) + b) | 0, 5) + 0x561ccd1b) | 0;
+      b ^= Math.imul(rotate(Math.imul(view.getInt32(i + 4, true), 0xab0e9789), 16), 0x38b34ae5);
+      b = (Math.imul((rotate(b, 17) + c) | 0, 5) + 0x0bcaa747) | 0;
+      c ^= Math.imul(rotate(Math.imul(view.getInt32(i + 8, true), 0x38b34ae5), 17), 0xa1e38b93);
+      c = (Math.imul((rotate(c, 15) + d) | 0, 5) + 0x96cd1c35) | 0;
+      d ^= Math.imul(rotate(Math.imul(view.getInt32(i + 12, true), 0xa1e38b93), 18), 0x239b961b);
+      d = (Math.imul((rotate(d, 13) + a) | 0, 5) + 0x32ac3b17) | 0;
+    }
+    this.a = a;
+    this.b = b;
+    this.c = c;
+    this.d = d;
+    return from + length;
   }
 
   finish(): void {

@@ -111,3 +111,17 @@ test('the digest of a body does not depend on its offset in the buffer', () => {
     );
   }
 });
+
+test('large inputs have the digests of release 0.2.0, at any alignment', () => {
+  const bytes = new Uint8Array(70_000).map((_, i) => Math.imul(i, 0x9e3779b1) >>> 24);
+  const digests = [511, 512, 513, 4111, 65_536].map((length, from) =>
+    digestHex(computeBytesDigest(bytes.subarray(from, from + length))),
+  );
+  expect(digests).toEqual([
+    '88b6a59a7c7b7cce9bb507a9215ec217',
+    '1700fab38c741fb38881c56a6b07c04d',
+    '6284a60e537896648fc2a84eed9a4ad3',
+    'b3bda7d091a2d334305302b910d68c00',
+    '6b01a9a04478aac7a97e6298fbd38411',
+  ]);
+});
