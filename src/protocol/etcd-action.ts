@@ -8,7 +8,7 @@ import type {
 } from '../core/tree/index.ts';
 import { type BinaryCodec, enumOf, flag, kind, list, oneOf, record, whole } from './binary.ts';
 import type { Reader } from './reader.ts';
-import { copyLongLived } from './slab.ts';
+import { retainValue } from './slab.ts';
 import type { Writer } from './writer.ts';
 
 /*
@@ -24,12 +24,12 @@ const key: BinaryCodec<string> = {
   read: (from) => from.ascii(from.u32()),
 };
 
-/** Values are copied, because they outlive the entry and must not keep a large frame alive. */
+/** Values outlive the entry, and must not keep a large frame alive. */
 const value: BinaryCodec<Uint8Array> = {
   write: (to, bytes) => to.long(bytes),
   read(from) {
     const at = from.skip(from.u32());
-    return copyLongLived(from.bytes, at, from.at);
+    return retainValue(from.bytes, at, from.at);
   },
 };
 

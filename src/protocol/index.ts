@@ -53,7 +53,12 @@ export {
 } from './entry.ts';
 export { decodeMembership, encodeMembership } from './membership.ts';
 export type { PeerFrame } from './peer/frame.ts';
-export { decodePeerFrame, encodePeerFrame, splitPeerFrame } from './peer/frame.ts';
+export {
+  countCommandBytes,
+  decodePeerFrame,
+  encodePeerFrame,
+  splitPeerFrame,
+} from './peer/frame.ts';
 export type { PeerHello } from './peer/hello.ts';
 export {
   decodePeerHello,

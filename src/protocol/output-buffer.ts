@@ -3,6 +3,8 @@
  * twenty times as long.
  */
 const bufferBytes = 64 * 1024;
+/** Space for the fields that follow a large value, so that they do not cause another copy. */
+const trailerBytes = 512;
 
 /**
  * An output buffer for consecutive messages of unknown size. Messages share memory, so use it for
@@ -17,6 +19,8 @@ export class OutputBuffer {
   #buffer = this.bytes.buffer;
   protected at = 0;
   protected start = 0;
+  /** The rest of the shared buffer, while an oversized message has a buffer of its own. */
+  #spare: { readonly bytes: Uint8Array<ArrayBuffer>; readonly start: number } | null = null;
 
   /** Starts a message, discarding any unfinished one. */
   begin(): this {
@@ -36,8 +40,9 @@ export class OutputBuffer {
     // not retain it.
     this.start = (this.at + 7) & ~7;
     if (this.bytes.length > bufferBytes || this.start > this.bytes.length) {
-      this.#use(0);
-      this.start = 0;
+      this.#use(this.#spare?.bytes ?? new Uint8Array(0));
+      this.start = this.#spare?.start ?? 0;
+      this.#spare = null;
     }
     return message;
   }
@@ -63,14 +68,18 @@ export class OutputBuffer {
   /** Moves the current message to a new buffer with space for `length` more bytes. */
   #grow(length: number): void {
     const partial = this.bytes.subarray(this.start, this.at);
-    this.#use(Math.max(bufferBytes, 2 * partial.length + length));
+    const size = Math.max(bufferBytes, 2 * partial.length + length + trailerBytes);
+    if (size > bufferBytes && this.bytes.length === bufferBytes) {
+      this.#spare = { bytes: this.bytes, start: this.start };
+    }
+    this.#use(new Uint8Array(size));
     this.bytes.set(partial);
     this.start = 0;
     this.at = partial.length;
   }
 
-  #use(size: number): void {
-    this.bytes = new Uint8Array(size);
+  #use(bytes: Uint8Array<ArrayBuffer>): void {
+    this.bytes = bytes;
     this.#buffer = this.bytes.buffer;
   }
 }

@@ -1,6 +1,6 @@
 import type { NodeId } from '../base/index.ts';
 import { ClusterError, decodeAsciiRange, decodeUtf8Range, readUint32LE } from '../base/index.ts';
-import { copyLongLived } from './slab.ts';
+import { retainValue } from './slab.ts';
 
 const twoTo32 = 2 ** 32;
 const slash = 0x2f;
@@ -165,10 +165,10 @@ export class Reader {
     return this.take(this.left);
   }
 
-  /** Returns a copy of the remaining bytes, for data that outlives the buffer. */
+  /** Returns the remaining bytes of a command, copied unless they nearly fill its buffer. */
   restCopied(): Uint8Array {
     const from = this.#advance(this.left);
-    return copyLongLived(this.bytes, from, this.#at);
+    return retainValue(this.bytes, from, this.#at);
   }
 
   /** Fails if any bytes remain. */

@@ -3,6 +3,8 @@ import { copyBytes } from '../base/index.ts';
 /** Values up to `sharedBytesMax` share a buffer, `sharedCount` at a time. */
 const sharedBytesMax = 256;
 const sharedCount = 4;
+/** The largest buffer that a value may retain, relative to its own size. */
+const retainedRatioMax = 17 / 16;
 
 /** The buffer from which consecutive values are allocated. */
 const shared = { buffer: new ArrayBuffer(0), at: 0, left: 0 };
@@ -25,4 +27,16 @@ export function copyLongLived(bytes: Uint8Array, from: number, to: number): Uint
   shared.at += length;
   shared.left--;
   return copy;
+}
+
+/**
+ * Like `copyLongLived`, for a command, whose bytes never change. A value that takes up nearly all of
+ * the command's buffer is not copied, so that the log and the tree share it.
+ */
+export function retainValue(bytes: Uint8Array, from: number, to: number): Uint8Array {
+  const length = to - from;
+  if (length <= sharedBytesMax || bytes.buffer.byteLength > length * retainedRatioMax) {
+    return copyLongLived(bytes, from, to);
+  }
+  return new Uint8Array(bytes.buffer, bytes.byteOffset + from, length);
 }

@@ -8,7 +8,7 @@ import {
   nextIndex,
   type Term,
 } from '../../base/index.ts';
-import { PackedEntries } from './packed-entries.ts';
+import { detachCommand, PackedEntries } from './packed-entries.ts';
 import type { Entry, EntryPayload, Position } from './types.ts';
 
 /** The position just before the first entry. It is covered by a snapshot, or its index is 0. */
@@ -137,7 +137,7 @@ export class Log {
     assert(entry.index === last.index + 1, 'an append must not leave a gap');
     assert(entry.term >= last.term, 'R2: terms in the log must not decrease');
     assert(entry.time >= last.time, 'cluster time in the log must not decrease');
-    this.#entries.push(entry);
+    this.#entries.push(detachCommand(entry));
   }
 
   /** Removes the entries from `index` onwards, because they conflict with a newer leader's log. */

@@ -18,6 +18,18 @@ const isSmall = (entry: Entry): entry is CommandEntry =>
   entry.kind === 'command' && entry.bytes.length <= commandBytesMax;
 
 /**
+ * Returns an entry that retains little more memory than its command needs. A large command is never
+ * packed, so it is copied if it shares its buffer with others. The tree can then keep its value
+ * without a second copy, and the frame that it arrived in is freed by a minor collection.
+ */
+export function detachCommand(entry: Entry): Entry {
+  if (entry.kind !== 'command' || entry.bytes.length <= commandBytesMax) return entry;
+  const { index, term, time, bytes } = entry;
+  if (bytes.buffer.byteLength - bytes.length <= bytes.length / 32) return entry;
+  return { index, term, time, kind: 'command', bytes: new Uint8Array(bytes) };
+}
+
+/**
  * Consecutive entries whose commands share one buffer. The log holds hundreds of thousands of
  * entries that may never be read again. As separate objects, each would be visited by the garbage
  * collector and would retain the whole frame that it arrived in.

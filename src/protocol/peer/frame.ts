@@ -48,3 +48,16 @@ export const splitPeerFrame = ({ messages, nodeMessages }: PeerFrame): readonly 
   ...messages.map((item) => ({ messages: [item], nodeMessages: [] })),
   ...nodeMessages.map((item) => ({ messages: [], nodeMessages: [item] })),
 ];
+
+/** Returns the size of the commands in a frame, which is a lower bound for its encoded length. */
+export function countCommandBytes({ messages, nodeMessages }: PeerFrame): number {
+  let bytes = 0;
+  for (const item of messages) {
+    if (item.kind !== 'appendRequest') continue;
+    for (const entry of item.entries) if (entry.kind === 'command') bytes += entry.bytes.length;
+  }
+  for (const item of nodeMessages) {
+    if (item.kind === 'forward') for (const command of item.commands) bytes += command.length;
+  }
+  return bytes;
+}

@@ -2,7 +2,12 @@ import type { NodeId, Prng } from '../../base/index.ts';
 import { assert, limits, noBytes } from '../../base/index.ts';
 import type { Clock, Logger, PeerEvents, PeerLinks, Timer } from '../../io/interfaces/index.ts';
 import type { PeerFrame, PeerHello } from '../../protocol/index.ts';
-import { decodePeerFrame, encodePeerFrame, splitPeerFrame } from '../../protocol/index.ts';
+import {
+  countCommandBytes,
+  decodePeerFrame,
+  encodePeerFrame,
+  splitPeerFrame,
+} from '../../protocol/index.ts';
 import { Dialler } from './dialler.ts';
 import type { Link, LinkEvents } from './link.ts';
 import { closeCodes } from './link.ts';
@@ -146,12 +151,12 @@ export class Links implements PeerLinks {
       this.#framesDropped++;
       return;
     }
-    const bytes = encodePeerFrame(frame);
     // The peer handles no message of a frame until all of the frame has arrived.
     const isSingleMessage = frame.messages.length + frame.nodeMessages.length === 1;
-    if (bytes.length <= (isSingleMessage ? limits.frameBytesMax : limits.batchBytesMax)) {
-      this.#sendBytes(link, bytes);
-    } else this.#sendInParts(to, link, frame);
+    const bytesMax = isSingleMessage ? limits.frameBytesMax : limits.batchBytesMax;
+    const bytes = countCommandBytes(frame) <= bytesMax ? encodePeerFrame(frame) : null;
+    if (bytes !== null && bytes.length <= bytesMax) this.#sendBytes(link, bytes);
+    else this.#sendInParts(to, link, frame);
   }
 
   versionOf(peer: NodeId): number | null {
