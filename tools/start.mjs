@@ -170,7 +170,7 @@ class DemoCluster {
 
   async #spawn(i, { listen, web }) {
     const data = join(folder, String(i));
-    const args = ['--listen', listen, '--web', web, '--data-dir', data];
+    const args = ['--listen', listen, '--web', web, '--web-edit', '--data-dir', data];
     if (i > 0) args.push('--join', nodes[0].listen);
     else if (this.#servesEtcd) args.push('-etcd', etcdAddress);
     for (const address of [listen, web]) await this.#reservations.get(address)();

@@ -18,6 +18,7 @@ export function formatSettings(settings: Settings, options: DaemonOptions): stri
     listen: options.listen,
     'data-dir': options.dataDirectory ?? 'none',
     web: options.web === 'default' ? '(first free port from 8000)' : (options.web ?? 'false'),
+    'web-edit': String(options.webEdit === true),
     etcd: options.etcd,
     join: options.attach.join() || undefined,
     seed: options.seeds?.join(),

@@ -17,9 +17,10 @@ import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
 import { timedLog } from './timed-log.ts';
 
-/** `metrics` returns the latest instance's metrics once it is listening. */
+/** `metrics` and `budgets` return those of the latest instance once it is listening. */
 export type SystemEnvironment = Environment & {
   readonly metrics: () => Metrics | null;
+  readonly budgets: () => ClientListener['budgets'] | null;
   readonly saveSeconds: HistogramView;
 };
 
@@ -100,6 +101,7 @@ export function createSystemEnvironment(
       };
     },
     metrics: () => listener?.metrics ?? null,
+    budgets: () => listener?.budgets ?? null,
     saveSeconds,
     connect: (options) => connect({ client: 'doozerd', ...options, tls: selectTls(options, tls) }),
     host,

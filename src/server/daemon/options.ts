@@ -20,6 +20,8 @@ export type DaemonOptions = InstanceOptions & {
   readonly web: string | null;
   /** True if the operator set `web`. A port conflict is then an error. */
   readonly webExplicit: boolean;
+  /** Lets the web view change data. */
+  readonly webEdit?: boolean;
   /** The host:port of the etcd API. If absent, the node does not serve it. */
   readonly etcd?: string;
   /**

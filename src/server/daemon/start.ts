@@ -1,4 +1,5 @@
 import {
+  ClusterError,
   diagnoseSecret,
   formatByteSize,
   type MemoryBudget,
@@ -49,6 +50,10 @@ import type { Daemon, DaemonOptions, DaemonTls } from './options.ts';
  * @throws ClusterError describing the cause. Nothing is left running.
  */
 export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
+  if (options.webEdit === true && options.web === null) {
+    const reason = 'Cannot enable editing (--web-edit), because the web view is disabled';
+    throw new ClusterError('ERR_BAD_ARGUMENT', `${reason}: give --web an address`);
+  }
   const output = new LogOutput(options.writeLog);
   const logger = pinoLogger(options.logLevel, {}, options.logForm ?? 'json', output);
   for (const [name, secret] of Object.entries(options.secrets)) {
@@ -370,7 +375,7 @@ class RunningDaemon implements Daemon {
   }
 
   async #startWeb(instance: NodeInstance | ReplicaInstance): Promise<WebListener | null> {
-    const { web, webExplicit } = this.#options;
+    const { web, webEdit = false, webExplicit } = this.#options;
     if (web === null) return null;
     const start = async (address: string) => {
       const webListener = new WebListener({
@@ -381,6 +386,7 @@ class RunningDaemon implements Daemon {
         logger: this.#logger,
         nodeAddress: () => this.address,
         hosts: this.#options.browsers?.hosts ?? [],
+        editing: webEdit ? (this.#environment?.budgets() ?? null) : null,
         saveSeconds: this.#environment?.saveSeconds ?? null,
         limiter: this.#connectionLimiter,
         tls: this.#tls,
@@ -390,7 +396,10 @@ class RunningDaemon implements Daemon {
     };
     const webListener =
       web === 'default' ? await onNextFreePort(hostOf(this.#listen), start) : await start(web);
-    this.#logger.info({ web: webListener.address(), default: !webExplicit }, 'web view');
+    this.#logger.info(
+      { web: webListener.address(), default: !webExplicit, ...(webEdit && { edit: true }) },
+      'web view',
+    );
     return webListener;
   }
 }

@@ -26,6 +26,7 @@ const singleNodeOptions = [
   'replica',
   'seed',
   'web',
+  'webEdit',
 ];
 
 function toNodeOptions(options: StartClusterOptions): StartNodeOptions {

@@ -57,6 +57,8 @@ export type StartNodeOptions = {
   readonly tls?: NodeTls;
   /** The HOST or HOST:PORT of the web view, which is disabled by default. (--web) */
   readonly web?: string;
+  /** Lets users of the web view change data. It is read-only by default. (--web-edit) */
+  readonly webEdit?: boolean;
   /** The HOST or HOST:PORT of the etcd v3 API, which is disabled by default. Default port: 2379. (--etcd) */
   readonly etcd?: string;
   /** Browser origins that may use the HTTP API, such as `https://app.example`. (--allow-origin) */

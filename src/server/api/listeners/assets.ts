@@ -61,6 +61,12 @@ export class Assets {
     return this.names.filter((name) => name.endsWith('.js'));
   }
 
+  /** The style sheets. The base sheet comes first, so that the others can override it. */
+  get styles(): readonly string[] {
+    const others = this.names.filter((name) => name.endsWith('.css') && name !== 'style.css');
+    return ['style.css', ...others];
+  }
+
   get(name: string): Asset | null {
     if (!this.names.includes(name)) return null;
     const cached = this.#cache.get(name);

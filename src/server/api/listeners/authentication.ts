@@ -8,18 +8,22 @@ export type AuthenticationDeps = { readonly server: Server; readonly clock: Cloc
 /**
  * Authenticates a request and calls `onAuthenticated` on success, or immediately if the cluster has
  * no secret. The response to a wrong secret is delayed. The secret is the Basic password (RFC 7617,
- * any user name) or a Bearer token (RFC 6750).
+ * any user name) or a Bearer token (RFC 6750). With the scheme `Bearer`, the browser does not prompt,
+ * and its cached password is ignored, so that signing out of the console is effective.
  */
 export function authenticateRequest(
   { server, clock }: AuthenticationDeps,
   request: IncomingMessage,
   response: ServerResponse,
   onAuthenticated: (permissions: ClientPermissions) => void,
+  scheme: 'Basic' | 'Bearer' = 'Basic',
 ): void {
   if (!server.guarded) return onAuthenticated(server.anonymous);
-  const secret = extractSecret(request);
-  if (secret === '') return sendChallenge(response);
   const { headers, socket } = request;
+  const isIgnored = scheme === 'Bearer' && /^Basic /i.test(headers.authorization ?? '');
+  const secret = isIgnored ? '' : extractSecret(request);
+  const sendChallenge = scheme === 'Bearer' ? sendBearerChallenge : sendBasicChallenge;
+  if (secret === '') return sendChallenge(response);
   const result = server.authenticate(secret, socket.remoteAddress ?? '', headers['user-agent']);
   if (result.kind === 'right') {
     onAuthenticated(result.rights);
@@ -48,7 +52,12 @@ export function extractSecret({ headers }: IncomingMessage): string {
   return pair.includes(':') ? pair.slice(pair.indexOf(':') + 1) : '';
 }
 
-function sendChallenge(response: ServerResponse): void {
+function sendBearerChallenge(response: ServerResponse): void {
+  response.setHeader('www-authenticate', 'Bearer realm="doozer"');
+  sendText(response, 401, 'The secret is missing or no longer valid: sign in again.\n');
+}
+
+function sendBasicChallenge(response: ServerResponse): void {
   response.setHeader('www-authenticate', 'Basic realm="doozer", charset="UTF-8"');
   sendText(
     response,

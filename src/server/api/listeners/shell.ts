@@ -1,4 +1,4 @@
-import { assetsPath } from './assets.ts';
+import { type Assets, assetsPath } from './assets.ts';
 import { escapeHtml } from './plain-page.ts';
 
 /**
@@ -19,6 +19,7 @@ export const shellHeaders = {
     "require-trusted-types-for 'script'",
     "trusted-types 'none'",
   ].join('; '),
+  'x-frame-options': 'DENY',
   'referrer-policy': 'no-referrer',
   'x-content-type-options': 'nosniff',
   'cache-control': 'no-store',
@@ -28,9 +29,12 @@ export const shellHeaders = {
  * Renders the HTML that loads the web view's scripts. Without JavaScript it links to the plain
  * page.
  */
-export function renderShell(title: string, scripts: readonly string[]): string {
+export function renderShell(title: string, { scripts, styles }: Assets): string {
   const preloads = scripts
     .map((name) => `<link rel="modulepreload" href="${assetsPath}${escapeHtml(name)}">`)
+    .join('\n');
+  const sheets = styles
+    .map((name) => `<link rel="stylesheet" href="${assetsPath}${escapeHtml(name)}">`)
     .join('\n');
   return `<!doctype html>
 <html lang="en">
@@ -40,7 +44,7 @@ export function renderShell(title: string, scripts: readonly string[]): string {
 <meta name="color-scheme" content="light dark">
 <title>${escapeHtml(title)}</title>
 <link rel="icon" href="${assetsPath}icon.svg" type="image/svg+xml">
-<link rel="stylesheet" href="${assetsPath}style.css">
+${sheets}
 ${preloads}
 <script type="module" src="${assetsPath}main.js"></script>
 </head>

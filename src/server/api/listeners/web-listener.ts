@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import { type HistogramView, isVoter } from '../../../base/index.ts';
 import { baseName, joinPath, parentPath, parsePath, rootPath } from '../../../core/paths/index.ts';
 import { listNames, type Scan, scanEach, scanStat, type View } from '../../../core/tree/index.ts';
@@ -8,11 +9,12 @@ import { isCertified } from '../../../io/tls/index.ts';
 import { type ClientNode, type NodeStatus, runScan } from '../../node/index.ts';
 import { hostRefusal, parseTarget } from '../http/index.ts';
 import type { ClientPermissions, Server } from '../rpc/index.ts';
-import { LiveView } from '../web/index.ts';
+import { LiveView, toSessionFacts } from '../web/index.ts';
 import { Assets, assetsPath } from './assets.ts';
 import { authenticateRequest } from './authentication.ts';
 import { ConnectionLimiter } from './connection-limiter.ts';
-import { createHttpServer, getRequestPath } from './http-server.ts';
+import { type ClientBudgets, ConsoleApi, consoleApiPath } from './console-api.ts';
+import { createHttpServer, getRequestPath, type RequestHandler } from './http-server.ts';
 import { ListenerPort } from './listener-port.ts';
 import type { Metrics } from './metrics.ts';
 import { type PageEntry, type PageMember, pageHeaders, renderPlainPage } from './plain-page.ts';
@@ -35,6 +37,8 @@ export type WebListenerDeps = {
   readonly saveSeconds?: HistogramView | null;
   /** The names given with `--allow-host`, under which a node without secrets may also be accessed. */
   readonly hosts?: readonly string[];
+  /** Enables editing. Requests then share these budgets with the node's main port. */
+  readonly editing?: ClientBudgets | null;
   /** The connection limiter, shared with the node's main port. */
   readonly limiter?: ConnectionLimiter;
   /** Defaults to plain TCP. */
@@ -52,11 +56,13 @@ const servicesPath = '/$services';
 const ticketPath = '/$ticket';
 
 /**
- * Serves the web view: a live, read-only view of the tree and the cluster as this node sees them.
+ * Serves the web view: a live view of the tree and the cluster as this node sees them. The port is
+ * read-only unless `editing` is set.
  * With `?plain`, each directory is a page without scripts. See docs/operations/web-view.md.
  *
  * Unlike the original doozerd, it serves all resources itself and escapes every name. If a secret
- * is set, it requests Basic authentication (RFC 7617, any user name), where doozerd hung.
+ * is set, it requests Basic authentication (RFC 7617, any user name), where doozerd hung. With
+ * editing, the page and its assets are public instead, and the page asks for the secret.
  */
 export class WebListener {
   readonly #deps: WebListenerDeps;
@@ -65,6 +71,7 @@ export class WebListener {
   readonly #tickets: TicketStore;
   readonly #live: LiveView;
   readonly #sockets: WebViewSockets;
+  readonly #api: ConsoleApi | null;
 
   constructor(deps: WebListenerDeps) {
     this.#deps = deps;
@@ -90,8 +97,12 @@ export class WebListener {
       limiter,
       tls,
     });
+    const { editing: budgets = null, hosts = [] } = deps;
+    const admitClient = (socket: Socket) => this.#port.admitClient(socket);
+    this.#api = budgets && new ConsoleApi({ server, clock, hosts, budgets, admitClient });
     const http = createHttpServer({
       errors,
+      api: (path) => (path.startsWith(`${consoleApiPath}/v1/`) ? this.#api?.onRequest : undefined),
       upgrades: new Map(),
       pageUpgrades: this.#sockets.findUpgradeHandler,
       unready: () => deps.server.notReadyReason(),
@@ -128,6 +139,7 @@ export class WebListener {
     this.#sockets.stop();
     this.#port.close();
     this.#port.destroyAll();
+    this.#api?.stop();
   }
 
   /**
@@ -155,30 +167,50 @@ export class WebListener {
     } else if (this.#deps.tls?.clientsCertified === true && !isCertified(request.socket)) {
       sendText(response, 403, `${certificateRequiredMessage}\n`);
     } else {
-      authenticateRequest(this.#deps, request, response, (permissions) =>
-        handler(request, response, permissions),
-      );
+      handler(request, response);
     }
+  }
+
+  /** Wraps a handler so that it runs only for an authenticated request. */
+  #authenticated(handler: PageHandler): RequestHandler {
+    return (request, response) => {
+      const isSignedIn = this.#api !== null && 'doozer-console' in request.headers;
+      const then = (permissions: ClientPermissions) => handler(request, response, permissions);
+      authenticateRequest(this.#deps, request, response, then, isSignedIn ? 'Bearer' : 'Basic');
+    };
+  }
+
+  /** Wraps the handler of a file that the sign-in form needs, and that contains no data. */
+  #publicIfEditing(handler: RequestHandler): RequestHandler {
+    return this.#api === null ? this.#authenticated(handler) : handler;
   }
 
   /** Returns the handler for a path, or `null` if there is none. */
-  #findHandler(path: string, wantsPlain: boolean): PageHandler | null {
+  #findHandler(path: string, wantsPlain: boolean): RequestHandler | null {
     if (path.startsWith(assetsPath)) {
       const name = path.slice(assetsPath.length);
-      return (request, response) => this.#assets.serve(request, response, name);
+      return this.#publicIfEditing((request, response) =>
+        this.#assets.serve(request, response, name),
+      );
     }
     if (path === ticketPath)
-      return (_, response, permissions) => this.#sendTicket(response, permissions);
+      return this.#authenticated((_, response, permissions) =>
+        this.#sendTicket(response, permissions),
+      );
     const isView = path === clusterPath || `${path}/`.startsWith(`${servicesPath}/`);
     if (!isView && !path.endsWith('/')) return null;
     if (wantsPlain && !isView) {
-      return (request, response, { node }) => this.#sendPlainPage(request, response, path, node);
+      return this.#authenticated((request, response, { node }) =>
+        this.#sendPlainPage(request, response, path, node),
+      );
     }
-    return (request, response) => this.#sendShell(request, response, path);
+    return this.#publicIfEditing((request, response) => this.#sendShell(request, response, path));
   }
 
   #sendTicket(response: ServerResponse, permissions: ClientPermissions): void {
-    const text = `${JSON.stringify({ ticket: this.#tickets.issue(permissions) })}\n`;
+    const writable = permissions.operator === null ? [] : null;
+    const session = toSessionFacts(this.#api !== null, permissions.name, writable);
+    const text = `${JSON.stringify({ ticket: this.#tickets.issue(permissions), session })}\n`;
     sendText(response, 200, text, 'application/json');
   }
 
@@ -187,13 +219,15 @@ export class WebListener {
    * the page then shows a warning.
    */
   #sendShell(request: IncomingMessage, response: ServerResponse, path: string): void {
-    const { clusterName } = this.#deps.server.node.status();
+    const { server } = this.#deps;
+    const isPublic = this.#api !== null && server.guarded;
+    const clusterName = isPublic ? '' : server.node.status().clusterName;
     const subject = /^\/\$(cluster|services)/.exec(path)?.[1] ?? decodeOrKeep(path);
     send(
       request,
       response,
       shellHeaders,
-      renderShell(`${clusterName} ${subject} doozer viewer`, this.#assets.scripts),
+      renderShell(`${clusterName} ${subject} doozer viewer`.trim(), this.#assets),
     );
   }
 

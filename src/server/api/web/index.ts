@@ -1,11 +1,12 @@
 // The server side of the web view; the browser code is in `ui/`. `LiveView` streams the tree,
 // services and cluster status to pages, and `LegacyEventStream` serves the dashboards of the
-// original doozerd. The view is read-only, and each page sees only what its secret may read.
+// original doozerd. This module only reads, and each page sees only what its secret may read.
 // Updates are batched and bounded, so that open pages cannot stall the node.
 
 export { compileLegacyGlob, LegacyEventStream } from './legacy-event-stream.ts';
 export type { LiveViewDeps, WebStream } from './live-view.ts';
 export { LiveView } from './live-view.ts';
 export type { ListRow, WebMessage, WebRequest } from './messages.ts';
+export { toSessionFacts } from './session-facts.ts';
 export { uiDirectory } from './ui-directory.ts';
 export type { WebSink } from './viewer.ts';

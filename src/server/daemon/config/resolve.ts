@@ -31,6 +31,7 @@ export function resolveConfig(
     bootUri: values.bootUri ?? null,
     web: values.web ?? null,
     webExplicit: true,
+    ...(values.webEdit === true && { webEdit: true }),
     ...(values.etcd !== undefined && { etcd: values.etcd }),
     browsers: { origins: values.origins ?? [], hosts: values.hosts ?? [] },
     pulseMs: values.pulseMs ?? nodeOptions.pulseMs.default,

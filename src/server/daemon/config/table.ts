@@ -241,6 +241,11 @@ export const nodeOptions = {
     help: 'the address of the web view, HOST or HOST:PORT, or "false" to disable it (default: the host of --listen, port 8000 or the next free one)',
     format: address((text) => parseListenAddress(text, defaultWebPort)),
   },
+  webEdit: {
+    type: 'boolean',
+    flag: 'web-edit',
+    help: 'let users of the web view change data, with the permissions of their own secret (default: the web view is read-only)',
+  },
   etcd: {
     type: 'string',
     flag: 'etcd',

@@ -23,6 +23,8 @@ import {
   toUrl,
 } from './paths.js';
 import { Services } from './services.js';
+import { session, signOut } from './session.js';
+import { Account, SignIn } from './sign-in.js';
 import { Stream } from './stream.js';
 import { fileCells, Tree } from './tree.js';
 import { render } from './vendor/preact.js';
@@ -278,6 +280,7 @@ function formatTitle() {
 
 /** @param {{ nowMs: number }} props */
 function App({ nowMs }) {
+  if (session.needsSecret) return html`<${SignIn} onSignedIn=${() => stream.tryNow()} />`;
   const { link, heardAtMs } = stream;
   const { now, seen, wanted, replaced, refused } = model;
   const banner = selectBanner({
@@ -299,6 +302,7 @@ function App({ nowMs }) {
         ${tab('tree', 'Tree', toUrl(model.selected))}${tab('services', 'Services', toServicesUrl(model.selected))}${tab('cluster', 'Cluster', clusterUrl)}
       </nav>
       <${NodeSummary} nowMs=${nowMs} />
+      <${Account} onSignOut=${signOut} />
     </header>
     <${BannerLine} banner=${banner} tryNow=${() => stream.tryNow()} />
     <div class=${`content${isStale ? ' stale' : ''}`}>
@@ -392,7 +396,8 @@ function setForm(form) {
 
 addEventListener('popstate', followUrl);
 addEventListener('keydown', (event) => {
-  const isTyping = event.target instanceof HTMLInputElement;
+  const isTyping =
+    event.target instanceof HTMLInputElement || event.target instanceof HTMLTextAreaElement;
   if (event.key === '/' && !isTyping && !event.ctrlKey && !event.metaKey) {
     document.getElementById('filter')?.focus();
     event.preventDefault();

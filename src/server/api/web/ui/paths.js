@@ -85,3 +85,32 @@ export function filterToGlob(text) {
   const glob = text.startsWith('/') ? text : `/**${text}**`;
   return globPattern.test(glob) ? glob : null;
 }
+
+/**
+ * Returns true for /ctl and the paths below it.
+ * @param {string} path
+ */
+export const isControlPath = (path) => `${path}/`.startsWith('/ctl/');
+
+/**
+ * Matches a glob as the node does. A regular expression could take exponential time.
+ * @param {string} glob
+ * @param {string} text
+ * @param {boolean} [isPrefix] Also succeeds if a matching path could start with `text`.
+ */
+export function matchesGlob(glob, text, isPrefix = false) {
+  // `reached[i]` is true if the glob so far can match the first i characters.
+  let reached = Array.from({ length: text.length + 1 }, (_, i) => i === 0);
+  for (const token of glob.match(/\*\*+|./g) ?? []) {
+    if (isPrefix && reached[text.length]) return true;
+    const before = reached;
+    const isStar = token.startsWith('*');
+    reached = [isStar && before[0] === true];
+    for (let i = 0; i < text.length; i++) {
+      const isWild = token.length > 1 || ((isStar || token === '?') && text[i] !== '/');
+      const advances = (isStar ? reached : before)[i] === true && (isWild || token === text[i]);
+      reached.push(advances || (isStar && before[i + 1] === true));
+    }
+  }
+  return reached[text.length] === true;
+}

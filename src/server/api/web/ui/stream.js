@@ -1,4 +1,5 @@
 /** @import { WebMessage } from '../messages.ts' */
+import { fetchTicket } from './session.js';
 
 /**
  * The state of the connection to the node.
@@ -62,13 +63,7 @@ export class Stream {
       this.link = { ...this.link, tries: this.#tries, nextTryMs: null };
     this.#to.changed();
     try {
-      const response = await fetch('/$ticket', {
-        cache: 'no-store',
-        signal: AbortSignal.timeout(ticketMsMax),
-      });
-      if (!response.ok) throw new Error(`status ${response.status}`);
-      const { ticket } = await response.json();
-      this.#open(ticket);
+      this.#open(await fetchTicket(AbortSignal.timeout(ticketMsMax)));
     } catch {
       this.#busy = false;
       this.#lose();

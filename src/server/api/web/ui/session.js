@@ -1,0 +1,81 @@
+// Who the user is, and which controls the page shows them.
+/** @import { SessionFacts } from '../session-facts.ts' */
+import { send, setSecret } from './api.js';
+import { isControlPath, matchesGlob } from './paths.js';
+
+/** @type {{ facts: SessionFacts, needsSecret: boolean }} */
+export const session = { facts: { isEditable: false, name: '', write: [] }, needsSecret: false };
+
+/** Returns true if editing is enabled and the user's access is unrestricted. */
+export const isOperator = () => session.facts.isEditable && session.facts.write === null;
+
+/** Returns true if editing is enabled and the user may write at least one path. */
+export const canWriteAnything = () => session.facts.isEditable && session.facts.write?.length !== 0;
+
+/**
+ * Returns true if editing is enabled and the user may write or delete the file.
+ * @param {string} path
+ */
+export function canWrite(path) {
+  const { isEditable, write } = session.facts;
+  if (!isEditable || write === null) return isEditable;
+  const isWeight = /^\/service\/[^/]+\/[^/]*\.weight(\/|$)/.test(path);
+  return (
+    !isControlPath(path) &&
+    write.some(({ glob, coversWeights }) => matchesGlob(glob, path) && (coversWeights || !isWeight))
+  );
+}
+
+/**
+ * Returns true if the user may write `some` or `all` of the paths below a directory.
+ * @param {'some' | 'all'} extent
+ * @param {string} directory
+ */
+export function canWriteBelow(extent, directory) {
+  const { isEditable, write } = session.facts;
+  if (!isEditable || write === null) return isEditable;
+  const prefix = directory === '/' ? '/' : `${directory}/`;
+  return write.some(({ glob }) =>
+    extent === 'some'
+      ? matchesGlob(glob, prefix, true)
+      : glob.endsWith('**') && matchesGlob(glob, prefix),
+  );
+}
+
+/**
+ * Returns a ticket for the stream, and updates the session. The node closes the stream when the
+ * permissions change, so the session is always current.
+ * @param {AbortSignal} signal
+ * @returns {Promise<string>}
+ */
+export async function fetchTicket(signal) {
+  const response = await send('/$ticket', { signal });
+  if (response.status === 401) {
+    setSecret(null);
+    session.needsSecret = response.headers.get('www-authenticate')?.startsWith('Bearer') === true;
+  }
+  if (!response.ok) throw new Error(`status ${response.status}`);
+  const { ticket, session: facts } = await response.json();
+  Object.assign(session, { facts, needsSecret: false });
+  return ticket;
+}
+
+/**
+ * Verifies a secret and uses it from now on. Returns `null`, or the reason for the failure.
+ * @param {string} secret
+ */
+export async function signIn(secret) {
+  if (/\p{Cc}/u.test(secret)) return 'The secret contains a control character.';
+  const response = await send('/$ticket', {}, secret).catch(() => null);
+  if (response === null) return 'The node did not respond. Try again.';
+  if (response.status === 401) return 'The node did not accept this secret.';
+  if (!response.ok) return (await response.text()).slice(0, 300);
+  setSecret(secret);
+  return null;
+}
+
+/** Discards the secret, and reloads the page to discard the data that was read with it. */
+export function signOut() {
+  setSecret(null);
+  location.reload();
+}

@@ -1,0 +1,54 @@
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, expect } from 'vitest';
+import type { Client } from '../../../src/client/connect/index.ts';
+import type { Daemon, DaemonOptions } from '../../../src/server/daemon/index.ts';
+import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { type Chromium, seriousFindings } from './browser.ts';
+
+export const secrets = { rw: 'the-operator-secret', ro: 'the-read-only-secret' };
+
+/** A real node with secrets and an editable web view, shared by the tests of a `describe`. */
+export class TestConsole {
+  readonly nodes = new TestNodes();
+  readonly #chromium: Chromium;
+  node!: Daemon;
+  /** A client with the operator's secret. */
+  client!: Client;
+
+  constructor(chromium: Chromium) {
+    this.#chromium = chromium;
+  }
+
+  get at(): string {
+    return `http://${this.node.webAddress}`;
+  }
+
+  runForTests(options: Partial<DaemonOptions> = {}): void {
+    beforeAll(async () => {
+      const web = { web: '127.0.0.1:0', webExplicit: true, webEdit: true };
+      this.node = await this.nodes.start('0', { ...web, secrets, ...options });
+      const addresses = [this.node.address];
+      this.client = await this.nodes.clientWith({ addresses, secret: secrets.rw });
+    });
+    afterAll(() => this.nodes.end());
+  }
+
+  /** Opens `urlPath` in a new browser context, and signs in. */
+  async open(urlPath: string, secret = secrets.rw): Promise<Page> {
+    const page = await this.#chromium.page({});
+    await page.goto(this.at + urlPath);
+    await page.fill('#secret', secret);
+    await page.keyboard.press('Enter');
+    await page.waitForSelector('#revision');
+    return page;
+  }
+}
+
+/** Runs axe in light mode, and its contrast rule again in dark mode. */
+export async function expectAccessible(page: Page): Promise<void> {
+  await page.emulateMedia({ colorScheme: 'light', reducedMotion: 'reduce' });
+  expect(await seriousFindings(page, null)).toEqual([]);
+  await page.emulateMedia({ colorScheme: 'dark' });
+  expect(await seriousFindings(page, ['color-contrast'])).toEqual([]);
+  await page.emulateMedia({ colorScheme: 'light' });
+}
