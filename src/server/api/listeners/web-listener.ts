@@ -208,7 +208,7 @@ export class WebListener {
   }
 
   #sendTicket(response: ServerResponse, permissions: ClientPermissions): void {
-    const writable = permissions.operator === null ? [] : null;
+    const writable = permissions.scope()?.writable ?? null;
     const session = toSessionFacts(this.#api !== null, permissions.name, writable);
     const text = `${JSON.stringify({ ticket: this.#tickets.issue(permissions), session })}\n`;
     sendText(response, 200, text, 'application/json');

@@ -71,6 +71,10 @@ export class Scope {
     this.ranges = toReadableRanges(this.#readable);
   }
 
+  get writable(): readonly Glob[] {
+    return this.#writable;
+  }
+
   get canRead(): boolean {
     return this.#readable.length > 0;
   }
