@@ -9,6 +9,7 @@ import { idleCase } from './idle.mjs';
 import { keysCase } from './keys.mjs';
 import { largeCases } from './large.mjs';
 import { leasesCase } from './leases.mjs';
+import { lockCases } from './locks.mjs';
 import { microCase } from './micro.mjs';
 import { newMemberCase } from './new-member.mjs';
 import { putCostCases } from './put-costs.mjs';
@@ -46,6 +47,7 @@ export const cases = [
   ...failoverCases,
   ...largeCases,
   leasesCase,
+  ...lockCases,
   servicesCase,
   ...gatewayCases,
   keysCase,
