@@ -40,7 +40,7 @@ export const modules = {
   'server/autopilot':       { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'io/interfaces', 'server/node'], npm: [] },
   'server/backup':          { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async'], npm: [] },
   'server/api/rpc':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'server/node'], npm: [] },
-  'server/api/http':        { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'protocol', 'io/interfaces', 'io/async', 'io/catalog', 'server/api/rpc'], npm: [] },
+  'server/api/http':        { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'protocol', 'io/interfaces', 'io/async', 'io/catalog', 'client', 'server/api/rpc'], npm: [] },
   'server/api/etcd':        { kind: 'ported', may: ['base', 'core/paths', 'core/tree', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
   'server/api/web':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'server/node'], npm: [] },
   'server/api/listeners':   { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/web'], npm: ['ws', 'prom-client', 'preact', 'htm', 'diff'] },

@@ -40,6 +40,7 @@ export type {
   Transaction,
 } from './transaction.ts';
 export { count, create, del, get, put, when } from './transaction.ts';
+export { TreeDeletion, type TreeDeletionDeps } from './tree-deletion.ts';
 export type {
   CallOptions,
   ClientDeps,
@@ -48,6 +49,7 @@ export type {
   Counted,
   CountOptions,
   Created,
+  DeleteTreeOptions,
   Diagnostics,
   EntriesOptions,
   EventOptions,

@@ -71,6 +71,7 @@ import type {
   Counted,
   CountOptions,
   Created,
+  DeleteTreeOptions,
   EventOptions,
   FileStat,
   GrantOptions,
@@ -290,16 +291,17 @@ export class Namespace {
   }
 
   /**
-   * Deletes the file at `path` or all files below it, and returns their number. Each batch of 128
-   * files is one transaction, so a larger tree is not deleted atomically, and a file that is created
-   * meanwhile may remain. Files below `/ctl` are never deleted. `timeoutMs` applies to each request.
+   * Deletes the file at `path` or all files below it, and returns their number. A large tree is
+   * deleted in several steps, and files that are written meanwhile are kept. Files below `/ctl` are
+   * never deleted. `timeoutMs` applies to each request.
    *
    * @throws The errors of `walk` and `transact`, with an unknown effect if some files were deleted.
    */
-  async deleteTree(path: string, options: CallOptions = {}): Promise<number> {
+  async deleteTree(path: string, options: DeleteTreeOptions = {}): Promise<number> {
     const captured = captureOptions(options, deleteTreeRules);
     checkString(path, 'path');
-    return this.#requests.pending.track(() => deleteTree(this, this.#prefix, path, captured));
+    const absolute = this.#prefix.addToDirectory(path);
+    return this.#requests.pending.track(() => deleteTree(this.#requests, absolute, captured));
   }
 
   /**

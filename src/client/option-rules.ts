@@ -94,7 +94,10 @@ export const leadRules = {
   isStrict: true,
 } as const satisfies OptionRules;
 
-export const deleteTreeRules = { ...callRules, isStrict: true } as const satisfies OptionRules;
+export const deleteTreeRules = {
+  names: ['guard', 'onProgress', ...callOptionNames],
+  isStrict: true,
+} as const satisfies OptionRules;
 
 export const closeRules = { names: ['drain', 'timeoutMs'] } as const satisfies OptionRules;
 

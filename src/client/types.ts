@@ -171,6 +171,18 @@ export type CountOptions = CallOptions & {
   readonly guard?: number;
 };
 
+/** The options of `Namespace.deleteTree`. */
+export type DeleteTreeOptions = CallOptions & {
+  /**
+   * If any file was written after this revision, the call deletes nothing and fails with
+   * ERR_REV_MISMATCH. It also fails if it finds such a file while deleting, after it has deleted
+   * the others. Defaults to -1, which is unconditional.
+   */
+  readonly guard?: number;
+  /** Called after each step, with the number of files deleted so far. */
+  readonly onProgress?: (deleted: number) => void;
+};
+
 /** The options of `Namespace.grant`. */
 export type GrantOptions = CallOptions & {
   /**

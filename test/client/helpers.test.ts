@@ -34,35 +34,6 @@ describe('update', () => {
   });
 });
 
-describe('deleteTree', () => {
-  it('deletes in batches, and spares siblings and /ctl', async () => {
-    const { client, world } = begin();
-    for (let i = 0; i < 256; i++) world.cluster.set(`/a/${i % 3}/${i}`);
-    for (const path of ['/ab', '/b', '/ctl/name', '/z']) world.cluster.set(path);
-    expect(await client.deleteTree('/a')).toBe(256);
-    expect(await client.deleteTree('/a')).toBe(0);
-    expect(await client.deleteTree('/b')).toBe(1);
-    expect(await client.deleteTree('/')).toBe(2);
-    expect(world.cluster.paths('/')).toEqual(['/ctl/name']);
-    for (const path of ['/ctl', '/ctl/name', '/*', ''])
-      await expect(client.deleteTree(path)).rejects.toMatchObject({ code: 'ERR_BAD_PATH' });
-  });
-
-  it('does not report a partial deletion as having no effect', async () => {
-    const { client, node, world } = begin();
-    for (let i = 0; i < 200; i++) world.cluster.set(`/a/${i}`);
-    const stop = new AbortController();
-    node.fate = (request) => {
-      if (request.kind === 'walk' && request.after !== null) stop.abort();
-      return 'answer';
-    };
-    await expect(client.deleteTree('/a', { signal: stop.signal })).rejects.toMatchObject({
-      effect: 'unknown',
-      message: expect.stringContaining('after 128 files'),
-    });
-  });
-});
-
 it('a listing with a limit requests no more items than it needs', async () => {
   const { client, world } = begin();
   for (let i = 1000; i < 2500; i++) world.cluster.set(`/a/${i}`);

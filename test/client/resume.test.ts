@@ -57,10 +57,11 @@ test('follow() resumes an interrupted listing, and its first result is the state
   await follow.return();
 });
 
-test('del -recursive resumes after its listing is interrupted by a compaction', async () => {
-  const { cluster, status, walks } = await run(['del', '-recursive', '-yes', '/d']);
+test('del -prefix resumes after its listing is interrupted by a compaction', async () => {
+  const { cluster, status, walks } = await run(['del', '-prefix', '-yes', '/d/']);
   expect([status, cluster.paths('/d/')]).toEqual([0, []]);
-  expect(walks).toEqual(resumed);
+  // The last listing verifies that no file remains.
+  expect(walks).toEqual([...resumed, null]);
 });
 
 test('find fails when its listing is interrupted by a compaction, and says that its output is incomplete', async () => {

@@ -58,6 +58,12 @@ const etcdCommands = [
   { kind: 'compact', revision: 1_000_000_010 },
 ].map((action) => [{ kind: 'etcd', action }]);
 
+const deleteTreeCommands = [
+  [set('/old/1', '')],
+  [set('/old/2', '')],
+  [{ kind: 'deleteTree', path: '/old', from: '/old/0', upTo: 1000, limit: 1, isCheck: false }, 15],
+];
+
 /** Commands in the order of the log, after the first membership, with their sequence number in the session. */
 const commandsOf = (behaviourVersion) => [
   [
@@ -108,6 +114,7 @@ const commandsOf = (behaviourVersion) => [
   [{ kind: 'grant', lengthMs: 5000, window: 0 }, 7],
   [{ kind: 'delete', path: '/b', guard: -1 }],
   ...(behaviourVersion >= tree.etcdVersion ? etcdCommands : []),
+  ...(behaviourVersion >= tree.deleteTreeVersion ? deleteTreeCommands : []),
   [set('/a', '8')],
 ];
 

@@ -1,7 +1,7 @@
 import { limits } from '../../base/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { rethrowWithUnknownEffect } from '../errors.ts';
-import { deleteFiles } from '../files/delete-tree.ts';
+import { deleteFiles, deleteWithoutListing } from '../files/delete-tree.ts';
 import { listFiles, rejectClusterPath } from '../files/listing.ts';
 import { isFlagOn } from '../go-flags.ts';
 import { getNumberFlag, numberValidator } from '../numbers.ts';
@@ -87,8 +87,8 @@ async function removeFile(
 }
 
 async function removeTree(context: CommandContext, path: string): Promise<number | null> {
-  const listed = await listFiles(context.terminal, await context.connect(), path);
-  if (listed.length === 0) return null;
   const isConfirmed = context.isForced || (context.terminal.ask === undefined && path !== '/');
-  return deleteFiles(context, listed, { path, isConfirmed });
+  if (isConfirmed) return deleteWithoutListing(context, path);
+  const listed = await listFiles(context.terminal, await context.connect(), path);
+  return listed.length === 0 ? null : deleteFiles(context, listed, { path, isConfirmed });
 }

@@ -9,10 +9,12 @@ import { withProgress } from '../progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import {
   collectFiles,
+  directoryPrefix,
   formatFileCount,
   type ListedFile,
   listFiles,
   rejectClusterPath,
+  walkPrefix,
   walkPrefixResuming,
 } from './listing.ts';
 
@@ -27,6 +29,9 @@ export async function deleteTree(
 ): Promise<number> {
   const path = checkPathArgument(given).replace(/(?<=.)\/+$/, '');
   rejectClusterPath(path);
+  if (isFlagOn(context.flags, 'yes')) {
+    return (await deleteWithoutListing(context, path, guard)) ?? reportNoFiles(context, path);
+  }
   const listed = await listFiles(context.terminal, await context.connect(), path);
   const newer = guard === -1 ? undefined : listed.find(({ revision }) => revision > guard);
   if (newer !== undefined) {
@@ -35,7 +40,69 @@ export async function deleteTree(
       status.mismatch,
     );
   }
-  return deleteFiles(context, listed, { path, isConfirmed: isFlagOn(context.flags, 'yes') });
+  return deleteFiles(context, listed, { path, isConfirmed: false });
+}
+
+/**
+ * Deletes the subtree on the server, for callers that need no confirmation. Returns the exit status,
+ * or `null` if there were no files.
+ */
+export async function deleteWithoutListing(
+  context: CommandContext,
+  path: string,
+  guard = -1,
+): Promise<number | null> {
+  const client = await context.connect();
+  const startedAt = await client.revision();
+  let deleted = 0;
+  try {
+    await withProgress(context.terminal, (show) => {
+      const onProgress = (total: number): void => {
+        deleted = total;
+        show(() => `${formatFileCount(total)} deleted`);
+      };
+      return client.deleteTree(path, { guard, onProgress });
+    });
+  } catch (error) {
+    if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') throw error;
+    if (deleted === 0) {
+      const message = `Error: ${error.message}; nothing was deleted (REV_MISMATCH)`;
+      throw new CliError(message, status.mismatch);
+    }
+  }
+  const { changed, isEmpty } = await findRemaining(client, path, startedAt).catch(
+    rethrowWithUnknownEffect,
+  );
+  if (deleted === 0 && isEmpty) return null;
+  // As in `deleteFiles`, new files anywhere in the tree are not worth a warning.
+  return report(
+    context,
+    { path, parent: path, deleted, changed },
+    async () => isEmpty || path === '/',
+  );
+}
+
+/** `changed` lists the remaining files that already existed at revision `startedAt`. */
+async function findRemaining(client: Client, path: string, startedAt: number) {
+  const top = await client.stat(path);
+  if (top?.kind !== 'directory') {
+    return {
+      changed: top !== null && top.created <= startedAt ? [path] : [],
+      isEmpty: top === null,
+    };
+  }
+  const changed: string[] = [];
+  let isEmpty = true;
+  for await (const file of walkPrefix(client, directoryPrefix(path))) {
+    isEmpty = false;
+    if (file.created <= startedAt) changed.push(file.path);
+  }
+  return { changed, isEmpty };
+}
+
+function reportNoFiles({ note }: CommandContext, shown: string): number {
+  note(`doozer: no files at ${shown}`);
+  return status.done;
 }
 
 /** Runs `del --prefix`. */
@@ -62,18 +129,35 @@ export async function deleteFiles(
   listed: readonly ListedFile[],
   { isConfirmed, isPrefix = false, path }: Deletion,
 ): Promise<number> {
-  const { note, print } = context;
   const shown = isPrefix ? `${path}**` : path;
-  if (listed.length === 0) {
-    note(`doozer: no files at ${shown}`);
-    return status.done;
-  }
+  if (listed.length === 0) return reportNoFiles(context, shown);
   if (!isConfirmed) await confirm(context, shown, listed.length);
   const client = await context.connect();
   const changed = await deleteAll(context, client, listed);
   const deleted = listed.length - changed.length;
-  await print('', { path, deleted, changed });
   const parent = isPrefix ? path.slice(0, path.lastIndexOf('/')) || '/' : path;
+  const isEmpty = async (): Promise<boolean> =>
+    isPrefix
+      ? (await collectFiles(context.terminal, walkPrefixResuming(client, path))).length === 0
+      : path === '/' || (await client.stat(path)) === null;
+  return report(context, { path, parent, deleted, changed }, isEmpty);
+}
+
+type DeletionResult = {
+  readonly path: string;
+  /** The directory that contained the files. */
+  readonly parent: string;
+  readonly deleted: number;
+  readonly changed: readonly string[];
+};
+
+/** Prints the result and returns the exit status. */
+async function report(
+  { note, print }: CommandContext,
+  { path, parent, deleted, changed }: DeletionResult,
+  isEmpty: () => Promise<boolean>,
+): Promise<number> {
+  await print('', { path, deleted, changed });
   note(
     `doozer: ${formatFileCount(deleted)} deleted; "doozer history ${parent}" shows how to restore them`,
   );
@@ -85,10 +169,6 @@ export async function deleteFiles(
     );
     return status.mismatch;
   }
-  const isEmpty = async (): Promise<boolean> =>
-    isPrefix
-      ? (await collectFiles(context.terminal, walkPrefixResuming(client, path))).length === 0
-      : path === '/' || (await client.stat(path)) === null;
   if (await isEmpty().catch(rethrowWithUnknownEffect)) return status.done;
   note(
     `doozer: files were written below ${parent} during the deletion; "doozer find ${parent}" lists them`,

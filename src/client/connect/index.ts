@@ -60,6 +60,7 @@ export type {
   Decision,
   Decision as TransactionResult,
   DeleteOptions,
+  DeleteTreeOptions,
   EntriesOptions,
   Event,
   EventOptions,

@@ -5,11 +5,12 @@ import { ancestorPaths, type Path, path } from '../../../src/core/paths/index.ts
 import {
   type Command,
   children,
+  deleteTreeVersion,
   fileAt,
   stat,
   type TreeState,
 } from '../../../src/core/tree/index.ts';
-import { Driver } from './driver.ts';
+import { Driver, pathsOf } from './driver.ts';
 
 /** A reference model of the tree: just a map of files, simple enough to be obviously correct. */
 class Model {
@@ -111,4 +112,50 @@ test('the tree matches a naive model, and old views do not change', () => {
   for (const note of [null, 'not a directory', 'rev mismatch', 'is a directory']) {
     expect(notes.get(note) ?? 0).toBeGreaterThan(100);
   }
+});
+
+test('the steps of deleteTree together delete what the model deletes at once', () => {
+  const deletion = fc.record({
+    path: fc.constantFrom('/', '/a', '/a/b', '/a-').map(path),
+    limit: fc.integer({ min: 1, max: 3 }),
+    upTo: fc.option(fc.integer({ min: 0, max: 60 })),
+  });
+  const totals = { deleted: 0, kept: 0, laterSteps: 0 };
+  fc.assert(
+    fc.property(fc.array(command, { maxLength: 60, size: 'max' }), deletion, (commands, asked) => {
+      const [driver, model] = [new Driver(), new Model()];
+      driver.found({}, {}, deleteTreeVersion);
+      for (const one of commands) {
+        driver.command(one);
+        model.apply(one);
+      }
+      const [before, seenBefore] = [driver.state, seen(driver.state)];
+      const prefix = asked.path === '/' ? '/' : `${asked.path}/`;
+      const below = pathsOf(before).filter((at) => at.startsWith(prefix) && !/^\/ctl\b/.test(at));
+      const old = below.filter((at) => model.files.get(at)!.changed <= (asked.upTo ?? 1000));
+      const [deleted, sum] = [[] as Path[], { count: 0, kept: 0 }];
+      let from: Path | null = null;
+      do {
+        const step = { kind: 'deleteTree', ...asked, from, isCheck: false } as const;
+        const { reply, events } = driver.command(step);
+        if (reply?.kind !== 'deleted') throw new Error(`unexpected reply: ${reply?.kind}`);
+        expect(events.length).toBeLessThanOrEqual(asked.limit);
+        deleted.push(...events.map((event) => event.path));
+        sum.count += reply.count;
+        sum.kept += reply.kept;
+        from = reply.next;
+        if (from !== null) totals.laterSteps++;
+      } while (from !== null);
+      expect(deleted).toEqual(old);
+      expect(sum).toEqual({ count: old.length, kept: below.length - old.length });
+      for (const at of old) model.files.delete(at);
+      expect(new Map(seen(driver.state) as never)).toEqual(model.files);
+      expect([...children(driver.state, path('/'))]).toEqual(model.namesIn('/'));
+      expect(seen(before)).toEqual(seenBefore);
+      totals.deleted += sum.count;
+      totals.kept += sum.kept;
+    }),
+    { numRuns: 300 },
+  );
+  for (const total of Object.values(totals)) expect(total).toBeGreaterThan(20);
 });

@@ -8,6 +8,7 @@ import { discardBody } from './body.ts';
 import { type BrowserRules, checkHost, checkOrigin } from './browsers.ts';
 import { getConsulToken, NodeCatalog } from './catalog.ts';
 import { type ConnectionDeps, HttpConnection, type QueuedRequest } from './connection.ts';
+import { removeFileOrTree } from './delete-tree.ts';
 import type { Exchange } from './exchange.ts';
 import { takeKeys } from './keys.ts';
 import { Problem } from './problem.ts';
@@ -23,7 +24,7 @@ import {
   selectWatchFormat,
   toEndEvent,
 } from './watch-formats.ts';
-import { put, remove } from './write.ts';
+import { put } from './write.ts';
 
 export type HttpApiDeps = Omit<ConnectionDeps, 'server' | 'texts' | 'errors'> & {
   readonly server: Pick<Server, 'openNative' | 'node' | 'guarded' | 'errors'>;
@@ -60,7 +61,12 @@ const tree: MethodHandlers = {
   GET: get,
   HEAD: get,
   PUT: { authorize: authorizeWrite, parameters: ['length'], answer: put },
-  DELETE: { authorize: authorizeWrite, parameters: [], answer: remove },
+  DELETE: {
+    // The permission for the path depends on `recursive`, so the handler checks it.
+    authorize: (client) => client.getRefusal('write'),
+    parameters: ['recursive', 'guard'],
+    answer: removeFileOrTree,
+  },
 };
 
 const watching: MethodHandlers = {

@@ -11,6 +11,8 @@ export type ProblemOptions = {
   readonly revision?: number | undefined;
   /** The oldest revision that can still be read. */
   readonly oldest?: number | undefined;
+  /** The files that a recursive DELETE is known to have deleted. */
+  readonly deleted?: number | undefined;
 };
 
 /** An error that is sent as a problem details response (RFC 9457). */
@@ -38,9 +40,9 @@ export class Problem extends Error {
 
   get json(): string {
     const { code, effect, message: detail, status } = this;
-    const { oldest, revision } = this.#options;
+    const { deleted, oldest, revision } = this.#options;
     const title = STATUS_CODES[status];
-    return `${JSON.stringify({ status, title, code, detail, effect, revision, oldest })}\n`;
+    return `${JSON.stringify({ status, title, code, detail, effect, revision, oldest, deleted })}\n`;
   }
 }
 
@@ -61,7 +63,7 @@ const statuses: { readonly [Code in ErrorCode]?: number } = {
   ERR_QUOTA_EXCEEDED: 507,
 };
 
-/** Only status 504 means that a write may have been applied. */
+/** Status 504 means that a write may have been applied. */
 function toHttpStatus(code: ErrorCode, effect: Effect): number {
   if (effect === 'unknown') return 504;
   return statuses[code] ?? (errorCodes[code].retry === 'never' ? 400 : 503);

@@ -17,6 +17,7 @@ type ReplyKinds = {
   readonly rev: 'revision';
   readonly set: 'revision';
   readonly delete: 'revision';
+  readonly deleteTree: 'deleted';
   readonly transact: 'decided';
   readonly grant: 'lease';
   readonly revoke: 'revision';

@@ -45,6 +45,7 @@ import type {
   ProposalWaiter,
   ViewWaiter,
 } from '../../../../../src/server/node/index.ts';
+import { checkVersion } from '../../../../../src/server/node/refusals.ts';
 
 const withoutSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
 
@@ -118,7 +119,8 @@ export class FakeNode implements NodeHandle {
     author?: Author,
   ): void {
     this.proposed.push(command);
-    if (this.failsWith !== null) waiter.failed(this.failsWith);
+    const error = this.failsWith ?? checkVersion(command, this.state.behaviourVersion);
+    if (error !== null) waiter.failed(error);
     else if (this.holdsWrites) this.heldWrites.push([command, waiter, inSession, author]);
     else waiter.applied(this.apply(command, inSession, author));
   }
