@@ -1,5 +1,6 @@
 // All benchmark cases, in table order.
 import { backupCases } from './backup.mjs';
+import { deleteTreeCase } from './delete-tree.mjs';
 import { etcdApiCases } from './etcd-api.mjs';
 import { failoverCases } from './failover.mjs';
 import { gatewayCases } from './gateway.mjs';
@@ -38,6 +39,7 @@ export const cases = [
   ...valueSizeCases,
   ...watchCases,
   ...walkCases,
+  deleteTreeCase,
   newMemberCase,
   ...etcdApiCases,
   ...stalledCases,

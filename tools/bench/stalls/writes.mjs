@@ -35,6 +35,37 @@ export const writeScenarios = [
     },
   },
   {
+    name: 'subtree',
+    files: 100_000,
+    figures: ['treeCheckMs', 'treeWatchedMs', 'treeDeepMs', 'treeCombMs'],
+    run: async (probe) => {
+      const { client } = probe;
+      await client.admin.finishUpgrade();
+      const raw = await probe.connectRaw();
+      const guard = await client.set('/zz', '');
+      await probe.stall('treeCheckMs', () =>
+        client.deleteTree('/', { guard: guard - 1 }).catch((error) => {
+          if (error.code !== 'ERR_REV_MISMATCH') throw error;
+        }),
+      );
+      const watch = { kind: 'watch', glob: '/**', from: guard, credits: 1_000_000 };
+      await raw.run(range(10, () => watch));
+      await probe.stall('treeWatchedMs', () => client.deleteTree('/'));
+      raw.close();
+      const writer = await probe.connectRaw();
+      const deleteAll = async (figure, pathOf) => {
+        const paths = (n) => range(128, (i) => `/t${pathOf(n, i)}`);
+        await writer.run(
+          range(8, (n) => transaction('set', paths(n))),
+          1,
+        );
+        await probe.stall(figure, () => client.deleteTree('/t'));
+      };
+      await deleteAll('treeDeepMs', (n, i) => `/${n}-${i}${depth}`);
+      await deleteAll('treeCombMs', (n, i) => `${'/a'.repeat(1000 + 8 * i + n)}/b/c/d`);
+    },
+  },
+  {
     name: 'batches',
     figures: ['batch4096PutsMs', 'batch4096GetsMs', 'batchTransactionsMs', 'batchKeysMs'],
     run: async (probe) => {
