@@ -21,7 +21,7 @@ test('the fan-out encoding decodes to the same values as the regular encoding', 
       } as const;
     });
     for (const version of [4, 7, 10]) {
-      // Adding any other kind of reply forces the msgpackr path.
+      // Adding any other kind of reply forces the regular encoding.
       const plain = unpack(encodeReplies([...replies, { kind: 'pong', tag: 1 }], version));
       const together = encodeReplies(replies, version);
       expect(unpack(together)).toEqual(plain.slice(0, -1));

@@ -14,7 +14,8 @@ import {
   type FieldCodec as AnyPart,
   createTableHelpers,
 } from '../table.ts';
-import { Packer, Unpacker } from './msgpack.ts';
+import { Unpacker } from './msgpack.ts';
+import { Packer } from './packer.ts';
 
 /** Encodes and decodes one value as msgpack. */
 export type MsgpackCodec<T> = AnyPart<T, Packer, Unpacker>;
@@ -108,10 +109,15 @@ export const list = <T>(
     }, lengthMax),
 });
 
-/** Encodes a message for protocol `version`. The caller owns the returned bytes. */
+const packer = new Packer();
+
+/**
+ * Encodes a message for protocol `version`. The caller owns the returned bytes. `write` must not
+ * call `pack`.
+ */
 export function pack(version: number, write: (to: Packer) => void): Uint8Array {
-  const packer = new Packer(version);
-  write(packer);
+  packer.version = version;
+  write(packer.begin());
   return packer.end();
 }
 

@@ -1,87 +1,10 @@
-import { Packr } from 'msgpackr';
-import { assert, ClusterError, decodeUtf8Range, isBytes, limits } from '../../base/index.ts';
+import { ClusterError, decodeUtf8Range, limits } from '../../base/index.ts';
 
 /*
- * Messages are nested msgpack arrays of nil, booleans, integers, strings and binary. msgpackr
- * encodes them. The decoder is hand-written because its input is untrusted: it rejects other types
- * before allocating anything, and checks every length against the remaining bytes.
+ * Messages are nested msgpack arrays of nil, booleans, integers, strings and binary. The decoder is
+ * hand-written because its input is untrusted: it rejects other types before allocating anything,
+ * and checks every length against the remaining bytes.
  */
-
-type MsgpackValue = null | boolean | number | string | Uint8Array | MsgpackValue[];
-
-/** `outer` is the enclosing list. */
-type OpenList = { readonly items: MsgpackValue[]; filled: number; readonly outer: OpenList | null };
-
-// Plain msgpack, without msgpackr's record extension.
-const packr = new Packr({ useRecords: false });
-
-/**
- * Builds one message. It checks types at run time, because JavaScript callers can pass anything and
- * a node closes the connection on a message that it cannot decode.
- */
-export class Packer {
-  /** The negotiated protocol version. */
-  readonly version: number;
-  #value: MsgpackValue = null;
-  /** The list that was last written to. */
-  #open: OpenList | null = null;
-
-  constructor(version: number) {
-    this.version = version;
-  }
-
-  /** Returns the encoded message. The caller owns the bytes. */
-  end(): Uint8Array {
-    const packed = packr.pack(this.#value);
-    return new Uint8Array(packed.buffer, packed.byteOffset, packed.length);
-  }
-
-  null(): void {
-    this.#add(null);
-  }
-
-  flag(value: boolean): void {
-    assert(typeof value === 'boolean', 'expected a boolean');
-    this.#add(value);
-  }
-
-  number(value: number): void {
-    assert(typeof value === 'number', 'expected a number');
-    this.#add(value);
-  }
-
-  text(value: string): void {
-    assert(typeof value === 'string', 'expected a string');
-    this.#add(value);
-  }
-
-  binary(value: Uint8Array): void {
-    assert(isBytes(value), 'expected a Uint8Array');
-    // msgpackr would encode an array of another realm as a list of numbers.
-    const { buffer, byteOffset, length } = value;
-    this.#add(value instanceof Uint8Array ? value : new Uint8Array(buffer, byteOffset, length));
-  }
-
-  /** Writes the kind or magic string that starts a record. */
-  first(item: number | string): void {
-    this.#add(item);
-  }
-
-  /** Starts a list. The next `length` values become its items. */
-  list(length: number): void {
-    const items = new Array<MsgpackValue>(length);
-    this.#add(items);
-    this.#open = { items, filled: 0, outer: this.#open };
-  }
-
-  #add(value: MsgpackValue): void {
-    let open = this.#open;
-    while (open !== null && open.filled === open.items.length) open = open.outer;
-    this.#open = open;
-    if (open === null) this.#value = value;
-    else open.items[open.filled++] = value;
-  }
-}
 
 /**
  * Decodes one message, value by value. Binary values are views of the message, so they keep its
@@ -91,12 +14,17 @@ export class Packer {
  */
 export class Unpacker {
   readonly #bytes: Uint8Array;
+  /** Caches `bytes.buffer` and `bytes.byteOffset`, whose getters are slow. */
+  readonly #buffer: ArrayBufferLike;
+  readonly #offset: number;
   readonly #what: string;
   #at = 0;
   #left = 1;
 
   constructor(bytes: Uint8Array, what: string) {
     this.#bytes = bytes;
+    this.#buffer = bytes.buffer;
+    this.#offset = bytes.byteOffset;
     this.#what = what;
     const { frameBytesMax } = limits;
     if (bytes.length > frameBytesMax)
@@ -151,11 +79,26 @@ export class Unpacker {
     return decodeUtf8Range(this.#bytes, this.#skip(length), length);
   }
 
+  /** Like `text`, but returns `likely` itself if that is the value, which saves creating a string. */
+  textLike(likely: string): string {
+    const { length } = likely;
+    const bytes = this.#bytes;
+    const at = this.#at + 1;
+    if (this.#left === 0 || length >= 0x20 || bytes[at - 1] !== 0xa0 + length) return this.text();
+    for (let i = 0; i < length; i++) {
+      const code = likely.charCodeAt(i);
+      if (code > 0x7f || bytes[at + i] !== code) return this.text();
+    }
+    this.#left--;
+    this.#at = at + length;
+    return likely;
+  }
+
   binary(): Uint8Array {
     const type = this.#type();
     const length = this.#bytesLength(type) ?? this.#failType('bytes', type);
     const at = this.#skip(length);
-    return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + at, length);
+    return new Uint8Array(this.#buffer, this.#offset + at, length);
   }
 
   kind(): number {
@@ -262,7 +205,7 @@ export class Unpacker {
     if (type !== 0xca && type !== 0xcb) this.#failType('an integer', type);
     const width = type === 0xca ? 4 : 8;
     const at = this.#skip(width);
-    const view = new DataView(this.#bytes.buffer, this.#bytes.byteOffset + at, width);
+    const view = new DataView(this.#buffer, this.#offset + at, width);
     return width === 4 ? view.getFloat32(0) : view.getFloat64(0);
   }
 

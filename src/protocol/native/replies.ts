@@ -20,6 +20,7 @@ import {
 } from './codecs.ts';
 import { encodeFanOut } from './fan-out.ts';
 import { nativeProtocol } from './hello.ts';
+import { sizeHint } from './sizes.ts';
 import {
   by,
   clockPair,
@@ -259,7 +260,10 @@ export const encodeReplies = (
 ): Uint8Array =>
   replies.length > 0 && replies.every(hasSingleEvent)
     ? encodeFanOut(kinds.events.number, replies, version)
-    : pack(version, (to) => message.write(to, replies));
+    : pack(version, (to) => {
+        to.reserve(replies.reduce((sum, reply) => sum + sizeHint(reply), 0));
+        message.write(to, replies);
+      });
 
 const hasSingleEvent = (reply: NativeReply): reply is Extract<NativeReply, { kind: 'events' }> =>
   reply.kind === 'events' && reply.events.length === 1;

@@ -1,5 +1,5 @@
 import type { NativeReply } from './replies.ts';
-import type { NativeCompare, NativeEvent, NativeOperation } from './types.ts';
+import type { NativeCompare, NativeEvent, NativeFile, NativeOperation } from './types.ts';
 
 const overheadBytes = 32;
 
@@ -13,7 +13,7 @@ export function sizeHint(reply: NativeReply): number {
     case 'events':
       return reply.events.reduce((sum, event) => sum + eventSize(event), overheadBytes);
     case 'files':
-      return reply.files.reduce((sum, f) => sum + f.body.length + f.path.length, overheadBytes);
+      return reply.files.reduce((sum, file) => sum + fileSize(file), overheadBytes);
     case 'names':
       return reply.names.reduce((sum, name) => sum + name.length + 2, overheadBytes);
     case 'leaseFiles':
@@ -50,6 +50,9 @@ export const transactionBytes = (parts: readonly (NativeCompare | NativeOperatio
     const path = part.kind === 'create' ? part.prefix : part.path;
     return sum + path.length + ('body' in part ? part.body.length : 0);
   }, 0);
+
+const fileSize = ({ body, by, path }: NativeFile): number =>
+  overheadBytes + body.length + path.length + (by ? by.name.length + by.address.length : 0);
 
 const eventSize = ({ body, path, previous }: NativeEvent): number =>
   body.length + path.length + (previous?.length ?? 0);

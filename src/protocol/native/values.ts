@@ -161,6 +161,8 @@ const time: MsgpackCodec<number> = {
   write: (to, value) => to.number(value / 1000),
   read: (from) => from.whole() * 1000,
 };
+/** Consecutive files usually have the same author. */
+const lastAuthor = { name: '', address: '' };
 /** Hand-written for speed, because it accompanies every file that is read. */
 const writtenBy: MsgpackCodec<WrittenBy> = {
   write(to, value) {
@@ -170,7 +172,11 @@ const writtenBy: MsgpackCodec<WrittenBy> = {
     time.write(to, value.time);
   },
   read: (from) =>
-    from.list(() => ({ name: from.text(), address: from.text(), time: time.read(from) })),
+    from.list(() => {
+      lastAuthor.name = from.textLike(lastAuthor.name);
+      lastAuthor.address = from.textLike(lastAuthor.address);
+      return { name: lastAuthor.name, address: lastAuthor.address, time: time.read(from) };
+    }),
 };
 /** Omitted before version 7, and if the author is unknown. */
 export const by: TrailingMsgpackCodec<WrittenBy | null> = {
@@ -189,14 +195,28 @@ const leaseOfEvent: TrailingMsgpackCodec<LeaseId> = {
  * construct such values still compile.
  */
 
-export const file = record({
-  path: text,
-  body: bytes,
-  revision,
-  created: revision,
-  lease: leaseId,
-  by,
-}) as MsgpackCodec<NativeFile>;
+/** Hand-written for speed, because a page of a walk has up to a thousand. */
+export const file: MsgpackCodec<NativeFile> = {
+  write(to, value) {
+    const author = to.version < 7 ? null : (value.by ?? null);
+    to.list(author === null ? 5 : 6);
+    to.text(value.path);
+    to.binary(value.body);
+    to.number(value.revision);
+    to.number(value.created);
+    to.number(value.lease);
+    if (author !== null) writtenBy.write(to, author);
+  },
+  read: (from) =>
+    from.list(() => ({
+      path: from.text(),
+      body: from.binary(),
+      revision: revision.read(from),
+      created: revision.read(from),
+      lease: leaseId.read(from),
+      by: by.read(from),
+    })),
+};
 
 const eventKind = enumOf(['nop', 'set', 'delete']);
 const previous = withDefault(null, orNull(bytes));
