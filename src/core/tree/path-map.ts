@@ -9,6 +9,8 @@ import { UndoChunk, type Weigh } from './undo.ts';
  */
 const firstBatch = 2;
 const batchMax = 256;
+/** Smaller, because the values after the end of a page are looked up in vain. */
+const scannedEntriesMax = 64;
 
 /** The number of writes that a scan of an old map processes per step. */
 const detachStepWrites = 32;
@@ -18,6 +20,8 @@ const differenceBytes = 64;
 const oldValueBytes = 160;
 
 const weightless = (): number => 0;
+
+type EntryBatch<V> = { readonly paths: Path[]; readonly values: (V | undefined)[] };
 
 /**
  * Compact, indexed storage for the initial values of a map. Values can be removed but not added.
@@ -275,14 +279,36 @@ export class PathMap<V> {
   *scan(position: Path, isAfter: boolean): Generator<Path | null, void> {
     let [from, excludes] = [position, isAfter];
     for (let count = firstBatch; ; count = Math.min(4 * count, batchMax)) {
-      while (this.lag > detachStepWrites) {
-        this.detach(detachStepWrites);
-        yield null;
-      }
+      yield* this.#catchUp();
       const paths = this.#batch(from, excludes, count, null);
       for (let i = 0; i < paths.length; i++) yield paths[i] as Path;
       if (paths.length < count) return;
       [from, excludes] = [paths[count - 1] as Path, true];
+    }
+  }
+
+  /**
+   * Like `scan`, but yields batches of paths with their values, which are `undefined` for paths
+   * that were created later. This is faster than a `get` per path, above all for packed values.
+   * Those share the memory of their neighbours, so the caller must not retain them for long.
+   */
+  *scanEntries(position: Path, isAfter: boolean): Generator<EntryBatch<V> | null, void> {
+    let [from, excludes] = [position, isAfter];
+    for (let count = firstBatch; ; count = Math.min(4 * count, scannedEntriesMax)) {
+      yield* this.#catchUp();
+      const values: (V | undefined)[] = [];
+      const paths = this.#batch(from, excludes, count, values);
+      if (paths.length > 0) yield { paths, values };
+      if (paths.length < count) return;
+      [from, excludes] = [paths[count - 1] as Path, true];
+    }
+  }
+
+  /** Processes the later writes in steps, so that the next batch has few of them left to process. */
+  *#catchUp(): Generator<null, void> {
+    while (this.lag > detachStepWrites) {
+      this.detach(detachStepWrites);
+      yield null;
     }
   }
 

@@ -38,7 +38,10 @@ export type ListingSource<T> = {
 export const listMatches = (view: View, glob: Glob): ListingSource<FileMatch> => ({
   view,
   key: `g${glob.text}`,
-  steps: (after) => matchSteps(view, glob, after),
+  steps: (after) =>
+    view.files.scanEntries !== undefined && isUnselective(glob)
+      ? prefetchedMatchSteps(view, glob, after)
+      : matchSteps(view, glob, after),
   positionOf: ({ path }) => path,
 });
 
@@ -58,6 +61,36 @@ function* matchSteps({ files }: View, glob: Glob, after: Path | null): Generator
     if (!path.startsWith(head)) return;
     const file = glob.matches(path) ? files.get(path) : undefined;
     yield { after: path, item: file === undefined ? null : { path, file } };
+  }
+}
+
+/** Returns true if the glob's only wildcard is at its end, so that few examined files fail to match. */
+const isUnselective = ({ head, text }: Glob): boolean =>
+  text === `${head}**` || text === `${head}*`;
+
+/** Yields the same steps as `matchSteps`, but reads the files together with their paths. */
+function* prefetchedMatchSteps(
+  { files }: View,
+  glob: Glob,
+  after: Path | null,
+): Generator<Step<FileMatch>> {
+  const head = glob.head as Path;
+  const isResumed = after !== null && comparePaths(after, head) >= 0;
+  const matchesAll = glob.text.endsWith('**');
+  for (const batch of files.scanEntries?.(isResumed ? after : head, isResumed) ?? []) {
+    if (batch === null) {
+      yield null;
+      continue;
+    }
+    const { paths, values } = batch;
+    // In walk order, paths with a common prefix are contiguous.
+    const isWithin = (paths.at(-1) as Path).startsWith(head);
+    for (let i = 0; i < paths.length; i++) {
+      const path = paths[i] as Path;
+      if (!isWithin && !path.startsWith(head)) return;
+      const file = matchesAll || glob.matches(path) ? values[i] : undefined;
+      yield { after: path, item: file === undefined ? null : { path, file } };
+    }
   }
 }
 

@@ -4,6 +4,8 @@ import { hashPath } from './hash.ts';
 /** Up to this size, all entries are in one `Map` and paths are not hashed. */
 export const unshardedMax = 60_000;
 const shardCount = 256;
+/** Until the first map is empty, a lookup has to search two maps. */
+const movesPerWrite = 8;
 
 /**
  * A `Map` that never rehashes many entries at once. V8 copies a whole `Map` when it fills up, even
@@ -12,7 +14,7 @@ const shardCount = 256;
  */
 export class ShardedMap<V> {
   readonly #first = new Map<Path, V>();
-  /** Set once the first map is full. Each write then moves one of its entries into a shard. */
+  /** Set once the first map is full. Each write then moves a few of its entries into shards. */
   #sharded: { readonly shards: Map<Path, V>[]; readonly rest: Iterator<[Path, V]> } | null = null;
   #size = 0;
 
@@ -32,7 +34,8 @@ export class ShardedMap<V> {
     const map = this.#mapFor(path);
     const before = map.size;
     this.#size += map.set(path, value).size - before;
-    if (this.#size > unshardedMax && this.#first.size > 0) this.#moveOne();
+    if (this.#size <= unshardedMax) return;
+    for (let i = 0; i < movesPerWrite && this.#first.size > 0; i++) this.#moveOne();
   }
 
   delete(path: Path): void {

@@ -85,6 +85,8 @@ export type VisibleFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
    * each path with `get` or `has`.
    */
   readonly scan: (from: Path, isAfter: boolean, within: string) => Iterable<Path | null>;
+  /** See `PathMap.scanEntries`. Only a reader that may see every file has it. */
+  readonly scanEntries?: PathMap<File>['scanEntries'];
 };
 
 export type VisibleDirectories = Pick<Directories, 'index'> & {

@@ -43,6 +43,7 @@ function counted(view: View): { view: View; steps: () => number } {
       },
     },
     get: { value: (at: Path) => files.get(at) },
+    scanEntries: { value: undefined },
   }) as View['files'];
   return { view: { ...view, files: counting }, steps: () => steps };
 }

@@ -57,7 +57,7 @@ describe('a sharded map', () => {
     const sizes = set.mock.contexts.slice().map((each) => (each as Map<Path, number>).size);
     set.mockRestore();
     expect(sizes.length).toBeGreaterThanOrEqual(10_000);
-    expect(Math.max(...sizes)).toBeLessThan(200);
+    expect(Math.max(...sizes)).toBeLessThan(400);
   });
 
   test('preserves and restores an old version of a large PathMap', () => {
