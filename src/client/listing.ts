@@ -1,6 +1,6 @@
 import { comparePaths, type Path } from '../core/paths/index.ts';
 import type { Added } from './added.ts';
-import { bindMethods } from './bind-methods.ts';
+import { flattenPages } from './flatten-pages.ts';
 
 /** One page of a listing, as of revision `at`. */
 export type Page<T> = {
@@ -48,7 +48,7 @@ export function createListing<T>(
   limit: number,
 ): Listing<T> {
   let first: Pick<Page<T>, 'at' | 'ageMs'> | null = null;
-  async function* all(): AsyncGenerator<T, undefined, undefined> {
+  async function* pages(): AsyncGenerator<readonly T[], undefined, undefined> {
     let offset = 0;
     let after = start;
     let left = limit;
@@ -56,21 +56,19 @@ export function createListing<T>(
       const position = { offset, after, limit: Math.min(left, pageLimit) };
       const page: Page<T> = await fetch(position, first?.at ?? null);
       first ??= { at: page.at, ageMs: page.ageMs };
-      for (const item of page.items) {
-        const key = keyOf(item);
-        // An older node ignores `after`, and may start before it.
-        if (start !== null && after !== null && comparePaths(key as Path, after as Path) <= 0)
-          continue;
-        after = key;
-        yield item;
-        if (--left === 0) return undefined;
-      }
+      // An older node ignores `after`, and may start before it.
+      const items = (start === null ? page.items : itemsAfter(page.items, after)).slice(0, left);
+      const last = items.at(-1);
+      if (last !== undefined) after = keyOf(last);
+      yield items;
+      left -= items.length;
       offset += page.items.length;
-      if (!page.more) return undefined;
+      if (left === 0 || !page.more) return undefined;
     }
   }
-  const items = all();
-  bindMethods(items, ['next', 'return', 'throw']);
+  const itemsAfter = (items: readonly T[], after: string | null): readonly T[] =>
+    items.filter((item) => comparePaths(keyOf(item) as Path, after as Path) > 0);
+  const items = flattenPages(pages());
   return Object.defineProperties(items, {
     at: { get: () => first?.at ?? null },
     ageMs: { get: () => first?.ageMs ?? null },
