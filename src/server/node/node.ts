@@ -294,6 +294,10 @@ export class Node {
    * reason; ERR_OUTCOME_UNKNOWN.
    */
   async changeMembership(change: MembershipChange, ifMembershipAt: Position | null): Promise<void> {
+    if (change.kind === 'add' && this.leads()) {
+      const snapshot = this.#components.snapshotWriter.prepareForNewMember();
+      if (snapshot !== null) await snapshot;
+    }
     if (!this.serves()) throw diverged();
     const time = this.#components.clusterTime();
     await this.#openChange('change', (ref) => ({

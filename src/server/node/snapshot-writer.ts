@@ -52,6 +52,15 @@ const shrunkBytesMin = 2 * 1024 * 1024;
  */
 const attemptsMax = 3;
 
+/**
+ * Applying a byte of the log costs a new member about as much as writing and loading a snapshot
+ * costs for this many bytes of the tree's memory.
+ */
+const replayCostFactor = 4;
+
+/** A new member waits at most this long for a snapshot, well within the timeout of its request. */
+const newMemberWaitMs = 2000;
+
 /** Writes this node's own snapshots, in slices, when the log has grown enough. */
 export class SnapshotWriter {
   readonly #deps: SnapshotWriterDeps;
@@ -61,6 +70,7 @@ export class SnapshotWriter {
   /** The log's last index, sampled at regular byte intervals. */
   #marks: LogMark[] = [];
   #running: Promise<void> | null = null;
+  #startedAtMs = 0;
   /** The index of the latest snapshot that was started. */
   #index: LogIndex = noIndex;
   /** A snapshot at or after this index is needed to repair corruption on disk. */
@@ -168,6 +178,7 @@ export class SnapshotWriter {
     const meta = applier.meta();
     if (this.busy || (meta.index <= this.#index && this.#repairIndex === noIndex)) return;
     this.#index = meta.index;
+    this.#startedAtMs = this.#deps.clock.now();
     this.#peakUsage = stateUsage(applier.state);
     this.#running = this.#write(applier.state, meta, this.#repairIndex)
       .catch(owner.failed)
@@ -185,6 +196,31 @@ export class SnapshotWriter {
   writeFresh(): void {
     if (this.#mayWrite) this.write();
     this.#isAwaited = this.busy;
+  }
+
+  /**
+   * Writes a snapshot if that is cheaper than a new member applying the log after the latest one.
+   * Returns a promise that resolves when the log has been compacted or the wait has timed out, or
+   * `null` if there is nothing to wait for.
+   */
+  prepareForNewMember(): Promise<void> | null {
+    const { applier, clock, options } = this.#deps;
+    const bytesMin = Math.max(
+      2 * options.logKeptBytes,
+      stateUsage(applier.state) / replayCostFactor,
+    );
+    if (this.coverableBytes < bytesMin || this.#isWaiting) return null;
+    this.writeFresh();
+    const running = this.#running;
+    const leftMs = this.#startedAtMs + newMemberWaitMs - clock.now();
+    if (running === null || leftMs <= 0) return null;
+    return new Promise((resolve) => {
+      const timer = clock.after(leftMs, resolve);
+      void running.then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
   }
 
   /**

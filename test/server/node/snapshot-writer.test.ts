@@ -22,6 +22,7 @@ function createWriter({
   entriesKept = 0,
   failures = 0,
   reserve = 0,
+  stalls = false,
 } = {}) {
   const clock = new FakeClock();
   const store = new FakeNodeStore(clock);
@@ -30,6 +31,7 @@ function createWriter({
   const snapshotReceiver = { active: false };
   let left = failures;
   const begin = async (meta) => {
+    if (stalls) await new Promise(() => {});
     const sink = await store.snapshots.begin(meta);
     const write = async (bytes) => {
       await sink.write(bytes);
@@ -112,4 +114,28 @@ test('postpones a snapshot if the disk stays full, without stopping the node', a
   await clock.advance(limits.diskRetryMs);
   expect(writer.due).toBe(true);
   expect(await written()).toBe(100);
+});
+
+test('a new member waits for a snapshot only if the log after the latest one is long', async () => {
+  expect(createWriter({ entriesKept: 60 }).writer.prepareForNewMember()).toBeNull();
+  const { clock, writer } = createWriter({ entriesKept: 10 });
+  const prepared = writer.prepareForNewMember();
+  expect(writer.busy).toBe(true);
+  await clock.quiet();
+  await prepared;
+  expect(writer.busy).toBe(false);
+  expect(writer.prepareForNewMember()).toBeNull();
+});
+
+test('a new member waits at most two seconds for a slow snapshot', async () => {
+  const { clock, writer } = createWriter({ stalls: true });
+  let isPrepared = false;
+  void writer.prepareForNewMember()?.then(() => {
+    isPrepared = true;
+  });
+  await clock.advance(1999);
+  expect(isPrepared).toBe(false);
+  await clock.advance(1);
+  expect(isPrepared).toBe(true);
+  expect(writer.prepareForNewMember()).toBeNull();
 });

@@ -158,3 +158,19 @@ test('a failed snapshot write is fatal, and the node acknowledges nothing afterw
   expect(cluster.store(victim).saves).toBe(saves);
   expect(cluster.board.sent.filter(({ from }) => from === idOf(victim))).toEqual([]);
 });
+
+test('a new member receives a fresh snapshot instead of a long log', async () => {
+  const node = { snapshotEveryBytes: 100_000, logKeptBytes: 500 };
+  const cluster = await Cluster.of('A', { controller: null, node });
+  await fill(cluster, 100);
+  expect(cluster.store('A').snapshotsWritten).toBe(0);
+  cluster.board.recording = true;
+  cluster.start('C');
+  await cluster.change({ kind: 'add', id: idOf('C'), address: 'C:8046' });
+  await cluster.converge();
+  const entries = cluster.board.sent
+    .flatMap(({ frame }) => frame.messages)
+    .flatMap((message) => (message.kind === 'appendRequest' ? message.entries : []));
+  expect(entries.length).toBeLessThan(10);
+  expect(cluster.body('C', '/k/0')).toBe(body);
+});

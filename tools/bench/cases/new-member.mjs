@@ -31,14 +31,14 @@ export const newMemberCase = {
     const batch = Math.min(128, Math.floor(count / transactionsMin));
     const cluster = await startCluster(stage, { etcdArgs });
     await writeFiles(stage, cluster, { count, size: valueBytes, batch });
-    return { round: () => measure(stage, cluster, count), close: cluster.end };
+    return { round: (n) => measure(stage, cluster, count, n), close: cluster.end };
   },
 };
 
-async function measure(stage, cluster, count) {
+async function measure(stage, cluster, count, round) {
   const folder = createScratchDirectory();
   const prepare = cluster.system === 'etcd' ? prepareEtcdMember : prepareDoozerMember;
-  const member = await prepare(stage, cluster, folder);
+  const member = await prepare(stage, cluster, folder, round);
   const [beforeMs, beganMs] = [readCpuMs(cluster.pids()), performance.now()];
   const running = member.start();
   try {
@@ -58,7 +58,9 @@ async function measure(stage, cluster, count) {
   }
 }
 
-async function prepareDoozerMember({ contender }, cluster, folder) {
+async function prepareDoozerMember({ contender }, cluster, folder, round) {
+  // A leader reuses the snapshot that it wrote for the previous member, which would flatter doozer.
+  await moveLeadership(cluster, round % cluster.addresses.length);
   const address = await freeAddress();
   const plan = { folder, address, data: join(folder, 'data'), args: ['-a', cluster.addresses[0]] };
   const revision = await withClient(cluster.addresses[0], (client) => client.revision());
@@ -76,6 +78,14 @@ async function prepareDoozerMember({ contender }, cluster, folder) {
         await client.changeMembership({ kind: 'remove', id }, membershipAt);
       }),
   };
+}
+
+async function moveLeadership(cluster, index) {
+  const leader = await cluster.leader();
+  if (leader === index) return;
+  const id = await withClient(cluster.addresses[index], (client) => client.self());
+  await withClient(cluster.addresses[leader], (client) => client.transferLeadership(id));
+  await until('the leader does not change', async () => (await cluster.leader()) === index);
 }
 
 async function withClient(address, use) {
