@@ -53,6 +53,11 @@ export type CallPlan<Kind extends RequestKind> = {
   readonly signal?: AbortSignal | undefined;
   /** Called with the revision that an error response reports. */
   readonly seen?: (revision: number) => unknown;
+  /**
+   * Receives the error if a write in a session times out or is cancelled while its outcome is
+   * unknown. The call then does not fail, but is retried until the session reports the outcome.
+   */
+  readonly onUnknown?: (error: ClusterError) => void;
 };
 
 /** The times at which the latest and the first attempt were sent, on the client's clock. */
@@ -130,6 +135,8 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
   #inFlight: { readonly connection: Connection; readonly tag: number } | null = null;
   /** An attempt with the current number was sent, and its effect is unknown. */
   #mayHaveRun = false;
+  /** The call has reported its error to `onUnknown`. */
+  #isOverdue = false;
   #retries = 0;
   #startedAtMs = 0;
   #sentAt: SentAt | null = null;
@@ -266,7 +273,9 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
       this.#releaseNumber();
       return this.#acquireNumber();
     }
-    if (decision === 'fail') return this.#fail(failure);
+    // A permanent rejection ends an overdue call, or its number would block the session's window.
+    const isHopeless = this.#isOverdue && failure.effect === 'none' && failure.retry === 'never';
+    if (decision === 'fail' || isHopeless) return this.#fail(failure);
     if (!this.#mayHaveRun && this.#isTooLate) {
       this.#fail(this.#lastRefusal);
       // Switch to another node. If this one is partitioned, every later request would wait just as
@@ -281,6 +290,15 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     if (decision === 'renumber') this.#releaseNumber();
     // This comes last because it may close the connection, which calls `lost` on this call.
     if (nodeLocalCodes.has(failure.code)) connection?.avoid();
+  }
+
+  /** Abandons the attempt in flight, if there is one, because its node may never respond. */
+  #resend(): void {
+    const inFlight = this.#inFlight;
+    if (inFlight === null) return;
+    this.#inFlight = null;
+    inFlight.connection.forget(inFlight.tag);
+    this.#submit();
   }
 
   #backOffThen(next: () => void): void {
@@ -348,7 +366,8 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     if (!this.#plan.isPatient) this.#inFlight?.connection.recordTimeout(waitedMs >= slowMs);
     if (this.#mayHaveRun) {
       const reason = `no response within ${ms} ms; it may have taken effect`;
-      this.#fail(this.#outcomeUnknown(reason, this.#lastRefusal));
+      this.#giveUp(this.#outcomeUnknown(reason, this.#lastRefusal));
+      this.#resend();
     } else if (isSent) {
       const effect = this.#retry === 'repeat' ? 'unknown' : 'none';
       this.#fail(this.#error('ERR_TIMEOUT', `no response within ${ms} ms`, { effect }));
@@ -372,8 +391,19 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
 
   readonly #abort = (): void => {
     if (this.#stage === 'sent' && this.#isWrite) this.#mayHaveRun = true;
-    this.#fail(this.#cancelled());
+    this.#giveUp(this.#cancelled());
   };
+
+  /** Fails after a timeout or a cancellation, unless the plan requires the outcome. */
+  #giveUp(error: ClusterError): void {
+    const { onUnknown, timeoutMs } = this.#plan;
+    if (onUnknown === undefined || !this.#mayHaveRun || this.#number === null)
+      return this.#fail(error);
+    this.#isOverdue = true;
+    this.#deadline?.cancel();
+    this.#deadline = deadline(this.#deps.clock, timeoutMs, () => this.#expire());
+    onUnknown(error);
+  }
 
   #cancelled(): ClusterError {
     const unknown = this.#mayHaveRun || this.#retry === 'repeat';

@@ -263,9 +263,10 @@ export class Client extends Namespace {
   }
 
   async #close(): Promise<void> {
-    await Promise.all(
-      [...this.#registrations].map((registered) => registered.closeWithin(deregisterTimeoutMs)),
-    );
+    await Promise.all([
+      ...[...this.#registrations].map((registered) => registered.closeWithin(deregisterTimeoutMs)),
+      this.#components.enqueuer.close(),
+    ]);
     this.#components.cleanups.close();
     this.#components.sessions.close();
     const leases = this.#components.keepAlives.close();

@@ -2,6 +2,7 @@ import { limits } from '../base/index.ts';
 import { checkDuration, checkLeaseLength, checkString } from './arguments.ts';
 import { Cleanups } from './cleanups.ts';
 import { ConnectionManager } from './connection-manager.ts';
+import { Enqueuer } from './enqueuer.ts';
 import { ConnectionEvents } from './events.ts';
 import { KeepAlives } from './keep-alives.ts';
 import { Leases } from './leases.ts';
@@ -15,6 +16,7 @@ const connectTimeoutMs = 1500;
 
 export type ClientComponents = {
   readonly cleanups: Cleanups;
+  readonly enqueuer: Enqueuer;
   readonly leases: Leases;
   /** Reports the first likely programming mistake, and ignores later ones. */
   readonly warnOnce: (text: string) => void;
@@ -60,10 +62,11 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
   const requests = new Requests({ ...common, numbers: sessions }, timeoutMs, diagnostics);
   const cleanups = new Cleanups(common);
   const leases = new Leases(requests, keepAlives, cleanups);
+  const enqueuer = new Enqueuer(requests, leases, lengthMs);
   let { warn } = deps;
   const warnOnce = (text: string): void => {
     warn?.(text);
     warn = undefined;
   };
-  return { cleanups, keepAlives, leases, listeners, requests, sessions, warnOnce };
+  return { cleanups, enqueuer, keepAlives, leases, listeners, requests, sessions, warnOnce };
 }

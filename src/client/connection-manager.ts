@@ -74,6 +74,7 @@ export class ConnectionManager {
    */
   #lineage: Lineage | null;
   #lastFailure: ClusterError | null = null;
+  #behaviourVersion = 0;
 
   constructor(deps: Deps, options: ConnectionManagerOptions) {
     this.#deps = deps;
@@ -93,6 +94,11 @@ export class ConnectionManager {
   /** See `Connection.progressAtMs`. */
   get progressAtMs(): number {
     return this.#connection?.progressAtMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** The cluster's behaviour version when the client last connected, or 0 if it is unknown. */
+  get behaviourVersion(): number {
+    return this.#behaviourVersion;
   }
 
   /** The last connection error, if any. */
@@ -284,6 +290,7 @@ export class ConnectionManager {
     const { boot, clusterId, clusterName, epoch, epochId, members, nodeId: node } = welcome;
     this.#deps.logger?.debug({ address, node, boot, clusterName }, 'connected');
     this.#connection = connection;
+    this.#behaviourVersion = welcome.behaviourVersion ?? 0;
     this.#rounds = 0;
     this.#lastFailure = null;
     if (clusterId !== null) this.#lineage = { clusterId, epoch, epochId };

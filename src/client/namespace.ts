@@ -99,7 +99,7 @@ export class Namespace {
   readonly #queues: QueueClient;
 
   constructor(components: ClientComponents, prefix: PathPrefix) {
-    const { cleanups, leases, requests, sessions } = components;
+    const { cleanups, enqueuer, leases, requests, sessions } = components;
     this.#components = components;
     this.#prefix = prefix;
     this.#requests = requests;
@@ -109,6 +109,8 @@ export class Namespace {
       joins: new JoinLimiter(),
       cleanups,
       floor: () => this.floor,
+      enqueue: (start, options) =>
+        enqueuer.enqueue(`Cannot create ${start}`, prefix.add(start), options),
       grant: (...args) => this.grant(...args),
       create: (...args) => this.create(...args),
       transact: (...args) => this.transact(...args),

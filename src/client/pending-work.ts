@@ -10,6 +10,10 @@ export class PendingWork {
     this.#clock = clock;
   }
 
+  get isIdle(): boolean {
+    return this.#count === 0;
+  }
+
   begin(): void {
     this.#count++;
   }

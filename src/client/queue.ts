@@ -1,7 +1,9 @@
 import { ClusterError } from '../base/index.ts';
+import { sequencePath } from '../core/paths/index.ts';
 import { offAbort, onAbort } from '../io/async/index.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { Event } from './bodies.ts';
+import type { Enqueued, EnqueueOptions } from './enqueuer.ts';
 import type { JoinLimiter } from './join-limiter.ts';
 import type { Lease } from './lease.ts';
 import { childPath, findPredecessor, readQueueHead, type SeenEntry } from './queue-search.ts';
@@ -13,6 +15,7 @@ import type { CallOptions, Created, Reading, WatchOptions } from './types.ts';
 /** The client methods that a queue uses. */
 export type QueueClient = EntryClient & {
   readonly joins: JoinLimiter;
+  enqueue(prefix: string, options: EnqueueOptions): Promise<Enqueued | null>;
   grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
   read(path: string, options?: CallOptions): Promise<Reading>;
   watch(glob: string, options?: WatchOptions): AsyncIterable<Event>;
@@ -100,8 +103,9 @@ const defaultLengthMs = 10_000;
  *
  * Each entry watches only its predecessor, so a release wakes one waiter rather than all.
  *
- * L4: an entry is first only if a linearizable read showed that while its lease was guaranteed
- * (etcd#11456). The holder's writes to the file are guarded by its creation revision (etcd#22082).
+ * L4: an entry is first only if a linearizable read, or the write that created the entry, showed
+ * that while its lease was guaranteed (etcd#11456). The holder's writes to the file are guarded by
+ * its creation revision (etcd#22082).
  *
  * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_Locks
  */
@@ -113,8 +117,12 @@ export class QueueEntry implements Lock {
   readonly #directory: string;
   readonly #ownsLease: boolean;
   readonly #lost = new AbortController();
-  /** Aborted on loss or release, to stop watching the file. */
+  /** Aborted on loss, or when the file is deleted by its path, to stop watching the file. */
   readonly #stopWatching = new AbortController();
+  /** The predecessor that joining reported, until it is used. `null` means that this entry is first. */
+  #firstBlocker: Blocker | null | undefined;
+  /** False once the file may have been moved off its lease, or is no longer watched. */
+  #endsWithLease: boolean;
   #isReleased = false;
   /** The release that is under way or has succeeded. */
   #releasing: Promise<void> | null = null;
@@ -132,15 +140,16 @@ export class QueueEntry implements Lock {
     this.token = file.revision;
     this.lease = lease;
     this.#ownsLease = ownsLease;
+    this.#endsWithLease = ownsLease;
     bindMethods(this);
     onAbort(lease.lost, this.#onLeaseLost);
     void this.#watchOwnFile();
   }
 
   /**
-   * Joins the end of a queue.
+   * Joins the end of a queue, with one write if the cluster supports that.
    *
-   * The signal cancels the grant but not the creation of the file, which has its own timeout. An
+   * Otherwise the signal cancels the grant but not the creation of the file, which has its own timeout. An
    * abandoned write could leave a file that blocks the queue.
    */
   static async join(
@@ -156,6 +165,8 @@ export class QueueEntry implements Lock {
         const file = await createEntry(client, directory, body, given);
         return new QueueEntry(client, directory, file, given, false);
       }
+      const enqueued = await client.enqueue(prefix, { body, lengthMs, signal });
+      if (enqueued !== null) return QueueEntry.#fromEnqueued(client, directory, prefix, enqueued);
       const lease = await client.grant(lengthMs, signal ? { signal } : {});
       try {
         const file = await client.create(prefix, body, { lease });
@@ -168,6 +179,20 @@ export class QueueEntry implements Lock {
     });
   }
 
+  static #fromEnqueued(
+    client: QueueClient,
+    directory: string,
+    prefix: string,
+    { lease, previous, revision }: Enqueued,
+  ): QueueEntry {
+    const file = { path: sequencePath(prefix, revision), revision };
+    const entry = new QueueEntry(client, directory, file, lease, true);
+    if (previous === 0) entry.#firstBlocker = null;
+    else if (previous !== null)
+      entry.#firstBlocker = untilDeleted({ path: sequencePath(prefix, previous), at: revision });
+    return entry;
+  }
+
   /** Takes over the entry that any process created at revision `token`, along with its lease. */
   static resume(
     client: QueueClient,
@@ -175,7 +200,10 @@ export class QueueEntry implements Lock {
     lease: Lease,
   ): QueueEntry {
     const directory = path.slice(0, path.lastIndexOf('/')) || '/';
-    return new QueueEntry(client, directory, { path, revision: token }, lease, true);
+    const entry = new QueueEntry(client, directory, { path, revision: token }, lease, true);
+    // Nothing has verified that the file is attached to this lease.
+    entry.#endsWithLease = false;
+    return entry;
   }
 
   get lost(): AbortSignal {
@@ -244,17 +272,27 @@ export class QueueEntry implements Lock {
   async #release(): Promise<void> {
     this.#isReleased = true;
     offAbort(this.lease.lost, this.#onLeaseLost);
-    this.#stopWatching.abort();
     forgetEntry(this.lease, this.path);
-    const deleted = this.#client.cleanups.run(this.path, () =>
-      this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] }),
-    );
-    if (!this.#ownsLease) {
-      await deleted;
-      return;
-    }
+    // The watch continues until the file is gone, in case a concurrent write moves it off the lease.
+    if (this.#endsWithLease) return this.lease.release();
+    const deleted = this.#deleteFile();
+    if (!this.#ownsLease) return deleted;
     const [file, lease] = await Promise.allSettled([deleted, this.lease.release()]);
     if (file.status === 'rejected' && lease.status === 'rejected') throw file.reason;
+  }
+
+  #deleteFile(): Promise<void> {
+    this.#stopWatching.abort();
+    return this.#client.cleanups.run(this.path, () =>
+      this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] }),
+    );
+  }
+
+  /** Records that revoking the lease may leave the file, and deletes it if the lock is released. */
+  #onDetached(): void {
+    if (!this.#endsWithLease) return;
+    this.#endsWithLease = false;
+    if (this.#isReleased) this.#deleteFile().catch(() => undefined);
   }
 
   /**
@@ -277,6 +315,9 @@ export class QueueEntry implements Lock {
   }
 
   async #findPredecessor(options: CallOptions): ReturnType<FindBlocker> {
+    const known = this.#firstBlocker;
+    this.#firstBlocker = undefined;
+    if (known !== undefined) return known;
     const { at, files, more } = await readQueueHead(this.#client, this.#directory, options);
     const earlier = files.filter(({ path }) => path < this.path);
     const last = earlier.at(-1);
@@ -307,17 +348,24 @@ export class QueueEntry implements Lock {
   async #watchOwnFile(): Promise<void> {
     const { signal } = this.#stopWatching;
     let from = this.token + 1;
+    const isFinal = (event: Event): boolean => {
+      if (event.kind === 'set' && event.lease !== this.lease.id) this.#onDetached();
+      return isDeletion(event);
+    };
     while (!signal.aborted) {
       try {
-        const deletion = await waitForEvent(this.#client, this.path, { from, signal }, isDeletion);
+        const deletion = await waitForEvent(this.#client, this.path, { from, signal }, isFinal);
         if (signal.aborted) return;
         if (deletion !== null) return this.#lose('its file was deleted');
         // The history was compacted, so read the current state.
         const { at, file } = await this.#client.read(this.path, { signal });
         if (file?.created !== this.token) return this.#lose('its file was deleted');
+        if (file.lease !== this.lease.id) this.#onDetached();
         from = at + 1;
       } catch (error) {
-        if (!isRetryable(error)) return this.#lose('its file can no longer be watched', error);
+        if (isRetryable(error)) continue;
+        this.#onDetached();
+        return this.#lose('its file can no longer be watched', error);
       }
     }
   }
@@ -329,6 +377,7 @@ export class QueueEntry implements Lock {
     const text = `The lock or leadership "${this.path}" is lost: ${reason}`;
     this.#lost.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
     this.#stopWatching.abort();
+    this.#endsWithLease = false;
     // Release the lease, or it would keep its other files alive; if the release fails, the lease
     // expires. Keep the lease if the lock's file may still exist, because the file blocks the next
     // waiter until the program notices that it lost the lock.

@@ -16,7 +16,7 @@ import type { CallOptions, Diagnostics, ListOptions, ReadOptions } from './types
 
 type CallOverrides<Kind extends RequestKind> = Pick<
   CallPlan<Kind>,
-  'freshness' | 'isPatient' | 'retry' | 'size'
+  'freshness' | 'isPatient' | 'onUnknown' | 'retry' | 'size'
 > & {
   /** Replaces the client's default timeout, but not the caller's `timeoutMs`. */
   readonly defaultTimeoutMs?: number;

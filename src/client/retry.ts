@@ -56,6 +56,7 @@ const requests = {
   count: { retry: 'session', reply: 'counted' },
   transact: { retry: 'session', reply: 'decided', isChecked: true },
   grant: { retry: 'session', reply: 'lease' },
+  enqueue: { retry: 'session', reply: 'enqueued' },
   revoke: { retry: 'session', reply: 'revision' },
   keys: { retry: 'session', reply: 'keys', isChecked: true },
 } as const satisfies Partial<Record<NativeRequest['kind'], RequestRule>>;

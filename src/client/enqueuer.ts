@@ -1,0 +1,111 @@
+// Joins the queue of a lock with one write, which grants the entry's lease and creates its file.
+import { ClusterError } from '../base/index.ts';
+import { checkLeaseLength, copyBody, estimateWriteSize } from './arguments.ts';
+import type { Lease } from './lease.ts';
+import type { Leases } from './leases.ts';
+import { PendingWork } from './pending-work.ts';
+import type { Requests } from './requests.ts';
+
+export type EnqueueOptions = {
+  readonly body: Uint8Array | string;
+  readonly lengthMs: number;
+  readonly signal: AbortSignal | undefined;
+};
+
+export type Enqueued = {
+  /** The revision that created the file, and names it. */
+  readonly revision: number;
+  readonly lease: Lease;
+  /** The revision that names the entry before it, 0 if there is none, or `null` if that is unknown. */
+  readonly previous: number | null;
+};
+
+/** The behaviour version that added the command. */
+const enqueueVersion = 4;
+/** How long a cancelled call, or a client that is closing, waits for a response that is under way. */
+const responseWaitMs = 250;
+
+/**
+ * Sends `enqueue` requests. Only the response names the new lease, so the client could not remove an
+ * entry whose response it never received. A request with an unknown outcome is therefore retried in
+ * its session after the caller has given up, and the lease is revoked as soon as it is known.
+ */
+export class Enqueuer {
+  readonly #requests: Requests;
+  readonly #leases: Leases;
+  readonly #lengthMsMax: number;
+  readonly #pending: PendingWork;
+  #isClosed = false;
+
+  constructor(requests: Requests, leases: Leases, sessionLengthMs: number | null) {
+    this.#requests = requests;
+    this.#leases = leases;
+    // The retries end with the session. An entry on a longer lease could outlive it by far.
+    this.#lengthMsMax = sessionLengthMs ?? 0;
+    this.#pending = new PendingWork(requests.deps.clock);
+  }
+
+  /** Returns `null` if the caller must grant the lease and create the file with separate requests. */
+  async enqueue(action: string, prefix: string, options: EnqueueOptions): Promise<Enqueued | null> {
+    const { clock, connections } = this.#requests.deps;
+    const isSupported = connections.behaviourVersion >= enqueueVersion && !this.#isClosed;
+    if (checkLeaseLength(options.lengthMs, 'lengthMs') > this.#lengthMsMax || !isSupported)
+      return null;
+    return new Promise((resolve, reject) => {
+      let isAbandoned = false;
+      const abandon = (error: ClusterError): void => {
+        isAbandoned = true;
+        reject(error);
+      };
+      const onUnknown = (error: ClusterError): void => {
+        if (error.code === 'ERR_CANCELLED') clock.after(responseWaitMs, () => abandon(error));
+        else abandon(error);
+      };
+      const join = async (): Promise<void> => {
+        const entry = await this.#send(action, prefix, options, onUnknown);
+        if (entry === null || !(isAbandoned || this.#isClosed)) return resolve(entry);
+        reject(new ClusterError('ERR_STOPPED', `${action}: this client is closed`));
+        await entry.lease.release();
+      };
+      this.#pending.track(join).catch(reject);
+    });
+  }
+
+  /** Waits briefly for the requests in flight, so that their entries are removed. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    const mustWait = !this.#pending.isIdle && this.#requests.deps.connections.isConnected;
+    if (mustWait) await this.#pending.drain(responseWaitMs);
+  }
+
+  async #send(
+    action: string,
+    prefix: string,
+    { body: given, lengthMs, signal }: EnqueueOptions,
+    onUnknown: (error: ClusterError) => void,
+  ): Promise<Enqueued | null> {
+    const body = copyBody(given);
+    const size = estimateWriteSize(action, prefix, body);
+    const request = { kind: 'enqueue', prefix, body, lengthMs } as const;
+    const call = this.#requests.call(action, request, signal ? { signal } : {}, {
+      size,
+      onUnknown,
+    });
+    try {
+      const { lease, previous, revision } = await this.#requests.send(request, call);
+      this.#requests.see(revision);
+      const { firstMs, lastMs } = call.sentAt;
+      return {
+        revision,
+        // L3: any attempt may have granted the lease, so count from when the first was sent.
+        lease: this.#leases.held(lease, lengthMs, firstMs + lengthMs, true),
+        // L4: the response to a retry may come from the session's cache, and be out of date.
+        previous: firstMs === lastMs ? previous : null,
+      };
+    } catch (error) {
+      // The client has switched to a node that has not applied the upgrade yet.
+      if (error instanceof ClusterError && error.code === 'ERR_UNKNOWN_VERB') return null;
+      throw error;
+    }
+  }
+}
