@@ -92,9 +92,9 @@ const commonRules = [
   ),
   rule(
     'bin-only-starts-cli',
-    'bin/ may only import the bundles of the programs.',
+    'bin/ may only import the launcher of the programs.',
     { path: '^bin/' },
-    { path: '(^|/)(src|dist)/', pathNot: '(^|/)dist/lib/(cli|doozerd)\\.js$' },
+    { path: '(^|/)(src|dist)/', pathNot: '(^|/)dist/lib/launch\\.cjs$' },
   ),
   rule(
     'src-never-imports-tests',
@@ -125,13 +125,14 @@ const commonRules = [
     from: { path: '^src/' },
     module: {
       path: '^src/',
-      // The last two patterns match entry points of threads and child processes.
+      // The last three patterns match entry points of threads, child processes and bundles.
       pathNot: [
         '/index\\.ts$',
         '\\.d\\.ts$',
         `^${webUi}/`,
         '^src/server/embed/node-(worker|copier)\\.ts$',
         '^src/cli/guard-main\\.ts$',
+        '^src/cli/launch/(launch|doozerd?-program)\\.ts$',
       ],
       numberOfDependentsLessThan: 1,
     },

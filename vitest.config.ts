@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { codeCacheEnv } from './tools/files.mjs';
 
 export default defineConfig({
   // Tests load the build from dist, because transforming the source again takes seconds per file
@@ -15,6 +16,7 @@ export default defineConfig({
   test: {
     server: { deps: { external: [/\/dist\/(src|firedrills)\//] } },
     include: ['test/**/*.test.ts'],
+    env: codeCacheEnv,
     globalSetup: ['test/support/build.ts'],
     setupFiles: ['test/support/seed.ts'],
     // Test files share their worker's modules, which cuts 40 small files from 4.7 s to 0.5 s. This

@@ -1,4 +1,2 @@
 #!/usr/bin/env node
-import { runDoozer } from '../dist/lib/cli.js';
-
-await runDoozer(process.argv.slice(2));
+require('../dist/lib/launch.cjs').launch('doozer', process.argv.slice(2));

@@ -1,4 +1,2 @@
 #!/usr/bin/env node
-import { runDoozerd } from '../dist/lib/doozerd.js';
-
-await runDoozerd(process.argv.slice(2));
+require('../dist/lib/launch.cjs').launch('doozerd', process.argv.slice(2));

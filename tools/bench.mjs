@@ -34,6 +34,7 @@ async function main() {
   const began = { at: new Date().toISOString(), load: loadavg() };
   if (options.builds.some(({ folder }) => folder === null)) await ensureBuilt();
   const scratch = createScratchDirectory();
+  process.env.DOOZER_CODE_CACHE = join(scratch, 'code-cache');
   const contenders = createContenders(options, scratch);
   // This process also loads its client library from the first build.
   process.env.BENCH_DIST = contenders[0].stand.dist;

@@ -1,5 +1,5 @@
-// Bundles the compiled programs and library into dist/lib, because loading hundreds of files doubles
-// the startup time. The library has two forms, and each environment loads only one of them:
+// Bundles the compiled library into dist/lib, because loading hundreds of files doubles the startup
+// time, and adds the programs. The library has two forms, and each environment loads only one of them:
 //
 // - ES modules, which Node uses for both `import` and `require`.
 // - CommonJS with ws and msgpackr included, for jest, bundlers and Bun. jest cannot load ES modules by
@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, join, relative, sep } from 'node:path';
 import { build } from 'esbuild';
+import { bundlePrograms } from './bundle-programs.mjs';
 import { top } from './files.mjs';
 
 /** Files of src/server/embed that `startNode` starts as a thread or a process. */
@@ -23,7 +24,12 @@ const common = { outdir: lib, write: false, bundle: true, platform: 'node' };
 
 /** Returns the contents of the bundles and their types, by path from the repository root. */
 export async function bundle() {
-  const results = await Promise.all([bundleModules(), bundleClient(), bundleEmbeddedNode()]);
+  const results = await Promise.all([
+    bundleModules(),
+    bundleClient(),
+    bundleEmbeddedNode(),
+    bundlePrograms(),
+  ]);
   const outputs = results.flatMap(({ outputFiles }) => outputFiles);
   const files = new Map(outputs.map(({ path, contents }) => [projectPath(path), contents]));
   const add = (name, text) => files.set(projectPath(join(lib, name)), Buffer.from(text));
@@ -46,9 +52,6 @@ const bundleModules = () =>
   build({
     ...common,
     entryPoints: {
-      cli: compiled('cli/index.js'),
-      // A node starts sooner without the commands of the client.
-      doozerd: compiled('cli/doozerd/main.js'),
       'guard-main': compiled('cli/guard-main.js'),
       doozer: compiled(`${library.doozer}/index.js`),
       node: compiled(`${library.node}/index.js`),

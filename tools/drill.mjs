@@ -2,11 +2,12 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ensureBuilt, runNode } from './ensure.mjs';
-import { top } from './files.mjs';
+import { codeCacheEnv, top } from './files.mjs';
 
 if (!existsSync(join(top, 'firedrills', 'run.ts'))) {
   console.error('Cannot run drills: firedrills/run.ts is missing.');
   process.exit(1);
 }
 await ensureBuilt();
+Object.assign(process.env, codeCacheEnv);
 process.exitCode = await runNode(join('dist', 'firedrills', 'run.js'), ...process.argv.slice(2));

@@ -6,6 +6,9 @@ import { fileURLToPath } from 'node:url';
 /** The project root. */
 export const top = fileURLToPath(new URL('..', import.meta.url));
 
+/** Keeps the code cache of the programs that tests and tools start out of the home directory. */
+export const codeCacheEnv = { DOOZER_CODE_CACHE: join(top, 'dist', 'code-cache') };
+
 const skipped = new Set(['node_modules', 'dist', 'coverage', 'tmp', '.git']);
 
 /**

@@ -104,7 +104,7 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
 
 const verbNames = verbs.map(({ name }) => name);
 
-const readCommandLine = (argv: readonly string[]) =>
+export const readCommandLine = (argv: readonly string[]) =>
   translateCommandLine(argv, (words) => parseCommandLine(words, verbs));
 
 /**

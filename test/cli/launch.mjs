@@ -1,5 +1,5 @@
 // Runs a program as bin/ does: `node test/cli/launch.mjs doozer get /a`.
-import { runDoozer, runDoozerd } from '../../dist/lib/cli.js';
+import { launch } from '../../dist/lib/launch.cjs';
 
 const [program, ...words] = process.argv.slice(2);
-await (program === 'doozerd' ? runDoozerd(words) : runDoozer(words));
+launch(program === 'doozerd' ? program : 'doozer', words);

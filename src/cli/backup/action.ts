@@ -17,6 +17,6 @@ export async function openBackupStoreAt(
   url: string,
   { flags, terminal }: CommandContext,
 ): Promise<BackupStore> {
-  const { openBackupStore } = await import('../../server/daemon/index.ts');
+  const { openBackupStore } = await import('./stored-state.ts');
   return openBackupStore(url, lastGiven(flags, 'backup-key'), terminal.env);
 }

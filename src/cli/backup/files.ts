@@ -54,7 +54,7 @@ async function readBackupState(context: CommandContext, url: string): Promise<Re
   const wanted = parseRestorePoint(lastGiven(flags, 'at'), note, invalidInput);
   const keyFile = lastGiven(flags, 'backup-key');
   const cluster = lastGiven(flags, 'c');
-  const { readBackupState: readState } = await import('../../server/daemon/index.ts');
+  const { readBackupState: readState } = await import('./stored-state.ts');
   const request = { url, keyFile, cluster, wanted, progress: throttleProgress(note) };
   const { restored: found } = await readState(request, terminal.env);
   for (const what of found.damage) note(`${what}; restored without it`);

@@ -22,8 +22,11 @@ import { formatSettings } from './print-config.ts';
 import { runRestore } from './restore.ts';
 import { badUsage } from './setting.ts';
 
-/** Runs `doozerd` with the given arguments until it is stopped. */
-export async function runDoozerd(argv: readonly string[]): Promise<void> {
+/**
+ * Runs `doozerd` with the given arguments until it is stopped. Calls `onStarted` when the node has
+ * started, before any V8 flag is changed.
+ */
+export async function runDoozerd(argv: readonly string[], onStarted = () => {}): Promise<void> {
   ignoreDebugSignal();
   // This must come first, because setting the title also renames the process.
   hideSecrets();
@@ -36,7 +39,7 @@ export async function runDoozerd(argv: readonly string[]): Promise<void> {
   // The clock's timers are unreferenced, and during a restore nothing else may be keeping the
   // process alive.
   const alive = setInterval(() => {}, 60_000);
-  const status = await doozerd(argv, terminal, runDaemon);
+  const status = await doozerd(argv, terminal, (options) => runDaemon(options, onStarted));
   clearInterval(alive);
   process.exitCode = status;
   // A failure may have left sockets and timers open, which must not keep the process alive.
@@ -98,13 +101,14 @@ function explainSecretFlag(unknown: string | undefined): string | null {
 }
 
 /** Starts the node and waits until a signal or a failure stops it. */
-async function runDaemon(options: DaemonOptions): Promise<void> {
+async function runDaemon(options: DaemonOptions, onStarted: () => void): Promise<void> {
   // Imported lazily, so that help and usage errors print immediately.
   const { startDaemon } = await import('../../server/daemon/index.ts');
   const signals = new DaemonSignals(options.tls !== null);
   const logForm = process.stderr.isTTY ? 'pretty' : 'json';
   const daemon = await startDaemon({ ...options, logForm });
   signals.stopWith(daemon);
+  onStarted();
   await daemon.done;
 }
 

@@ -1,9 +1,6 @@
 import { readFileSync } from 'node:fs';
 import * as tls from 'node:tls';
 
-/** Available since Node 22.15. */
-const { getCACertificates } = tls as { getCACertificates?: () => string[] };
-
 let cached: readonly string[] | undefined;
 
 /**
@@ -11,6 +8,8 @@ let cached: readonly string[] | undefined;
  * as Node does.
  */
 export function publicAuthorities(): readonly string[] {
+  // Available since Node 22.15.
+  const { getCACertificates } = tls as { getCACertificates?: () => string[] };
   cached ??= getCACertificates?.() ?? [...tls.rootCertificates, readExtraAuthorities()];
   return cached;
 }

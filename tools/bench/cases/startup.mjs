@@ -9,10 +9,10 @@ import { median } from '../statistics.mjs';
 
 const key = '/config/colour';
 const value = 'blue';
-const getsPerRound = 10;
+const getsPerRound = 5;
 const startsPerRound = 3;
-/** Longer than a program runs before it saves its code cache. */
-const warmUpMs = 1500;
+/** Node parses all its CA certificates at every start if this variable names a file. */
+const nodeEnv = { NODE_EXTRA_CA_CERTS: '' };
 
 const cliGetCase = {
   name: 'cli-get',
@@ -33,7 +33,7 @@ const cliGetCase = {
         if (output.replaceAll('\n', '') !== value.repeat(getsPerRound))
           throw new Error(`unexpected output: ${output}`);
         if (stage.contender.system === 'etcd') return { cpuMs, beyondRuntimeMs: cpuMs };
-        const empty = await measureRuns([process.execPath, '/dev/null'], {}, getsPerRound);
+        const empty = await measureRuns([process.execPath, '/dev/null'], nodeEnv, getsPerRound);
         return { cpuMs, beyondRuntimeMs: cpuMs - empty.cpuMs };
       },
       close: () => node.end(),
@@ -50,7 +50,6 @@ const nodeStartCase = {
     const system = await createSystem(stage, 'node-start');
     const first = await system.start();
     await system.put();
-    await new Promise((resolve) => setTimeout(resolve, warmUpMs));
     await first.end();
     const restart = async () => {
       const node = await system.start();
@@ -123,7 +122,7 @@ function describeDoozer({ stand, nodeArgs, env }, folder, address) {
   const doozer = join(dirname(stand.doozerd), 'doozer.js');
   const flags = ['-l', address, '-w', 'false', '-data', join(folder, 'data')];
   return {
-    env: { DOOZER_CODE_CACHE: join(folder, 'code-cache'), ...env },
+    env: { ...nodeEnv, ...env },
     nodeCommand: [process.execPath, ...nodeArgs, stand.doozerd, ...flags],
     getCommand: [process.execPath, doozer, '-a', `doozer:?ca=${address}`, 'get', key],
     put: () => withClient((client) => client.set(key, value, -1)),

@@ -1,0 +1,2 @@
+// A dynamic import of the whole daemon would put the server into the bundle of `doozer`.
+export { openBackupStore, readBackupState } from '../../server/daemon/index.ts';

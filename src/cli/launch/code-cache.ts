@@ -1,0 +1,133 @@
+// Stores V8's compiled code between starts. A file is the CRC-32 of the rest, a line of JSON with
+// the key and the uses, and V8's data. V8 executes the data without verifying it, and compares only
+// the length of the source, so this file checks the permissions, the checksum and the key.
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { isAbsolute, join, resolve } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { createPrivateDirectory, isPrivate, resolvePrivateDirectory } from './private-directory.ts';
+
+/** Writing a file deletes the oldest ones beyond this number. */
+export const cacheFilesMax = 16;
+/** A larger file is ignored. */
+const cacheFileBytesMax = 32 * 1024 * 1024;
+const checksumBytes = 4;
+/** Matches the cache files and their temporary files. Other files are never deleted. */
+const cacheFileName = /^[0-9a-f]{8}\.v8-code(?:\.\w+)?$/;
+
+export type CachedCode = {
+  /** V8 compiles a function at its first call, so the data covers only the uses in this list. */
+  readonly uses: readonly string[];
+  readonly data: Buffer;
+};
+
+/** Returns the cache directory, or `null` if the cache is off. */
+export function findCacheDirectory(env: NodeJS.ProcessEnv): string | null {
+  const { DOOZER_CODE_CACHE: given, XDG_CACHE_HOME: base, HOME: home } = env;
+  if (given) return isAbsolute(given) ? resolve(given) : null;
+  if (base && isAbsolute(base)) return join(base, 'doozer');
+  return home && isAbsolute(home) ? join(home, '.cache', 'doozer') : null;
+}
+
+/** The cached code of one program. No method throws, because a program can always run without it. */
+export class CodeCache {
+  readonly #directory: string;
+  readonly #programPath: string;
+  readonly #source: Buffer;
+
+  constructor(directory: string, programPath: string, source: Buffer) {
+    this.#directory = directory;
+    this.#programPath = programPath;
+    this.#source = source;
+  }
+
+  /** Returns `null` unless the file is private, intact, and made for this source and this Node. */
+  read(): CachedCode | null {
+    try {
+      const { name, key } = this.#identify();
+      const bytes = readPrivateFile(join(resolvePrivateDirectory(this.#directory), name));
+      if (bytes.readUInt32LE() !== crc32(bytes.subarray(checksumBytes))) return null;
+      const end = bytes.indexOf('\n', checksumBytes);
+      const header = JSON.parse(bytes.toString('utf8', checksumBytes, end));
+      return header.key === key ? { uses: header.uses, data: bytes.subarray(end + 1) } : null;
+    } catch {
+      return null;
+    }
+  }
+
+  /** Replaces the file atomically. Calls `createData`, which is slow, only if it can be written. */
+  write(uses: readonly string[], createData: () => Buffer): void {
+    try {
+      const { name, key } = this.#identify();
+      createPrivateDirectory(this.#directory, true);
+      const directory = resolvePrivateDirectory(this.#directory);
+      deleteOldestFiles(directory, name);
+      replaceFile(join(directory, name), () => {
+        const line = `${JSON.stringify({ key, uses })}\n`;
+        const bytes = Buffer.concat([Buffer.alloc(checksumBytes), Buffer.from(line), createData()]);
+        bytes.writeUInt32LE(crc32(bytes.subarray(checksumBytes)));
+        return bytes;
+      });
+    } catch {
+      // The next start compiles the program again.
+    }
+  }
+
+  /** An upgrade of doozer or Node changes the key but not the name, so it replaces the file. */
+  #identify(): { name: string; key: string } {
+    const { arch, env, execArgv, execPath, version } = process;
+    const setup = JSON.stringify([this.#programPath, execPath, execArgv, env['NODE_OPTIONS']]);
+    const name = crc32(setup).toString(16).padStart(8, '0');
+    // Two builds of one Node version can have incompatible data that V8 would accept.
+    const { size, mtimeMs } = statSync(execPath);
+    const key = [name, crc32(this.#source), version, arch, size, mtimeMs].join(' ');
+    return { name: `${name}.v8-code`, key };
+  }
+}
+
+function readPrivateFile(path: string): Buffer {
+  // Without O_NONBLOCK, opening a named pipe would hang.
+  const fd = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    const stats = fstatSync(fd);
+    if (stats.isFile() && isPrivate(stats) && stats.size <= cacheFileBytesMax)
+      return readFileSync(fd);
+    throw new Error(`${path} is not a private file`);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** Needs no sync, because the checksum detects a file that a power failure has damaged. */
+function replaceFile(path: string, createBytes: () => Buffer): void {
+  const temporary = `${path}.${Math.random().toString(36).slice(2)}`;
+  const fd = openSync(temporary, 'wx', 0o600);
+  try {
+    writeFileSync(fd, createBytes());
+    renameSync(temporary, path);
+  } finally {
+    rmSync(temporary, { force: true });
+    closeSync(fd);
+  }
+}
+
+/** Makes room for the file `added`. */
+function deleteOldestFiles(directory: string, added: string): void {
+  const files = readdirSync(directory)
+    .filter((name) => cacheFileName.test(name) && name !== added)
+    .map((name) => join(directory, name))
+    .map((path) => ({ path, ms: lstatSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0 }))
+    .sort((a, b) => b.ms - a.ms);
+  for (const { path } of files.slice(cacheFilesMax - 1)) rmSync(path, { force: true });
+}

@@ -1,0 +1,10 @@
+// The entry point of the bundle of `doozer`. launch.ts describes its exports.
+import { readCommandLine } from '../doozer.ts';
+import { isFlagOn } from '../go-flags.ts';
+
+export { runDoozer as run } from '../doozer.ts';
+
+export function nameCommand(argv: readonly string[]): string {
+  const { flags, verb } = readCommandLine(argv);
+  return verb === undefined || isFlagOn(flags, 'h') ? 'help' : verb.name;
+}

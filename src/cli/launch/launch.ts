@@ -1,0 +1,61 @@
+// Starts a bundled program from its code cache. bin/ calls this file, which is compiled at every
+// start and must therefore stay small. docs/internals/adr/0033-code-cache.md has the reasons.
+import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { Script } from 'node:vm';
+import { CodeCache, findCacheDirectory } from './code-cache.ts';
+
+/** The exports of a bundle. */
+type Program = {
+  /** Nothing is saved after `onStarted`, so the program may then change the V8 flags. */
+  readonly run: (argv: readonly string[], onStarted?: () => void) => Promise<void>;
+  /** Returns the command that the arguments select: one of a fixed set of names. */
+  readonly nameCommand: (argv: readonly string[]) => string;
+};
+
+/** A program that is still running saves its code now, before V8 discards what it no longer calls. */
+const saveAfterMs = 1000;
+/** The status with which Node exits if a top-level `await` never settles. */
+const unsettledStatus = 13;
+
+/** Runs the bundle `dist/lib/NAME-program.cjs`. */
+export function launch(name: 'doozer' | 'doozerd', argv: readonly string[]): void {
+  // This file is bundled as CommonJS.
+  const path = require.resolve(`./${name}-program.cjs`);
+  // Other runtimes have other caches, and Windows has no owners and modes to verify.
+  const { bun, deno } = process.versions;
+  const isSupported = (bun ?? deno) === undefined && process.platform !== 'win32';
+  const directory = isSupported ? findCacheDirectory(process.env) : null;
+  const finished =
+    directory === null ? (require(path) as Program).run(argv) : runCached(path, directory, argv);
+  const reportUnsettled = (): void => {
+    process.exitCode ??= unsettledStatus;
+  };
+  process.once('beforeExit', reportUnsettled);
+  void finished.then(() => process.off('beforeExit', reportUnsettled));
+}
+
+function runCached(path: string, directory: string, argv: readonly string[]): Promise<void> {
+  const source = readFileSync(path);
+  const cache = new CodeCache(directory, path, source);
+  const cached = cache.read();
+  // The bundle is ASCII. The wrapper adds no line, so stack traces match the file.
+  const wrapped = `(function (module, require, __filename, __dirname) {${source.toString('latin1')}\n})`;
+  const script = new Script(wrapped, { filename: path, cachedData: cached?.data });
+  const loaded = { exports: {} as Program };
+  script.runInThisContext()(loaded, require, path, dirname(path));
+  const program = loaded.exports;
+
+  const uses = new Set(script.cachedDataRejected ? [] : cached?.uses);
+  const save = (stage: 'started' | 'running' | 'succeeded' | 'failed'): void => {
+    clearTimeout(timer);
+    process.off('exit', saveAtExit);
+    const use = `${program.nameCommand(argv)} ${stage}`;
+    // The new data also contains the code that was read from the cache.
+    if (!uses.has(use)) cache.write([...uses.add(use)], () => script.createCachedData());
+  };
+  const saveAtExit = (status: number): void => save(status === 0 ? 'succeeded' : 'failed');
+  const timer = setTimeout(() => save('running'), saveAfterMs).unref();
+  process.on('exit', saveAtExit);
+  return program.run(argv, () => save('started'));
+}

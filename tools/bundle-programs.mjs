@@ -1,0 +1,123 @@
+// Bundles each program into one CommonJS file, which src/cli/launch loads with a V8 code cache.
+import { readdirSync, readFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
+import { join } from 'node:path';
+import { build } from 'esbuild';
+import { top } from './files.mjs';
+
+/** The packages that most starts need, which are included so that the cache covers them. */
+const includedPackages = ['ws', 'msgpackr', 'pino', 'prom-client'];
+/** Included packages require these at once, but doozer rarely or never uses what needs them. */
+const deferredForPackages = ['https', 'tls', 'zlib', 'querystring', 'worker_threads', 'v8'];
+/** Native addons that ws uses if they are installed. */
+const optionalAddons = ['bufferutil', 'utf-8-validate'];
+
+const common = {
+  absWorkingDir: top,
+  outdir: join(top, 'dist', 'lib'),
+  outExtension: { '.js': '.cjs' },
+  write: false,
+  bundle: true,
+  platform: 'node',
+  format: 'cjs',
+};
+const compiled = join(top, 'dist', 'src');
+const entryPoint = (name) => join(compiled, 'cli', 'launch', `${name}.js`);
+
+/** Returns the launcher, the programs, and the licences of the packages that they include. */
+export async function bundlePrograms() {
+  const [launcher, ...programs] = await Promise.all([
+    build({ ...common, entryPoints: [entryPoint('launch')] }),
+    // A command sends too little to make up for loading the addon.
+    bundleProgram('doozer', { 'process.env.WS_NO_BUFFER_UTIL': 'true' }),
+    bundleProgram('doozerd', {}),
+  ]);
+  const licences = { path: join(common.outdir, 'LICENSES.txt'), contents: listLicences(programs) };
+  const files = programs.flatMap(({ outputFiles }) => outputFiles);
+  return {
+    outputFiles: [
+      ...launcher.outputFiles,
+      ...files.map(({ path, text }) => ({ path, contents: toAscii(text) })),
+      licences,
+    ],
+  };
+}
+
+const bundleProgram = (name, define) =>
+  build({
+    ...common,
+    entryPoints: [entryPoint(`${name}-program`)],
+    metafile: true,
+    external: optionalAddons,
+    // Leave out msgpackr's native addon, which only decodes.
+    alias: { msgpackr: join(top, 'node_modules', 'msgpackr', 'index.js') },
+    // A cached script cannot use `import()`, so esbuild turns it into `require`.
+    supported: { 'dynamic-import': false },
+    banner: {
+      js: "'use strict';\nconst moduleUrl = require('node:url').pathToFileURL(__filename);",
+    },
+    define: { 'import.meta.url': 'moduleUrl', ...define },
+    plugins: [loadOnUse, withoutSideEffects],
+  });
+
+/** Loads Node's modules, and the packages that are not included, when an export is first read. */
+const loadOnUse = {
+  name: 'load-on-use',
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^[@a-z]/ }, ({ path, importer, namespace, kind }) => {
+      if (kind === 'entry-point') return undefined;
+      if (namespace === 'on-use') return { external: true };
+      const name = path.replace(/^node:/, '');
+      const isDeferred = importer.startsWith(compiled)
+        ? !includedPackages.includes(name)
+        : deferredForPackages.includes(name);
+      if (!isDeferred) return undefined;
+      return { path: isBuiltin(path) ? `node:${name}` : name, namespace: 'on-use' };
+    });
+    // esbuild copies the own properties of an imported module but keeps its prototype, so the proxy
+    // is the prototype. It stores each export, so that only the first read is slow.
+    onLoad({ filter: /./, namespace: 'on-use' }, ({ path }) => ({
+      contents: `module.exports = Object.create(new Proxy({}, {
+        get(_, key, receiver) {
+          if (key === '__esModule') return false;
+          const value = require('${path}')[key];
+          Object.defineProperty(receiver, key, { value });
+          return value;
+        },
+      }));`,
+    }));
+  },
+};
+
+/** Lets esbuild omit the files behind an index.ts that a program does not use. */
+const withoutSideEffects = {
+  name: 'without-side-effects',
+  setup({ onResolve }) {
+    onResolve({ filter: /^\./ }, ({ path, resolveDir }) =>
+      resolveDir.startsWith(compiled)
+        ? { path: join(resolveDir, path), sideEffects: false }
+        : undefined,
+    );
+  },
+};
+
+/** The launcher reads Latin-1, which is fastest. esbuild escapes all but comments and patterns. */
+const toAscii = (text) =>
+  Buffer.from(
+    text.replaceAll(
+      /[\u0080-\uffff]/g,
+      (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`,
+    ),
+  );
+
+function listLicences(programs) {
+  const inputs = programs.flatMap(({ metafile }) => Object.keys(metafile.inputs));
+  const packagePattern = /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/;
+  const packages = new Map(inputs.map((path) => packagePattern.exec(path)).filter(Boolean));
+  const notices = [...packages].sort().map(([directory, name]) => {
+    const file = readdirSync(join(top, directory)).find((one) => /^licen[cs]e/i.test(one));
+    if (file === undefined) throw new Error(`Cannot bundle ${name}: it has no licence file`);
+    return `The programs include ${name}:\n\n${readFileSync(join(top, directory, file), 'utf8')}`;
+  });
+  return Buffer.from(notices.join('\n\n'));
+}
