@@ -15,6 +15,7 @@ const pageCount = 20;
 const changing = 2000;
 const lists = ['d/', 'd/bench', 'd/bench/group-0000', 'd/bench/group-0001'];
 const settleMs = 1500;
+const instanceCount = 10_000;
 
 export const webViewCases = [
   {
@@ -52,7 +53,76 @@ export const webViewCases = [
       };
     },
   },
+  {
+    name: 'web-view-services',
+    about: 'time until the Services page appears in Chromium, with 10,000 instances',
+    systems: ['doozer'],
+    metrics: [
+      { key: 'listMs', unit: 'ms' },
+      { key: 'instancesMs', unit: 'ms' },
+    ],
+    open: async (stage) => {
+      const web = await freeAddress();
+      const address = await freeAddress();
+      const data = join(createScratchDirectory(), 'node');
+      const first = { address, data };
+      const cluster = await startCluster(stage, { voters: 1, first, args: ['-w', web] });
+      await registerInstances(address, Math.ceil(instanceCount * stage.options.filesPart));
+      const browser = await launchBrowser();
+      return {
+        round: async () => ({
+          listMs: await timeToRow(browser, `http://${web}/$services/`, '/service/large'),
+          instancesMs: await timeToRow(
+            browser,
+            `http://${web}/$services/large/`,
+            '/service/large/i0',
+          ),
+        }),
+        close: async () => {
+          await browser.close();
+          await cluster.end();
+        },
+      };
+    },
+  },
 ];
+
+async function launchBrowser() {
+  const { chromium } = await import('playwright-core');
+  return chromium.launch({
+    executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
+    args: ['--no-sandbox', '--disable-gpu'],
+  });
+}
+
+/** Puts half of the instances into the service `large`, and the rest into services of ten. */
+async function registerInstances(address, count) {
+  const client = await connectTo(address);
+  const write = (i) => {
+    const service = i < count / 2 ? 'large' : `small-${Math.floor(i / 10)}`;
+    const body = { address: `10.0.${i >> 8}.${i & 255}:80`, tags: ['blue'], static: true };
+    return client.set(`/service/${service}/i${i}`, JSON.stringify(body), -1);
+  };
+  for (let at = 0; at < count; at += 200) {
+    await Promise.all(Array.from({ length: Math.min(200, count - at) }, (_, i) => write(at + i)));
+  }
+  await client.close();
+}
+
+/** Measures from the start of the navigation, while the node has no services cached. */
+async function timeToRow(browser, url, path) {
+  const page = await browser.newPage();
+  await pause(settleMs);
+  await page.goto(url);
+  const shown = await page.waitForFunction(
+    (at) => document.querySelector(`[data-path="${at}"]`) !== null && performance.now(),
+    path,
+    { timeout: 120_000 },
+  );
+  const ms = await shown.jsonValue();
+  await page.close();
+  return ms;
+}
 
 async function startWebNode(stage) {
   const [address, web] = [await freeAddress(), await freeAddress()];
@@ -105,11 +175,7 @@ async function costOfPages({ address, web, pid }, seconds) {
 
 /** Measures from the response to a set until the page's row shows that revision. */
 async function commitToRow({ address, web }, phase, changes) {
-  const { chromium } = await import('playwright-core');
-  const browser = await chromium.launch({
-    executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
-    args: ['--no-sandbox', '--disable-gpu'],
-  });
+  const browser = await launchBrowser();
   const client = await connectTo(address);
   let load = null;
   try {
