@@ -31,8 +31,19 @@ export const webLimits = {
   webTickShare: 5,
   /** Files that a filter examines before yielding. */
   webScanFiles: 4000,
-  /** Service instances that are read before yielding. */
-  webScanInstances: 250,
+  /**
+   * The Services, Locks and Cluster pages: rows per page of a table, and the characters of one
+   * text, the tags and the attached files that a row shows.
+   */
+  webReportRows: 100,
+  webReportTextMax: 200,
+  webReportItems: 12,
+  webReportPaths: 3,
+  /** The minimum interval between updates of those pages, while the tree changes and while it does not. */
+  webReportMs: 200,
+  webReportIdleMs: 1000,
+  /** Changed files below /service since the last update. With more, the services are reloaded. */
+  webServiceChangesMax: 20_000,
   /**
    * The past changes shown when a file is opened, and how many recent revisions are searched for
    * them.

@@ -251,16 +251,27 @@ export class ServiceTable {
   instances(name: string): readonly ListedInstance[] {
     const { entries, weights } = this.#services.get(name) ?? newService();
     return [...entries]
-      .map(([id, { file, goneAtMs, instance, trouble }]) => ({
-        id,
-        instance,
-        trouble,
-        weight: getWeight(weights.get(id)),
-        ...getWeightError(weights.get(id)),
-        sinceMs: file.atMs,
-        isGone: goneAtMs !== null,
-      }))
+      .map(([id, entry]) => toListed(id, entry, weights.get(id)))
       .sort((a, b) => (a.id < b.id ? -1 : 1));
+  }
+
+  /**
+   * Yields a service's instances in no particular order, and frees expired fallbacks on the way.
+   * Unlike `instances`, it lets the caller pause.
+   */
+  *eachInstance(name: string, nowMs: number): Generator<ListedInstance, void> {
+    const service = this.#services.get(name);
+    if (service === undefined) return;
+    for (const [id, entry] of service.entries) {
+      const { goneAtMs, instance } = entry;
+      if (goneAtMs === null || goneAtMs + (instance?.lengthMs ?? 0) > nowMs) {
+        yield toListed(id, entry, service.weights.get(id));
+      } else {
+        service.entries.delete(id);
+        this.#files--;
+      }
+    }
+    this.#dropEmpty(name, service);
   }
 
   #evictExpired(service: ServiceRecord, nowMs: number): void {
@@ -283,6 +294,20 @@ export class ServiceTable {
     if (entries.size + weights.size === 0) this.#services.delete(name);
   }
 }
+
+const toListed = (
+  id: string,
+  { file, goneAtMs, instance, trouble }: InstanceEntry,
+  weight: ServiceFile | undefined,
+): ListedInstance => ({
+  id,
+  instance,
+  trouble,
+  weight: getWeight(weight),
+  ...getWeightError(weight),
+  sinceMs: file.atMs,
+  isGone: goneAtMs !== null,
+});
 
 const isUnchanged = (a: ServiceFile, b: ServiceFile): boolean =>
   (a.lease === 0) === (b.lease === 0) && sameBytes(a.body, b.body);

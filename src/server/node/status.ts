@@ -39,6 +39,7 @@ export function createNodeStatus(phase: NodePhase, components: Components): Node
     digests: { diverged: components.quarantine.divergence, outvoted, dispute },
     diskFull: components.diskSpace.isFull,
     memory: components.quota.status(),
+    hasBackup: components.backup.hasBackup,
     keysAtRisk: components.backup.hasBackup ? components.keyGuard.atRisk : null,
     isSnapshotTooLarge: components.snapshotReceiver.isTooLarge,
     isLogFull: components.snapshotWriter.isLogFull,

@@ -103,6 +103,8 @@ export type NodeStatus = {
    * stalled, or `null` if there is none.
    */
   readonly keysAtRisk: KeysAtRisk | null;
+  /** True if this node has a backup store, or another member has recently reported one. */
+  readonly hasBackup: boolean;
   /** True if the node rejected the latest snapshot because it does not fit into memory. */
   readonly isSnapshotTooLarge: boolean;
   /** True if the node rejects large writes until its running snapshot is finished. */

@@ -75,7 +75,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
   it('in services and /ctl/node does not break the web view or the health report', async () => {
     const gallery = new LiveViewFixture();
     const page = gallery.page();
-    for (const list of ['s/service', 's/service/web']) page.ask({ kind: 'open', list });
+    page.ask({ kind: 'report', query: { name: 'service', subject: 'web' } });
     page.ask({ kind: 'cluster', on: true });
     const names = ['addr', 'applied', 'hostname', 'version', 'state', 'writable'];
     const nodeFiles = [fakeId, otherId].flatMap((id) =>

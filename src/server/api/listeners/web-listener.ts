@@ -48,10 +48,8 @@ export type WebListenerDeps = {
 /** The maximum number of names on a plain page. */
 const namesMax = 1000;
 
-/** The cluster page. It cannot collide with a tree path, which never contains `$`. */
-const clusterPath = '/$cluster';
-/** The services page. Each service has a page under this path. */
-const servicesPath = '/$services';
+/** The pages other than the tree. They cannot collide with a tree path, which never contains `$`. */
+const viewPattern = /^\/\$(?:cluster$|routes$|locks$|leases$|services(?=\/|$))/;
 /** Issues the ticket for a page's stream. */
 const ticketPath = '/$ticket';
 
@@ -197,7 +195,7 @@ export class WebListener {
       return this.#authenticated((_, response, permissions) =>
         this.#sendTicket(response, permissions),
       );
-    const isView = path === clusterPath || `${path}/`.startsWith(`${servicesPath}/`);
+    const isView = viewPattern.test(path);
     if (!isView && !path.endsWith('/')) return null;
     if (wantsPlain && !isView) {
       return this.#authenticated((request, response, { node }) =>
@@ -222,7 +220,7 @@ export class WebListener {
     const { server } = this.#deps;
     const isPublic = this.#api !== null && server.guarded;
     const clusterName = isPublic ? '' : server.node.status().clusterName;
-    const subject = /^\/\$(cluster|services)/.exec(path)?.[1] ?? decodeOrKeep(path);
+    const subject = viewPattern.exec(path)?.[0].slice(2) ?? decodeOrKeep(path);
     send(
       request,
       response,

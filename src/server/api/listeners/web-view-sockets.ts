@@ -163,8 +163,12 @@ export class WebViewSockets {
     webSocket.once('close', cancel);
   }
 
-  #serveLive(webSocket: WebSocket, { node }: ClientPermissions): void {
-    const stream = this.#deps.live.open(createSink(webSocket), node);
+  #serveLive(webSocket: WebSocket, { node, scope }: ClientPermissions): void {
+    const { live, server } = this.#deps;
+    const connections = function* () {
+      for (const port of server.ports) for (const { report } of port.open()) yield report;
+    };
+    const stream = live.open(createSink(webSocket), { node, scope, connections });
     webSocket.once('close', () => stream.closed());
     webSocket.on('message', (data: RawData, isBinary) => {
       if (isBinary || !(data instanceof Buffer))

@@ -16,6 +16,7 @@ import {
 } from '../../node/index.ts';
 import { createFileCard, createFileHistory } from './file-card.ts';
 import { type LiveList, OpenLists } from './open-lists.ts';
+import type { OpenReports } from './reports/open-reports.ts';
 import { encodeWebMessage, type Viewer } from './viewer.ts';
 
 /**
@@ -28,6 +29,7 @@ const cardSteps = 16;
 export class Audience {
   readonly node: ClientNode;
   readonly lists: OpenLists;
+  readonly reports: OpenReports;
   readonly viewers = new Set<Viewer>();
   readonly #errors: InternalErrors;
   readonly #expedite: () => void;
@@ -43,13 +45,15 @@ export class Audience {
   constructor(
     node: ClientNode,
     openLists: { count: number },
+    reports: OpenReports,
     errors: InternalErrors,
     lane: Lane,
     expedite: () => void,
   ) {
     this.#lane = lane;
     this.node = node;
-    this.lists = new OpenLists(openLists, errors);
+    this.lists = new OpenLists(openLists);
+    this.reports = reports;
     this.#errors = errors;
     this.#expedite = expedite;
   }
@@ -70,16 +74,15 @@ export class Audience {
     const done = (): void => {
       this.#passSinceMs = null;
     };
-    this.#cancelPass = runScan(this.#lane, this.#pass(nowMs), done, (error) =>
-      this.#onError(error),
-    );
+    this.#cancelPass = runScan(this.#lane, this.#pass(), done, (error) => this.#onError(error));
   }
 
-  *#pass(nowMs: number): Scan<void> {
+  *#pass(): Scan<void> {
     if (!this.node.serves()) return;
     this.#watch();
+    this.reports.refresh();
     const lists = new Set(this.lists.all);
-    yield* this.lists.applyChanges(this.node.view(), nowMs);
+    yield* this.lists.applyChanges();
     yield* this.#sendLists(lists);
     yield* this.#sendFiles();
   }
@@ -95,6 +98,7 @@ export class Audience {
     this.#cancelWatch?.();
     this.#cancelWatch = null;
     this.#cancelPass?.();
+    this.reports.invalidate();
     this.#passSinceMs = null;
   }
 
@@ -153,13 +157,16 @@ export class Audience {
     if (this.#cancelWatch !== null) return;
     // Changes were not recorded while there was no watch.
     this.lists.invalidate();
+    this.reports.invalidate();
     this.#changedFiles.clear();
     for (const viewer of this.viewers) viewer.needsFile = viewer.selectedPath !== null;
     let isOver = false;
     const watcher: EventWatcher & ErrorBoundary = {
-      event: ({ path, revision }) => {
+      event: (event) => {
+        const { path, revision } = event;
         try {
           this.lists.recordChange(path, revision);
+          this.reports.recordChange(event);
           this.#recordFileChange(path);
           this.#expedite();
         } catch (error) {

@@ -4,6 +4,7 @@ import { nodeFile } from '../../../core/paths/index.ts';
 import { fileAt, type View } from '../../../core/tree/index.ts';
 import type { MemberHealth, NodeHealth } from '../../../protocol/native/index.ts';
 import type { NodeHandle, NodeStatus } from '../../node/index.ts';
+import { toBackupFacts } from './backup-facts.ts';
 import type { ClusterFacts, LiveStatus, MemberFacts } from './messages.ts';
 import type { ClusterObservation } from './timeline.ts';
 
@@ -72,13 +73,8 @@ export function toClusterFacts(
     diskFreeBytes: health.diskFreeBytes,
     dataBytes: health.dataBytes,
     memory: status.memory,
-    backup: toBackupFacts(health),
+    backup: toBackupFacts(health, status.hasBackup),
   };
-}
-
-function toBackupFacts({ backup, clockMs }: NodeHealth): ClusterFacts['backup'] {
-  if (backup === null || clockMs === null || backup.newestMs === null) return null;
-  return { ageMs: Math.max(0, clockMs - backup.newestMs), behindMs: backup.behindMs };
 }
 
 function evaluateAvailability(

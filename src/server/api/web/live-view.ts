@@ -16,6 +16,8 @@ import {
   parseWebRequest,
   type WebRequest,
 } from './messages.ts';
+import type { ViewerAccess } from './reports/context.ts';
+import { OpenReports } from './reports/open-reports.ts';
 import { SampleRing } from './samples.ts';
 import { Timeline } from './timeline.ts';
 import { encodeWebMessage, Viewer, type WebSink } from './viewer.ts';
@@ -85,17 +87,18 @@ export class LiveView {
     for (const viewer of this.#viewers) viewer.end('this node is shutting down');
   }
 
-  /** @param node The node, filtered by the page's permissions. */
-  open(sink: WebSink, node: ClientNode = this.#deps.node): WebStream {
+  open(sink: WebSink, access: ViewerAccess): WebStream {
+    const { node } = access;
     let audience = this.#audiences.get(node);
     if (audience === undefined) {
       const { errors, scheduler } = this.#deps;
-      audience = new Audience(node, this.#openLists, errors, scheduler.lane(), () =>
+      const reports = this.#createReports(access);
+      audience = new Audience(node, this.#openLists, reports, errors, scheduler.lane(), () =>
         this.#requestPass(),
       );
       this.#audiences.set(node, audience);
     }
-    const { viewers, lists } = audience;
+    const { viewers, lists, reports } = audience;
     const viewer = new Viewer(sink, lists);
     this.#viewers.add(viewer);
     viewers.add(viewer);
@@ -105,16 +108,28 @@ export class LiveView {
         this.#deps.errors.guard(
           'web',
           'request',
-          () => this.#receive(viewer, text),
+          () => this.#receive(viewer, reports, text),
           () => viewer.end('internal error'),
         ),
       closed: () => {
         viewer.closeAll();
+        reports.subscribe(viewer, null);
         this.#viewers.delete(viewer);
         viewers.delete(viewer);
         if (viewers.size === 0) this.#removeAudience(node);
       },
     };
+  }
+
+  #createReports({ node, scope, connections }: ViewerAccess): OpenReports {
+    const { clock, errors, scheduler, node: unfiltered } = this.#deps;
+    const createContext = () => ({
+      view: node.view(),
+      state: unfiltered.view(),
+      scope: scope(),
+      connections,
+    });
+    return new OpenReports({ node, clock, errors, lane: scheduler.lane(), createContext });
   }
 
   /** Removes a group of pages with the same permissions once its last page has closed. */
@@ -123,13 +138,13 @@ export class LiveView {
     this.#audiences.delete(node);
   }
 
-  #receive(viewer: Viewer, text: string): void {
+  #receive(viewer: Viewer, reports: OpenReports, text: string): void {
     if (this.#stopped) return;
     if (!viewer.allowRequest(this.#deps.clock.now())) return viewer.end('too many requests');
     const request = parseWebRequest(text);
     if (request === null) viewer.refuse('Unknown request: reload the page');
     else if (request.kind === 'hello') this.#handleHello(viewer, request);
-    else if (viewer.greeted) this.#serve(viewer, request);
+    else if (viewer.greeted) this.#serve(viewer, reports, request);
     else viewer.refuse('The first request must be "hello"');
     viewer.flush();
   }
@@ -156,7 +171,11 @@ export class LiveView {
     viewer.send(toLiveStatus(node, status));
   }
 
-  #serve(viewer: Viewer, request: Exclude<WebRequest, { kind: 'hello' }>): void {
+  #serve(
+    viewer: Viewer,
+    reports: OpenReports,
+    request: Exclude<WebRequest, { kind: 'hello' }>,
+  ): void {
     switch (request.kind) {
       case 'open': {
         const reason = viewer.open(request.list, request.pages);
@@ -169,6 +188,9 @@ export class LiveView {
         viewer.selectedPath = request.path;
         viewer.needsFile = request.path !== null;
         return;
+      case 'report':
+        reports.subscribe(viewer, request.query);
+        return this.#requestPass();
       case 'cluster':
         viewer.showsCluster = request.on;
         if (request.on) this.#sendCluster(viewer);

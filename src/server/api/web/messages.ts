@@ -1,18 +1,13 @@
 // The JSON messages between a page and its node.
-import { limits } from '../../../base/index.ts';
+import { isRecord, limits } from '../../../base/index.ts';
+import { compileGlob, type Glob, type Path, parsePath } from '../../../core/paths/index.ts';
+import type { BackupFacts } from './backup-facts.ts';
 import {
-  baseName,
-  compileGlob,
-  type Glob,
-  type Path,
-  parentPath,
-  parsePath,
-} from '../../../core/paths/index.ts';
-import {
-  type InstanceState,
-  type ListedState,
-  servicesDirectory,
-} from '../../../core/services/index.ts';
+  type LeaseTimesMessage,
+  type ReportMessage,
+  type ReportQuery,
+  reportNames,
+} from './reports/types.ts';
 
 /** A request from a page. `parseWebRequest` validates it. */
 export type WebRequest =
@@ -26,17 +21,17 @@ export type WebRequest =
   | { readonly kind: 'close'; readonly list: ListName }
   /** Subscribes to a file, or unsubscribes if `path` is `null`. */
   | { readonly kind: 'look'; readonly path: Path | null }
+  /** Subscribes to a report, or unsubscribes if `query` is `null`. */
+  | { readonly kind: 'report'; readonly query: ReportQuery | null }
   | { readonly kind: 'cluster'; readonly on: boolean };
 
 /**
- * Identifies a list: the names in a directory, the files that match a glob, all services, or the
- * instances of one service. `id` is `d`, `g` or `s` followed by the path or glob.
+ * Identifies a list: the names in a directory, or the files that match a glob. `id` is `d` or `g`
+ * followed by the path or glob.
  */
 export type ListName =
   | { readonly kind: 'directory'; readonly id: string; readonly path: Path }
-  | { readonly kind: 'glob'; readonly id: string; readonly glob: Glob }
-  /** Lists the instances of `service`, or all services if it is `null`. */
-  | { readonly kind: 'services'; readonly id: string; readonly service: string | null };
+  | { readonly kind: 'glob'; readonly id: string; readonly glob: Glob };
 
 /** One row of a list. In a glob list, `name` is a full path. */
 export type ListRow =
@@ -46,8 +41,6 @@ export type ListRow =
       readonly bytes: number;
       /** 0 if the file has no lease. */
       readonly lease: number;
-      /** Set only in the instance list of a service. */
-      readonly instance?: InstanceHealth;
     }
   | {
       readonly name: string;
@@ -55,27 +48,7 @@ export type ListRow =
       readonly entries: number;
       /** The revision of the latest change under the directory since the list was opened, or 0. */
       readonly touched: number;
-      /** Set only in the list of services. */
-      readonly service?: ServiceHealth;
     };
-
-export type InstanceHealth = {
-  readonly state: ListedState;
-  /** The instance's address, version and tags. */
-  readonly about: string;
-  /** The reason for the state, if known. */
-  readonly why: string;
-  readonly weight: number;
-  /** Unix time in milliseconds by the writer's clock, or `null` if unknown. */
-  readonly sinceMs: number | null;
-};
-
-export type ServiceHealth = {
-  /** The state of the instances that receive requests, or `null` if there are none. */
-  readonly state: InstanceState | null;
-  /** How many instances are in each state. */
-  readonly states: Readonly<Partial<Record<ListedState, number>>>;
-};
 
 /** A message from the node to a page. */
 export type WebMessage =
@@ -88,6 +61,8 @@ export type WebMessage =
   | ClusterFacts
   | TimelineMessage
   | SamplesMessage
+  | ReportMessage
+  | LeaseTimesMessage
   /**
    * The request was invalid or exceeded a limit. `list` names the list that was not opened, if any.
    */
@@ -215,11 +190,7 @@ export type ClusterFacts = {
   readonly diskFreeBytes: number | null;
   readonly dataBytes: number | null;
   readonly memory: { readonly usedBytes: number; readonly quotaBytes: number } | null;
-  /**
-   * The age of the latest change in the backup, and how long the backup has been missing changes.
-   * `null` if this node writes no backup.
-   */
-  readonly backup: { readonly ageMs: number; readonly behindMs: number } | null;
+  readonly backup: BackupFacts;
 };
 
 export type MemberFacts = {
@@ -289,7 +260,7 @@ export type SamplesMessage = {
   readonly samples: readonly Sample[];
 };
 
-const listPattern = /^[dgs]\//;
+const listPattern = /^[dg]\//;
 
 /** Parses a list id. Returns `null` if it is too long or has an invalid path or glob. */
 export function parseListName(id: string): ListName | null {
@@ -300,12 +271,7 @@ export function parseListName(id: string): ListName | null {
     return glob === null ? null : { kind: 'glob', id, glob };
   }
   const path = parsePath(text);
-  if (path === null) return null;
-  if (id.startsWith('d')) return { kind: 'directory', id, path };
-  if (path === servicesDirectory) return { kind: 'services', id, service: null };
-  return parentPath(path) === servicesDirectory
-    ? { kind: 'services', id, service: baseName(path) }
-    : null;
+  return path && { kind: 'directory', id, path };
 }
 
 /** Parses a request from a page. Returns `null` if it is invalid. */
@@ -333,11 +299,26 @@ export function parseWebRequest(text: string): WebRequest | null {
       const path = typeof fields['path'] === 'string' ? parsePath(fields['path']) : null;
       return path && { kind: 'look', path };
     }
+    case 'report': {
+      if (fields['query'] === null) return { kind: 'report', query: null };
+      const query = parseReportQuery(fields['query']);
+      return query && { kind: 'report', query };
+    }
     case 'cluster':
       return { kind: 'cluster', on: fields['on'] === true };
     default:
       return null;
   }
+}
+
+function parseReportQuery(value: unknown): ReportQuery | null {
+  if (!isRecord(value)) return null;
+  const { subject = '', search = '', status = '', after = '' } = value;
+  const name = reportNames.find((each) => each === value['name']);
+  const isValid = [subject, search, status, after].every((field) => typeof field === 'string');
+  return name !== undefined && isValid
+    ? ({ name, subject, search, status, after } as ReportQuery)
+    : null;
 }
 
 function parseJsonObject(text: string): Readonly<Record<string, unknown>> | null {

@@ -1,13 +1,11 @@
-import { type InternalErrors, limits } from '../../../base/index.ts';
+import { limits } from '../../../base/index.ts';
 import { isBelow, type Path, rootPath } from '../../../core/paths/index.ts';
-import type { Scan, View } from '../../../core/tree/index.ts';
+import type { Scan } from '../../../core/tree/index.ts';
 import { DirectoryList } from './directory-list.ts';
 import { GlobList } from './glob-list.ts';
 import type { ListName } from './messages.ts';
-import { ServiceCache } from './service-cache.ts';
-import { ServiceList } from './service-list.ts';
 
-export type LiveList = DirectoryList | GlobList | ServiceList;
+export type LiveList = DirectoryList | GlobList;
 
 type SharedList = { readonly list: LiveList; users: number };
 
@@ -20,16 +18,12 @@ export class OpenLists {
   readonly #shared = new Map<string, SharedList>();
   readonly #byDirectory = new Map<Path, Set<DirectoryList>>();
   readonly #globs = new Set<GlobList>();
-  /** `null` while no page shows services. */
-  #services: ServiceCache | null = null;
   /** Changed files that have not been matched against the globs yet. */
   #changed = new Set<Path>();
   /** The number of open lists across all pages, whatever their permissions. */
   readonly #open: { count: number };
-  readonly #errors: InternalErrors;
 
-  constructor(open: { count: number }, errors: InternalErrors) {
-    this.#errors = errors;
+  constructor(open: { count: number }) {
     this.#open = open;
   }
 
@@ -61,8 +55,7 @@ export class OpenLists {
     this.#shared.delete(key);
     this.#open.count -= 1;
     if (shared.list instanceof GlobList) this.#globs.delete(shared.list);
-    else if (shared.list instanceof DirectoryList) this.#drop(shared.list);
-    else if (!this.all.some((list) => list instanceof ServiceList)) this.#services = null;
+    else this.#drop(shared.list);
   }
 
   recordChange(path: Path, revision: number): void {
@@ -75,7 +68,6 @@ export class OpenLists {
       const name = path.slice(from, end === -1 ? path.length : end);
       for (const list of lists) list.recordChange(name, revision);
     }
-    this.#services?.recordChange(path, revision);
     if (this.#globs.size === 0) return;
     this.#changed.add(path);
     if (this.#changed.size > limits.webChangedMax) {
@@ -85,13 +77,12 @@ export class OpenLists {
   }
 
   /**
-   * Passes the recorded changes to the glob and service lists. This is expensive, so it runs before
+   * Passes the recorded changes to the glob lists. This is expensive, so it runs before
    * an update rather than on every change.
    */
-  *applyChanges(view: View, nowMs: number): Scan<void> {
+  *applyChanges(): Scan<void> {
     const changed = this.#changed;
     this.#changed = new Set();
-    if (this.#services !== null) yield* this.#services.applyChanges(view, nowMs);
     for (const path of changed) {
       for (const list of this.#globs) {
         list.recordChange(path);
@@ -102,7 +93,6 @@ export class OpenLists {
 
   /** Invalidates all lists after changes were missed. */
   invalidate(): void {
-    this.#services?.invalidate();
     for (const { list } of this.#shared.values()) list.invalidate();
   }
 
@@ -111,10 +101,6 @@ export class OpenLists {
       const list = new GlobList(name.id, name.glob, pages);
       this.#globs.add(list);
       return list;
-    }
-    if (name.kind === 'services') {
-      this.#services ??= new ServiceCache(this.#errors);
-      return new ServiceList(name.id, name.service, pages, this.#services);
     }
     const list = new DirectoryList(name.id, name.path, pages);
     const siblings = this.#byDirectory.get(name.path) ?? new Set();

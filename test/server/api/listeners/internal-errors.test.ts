@@ -3,7 +3,8 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { Histogram, secondsBounds } from '../../../../src/base/index.ts';
 import { authorsVersion } from '../../../../src/core/tree/index.ts';
 import { Preconditions } from '../../../../src/server/api/http/preconditions.ts';
-import { ServiceList } from '../../../../src/server/api/web/service-list.ts';
+import { GlobList } from '../../../../src/server/api/web/glob-list.ts';
+import { ServiceCache } from '../../../../src/server/api/web/reports/service-cache.ts';
 import { sendRequest } from '../http/support/request.ts';
 import { ServedNode } from './support/served.ts';
 import { openWeb, StreamClient } from './support/web.ts';
@@ -57,19 +58,26 @@ test('a page responds with 500 after an exception', async () => {
   expect((await fetch(`${at}/?plain`)).status).toBe(200);
 });
 
-test('an exception in one list of the web view does not affect the other lists', async () => {
-  const { served, at } = await openWeb({ rethrows: false });
-  vi.spyOn(ServiceList.prototype, 'update').mockImplementation(boom);
-  const page = new StreamClient(`${at}/$live`);
-  await page.until(() => page.socket.readyState === page.socket.OPEN);
-  page.socket.send(JSON.stringify({ kind: 'hello' }));
-  for (const list of ['s/service', 'd/']) page.socket.send(JSON.stringify({ kind: 'open', list }));
-  await page.until(() => page.frames.some(({ kind }) => kind === 'refused'));
-  expect(page.frames.find(({ kind }) => kind === 'refused')?.['why']).toContain('Internal error');
-  served.node.set('/later', 'x');
-  await page.until(() => JSON.stringify(page.frames).includes('"later"'));
-  expect(served.server.errors.counts).toEqual([['web', 1]]);
-});
+test.each([
+  ['list', GlobList, { kind: 'open', list: 'g/**' }],
+  ['report', ServiceCache, { kind: 'report', query: { name: 'services' } }],
+])(
+  'an exception in one %s of the web view does not affect the other lists',
+  async (_, type, request) => {
+    const { served, at } = await openWeb({ rethrows: false });
+    vi.spyOn(type.prototype, 'update').mockImplementation(boom);
+    const page = new StreamClient(`${at}/$live`);
+    await page.until(() => page.socket.readyState === page.socket.OPEN);
+    page.socket.send(JSON.stringify({ kind: 'hello' }));
+    for (const each of [request, { kind: 'open', list: 'd/' }])
+      page.socket.send(JSON.stringify(each));
+    await page.until(() => page.frames.some(({ kind }) => kind === 'refused'));
+    expect(page.frames.find(({ kind }) => kind === 'refused')?.['why']).toContain('Internal error');
+    served.node.set('/later', 'x');
+    await page.until(() => JSON.stringify(page.frames).includes('"later"'));
+    expect(served.server.errors.counts).toEqual([['web', 1]]);
+  },
+);
 
 test('an exception closes an event stream without failing the write that it was sending', async () => {
   const { served, at } = await openWeb({ rethrows: false });

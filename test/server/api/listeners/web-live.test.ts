@@ -161,15 +161,13 @@ test('shows only the services that the secret may read', async () => {
   const page = new StreamClient(`${at}/$live?ticket=${ticket}`);
   await page.outcome();
   page.ask({ kind: 'hello', from: null, cluster: null });
-  page.ask({ kind: 'open', list: 's/service', pages: 1 });
-  page.ask({ kind: 'open', list: 's/service/api', pages: 1 });
-  await page.got(({ list, more }) => list === 's/service' && more === 0);
+  page.ask({ kind: 'report', query: { name: 'services' } });
+  await page.got(({ kind }) => kind === 'report');
   node.set('/service/api/b', '{"address":"10.0.0.2:80","static":true}');
   node.set('/service/web/b', '{"address":"10.0.0.2:80","static":true}');
-  await page.got(({ kind }) => kind === 'changes');
-  const lists = page.frames.filter(({ kind }) => kind === 'listing' || kind === 'changes');
-  expect(JSON.stringify(lists)).toContain('"name":"web","entries":2');
-  expect(JSON.stringify(lists)).not.toMatch(/"name":"(a|api|zoo)"/);
+  await page.got((frame) => JSON.stringify(frame).includes('"states":{"passing":2}'));
+  const reports = page.frames.filter(({ kind }) => kind === 'report');
+  expect(JSON.stringify(reports)).not.toMatch(/api|zoo/);
 });
 
 test('expires tickets after ten seconds, and evicts the oldest at the limit', async () => {

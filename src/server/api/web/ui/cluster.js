@@ -1,12 +1,19 @@
 /** @import { ClusterFacts, MemberFacts, TimelineEntry } from '../messages.ts' */
 /** @import { Model } from './model.js' */
+/** @import { PageContext, ReportOf } from './report-parts.js' */
 import { Chart } from './chart.js';
+import {
+  renderBackup,
+  renderClients,
+  renderCommands,
+  renderMemory,
+  renderPrograms,
+} from './cluster-cards.js';
 import {
   formatCount,
   formatDuration,
   formatMillis,
   formatNumber,
-  formatSize,
   formatTimeAgo,
 } from './format.js';
 import { html } from './html.js';
@@ -18,69 +25,42 @@ import { html } from './html.js';
 const quietMs = 800;
 const silentMs = 4500;
 const opacityMin = 0.45;
-/** The backup is written every second, so a lag of this length indicates a problem. */
-const backupLateMs = 10_000;
 /** A leader that is first seen this soon after the timeline started was elected earlier. */
 const timelineStartMarginMs = 3000;
 
 /**
  * The cluster status as this node sees it.
- * @param {{ model: Model, nowMs: number }} props
+ * @param {PageContext} context
+ * @param {ReportOf<'cluster'> | null} report
  */
-export function ClusterView({ model, nowMs }) {
-  const { cluster, now, samples } = model;
-  if (cluster === null || now === null)
-    return html`<main class="cluster"><p class="dim">loading</p></main>`;
+export function renderCluster(context, report) {
+  const { model, nowMs } = context;
+  const { cluster, now, samples, welcome } = model;
+  if (cluster === null || now === null) return html`<p class="blank" role="status">Loading…</p>`;
   const column = (/** @type {'commitMs' | 'commitP99Ms' | 'saveMs' | 'saveP99Ms'} */ name) =>
     samples.map((each) => each[name]);
   return html`
-    <main class="cluster">
-      <${Alarms} model=${model} />
-      <section class="members" aria-label="Members">
-        <h2>Members</h2>
-        <p>${leaderLine(model, nowMs)}${formatAvailability(cluster.judgement)}${cluster.changePending ? ' A membership change is in progress.' : ''}${cluster.alarms.length === 0 ? ' No alarms on this node.' : ''}</p>
-        <${Members} model=${model} nowMs=${nowMs} />
-      </section>
-      <section class="charts" aria-label="Charts">
-        <h2>The last two minutes</h2>
-        <div class="row">
-          <${Chart} title="Changes per second" unit="" values=${samples.map(({ writes }) => writes)} show=${(/** @type {number | null} */ value) => formatNumber(value ?? 0)} />
-          <${Chart} title="Commit latency" unit="ms" values=${column('commitMs')} upper=${column('commitP99Ms')} upperName="p99 under" show=${formatMillis} />
-          <${Chart} title="Log sync latency" unit="ms" values=${column('saveMs')} upper=${column('saveP99Ms')} upperName="p99 under" show=${formatMillis} />
-        </div>
-        <p class="dim">Changes are counted for the whole cluster. Commit latency covers this node's clients, and sync latency this node's log.</p>
-      </section>
-      <${Events} model=${model} nowMs=${nowMs} />
-      <p class="dim foot">${formatFooter(model)}</p>
-    </main>
+    <${Alarms} model=${model} />
+    <section class="members" aria-label="Members">
+      <h2>Members</h2>
+      <p>${leaderLine(model, nowMs)}${formatAvailability(cluster.judgement)}${cluster.changePending ? ' A membership change is in progress.' : ''}${cluster.alarms.length === 0 ? ' No alarms on this node.' : ''}</p>
+      <${Members} model=${model} nowMs=${nowMs} />
+    </section>
+    <div class="cards">${renderBackup(cluster)}${renderMemory(cluster, now.files)}</div>
+    <section class="charts" aria-label="Charts">
+      <h2>The last two minutes</h2>
+      <div class="row">
+        <${Chart} title="Changes per second" unit="" values=${samples.map(({ writes }) => writes)} show=${(/** @type {number | null} */ value) => formatNumber(value ?? 0)} />
+        <${Chart} title="Commit latency" unit="ms" values=${column('commitMs')} upper=${column('commitP99Ms')} upperName="p99 under" show=${formatMillis} />
+        <${Chart} title="Log sync latency" unit="ms" values=${column('saveMs')} upper=${column('saveP99Ms')} upperName="p99 under" show=${formatMillis} />
+      </div>
+      <p class="dim">Changes are counted for the whole cluster. Commit latency covers this node's clients, and sync latency this node's log.</p>
+    </section>
+    ${renderPrograms(context, report)}
+    ${renderClients(context, report)}
+    <${Events} model=${model} nowMs=${nowMs} />
+    <p class="dim foot">This node: ${welcome?.node} at ${welcome?.address}, doozerd ${welcome?.version}, up ${formatDuration(cluster.uptimeMs)}.</p>
   `;
-}
-
-/** @param {Model} model */
-function formatFooter({ cluster, welcome, now }) {
-  if (cluster === null) return '';
-  const words = [
-    `This node: ${welcome?.node ?? ''} at ${welcome?.address ?? ''}, doozerd ${welcome?.version ?? ''}, up ${formatDuration(cluster.uptimeMs)}.`,
-    `${formatCount(now?.files ?? 0, 'file')}.`,
-  ];
-  if (cluster.memory !== null) {
-    const { usedBytes, quotaBytes } = cluster.memory;
-    words.push(
-      `The data uses ${formatSize(usedBytes)} of the memory quota of ${formatSize(quotaBytes)}.`,
-    );
-  }
-  if (cluster.dataBytes !== null)
-    words.push(`The data directory uses ${formatSize(cluster.dataBytes)}.`);
-  if (cluster.diskFreeBytes !== null)
-    words.push(`${formatSize(cluster.diskFreeBytes)} of disk space is free.`);
-  if (cluster.backup !== null) {
-    const { ageMs, behindMs } = cluster.backup;
-    const isUpToDate = behindMs < backupLateMs;
-    words.push(
-      `The latest change in the backup is ${formatDuration(ageMs)} old; ${isUpToDate ? 'the backup is up to date' : `writes from the last ${formatDuration(behindMs)} are not backed up`}.`,
-    );
-  }
-  return words.join(' ');
 }
 
 /** @param {Model} model @param {number} nowMs */
@@ -104,13 +84,6 @@ function formatAvailability(judgement) {
   const { failureTolerance: count } = judgement;
   return ` The cluster accepts writes and tolerates ${count === 0 ? 'no voter failure' : formatCount(count, 'voter failure')}.`;
 }
-
-/**
- * Renders the commands between backquotes as code.
- * @param {string} next
- */
-const renderCommands = (next) =>
-  next.split('`').map((part, i) => (i % 2 === 1 ? html`<code>${part}</code>` : part));
 
 /** @param {{ model: Model, nowMs: number }} props */
 function Members({ model, nowMs }) {

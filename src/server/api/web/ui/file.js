@@ -1,4 +1,4 @@
-/** @import { ListKind, Model } from './model.js' */
+/** @import { Model } from './model.js' */
 import { formatEtcdKey } from './etcd-keys.js';
 import {
   decodeBody,
@@ -12,7 +12,6 @@ import {
 } from './format.js';
 import { html } from './html.js';
 import { isDirectory } from './model.js';
-import { renderHealth } from './services.js';
 import { Breadcrumbs } from './tree.js';
 import { explainPath } from './words.js';
 
@@ -20,9 +19,9 @@ import { explainPath } from './words.js';
 
 /**
  * The details pane: the body and metadata of the selected file, or the purpose of a directory.
- * @param {{ model: Model, nowMs: number, kind: ListKind, form: BodyFormat | null, setForm: (form: BodyFormat) => void, go: (path: string) => void }} props
+ * @param {{ model: Model, nowMs: number, form: BodyFormat | null, setForm: (form: BodyFormat) => void, go: (path: string) => void }} props
  */
-export function DetailsPane({ model, nowMs, kind, form, setForm, go }) {
+export function DetailsPane({ model, nowMs, form, setForm, go }) {
   const { selected: path, card } = model;
   const words = explainPath(path);
   const etcdKey = formatEtcdKey(path);
@@ -32,8 +31,7 @@ export function DetailsPane({ model, nowMs, kind, form, setForm, go }) {
       <h2><${Breadcrumbs} path=${path} go=${go} /></h2>
       ${words !== null && html`<p class="words">${words.sentence}</p>`}
       ${etcdKey !== null && html`<p><span class="dim">${path.endsWith('=') ? 'etcd key ' : 'etcd keys with the prefix '}</span><code class="etcd-key">${etcdKey}</code></p>`}
-      ${kind === 's' && renderHealth(model, path)}
-      ${card === null || card.path !== path ? html`<p class="dim">loading</p>` : kind === 's' && card.file === null ? '' : renderDetails(model, card, form, setForm)}
+      ${card === null || card.path !== path ? html`<p class="dim">loading</p>` : renderDetails(model, card, form, setForm)}
     </section>
   `;
 }

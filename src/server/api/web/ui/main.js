@@ -2,9 +2,9 @@
 /** @import { BodyFormat } from './file.js' */
 /** @import { TreeProps } from './tree.js' */
 /** @import { Resumed } from './warnings.js' */
-/** @typedef {'tree' | 'services' | 'cluster'} View */
+/** @import { ReportQuery } from '../reports/types.ts' */
+/** @import { Section } from './reports.js' */
 import { BannerLine } from './banner.js';
-import { ClusterView } from './cluster.js';
 import { DetailsPane } from './file.js';
 import { formatDuration, formatNumber } from './format.js';
 import { html } from './html.js';
@@ -12,17 +12,14 @@ import { isDirectory, Model } from './model.js';
 import {
   ancestorPaths,
   baseName,
-  clusterUrl,
   filterToGlob,
   isPath,
-  isServicePath,
   parentPath,
   parseLocation,
-  servicesDirectory,
-  toServicesUrl,
   toUrl,
 } from './paths.js';
-import { Services } from './services.js';
+import { ReportView } from './report-view.js';
+import { OpenReport, parseReportUrl, reportPages, toReportUrl } from './reports.js';
 import { session, signOut } from './session.js';
 import { Account, SignIn } from './sign-in.js';
 import { Stream } from './stream.js';
@@ -42,12 +39,14 @@ const typingMs = 250;
 const resumedMs = 6000;
 
 const model = new Model();
+/** Its query is `null` while the page shows the tree. */
+const openReport = new OpenReport();
 const stream = new Stream({ opened: onConnected, message: onMessage, changed: () => draw() });
 /**
  * `filterInput` is the text in the field, which every draw writes back; `filter` follows it after `typingMs`.
- * @type {{ view: View, filter: string, filterInput: string, form: BodyFormat | null, resumed: Resumed | null }}
+ * @type {{ filter: string, filterInput: string, form: BodyFormat | null, resumed: Resumed | null }}
  */
-const page = { view: 'tree', filter: '', filterInput: '', form: null, resumed: null };
+const page = { filter: '', filterInput: '', form: null, resumed: null };
 /**
  * The path that a link opened, until the node reports whether it is a file or a directory.
  * @type {string | null}
@@ -60,9 +59,6 @@ let frame = null;
 let ticker = 0;
 let typing = 0;
 const app = /** @type {HTMLElement} */ (document.getElementById('app'));
-
-/** Returns the kind of list that the current view uses for a directory. */
-const listKind = () => (page.view === 'services' ? 's' : 'd');
 
 /** @param {string} list @param {number} [pages] */
 function openList(list, pages = 1) {
@@ -83,12 +79,14 @@ function onConnected() {
   stream.send({ kind: 'hello', from, cluster: model.welcome?.cluster ?? null });
   for (const { id, pages } of model.open.values()) stream.send({ kind: 'open', list: id, pages });
   if (isPath(model.selected)) stream.send({ kind: 'look', path: model.selected });
-  if (page.view === 'cluster') stream.send({ kind: 'cluster', on: true });
+  if (openReport.query !== null) stream.send({ kind: 'report', query: openReport.query });
+  if (getSection() === 'cluster') stream.send({ kind: 'cluster', on: true });
 }
 
 /** @param {WebMessage} received */
 function onMessage(received) {
   model.take(received, performance.now());
+  openReport.take(received, performance.now());
   if (received.kind === 'welcome' && page.resumed !== null) page.resumed.to = received.revision;
   if (received.kind === 'file' && received.path === linkedPath) {
     // The link points to a file, so there is no directory to open.
@@ -103,12 +101,10 @@ function onMessage(received) {
 function closeDeletedLists() {
   for (const id of [...model.open.keys()]) {
     const path = id.slice(1);
-    const kind = id.startsWith('s') ? 's' : 'd';
-    const isFirst = path === (kind === 's' ? servicesDirectory : '/');
-    if (id.startsWith('g') || isFirst || path === linkedPath) continue;
-    const line = model.lineAt(path, kind);
+    if (id.startsWith('g') || path === '/' || path === linkedPath) continue;
+    const line = model.lineAt(path);
     if (
-      !model.open.has(kind + parentPath(path)) ||
+      !model.open.has(`d${parentPath(path)}`) ||
       (line !== undefined && (line.goneAtMs !== null || !isDirectory(line.row)))
     )
       closeList(id);
@@ -125,10 +121,10 @@ function select(path) {
 }
 
 /** @param {string} path @param {boolean} [open] */
-function toggle(path, open = !model.open.has(listKind() + path)) {
-  if (page.view === 'tree' && page.filter !== '') return;
-  if (open) openList(listKind() + path);
-  else closeBelow(listKind() + path);
+function toggle(path, open = !model.open.has(`d${path}`)) {
+  if (page.filter !== '') return;
+  if (open) openList(`d${path}`);
+  else closeBelow(`d${path}`);
   draw();
 }
 
@@ -148,7 +144,7 @@ function more(list) {
  * @param {string} path
  */
 function go(path) {
-  enter('tree');
+  setReport(null);
   setFilter('');
   revealPath(path);
   setUrl(true);
@@ -161,21 +157,14 @@ function go(path) {
  */
 function revealPath(path) {
   if (!isPath(path)) return model.selectNothing(path);
-  const isTree = page.view !== 'services';
   for (const directory of [...ancestorPaths(path), path]) {
-    const list = listKind() + directory;
-    if (!model.open.has(list) && (isTree || isServiceDirectory(directory))) openList(list);
+    const list = `d${directory}`;
+    if (!model.open.has(list)) openList(list);
   }
-  linkedPath = path === '/' || !isTree ? null : path;
+  linkedPath = path === '/' ? null : path;
   model.select(path);
   stream.send({ kind: 'look', path });
 }
-
-/**
- * Returns true for the directory of all services or of one service.
- * @param {string} path
- */
-const isServiceDirectory = (path) => isServicePath(path) && path.split('/').length <= 3;
 
 /** Replaces both the filter and the text in its field. @param {string} text */
 function setFilter(text) {
@@ -204,34 +193,43 @@ function onFilterInput({ target }) {
   }, typingMs);
 }
 
-/** @param {View} view */
-function enter(view) {
-  if (view === page.view) return;
-  if (page.view === 'services') closeBelow(`s${servicesDirectory}`);
-  page.view = view;
-  stream.send({ kind: 'cluster', on: view === 'cluster' });
+const getSection = () =>
+  openReport.query === null ? 'tree' : reportPages[openReport.query.name].section;
+
+/** @param {ReportQuery | null} query `null` for the tree. */
+function setReport(query) {
+  if (query === null && openReport.query === null) return;
+  const wasCluster = getSection() === 'cluster';
+  openReport.open(query);
+  stream.send({ kind: 'report', query });
+  if (wasCluster !== (getSection() === 'cluster'))
+    stream.send({ kind: 'cluster', on: !wasCluster });
 }
 
-/** @param {View} view */
-function show(view) {
-  if (view === page.view) return;
-  enter(view);
-  const { selected } = model;
-  if (view === 'services') revealPath(isServicePath(selected) ? selected : servicesDirectory);
-  else if (view === 'tree' && model.lineAt(selected) === undefined) revealPath(selected);
-  setUrl(true);
+/** Changes the search or filter of the report. @param {Partial<ReportQuery>} changes */
+function refine(changes) {
+  if (openReport.query === null) return;
+  setReport({ ...openReport.query, after: '', ...changes });
+  setUrl(false);
   draw();
+}
+
+/** Follows a link without reloading the page. @param {string} url */
+function navigate(url) {
+  history.pushState(null, '', url);
+  followUrl();
+  drawNow();
+  if (document.activeElement === document.body) document.getElementById('page-title')?.focus();
+}
+
+function formatTreeUrl() {
+  const query = page.filter === '' ? '' : `?filter=${encodeURIComponent(page.filter)}`;
+  return `${toUrl(model.selected)}${query}`;
 }
 
 /** @param {boolean} addsHistoryEntry Whether to add a history entry. */
 function setUrl(addsHistoryEntry) {
-  const query = page.filter === '' ? '' : `?filter=${encodeURIComponent(page.filter)}`;
-  const urls = {
-    tree: `${toUrl(model.selected)}${query}`,
-    services: toServicesUrl(model.selected),
-    cluster: clusterUrl,
-  };
-  const url = urls[page.view];
+  const url = openReport.query === null ? formatTreeUrl() : toReportUrl(openReport.query);
   try {
     if (addsHistoryEntry) history.pushState(null, '', url);
     else history.replaceState(null, '', url);
@@ -241,10 +239,12 @@ function setUrl(addsHistoryEntry) {
 }
 
 function followUrl() {
-  const { view, path, filter } = parseLocation(location);
-  enter(view);
-  if (view === 'tree') setFilter(filter);
-  if (view !== 'cluster') revealPath(path);
+  setReport(parseReportUrl(location));
+  if (openReport.query === null) {
+    const { path, filter } = parseLocation(location);
+    setFilter(filter);
+    revealPath(path);
+  }
   draw();
 }
 
@@ -275,7 +275,8 @@ function drawNow() {
 function formatTitle() {
   const cluster = model.welcome?.clusterName;
   if (cluster === undefined) return document.title;
-  return `${cluster} ${page.view === 'tree' ? model.selected : page.view} doozer viewer`;
+  const { query } = openReport;
+  return `${cluster} ${query === null ? model.selected : query.subject || query.name} doozer viewer`;
 }
 
 /** @param {{ nowMs: number }} props */
@@ -299,28 +300,29 @@ function App({ nowMs }) {
     <header>
       <h1><span class="brand">doozer</span> <b>${model.welcome?.clusterName ?? ''}</b></h1>
       <nav aria-label="Views">
-        ${tab('tree', 'Tree', toUrl(model.selected))}${tab('services', 'Services', toServicesUrl(model.selected))}${tab('cluster', 'Cluster', clusterUrl)}
+        ${tab('tree', 'Tree')}${tab('services', 'Services')}${tab('locks', 'Locks')}${tab('cluster', 'Cluster')}
       </nav>
       <${NodeSummary} nowMs=${nowMs} />
       <${Account} onSignOut=${signOut} />
     </header>
     <${BannerLine} banner=${banner} tryNow=${() => stream.tryNow()} />
     <div class=${`content${isStale ? ' stale' : ''}`}>
-      ${page.view === 'cluster' ? html`<${ClusterView} model=${model} nowMs=${nowMs} />` : html`<${SplitView} nowMs=${nowMs} />`}
+      ${openReport.query === null ? html`<${SplitView} nowMs=${nowMs} />` : html`<${ReportView} ...${{ model, open: openReport, query: openReport.query, nowMs, refine, navigate }} />`}
     </div>
   `;
 }
 
-/** @param {View} view @param {string} text @param {string} url */
-function tab(view, text, url) {
+/** @param {Section | 'tree'} view @param {string} text */
+function tab(view, text) {
+  const url = view === 'tree' ? formatTreeUrl() : toReportUrl({ name: view });
   const alarms = view === 'cluster' ? (model.cluster?.alarms.length ?? 0) : 0;
   return html`
-    <a href=${url} aria-current=${page.view === view ? 'page' : undefined} onClick=${(
+    <a href=${url} aria-current=${getSection() === view ? 'page' : undefined} onClick=${(
       /** @type {MouseEvent} */ event,
     ) => {
       if (event.ctrlKey || event.metaKey || event.shiftKey) return;
       event.preventDefault();
-      show(view);
+      if (url !== location.pathname + location.search) navigate(url);
     }}>${text}${alarms > 0 ? html` <span class="badge">${alarms}<span class="sr"> alarms</span></span>` : ''}</a>`;
 }
 
@@ -348,12 +350,11 @@ function NodeSummary({ nowMs }) {
  * @param {{ nowMs: number }} props
  */
 function SplitView({ nowMs }) {
-  const isTree = page.view === 'tree';
   const props = { model, nowMs, draws, selected: model.selected, select, toggle, more };
   return html`
     <main class="split">
-      ${isTree ? html`<${TreeView} ...${props} />` : html`<${Services} ...${props} />`}
-      <${DetailsPane} model=${model} nowMs=${nowMs} kind=${listKind()} form=${page.form} setForm=${setForm} go=${go} />
+      <${TreeView} ...${props} />
+      <${DetailsPane} model=${model} nowMs=${nowMs} form=${page.form} setForm=${setForm} go=${go} />
     </main>
   `;
 }
@@ -399,7 +400,7 @@ addEventListener('keydown', (event) => {
   const isTyping =
     event.target instanceof HTMLInputElement || event.target instanceof HTMLTextAreaElement;
   if (event.key === '/' && !isTyping && !event.ctrlKey && !event.metaKey) {
-    document.getElementById('filter')?.focus();
+    (document.getElementById('filter') ?? document.getElementById('search'))?.focus();
     event.preventDefault();
   }
   if (event.key === 'Escape' && isTyping && baseName(event.target.id) === 'filter') {

@@ -1,5 +1,5 @@
 /** @import { ListChanges, ClusterFacts, FileCard, FileHistory, Listing, RemainingRows, LiveStatus, ListRow, Sample, TimelineEntry, WebMessage, WelcomeMessage } from '../messages.ts' */
-import { baseName, joinPath, parentPath, servicesDirectory } from './paths.js';
+import { baseName, joinPath, parentPath } from './paths.js';
 
 /**
  * A row with its display state.
@@ -9,11 +9,6 @@ import { baseName, joinPath, parentPath, servicesDirectory } from './paths.js';
 /**
  * An open directory or filter.
  * @typedef {{ id: string, pages: number, lines: Map<string, Line>, names: string[] | null, more: RemainingRows, revision: number, loaded: boolean }} OpenList
- */
-
-/**
- * The kind of a directory's list: `d` for names, `s` for services.
- * @typedef {'d' | 's'} ListKind
  */
 
 /**
@@ -188,12 +183,11 @@ export class Model {
   /**
    * Returns the line for a path, if it is shown.
    * @param {string} path
-   * @param {ListKind} [kind]
    * @returns {Line | undefined}
    */
-  lineAt(path, kind = 'd') {
+  lineAt(path) {
     const parent = parentPath(path);
-    return parent === null ? undefined : this.open.get(kind + parent)?.lines.get(baseName(path));
+    return parent === null ? undefined : this.open.get(`d${parent}`)?.lines.get(baseName(path));
   }
 
   /**
@@ -203,18 +197,7 @@ export class Model {
   shownTree() {
     /** @type {VisibleLine[]} */
     const shown = [];
-    this.#append(shown, 'd', '/', 1);
-    return shown;
-  }
-
-  /**
-   * Returns the lines of all services, and of the instances of expanded services.
-   * @returns {VisibleLine[]}
-   */
-  shownServices() {
-    /** @type {VisibleLine[]} */
-    const shown = [];
-    this.#append(shown, 's', servicesDirectory, 1);
+    this.#append(shown, '/', 1);
     return shown;
   }
 
@@ -372,9 +355,9 @@ export class Model {
     this.cluster = facts;
   }
 
-  /** @param {VisibleLine[]} shown @param {ListKind} kind @param {string} directory @param {number} level */
-  #append(shown, kind, directory, level) {
-    const list = this.open.get(kind + directory);
+  /** @param {VisibleLine[]} shown @param {string} directory @param {number} level */
+  #append(shown, directory, level) {
+    const list = this.open.get(`d${directory}`);
     if (list === undefined) return;
     const names = sortedNames(list);
     names.forEach((name, place) => {
@@ -382,8 +365,7 @@ export class Model {
       if (line === undefined) return;
       const path = joinPath(directory, name);
       shown.push({ kind: 'line', path, name, level, line, place: place + 1, of: names.length });
-      if (isDirectory(line.row) && line.goneAtMs === null)
-        this.#append(shown, kind, path, level + 1);
+      if (isDirectory(line.row) && line.goneAtMs === null) this.#append(shown, path, level + 1);
     });
     if (!list.loaded) shown.push({ kind: 'waiting', path: directory, level });
     else if (list.more !== 0)

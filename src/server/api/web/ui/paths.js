@@ -26,24 +26,6 @@ export function ancestorPaths(path) {
   return found;
 }
 
-export const clusterUrl = '/$cluster';
-const servicesUrl = '/$services';
-/** The service registry, which has one directory per service. */
-export const servicesDirectory = '/service';
-
-/**
- * Returns true if the path is at or under the service registry.
- * @param {string} path
- */
-export const isServicePath = (path) => `${path}/`.startsWith(`${servicesDirectory}/`);
-
-/**
- * Returns the URL of the services view with `path` selected.
- * @param {string} path
- */
-export const toServicesUrl = (path) =>
-  servicesUrl + (isServicePath(path) ? toUrl(path.slice(servicesDirectory.length) || '/') : '/');
-
 /**
  * Returns the URL of a path, which always ends in a slash.
  * @param {string} path
@@ -52,21 +34,18 @@ export const toUrl = (path) =>
   path === '/' ? '/' : `${path.split('/').map(encodeURIComponent).join('/')}/`;
 
 /**
- * Parses a URL into a view, a path and a filter.
+ * Parses a URL of the tree into a path and a filter.
  * @param {Location | URL} at
  */
 export function parseLocation({ pathname, search }) {
   const filter = new URLSearchParams(search).get('filter') ?? '';
-  if (pathname === clusterUrl) return { view: /** @type {const} */ ('cluster'), path: '/', filter };
-  const isServices = `${pathname}/`.startsWith(`${servicesUrl}/`);
-  const view = isServices ? /** @type {const} */ ('services') : /** @type {const} */ ('tree');
-  let path = pathname.replace(/\/$/, '').replace(servicesUrl, servicesDirectory);
+  let path = pathname.replace(/\/$/, '');
   try {
     path = decodeURIComponent(path);
   } catch {
     // Keep the path as it is if the encoding is invalid.
   }
-  return { view, path: path === '' ? '/' : path, filter };
+  return { path: path === '' ? '/' : path, filter };
 }
 
 /**

@@ -1,84 +1,141 @@
-/** @import { InstanceHealth, ListRow, ServiceHealth } from '../messages.ts' */
-/** @import { Model } from './model.js' */
-/** @import { Item, TreeProps } from './tree.js' */
-import { formatDuration, formatNumber } from './format.js';
+// The pages for services, the instances of one service, and routes.
+/** @import { InstanceRow, ReportName, RouteRow, ServiceRow } from '../reports/types.ts' */
+/** @import { PageContext, ReportOf } from './report-parts.js' */
+import { formatNumber } from './format.js';
 import { html } from './html.js';
-import { servicesDirectory } from './paths.js';
-import { Tree } from './tree.js';
+import { toUrl } from './paths.js';
+import {
+  formatAge,
+  renderItemTitle,
+  renderListTitle,
+  renderPage,
+  renderSearch,
+  renderStatus,
+  renderTags,
+} from './report-parts.js';
+import { toReportUrl } from './reports.js';
+import { canSetWeight, renderWeightActions } from './weights.js';
 
-/** The services and their instances. @param {Omit<TreeProps, 'shown' | 'kind' | 'label' | 'cells'>} props */
-export function Services(props) {
-  const { model } = props;
-  const shown = model.shownServices();
-  const cells = (/** @type {Item} */ each, /** @type {number} */ nowMs) =>
-    healthCells(model, each, nowMs);
-  return html`
-    <section class="left" aria-label="Services">
-      <p class="filter dim" role="status">${renderSummary(model)}</p>
-      <div class="head dim" aria-hidden="true"><span>name</span><span class="size">health</span><span class="rev">duration</span></div>
-      <${Tree} ...${props} shown=${shown} kind="s" label="Services" cells=${cells} />
-    </section>
-  `;
+/** @type {[ReportName, string][]} */
+const lists = [
+  ['services', 'Services'],
+  ['routes', 'Routes'],
+];
+const explanations = {
+  unavailable: 'No instance receives requests.',
+  failing: 'No instance in rotation is passing, so requests go to those that are failing or gone.',
+  degraded: 'Requests go to the passing instances, but others have a problem.',
+  healthy: 'Requests go to the passing instances.',
+  unknown: 'Your secret may not read all instances and weights of this service.',
+};
+const serviceStatuses = Object.keys(explanations);
+const instanceStatuses = ['failing', 'gone', 'ignored', 'draining', 'out', 'passing'];
+
+/** @param {{ status: string }} row */
+const isBad = ({ status }) => ['failing', 'unavailable', 'missing', 'invalid'].includes(status);
+
+/** @param {ServiceRow} service */
+const formatStates = ({ states }) =>
+  Object.entries(states)
+    .sort(([a], [b]) => instanceStatuses.indexOf(b) - instanceStatuses.indexOf(a))
+    .map(([state, count]) => `${formatNumber(count)} ${state}`)
+    .join(', ');
+
+/** @param {PageContext} context @param {ReportOf<'services'> | null} report */
+export function renderServices(context, report) {
+  const { search } = context.query;
+  /** A search that the name does not explain continues among the instances. */
+  const toLink = (/** @type {ServiceRow} */ { name }) =>
+    toReportUrl({ name: 'service', subject: name, search: name.includes(search) ? '' : search });
+  return [
+    renderListTitle(context, lists),
+    renderSearch(context, report?.page, {
+      hint: 'Search by name, tag, instance or address',
+      statuses: serviceStatuses,
+    }),
+    renderPage(context, report?.page, {
+      label: 'Services',
+      identify: ({ name }) => `/service/${name}`,
+      isBad,
+      empty: html`No service is registered. Try <code>doozer register web 127.0.0.1:8080</code>.`,
+      columns: [
+        { title: 'service', cell: (row) => html`<a href=${toLink(row)}>${row.name}</a>` },
+        { title: 'health', cell: ({ status }) => renderStatus(status) },
+        { title: 'instances', cell: formatStates },
+        { title: 'tags', style: 'fill', cell: ({ tags }) => renderTags(tags) },
+      ],
+    }),
+  ];
 }
 
-/** @param {Model} model */
-function renderSummary({ open }) {
-  const list = open.get(`s${servicesDirectory}`);
-  if (list?.loaded !== true || typeof list.more !== 'number') return 'loading';
-  const count = list.lines.size + list.more;
-  if (count === 0)
-    return html`No service is registered. Try <code>doozer register web 127.0.0.1:8080</code>.`;
-  return `${formatNumber(count)} ${count === 1 ? 'service' : 'services'}`;
+/** @param {PageContext} context @param {ReportOf<'service'> | null} report */
+export function renderService(context, report) {
+  const { subject: name } = context.query;
+  const service = report?.service;
+  const toPath = (/** @type {InstanceRow} */ { id }) => `/service/${name}/${id}`;
+  const routes = toReportUrl({ name: 'routes', search: name });
+  return [
+    renderItemTitle(['services', 'Services'], name, service && renderStatus(service.status)),
+    service &&
+      html`<p class="summary">${formatStates(service)}. ${explanations[service.status]} <a href=${routes}>Find its routes</a></p>`,
+    renderSearch(context, report?.page, {
+      hint: 'Search by instance, tag, version or address',
+      statuses: instanceStatuses,
+    }),
+    renderPage(context, report?.page, {
+      label: 'Instances',
+      identify: toPath,
+      isBad,
+      empty: 'This service has no registered instances.',
+      columns: [
+        { title: 'instance', cell: (row) => html`<a href=${toUrl(toPath(row))}>${row.id}</a>` },
+        { title: 'health', style: 'fill', cell: renderStatusAndReason },
+        { title: 'address', cell: ({ address }) => address && html`<code>${address}</code>` },
+        { title: 'version', cell: ({ version }) => version && html`<bdi>${version}</bdi>` },
+        { title: 'tags', cell: ({ tags }) => renderTags(tags) },
+        { title: 'for', style: 'n', cell: ({ sinceMs }) => formatAge(context, sinceMs) },
+        { title: 'weight', style: 'n', cell: ({ weight }) => String(weight) },
+        report?.page.rows.some((row) => canSetWeight(name, row)) === true && {
+          title: 'actions',
+          style: 'actions',
+          cell: (row) => service && renderWeightActions(service, row),
+        },
+      ],
+    }),
+  ];
 }
 
-/**
- * Renders the health of the selected service or instance.
- * @param {Model} model
- * @param {string} path
- */
-export function renderHealth(model, path) {
-  const line = model.lineAt(path, 's');
-  const list = model.open.get(`s${path}`);
-  if (line === undefined) {
-    const hasNoInstances =
-      path !== servicesDirectory && list?.loaded === true && list.lines.size === 0;
-    return hasNoInstances ? html`<p>This service has no registered instances.</p>` : null;
-  }
-  const { hint, state } = getHealth(line.row);
-  return html`<p><span class=${`state ${state}`}>${state}</span> ${hint}</p>`;
-}
+/** @param {{ status: string, reason: string }} row */
+export const renderStatusAndReason = ({ status, reason }) =>
+  html`${renderStatus(status)}${reason && html` <bdi class="reason">${reason}</bdi>`}`;
 
-/**
- * Renders a row's health, its reason and its duration.
- * @param {Model} model
- * @param {Item} each
- * @param {number} nowMs
- */
-function healthCells({ clockAheadMs }, { line: { row, goneAtMs } }, nowMs) {
-  const { hint, state, sinceMs } = getHealth(row);
-  const isKnown = sinceMs !== null && clockAheadMs !== null && goneAtMs === null;
-  return html`
-    <span class="hint">${hint}</span>
-    <span class="size"><span class=${`state ${state}`}>${goneAtMs === null ? state : 'gone'}</span></span>
-    <span class="rev"><span>${isKnown ? formatDuration(nowMs + clockAheadMs - sinceMs) : ''}</span></span>
-  `;
-}
+/** @param {RouteRow} route */
+const renderTarget = ({ service, tag }) =>
+  service &&
+  html`<a href=${toReportUrl({ name: 'service', subject: service })}>${service}</a> ${renderTags(tag === null ? [] : [tag])}`;
 
-/** @param {ListRow} row */
-const getHealth = (row) =>
-  'entries' in row ? getServiceHealth(row.service) : getInstanceHealth(row.instance);
-
-/** @param {ServiceHealth | undefined} service */
-function getServiceHealth(service) {
-  const states = Object.entries(service?.states ?? {});
-  const hint = states.map(([state, count]) => `${formatNumber(count)} ${state}`).join(', ');
-  return { hint, state: service?.state ?? 'unavailable', sinceMs: null };
-}
-
-/** @param {InstanceHealth | undefined} instance */
-function getInstanceHealth(instance) {
-  if (instance === undefined) return { hint: '', state: '', sinceMs: null };
-  const { about, sinceMs, state, weight, why } = instance;
-  const hint = [about, weight === 100 ? '' : `weight ${weight}`, why].filter((word) => word !== '');
-  return { hint: hint.join(', '), state, sinceMs };
-}
+/** @param {PageContext} context @param {ReportOf<'routes'> | null} report */
+export const renderRoutes = (context, report) => [
+  renderListTitle(context, lists),
+  renderSearch(context, report?.page, {
+    hint: 'Search by host, path, service or tag',
+    statuses: ['missing', 'invalid', ...serviceStatuses],
+  }),
+  renderPage(context, report?.page, {
+    label: 'Routes',
+    identify: ({ path, prefix }) => path + prefix,
+    isBad,
+    empty: html`There are no routes. Try <code>doozer route shop.example web</code>.`,
+    columns: [
+      {
+        title: 'host',
+        cell: ({ path, host }) =>
+          html`<a href=${toUrl(path)}>${host === '-' ? 'any other host' : host}</a>`,
+      },
+      { title: 'path', cell: ({ prefix }) => prefix && html`<code>${prefix}</code>` },
+      { title: 'service', cell: renderTarget },
+      { title: 'health', style: 'fill', cell: renderStatusAndReason },
+      { title: 'options', cell: ({ options }) => options.join(', ') },
+    ],
+  }),
+];

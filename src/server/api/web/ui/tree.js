@@ -1,4 +1,4 @@
-/** @import { ListKind, Model, VisibleLine } from './model.js' */
+/** @import { Model, VisibleLine } from './model.js' */
 /** @typedef {Extract<VisibleLine, { kind: 'line' }>} Item */
 import { formatEtcdKey, formatEtcdName, isUnrootedName } from './etcd-keys.js';
 import { formatCount, formatNumber, formatSize } from './format.js';
@@ -17,7 +17,7 @@ const overscanLines = 8;
 /**
  * @typedef {{
  *   model: Model, shown: VisibleLine[], nowMs: number, draws: number,
- *   selected: string, kind: ListKind | null, label: string, cells: (each: Item, nowMs: number) => unknown,
+ *   selected: string, kind: 'd' | null, label: string, cells: (each: Item, nowMs: number) => unknown,
  *   select: (path: string) => void, toggle: (path: string, open?: boolean) => void,
  *   more: (list: string) => void,
  * }} TreeProps
@@ -223,7 +223,7 @@ export class Tree extends Component {
         aria-selected=${path === selected} aria-expanded=${folder ? isOpen : undefined}
         tabindex=${isTabStop ? 0 : -1} onClick=${choose}>
         <span class=${`mark${folder ? (isOpen ? ' open' : ' shut') : ''}`} aria-hidden="true"></span>
-        <span class="name">${decoded ?? name}${folder && this.props.kind !== 's' ? '/' : ''}</span>
+        <span class="name">${decoded ?? name}${folder ? '/' : ''}</span>
         ${cells(each, nowMs)}
       </div>
     `;

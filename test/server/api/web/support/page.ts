@@ -2,6 +2,7 @@ import { decodeUtf8 } from '../../../../../src/base/index.ts';
 import { getNodeHealth } from '../../../../../src/server/api/rpc/common/health.ts';
 import type { WebMessage } from '../../../../../src/server/api/web/index.ts';
 import { LiveView, type WebSink, type WebStream } from '../../../../../src/server/api/web/index.ts';
+import type { ViewerAccess } from '../../../../../src/server/api/web/reports/context.ts';
 import { Scheduler } from '../../../../../src/server/node/index.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { strictErrors } from '../../../../support/internal-errors.ts';
@@ -20,7 +21,7 @@ export class FakePage {
   frameBytes = 0;
   closedFor: string | null = null;
 
-  constructor(live: LiveView) {
+  constructor(live: LiveView, access: ViewerAccess) {
     const sink: WebSink = {
       send: (frame) => {
         this.frames += 1;
@@ -32,7 +33,7 @@ export class FakePage {
         this.closedFor = reason;
       },
     };
-    this.stream = live.open(sink);
+    this.stream = live.open(sink, access);
   }
 
   ask(request: object): void {
@@ -80,7 +81,11 @@ export class LiveViewFixture {
   }
 
   page(from: number | null = null, cluster: string | null = null): FakePage {
-    const page = new FakePage(this.live);
+    const page = new FakePage(this.live, {
+      node: this.node,
+      scope: () => null,
+      connections: () => [],
+    });
     page.hello(from, cluster);
     return page;
   }

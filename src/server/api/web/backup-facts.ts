@@ -1,0 +1,60 @@
+import { limits } from '../../../base/index.ts';
+import type { BackupHealth, NodeHealth } from '../../../protocol/native/index.ts';
+
+/** The state of the backup, as far as this node has verified it. */
+export type BackupFacts = {
+  /** `elsewhere` means that only other members have a backup store. Only `current` is healthy. */
+  readonly status:
+    | 'none'
+    | 'elsewhere'
+    | 'replica'
+    | 'starting'
+    | 'standby'
+    | 'current'
+    | 'behind'
+    | 'unrestorable'
+    | 'failing'
+    | 'stopped';
+  readonly problem: string | null;
+  /** `null` if this node has no backup store. */
+  readonly details: {
+    readonly store: string;
+    readonly isEncrypted: boolean;
+    /** The age of the latest stored change, and of the last test restore. `null` if unknown. */
+    readonly ageMs: number | null;
+    readonly testedAgoMs: number | null;
+    readonly behindMs: number;
+  } | null;
+};
+
+export function toBackupFacts(
+  { backup, clockMs, replica }: Pick<NodeHealth, 'backup' | 'clockMs' | 'replica'>,
+  anyMemberHasStore: boolean,
+): BackupFacts {
+  if (backup === null) {
+    const status = anyMemberHasStore ? 'elsewhere' : 'none';
+    return { status: replica === null ? status : 'replica', problem: null, details: null };
+  }
+  const toAge = (atMs: number | null): number | null =>
+    atMs === null || clockMs === null ? null : Math.max(0, clockMs - atMs);
+  return {
+    status: toStatus(backup),
+    problem: backup.trouble ?? backup.proofTrouble,
+    details: {
+      store: backup.store,
+      isEncrypted: backup.keyFingerprint !== null,
+      ageMs: toAge(backup.newestMs),
+      testedAgoMs: toAge(backup.provedMs),
+      behindMs: backup.behindMs,
+    },
+  };
+}
+
+function toStatus(backup: BackupHealth): BackupFacts['status'] {
+  const { state, behindMs, newestMs, proofTrouble, trouble } = backup;
+  if (state === 'stopped' || state === 'failing') return state;
+  if (proofTrouble !== null) return 'unrestorable';
+  if (trouble !== null || behindMs >= limits.backupTakeoverMs) return 'behind';
+  if (state !== 'copying') return state;
+  return newestMs === null ? 'starting' : 'current';
+}

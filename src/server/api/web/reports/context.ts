@@ -1,0 +1,33 @@
+import { limits } from '../../../../base/index.ts';
+import type { Path } from '../../../../core/paths/index.ts';
+import type { Lease, TreeState, View } from '../../../../core/tree/index.ts';
+import type { ConnectionReport } from '../../../../protocol/native/index.ts';
+import type { ClientNode } from '../../../node/index.ts';
+
+/** The permissions of a viewer that is not an operator. */
+type ViewerScope = {
+  readonly mayRead: (path: Path) => boolean;
+  readonly seesLease: (lease: Pick<Lease, 'owner'>) => boolean;
+};
+
+/** The access of the pages that use one secret. */
+export type ViewerAccess = Pick<ReportContext, 'connections'> & {
+  /** The node, filtered by the secret's permissions. */
+  readonly node: ClientNode;
+  readonly scope: () => ViewerScope | null;
+};
+
+/** The inputs of a report, all at one revision. */
+export type ReportContext = {
+  /** The files that the viewer may read. */
+  readonly view: View;
+  /** Unfiltered: check each lease against `scope`, and read its files from `view`. */
+  readonly state: Pick<TreeState, 'leases' | 'etcd'>;
+  /** `null` for an operator. */
+  readonly scope: ViewerScope | null;
+  readonly connections: () => Iterable<ConnectionReport>;
+};
+
+/** Shortens text that a client supplied, to bound the size of a row. */
+export const clip = (text: string): string =>
+  text.length > limits.webReportTextMax ? `${text.slice(0, limits.webReportTextMax)}…` : text;

@@ -1,0 +1,53 @@
+import type { Scan } from '../../../../core/tree/index.ts';
+import type { ReportContext } from './context.ts';
+import {
+  formatAuthor,
+  formatValue,
+  type LockQueue,
+  type QueueEntry,
+  scanLocks,
+  toLockEntry,
+  toLockRow,
+} from './lock-queues.ts';
+import { Pager, toSortKey } from './pager.ts';
+import type { LockEntry, LockRow, Report, ReportQuery } from './types.ts';
+
+const toSearchTexts = ({ path, file, token }: QueueEntry): string[] => [
+  path,
+  formatValue(file),
+  formatAuthor(file),
+  String(token),
+];
+
+function* hasMatch(pager: Pager<LockRow>, { entries }: LockQueue): Scan<boolean> {
+  for (const entry of entries) {
+    if (pager.matches(() => toSearchTexts(entry))) return true;
+    yield 2;
+  }
+  return false;
+}
+
+export function* reportLocks(context: ReportContext, query: ReportQuery): Scan<Report> {
+  const pager = new Pager<LockRow>(query);
+  for (const [id, queue] of yield* scanLocks(context)) {
+    if (!(yield* hasMatch(pager, queue))) continue;
+    pager.add(id, yield* toLockRow(context, queue), queue.first.kind);
+  }
+  return { name: 'locks', page: pager.toPage((row) => row) };
+}
+
+export function* reportLock(context: ReportContext, query: ReportQuery): Scan<Report> {
+  const queue = (yield* scanLocks(context)).get(query.subject);
+  const pager = new Pager<LockEntry>(query);
+  if (queue === undefined) return { name: 'lock', lock: null, page: pager.toPage((row) => row) };
+  for (const entry of queue.entries) {
+    if (pager.matches(() => toSearchTexts(entry))) {
+      const row = toLockEntry(context, queue, entry);
+      // Keys that one etcd transaction created have the same token.
+      pager.add(toSortKey(entry.token) + toSortKey(entry.file.created), row, row.status);
+    }
+    yield 4;
+  }
+  const lock = yield* toLockRow(context, queue);
+  return { name: 'lock', lock, page: pager.toPage((row) => row) };
+}

@@ -1,0 +1,69 @@
+import { baseName, type Path, parentPath } from '../../../../core/paths/index.ts';
+import {
+  enabledRouteOptions,
+  parseRouteFile,
+  type Route,
+  routesDirectory,
+  wildcardLabel,
+} from '../../../../core/services/index.ts';
+import type { Scan } from '../../../../core/tree/index.ts';
+import { clip } from './context.ts';
+import { Pager } from './pager.ts';
+import { parseSteps } from './service-cache.ts';
+import { type ServicesContext, seesService, summariseService } from './services.ts';
+import type { Report, ReportQuery, RouteRow } from './types.ts';
+
+type Target = Pick<RouteRow, 'status' | 'reason'>;
+
+export function* reportRoutes(context: ServicesContext, query: ReportQuery): Scan<Report> {
+  const pager = new Pager<RouteRow>(query);
+  const targets = new Map<string, Target>();
+  const within = `${routesDirectory}/`;
+  for (const path of context.view.files.scan(routesDirectory, true, within)) {
+    yield parseSteps;
+    if (path === null) continue;
+    if (!path.startsWith(within)) break;
+    if (parentPath(path) === routesDirectory) yield* addHost(context, path, pager, targets);
+  }
+  return { name: 'routes', page: pager.toPage((row) => row) };
+}
+
+function* addHost(
+  context: ServicesContext,
+  path: Path,
+  pager: Pager<RouteRow>,
+  targets: Map<string, Target>,
+): Scan<void> {
+  const file = context.view.files.get(path);
+  if (file === undefined) return;
+  const name = baseName(path);
+  const host = name.startsWith(`${wildcardLabel}.`) ? `*${name.slice(1)}` : name;
+  const routes = parseRouteFile(name, file.body);
+  if (typeof routes === 'string') {
+    const row = { path, host, prefix: '', service: '', tag: null, options: [], reason: routes };
+    if (pager.matches(() => [host])) pager.add(name, { ...row, status: 'invalid' }, 'invalid');
+    return;
+  }
+  // The position identifies a route, because its prefix may be too long for a page's request.
+  for (const [index, [prefix, route]] of [...routes].entries()) {
+    yield 2;
+    const { service, tag } = route;
+    if (!pager.matches(() => [host + prefix, service, tag ?? ''])) continue;
+    const key = JSON.stringify([service, tag]);
+    const target = targets.get(key) ?? (yield* evaluateTarget(context, route));
+    targets.set(key, target);
+    const options = enabledRouteOptions(route);
+    const row = { path, host, prefix: clip(prefix), service, tag: tag && clip(tag), options };
+    pager.add(`${name} ${String(index).padStart(5)}`, { ...row, ...target }, target.status);
+  }
+}
+
+function* evaluateTarget(context: ServicesContext, { service, tag }: Route): Scan<Target> {
+  if (!seesService(context, service)) {
+    return { status: 'unknown', reason: 'your secret may not read this service' };
+  }
+  const summary = yield* summariseService(context, service, { tag });
+  if (summary !== null) return { status: summary.row.status, reason: '' };
+  const reason = tag === null ? 'the service is not registered' : 'no instance has this tag';
+  return { status: 'missing', reason };
+}

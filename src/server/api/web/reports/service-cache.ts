@@ -1,0 +1,62 @@
+import { type InternalErrors, limits } from '../../../../base/index.ts';
+import type { Path } from '../../../../core/paths/index.ts';
+import { ServiceTable, servicesDirectory } from '../../../../core/services/index.ts';
+import type { Event, Scan, View } from '../../../../core/tree/index.ts';
+
+/** The cost of parsing one file, in scan steps (one step is about one examined file). */
+export const parseSteps = 8;
+const prefix = `${servicesDirectory}/`;
+
+/** The parsed services that a group of pages may read. It exists only while one of them needs it. */
+export class ServiceCache {
+  readonly #table: ServiceTable;
+  /** The changed files, each with the body that was last written to it, if that is small. */
+  #changed = new Map<Path, Uint8Array | null>();
+  #isLoaded = false;
+
+  constructor(errors: InternalErrors) {
+    this.#table = new ServiceTable(errors);
+  }
+
+  /** Returns false if too many files have changed, in which case the cache must be discarded. */
+  recordChange({ kind, path, body }: Event): boolean {
+    if (!path.startsWith(prefix)) return true;
+    const isSmall = kind === 'set' && body.length <= limits.serviceFileBytesMax;
+    this.#changed.set(path, isSmall ? body : (this.#changed.get(path) ?? null));
+    return this.#changed.size <= limits.webServiceChangesMax;
+  }
+
+  /** Brings the table up to date with `view`, which must be the latest when the scan starts. */
+  *update(view: View, nowMs: number): Scan<ServiceTable> {
+    const table = this.#table;
+    const changed = this.#changed;
+    this.#changed = new Map();
+    if (!this.#isLoaded) yield* this.#load(view);
+    for (const [path, body] of changed) {
+      if (!this.#read(view, path)) {
+        // An instance that reported "draining" just before its deletion is not a fallback.
+        if (body !== null) table.set({ path, body, lease: null, atMs: null });
+        table.delete(path, nowMs);
+      }
+      yield parseSteps;
+    }
+    return table;
+  }
+
+  *#load(view: View): Scan<void> {
+    for (const path of view.files.scan(servicesDirectory, true, prefix)) {
+      if (path !== null && !path.startsWith(prefix)) break;
+      if (path !== null) this.#read(view, path);
+      yield parseSteps;
+    }
+    this.#isLoaded = true;
+  }
+
+  #read(view: View, path: Path): boolean {
+    const file = view.files.get(path);
+    if (file === undefined) return false;
+    const { body, by, lease, wallSeconds } = file;
+    this.#table.set({ path, body, lease, atMs: by === null ? null : wallSeconds * 1000 });
+    return true;
+  }
+}

@@ -1,0 +1,122 @@
+import { limits } from '../../../../base/index.ts';
+import {
+  instanceFile,
+  type ListedInstance,
+  type ListedState,
+  listedState,
+  type ServiceTable,
+  weightFile,
+} from '../../../../core/services/index.ts';
+import type { Scan } from '../../../../core/tree/index.ts';
+import { clip, type ReportContext } from './context.ts';
+import { containsWords, Pager } from './pager.ts';
+import type { InstanceRow, Report, ReportQuery, ServiceRow, ServiceStatus } from './types.ts';
+
+export type ServicesContext = ReportContext & {
+  readonly table: ServiceTable;
+  readonly nowMs: number;
+};
+
+type ServiceSummary = {
+  readonly row: ServiceRow;
+  /** The addresses that get no requests, because one of their instances is draining or out. */
+  readonly excluded: ReadonlySet<string>;
+  /** True if the service's name and one of its instances contain the search words. */
+  readonly isMatch: boolean;
+};
+
+const toSearchTexts = (service: string, listed: ListedInstance): string[] => {
+  const { address = '', version = '', tags = [] } = listed.instance ?? {};
+  return [service, listed.id, address, version, tags.join(' ')];
+};
+
+/** Returns true if the viewer may read any instance of the service, and its weight. */
+export const seesService = ({ scope }: ReportContext, name: string): boolean =>
+  scope === null || [instanceFile, weightFile].every((file) => scope.mayRead(file(name, '_')));
+
+/**
+ * Evaluates a service, or only its instances with `tag`. Returns `null` if there are none. The rules
+ * are those of `ServiceTable.endpoints`, which cannot pause and is too slow for a huge service.
+ */
+export function* summariseService(
+  context: ServicesContext,
+  name: string,
+  { words = [], tag = null }: { words?: readonly string[]; tag?: string | null } = {},
+): Scan<ServiceSummary | null> {
+  const states: Partial<Record<ListedState, number>> = {};
+  const tags = new Set<string>();
+  const excluded = new Set<string>();
+  const candidates: { readonly address: string; readonly state: ListedState }[] = [];
+  let isMatch = words.length === 0;
+  for (const listed of context.table.eachInstance(name, context.nowMs)) {
+    const { address = '', tags: own = [] } = listed.instance ?? {};
+    yield 1 + own.length;
+    const state = listedState(listed);
+    if (state === 'out' || state === 'draining') excluded.add(address);
+    if (tag !== null && !own.includes(tag)) continue;
+    states[state] = (states[state] ?? 0) + 1;
+    if (state !== 'ignored' && listed.weight > 0) candidates.push({ address, state });
+    for (const each of own) if (tags.size < limits.webReportItems) tags.add(clip(each));
+    isMatch ||= containsWords(words, toSearchTexts(name, listed));
+  }
+  if (Object.keys(states).length === 0) return null;
+  const inRotation = new Set<ListedState>();
+  for (const { address, state } of candidates) {
+    if (!excluded.has(address)) inRotation.add(state);
+    yield 1;
+  }
+  const status = seesService(context, name) ? toStatus(states, inRotation) : 'unknown';
+  return { row: { name, status, states, tags: [...tags].sort() }, excluded, isMatch };
+}
+
+function toStatus(states: ServiceRow['states'], used: ReadonlySet<ListedState>): ServiceStatus {
+  if (!used.has('passing')) return used.size > 0 ? 'failing' : 'unavailable';
+  return (states.failing ?? states.ignored ?? states.gone) === undefined ? 'healthy' : 'degraded';
+}
+
+export function* reportServices(context: ServicesContext, query: ReportQuery): Scan<Report> {
+  const pager = new Pager<ServiceRow>(query);
+  for (const name of context.table.names()) {
+    const summary = yield* summariseService(context, name, { words: pager.words });
+    if (summary?.isMatch === true) pager.add(name, summary.row, summary.row.status);
+  }
+  return { name: 'services', page: pager.toPage((row) => row) };
+}
+
+export function* reportService(context: ServicesContext, query: ReportQuery): Scan<Report> {
+  const { subject: name } = query;
+  const summary = yield* summariseService(context, name);
+  const pager = new Pager<ListedInstance>(query);
+  for (const listed of context.table.eachInstance(name, context.nowMs)) {
+    if (pager.matches(() => toSearchTexts(name, listed))) {
+      pager.add(listed.id, listed, listedState(listed));
+    }
+    yield 2;
+  }
+  const page = pager.toPage((listed) => toInstanceRow(context, name, listed, summary));
+  return { name: 'service', service: summary?.row ?? null, page };
+}
+
+function toInstanceRow(
+  { view }: ReportContext,
+  service: string,
+  listed: ListedInstance,
+  summary: ServiceSummary | null,
+): InstanceRow {
+  const { id, instance, sinceMs, trouble, weight, weightError } = listed;
+  const { address = '', reason = '', tags = [], version = '' } = instance ?? {};
+  const status = listedState(listed);
+  const isShadowed = ['passing', 'failing'].includes(status) && summary?.excluded.has(address);
+  const shadow = isShadowed && 'gets no requests: another instance drains this address';
+  return {
+    id,
+    status,
+    address,
+    version: clip(version),
+    tags: tags.slice(0, limits.webReportItems).map(clip),
+    reason: clip(trouble ?? [shadow, reason, weightError].filter(Boolean).join('; ')),
+    weight,
+    weightRevision: view.files.get(weightFile(service, id))?.changed ?? 0,
+    sinceMs,
+  };
+}
