@@ -29,6 +29,15 @@ export type ClientRequest =
       readonly isForOneFile?: boolean;
     }
   | { readonly kind: 'revoke'; readonly lease: number }
+  /** One step of deleting a subtree. `from` is unique to each request in a run. */
+  | {
+      readonly kind: 'deleteTree';
+      readonly path: string;
+      readonly from: string;
+      readonly upTo: number | null;
+      readonly limit: number;
+      readonly isCheck: boolean;
+    }
   /** `random` is unique to each request in a run, or 0 to let the node draw it. */
   | {
       readonly kind: 'keys';
@@ -140,6 +149,7 @@ export type ClientResponse =
       readonly revision: number;
       readonly results: readonly ClientResult[];
     }
+  | { readonly kind: 'deleted'; readonly count: number; readonly revision: number }
   | { readonly kind: 'granted'; readonly lease: number }
   | { readonly kind: 'keys'; readonly keys: readonly (string | number)[] }
   /** A lease was revoked. */

@@ -172,6 +172,7 @@ export class CommandChecker {
     else if (command.kind === 'expire') counts.leasesExpired += command.leases.length;
     else if (command.kind === 'create') counts.sequences++;
     else if (command.kind === 'count') counts.counts++;
+    else if (reply.kind === 'deleted') counts.subtreeFiles += reply.count;
     else if (reply.kind === 'keys') counts.keySets++;
     else if (reply.kind === 'decided') counts[reply.succeeded ? 'ifTrue' : 'ifFalse']++;
   }

@@ -46,6 +46,7 @@ export const countNames = [
   'sequences',
   'counts',
   'keySets',
+  'subtreeFiles',
   'ifTrue',
   'ifFalse',
 ] as const;

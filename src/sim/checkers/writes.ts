@@ -256,6 +256,8 @@ function getMark(what: ClientRequest | Command): string | null {
       return `create ${getBodyText(what)}`;
     case 'count':
       return `count ${what.path} ${what.delta}`;
+    case 'deleteTree':
+      return `deleteTree ${what.from}`;
     case 'transact':
       return `transaction ${what.mark}`;
     case 'transaction':

@@ -29,6 +29,8 @@ export function requestToCommand(asked: ClientRequest): Command | null {
       return toWrite(asked);
     case 'nop':
       return asked;
+    case 'deleteTree':
+      return { ...asked, path: toPath(asked.path), from: toPath(asked.from) };
     case 'transact':
       return toTransaction(asked);
     case 'grant': {
@@ -101,6 +103,8 @@ export function replyToResponse(asked: ClientRequest, reply: Reply): ClientRespo
       return { kind: 'refused', code: reply.code };
     case 'counted':
       return { kind: 'counted', value: reply.value, revision };
+    case 'deleted':
+      return { kind: 'deleted', count: reply.count, revision };
     case 'granted':
       return { kind: 'granted', lease: reply.lease };
     case 'decided': {
@@ -112,7 +116,6 @@ export function replyToResponse(asked: ClientRequest, reply: Reply): ClientRespo
         kind: 'keys',
         keys: Array.from({ length: reply.count }, (_, i) => createKeyGetter(reply)(i)),
       };
-    case 'deleted':
     case 'enqueued':
     case 'etcd':
     case 'applied':

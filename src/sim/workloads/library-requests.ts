@@ -60,6 +60,8 @@ export async function ask(context: RequestContext, asked: ClientRequest): Promis
       const { path, delta, guard } = asked;
       return { kind: 'counted', ...(await client.count(path, delta, { guard, signal })) };
     }
+    case 'deleteTree':
+      throw new TypeError('the library cannot send a single step of deleteTree');
     case 'transact':
       return transact(context, asked);
     case 'grant':

@@ -11,6 +11,7 @@ import { PlainRequester } from './plain-requester.ts';
 import type { Task } from './tasks.ts';
 
 const sharedPaths = ['/hot/a', '/hot/b', '/hot/deep/c', '/new/x', '/eph/y'] as const;
+const deletedDirectories = ['/hot', '/seq', '/eph', '/new', '/hot/deep'] as const;
 const locks = ['/lock/a', '/lock/b'] as const;
 /** Client numbers are below this limit. */
 const workloadsMax = 16;
@@ -22,6 +23,8 @@ const workloadsMax = 16;
 export class Requester extends PlainRequester {
   /** This client's number. */
   readonly #clientNumber = Number(this.name.slice(1)) % workloadsMax;
+  /** True if the client sends commands directly, not through the library. */
+  readonly #isCaller = this.name.startsWith('c');
   #n = 0;
   /** The lease that this client believes it has, or 0. */
   #lease = 0;
@@ -49,12 +52,13 @@ export class Requester extends PlainRequester {
         const form = keyForms[choice % 3] as KeyForm;
         // Build a 49-bit random value whose lowest bits are unique to this request. For library
         // clients, the node draws the value instead.
-        const isCaller = this.name.startsWith('c');
-        const random = isCaller ? (choice % 2 ** 29) * 2 ** 20 + this.#mark() : 0;
+        const random = this.#isCaller ? (choice % 2 ** 29) * 2 ** 20 + this.#mark() : 0;
         return { kind: 'keys', form, count: 1 + ((choice >>> 4) % 300), random };
       }
       case 'transact':
-        return this.#transaction(choice);
+        return this.#isCaller && choice % 5 === 0
+          ? this.#deleteTree(choice)
+          : this.#transaction(choice);
       case 'grant':
         return this.#grant(choice);
       case 'revoke':
@@ -122,6 +126,15 @@ export class Requester extends PlainRequester {
     // Use an even length, because odd lengths identify the leases of locks.
     const lengthMs = 1000 + 2 * this.#mark();
     return { kind: 'grant', lengthMs, keep: choice % 4 > 0, isForOneFile: choice % 5 === 0 };
+  }
+
+  #deleteTree(choice: number): ClientRequest {
+    const path = deletedDirectories[(choice >>> 3) % deletedDirectories.length] as string;
+    // A name that starts with "+" precedes all files, and one with "a0" precedes some.
+    const from = `${path}/${choice % 4 === 0 ? 'a0' : '+'}${this.#mark()}`;
+    const upTo = choice % 3 === 0 ? this.known('/hot/a') : null;
+    const limit = 1 + ((choice >>> 7) % 6);
+    return { kind: 'deleteTree', path, from, upTo, limit, isCheck: choice % 7 === 0 };
   }
 
   #transact(
