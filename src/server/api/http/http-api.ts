@@ -11,6 +11,7 @@ import { type ConnectionDeps, HttpConnection, type QueuedRequest } from './conne
 import { removeFileOrTree } from './delete-tree.ts';
 import type { Exchange } from './exchange.ts';
 import { takeKeys } from './keys.ts';
+import { revokeLease } from './leases.ts';
 import { Problem } from './problem.ts';
 import { read } from './read.ts';
 import { send } from './response.ts';
@@ -75,6 +76,14 @@ const watching: MethodHandlers = {
 
 const transactions: MethodHandlers = {
   POST: { authorize: (client) => client.getRefusal('write'), parameters: [], answer: transact },
+};
+
+const leases: MethodHandlers = {
+  DELETE: {
+    authorize: (client) => client.getRefusal('write'),
+    parameters: [],
+    answer: revokeLease,
+  },
 };
 
 const keys: MethodHandlers = {
@@ -228,9 +237,11 @@ function resolveRoute({ path }: RequestTarget) {
   if (match !== null) return { methods: tree, path: decodeTreePath(match[1] ?? '') };
   const space = /^\/v1\/keys(\/.+)/.exec(path)?.[1];
   if (space !== undefined) return { methods: keys, path: decodeTreePath(space).slice(1) };
+  const lease = /^\/v1\/leases\/(.+)/.exec(path)?.[1];
+  if (lease !== undefined) return { methods: leases, path: lease };
   if (path === '/v1/watch') return { methods: watching, path };
   if (path === '/v1/transaction') return { methods: transactions, path };
-  const routes = '/v1/tree/PATH, /v1/watch, /v1/transaction and /v1/keys/SPACE';
+  const routes = '/v1/tree/PATH, /v1/watch, /v1/transaction, /v1/leases/ID and /v1/keys/SPACE';
   const detail = `No route matches ${path.slice(0, 80)}: the routes are ${routes}`;
   throw new Problem('ERR_UNKNOWN_VERB', detail, { status: 404 });
 }

@@ -308,6 +308,7 @@ export class FakeNode implements NodeHandle {
       isOlderCopy: false,
       replica: null,
       keysAtRisk: null,
+      hasBackup: false,
       memory: { usedBytes: 2048, quotaBytes: 1024 * 1024, limitedBy: this.id },
       digests: { diverged: null, outvoted: [], dispute: null },
     };
