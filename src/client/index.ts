@@ -3,7 +3,7 @@
 // `ConnectionManager` fails over between nodes, and `SessionManager` numbers writes so that each is
 // applied at most once (invariants S2, S3). Watches resume without gaps or duplicates (W1, W2). A
 // holder considers its lease lost before the cluster does (L3), and a lock is granted only after a
-// linearizable read (L4).
+// linearizable read or write (L4).
 export type { Added } from './added.ts';
 export type { Admin } from './admin.ts';
 export { checkDuration } from './arguments.ts';
