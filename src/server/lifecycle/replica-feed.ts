@@ -1,7 +1,6 @@
 import {
   bootNumber,
   ClusterError,
-  formatByteSize,
   formatEpoch,
   type Lineage,
   type LogIndex,
@@ -12,13 +11,13 @@ import {
   type Term,
   term,
 } from '../../base/index.ts';
-import type { Client, Health, LogEntries } from '../../client/index.ts';
+import type { Client, LogEntries } from '../../client/index.ts';
 import type { Position } from '../../core/raft/index.ts';
-import { treeUsage } from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock, Logger, PeerEvents, PeerLinks } from '../../io/interfaces/index.ts';
 import { decodeEntry, decodeSnapshotMeta, type PeerFrame } from '../../protocol/index.ts';
 import type { Replica } from '../node/index.ts';
+import { checkReplicaMemory, throwIfReplicaFull } from './replica-memory.ts';
 import type { SourceSelector } from './source-selector.ts';
 import { WaitLogger } from './wait-logger.ts';
 
@@ -274,7 +273,7 @@ export class ReplicaFeed implements PeerLinks {
       await this.#waitUntil(
         () => this.#durableIndex >= from.index && !this.#deps.node().status().isLogFull,
       );
-      if (isReplicaFull(this.#deps.node())) throw tooLargeFor(this.#deps.node());
+      throwIfReplicaFull(this.#deps.node());
       // The source responds within `replicaPollMs`. A later response was delayed, for example by a
       // system suspend, so its data may be older than its arrival time suggests.
       const freshAtMs = Math.min(atMs, requestedMs + limits.replicaPollMs);
@@ -443,33 +442,4 @@ export class ReplicaFeed implements PeerLinks {
   #lastPosition(): Position & { readonly index: LogIndex } {
     return this.#deps.node().status().raft.last;
   }
-}
-
-/** A replica does not lower the cluster's quota, so the data can outgrow it. */
-const isReplicaFull = (replica: Replica): boolean =>
-  treeUsage(replica.view()) >= replica.memory.replicaBytes;
-
-const tooLargeFor = (replica: Replica, usedBytes = treeUsage(replica.view())): ClusterError =>
-  new ClusterError(
-    'ERR_QUOTA_EXCEEDED',
-    `the data uses ${formatByteSize(usedBytes)} and this replica can hold ${formatByteSize(replica.memory.replicaBytes)}; start it with more memory or a larger --quota`,
-  );
-
-/**
- * Decides whether `replica` can read from a node. A full replica cannot replay the log up to the deletes that made
- * room, so it reloads from a snapshot. It waits until the data is half its capacity: nodes write a snapshot whenever
- * the data has halved, so only then is that snapshot certain to fit.
- *
- * @throws ERR_QUOTA_EXCEEDED if the data does not fit.
- */
-function checkReplicaMemory(replica: Replica, { memory }: Health): 'follow' | 'reload' {
-  const { replicaBytes } = replica.memory;
-  if (isReplicaFull(replica)) {
-    if (memory && memory.usedBytes <= replicaBytes / 2) return 'reload';
-    throw tooLargeFor(replica);
-  }
-  const isEmpty = replica.view().lineage === null;
-  if (isEmpty && memory && memory.usedBytes >= replicaBytes)
-    throw tooLargeFor(replica, memory.usedBytes);
-  return 'follow';
 }

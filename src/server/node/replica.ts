@@ -16,7 +16,7 @@ import {
   type InSession,
   leaseKey,
   type Reply,
-  treeUsage,
+  stateUsage,
 } from '../../core/tree/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
@@ -158,7 +158,7 @@ export class Replica extends Node {
     const { lineage, raft } = status;
     const source = this.#source;
     const { replicaBytes: quotaBytes } = this.memory;
-    const memory = { usedBytes: treeUsage(this.view()), quotaBytes, limitedBy: this.id };
+    const memory = { usedBytes: stateUsage(this.view()), quotaBytes, limitedBy: this.id };
     return {
       ...status,
       memory: Number.isFinite(quotaBytes) ? memory : null,
