@@ -25,11 +25,12 @@ elect and lock exit with the status of their program, or with 123 if they had to
 run NAME exits with 1 if the run needs attention.
 
 Environment:
-  DOOZER_URI       the cluster to use; --address takes precedence
-  DOOZER_BOOT_URI  the boot cluster, in which cluster names are looked up; --boot takes precedence
-  DOOZER_TLSCA     for "doozers:", the CA file that verifies the nodes' certificates; "tlsca=" takes precedence
-  DOOZER_TLSCERT   the client certificate file; "tlscert=" takes precedence
-  DOOZER_TLSKEY    the key file of the client certificate; "tlskey=" takes precedence
+  DOOZER_URI         the cluster to use; --address takes precedence
+  DOOZER_BOOT_URI    the boot cluster, in which cluster names are looked up; --boot takes precedence
+  DOOZER_TLSCA       for "doozers:", the CA file that verifies the nodes' certificates; "tlsca=" takes precedence
+  DOOZER_TLSCERT     the client certificate file; "tlscert=" takes precedence
+  DOOZER_TLSKEY      the key file of the client certificate; "tlskey=" takes precedence
+  DOOZER_CODE_CACHE  the absolute path of the directory for compiled code, or "off"; the default is ~/.cache/doozer
 `;
 
 /** The maximum width of a command's arguments in the command list. */

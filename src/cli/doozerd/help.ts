@@ -41,6 +41,7 @@ Signals:
 Environment:
   DOOZERD_OPTION                the value of an option, such as DOOZERD_LISTEN or DOOZERD_CONFIG
   DOOZERD_BOOT_URI              the boot cluster; also DOOZER_BOOT_URI
+  DOOZER_CODE_CACHE             the absolute path of the directory for compiled code, or "off"; default ~/.cache/doozer
 ${secretVariables.join('\n')}
 `;
 

@@ -1,5 +1,5 @@
 // Starts a bundled program from its code cache. bin/ calls this file, which is compiled at every
-// start and must therefore stay small. docs/internals/adr/0033-code-cache.md has the reasons.
+// start and must therefore stay small. docs/internals/adr/0034-code-cache.md has the reasons.
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { Script } from 'node:vm';
