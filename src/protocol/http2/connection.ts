@@ -45,8 +45,8 @@ export class GrpcConnection {
 
   /**
    * True if the only output is the acknowledgement of one PING, for which `receive` does not call
-   * `wake`. gRPC clients ping after nearly every response, so sending the acknowledgement with the
-   * next response halves the socket writes. The caller must take it soon if none follows.
+   * `wake`. A gRPC client sends its next PING after the first response that follows the
+   * acknowledgement, so a delay saves system calls on both sides. The caller must take it soon.
    */
   get hasOnlyPingAck(): boolean {
     return this.#sender.queuedBytes === 0 && this.#sender.control.isSinglePing;
@@ -98,9 +98,11 @@ export class GrpcConnection {
   /**
    * Returns the chunks of one socket write. It exceeds `bytesMax` by at most one turn of a stream,
    * plus the control frames. If `hasOutput` stays true, call it again when the socket has capacity.
+   *
+   * @param holdsPingAck Leaves the acknowledgement of a PING queued if it is the only control frame.
    */
-  takeOutput(bytesMax: number = writeBytes): Uint8Array[] {
-    return this.#sender.take(bytesMax);
+  takeOutput(bytesMax: number = writeBytes, holdsPingAck = false): Uint8Array[] {
+    return this.#sender.take(bytesMax, holdsPingAck);
   }
 
   /**

@@ -57,9 +57,9 @@ export class Sender {
   }
 
   /** Returns about `bytesMax` of output, and then notifies the streams that have capacity again. */
-  take(bytesMax: number): Uint8Array[] {
+  take(bytesMax: number, holdsPingAck: boolean): Uint8Array[] {
     let drained: Stream[] | null = null;
-    this.control.writeTo(writer);
+    this.#writeControl(holdsPingAck);
     while (writer.size < bytesMax) {
       const stream = this.#nextStream();
       if (stream === null) break;
@@ -75,11 +75,15 @@ export class Sender {
         drained.push(stream);
       }
     }
-    this.control.writeTo(writer);
+    this.#writeControl(holdsPingAck);
     const chunks = writer.take();
     this.#isAwake = false;
     if (drained !== null) for (const stream of drained) stream.notifyDrain();
     return chunks;
+  }
+
+  #writeControl(holdsPingAck: boolean): void {
+    if (!holdsPingAck || !this.control.isSinglePing) this.control.writeTo(writer);
   }
 
   #nextStream(): Stream | null {

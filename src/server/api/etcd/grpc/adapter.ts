@@ -121,7 +121,7 @@ export class GrpcAdapter implements Connection {
     }
     if (this.#chunks.closed) return;
     this.#partial.update(http2.partialBytes, http2.completedCount !== completedBefore);
-    if (http2.hasOnlyPingAck) this.#output.scheduleLater();
+    if (http2.hasOnlyPingAck) this.#output.delayPingAck();
     const { error } = http2;
     if (error === null) return;
     // The client gets a moment to read the GOAWAY frame, which names its violation.

@@ -27,8 +27,13 @@ export type OutputDeps = {
 /** Schedules microtasks without the async context that `queueMicrotask` creates for each call. */
 const settled = Promise.resolve();
 
-/** How long the acknowledgement of a PING waits for a response. Clients allow at least a second. */
-const pingAckDelayMs = 100;
+/** How long the acknowledgement of a PING is delayed. Clients allow at least a second. */
+const pingAckDelayMs = 250;
+/**
+ * The most response bytes that overtake the acknowledgement. A gRPC client counts them to size its
+ * flow-control window, which starts at 64 KiB, so larger transfers need a timely acknowledgement.
+ */
+const pingAckDelayBytes = 32 * 1024;
 
 /** Writes a connection's output in batches, and counts its backlog in the node's budget. */
 export class Output {
@@ -38,7 +43,9 @@ export class Output {
   readonly #deps: OutputDeps;
   /** This connection's share of the budget. It is 0 unless the client is behind. */
   #countedBytes = 0;
-  #later: Timer | null = null;
+  /** Runs while the acknowledgement of a PING is delayed. */
+  #pingTimer: Timer | null = null;
+  #bytesSincePing = 0;
   #isScheduled = false;
   #isFlushing = false;
   #isClosed = false;
@@ -86,17 +93,18 @@ export class Output {
     else void settled.then(this.#flush);
   }
 
-  /** Schedules a write for output that can wait for the next response. */
-  scheduleLater(): void {
-    this.#later ??= this.#deps.clock.after(pingAckDelayMs, () => {
-      this.#later = null;
+  /** Schedules a later write for the acknowledgement of a PING. */
+  delayPingAck(): void {
+    this.#pingTimer ??= this.#deps.clock.after(pingAckDelayMs, () => {
+      this.#pingTimer = null;
+      this.#bytesSincePing = 0;
       this.schedule();
     });
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#later?.cancel();
+    this.#pingTimer?.cancel();
     this.starved.clear();
     this.count();
   }
@@ -113,17 +121,24 @@ export class Output {
     this.#isFlushing = false;
   };
 
+  /** Counts the queued responses, and returns true if they may overtake the acknowledgement. */
+  #holdsPingAck(): boolean {
+    if (this.#pingTimer === null) return false;
+    this.#bytesSincePing += this.#deps.http2.unsentBytes;
+    return this.#bytesSincePing < pingAckDelayBytes;
+  }
+
   #write(): void {
     const { http2, wire } = this.#deps;
     if (!wire.isFull) {
-      const chunks = http2.takeOutput();
+      const chunks = http2.takeOutput(undefined, this.#holdsPingAck());
       if (this.#isClosed) return;
       if (chunks.length > 0) wire.write(chunks);
       if (http2.isFinished) {
         this.close();
         return wire.close();
       }
-      if (http2.hasOutput && !wire.isFull) this.schedule();
+      if (http2.hasOutput && !http2.hasOnlyPingAck && !wire.isFull) this.schedule();
     }
     this.count();
     for (const call of this.starved) {

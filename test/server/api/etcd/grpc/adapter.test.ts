@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { InternalErrors, limits } from '../../../../../src/base/index.ts';
 import { encodeProtobuf, methods } from '../../../../../src/protocol/etcd/index.ts';
 import { GrpcAdapter } from '../../../../../src/server/api/etcd/grpc/index.ts';
@@ -73,19 +73,39 @@ function connect({ first = handshake, unsent = new UnsentBudget(), refusal = nul
   return { adapter, calls, clock, errors, send, unfinished, wire, writes };
 }
 
-test('acknowledges a ping with the next response, or after a delay if there is none', async () => {
-  const { calls, clock, send, writes } = connect();
-  await send();
-  writes.length = 0;
-  await send(ping, open(1), request(1));
-  expect(writes).toEqual([]);
-  calls[0].transport.end(null);
-  await clock.quiet();
-  expect(writes).toEqual([expect.stringMatching(/12345678.*grpc-status/s)]);
-  await send(ping);
-  expect(writes).toHaveLength(1);
-  await clock.advance(100);
-  expect(writes[1]).toContain('12345678');
+describe('the acknowledgement of a ping', () => {
+  async function pinged() {
+    const connection = connect();
+    await connection.send();
+    connection.writes.length = 0;
+    await connection.send(ping, open(1), request(1));
+    return { ...connection, acks: () => connection.writes.join('').split('12345678').length - 1 };
+  }
+
+  test('follows small responses after a delay', async () => {
+    const { acks, calls, clock, writes } = await pinged();
+    calls[0].transport.end(null);
+    await clock.advance(249);
+    expect(writes).toEqual([expect.stringContaining('grpc-status')]);
+    expect(acks()).toBe(0);
+    await clock.advance(1);
+    expect(acks()).toBe(1);
+  });
+
+  test('is sent once the responses could fill half of the initial window', async () => {
+    const { acks, calls, clock } = await pinged();
+    for (const expected of [0, 1]) {
+      calls[0].transport.send({ kvs: [{ key: 'a', value: new Uint8Array(16 * 1024) }] });
+      await clock.quiet();
+      expect(acks()).toBe(expected);
+    }
+  });
+
+  test('is sent at once if another ping follows', async () => {
+    const { acks, send } = await pinged();
+    await send(ping);
+    expect(acks()).toBe(2);
+  });
 });
 
 test('passes the token, the leader requirement and the timeout to the call', async () => {
