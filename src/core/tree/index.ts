@@ -16,7 +16,7 @@ export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-
 export type { EtcdChange } from './etcd/history.ts';
 export { importedRevisionMax } from './etcd/import.ts';
 export type { EtcdKeyValue } from './etcd/key-value.ts';
-export { checkEtcdRevision, etcdChangesAt, scanEtcdRange } from './etcd/ranges.ts';
+export { checkEtcdRevision, etcdChangesAt, readEtcdKey, scanEtcdRange } from './etcd/ranges.ts';
 export type { EtcdRangeResult, EtcdResult, EtcdTxnResult } from './etcd/result-types.ts';
 export { decideEtcdTxn, scanEtcdResults } from './etcd/results.ts';
 export { checkEtcdTxn, emptyEtcdOperation, isReadOnlyEtcdTxn } from './etcd/shape.ts';

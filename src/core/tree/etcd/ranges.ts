@@ -40,6 +40,18 @@ export function etcdKeysAt({ history, keys }: EtcdState, revision: number): Etcd
 export const etcdChangesAt = ({ history }: EtcdState, revision: number): EtcdChange[] =>
   history.slice(history.positionOf(revision), history.positionOf(revision + 1));
 
+/**
+ * Reads the latest version of a single key, which needs no scan. Returns `null` for any other
+ * range, and for one with options that affect the result.
+ */
+export function readEtcdKey({ keys }: EtcdState, range: EtcdRange): EtcdRangeResult | null {
+  if (range.rangeEnd !== '' || range.revision > 0) return null;
+  if (range.countOnly || range.keysOnly || hasFilter(range)) return null;
+  const kv = keys.get(range.key);
+  const kvs = kv === undefined ? [] : [kv];
+  return { kvs, count: kvs.length, more: false };
+}
+
 /** Reads a range. The caller must have checked its revision with `checkEtcdRevision`. */
 export function* scanEtcdRange(etcd: EtcdState, range: EtcdRange): Scan<EtcdRangeResult> {
   const keys = etcdKeysAt(etcd, range.revision);

@@ -11,6 +11,7 @@ import {
   type EtcdTxn,
   type EtcdTxnResult,
   isReadOnlyEtcdTxn,
+  readEtcdKey,
   type Scan,
   scanEtcdRange,
   scanEtcdResults,
@@ -26,6 +27,9 @@ const responseTooLarge: EtcdError = {
   code: grpcCodes.resourceExhausted,
   message: `etcdserver: the response would exceed ${limits.etcdResponseBytesMax} bytes; read the range in pages, with a limit`,
 };
+
+/** A get of a larger value runs in the scheduler, so that many of them cannot hold the event loop. */
+const immediateValueBytesMax = 4096;
 
 /** `done` also receives the latest revision. */
 export function executeRange(
@@ -43,6 +47,10 @@ export function executeRange(
     const reason = checkEtcdRevision(etcd, range.revision);
     if (reason !== null) return reject(context, call, reason);
     const { revision } = etcd;
+    const single = readEtcdKey(etcd, range);
+    if (single !== null && (single.kvs[0]?.valueLength ?? 0) <= immediateValueBytesMax) {
+      return done(single, revision);
+    }
     context.longReads.run(
       call,
       () => scanRange(etcd, range),
