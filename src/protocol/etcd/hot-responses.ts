@@ -114,25 +114,16 @@ function writeEvent(event: etcd.Init<etcd.WatchEvent>): void {
   to.bool(1, event.type === 'DELETE');
 }
 
-/** The events of the last watch response. The next watcher usually receives the same ones. */
-let lastEvents: readonly etcd.Init<etcd.WatchEvent>[] = [];
-let lastEventBytes: Uint8Array = noBytes;
-const cachedEventBytesMax = 32 * 1024;
-
 function writeEvents(events: List<etcd.WatchEvent> = []): void {
-  if (events.length === lastEvents.length && events.every((event, i) => event === lastEvents[i])) {
-    to.raw(lastEventBytes);
-    return;
-  }
-  const end = to.at;
   for (let i = events.length - 1; i >= 0; i--) writeNested(11, writeEvent, events[i]);
-  if (end - to.at > cachedEventBytesMax) return;
-  lastEvents = events.slice();
-  lastEventBytes = to.view(end);
 }
 
 function writeWatch(response: etcd.Init<etcd.WatchResponse>): void {
   writeEvents(response.events);
+  writeWatchHead(response);
+}
+
+function writeWatchHead(response: etcd.Init<etcd.WatchResponse>): void {
   to.bool(7, response.fragment);
   if (response.cancelReason) to.bytes(6, utf8(response.cancelReason));
   to.number(5, response.compactRevision);
@@ -140,6 +131,30 @@ function writeWatch(response: etcd.Init<etcd.WatchResponse>): void {
   to.bool(3, response.created);
   to.id(2, response.watchId);
   writeHeader(response.header);
+}
+
+/** The events of the last watch response. The next watcher usually receives the same ones. */
+let lastEvents: readonly etcd.Init<etcd.WatchEvent>[] = [];
+let lastEventBytes: Uint8Array = noBytes;
+const cachedEventBytesMax = 1024 * 1024;
+
+function encodeEvents(events: List<etcd.WatchEvent> = []): Uint8Array {
+  if (events.length === lastEvents.length && events.every((event, i) => event === lastEvents[i])) {
+    return lastEventBytes;
+  }
+  to.begin(watchBytesMax({ events }));
+  writeEvents(events);
+  const bytes = to.end(0);
+  if (bytes.length <= cachedEventBytesMax) [lastEvents, lastEventBytes] = [events.slice(), bytes];
+  return bytes;
+}
+
+/** Encodes a watch response in two parts. Consecutive responses with the same events share the second. */
+export function encodeWatchParts(response: etcd.Init<etcd.WatchResponse>): Uint8Array[] {
+  const events = encodeEvents(response.events);
+  to.begin(overheadBytesMax + 3 * (response.cancelReason?.length ?? 0));
+  writeWatchHead(response);
+  return [to.end(0), events];
 }
 
 type Encoder = (message: never, headroom: number) => Uint8Array;

@@ -4,7 +4,7 @@
 // `protocol` does not re-export this directory, so that a node without `--etcd` never loads it.
 export type { EtcdError } from './errors.ts';
 export { etcdErrors, grpcCodes, MessageError, toHttpStatus } from './errors.ts';
-export { eventBytes } from './hot-responses.ts';
+export { encodeWatchParts, eventBytes } from './hot-responses.ts';
 export { decodeJson } from './json-decoder.ts';
 export { encodeJson, encodeJsonError, encodeJsonStreamError } from './json-encoder.ts';
 export { JsonSplitter } from './json-splitter.ts';

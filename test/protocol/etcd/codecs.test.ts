@@ -8,6 +8,7 @@ import {
   encodeJsonError,
   encodeJsonStreamError,
   encodeProtobuf,
+  encodeWatchParts,
   etcdErrors,
   eventBytes,
   findJsonMethod,
@@ -82,14 +83,25 @@ describe('protobuf', () => {
 
   test('encodes the events of each response, whether or not the previous one had the same', () => {
     const event = (key, length) => ({ kv: { key, value: new Uint8Array(length).fill(1) } });
-    const [a, b, large] = [event('a', 5), event('b', 5), event('c', 100_000)];
+    const [a, b, large] = [event('a', 5), event('b', 5), event('c', 2 ** 20)];
     const lists = [[a], [a], [b], [b, a], [], [large], [large], [b, a], [b, a]];
-    const encoded = lists.map((events) => encodeProtobuf(watch.response, { events }));
+    const encoded = lists.map((events) => encodeWatchParts({ events }));
     for (const [i, events] of lists.entries()) {
-      const json = encodeJson(watch.response, decodeProtobuf(watch.response, encoded[i]));
-      expect(json).toBe(encodeJson(watch.response, { events }));
-      expect(encoded[i].length).toBeLessThanOrEqual(events.reduce((n, e) => n + eventBytes(e), 0));
+      const bytes = Buffer.concat(encoded[i]);
+      expect(bytes.equals(encodeProtobuf(watch.response, { events }))).toBe(true);
+      expect(bytes.length).toBeLessThanOrEqual(events.reduce((n, e) => n + eventBytes(e), 0));
     }
+    expect(encoded[1][1]).toBe(encoded[0][1]);
+  });
+
+  test('encodes a watch response in parts that add up to the whole', () => {
+    fc.assert(
+      fc.property(anyMessage(watch.response), (message) => {
+        const whole = encodeProtobuf(watch.response, message);
+        expect(hex(Buffer.concat(encodeWatchParts(message)))).toBe(hex(whole));
+      }),
+      { numRuns: 40 },
+    );
   });
 });
 

@@ -3,9 +3,11 @@ import {
   decodeProtobuf,
   type EtcdError,
   encodeProtobuf,
+  encodeWatchParts,
   grpcCodes,
   MessageError,
   type Method,
+  methods,
   scanProtobufParts,
 } from '../../../../protocol/etcd/index.ts';
 import type { CallHead, GrpcStream, StreamHandler } from '../../../../protocol/http2/index.ts';
@@ -84,7 +86,12 @@ export class GrpcCall implements StreamHandler, CallTransport {
     const output = this.#output;
     if (!output.admit()) return;
     try {
-      this.#stream.send(encodeProtobuf(this.method.response, message as never));
+      const { response } = this.method;
+      this.#stream.send(
+        response === methods.watch.response
+          ? encodeWatchParts(message as never)
+          : encodeProtobuf(response, message as never),
+      );
       output.count();
     } catch (error) {
       output.threw(error);
