@@ -100,7 +100,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     node.apply({ kind: 'set', path: path('/config'), body: utf8('new'), guard: -1, lease });
     await waitForBody(page, 'new');
     expect((await texts(page, '.facts dd')).at(-1)).toContain('9.0 s after each renewal');
-    expect(await texts(page, '.past tbody td.n:first-child')).toEqual(['5', '3']);
+    await page.waitForSelector('.history li[data-revision="5"] + li[data-revision="3"]');
     // A link to a file expands only its ancestors.
     await page.goto(`${at}/svc/web/2/`);
     await page.waitForSelector('text=10.0.0.2:80');

@@ -44,12 +44,11 @@ export const webLimits = {
   webReportIdleMs: 1000,
   /** Changed files below /service since the last update. With more, the services are reloaded. */
   webServiceChangesMax: 20_000,
-  /**
-   * The past changes shown when a file is opened, and how many recent revisions are searched for
-   * them.
-   */
-  webPastEvents: 20,
+  /** The past changes in one page of a history, and the revisions that are searched in one step. */
+  webPastEvents: 25,
   webPastRevisions: 2000,
+  /** Files that are counted for the confirmation of a recursive deletion. It then says "more than". */
+  webCountedFilesMax: 100_000,
   /**
    * Unsent bytes to one web view page. At the limit, updates pause, and the page gets the current
    * state once it resumes reading. If it does not read for `webUnreadMs`, its stream is closed.

@@ -77,7 +77,7 @@ export type {
 } from './state.ts';
 export { defaultTreeLimits, emptyTree } from './state.ts';
 export type { CompactEvent } from './stored.ts';
-export { bodyLength, compactEvent, eventBodyBytes, expandEvent } from './stored.ts';
+export { bodyLength, compactEvent, eventBodyBytes, expandEvent, wasLeased } from './stored.ts';
 export { checkKeysRequest } from './take-keys.ts';
 export type {
   Author,

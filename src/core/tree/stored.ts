@@ -155,6 +155,10 @@ export const expandEvent = (trace: CompactEvent, before: File | null): Event =>
     ? new StoredEvent('set', trace.path, trace.changed, trace, before, trace)
     : trace;
 
+/** Returns true if the file that an event replaced or deleted is known to have had a lease. */
+export const wasLeased = (event: Event): boolean =>
+  event instanceof StoredEvent && (event.before?.lease ?? noLease) !== noLease;
+
 /** The length of a file's body, without allocating a view of it. */
 export const bodyLength = (file: File | null | undefined): number => {
   if (file === null || file === undefined) return 0;

@@ -14,6 +14,7 @@ import { Assets, assetsPath } from './assets.ts';
 import { authenticateRequest } from './authentication.ts';
 import { ConnectionLimiter } from './connection-limiter.ts';
 import { type ClientBudgets, ConsoleApi, consoleApiPath } from './console-api.ts';
+import { fileRoutes, serveFileRoute } from './file-routes.ts';
 import { createHttpServer, getRequestPath, type RequestHandler } from './http-server.ts';
 import { ListenerPort } from './listener-port.ts';
 import type { Metrics } from './metrics.ts';
@@ -195,6 +196,12 @@ export class WebListener {
       return this.#authenticated((_, response, permissions) =>
         this.#sendTicket(response, permissions),
       );
+    const route = fileRoutes.get(path);
+    if (route !== undefined) {
+      return this.#authenticated((request, response, { node }) =>
+        serveFileRoute(this.#deps.server, node, route, request, response),
+      );
+    }
     const isView = viewPattern.test(path);
     if (!isView && !path.endsWith('/')) return null;
     if (wantsPlain && !isView) {

@@ -14,7 +14,7 @@ import {
   type Lane,
   runScan,
 } from '../../node/index.ts';
-import { createFileCard, createFileHistory } from './file-card.ts';
+import { createFileCard } from './file-card.ts';
 import { type LiveList, OpenLists } from './open-lists.ts';
 import type { OpenReports } from './reports/open-reports.ts';
 import { encodeWebMessage, type Viewer } from './viewer.ts';
@@ -142,7 +142,6 @@ export class Audience {
         continue;
       }
       viewer.send(createFileCard(this.node.view(), selectedPath));
-      if (needsFile) viewer.send(createFileHistory(this.node, selectedPath));
       viewer.needsFile = false;
       yield cardSteps;
     }

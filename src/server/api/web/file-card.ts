@@ -1,9 +1,8 @@
-import { limits } from '../../../base/index.ts';
-import { compileGlob, type Path } from '../../../core/paths/index.ts';
+import { limits, noLease } from '../../../base/index.ts';
+import type { Path } from '../../../core/paths/index.ts';
 import { fileAt, isSingleFileLease, leaseKey, type View } from '../../../core/tree/index.ts';
 import { formatWrittenBy } from '../../../protocol/native/index.ts';
-import type { ClientNode } from '../../node/index.ts';
-import type { FileCard, FileHistory } from './messages.ts';
+import type { FileCard } from './messages.ts';
 
 /** A safe number of arguments for one function call. */
 const chunkBytes = 8192;
@@ -37,6 +36,7 @@ export function createFileCard(view: View, path: Path): FileCard {
       created,
       changed,
       by: by && formatWrittenBy({ ...by, time: wallSeconds * 1000 }),
+      hasForeignLease: file.lease !== noLease && lease === undefined,
       lease:
         lease === undefined
           ? null
@@ -48,25 +48,4 @@ export function createFileCard(view: View, path: Path): FileCard {
             },
     },
   };
-}
-
-/** Returns a file's most recent changes from the node's history. */
-export function createFileHistory(node: ClientNode, path: Path): FileHistory {
-  const { revision } = node.view();
-  const oldest = node.oldestRevision();
-  const since = Math.max(oldest, revision - limits.webPastRevisions + 1, 1);
-  const glob = compileGlob(path);
-  const events: FileHistory['events'][number][] = [];
-  for (let next = since; glob !== null && next <= revision; ) {
-    const past = node.pastEvent(glob, next as typeof revision, revision - next + 1);
-    if (past.kind === 'compacted') break;
-    if (past.kind === 'none') {
-      next = past.next;
-      continue;
-    }
-    const { kind, body } = past.event;
-    events.push({ kind, revision: past.event.revision, bytes: body.length });
-    next = past.event.revision + 1;
-  }
-  return { kind: 'past', path, events: events.slice(-limits.webPastEvents).reverse(), since };
 }

@@ -3,6 +3,7 @@
 // original doozerd. This module only reads, and each page sees only what its secret may read.
 // Updates are batched and bounded, so that open pages cannot stall the node.
 
+export { findEvent, scanHistory } from './history.ts';
 export { compileLegacyGlob, LegacyEventStream } from './legacy-event-stream.ts';
 export type { LiveViewDeps, WebStream } from './live-view.ts';
 export { LiveView } from './live-view.ts';

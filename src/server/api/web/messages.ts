@@ -57,7 +57,6 @@ export type WebMessage =
   | Listing
   | ListChanges
   | FileCard
-  | FileHistory
   | ClusterFacts
   | TimelineMessage
   | SamplesMessage
@@ -149,6 +148,8 @@ export type FileCard = {
      * cluster itself.
      */
     readonly by: string | null;
+    /** True if the file has a lease that this client may not see or use. */
+    readonly hasForeignLease: boolean;
     readonly lease: null | {
       readonly id: number;
       readonly lengthMs: number;
@@ -156,19 +157,6 @@ export type FileCard = {
       readonly isSession: boolean;
     };
   };
-};
-
-/** The most recent changes to a file in the node's history, latest first. */
-export type FileHistory = {
-  readonly kind: 'past';
-  readonly path: string;
-  readonly events: readonly {
-    readonly kind: string;
-    readonly revision: number;
-    readonly bytes: number;
-  }[];
-  /** The oldest revision that was searched. */
-  readonly since: number;
 };
 
 export type ClusterFacts = {

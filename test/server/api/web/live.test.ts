@@ -98,10 +98,6 @@ test('sends a file with its body, revisions and lease, and again when it changes
   expect(file).toMatchObject({ bytes: 4, created: 1, changed: 2 });
   expect(file?.by).toBe('deploy at 10.0.0.7, 2026-12-23T14:05:07Z');
   expect(file?.lease).toEqual({ id: lease, lengthMs: 5000, files: 1, isSession: false });
-  expect(page.last('past').events).toEqual([
-    { kind: 'set', revision: 2, bytes: 4 },
-    { kind: 'set', revision: 1, bytes: 3 },
-  ]);
   page.forget();
   served.node.set('/other', '');
   await served.pass();
@@ -109,7 +105,6 @@ test('sends a file with its body, revisions and lease, and again when it changes
   served.node.apply({ kind: 'delete', path: at, guard: -1 });
   await served.pass();
   expect(page.last('file').file).toBeNull();
-  expect(page.all('past')).toEqual([]);
 });
 
 test('truncates a long body', async () => {

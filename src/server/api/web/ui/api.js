@@ -47,7 +47,7 @@ export function storeInTab(key, value) {
 
 let secret = loadFromTab(secretKey);
 
-export const hasSecret = () => secret !== null;
+export const getSecret = () => secret;
 
 /** @param {string | null} text */
 export function setSecret(text) {

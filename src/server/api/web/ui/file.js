@@ -1,5 +1,10 @@
+/** @import { FileCard } from '../messages.ts' */
+/** @import { Page } from './file-actions.js' */
 /** @import { Model } from './model.js' */
+import { drafts } from './drafts.js';
+import { Editor } from './editor.js';
 import { formatEtcdKey } from './etcd-keys.js';
+import { DirectoryActions, FileActions, focusDetails } from './file-actions.js';
 import {
   decodeBody,
   decodeText,
@@ -10,77 +15,117 @@ import {
   formatNumber,
   formatSize,
 } from './format.js';
+import { History } from './history.js';
 import { html } from './html.js';
-import { isDirectory } from './model.js';
+import { isPath } from './paths.js';
 import { Breadcrumbs } from './tree.js';
 import { explainPath } from './words.js';
 
 /** @typedef {'text' | 'json' | 'hex'} BodyFormat */
+/** @typedef {NonNullable<FileCard['file']>} File */
+/** @typedef {{ model: Model, nowMs: number, form: BodyFormat | null, setForm: (form: BodyFormat) => void, page: Page }} DetailsProps */
 
 /**
- * The details pane: the body and metadata of the selected file, or the purpose of a directory.
- * @param {{ model: Model, nowMs: number, form: BodyFormat | null, setForm: (form: BodyFormat) => void, go: (path: string) => void }} props
+ * The details pane: the selected file or directory with its actions and history, or its editor.
+ * @param {DetailsProps} props
  */
-export function DetailsPane({ model, nowMs, form, setForm, go }) {
+export function DetailsPane(props) {
+  const { model, nowMs, page } = props;
   const { selected: path, card } = model;
   const words = explainPath(path);
   const etcdKey = formatEtcdKey(path);
   const lit = model.cardLitUntilMs > nowMs ? ' lit' : '';
+  const draft = drafts.get(path);
+  const onClose = () => {
+    focusDetails();
+    page.redraw();
+  };
   return html`
-    <section class=${`pane selected${lit}`} aria-label="Selected" id="selected">
-      <h2><${Breadcrumbs} path=${path} go=${go} /></h2>
+    <section class=${`pane selected${lit}`} aria-label="Selected" id="selected" tabindex="-1">
+      <h2><${Breadcrumbs} path=${path} go=${page.go} /></h2>
       ${words !== null && html`<p class="words">${words.sentence}</p>`}
       ${etcdKey !== null && html`<p><span class="dim">${path.endsWith('=') ? 'etcd key ' : 'etcd keys with the prefix '}</span><code class="etcd-key">${etcdKey}</code></p>`}
-      ${card === null || card.path !== path ? html`<p class="dim">loading</p>` : renderDetails(model, card, form, setForm)}
+      ${draft === undefined ? renderDetails(props) : html`<${Editor} key=${path} draft=${draft} card=${card} onClose=${onClose} />`}
     </section>
   `;
 }
 
-/** @param {Model} model @param {NonNullable<Model['card']>} card @param {BodyFormat | null} form @param {(form: BodyFormat) => void} setForm */
-function renderDetails(model, { path, file }, form, setForm) {
-  if (file !== null)
-    return [
-      renderMetadata(file),
-      html`<${Body} file=${file} form=${form} setForm=${setForm} />`,
-      renderHistory(model),
-    ];
-  const line = model.lineAt(path);
-  const entries = line !== undefined && 'entries' in line.row ? line.row.entries : null;
-  const isThere =
-    path === '/' || (line !== undefined && isDirectory(line.row) && line.goneAtMs === null);
-  if (isThere) {
-    const shown = path === '/' ? (model.open.get('d/')?.lines.size ?? 0) : (entries ?? 0);
-    return html`<p class="dim">A directory with ${formatCount(shown, 'name')}.</p>`;
-  }
-  return [
-    html`<p class="dim">No file at this path${model.open.get(`d${path}`)?.lines.size ? ': it is a directory' : ''}.</p>`,
-    renderHistory(model),
-  ];
+/** @param {DetailsProps} props */
+function renderDetails({ model, form, setForm, page }) {
+  const { card, now, welcome } = model;
+  if (card === null) return html`<p class="dim">loading</p>`;
+  const { path, file } = card;
+  return html`
+    ${file === null ? renderDirectory(model, path, page) : renderFile(path, file, form, setForm, page)}
+    ${
+      isPath(path) &&
+      html`<${History} key=${`${welcome?.cluster}${path}`} path=${path} go=${page.go}
+      revision=${Math.max(model.seen, now?.revision ?? 0)} hasForeignLease=${file?.hasForeignLease} />`
+    }
+  `;
 }
 
-/** @param {NonNullable<NonNullable<Model['card']>['file']>} file */
-function renderMetadata({ by, bytes, created, changed, lease }) {
+/** Renders a directory, or a path at which nothing exists. @param {Model} model @param {string} path @param {Page} page */
+function renderDirectory(model, path, page) {
+  const line = model.lineAt(path);
+  const listed = [...(model.open.get(`d${path}`)?.lines.values() ?? [])];
+  const entries =
+    line !== undefined && 'entries' in line.row && line.goneAtMs === null
+      ? line.row.entries
+      : listed.filter(({ goneAtMs }) => goneAtMs === null).length;
+  const exists = path === '/' || entries > 0;
+  return html`
+    <p class="dim">${exists ? `A directory with ${formatCount(entries, 'name')}.` : 'No file at this path.'}</p>
+    <${DirectoryActions} path=${path} exists=${exists} page=${page} />
+  `;
+}
+
+/** @param {string} path @param {File} file @param {BodyFormat | null} form @param {(form: BodyFormat) => void} setForm @param {Page} page */
+function renderFile(path, file, form, setForm, page) {
+  return html`
+    <${FileActions} path=${path} file=${file} isText=${formatBody(file).forms.text !== null} page=${page} />
+    ${renderMetadata(file)}
+    <${Body} file=${file} form=${form} setForm=${setForm} />
+  `;
+}
+
+/** @param {File} file */
+function renderMetadata({ by, bytes, created, changed, lease, hasForeignLease }) {
   return html`
     <dl class="facts">
       <div><dt>revision</dt><dd>${formatNumber(changed)}</dd></div>
       ${by && html`<div><dt>written by</dt><dd>${by}</dd></div>`}
       <div><dt>created at revision</dt><dd>${formatNumber(created)}</dd></div>
       <div><dt>size</dt><dd>${formatSize(bytes)}</dd></div>
-      <div><dt>lease</dt><dd>${lease === null ? 'none' : `${formatNumber(lease.id)}, ${formatDuration(lease.lengthMs)} after each renewal, ${formatCount(lease.files, 'file')}${lease.isSession ? ', a session' : ''}`}</dd></div>
+      <div><dt>lease</dt><dd>${lease === null ? (hasForeignLease ? "another client's, so only that client or an operator can change the file" : 'none') : `${formatNumber(lease.id)}, ${formatDuration(lease.lengthMs)} after each renewal, ${formatCount(lease.files, 'file')}${lease.isSession ? ', a session' : ''}`}</dd></div>
     </dl>
   `;
 }
 
-/** @param {{ file: NonNullable<NonNullable<Model['card']>['file']>, form: BodyFormat | null, setForm: (form: BodyFormat) => void }} props */
-function Body({ file, form, setForm }) {
-  if (file.bytes === 0) return html`<p class="dim">The body is empty.</p>`;
+/**
+ * The page is redrawn several times a second, so each body is formatted only once.
+ * @type {WeakMap<File, { forms: Record<BodyFormat, string | null>, shownBytes: number }>}
+ */
+const formatted = new WeakMap();
+
+/** @param {File} file */
+function formatBody(file) {
+  const cached = formatted.get(file);
+  if (cached !== undefined) return cached;
   const bytes = decodeBody(file.body);
   const isTruncated = bytes.length < file.bytes;
   const text = decodeText(bytes, isTruncated);
-  const json = isTruncated ? null : formatJson(text);
-  /** @type {Record<BodyFormat, string | null>} */
-  const forms = { text, json, hex: formatHex(bytes) };
-  const usual = json?.includes('\n') === true ? 'json' : text !== null ? 'text' : 'hex';
+  const forms = { text, json: isTruncated ? null : formatJson(text), hex: formatHex(bytes) };
+  const result = { forms, shownBytes: bytes.length };
+  formatted.set(file, result);
+  return result;
+}
+
+/** @param {{ file: File, form: BodyFormat | null, setForm: (form: BodyFormat) => void }} props */
+function Body({ file, form, setForm }) {
+  if (file.bytes === 0) return html`<p class="dim">The body is empty.</p>`;
+  const { forms, shownBytes } = formatBody(file);
+  const usual = forms.json?.includes('\n') === true ? 'json' : forms.text !== null ? 'text' : 'hex';
   const shownAs = form !== null && forms[form] !== null ? form : usual;
   const button = (/** @type {BodyFormat} */ name, /** @type {string} */ label) => html`
     <button type="button" aria-pressed=${shownAs === name} disabled=${forms[name] === null}
@@ -88,25 +133,8 @@ function Body({ file, form, setForm }) {
   return html`
     <div class="forms" role="group" aria-label="Show the body as">
       ${button('text', 'Text')}${button('json', 'JSON')}${button('hex', 'Hex')}
-      ${isTruncated && html`<span class="dim">the first ${formatSize(bytes.length)} of ${formatSize(file.bytes)}</span>`}
+      ${shownBytes < file.bytes && html`<span class="dim">the first ${formatSize(shownBytes)} of ${formatSize(file.bytes)}</span>`}
     </div>
     <pre class="body" tabindex="0" aria-label="Body">${forms[shownAs]}</pre>
-  `;
-}
-
-/** @param {Model} model */
-function renderHistory({ past: known, selected }) {
-  if (known === null || known.path !== selected || known.events.length === 0) return null;
-  return html`
-    <table class="past">
-      <caption>Recent changes since revision ${formatNumber(known.since)}</caption>
-      <thead><tr><th scope="col" class="n">revision</th><th scope="col">change</th><th scope="col" class="n">size</th></tr></thead>
-      <tbody>
-        ${known.events.map(
-          ({ kind, revision, bytes }) => html`
-          <tr key=${revision}><td class="n">${formatNumber(revision)}</td><td>${kind}</td><td class="n">${kind === 'delete' ? '' : formatSize(bytes)}</td></tr>`,
-        )}
-      </tbody>
-    </table>
   `;
 }

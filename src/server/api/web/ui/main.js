@@ -20,10 +20,11 @@ import {
 } from './paths.js';
 import { ReportView } from './report-view.js';
 import { OpenReport, parseReportUrl, reportPages, toReportUrl } from './reports.js';
-import { session, signOut } from './session.js';
+import { session } from './session.js';
 import { Account, SignIn } from './sign-in.js';
 import { Stream } from './stream.js';
 import { fileCells, Tree } from './tree.js';
+import { confirmSignOut, UnsavedFiles } from './unsaved.js';
 import { render } from './vendor/preact.js';
 import { selectBanner } from './warnings.js';
 
@@ -303,9 +304,10 @@ function App({ nowMs }) {
         ${tab('tree', 'Tree')}${tab('services', 'Services')}${tab('locks', 'Locks')}${tab('cluster', 'Cluster')}
       </nav>
       <${NodeSummary} nowMs=${nowMs} />
-      <${Account} onSignOut=${signOut} />
+      <${Account} onSignOut=${confirmSignOut} />
     </header>
     <${BannerLine} banner=${banner} tryNow=${() => stream.tryNow()} />
+    <${UnsavedFiles} except=${openReport.query === null ? model.selected : null} go=${go} />
     <div class=${`content${isStale ? ' stale' : ''}`}>
       ${openReport.query === null ? html`<${SplitView} nowMs=${nowMs} />` : html`<${ReportView} ...${{ model, open: openReport, query: openReport.query, nowMs, refine, navigate }} />`}
     </div>
@@ -354,7 +356,7 @@ function SplitView({ nowMs }) {
   return html`
     <main class="split">
       <${TreeView} ...${props} />
-      <${DetailsPane} model=${model} nowMs=${nowMs} form=${page.form} setForm=${setForm} go=${go} />
+      <${DetailsPane} model=${model} nowMs=${nowMs} form=${page.form} setForm=${setForm} page=${{ go, redraw: drawNow }} />
     </main>
   `;
 }
@@ -399,7 +401,13 @@ addEventListener('popstate', followUrl);
 addEventListener('keydown', (event) => {
   const isTyping =
     event.target instanceof HTMLInputElement || event.target instanceof HTMLTextAreaElement;
-  if (event.key === '/' && !isTyping && !event.ctrlKey && !event.metaKey) {
+  if (
+    event.key === '/' &&
+    !isTyping &&
+    document.querySelector('dialog') === null &&
+    !event.ctrlKey &&
+    !event.metaKey
+  ) {
     (document.getElementById('filter') ?? document.getElementById('search'))?.focus();
     event.preventDefault();
   }

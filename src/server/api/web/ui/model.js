@@ -1,4 +1,4 @@
-/** @import { ListChanges, ClusterFacts, FileCard, FileHistory, Listing, RemainingRows, LiveStatus, ListRow, Sample, TimelineEntry, WebMessage, WelcomeMessage } from '../messages.ts' */
+/** @import { ListChanges, ClusterFacts, FileCard, Listing, RemainingRows, LiveStatus, ListRow, Sample, TimelineEntry, WebMessage, WelcomeMessage } from '../messages.ts' */
 import { baseName, joinPath, parentPath } from './paths.js';
 
 /**
@@ -70,8 +70,6 @@ export class Model {
   /** @type {FileCard | null} */
   card = null;
   cardLitUntilMs = 0;
-  /** @type {FileHistory | null} */
-  past = null;
   /** @type {ClusterFacts | null} */
   cluster = null;
   /**
@@ -108,9 +106,6 @@ export class Model {
         return this.#onChanges(message, nowMs);
       case 'file':
         return this.#onFile(message, nowMs);
-      case 'past':
-        if (message.path === this.selected) this.past = message;
-        return;
       case 'cluster':
         return this.#onCluster(message, nowMs);
       case 'timeline':
@@ -168,7 +163,6 @@ export class Model {
     if (path === this.selected) return;
     this.selected = path;
     this.card = null;
-    this.past = null;
   }
 
   /**
@@ -264,7 +258,6 @@ export class Model {
     for (const list of this.open.values())
       Object.assign(list, { lines: new Map(), names: [], loaded: false });
     this.card = null;
-    this.past = null;
     this.cluster = null;
     this.ghosts.clear();
   }
@@ -336,13 +329,6 @@ export class Model {
     if (before === null || before.path !== card.path) return;
     if (before.file?.changed === card.file?.changed) return;
     this.cardLitUntilMs = nowMs + highlightMs;
-    if (this.past === null) return;
-    const event =
-      card.file === null
-        ? { kind: 'delete', revision: card.revision, bytes: 0 }
-        : { kind: 'set', revision: card.file.changed, bytes: card.file.bytes };
-    if (this.past.events[0]?.revision === event.revision) return;
-    this.past = { ...this.past, events: [event, ...this.past.events].slice(0, 20) };
   }
 
   /** @param {ClusterFacts} facts @param {number} nowMs */

@@ -1,6 +1,6 @@
 // Who the user is, and which controls the page shows them.
 /** @import { SessionFacts } from '../session-facts.ts' */
-import { send, setSecret } from './api.js';
+import { getSecret, send, setSecret } from './api.js';
 import { isControlPath, matchesGlob } from './paths.js';
 
 /** @type {{ facts: SessionFacts, needsSecret: boolean }} */
@@ -49,7 +49,10 @@ export function canWriteBelow(extent, directory) {
  * @returns {Promise<string>}
  */
 export async function fetchTicket(signal) {
+  const secret = getSecret();
   const response = await send('/$ticket', { signal });
+  // The user signed in while this request was on its way.
+  if (secret !== getSecret()) return fetchTicket(signal);
   if (response.status === 401) {
     setSecret(null);
     session.needsSecret = response.headers.get('www-authenticate')?.startsWith('Bearer') === true;

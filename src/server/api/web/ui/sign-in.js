@@ -1,4 +1,4 @@
-import { hasSecret } from './api.js';
+import { getSecret } from './api.js';
 import { html } from './html.js';
 import { canWriteAnything, session, signIn } from './session.js';
 import { Component, createRef } from './vendor/preact.js';
@@ -47,7 +47,7 @@ export class SignIn extends Component {
  * @param {{ onSignOut: () => void }} props
  */
 export function Account({ onSignOut }) {
-  if (!hasSecret()) return null;
+  if (getSecret() === null) return null;
   return html`
     <p class="account">
       <b>${session.facts.name}</b>

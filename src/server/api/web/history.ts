@@ -1,0 +1,110 @@
+import { limits, must, type Revision } from '../../../base/index.ts';
+import {
+  compileGlob,
+  controlDirectory,
+  type Glob,
+  isBelow,
+  type Path,
+} from '../../../core/paths/index.ts';
+import { type Event, type Scan, wasLeased } from '../../../core/tree/index.ts';
+import type { ClientNode } from '../../node/index.ts';
+
+export type HistoryEntry = {
+  readonly revision: number;
+  readonly path: string;
+  readonly kind: 'created' | 'changed' | 'deleted';
+  /** `null` if the author is unknown or is the cluster itself. */
+  readonly by: { readonly name: string; readonly address: string; readonly timeMs: number } | null;
+  /** True if the file was attached to a lease before this change. */
+  readonly wasLeased: boolean;
+};
+
+/** The changes in the revisions `from` to `to`, latest first. */
+export type HistoryPage = {
+  readonly entries: readonly HistoryEntry[];
+  readonly from: number;
+  readonly to: number;
+  /** True if this node retains nothing before `from`. */
+  readonly isOldest: boolean;
+};
+
+const everything = must(compileGlob('/**'), '/** is a valid glob');
+
+const isAtOrBelow = (path: Path, directory: Path): boolean =>
+  path === directory || isBelow(path, directory);
+
+/** Returns the event at `revision`, or `null` if it was compacted or the client may not read it. */
+export function findEvent(node: ClientNode, revision: number): Event | null {
+  const past = node.pastEvent(everything, revision as Revision, 1);
+  return past.kind === 'found' && past.event.revision === revision ? past.event : null;
+}
+
+/**
+ * Finds the latest changes at or below `path` within a range of revisions. History can only be read
+ * forwards, so this reads one window after another, starting with the latest.
+ */
+export function* scanHistory(
+  node: ClientNode,
+  path: Path,
+  range: { readonly min: number; readonly max: number },
+): Scan<HistoryPage> {
+  const glob = must(compileGlob(`${path}**`), 'a path followed by ** is a valid glob');
+  // The members' heartbeats under /ctl would crowd out everything else in the root's history.
+  const includesControl = isAtOrBelow(path, controlDirectory);
+  const isShown = (event: Event): boolean =>
+    (event.kind === 'set' || event.previous !== null) &&
+    isAtOrBelow(event.path, path) &&
+    (includesControl || !isAtOrBelow(event.path, controlDirectory));
+  const to = Math.min(range.max, node.view().revision);
+  const entries: HistoryEntry[] = [];
+  let from = to + 1;
+  let isOldest = false;
+  while (from > range.min && !isOldest) {
+    const start = Math.max(range.min, from - limits.webPastRevisions);
+    const window = yield* scanWindow(node, glob, start, from, isShown);
+    entries.push(...window.entries.reverse());
+    isOldest = window.start > start || start === 1;
+    from = window.start;
+    const last = entries[limits.webPastEvents - 1];
+    if (last !== undefined && entries.length > limits.webPastEvents) {
+      entries.length = limits.webPastEvents;
+      return { entries, from: last.revision, to, isOldest: false };
+    }
+  }
+  return { entries, from, to, isOldest };
+}
+
+/** Reads the revisions from `start` up to but excluding `end`. The result starts later after a compaction. */
+function* scanWindow(
+  node: ClientNode,
+  glob: Glob,
+  start: number,
+  end: number,
+  isShown: (event: Event) => boolean,
+): Scan<{ entries: HistoryEntry[]; start: number }> {
+  let window = { entries: [] as HistoryEntry[], start };
+  for (let next = start; next < end; ) {
+    const before = next;
+    const past = node.pastEvent(glob, next as Revision, end - next);
+    if (past.kind === 'compacted') {
+      next = Math.min(past.oldest, end);
+      window = { entries: [], start: next };
+      continue;
+    }
+    next = past.kind === 'none' ? past.next : past.event.revision + 1;
+    if (past.kind === 'found' && isShown(past.event)) window.entries.push(toEntry(past.event));
+    yield next - before;
+  }
+  return window;
+}
+
+function toEntry(event: Event): HistoryEntry {
+  const { by, kind, path, previous, revision, wallSeconds } = event;
+  return {
+    revision,
+    path,
+    kind: kind === 'delete' ? 'deleted' : previous === null ? 'created' : 'changed',
+    by: by && { name: by.name, address: by.address, timeMs: wallSeconds * 1000 },
+    wasLeased: wasLeased(event),
+  };
+}

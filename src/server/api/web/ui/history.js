@@ -1,0 +1,204 @@
+/** @import { HistoryEntry, HistoryPage } from '../history.ts' */
+import { getJson } from './api.js';
+import { Diff } from './diff.js';
+import { canEdit } from './file-actions.js';
+import { formatNumber } from './format.js';
+import { html } from './html.js';
+import { toUrl } from './paths.js';
+import { revert } from './revert.js';
+import { readChange } from './stored.js';
+import { Component, createRef } from './vendor/preact.js';
+
+/** The minimum interval between requests for new changes, and the delay before a retry. */
+const pollMs = 500;
+const retryMs = 3000;
+const entriesMax = 500;
+
+/** Formats a time in the browser's time zone, with the date unless it is today. @param {Date} time */
+function formatTime(time) {
+  const pad = (/** @type {number[]} */ ...parts) => parts.map((n) => String(n).padStart(2, '0'));
+  const clock = pad(time.getHours(), time.getMinutes(), time.getSeconds()).join(':');
+  if (time.toDateString() === new Date().toDateString()) return clock;
+  return `${pad(time.getFullYear(), time.getMonth() + 1, time.getDate()).join('-')} ${clock}`;
+}
+
+/** @param {HistoryEntry['by']} by */
+function renderAuthor(by) {
+  if (by === null) return html`<span class="author dim">the cluster, or not recorded</span>`;
+  const time = new Date(by.timeMs);
+  return html`
+    <span class="author">${by.name || 'anonymous'} <span class="dim">${by.address}</span></span>
+    <time class="dim" datetime=${time.toISOString()} title=${time.toISOString()}>${formatTime(time)}</time>`;
+}
+
+/**
+ * One change, which loads its diff when it is expanded.
+ * Props: `entry`, the selected `path`, `isRevertible`, `onReverted` and `go`.
+ */
+class Change extends Component {
+  /** @type {{ bodies: Awaited<ReturnType<typeof readChange>> | null, error: string, isBusy: boolean }} */
+  state = { bodies: null, error: '', isBusy: false };
+
+  /** @param {{ target: HTMLDetailsElement }} event */
+  onToggle = async ({ target }) => {
+    this.setState({ bodies: null, error: '' });
+    if (!target.open) return;
+    try {
+      this.setState({ bodies: await readChange(this.props.entry.revision) });
+    } catch (error) {
+      this.setState({ error: /** @type {Error} */ (error).message });
+    }
+  };
+
+  /** @param {MouseEvent} event */
+  onRevert = async (event) => {
+    if (this.state.isBusy || event.detail > 1) return;
+    this.setState({ isBusy: true });
+    await revert(this.props.entry);
+    this.setState({ isBusy: false });
+    this.props.onReverted();
+  };
+
+  render() {
+    const { kind, path, revision, by } = /** @type {HistoryEntry} */ (this.props.entry);
+    const { bodies, error, isBusy } = this.state;
+    const name = path.slice(this.props.path.length).replace(/^\//, '');
+    const action = kind === 'deleted' ? 'Restore' : 'Revert';
+    const open = (/** @type {MouseEvent} */ event) => {
+      if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+      event.preventDefault();
+      this.props.go(path);
+    };
+    return html`
+      <li data-revision=${revision}>
+        <details onToggle=${this.onToggle}>
+          <summary>
+            ${name !== '' && html`<span class="file mono">${name}</span>`}
+            <span class="revision mono"><span class="sr">revision </span>${formatNumber(revision)}</span>
+            <span class=${`kind ${kind}`}>${kind}</span>
+            ${renderAuthor(by)}
+          </summary>
+          <div class="change">
+            ${bodies !== null ? html`<${Diff} ...${bodies} />` : html`<p class=${error === '' ? 'dim' : 'message bad'}>${error || 'loading'}</p>`}
+            ${name !== '' && html`<a href=${toUrl(path)} onClick=${open}>Go to ${name}</a>`}
+          </div>
+        </details>
+        ${this.props.isRevertible && html`<button type="button" aria-disabled=${isBusy} aria-label=${`${action} ${path}, revision ${revision}`} onClick=${this.onRevert}>${action}</button>`}
+      </li>
+    `;
+  }
+}
+
+/**
+ * The changes at or below a path, latest first. Use the path as its key.
+ * Props: `path`, the node's `revision`, `hasForeignLease` and `go`.
+ */
+export class History extends Component {
+  /** @type {{ page: HistoryPage | null, error: string }} */
+  state = { page: null, error: '' };
+  /** @type {{ current: HTMLElement | null }} */
+  list = createRef();
+  /** @type {AbortController | null} */
+  request = null;
+  notBeforeMs = 0;
+  /** True after "Show older changes" has pushed the latest changes out of the list. */
+  isDetached = false;
+
+  componentDidMount() {
+    void this.load('latest');
+  }
+
+  componentDidUpdate() {
+    const { page } = this.state;
+    const isBehind = page === null || this.props.revision > page.to;
+    const isDue = this.request === null && performance.now() >= this.notBeforeMs;
+    if (isBehind && isDue && !this.isPaused()) void this.load('newer');
+  }
+
+  componentWillUnmount() {
+    this.request?.abort();
+  }
+
+  /** New rows must not move a button under the pointer, or push away a diff that is being read. */
+  isPaused() {
+    const list = this.list.current;
+    const isPointedAt = matchMedia('(hover: hover)').matches && list?.matches(':hover') === true;
+    return this.isDetached || isPointedAt || Boolean(list?.querySelector('[open]'));
+  }
+
+  /** @param {'latest' | 'newer' | 'older'} which */
+  async load(which) {
+    const known = which === 'latest' ? null : this.state.page;
+    const range = known && (which === 'older' ? `&max=${known.from - 1}` : `&min=${known.to + 1}`);
+    this.request?.abort();
+    const request = new AbortController();
+    this.request = request;
+    try {
+      const url = `/$history?path=${encodeURIComponent(this.props.path)}${range ?? ''}`;
+      /** @type {HistoryPage} */
+      const page = await getJson(
+        url,
+        AbortSignal.any([request.signal, AbortSignal.timeout(30_000)]),
+      );
+      if (request.signal.aborted) return;
+      this.setState({ page: this.merge(known, page, which === 'older'), error: '' });
+      this.notBeforeMs = performance.now() + pollMs;
+    } catch (error) {
+      if (request.signal.aborted) return;
+      this.setState({ error: /** @type {Error} */ (error).message });
+      this.notBeforeMs = performance.now() + retryMs;
+    }
+    this.request = null;
+  }
+
+  /**
+   * Joins two adjacent pages, and drops the entries beyond `entriesMax` at the other end.
+   * @param {HistoryPage | null} known @param {HistoryPage} page @param {boolean} isOlder
+   * @returns {HistoryPage}
+   */
+  merge(known, page, isOlder) {
+    if (known === null) this.isDetached = false;
+    if (known === null || (!isOlder && page.from > known.to + 1)) return page;
+    if (isOlder) {
+      const entries = [...known.entries, ...page.entries];
+      this.isDetached ||= entries.length > entriesMax;
+      return { ...page, to: known.to, entries: entries.slice(-entriesMax) };
+    }
+    const entries = [...page.entries, ...known.entries];
+    const last = entries[entriesMax - 1];
+    if (last === undefined) return { ...known, to: page.to, entries };
+    const from = last.revision;
+    return { to: page.to, from, isOldest: false, entries: entries.slice(0, entriesMax) };
+  }
+
+  refresh = () => this.load(this.isDetached ? 'latest' : 'newer');
+
+  /** @param {HistoryPage} page */
+  renderEnd({ entries, from, isOldest }) {
+    if (!isOldest)
+      return html`<p><button type="button" onClick=${() => this.load('older')}>Show older changes</button></p>`;
+    if (from <= 1)
+      return html`<p class="dim end">${entries.length === 0 ? 'No changes' : 'No earlier changes'} since the cluster was created.</p>`;
+    return html`<p class="dim end">${entries.length === 0 ? 'No recent changes. ' : ''}This node's history starts at revision ${formatNumber(from)}; it no longer has earlier changes.</p>`;
+  }
+
+  render() {
+    const { path, revision, hasForeignLease, go } = this.props;
+    const { page, error } = this.state;
+    const isPaused = page !== null && this.isPaused() && (this.isDetached || revision > page.to);
+    const renderEntry = (/** @type {HistoryEntry} */ entry) => html`
+      <${Change} key=${entry.revision} entry=${entry} path=${path} go=${go} onReverted=${this.refresh}
+        isRevertible=${canEdit(entry.path) && !hasForeignLease} />`;
+    return html`
+      <section class="history" aria-labelledby="history-title">
+        <div class="title">
+          <h3 id="history-title">History</h3>
+          ${isPaused && html`<span class="dim">paused <button type="button" class="plain" onClick=${this.refresh}>Refresh</button></span>`}
+        </div>
+        ${page !== null && page.entries.length > 0 && html`<ol key="list" ref=${this.list}>${page.entries.map(renderEntry)}</ol>`}
+        ${error !== '' && html`<p class="message bad">Cannot load the history: ${error}</p>`}
+        ${page !== null ? this.renderEnd(page) : error === '' && html`<p class="dim">loading</p>`}
+      </section>
+    `;
+  }
+}

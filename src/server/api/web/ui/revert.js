@@ -1,0 +1,43 @@
+/** @import { HistoryEntry } from '../history.ts' */
+import { deleteFile, describeFailure, RequestError, writeFile } from './api.js';
+import { confirmAction, notify } from './confirm.js';
+import { Diff } from './diff.js';
+import { formatNumber } from './format.js';
+import { html } from './html.js';
+import { isSameBody, readChange, readPath } from './stored.js';
+
+/**
+ * Returns a file to its state before a change. That takes one click if it undoes only that change.
+ * If it would also undo later changes, delete the file or lose a lease, the user confirms a diff.
+ * @param {HistoryEntry} entry
+ */
+export async function revert({ kind, path, revision, wasLeased }) {
+  try {
+    const [{ before }, { version }] = await Promise.all([readChange(revision), readPath(path)]);
+    const state = `its state before revision ${formatNumber(revision)}`;
+    if (isSameBody(before, version.bytes)) return notify(`${path} already has ${state}.`);
+    const run = async () => {
+      await (before === null ? deleteFile(path, version) : writeFile(path, before, version));
+      if (before === null) return `Deleted ${path}.`;
+      return kind === 'deleted' ? `Restored ${path}.` : `Reverted ${path} to ${state}.`;
+    };
+    const isLatest = version.revision === (kind === 'deleted' ? 0 : revision);
+    const losesLease = wasLeased && version.lease === 0;
+    if (isLatest && before !== null && !losesLease) return notify(await run());
+    await confirmAction({
+      title: `Return ${path} to ${state}?`,
+      body: html`
+        ${!isLatest && html`<p class="message">The file has changed since then. This also undoes the later changes.</p>`}
+        ${before === null && html`<p>The file did not exist before, so this deletes it.</p>`}
+        ${losesLease && html`<p class="message">The file was attached to a lease. It will now have none, so it will never expire. Do not restore a lock or a service instance.</p>`}
+        <${Diff} before=${version.bytes} after=${before} />`,
+      action: before === null ? 'Delete' : kind === 'deleted' ? 'Restore' : 'Revert',
+      isDestructive: true,
+      isWide: true,
+      run,
+    });
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error;
+    notify(describeFailure(error), 'bad');
+  }
+}
