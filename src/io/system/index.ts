@@ -10,6 +10,7 @@ export { systemClock } from './clock.ts';
 export { openDisk } from './disk.ts';
 export { systemErrorCode } from './failure.ts';
 export { freeSpaceAt } from './free-space.ts';
+export { tuneGarbageCollection } from './garbage-collection.ts';
 export {
   bareHost,
   formatHostPort,

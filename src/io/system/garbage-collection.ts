@@ -1,0 +1,82 @@
+// Makes V8 run fewer full collections while large values pass through a node. By default it counts
+// new buffers against the heap's allowance, which may be only 8 MB. ADR 30 has the reasoning.
+import { constants, PerformanceObserver } from 'node:perf_hooks';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import type { MemoryLimits } from '../../base/index.ts';
+import { memoryLimits } from './memory.ts';
+
+const mib = 1024 * 1024;
+
+/** More than the 64 MiB of new buffers after which V8 starts a full collection in any case. */
+const allowanceBytes = 96 * mib;
+/** If the heap grows more than this between two full collections, V8's own allowance applies. */
+const heapGrowthBytesMax = 32 * mib;
+/** A smaller process has no memory to spare for more garbage. */
+const processBytesMin = 1024 * mib;
+
+/**
+ * Selects the tuning for a version of Node. V8 prints an error for a flag that it does not know, so
+ * later versions than 26 get none.
+ */
+export function selectTuning(
+  nodeMajor: number,
+  { heapBytes, processBytes }: MemoryLimits,
+): 'global-limit' | 'allowance' | null {
+  if (nodeMajor > 26 || processBytes < processBytesMin) return null;
+  // Under the global limit, dead buffers can amount to half of the heap limit.
+  return nodeMajor >= 24 && processBytes >= 3 * heapBytes ? 'global-limit' : 'allowance';
+}
+
+/** Changes V8's flags for the whole process, so a program that embeds a node must not call it. */
+export function tuneGarbageCollection(): void {
+  const tuning = selectTuning(Number.parseInt(process.versions.node, 10), memoryLimits());
+  // An operator's own choice takes precedence.
+  if (process.execArgv.some((flag) => /heap.growing.percent|external.memory/.test(flag))) return;
+  if (tuning === 'global-limit') setFlagsFromString('--external-memory-accounted-in-global-limit');
+  else if (tuning === 'allowance') observeCollections();
+}
+
+function observeCollections(): void {
+  const allowance = new HeapAllowance(getHeapStatistics().used_heap_size, (percent) =>
+    setFlagsFromString(`--heap-growing-percent=${percent}`),
+  );
+  new PerformanceObserver((list) => {
+    const isFull = list.getEntries().some(isFullCollection);
+    allowance.collected(isFull, getHeapStatistics().used_heap_size);
+  }).observe({ entryTypes: ['gc'] });
+}
+
+const isFullCollection = (entry: object): boolean =>
+  (entry as { detail: { kind: number } }).detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
+
+/** Raises the heap's allowance for as long as buffers, not objects, cause the full collections. */
+export class HeapAllowance {
+  readonly #setPercent: (percent: number) => void;
+  #percent = 0;
+  /** The size of the heap after the last full collection. */
+  #liveBytes: number;
+  #hasGrown = false;
+
+  /** @param setPercent sets how much the heap may grow; 0 lets V8 decide. */
+  constructor(heapBytes: number, setPercent: (percent: number) => void) {
+    this.#setPercent = setPercent;
+    this.#liveBytes = heapBytes;
+  }
+
+  /** Call after each collection, with the size of the heap. */
+  collected(isFull: boolean, heapBytes: number): void {
+    this.#hasGrown ||= heapBytes - this.#liveBytes > heapGrowthBytesMax;
+    // V8 itself never allows less than 10 %.
+    const percent = Math.max(10, Math.round((100 * allowanceBytes) / heapBytes));
+    if (this.#hasGrown) this.#set(0);
+    else if (isFull) this.#set(percent);
+    if (!isFull) return;
+    this.#liveBytes = heapBytes;
+    this.#hasGrown = false;
+  }
+
+  #set(percent: number): void {
+    if (percent !== this.#percent) this.#setPercent(percent);
+    this.#percent = percent;
+  }
+}

@@ -1,0 +1,46 @@
+import { spawnSync } from 'node:child_process';
+import { expect, test } from 'vitest';
+import { HeapAllowance, selectTuning } from '../../../src/io/system/garbage-collection.ts';
+
+const mib = 1024 * 1024;
+const gib = 1024 * mib;
+
+test.each([
+  [20, 4 * gib, 16 * gib, 'allowance'],
+  [22, 4 * gib, 16 * gib, 'allowance'],
+  [24, 4 * gib, 16 * gib, 'global-limit'],
+  [26, 4 * gib, 16 * gib, 'global-limit'],
+  [26, 4 * gib, 8 * gib, 'allowance'],
+  [26, 64 * mib, 600 * mib, null],
+  [27, 4 * gib, 16 * gib, null],
+])('Node %i with a heap of %i and a process of %i bytes gets %s', (major, heapBytes, processBytes, tuning) => {
+  expect(selectTuning(major, { heapBytes, processBytes })).toBe(tuning);
+});
+
+test('raises the allowance only while the heap hardly grows between full collections', () => {
+  const percents: number[] = [];
+  const allowance = new HeapAllowance(16 * mib, (percent) => percents.push(percent));
+  allowance.collected(false, 20 * mib);
+  expect(percents).toEqual([]);
+  allowance.collected(true, 16 * mib);
+  allowance.collected(true, 16 * mib);
+  expect(percents).toEqual([600]);
+  allowance.collected(false, 80 * mib);
+  expect(percents).toEqual([600, 0]);
+  allowance.collected(true, 16 * mib);
+  allowance.collected(true, 2 * gib);
+  allowance.collected(true, 2 * gib);
+  expect(percents).toEqual([600, 0, 10]);
+});
+
+test('this version of Node accepts the flags, and the process still exits', () => {
+  const module = new URL('../../../dist/src/io/system/garbage-collection.js', import.meta.url);
+  const program = `
+    const { tuneGarbageCollection } = await import(${JSON.stringify(module)});
+    tuneGarbageCollection();
+    gc();
+    setTimeout(() => console.log('done'), 20);`;
+  const words = ['--expose-gc', '--input-type=module', '-e', program];
+  const result = spawnSync(process.execPath, words, { encoding: 'utf8' });
+  expect(result).toMatchObject({ status: 0, stdout: 'done\n', stderr: '' });
+});
