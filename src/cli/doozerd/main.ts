@@ -103,12 +103,14 @@ function explainSecretFlag(unknown: string | undefined): string | null {
 /** Starts the node and waits until a signal or a failure stops it. */
 async function runDaemon(options: DaemonOptions, onStarted: () => void): Promise<void> {
   // Imported lazily, so that help and usage errors print immediately.
-  const { startDaemon } = await import('../../server/daemon/index.ts');
+  const { startDaemon, tuneGarbageCollection } = await import('../../server/daemon/index.ts');
   const signals = new DaemonSignals(options.tls !== null);
   const logForm = process.stderr.isTTY ? 'pretty' : 'json';
   const daemon = await startDaemon({ ...options, logForm });
   signals.stopWith(daemon);
   onStarted();
+  // This comes last, because V8 rejects a code cache that was saved with other flags.
+  tuneGarbageCollection();
   await daemon.done;
 }
 
