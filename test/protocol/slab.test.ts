@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { copyLongLived } from '../../src/protocol/slab.ts';
+import { copyLongLived, retainValue } from '../../src/protocol/slab.ts';
 
 const some = (length: number, first: number): Uint8Array =>
   new Uint8Array(length).map((_, i) => first + i);
@@ -22,4 +22,14 @@ test('four small values share a buffer, and none retains more than 1 KiB', () =>
   const sameSized = Array.from({ length: 4000 }, (_, i) => copyLongLived(some(100, i), 0, 100));
   expect(new Set(sameSized.map(({ buffer }) => buffer)).size).toBeLessThanOrEqual(1001);
   expect(copyLongLived(some(300, 0), 0, 300).buffer.byteLength).toBe(300);
+});
+
+test("a value shares its command's buffer only if it nearly fills it", () => {
+  const command = some(8192, 0);
+  const shared = retainValue(command, 100, 8192);
+  expect(shared.buffer).toBe(command.buffer);
+  expect(shared).toEqual(command.slice(100));
+  const copied = retainValue(command.subarray(4096), 100, 4096);
+  expect(copied.buffer.byteLength).toBe(3996);
+  expect(copied).toEqual(command.slice(4196));
 });

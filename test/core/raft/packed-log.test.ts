@@ -88,3 +88,19 @@ test('an entry that was read from a large chunk stays intact after the chunk is 
   expect(first).toEqual(entries[0]);
   expect(log.at(logIndex(count + 2))).toEqual(entries[count + 1]);
 });
+
+test('copies a large command only if it would retain much more than its own bytes', () => {
+  const frame = new Uint8Array(100_000).map((_, i) => i);
+  const commands = [frame.subarray(60), frame.subarray(60, 50_000)];
+  const entries = commands.map((bytes, i) => ({
+    index: i + 1,
+    term: 1,
+    time: 1,
+    kind: 'command',
+    bytes,
+  }));
+  const log = new Log(emptyBase, entries);
+  expect(log.at(1).bytes.buffer).toBe(frame.buffer);
+  expect(log.at(2).bytes.buffer.byteLength).toBe(49_940);
+  expect(toComparable(log.at(2))).toEqual(toComparable(entries[1]));
+});

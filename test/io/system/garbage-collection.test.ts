@@ -13,9 +13,12 @@ test.each([
   [26, 4 * gib, 8 * gib, 'allowance'],
   [26, 64 * mib, 600 * mib, null],
   [27, 4 * gib, 16 * gib, null],
-])('Node %i with a heap of %i and a process of %i bytes gets %s', (major, heapBytes, processBytes, tuning) => {
-  expect(selectTuning(major, { heapBytes, processBytes })).toBe(tuning);
-});
+])(
+  'Node %i with a heap of %i and a process of %i bytes gets %s',
+  (major, heapBytes, processBytes, tuning) => {
+    expect(selectTuning(major, { heapBytes, processBytes })).toBe(tuning);
+  },
+);
 
 test('raises the allowance only while the heap hardly grows between full collections', () => {
   const percents: number[] = [];
