@@ -192,7 +192,8 @@ export class Editor extends Component {
   }
 
   render() {
-    const { base, isInDoubt, path } = this.draft;
+    const { base, isInDoubt, path, replaced } = this.draft;
+    const start = replaced ?? base;
     const { isJson, error, problem } = this.state;
     /** @type {FileCard | null} */
     const card = this.props.card;
@@ -204,7 +205,7 @@ export class Editor extends Component {
       <div class="editor" onKeyDown=${this.onKey}>
         ${this.renderConflict()}
         ${isInDoubt && html`<p class="message">The outcome of your last save is unknown. It is safe to save again.</p>`}
-        <label for="editor" class="dim">${base.bytes === null ? 'New file' : `Editing revision ${formatNumber(base.revision)}`}<span class="sr"> of ${path}</span>. ${this.encoding}</label>
+        <label for="editor" class="dim">${start.bytes === null ? 'New file' : `Editing revision ${formatNumber(start.revision)}`}<span class="sr"> of ${path}</span>. ${this.encoding}</label>
         <textarea key="text" id="editor" ref=${this.field} spellcheck=${false} autocomplete="off" autocapitalize="off"
           aria-invalid=${error !== null} aria-describedby="editor-check" onInput=${this.onInput}></textarea>
         <p id="editor-check" class=${error === null ? 'dim' : 'message'}>${error === null ? (isJson ? 'Valid JSON' : 'Plain text') : `Invalid JSON: ${error}`}</p>

@@ -5,7 +5,7 @@ import { canEdit } from './file-actions.js';
 import { formatNumber } from './format.js';
 import { html } from './html.js';
 import { toUrl } from './paths.js';
-import { revert } from './revert.js';
+import { findRestorable, restoreAll, revert } from './revert.js';
 import { readChange } from './stored.js';
 import { Component, createRef } from './vendor/preact.js';
 
@@ -186,6 +186,8 @@ export class History extends Component {
     const { path, revision, hasForeignLease, go } = this.props;
     const { page, error } = this.state;
     const isPaused = page !== null && this.isPaused() && (this.isDetached || revision > page.to);
+    const deletions = findRestorable(page?.entries ?? []);
+    const restore = () => restoreAll(deletions).then(this.refresh);
     const renderEntry = (/** @type {HistoryEntry} */ entry) => html`
       <${Change} key=${entry.revision} entry=${entry} path=${path} go=${go} onReverted=${this.refresh}
         isRevertible=${canEdit(entry.path) && !hasForeignLease} />`;
@@ -194,6 +196,7 @@ export class History extends Component {
         <div class="title">
           <h3 id="history-title">History</h3>
           ${isPaused && html`<span class="dim">paused <button type="button" class="plain" onClick=${this.refresh}>Refresh</button></span>`}
+          ${deletions.length > 1 && html`<button key="restore" type="button" class="plain" onClick=${restore}>Restore ${formatNumber(deletions.length)} files</button>`}
         </div>
         ${page !== null && page.entries.length > 0 && html`<ol key="list" ref=${this.list}>${page.entries.map(renderEntry)}</ol>`}
         ${error !== '' && html`<p class="message bad">Cannot load the history: ${error}</p>`}

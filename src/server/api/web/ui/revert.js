@@ -2,7 +2,8 @@
 import { deleteFile, describeFailure, RequestError, writeFile } from './api.js';
 import { confirmAction, notify } from './confirm.js';
 import { Diff } from './diff.js';
-import { formatNumber } from './format.js';
+import { canEdit } from './file-actions.js';
+import { formatCount, formatNumber } from './format.js';
 import { html } from './html.js';
 import { isSameBody, readChange, readPath } from './stored.js';
 
@@ -40,4 +41,51 @@ export async function revert({ kind, path, revision, wasLeased }) {
     if (!(error instanceof RequestError)) throw error;
     notify(describeFailure(error), 'bad');
   }
+}
+
+/**
+ * Returns the deletions that are the latest change of their file. Files with a lease are left out,
+ * because they would come back without it.
+ * @param {readonly HistoryEntry[]} entries Latest first.
+ */
+export function findRestorable(entries) {
+  const latest = new Map(entries.toReversed().map((entry) => [entry.path, entry]));
+  return [...latest.values()].filter(
+    ({ kind, path, wasLeased }) => kind === 'deleted' && !wasLeased && canEdit(path),
+  );
+}
+
+/**
+ * Restores the deleted files that the user selects, one at a time. A file that exists again is skipped.
+ * @param {readonly HistoryEntry[]} deletions
+ */
+export function restoreAll(deletions) {
+  const run = async (/** @type {FormData} */ form) => {
+    let restored = 0;
+    const chosen = deletions.filter(({ path }) => form.has(path));
+    for (const { path, revision } of chosen) {
+      try {
+        const { before } = await readChange(revision);
+        await writeFile(path, before ?? '', { revision: 0 });
+        restored += 1;
+      } catch (error) {
+        if (error instanceof RequestError && error.outcome === 'conflict') continue;
+        const progress = `Restored ${formatCount(restored, 'file')}, then stopped at ${path}`;
+        notify(`${progress}: ${describeFailure(error).replace('Nothing was', 'It was not')}`, 'bad');
+        return null;
+      }
+    }
+    const skipped = chosen.length - restored;
+    return `Restored ${formatCount(restored, 'file')}${skipped > 0 ? `, and skipped ${skipped} that had been created again` : ''}.`;
+  };
+  const renderChoice = (/** @type {HistoryEntry} */ { path }) =>
+    html`<label class="mono"><input type="checkbox" name=${path} defaultChecked /> ${path}</label>`;
+  return confirmAction({
+    title: 'Restore deleted files',
+    body: html`
+      <p>These are the deletions that the history shows. To include more, show older changes first.</p>
+      <div class="choices">${deletions.map(renderChoice)}</div>`,
+    action: 'Restore',
+    run,
+  });
 }
