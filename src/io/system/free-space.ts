@@ -3,16 +3,21 @@ import { statfs } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
 type StatFs = (path: string) => Promise<{
+  readonly type?: number;
   readonly blocks?: number;
   readonly bavail: number;
   readonly bsize: number;
   readonly frsize?: number;
 }>;
 
+/** The magic numbers of ext4, XFS, Btrfs and tmpfs, whose fragment size is their block size. */
+const unfragmentedTypes = new Set<number | undefined>([0xef53, 0x58465342, 0x9123683e, 0x01021994]);
+
 /**
  * Returns a function that reports the free bytes available to this process at `path`, excluding
  * reserved blocks, or `null` if unknown. Blocks are counted in fragments (statvfs(3)). Node reports
- * the fragment size from 24.24 on. Earlier versions run `stat` once to get it.
+ * the fragment size from 24.24 on. Earlier versions run `stat` once to get it, unless the type of
+ * the file system implies it.
  */
 export function freeSpaceAt(path: string, statFs: StatFs = statfs): () => Promise<number | null> {
   let fragmentSize: Promise<number | null> | null = null;
@@ -21,6 +26,7 @@ export function freeSpaceAt(path: string, statFs: StatFs = statfs): () => Promis
     // File systems with an unknown or unlimited size report zero blocks.
     if (stats.blocks === 0) return null;
     if (stats.frsize !== undefined) return stats.bavail * stats.frsize;
+    if (unfragmentedTypes.has(stats.type)) return stats.bavail * stats.bsize;
     fragmentSize ??= readFragmentSize(path);
     return stats.bavail * ((await fragmentSize) ?? stats.bsize);
   };

@@ -17,6 +17,8 @@ test('counts free space in fragments, even if Node does not report their size', 
   chmodSync(join(directory, 'stat'), 0o755);
   vi.stubEnv('PATH', directory);
   if (process.platform === 'linux') expect(await free()).toBe(512 * 1024);
+  const ext4 = { type: 0xef53, bavail: 10, bsize: 4096 };
+  expect(await freeSpaceAt('/', async () => ext4)()).toBe(10 * 4096);
   rmSync(directory, { recursive: true });
   expect(await free()).toBe(found.bavail * found.bsize);
 });
