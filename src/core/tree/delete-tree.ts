@@ -30,15 +30,16 @@ export function deleteTreeStep(draft: Draft, command: DeleteTree): Reply | Refus
   if (isInControl(command.path)) {
     return badMutation(`"${command.path}" is managed by the cluster and cannot be deleted`);
   }
-  const { paths, kept, firstKept, next } = selectFiles(draft.files, command);
+  const { paths, found, kept, firstKept, next } = selectFiles(draft.files, command);
   const importing = draft.etcd === null ? null : checkNotImporting(draft.etcd);
   if (importing !== null && paths.some(isInEtcd)) return importing;
-  for (const path of paths) draft.delete(path);
+  draft.deleteAll(paths, found);
   return { kind: 'deleted', revision: draft.revision, count: paths.length, kept, firstKept, next };
 }
 
 function selectFiles(files: PathMap<File>, { path, from, upTo, limit, isCheck }: DeleteTree) {
   const paths: Path[] = [];
+  const found: File[] = [];
   let work = Math.min(Math.max(limit, 1), limits.deleteTreeStepFilesMax) * examinedPerDeletion;
   let bytes = 0;
   let kept = 0;
@@ -53,7 +54,7 @@ function selectFiles(files: PathMap<File>, { path, from, upTo, limit, isCheck }:
         continue scan;
       }
       if (work <= 0 || bytes >= limits.deleteTreeStepBytes) {
-        return { paths, kept, firstKept, next: at };
+        return { paths, found, kept, firstKept, next: at };
       }
       const isNewer = upTo !== null && file.changed > upTo;
       if (isNewer) {
@@ -65,11 +66,12 @@ function selectFiles(files: PathMap<File>, { path, from, upTo, limit, isCheck }:
         work--;
       } else {
         paths.push(at);
+        found.push(file);
         work -= examinedPerDeletion;
         // The body of a file from a snapshot is hashed when the file is deleted.
         bytes += bodyLength(file);
       }
     }
-    return { paths, kept, firstKept, next: null };
+    return { paths, found, kept, firstKept, next: null };
   }
 }

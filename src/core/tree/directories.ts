@@ -138,6 +138,25 @@ export class Directories {
     }
   }
 
+  /** Like `withoutFile` for each path, but updates a directory once for consecutive siblings. */
+  withoutFiles(paths: readonly Path[]): Directories {
+    let result: Directories = this;
+    for (let from = 0, to = 1; from < paths.length; from = to++) {
+      const first = paths[from] as Path;
+      const parent = must(parentPath(first), 'the root cannot be a file');
+      const nameAt = first.lastIndexOf('/') + 1;
+      const isSibling = (path: Path): boolean =>
+        isBelow(path, parent) && !path.includes('/', nameAt);
+      while (to < paths.length && isSibling(paths[to] as Path)) to++;
+      if (to - from > 1) {
+        const count = must(result.get(parent), 'T3: the ancestors of a file must exist');
+        result = result.withCount(parent, count - (to - from - 1));
+      }
+      result = result.withoutFile(first);
+    }
+    return result;
+  }
+
   /** Sets one entry without updating its ancestors. */
   withCount(directory: Path, count: number): Directories {
     return isDeep(directory)

@@ -170,6 +170,27 @@ export class Draft {
     return true;
   }
 
+  /**
+   * Like `delete` for each path, but faster. `files` are the current files at these paths, as
+   * returned by an iteration.
+   */
+  deleteAll(paths: readonly Path[], files: readonly File[]): void {
+    if (paths.length === 0) return;
+    this.#sum ??= new DigestSum(this.#before);
+    for (const [i, path] of paths.entries()) {
+      // A packed file must be copied, because its event would keep its whole block in memory.
+      const found = files[i];
+      const old = found instanceof WrittenFile ? found : (this.#files.get(path) as File);
+      this.#emit('delete', path, null, old);
+      this.fileBytes -= fileUsage(path, old);
+      this.#sum.subtract(path, old);
+      if (old.lease !== noLease) this.#detach(path, old.lease);
+      this.#follow(path, null);
+    }
+    this.#files = this.#files.withoutAll(paths);
+    this.#directories = this.#directories.withoutFiles(paths);
+  }
+
   /** Records in the etcd index that the file of `key` was written, or deleted if `file` is `null`. */
   followEtcdKey(key: string, file: File | null): void {
     if (this.etcd === null || this.#etcdBefore === null) return;

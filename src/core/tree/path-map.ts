@@ -218,6 +218,14 @@ export class PathMap<V> {
     return this.has(path) ? this.#write(path, undefined) : this;
   }
 
+  /** Returns a version without `paths`, which must all be in the map. Walk order is fastest. */
+  withoutAll(paths: readonly Path[]): PathMap<V> {
+    if (!this.#isLatest()) this.#restore();
+    // Go backwards, because removing the last path of a chunk moves no others.
+    for (let i = paths.length - 1; i >= 0; i--) this.#latest.put(paths[i] as Path, undefined);
+    return PathMap.#current(this.#latest);
+  }
+
   /**
    * Returns true if this version is `writes` writes after `before`, and `before.later` can recreate
    * it.

@@ -60,6 +60,7 @@ export class SortedPaths<V> {
   /** The path must be present. */
   delete(path: Path): void {
     let chunk = this.#chunks[this.#deletedChunk];
+    if (Array.isArray(chunk) && chunk.length > 1 && chunk.at(-1) === path) return void chunk.pop();
     if (!Array.isArray(chunk) || chunk[this.#deletedAt] !== path) {
       [this.#deletedChunk, chunk] = this.open(path);
       this.#deletedAt = lowerBound(chunk, path);

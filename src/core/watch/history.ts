@@ -85,6 +85,7 @@ export class History {
     const before = this.current;
     const bytesBefore = this.#bytes;
     let newest = before.revision;
+    this.#events.begin(events);
     for (const event of events) {
       newest++;
       assert(event.revision === newest, 'T1: the history must have no gaps');
@@ -153,7 +154,10 @@ export class History {
     return this.#events.at(requested) ?? 'compacted';
   }
 
-  /** Returns the revision of the last retained event that deleted `path`, or 0 if there is none. */
+  /**
+   * Returns a revision after which no retained event deleted `path`. That is the revision of its last
+   * delete, or 0 if there is none, unless many files near it were deleted at once.
+   */
   goneAt(path: Path): number {
     return this.#events.goneAt(path);
   }

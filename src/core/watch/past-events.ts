@@ -1,5 +1,5 @@
 import { must, Ring } from '../../base/index.ts';
-import type { Path } from '../paths/index.ts';
+import { commonPrefixLength, type Path } from '../paths/index.ts';
 import {
   type CompactEvent,
   compactEvent,
@@ -8,6 +8,14 @@ import {
   expandEvent,
   type File,
 } from '../tree/index.ts';
+
+/**
+ * A change that deletes at least this many files, and does nothing else, is indexed by the common
+ * prefix of their paths. Indexing each path would take a fifth of the time of deleting a subtree.
+ */
+export const bulkDeletesMin = 256;
+
+type BulkDelete = { readonly prefix: string; readonly revision: number };
 
 /**
  * Stores the event of each recent revision. There can be hundreds of thousands, so most are rebuilt
@@ -22,6 +30,9 @@ export class PastEvents {
   readonly #sizes: Ring<number>;
   /** For each deleted path, the revision of its last delete event. */
   readonly #deletedAt = new Map<Path, number>();
+  /** The changes that `#deletedAt` omits, each with its last revision. */
+  readonly #bulkDeletes = new Ring<BulkDelete>(0);
+  #bulkEnd = 0;
 
   constructor(first: number) {
     this.#traces = new Ring(first);
@@ -34,10 +45,24 @@ export class PastEvents {
     return this.#traces.first;
   }
 
+  /** Must be called with the events of a change before they are pushed. */
+  begin(events: readonly Event[]): void {
+    if (events.length < bulkDeletesMin || events.some(({ kind }) => kind !== 'delete')) return;
+    const last = events.at(-1) as Event;
+    let prefix: string = last.path;
+    for (const { path } of events) {
+      if (!path.startsWith(prefix)) prefix = prefix.slice(0, commonPrefixLength(prefix, path));
+    }
+    this.#bulkEnd = last.revision;
+    this.#bulkDeletes.push({ prefix, revision: last.revision });
+  }
+
   /** `event` is `null` for the initial revision, which has no event. */
   push(event: Event | null): void {
     const { trace: compact, before } = event === null ? noTrace : compactEvent(event);
-    if (event !== null && event.kind !== 'set') this.#deletedAt.set(event.path, event.revision);
+    if (event !== null && event.kind !== 'set' && event.revision > this.#bulkEnd) {
+      this.#deletedAt.set(event.path, event.revision);
+    }
     this.#traces.push(compact);
     this.#before.push(before);
     this.#sizes.push(event === null ? 0 : event.path.length + eventBodyBytes(event));
@@ -48,9 +73,14 @@ export class PastEvents {
     return compact === null ? null : expandEvent(compact, this.#before.at(revision));
   }
 
-  /** Returns the revision of the last retained event that deleted `path`, or 0 if there is none. */
+  /** See `History.goneAt`. */
   goneAt(path: Path): number {
-    return this.#deletedAt.get(path) ?? 0;
+    const single = this.#deletedAt.get(path) ?? 0;
+    for (let nth = this.#bulkDeletes.end - 1; ; nth--) {
+      const bulk = this.#bulkDeletes.at(nth);
+      if (bulk === null || bulk.revision < single) return single;
+      if (path.startsWith(bulk.prefix)) return bulk.revision;
+    }
   }
 
   /** Returns the combined size of the event's path and bodies, in bytes. */
@@ -65,6 +95,8 @@ export class PastEvents {
     // Most events are stored as written files, so they are not deletes and need no lookup.
     const left = compact !== null && 'kind' in compact ? compact.path : null;
     if (left !== null && this.#deletedAt.get(left) === first) this.#deletedAt.delete(left);
+    if (this.#bulkDeletes.at(this.#bulkDeletes.first)?.revision === first)
+      this.#bulkDeletes.shift();
     this.#traces.shift();
     this.#before.shift();
     this.#sizes.shift();

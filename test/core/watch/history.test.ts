@@ -8,6 +8,7 @@ import {
   encodeSnapshot,
 } from '../../../src/core/tree/index.ts';
 import { History, type HistoryOptions } from '../../../src/core/watch/index.ts';
+import { bulkDeletesMin } from '../../../src/core/watch/past-events.ts';
 import { plainEvent } from '../../support/plain.ts';
 import { Driver } from '../tree/driver.ts';
 
@@ -154,6 +155,21 @@ describe('history', () => {
     history.sweep();
     expect(history.oldestEvent).toBeGreaterThan(2);
     expect(goneAt()).toBe(0);
+  });
+
+  test('gives an upper bound for the deletion of files that were deleted together', () => {
+    const { driver, history, push, write } = setUp({ ...generousOptions, revisionsMax: 5 });
+    driver.state = { ...driver.state, behaviourVersion: 4 };
+    for (let i = 0; i < bulkDeletesMin; i++) push(driver.set(`/d/${i}`));
+    const step = { from: null, upTo: null, limit: 1024, isCheck: false };
+    push(driver.command({ kind: 'deleteTree', path: '/d' as never, ...step }));
+    const end = driver.state.revision;
+    push(driver.delete('/d/7'));
+    const goneAt = () => ['/d/0', '/d/7', '/d/99', '/e'].map((at) => history.goneAt(at as never));
+    expect(goneAt()).toEqual([end, end + 1, end, 0]);
+    write(10);
+    history.sweep();
+    expect(goneAt()).toEqual([0, 0, 0, 0]);
   });
 
   test('applies a long retention time to within 0.1 %', () => {
