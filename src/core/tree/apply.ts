@@ -257,7 +257,7 @@ function applyCommand(
     case 'transaction':
       return applyTransaction(draft, state, command);
     case 'deleteTree':
-      return deleteTreeStep(draft, command);
+      return deleteTreeStep(draft, state.limits, command);
     case 'takeKeys':
       return takeKeys(draft, state, command);
     case 'grant':

@@ -15,7 +15,7 @@ import { checkNotImporting } from './etcd/native-writes.ts';
 import { badMutation, type Refusal } from './guards.ts';
 import type { PathMap } from './path-map.ts';
 import { bodyLength } from './stored.ts';
-import type { Command, File, Reply } from './types.ts';
+import type { Command, File, Reply, TreeLimits } from './types.ts';
 
 type DeleteTree = Extract<Command, { kind: 'deleteTree' }>;
 
@@ -26,21 +26,30 @@ const isInControl = (path: Path): boolean =>
   path === controlDirectory || isBelow(path, controlDirectory);
 
 /** Applies one step, or returns a refusal and leaves the draft unchanged. */
-export function deleteTreeStep(draft: Draft, command: DeleteTree): Reply | Refusal {
+export function deleteTreeStep(
+  draft: Draft,
+  { transactionOperationsMax }: TreeLimits,
+  command: DeleteTree,
+): Reply | Refusal {
   if (isInControl(command.path)) {
     return badMutation(`"${command.path}" is managed by the cluster and cannot be deleted`);
   }
-  const { paths, found, kept, firstKept, next } = selectFiles(draft.files, command);
+  // A subtree that one transaction could delete is deleted atomically, however large its values.
+  const filesMin = command.from === null ? transactionOperationsMax : 0;
+  const { paths, found, kept, firstKept, next } = selectFiles(draft.files, command, filesMin);
   const importing = draft.etcd === null ? null : checkNotImporting(draft.etcd);
   if (importing !== null && paths.some(isInEtcd)) return importing;
   draft.deleteAll(paths, found);
   return { kind: 'deleted', revision: draft.revision, count: paths.length, kept, firstKept, next };
 }
 
-function selectFiles(files: PathMap<File>, { path, from, upTo, limit, isCheck }: DeleteTree) {
+/** The limit on bytes applies once `filesMin` files have been examined. */
+function selectFiles(files: PathMap<File>, command: DeleteTree, filesMin: number) {
+  const { path, from, upTo, limit, isCheck } = command;
   const paths: Path[] = [];
   const found: File[] = [];
   let work = Math.min(Math.max(limit, 1), limits.deleteTreeStepFilesMax) * examinedPerDeletion;
+  let examined = 0;
   let bytes = 0;
   let kept = 0;
   let firstKept: Path | null = null;
@@ -53,7 +62,7 @@ function selectFiles(files: PathMap<File>, { path, from, upTo, limit, isCheck }:
         start = endOfSubtree(controlDirectory);
         continue scan;
       }
-      if (work <= 0 || bytes >= limits.deleteTreeStepBytes) {
+      if (work <= 0 || (bytes >= limits.deleteTreeStepBytes && examined >= filesMin)) {
         return { paths, found, kept, firstKept, next: at };
       }
       const isNewer = upTo !== null && file.changed > upTo;
@@ -61,6 +70,7 @@ function selectFiles(files: PathMap<File>, { path, from, upTo, limit, isCheck }:
         kept++;
         firstKept ??= at;
       }
+      examined++;
       bytes += at.length;
       if (isNewer || isCheck) {
         work--;

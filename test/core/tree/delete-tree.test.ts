@@ -87,8 +87,11 @@ test('bounds a step by files, by examined files and by bytes', () => {
   expect(passing.reply).toMatchObject({ count: 0, kept: 16, next: paths[16] });
   const { reply } = tree.command(step('/d', { limit: 2 ** 32 - 1 }));
   expect(reply).toMatchObject({ count: limits.deleteTreeStepFilesMax, next: paths[1024] });
-  for (const name of 'abc') tree.set(`/large/${name}`, new Uint8Array(limits.valueBytesMax));
-  expect(tree.command(step('/large')).reply).toMatchObject({ count: 2, next: '/large/c' });
+  for (const name of 'abcde') tree.set(`/large/${name}`, new Uint8Array(limits.valueBytesMax));
+  const large = tree.command(step('/large', { from: '/large/a' }));
+  expect(large.reply).toMatchObject({ count: 2, next: '/large/c' });
+  // The first step is as atomic as a transaction.
+  expect(tree.command(step('/large')).reply).toMatchObject({ count: 3, next: null });
 });
 
 test('gives the same state as single deletes, also for files from a snapshot', () => {

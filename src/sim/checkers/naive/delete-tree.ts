@@ -19,7 +19,8 @@ export function deleteTree(
   const kept: Path[] = [];
   let [count, passed, bytes] = [0, 0, 0];
   for (const [at, { body, changed }] of files) {
-    if (count + passed / 8 >= filesMax || bytes >= limits.deleteTreeStepBytes) break;
+    const isSmall = from === null && count + passed < limits.transactionOperationsMax;
+    if (count + passed / 8 >= filesMax || (bytes >= limits.deleteTreeStepBytes && !isSmall)) break;
     if (changed > (upTo ?? changed)) kept.push(at);
     bytes += at.length;
     if (isCheck || kept.at(-1) === at) {
