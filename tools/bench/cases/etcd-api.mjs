@@ -8,6 +8,8 @@ import { keys, valueBytes, warmSeconds } from './traffic.mjs';
 const shared = { systems: ['doozer', 'etcd'], tool: 'etcd' };
 const largeValueBytes = 2048;
 const watches = 1000;
+/** The watch cases write only a few hundred times a second, so V8 optimises the write path late. */
+const watchWarmSeconds = 45;
 const memoryKeys = 100_000;
 /** The time between the last write and the reading, in which a node finishes its snapshot. */
 const settleMs = 15_000;
@@ -59,7 +61,7 @@ function loadCase(name, about, metrics, spec) {
       const cluster = await startCluster(stage, { etcd: true });
       const words = { addrs: cluster.etcdAddresses, keys, size: valueBytes, depth: 1, ...spec };
       await fill(stage.tools.etcd, { ...words, secs: fillSecondsMax });
-      let warm = warmSeconds.first;
+      let warm = spec.op === 'watch' ? watchWarmSeconds : warmSeconds.first;
       return {
         round: async () => {
           const load = { ...words, secs: stage.options.secs, warm };
