@@ -57,8 +57,8 @@ export function renderCluster(context, report) {
       <p class="dim">Changes are counted for the whole cluster. Commit latency covers this node's clients, and sync latency this node's log.</p>
     </section>
     ${renderPrograms(context, report)}
-    ${renderClients(context, report)}
     <${Events} model=${model} nowMs=${nowMs} />
+    ${renderClients(context, report)}
     <p class="dim foot">This node: ${welcome?.node} at ${welcome?.address}, doozerd ${welcome?.version}, up ${formatDuration(cluster.uptimeMs)}.</p>
   `;
 }

@@ -142,7 +142,8 @@ export function renderRows(rows, { label, columns: all, empty, identify, isBad }
  * @param {TableOptions<Row>} options
  */
 export function renderPage({ open, query }, page, options) {
-  if (page === undefined) return html`<p class="blank" role="status">Loading…</p>`;
+  if (page === undefined)
+    return html`<p class="blank" role="status">${open.error ?? 'Loading…'}</p>`;
   const { search, status, after } = open.answered ?? query;
   const { name, subject } = query;
   const { rows, offset, total, next } = page;

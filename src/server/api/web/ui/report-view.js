@@ -34,8 +34,10 @@ export function ReportView({ navigate, ...context }) {
     if (event.key === 'Escape' && event.target instanceof HTMLInputElement) refine({ search: '' });
     else moveFocus(event);
   };
+  // A new key scrolls to the top, which is where a table starts on all pages but the cluster's.
+  const key = query.name === 'cluster' ? '' : `${query.name} ${query.subject} ${query.after}`;
   return html`
-    <main key=${`${query.name} ${query.subject} ${query.after}`} class=${`report ${reportPages[query.name].section}`} onClick=${onClick} onKeyDown=${onKeyDown}>
+    <main key=${key} class=${`report ${reportPages[query.name].section}`} onClick=${onClick} onKeyDown=${onKeyDown}>
       ${renderers[query.name](context, open.report)}
     </main>`;
 }

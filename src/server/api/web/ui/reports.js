@@ -79,6 +79,11 @@ export class OpenReport {
    * @type {ReportQuery | null}
    */
   answered = null;
+  /**
+   * The reason why the node has stopped updating the report.
+   * @type {string | null}
+   */
+  error = null;
   /** @type {Readonly<Record<number, number>>} */
   #leftMs = {};
   #leftAtMs = 0;
@@ -87,6 +92,7 @@ export class OpenReport {
   open(query) {
     if (!this.#isSamePage(query)) this.report = null;
     this.query = query;
+    this.error = null;
   }
 
   get isCurrent() {
@@ -98,6 +104,10 @@ export class OpenReport {
     if (message.kind === 'report' && this.#isSamePage(message.query)) {
       this.report = message.report;
       this.answered = message.query;
+      this.error = null;
+    } else if (message.kind === 'refused' && message.list === null) {
+      this.report = null;
+      this.error = message.why;
     } else if (message.kind === 'leaseTimes') {
       this.#leftMs = message.leftMs;
       this.#leftAtMs = nowMs;
