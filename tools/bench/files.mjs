@@ -3,7 +3,9 @@ import { loadModule } from './dist.mjs';
 import { connectTo } from './nodes.mjs';
 import { runForOutput } from './processes.mjs';
 
-const transactionsInFlight = 32;
+/** The number of files that are being written at a time. */
+const filesInFlight = 4096;
+const transactionsInFlightMax = 256;
 
 /** Returns the path of file `n`, as the load generators name it. */
 export const benchPath = (n) => `/bench/k${String(n).padStart(7, '0')}`;
@@ -32,7 +34,8 @@ export async function writeFiles({ tools }, cluster, { count, size, batch = 128 
     }
   };
   try {
-    await Promise.all(Array.from({ length: transactionsInFlight }, write));
+    const length = Math.min(filesInFlight / batch, transactionsInFlightMax);
+    await Promise.all(Array.from({ length }, write));
   } finally {
     await client.close();
   }

@@ -53,10 +53,10 @@ const shrunkBytesMin = 2 * 1024 * 1024;
 const attemptsMax = 3;
 
 /**
- * Applying a byte of the log costs a new member about as much as writing and loading a snapshot
- * costs for this many bytes of the tree's memory.
+ * Applying a byte of the log costs about as much as writing and loading a snapshot costs per byte
+ * of the tree's memory. Each entry adds the cost of this many bytes.
  */
-const replayCostFactor = 4;
+const entryCostBytes = 1000;
 
 /** A new member waits at most this long for a snapshot, well within the timeout of its request. */
 const newMemberWaitMs = 2000;
@@ -204,12 +204,8 @@ export class SnapshotWriter {
    * `null` if there is nothing to wait for.
    */
   prepareForNewMember(): Promise<void> | null {
-    const { applier, clock, options } = this.#deps;
-    const bytesMin = Math.max(
-      2 * options.logKeptBytes,
-      stateUsage(applier.state) / replayCostFactor,
-    );
-    if (this.coverableBytes < bytesMin || this.#isWaiting) return null;
+    const { clock } = this.#deps;
+    if (!this.#isSnapshotCheaperThanLog || this.#isWaiting) return null;
     this.writeFresh();
     const running = this.#running;
     const leftMs = this.#startedAtMs + newMemberWaitMs - clock.now();
@@ -221,6 +217,16 @@ export class SnapshotWriter {
         resolve();
       });
     });
+  }
+
+  get #isSnapshotCheaperThanLog(): boolean {
+    const { applier, options } = this.#deps;
+    const bytes = this.coverableBytes;
+    const first = this.#marks.find((mark) => mark.bytes > this.#coveredBytes);
+    // Compaction retains `logKeptBytes`, and a member that can start from the log gets no snapshot.
+    if (first === undefined || bytes < 2 * options.logKeptBytes) return false;
+    const entries = applier.applied.index - first.index;
+    return bytes + entries * entryCostBytes >= stateUsage(applier.state);
   }
 
   /**

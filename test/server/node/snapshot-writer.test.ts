@@ -23,6 +23,7 @@ function createWriter({
   failures = 0,
   reserve = 0,
   stalls = false,
+  state = emptyTree(),
 } = {}) {
   const clock = new FakeClock();
   const store = new FakeNodeStore(clock);
@@ -48,7 +49,7 @@ function createWriter({
       core: { progress: [] },
       log: { compact: async () => {}, upkeep: { spendReserve: async () => reserve-- > 0 } },
       applier: {
-        state: emptyTree(),
+        state,
         meta: () => metaAt(100, 2),
         applied: { index: 100 },
         isFrozen: false,
@@ -118,6 +119,8 @@ test('postpones a snapshot if the disk stays full, without stopping the node', a
 
 test('a new member waits for a snapshot only if the log after the latest one is long', async () => {
   expect(createWriter({ entriesKept: 60 }).writer.prepareForNewMember()).toBeNull();
+  const state = { ...emptyTree(), fileBytes: 1_000_000 };
+  expect(createWriter({ state }).writer.prepareForNewMember()).toBeNull();
   const { clock, writer } = createWriter({ entriesKept: 10 });
   const prepared = writer.prepareForNewMember();
   expect(writer.busy).toBe(true);

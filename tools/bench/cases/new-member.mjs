@@ -12,7 +12,8 @@ import { valueBytes } from './traffic.mjs';
 const files = 100_000;
 /**
  * etcd sends a snapshot only if it has compacted its log, of which it retains 5,000 entries. The
- * files are therefore written in this many transactions or more.
+ * files are therefore written in this many transactions or more. How they were written makes no other
+ * difference to etcd. Doozer gets one write per file, the usual and for it the most expensive case.
  */
 const transactionsMin = 6000;
 const etcdArgs = ['--snapshot-count', '500'];
@@ -28,7 +29,8 @@ export const newMemberCase = {
   ],
   open: async (stage) => {
     const count = Math.max(transactionsMin, Math.ceil(files * stage.options.filesPart));
-    const batch = Math.min(128, Math.floor(count / transactionsMin));
+    const isEtcd = stage.contender.system === 'etcd';
+    const batch = isEtcd ? Math.min(128, Math.floor(count / transactionsMin)) : 1;
     const cluster = await startCluster(stage, { etcdArgs });
     await writeFiles(stage, cluster, { count, size: valueBytes, batch });
     return { round: (n) => measure(stage, cluster, count, n), close: cluster.end };
