@@ -73,7 +73,7 @@ test('find fails when its listing is interrupted by a compaction, and says that 
 test('a listing continues after an empty page', async () => {
   const pages = [[], ['a'], [], ['b']];
   const fetch = async () => ({ at: 1, ageMs: null, items: pages.shift(), more: pages.length > 0 });
-  expect(await createListing(fetch, (name) => name, null).toArray()).toEqual(['a', 'b']);
+  expect(await createListing(fetch, (name) => name, null, 9).toArray()).toEqual(['a', 'b']);
 });
 
 test('`after` also works with an older node, which only knows offsets', async () => {
@@ -81,5 +81,5 @@ test('`after` also works with an older node, which only knows offsets', async ()
   const fetch = async ({ offset }) => {
     return { at: 1, ageMs: null, items: names.slice(offset, offset + 2), more: offset + 2 < 5 };
   };
-  expect(await createListing(fetch, (name) => name, 'c').toArray()).toEqual(['d', 'e']);
+  expect(await createListing(fetch, (name) => name, 'c', 9).toArray()).toEqual(['d', 'e']);
 });
