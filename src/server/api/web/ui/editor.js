@@ -8,6 +8,7 @@ import { formatJson, formatNumber, formatSize } from './format.js';
 import { html } from './html.js';
 import { isSameBody, readPath, valueBytesMax } from './stored.js';
 import { describeEncoding, expectsJson, findJsonError, fromEditorText } from './text.js';
+import { TextField } from './text-field.js';
 import { Component, createRef } from './vendor/preact.js';
 
 /** The delay between the last key and the JSON check. */
@@ -23,11 +24,11 @@ function checkJson({ path, original, text }) {
 }
 
 /**
- * Edits a draft. The text area is uncontrolled, so that live updates never touch it.
+ * Edits a draft.
  * Props: `draft`, the live `card` of its file, and `onClose(isSaved)`.
  */
 export class Editor extends Component {
-  /** @type {{ current: HTMLTextAreaElement | null }} */
+  /** @type {{ current: TextField | null }} */
   field = createRef();
   state = { ...checkJson(this.draft), problem: '' };
   encoding = describeEncoding(this.draft.original);
@@ -39,21 +40,11 @@ export class Editor extends Component {
     return this.props.draft;
   }
 
-  componentDidMount() {
-    const { draft, field } = this;
-    if (field.current === null) return;
-    field.current.value = draft.text;
-    field.current.setSelectionRange(0, 0);
-    if (draft.wantsFocus) field.current.focus();
-    draft.wantsFocus = false;
-  }
-
   componentWillUnmount() {
     clearTimeout(this.timer);
   }
 
   onInput = () => {
-    this.draft.text = this.field.current?.value ?? this.draft.text;
     clearTimeout(this.timer);
     this.timer = setTimeout(() => this.setState(checkJson(this.draft)), checkMs);
     if (this.state.problem !== '') this.setState({ problem: '' });
@@ -69,8 +60,9 @@ export class Editor extends Component {
   format = () => {
     const { text } = this.draft;
     const formatted = formatJson(text);
-    if (formatted === null || this.field.current === null) return;
-    this.field.current.value = formatted + (text.endsWith('\n') ? '\n' : '');
+    if (formatted === null) return;
+    this.draft.text = formatted + (text.endsWith('\n') ? '\n' : '');
+    this.field.current?.show();
     this.onInput();
   };
 
@@ -206,8 +198,7 @@ export class Editor extends Component {
         ${this.renderConflict()}
         ${isInDoubt && html`<p class="message">The outcome of your last save is unknown. It is safe to save again.</p>`}
         <label for="editor" class="dim">${start.bytes === null ? 'New file' : `Editing revision ${formatNumber(start.revision)}`}<span class="sr"> of ${path}</span>. ${this.encoding}</label>
-        <textarea key="text" id="editor" ref=${this.field} spellcheck=${false} autocomplete="off" autocapitalize="off"
-          aria-invalid=${error !== null} aria-describedby="editor-check" onInput=${this.onInput}></textarea>
+        <${TextField} ref=${this.field} draft=${this.draft} isInvalid=${error !== null} onInput=${this.onInput} />
         <p id="editor-check" class=${error === null ? 'dim' : 'message'}>${error === null ? (isJson ? 'Valid JSON' : 'Plain text') : `Invalid JSON: ${error}`}</p>
         <p class="message" role="status">${isOutdated && html`The file was ${card.file === null ? 'deleted' : 'changed'} since you opened it. <button type="button" onClick=${this.showOtherChange}>Show the change</button>`}</p>
         <p class="message bad" role="alert">${problem}</p>

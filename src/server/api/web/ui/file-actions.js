@@ -129,12 +129,12 @@ async function checkNewPath(path) {
 /** @param {string} directory @param {Page} page */
 async function create(directory, { go }) {
   let proceed = async () => {};
-  const moveCaretToEnd = (/** @type {{ target: HTMLInputElement }} */ { target }) =>
-    target.setSelectionRange(target.value.length, target.value.length);
+  const moveCaretToEnd = (/** @type {HTMLInputElement | null} */ input) =>
+    input?.setSelectionRange(input.value.length, input.value.length);
   await confirmAction({
     title: 'New file',
     body: html`
-      <label>Path<input name="path" required defaultValue=${directory === '/' ? '/' : `${directory}/`} onFocus=${moveCaretToEnd}
+      <label>Path<input name="path" required defaultValue=${directory === '/' ? '/' : `${directory}/`} ref=${moveCaretToEnd}
         spellcheck=${false} autocomplete="off" autocapitalize="off" /></label>
       <label>Upload the contents <span class="dim">(or type them in the next step)</span><input name="upload" type="file" /></label>`,
     action: 'Continue',

@@ -1,0 +1,320 @@
+// Editing and history in the web view, in a real browser and against a real node.
+import { readFileSync } from 'node:fs';
+import type { Page } from 'playwright-core';
+import { describe, expect, test } from 'vitest';
+import { accessFile } from '../server/api/rpc/support/accounts.ts';
+import { Chromium, hasBrowser } from './support/browser.ts';
+import { expectAccessible, secrets, TestConsole } from './support/console.ts';
+
+const chromium = new Chromium();
+const site = new TestConsole(chromium);
+const markup = '<img src=x onerror=alert(1)>';
+
+const set = (path: string, body: string | Uint8Array) => site.client.set(path, body, -1);
+const read = async (path: string) => {
+  const file = await site.client.get(path);
+  return file && Buffer.from(file.body);
+};
+const readText = async (path: string) => (await read(path))?.toString() ?? null;
+
+const press = (page: Page, label: string) => page.click(`#app button:text-is("${label}")`);
+const confirm = (page: Page, label: string) => page.click(`dialog button:text-is("${label}")`);
+const waitForNotice = (page: Page, text: string) =>
+  page.waitForSelector(`.notice:has-text("${text}")`);
+const diffLines = (page: Page, within: string, kind: string) =>
+  page.locator(`${within} .diff .${kind} .text`).allTextContents();
+const actions = (page: Page) => page.locator('.actions button').allTextContents();
+
+/** Opens the shared page as a signed-in user. A new browser context for each test would be much slower. */
+async function open(urlPath: string, secret = secrets.rw): Promise<Page> {
+  const page = await chromium.page();
+  await page.goto(`${site.at}/livez`);
+  await page.evaluate((text) => sessionStorage.setItem('doozer-secret', text), secret);
+  await page.goto(site.at + urlPath);
+  return page;
+}
+
+/** Navigates within the page, which is much faster than loading it. */
+async function visit(page: Page, path: string): Promise<void> {
+  await page.evaluate((url) => {
+    history.pushState(null, '', url);
+    dispatchEvent(new PopStateEvent('popstate'));
+  }, `${path}/`);
+  await page.waitForSelector(
+    `#selected:has(h2:text-is("${path}"), h2 a[href="${path}/"]:last-child) :is(.history .end, .history li, #editor)`,
+  );
+}
+
+/** Opens the editor and types at the end of the text. */
+async function append(page: Page, text: string, delay = 0): Promise<void> {
+  await press(page, 'Edit');
+  await page.waitForSelector('#editor:focus');
+  await page.keyboard.press('Control+End');
+  await page.keyboard.type(text, { delay });
+}
+
+async function save(page: Page, path: string, label = 'Save'): Promise<void> {
+  await page.keyboard.press('Control+Enter');
+  await confirm(page, label);
+  await waitForNotice(page, `Saved ${path} `);
+  await page.waitForSelector('#editor', { state: 'detached' });
+}
+
+describe.runIf(hasBrowser)('the console', () => {
+  chromium.runForTests();
+  site.runForTests();
+
+  test('signs in and out without putting the secret in a URL', async () => {
+    const page = await chromium.page();
+    const urls: string[] = [];
+    page.on('request', (request) => urls.push(request.url()));
+    page.on('websocket', (socket) => urls.push(socket.url()));
+    await page.goto(site.at);
+    await page.waitForSelector('#secret:focus');
+    await page.keyboard.type('wr\u00f6ng \u2603\n');
+    await page.waitForSelector('text=did not accept this secret');
+    await expectAccessible(page);
+    await page.keyboard.type(`${secrets.rw}\n`);
+    await page.waitForSelector('.account:has-text("operator")');
+    await press(page, 'Sign out');
+    await page.waitForSelector('#secret');
+    expect(await page.evaluate(() => sessionStorage.length)).toBe(0);
+    expect(urls.filter((url) => url.includes(secrets.rw))).toEqual([]);
+  });
+
+  test('creates a file, checking its path and its JSON', async () => {
+    await set('/basic/other', '');
+    const page = await open('/basic/');
+    await press(page, 'New file');
+    await page.waitForSelector('dialog [name=path]:focus');
+    await page.keyboard.type('other\n');
+    await page.waitForSelector('dialog :text("/basic/other already exists")');
+    await page.fill('dialog [name=path]', '/basic/a b');
+    await confirm(page, 'Continue');
+    await page.waitForSelector('dialog :text("has only letters")');
+    await expectAccessible(page);
+    await page.fill('dialog [name=path]', '/basic/app');
+    await confirm(page, 'Continue');
+    await page.waitForSelector('#editor:focus');
+    await page.keyboard.type(`{"url":"/${markup}"`);
+    await page.waitForSelector('#editor-check:has-text("Invalid JSON")');
+    await page.keyboard.press('Control+Enter');
+    await page.waitForSelector('dialog button:text-is("Save anyway")');
+    await expectAccessible(page);
+    await page.keyboard.press('Escape');
+    await page.waitForSelector('#editor:focus');
+    await page.keyboard.type('}');
+    await press(page, 'Format');
+    await save(page, '/basic/app');
+    const json = `{\n  "url": "/${markup}"\n}`;
+    expect(await readText('/basic/app')).toBe(json);
+  });
+
+  test('changes and deletes a file after showing a diff', async () => {
+    await set('/changed', `{\n  "url": "${markup}"\n}`);
+    const page = await open('/changed/');
+    await press(page, 'Edit');
+    await page.waitForSelector('#editor:focus');
+    await page.keyboard.press('ArrowRight');
+    await page.keyboard.type('"n":1,');
+    await press(page, 'Review changes');
+    await page.waitForSelector('dialog .diff');
+    expect(await diffLines(page, 'dialog', 'removed')).toEqual(['{']);
+    expect(await diffLines(page, 'dialog', 'added')).toEqual(['{"n":1,']);
+    expect(await page.locator('img').count()).toBe(0);
+    await page.keyboard.press('Enter');
+    await page.waitForSelector('.history li:has-text("changed"):has-text("operator")');
+
+    await press(page, 'Delete');
+    await confirm(page, 'Delete');
+    await waitForNotice(page, 'Deleted /changed');
+    expect(await read('/changed')).toBeNull();
+  });
+
+  test('keeps line endings, the byte order mark and the lease', async () => {
+    const lease = await site.client.grant(600_000);
+    await site.client.set('/bytes/crlf', '\ufeffa\r\nb\r\n', -1, { lease });
+    await set('/bytes/mixed', 'a\r\nb\nc\rd\ne');
+    const page = await open('/bytes/crlf/');
+    await append(page, 'c\n');
+    await save(page, '/bytes/crlf');
+    expect(await readText('/bytes/crlf')).toBe('\ufeffa\r\nb\r\nc\r\n');
+    expect((await site.client.lease(lease))?.paths).toEqual(['/bytes/crlf']);
+
+    await visit(page, '/bytes/mixed');
+    await append(page, '!');
+    await save(page, '/bytes/mixed');
+    expect(await readText('/bytes/mixed')).toBe('a\r\nb\nc\rd\ne!');
+  });
+
+  test('edits a long text in parts, and saves all of it', async () => {
+    const text = Array.from({ length: 3100 }, (_, i) => `n${i};\n`).join('');
+    await set('/long', text);
+    const page = await open('/long/');
+    await append(page, 'first');
+    await page.waitForSelector('text=Part 1 of 2');
+    await page.fill('.parts input', 'n305');
+    await page.keyboard.type('\n\n');
+    await page.keyboard.type('found');
+    await page.waitForSelector('text=Part 2 of 2');
+    await save(page, '/long');
+    expect(await readText('/long')).toBe(
+      text.replace('n2999;', '$&first').replace('n3051', 'found1'),
+    );
+  });
+
+  test('uploads and downloads binary files', async () => {
+    await set('/bytes/binary', Uint8Array.of(0x61, 0xff, 0));
+    const page = await open('/bytes/binary/');
+    await page.waitForSelector('.actions');
+    expect(await actions(page)).toEqual(['Upload', 'Download', 'Delete']);
+    const buffer = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
+    const [chooser] = await Promise.all([page.waitForEvent('filechooser'), press(page, 'Upload')]);
+    await chooser.setFiles({ name: 'all.bin', mimeType: 'application/octet-stream', buffer });
+    await confirm(page, 'Save');
+    await waitForNotice(page, 'Saved /bytes/binary');
+    expect(await read('/bytes/binary')).toEqual(buffer);
+    const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
+    expect(readFileSync(await download.path())).toEqual(buffer);
+  });
+
+  test('keeps the text through live updates, navigation, a reload and a conflict', async () => {
+    await set('/shared', 'one\n');
+    const page = await open('/shared/');
+    await append(page, 'mi');
+    await set('/shared', 'one\ntheirs\n');
+    await page.waitForSelector('text=changed since you opened it');
+    await page.keyboard.type('ne', { delay: 60 });
+    await page.click('nav :text("Cluster")');
+    await press(page, '/shared');
+    page.once('dialog', (dialog) => void dialog.accept());
+    await Promise.all([page.waitForEvent('dialog'), page.reload()]);
+    expect(await page.inputValue('#editor')).toBe('one\nmine');
+
+    await press(page, 'Review changes');
+    await confirm(page, 'Save');
+    await page.waitForSelector('.conflict:has-text("by operator")');
+    expect(await diffLines(page, '.conflict', 'added')).toEqual(['theirs']);
+    expect(await page.inputValue('#editor')).toBe('one\nmine');
+    expect(await readText('/shared')).toBe('one\ntheirs\n');
+    await expectAccessible(page);
+    await page.focus('#editor');
+    await save(page, '/shared', 'Overwrite');
+    expect(await readText('/shared')).toBe('one\nmine');
+  });
+
+  test('reports an unknown outcome after a lost connection, and a retry finds the earlier save', async () => {
+    await set('/lost', 'a');
+    const page = await open('/lost/');
+    await append(page, 'b');
+    await page.route(
+      '**/v1/transaction',
+      async (route) => {
+        await route.fetch();
+        await route.abort('connectionreset');
+      },
+      { times: 1 },
+    );
+    await press(page, 'Review changes');
+    await confirm(page, 'Save');
+    await page.waitForSelector('dialog :text("The outcome is unknown")');
+    expect(await page.textContent('.notice')).toBe('');
+    await confirm(page, 'Close');
+    await page.waitForSelector('text=It is safe to save again');
+    expect(await page.inputValue('#editor')).toBe('ab');
+    const { revision } = await site.client.get('/lost');
+    await press(page, 'Review changes');
+    await confirm(page, 'Save');
+    await waitForNotice(page, 'already has your text');
+    expect(await site.client.get('/lost')).toMatchObject({ revision });
+  });
+
+  test('shows the history with diffs, and reverts and restores with a guard', async () => {
+    await set('/past/a', 'one\n');
+    const second = await set('/past/a', 'two\n');
+    const third = await set('/past/a', `${markup}\n`);
+    const page = await open('/past/a/');
+    const row = (revision: number) => `.history li[data-revision="${revision}"]`;
+    await page.click(`${row(third)} summary`);
+    await page.waitForSelector(`${row(third)} .diff`);
+    expect(await diffLines(page, row(third), 'added')).toEqual([markup]);
+    expect(await page.textContent(`${row(third)} summary`)).toMatch(/operator 127.0.0.1\d\d:\d\d/);
+    expect(await page.textContent('.history .end')).toContain('No earlier changes');
+    await expectAccessible(page);
+    await page.click(`${row(third)} > button`);
+    await waitForNotice(page, 'Reverted /past/a');
+    expect(await readText('/past/a')).toBe('two\n');
+
+    await page.click(`${row(second)} > button`);
+    await page.waitForSelector('dialog :text("also undoes the later changes")');
+    await set('/past/a', 'concurrent');
+    await confirm(page, 'Revert');
+    await page.waitForSelector('dialog :text("was changed in the meantime")');
+    await confirm(page, 'Close');
+    expect(await readText('/past/a')).toBe('concurrent');
+  });
+
+  test('deletes a directory with a guard, and restores its files', async () => {
+    await set('/gone/a', 'a');
+    await set('/gone/sub/b', 'b');
+    const page = await open('/gone/');
+    await press(page, 'Delete directory');
+    await page.waitForSelector('dialog h2:has-text("2 files")');
+    await set('/gone/late', '');
+    await page.keyboard.type('gone\n');
+    await page.waitForSelector('dialog .message:has-text("/gone/late")');
+    expect(await readText('/gone/sub/b')).toBe('b');
+    await confirm(page, 'Close');
+    await press(page, 'Delete directory');
+    await page.waitForSelector('dialog h2:has-text("3 files")');
+    await page.keyboard.type('gone\n');
+    await waitForNotice(page, 'Deleted 3 files');
+    await page.mouse.move(0, 0);
+    await page.click('.history li:has-text("sub/b") > button:text-is("Restore")');
+    await waitForNotice(page, 'Restored /gone/sub/b');
+    expect(await readText('/gone/sub/b')).toBe('b');
+    await press(page, 'Restore 2 files');
+    await page.uncheck('dialog [name="/gone/late"]');
+    await expectAccessible(page);
+    await confirm(page, 'Restore');
+    await waitForNotice(page, 'Restored 1 file.');
+    expect([await readText('/gone/a'), await read('/gone/late')]).toEqual(['a', null]);
+  });
+
+  test('shows no controls for writing to a read-only secret', async () => {
+    await set('/readable/a', 'x');
+    const reader = await open('/readable/a/', secrets.ro);
+    await reader.waitForSelector('.history li');
+    expect(await reader.textContent('.account')).toContain('read-only');
+    expect(await actions(reader)).toEqual(['Download']);
+    expect(await reader.locator('.history li > button').count()).toBe(0);
+    await visit(reader, '/readable');
+    expect(await actions(reader)).toEqual([]);
+  });
+
+  test("follows a client secret's permissions, and records its name", async () => {
+    const account = accessFile({ read: ['/team/**'], write: ['/team/own/**'] }, 'app.one');
+    await set('/ctl/access/app', account);
+    await set('/team/theirs', 'x');
+    await set('/team/own/a', 'x');
+    await site.client.set('/team/own/leased', 'x', -1, { lease: await site.client.grant(600_000) });
+    const page = await open('/team/own/a/', 'app.one');
+    await append(page, 'y');
+    await save(page, '/team/own/a');
+    await page.waitForSelector('.history li:first-child .author:has-text("app")');
+    for (const [path, expected] of [
+      ['/team/theirs', ['Download']],
+      ['/team/own/leased', ['Download', 'Delete']],
+      ['/team', ['New file']],
+      ['/team/own', ['New file', 'Delete directory']],
+    ] as const) {
+      await visit(page, path);
+      expect(await actions(page), path).toEqual(expected);
+    }
+    await site.client.delete('/ctl/access/app', -1);
+    await page.waitForSelector('#secret:focus');
+    await page.keyboard.type(`${secrets.rw}\n`);
+    await visit(page, '/ctl/name');
+    expect(await actions(page)).toEqual(['Download']);
+  });
+});
