@@ -266,7 +266,8 @@ describe('links', () => {
   });
 
   test('rejects connections beyond the limit before the handshake', async () => {
-    const a = await startPeer(nodeA);
+    // The first sockets must not time out while the last ones connect.
+    const a = await startPeer(nodeA, { peerHelloTimeoutMs: 600_000 });
     const sockets = Array.from({ length: limits.peerLinksMax }, () => {
       return new WebSocket(`ws://${a.address}${peerUrlPath}`);
     });
