@@ -10,7 +10,7 @@ import { top } from './files.mjs';
 
 const folder = process.argv[2] ?? join(top, 'docs/operations/web-view');
 const wide = { width: 1040, height: 640 };
-const narrow = { width: 400, height: 760 };
+const narrow = { width: 400, height: 860 };
 /** The time span that the charts cover. */
 const loadMs = 100_000;
 const settledMs = 1500;
@@ -34,9 +34,11 @@ try {
   const client = await connectTo(nodes[0].address);
   for (const slot of [1, 2]) await client.set(`/ctl/cal/${slot}`, '', 0);
   await writeSampleTree(client);
-  await captureServices(client);
   const load = startLoad(client);
   await captureTree(client);
+  await captureServices(client);
+  await captureLocks(client);
+  await captureEditing(client);
   await captureCluster();
   await captureDrill();
   await load.stop();
@@ -52,7 +54,7 @@ async function start(listen, web) {
   const address = `127.0.0.1:${await preferPort(listen)}`;
   const webAddress = `127.0.0.1:${await preferPort(web)}`;
   const attach = nodes.length === 0 ? [] : ['-a', nodes[0].address];
-  const args = ['-w', webAddress, '-timeout', '5', ...attach];
+  const args = ['-w', webAddress, '--web-edit', '-timeout', '5', ...attach];
   const data = join(scratch, String(nodes.length));
   const node = { address, web: webAddress, ...startNode({ folder: scratch, address, data, args }) };
   nodes.push(node);
@@ -126,27 +128,36 @@ async function captureTree(client) {
     ['narrow', { viewport: narrow }],
   ]) {
     await client.set('/svc/web/4', '10.0.0.4:80', -1);
-    const page = await open(nodes[0], '/svc/web/', options);
-    await page.waitForSelector('[data-path="/svc/web/6"]');
-    if (name !== 'narrow') {
-      await page.click('[data-path="/ctl"]');
-      await page.click('[data-path="/config"]');
-      await page.click('[data-path="/config/web"]');
-    }
-    await page.goto(`http://${nodes[0].web}/config/web/limits/`);
+    const page = await open(nodes[0], '/config/web/limits/', options);
     await page.click('[data-path="/svc"]');
     await page.click('[data-path="/svc/web"]');
     if (name !== 'narrow') await page.click('[data-path="/ctl"]');
     await page.click('[data-path="/config/web/limits"]');
     await page.waitForSelector('.body');
     await pause(settledMs);
-    await client.delete('/svc/web/4', -1);
-    await pause(250);
-    await client.set('/svc/web/2', '10.0.0.12:80', -1);
-    await page.waitForSelector('[data-path="/svc/web/2"].lit');
+    await page.evaluate(freezeWhenHighlighted);
+    await Promise.all([
+      client.delete('/svc/web/4', -1),
+      client.set('/svc/web/2', '10.0.0.12:80', -1),
+    ]);
+    await page.waitForSelector('#app[data-frozen]');
     await screenshot(page, name);
     await page.context().close();
   }
+}
+
+/** Runs in the page. Replaces it with a static copy, because a highlight may fade before the screenshot. */
+function freezeWhenHighlighted() {
+  const app = document.getElementById('app');
+  const observer = new MutationObserver(() => {
+    if (!app.querySelector('.item.lit') || !app.querySelector('.item.gone')) return;
+    observer.disconnect();
+    const copy = app.cloneNode(true);
+    copy.dataset.frozen = '';
+    copy.querySelector('.item.gone').style.animation = 'none';
+    app.replaceWith(copy);
+  });
+  observer.observe(app, { subtree: true, attributes: true });
 }
 
 /**
@@ -157,6 +168,8 @@ async function captureServices(client) {
   const instance = (address, more) => JSON.stringify({ address, static: true, ...more });
   const failing = { state: 'failing', reason: 'GET /health: 503' };
   const files = {
+    'api/i-1': instance('10.0.3.1:9000', { tags: ['eu'] }),
+    'api/i-2': instance('10.0.3.2:9000', { tags: ['us'] }),
     'db/one': instance('10.0.1.1:5432', { state: 'failing', reason: 'connection refused' }),
     'mail/one': instance('10.0.2.1:25'),
     'web/blue-1': instance('10.0.0.1:8080', { version: '1.2', tags: ['blue'] }),
@@ -165,16 +178,53 @@ async function captureServices(client) {
     'web/green-1.weight': '0',
   };
   for (const [name, body] of Object.entries(files)) await client.set(`/service/${name}`, body, -1);
-  const page = await open(nodes[0], '/$services/web/blue-2/');
-  await page.waitForSelector('.body');
+  await captureTable('/$services/', 'services');
+  await captureTable('/$services/web/', 'instances');
+}
+
+async function captureLocks(client) {
+  const hold = (path, body) => client.lock(path, { body, lengthMs: 60_000 });
+  await hold('/election/scheduler', '10.0.0.4:7000');
+  await hold('/lock/migrate', 'build-2 4711');
+  await hold('/run/cron/lock', 'app-1 2210');
+  // These wait until the client closes.
+  hold('/lock/migrate', 'build-3 988').catch(() => {});
+  hold('/run/cron/lock', 'app-2 1873').catch(() => {});
+  await captureTable('/$locks', 'locks');
+}
+
+async function captureTable(path, name) {
+  const page = await open(nodes[0], path, { viewport: { ...wide, height: 360 } });
+  await page.waitForSelector('.rows');
   await pause(settledMs);
-  await screenshot(page, 'services');
+  await screenshot(page, name);
+  await page.context().close();
+}
+
+/** Captures the diff that is shown before saving, and then that change in the history. */
+async function captureEditing(client) {
+  const path = '/config/mail/smtp';
+  const settings = (port) => JSON.stringify({ host: 'mail.example.org', port }, null, 2);
+  await client.set(path, settings(25), -1);
+  const page = await open(nodes[0], `${path}/`);
+  const click = (name) => page.getByRole('button', { name, exact: true }).click();
+  await click('Edit');
+  await page.fill('#editor', settings(587));
+  await click('Review changes');
+  await pause(settledMs);
+  await screenshot(page, 'editor');
+  await click('Save');
+  await page.waitForFunction(() => document.querySelectorAll('.history summary').length === 2);
+  await page.click('.history summary');
+  await pause(settledMs);
+  await screenshot(page, 'history');
   await page.context().close();
 }
 
 async function captureCluster() {
-  const page = await open(nodes[0], '/$cluster', { viewport: { ...wide, height: 760 } });
-  await pause(Math.max(0, loadMs - performance.now()));
+  const page = await open(nodes[0], '/$cluster', { viewport: { ...wide, height: 900 } });
+  await page.waitForSelector('.programs .rows');
+  await pause(Math.max(settledMs, loadMs - performance.now()));
   await screenshot(page, 'cluster');
   await page.context().close();
 }
