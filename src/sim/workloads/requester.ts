@@ -56,9 +56,11 @@ export class Requester extends PlainRequester {
         return { kind: 'keys', form, count: 1 + ((choice >>> 4) % 300), random };
       }
       case 'transact':
-        return this.#isCaller && choice % 5 === 0
-          ? this.#deleteTree(choice)
-          : this.#transaction(choice);
+        return this.#transaction(choice);
+      case 'get':
+      case 'near':
+        // A caller cannot read, so it would otherwise skip these tasks.
+        return this.#isCaller && choice % 5 < 2 ? this.#deleteTree(choice) : null;
       case 'grant':
         return this.#grant(choice);
       case 'revoke':
