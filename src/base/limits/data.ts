@@ -118,7 +118,7 @@ export const dataLimits = {
    * same behaviour version.
    */
   deleteTreeStepFilesMax: 1024,
-  deleteTreeStepBytes: 2 * mib,
+  deleteTreeStepBytes: 512 * kib,
   /**
    * Steps of one such deletion that find only newer files. Beyond that, writers add files faster
    * than the deletion passes them, and it fails as overloaded.

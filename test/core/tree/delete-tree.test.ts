@@ -87,7 +87,8 @@ test('bounds a step by files, by examined files and by bytes', () => {
   expect(passing.reply).toMatchObject({ count: 0, kept: 16, next: paths[16] });
   const { reply } = tree.command(step('/d', { limit: 2 ** 32 - 1 }));
   expect(reply).toMatchObject({ count: limits.deleteTreeStepFilesMax, next: paths[1024] });
-  for (const name of 'abcde') tree.set(`/large/${name}`, new Uint8Array(limits.valueBytesMax));
+  for (const name of 'abcde')
+    tree.set(`/large/${name}`, new Uint8Array(limits.deleteTreeStepBytes / 2));
   const large = tree.command(step('/large', { from: '/large/a' }));
   expect(large.reply).toMatchObject({ count: 2, next: '/large/c' });
   // The first step is as atomic as a transaction.
