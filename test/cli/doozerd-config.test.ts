@@ -41,6 +41,7 @@ describe('the sources of options', () => {
       'tls-key': '/k',
       'tls-ca': '/a',
       'tls-client-auth': 'true',
+      'web-edit': 'true',
       'allow-origin': 'https://a.example',
       'allow-host': 'a',
       history: '1d',
