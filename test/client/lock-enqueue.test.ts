@@ -59,6 +59,18 @@ describe('a lock', () => {
     expect((last.of() as Lock).token).toBeGreaterThan(holder.token);
   });
 
+  it('is not acquired by tryLock if another client joins between its read and its write', async () => {
+    const client = await connect();
+    const other = '/l/0000000000000001';
+    for (const node of world.nodes) {
+      node.fate = ({ kind }) => {
+        if (kind === 'enqueue') world.cluster.set(other);
+        return 'answer';
+      };
+    }
+    expect([await client.tryLock('/l'), entries()]).toEqual([null, [other]]);
+  });
+
   it('searches for its predecessor if an unrelated file hides it', async () => {
     const client = await connect();
     const holder = await client.lock('/l');
