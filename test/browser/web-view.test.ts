@@ -278,7 +278,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
 
   test('the cluster page shows members, the leader, the timeline, three charts and alarms with their next command', async () => {
     const alarms = new Alarms();
-    const host = { ...quietHost(), alarms, backup: () => ({ newestMs: 1000, behindMs: 0 }) };
+    const backup = { state: 'copying', store: 's3://b/p', newestMs: 1000, behindMs: 0 };
+    const unset = { trouble: null, proofTrouble: null, provedMs: null, keyFingerprint: null };
+    const host = { ...quietHost(), alarms, backup: () => ({ ...backup, ...unset }) };
     const { served, at } = await openWeb({ host });
     const { node } = served;
     withMembers(node);
@@ -294,10 +296,8 @@ describe.runIf(hasBrowser)('in a browser', () => {
     );
     expect(await textAt(page, '[data-slot="1"]')).toContain('empty');
     expect(await page.locator('svg[role=img]').count()).toBe(3);
-    expect(await textAt(page, '.foot')).toContain(
-      'in the backup is 3.0 s old; the backup is up to date',
-    );
-    expect(await textAt(page, '.foot')).toMatch(/uses 2.* of the memory quota of 1/);
+    expect(await textAt(page, '.backup')).toMatch(/Up to date.*3\.0 s ago/s);
+    expect(await textAt(page, 'main')).toMatch(/uses 2.* of the memory quota of 1/);
     alarms.raise({ name: 'slot-empty', cause: 'slot 1 is empty', next: '`doozer promote ID`' });
     await page.waitForSelector('.alarms code:has-text("doozer promote ID")');
     node.set('/ctl/cal/1', otherId);

@@ -88,9 +88,8 @@ test('every glob that the filter produces is valid on the server', async () => {
 test('a path round-trips through its URL', async () => {
   const { toUrl, parseLocation } = await importUiModule('paths');
   for (const path of ['/', '/a', '/a/b@c:d+e=f~g,h_i', '/ctl/cal/0']) {
-    expect(parseLocation(new URL(toUrl(path), 'http://x'))).toMatchObject({ view: 'tree', path });
+    expect(parseLocation(new URL(toUrl(path), 'http://x'))).toMatchObject({ path });
   }
-  expect(parseLocation(new URL('http://x/$cluster'))).toMatchObject({ view: 'cluster' });
   expect(parseLocation(new URL('http://x/%zz/?filter=%2F*'))).toMatchObject({
     path: '/%zz',
     filter: '/*',
