@@ -41,6 +41,7 @@ const accepted: [string, object][] = [
     { listen: ':1', advertise: 'a:2', web: 'b', clusterName: 'prod' },
   ],
   ['data=/d log-level=debug etcd=e', { data: '/d', logLevel: 'debug', etcd: 'e' }],
+  ['w=b web-edit=true', { web: 'b', webEdit: true }],
   ['seed=B:2,a,b:2', { seed: ['B:2', 'a', 'b:2'] }],
   ['a=a,b:1 replica=true', { attach: ['a', 'b:1'], replica: true }],
   ['b=doozer:?ca=h', { bootUri: 'doozer:?ca=h' }],
