@@ -4,6 +4,8 @@
 // `requests.ts` and `replies.ts` define every message, and `nativeProtocol` lists the versions.
 // Decoders accept untrusted input and throw ERR_BAD_FRAME if it is malformed. Released encodings
 // never change; newer versions only append fields.
+
+export { encodeReplies } from './encode-replies.ts';
 export type { ClientHello, ServerHello } from './hello.ts';
 export {
   decodeClientHello,
@@ -14,7 +16,7 @@ export {
   resumablePagesVersion,
 } from './hello.ts';
 export type { NativeReply } from './replies.ts';
-export { decodeReplies, encodeReplies } from './replies.ts';
+export { decodeReplies } from './replies.ts';
 export type { InSession, NativeRequest } from './requests.ts';
 export { decodeRequests, decodeRequestsLazily, encodeRequests } from './requests.ts';
 export { sizeHint, transactionBytes } from './sizes.ts';

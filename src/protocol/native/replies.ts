@@ -10,7 +10,6 @@ import {
   nodeId,
   oneOf,
   orNull,
-  pack,
   revision,
   signed,
   sinceVersion,
@@ -18,9 +17,6 @@ import {
   unpack,
   whole,
 } from './codecs.ts';
-import { encodeFanOut } from './fan-out.ts';
-import { nativeProtocol } from './hello.ts';
-import { sizeHint } from './sizes.ts';
 import {
   by,
   clockPair,
@@ -248,25 +244,8 @@ function normaliseErrorCode({ code, detail, ...reply }: ReturnType<typeof error.
   return { ...reply, code: fallback, detail: `${code}: ${detail}` };
 }
 
-const message = list(oneOf(kinds), limits.batchRepliesMax);
-
-/**
- * Encodes replies as one message for the protocol `version` that was sent in the welcome. The
- * caller must keep a batch within `limits.batchBytesMax`. A single reply always fits in a frame.
- */
-export const encodeReplies = (
-  replies: readonly NativeReply[],
-  version: number = nativeProtocol.newest,
-): Uint8Array =>
-  replies.length > 0 && replies.every(hasSingleEvent)
-    ? encodeFanOut(kinds.events.number, replies, version)
-    : pack(version, (to) => {
-        to.reserve(replies.reduce((sum, reply) => sum + sizeHint(reply), 0));
-        message.write(to, replies);
-      });
-
-const hasSingleEvent = (reply: NativeReply): reply is Extract<NativeReply, { kind: 'events' }> =>
-  reply.kind === 'events' && reply.events.length === 1;
+export const replyList = list(oneOf(kinds), limits.batchRepliesMax);
+export const eventsKindNumber = kinds.events.number;
 
 /**
  * Decodes the replies of one message. Bodies are views of `bytes`, so the caller must not reuse its
@@ -275,4 +254,4 @@ const hasSingleEvent = (reply: NativeReply): reply is Extract<NativeReply, { kin
  * @throws ERR_BAD_FRAME if the message is malformed. The caller must then close the connection.
  */
 export const decodeReplies = (bytes: Uint8Array): readonly NativeReply[] =>
-  unpack(bytes, 'a reply', message.read);
+  unpack(bytes, 'a reply', replyList.read);
