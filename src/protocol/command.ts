@@ -83,7 +83,7 @@ function putAscii(to: Writer, value: string): void {
 /** Extends to the end of the command. */
 const body: BinaryCodec<Uint8Array> = {
   write: (to, value) => to.raw(value),
-  read: (from) => from.restCopied(),
+  read: (from) => from.restRetained(),
 };
 const longBody: BinaryCodec<Uint8Array> = {
   write: (to, value) => to.long(value),
@@ -103,7 +103,12 @@ const writes = {
       to.raw(command.body);
     },
     read(from: Reader): PlainSet {
-      return { kind: 'set', guard: from.signed(), path: path.read(from), body: from.restCopied() };
+      return {
+        kind: 'set',
+        guard: from.signed(),
+        path: path.read(from),
+        body: from.restRetained(),
+      };
     },
   },
   delete: kind(2, { guard: signed, path }),

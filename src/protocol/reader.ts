@@ -166,7 +166,7 @@ export class Reader {
   }
 
   /** Returns the remaining bytes of a command, copied unless they nearly fill its buffer. */
-  restCopied(): Uint8Array {
+  restRetained(): Uint8Array {
     const from = this.#advance(this.left);
     return retainValue(this.bytes, from, this.#at);
   }
