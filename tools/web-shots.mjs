@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { chromium } from 'playwright-core';
 import { connectTo, freePort, pause, startNode, waitUntilServing } from './bench/nodes.mjs';
 import { cleanUp, cleanUpOnSignals, createScratchDirectory } from './bench/processes.mjs';
-import { top } from './files.mjs';
+import { codeCacheEnv, top } from './files.mjs';
 
 const folder = process.argv[2] ?? join(top, 'docs/operations/web-view');
 const wide = { width: 1040, height: 640 };
@@ -15,6 +15,7 @@ const narrow = { width: 400, height: 860 };
 const loadMs = 100_000;
 const settledMs = 1500;
 
+Object.assign(process.env, codeCacheEnv);
 mkdirSync(folder, { recursive: true });
 cleanUpOnSignals();
 const scratch = createScratchDirectory();

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
-import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { CannotRun } from '../support/cannot-run.ts';
+import { top } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 
 const release = '1.34';
@@ -14,15 +14,14 @@ const installMsMax = 5 * 60_000;
 
 /**
  * Returns a value for `PATH` on which the Kubernetes programs are found. If they are missing or of
- * another release, installs them into the user's cache directory.
+ * another release, installs them into `node_modules/.cache`.
  *
  * @throws CannotRun if they cannot be installed.
  */
 export function findOrInstallKubernetes(reporter: Reporter): string {
-  const { PATH = '', XDG_CACHE_HOME } = process.env;
+  const { PATH = '' } = process.env;
   if (hasPrograms(PATH)) return PATH;
-  const cache = XDG_CACHE_HOME || join(homedir(), '.cache');
-  const prefix = join(cache, 'doozer', `kubernetes-${release}`);
+  const prefix = join(top, 'node_modules', '.cache', `kubernetes-${release}`);
   const path = `${join(prefix, 'bin')}${delimiter}${PATH}`;
   if (hasPrograms(path)) return path;
 

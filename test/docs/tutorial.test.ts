@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
+import { codeCacheEnv } from '../../tools/files.mjs';
 import { until } from '../support/until.ts';
 
 const tutorialPorts = ['8046', '8047', '8048'];
@@ -40,7 +41,7 @@ function startShell(directory: string) {
   // The shell leads a process group, so that a failed test can kill the background nodes too.
   const shell = spawn('bash', {
     detached: true,
-    env: { ...Object.fromEntries(env), TMPDIR: directory, no_proxy: '127.0.0.1' },
+    env: { ...Object.fromEntries(env), ...codeCacheEnv, TMPDIR: directory, no_proxy: '127.0.0.1' },
     stdio: ['pipe', 'pipe', 'ignore'],
   });
   onTestFinished(async () => {
