@@ -30,19 +30,24 @@ async function measure(stage, cluster, count) {
   try {
     await driver.waitForCount(count);
     await pause(settleMs);
-    const pids = [...cluster.pids(), process.pid];
-    const [beforeMs, beganMs] = [readCpuMs(pids), performance.now()];
+    const [beforeMs, beganMs] = [readTotalCpuMs(cluster), performance.now()];
     const deleted = await driver.deleteAll();
     const tookMs = performance.now() - beganMs;
     if (deleted !== count) throw new Error(`${deleted} files were deleted instead of ${count}`);
     await driver.waitForApplied();
     await pause(settleMs);
-    const cpuMs = readCpuMs(pids) - beforeMs;
+    const cpuMs = readTotalCpuMs(cluster) - beforeMs;
     await driver.waitForCount(0);
     return { cpuMs, tookMs };
   } finally {
     await driver.close();
   }
+}
+
+/** Includes this process, which runs doozer's client. */
+function readTotalCpuMs(cluster) {
+  const { user, system } = process.cpuUsage();
+  return readCpuMs(cluster.pids()) + (user + system) / 1000;
 }
 
 async function driveDoozer({ addresses }) {
