@@ -69,14 +69,13 @@ export const webViewCases = [
       const cluster = await startCluster(stage, { voters: 1, first, args: ['-w', web] });
       await registerInstances(address, Math.ceil(instanceCount * stage.options.filesPart));
       const browser = await launchBrowser();
+      const page = await browser.newPage();
+      await page.goto(`http://${web}/`);
+      await page.waitForSelector('[data-path="/service"]');
       return {
         round: async () => ({
-          listMs: await timeToRow(browser, `http://${web}/$services/`, '/service/large'),
-          instancesMs: await timeToRow(
-            browser,
-            `http://${web}/$services/large/`,
-            '/service/large/i0',
-          ),
+          listMs: await timeToRow(page, '/$services/', '/service/large'),
+          instancesMs: await timeToRow(page, '/$services/large/', '/service/large/i0'),
         }),
         close: async () => {
           await browser.close();
@@ -109,19 +108,21 @@ async function registerInstances(address, count) {
   await client.close();
 }
 
-/** Measures from the start of the navigation, while the node has no services cached. */
-async function timeToRow(browser, url, path) {
-  const page = await browser.newPage();
+/** Switches from the tree to `url`, and measures until the row appears. The node has no services cached. */
+async function timeToRow(page, url, path) {
+  const navigate = (to) => {
+    history.pushState(null, '', to);
+    dispatchEvent(new PopStateEvent('popstate'));
+    return performance.now();
+  };
+  await page.evaluate(navigate, '/');
   await pause(settleMs);
-  await page.goto(url);
+  const startMs = await page.evaluate(navigate, url);
   const shown = await page.waitForFunction(
     (at) => document.querySelector(`[data-path="${at}"]`) !== null && performance.now(),
     path,
-    { timeout: 120_000 },
   );
-  const ms = await shown.jsonValue();
-  await page.close();
-  return ms;
+  return (await shown.jsonValue()) - startMs;
 }
 
 async function startWebNode(stage) {
