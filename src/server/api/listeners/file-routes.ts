@@ -79,12 +79,18 @@ export const fileRoutes: ReadonlyMap<string, FileRoute> = new Map([
 
 /** Runs a route in slices, so that a long history cannot stall the node, and sends its result as JSON. */
 export function serveFileRoute(
-  { errors, scheduler }: Server,
+  server: Server,
   node: ClientNode,
   route: FileRoute,
   request: IncomingMessage,
   response: ServerResponse,
 ): void {
+  // A pipelined request waits for the previous response, so a connection buffers only one body.
+  if (response.socket === null)
+    return void response.once('socket', () =>
+      serveFileRoute(server, node, route, request, response),
+    );
+  const { errors, scheduler } = server;
   if (!node.serves())
     return sendText(response, 503, 'The state of this node is condemned: use another node.\n');
   function* scan(): Scan<object> {

@@ -1,5 +1,6 @@
 // The routes of the web port that the console uses, and their guards.
 import { request } from 'node:http';
+import { connect } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { compileGlob } from '../../../../src/core/paths/index.ts';
@@ -31,7 +32,7 @@ async function start(options = {}) {
     });
   const put = async (headers) => (await send('PUT', '/$api/v1/tree/a', headers)).status;
   const get = async (path, headers = {}) => JSON.parse((await send('GET', path, headers)).text);
-  return { client, send, put, get };
+  return { node, client, send, put, get };
 }
 
 test('without --web-edit, the port accepts no write and protects the page itself', async () => {
@@ -114,6 +115,21 @@ test('the history is paged, says where it ends, and omits unreadable files', asy
   expect((await get('/$file?path=/d', app)).below.paths).toEqual(['/d/open']);
   for (const bad of ['/$change', '/$change?revision=-1', '/$history?path=/*', '/$file?path=a'])
     expect((await send('GET', bad, app)).status, bad).toBe(400);
+});
+
+test('serves the longest path, and answers pipelined requests in order', async () => {
+  const { node, client, send } = await start();
+  const longest = '/'.padEnd(limits.pathBytesMax, 'a');
+  for (const route of ['/$file', '/$history'])
+    expect((await send('GET', `${route}?path=${longest}`)).status, route).toBe(200);
+
+  for (const name of ['a', 'b']) await client.set(`/${name}`, name, -1);
+  const [host, port] = node.webAddress.split(':');
+  const socket = connect(Number(port), host);
+  const head = (name) => `GET /$file?path=/${name} HTTP/1.1\r\nhost: ${host}\r\n`;
+  socket.write(`${head('a')}\r\n${head('b')}connection: close\r\n\r\n`);
+  const text = Buffer.concat(await socket.toArray()).toString();
+  expect(text.match(/(?<="body":")[^"]+/g).map(atob)).toEqual(['a', 'b']);
 });
 
 test("the page's glob matcher agrees with the node's", async () => {
