@@ -53,6 +53,19 @@ const texts = (page: Page, selector: string) => page.locator(selector).allInnerT
 const pathsShown = (page: Page) =>
   page.locator('.item').evaluateAll((items) => items.map((each) => each.getAttribute('data-path')));
 
+/** Runs `action` and waits for `selector` to match. Polling could miss a brief highlight. */
+async function expectFlash(page: Page, selector: string, action: () => unknown): Promise<void> {
+  const watch = await page.evaluateHandle((wanted) => {
+    const seen = new Promise<void>((resolve) => {
+      const observer = new MutationObserver(() => document.querySelector(wanted) && resolve());
+      observer.observe(document.body, { subtree: true, childList: true, attributes: true });
+    });
+    return { seen };
+  }, selector);
+  await action();
+  await watch.evaluate(({ seen }) => seen);
+}
+
 test.runIf(mustHaveBrowser)(
   'a browser is installed (apt-get install chromium, or set CHROMIUM to its path)',
   () => {
@@ -67,12 +80,10 @@ describe.runIf(hasBrowser)('in a browser', () => {
     const { node, page } = await openPage('/svc/web/');
     await page.waitForSelector(item('/svc/web/2'));
     expect(await page.locator('.lit').count()).toBe(0);
-    node.set('/svc/web/1', 'moved');
-    await page.waitForSelector(`${item('/svc/web/1')}.lit`);
+    await expectFlash(page, `${item('/svc/web/1')}.lit`, () => node.set('/svc/web/1', 'moved'));
     await page.waitForSelector(`${item('/svc/web/1')}:not(.lit)`);
     expect(await textAt(page, `${item('/svc/web/1')} .rev`)).toBe('revision 5');
-    node.set('/svc/web/3', 'new');
-    await page.waitForSelector(`${item('/svc/web/3')}.lit`);
+    await expectFlash(page, `${item('/svc/web/3')}.lit`, () => node.set('/svc/web/3', 'new'));
     remove(node, '/svc/web/2');
     await page.waitForSelector(`${item('/svc/web/2')}.gone`);
     expect(await textAt(page, `${item('/svc/web/2')} .size`)).toBe('deleted');
@@ -144,8 +155,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.keyboard.type('web');
     await page.waitForSelector('text=2 found');
     expect(await pathsShown(page)).toEqual(['/svc/web/1', '/svc/web/2']);
-    node.set('/a/web', '');
-    await page.waitForSelector(`${item('/a/web')}.lit`);
+    await expectFlash(page, `${item('/a/web')}.lit`, () => node.set('/a/web', ''));
     await page.fill('#filter', '/svc/*/1');
     await page.waitForSelector('text=1 found');
     expect(await pathsShown(page)).toEqual(['/svc/web/1']);
@@ -211,10 +221,13 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await textAt(page, '.banner strong')).toBe('');
     expect(await textAt(page, '.trail')).toContain('<img src=x');
     expect(await page.locator('img, #app script').count()).toBe(0);
-    const refused = await page.evaluate(async () => {
+    const other = await openWeb();
+    const refused = await page.evaluate(async (otherOrigin) => {
       const violations: string[] = [];
-      document.addEventListener('securitypolicyviolation', ({ effectiveDirective }) =>
-        violations.push(effectiveDirective),
+      const fetchBlocked = new Promise<void>((resolve) =>
+        document.addEventListener('securitypolicyviolation', ({ effectiveDirective }) => {
+          if (effectiveDirective === 'connect-src') resolve();
+        }),
       );
       const tries = [
         () =>
@@ -222,7 +235,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
             Object.assign(document.createElement('script'), { textContent: 'globalThis.hit=1' }),
           ),
         () => document.body.insertAdjacentHTML('beforeend', '<b onclick="globalThis.hit=1">x</b>'),
-        () => void fetch('http://127.0.0.1:9/').catch(() => violations.push('fetch refused')),
+        () => void fetch(otherOrigin).catch(() => {}),
       ];
       for (const each of tries) {
         try {
@@ -231,12 +244,11 @@ describe.runIf(hasBrowser)('in a browser', () => {
           violations.push(String(error));
         }
       }
-      await new Promise((resolve) => setTimeout(resolve, 100));
+      await fetchBlocked;
       return violations.join('\n');
-    });
+    }, other.at);
     expect(refused).toContain('TrustedScript');
     expect(refused).toContain('TrustedHTML');
-    expect(refused).toContain('connect-src');
     expect(await page.evaluate(() => 'hit' in globalThis)).toBe(false);
   });
 
@@ -250,8 +262,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     const client = await chromium.page({ httpCredentials: { username: 'me', password: 'r' } });
     await client.goto(`${at}/`);
     await client.waitForSelector(item('/hidden'));
-    served.node.set('/hidden', 'y');
-    await client.waitForSelector(`${item('/hidden')}.lit`);
+    await expectFlash(client, `${item('/hidden')}.lit`, () => served.node.set('/hidden', 'y'));
   });
 
   test('shows a banner when there is no leader, the node is partitioned or its state is condemned', async () => {
@@ -346,11 +357,10 @@ describe.runIf(hasBrowser)('in a browser', () => {
     const { client, kill } = await start();
     await client.delete('/f/deleted', -1);
     await client.set('/f/changed', 'y', -1);
-    await page.context().setOffline(false);
+    const changes = `body:has(${item('/f/changed')}.lit):has(${item('/f/deleted')}.gone)`;
     await Promise.all([
       page.waitForSelector('.banner.good:has-text("Reconnected.")'),
-      page.waitForSelector(`${item('/f/changed')}.lit`),
-      page.waitForSelector(`${item('/f/deleted')}.gone`),
+      expectFlash(page, changes, () => page.context().setOffline(false)),
     ]);
     await page.waitForSelector('.banner.none', { state: 'attached' });
     expect(await pathsShown(page)).toEqual(expect.not.arrayContaining(['/f/deleted']));
@@ -364,6 +374,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
       const rules = colorScheme === 'dark' ? ['color-contrast'] : null;
       const { node, page, at } = await openPage('/config/', { colorScheme });
       await page.waitForSelector('.body');
+      // Real highlights would end before axe does.
+      await page.locator(item('/config')).evaluate(({ classList }) => classList.add('lit'));
+      await page.locator(item('/svc')).evaluate(({ classList }) => classList.add('stirred'));
       expect(await seriousFindings(page, rules)).toEqual([]);
       node.leader = null;
       await page.waitForSelector('.banner.bad');

@@ -76,6 +76,8 @@ export async function seriousFindings(
   page: Page,
   rules: readonly string[] | null,
 ): Promise<string[]> {
+  // Otherwise axe may measure a colour in the middle of a transition.
+  await page.emulateMedia({ reducedMotion: 'reduce' });
   // `evaluate` is not subject to the page's content security policy, which blocks inline scripts.
   await page.evaluate(axe.source);
   const violations = await page.evaluate(async (runOnly) => {

@@ -46,7 +46,7 @@ export class TestConsole {
 
 /** Runs axe in light mode, and its contrast rule again in dark mode. */
 export async function expectAccessible(page: Page): Promise<void> {
-  await page.emulateMedia({ colorScheme: 'light', reducedMotion: 'reduce' });
+  await page.emulateMedia({ colorScheme: 'light' });
   expect(await seriousFindings(page, null)).toEqual([]);
   await page.emulateMedia({ colorScheme: 'dark' });
   expect(await seriousFindings(page, ['color-contrast'])).toEqual([]);
