@@ -229,6 +229,50 @@ describe.runIf(hasBrowser)('the console', () => {
     expect(await site.client.get('/lost')).toMatchObject({ revision });
   });
 
+  test('does not take a held key or the end of a double click for a confirmation', async () => {
+    await set('/hasty', 'a');
+    const page = await open('/hasty/');
+    await append(page, 'b');
+    await page.evaluate(() => addEventListener('submit', () => (document.body.id = 'sent'), true));
+    await page.focus('button:text-is("Review changes")');
+    await page.keyboard.down('Enter');
+    await page.waitForSelector('dialog .confirm:focus');
+    await page.keyboard.down('Enter');
+    await page.keyboard.up('Enter');
+    expect(await page.locator('#sent').count()).toBe(0);
+    await page.hover('dialog .confirm');
+    await page.mouse.down({ clickCount: 2 });
+    await page.mouse.up({ clickCount: 2 });
+    expect(await page.locator('#sent').count()).toBe(0);
+    await confirm(page, 'Save');
+    await page.waitForSelector('#sent .notice:has-text("Saved /hasty")');
+    await page.waitForSelector('#editor', { state: 'detached' });
+    expect(await readText('/hasty')).toBe('ab');
+  });
+
+  test('does not trust a revision from a cluster that was replaced', async () => {
+    const revision = await set('/replaced', 'new cluster');
+    const page = await chromium.page();
+    await page.goto(`${site.at}/livez`);
+    const base = { revision, lease: 0, by: null, bytes: btoa('old cluster') };
+    const drafts = JSON.stringify([{ path: '/replaced', text: 'mine', base }]);
+    await page.evaluate((text) => sessionStorage.setItem('doozer-drafts', text), drafts);
+    await open('/replaced/');
+    await page.waitForSelector('#revision');
+    await press(page, 'Review changes');
+    await confirm(page, 'Save');
+    await page.waitForSelector('.conflict:has-text("new cluster")');
+    await press(page, 'Review changes');
+    await page.evaluate(`import('/$web/session.js').then((m) => { m.session.cluster = 'other'; })`);
+    await confirm(page, 'Overwrite');
+    await page.waitForSelector('dialog :text("The cluster was restored or replaced")');
+    expect(await readText('/replaced')).toBe('new cluster');
+    await confirm(page, 'Close');
+    await press(page, 'Cancel');
+    await confirm(page, 'Discard');
+    await page.waitForSelector('#editor', { state: 'detached' });
+  });
+
   test('shows the history with diffs, and reverts and restores with a guard', async () => {
     await set('/past/a', 'one\n');
     const second = await set('/past/a', 'two\n');
@@ -238,12 +282,15 @@ describe.runIf(hasBrowser)('the console', () => {
     await page.click(`${row(third)} summary`);
     await page.waitForSelector(`${row(third)} .diff`);
     expect(await diffLines(page, row(third), 'added')).toEqual([markup]);
-    expect(await page.textContent(`${row(third)} summary`)).toMatch(/operator 127.0.0.1\d\d:\d\d/);
+    expect(await page.textContent(`${row(third)} summary`)).toMatch(/operator 127.0.0.1.*\d:\d\d/);
     expect(await page.textContent('.history .end')).toContain('No earlier changes');
     await expectAccessible(page);
     await page.click(`${row(third)} > button`);
     await waitForNotice(page, 'Reverted /past/a');
     expect(await readText('/past/a')).toBe('two\n');
+    // A row that moves during a click would lose it.
+    await page.waitForSelector(`.history li + [data-revision="${third}"]`);
+    await page.waitForSelector('.body:text-is("two")');
 
     await page.click(`${row(second)} > button`);
     await page.waitForSelector('dialog :text("also undoes the later changes")');
@@ -270,9 +317,12 @@ describe.runIf(hasBrowser)('the console', () => {
     await page.keyboard.type('gone\n');
     await waitForNotice(page, 'Deleted 3 files');
     await page.mouse.move(0, 0);
+    await page.waitForSelector('text=No file at this path');
+    await page.waitForSelector('.history button:text-is("Restore 3 files")');
     await page.click('.history li:has-text("sub/b") > button:text-is("Restore")');
     await waitForNotice(page, 'Restored /gone/sub/b');
     expect(await readText('/gone/sub/b')).toBe('b');
+    await page.waitForSelector('.actions :text-is("Delete directory")');
     await press(page, 'Restore 2 files');
     await page.uncheck('dialog [name="/gone/late"]');
     await expectAccessible(page);
@@ -311,6 +361,11 @@ describe.runIf(hasBrowser)('the console', () => {
       await visit(page, path);
       expect(await actions(page), path).toEqual(expected);
     }
+    await visit(page, '/team');
+    const theirs = '.history .file:text-is("theirs")';
+    await page.waitForSelector(theirs);
+    await set('/ctl/access/app', accessFile({ read: ['/team/own/**'] }, 'app.one'));
+    await page.waitForSelector(theirs, { state: 'detached' });
     await site.client.delete('/ctl/access/app', -1);
     await page.waitForSelector('#secret:focus');
     await page.keyboard.type(`${secrets.rw}\n`);

@@ -1,6 +1,7 @@
 // The confirmation dialog, and the notice that reports the result of an action.
 import { describeFailure, RequestError } from './api.js';
 import { html } from './html.js';
+import { session } from './session.js';
 import { Component, createRef, render } from './vendor/preact.js';
 
 const noticeMs = 6000;
@@ -34,6 +35,15 @@ export function notify(text, tone = 'good') {
   render(html`<p class=${tone}><span>${text}</span>${button}</p>`, notice);
 }
 
+/**
+ * Ignores the rest of the double click or held key that opened the dialog, which would confirm it unread.
+ * @param {MouseEvent | KeyboardEvent} event
+ */
+function ignoreRepeat(event) {
+  const isRepeat = 'key' in event ? event.repeat && event.key === 'Enter' : event.detail > 1;
+  if (isRepeat) event.preventDefault();
+}
+
 /** Takes a `Confirmation` and `onClose` as its props. */
 class Dialog extends Component {
   state = { error: '', isBusy: false };
@@ -41,6 +51,7 @@ class Dialog extends Component {
   dialog = createRef();
   isRunning = false;
   isInDoubt = false;
+  cluster = session.cluster;
 
   componentDidMount() {
     const { current } = this.dialog;
@@ -59,6 +70,9 @@ class Dialog extends Component {
     const form = new FormData(/** @type {HTMLFormElement} */ (event.target));
     this.setState({ error: '', isBusy: true });
     try {
+      // Revisions and lease ids mean something else in another cluster, so they cannot guard a write.
+      if (this.cluster !== '' && this.cluster !== session.cluster)
+        throw new RequestError('conflict', 'The cluster was restored or replaced in the meantime');
       const text = await this.props.run(form);
       if (text !== null) notify(text);
       this.dialog.current?.close('done');
@@ -80,13 +94,13 @@ class Dialog extends Component {
       <dialog ref=${this.dialog} class=${isWide ? 'wide' : ''} aria-labelledby="dialog-title"
         onCancel=${(/** @type {Event} */ event) => this.isRunning && event.preventDefault()}
         onClose=${() => onClose(this.dialog.current?.returnValue === 'done')}>
-        <form onSubmit=${this.submit}>
+        <form onSubmit=${this.submit} onKeyDown=${ignoreRepeat}>
           <h2 id="dialog-title">${title}</h2>
           <div class="dialog-body">${typeof body === 'string' ? html`<p>${body}</p>` : body}</div>
           <p class="message bad" role="alert">${error}</p>
           <div class="buttons">
             <button type="button" class="cancel" disabled=${isBusy} onClick=${() => this.dialog.current?.close()}>${error === '' ? 'Cancel' : 'Close'}</button>
-            <button class=${`confirm ${isDestructive ? 'danger' : 'primary'}`} aria-disabled=${isBusy}>${action}</button>
+            <button class=${`confirm ${isDestructive ? 'danger' : 'primary'}`} aria-disabled=${isBusy} onClick=${ignoreRepeat}>${action}</button>
           </div>
         </form>
       </dialog>

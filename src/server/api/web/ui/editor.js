@@ -136,6 +136,7 @@ export class Editor extends Component {
   async save(bytes) {
     const { draft } = this;
     try {
+      await this.verifyBase();
       const revision = await writeFile(draft.path, bytes, draft.base);
       return `Saved ${draft.path} at revision ${formatNumber(revision)}.`;
     } catch (error) {
@@ -151,6 +152,14 @@ export class Editor extends Component {
     draft.base = version;
     draft.isInDoubt = false;
     return null;
+  }
+
+  /** A draft can outlive its cluster, and a new cluster may use the same revision for other contents. */
+  async verifyBase() {
+    const { base, path } = this.draft;
+    const { version } = await readPath(path);
+    if (version.revision === base.revision && !isSameBody(version.bytes, base.bytes))
+      throw new RequestError('conflict', `${path} was changed in the meantime`);
   }
 
   showOtherChange = async () => {

@@ -59,7 +59,7 @@ function renderDetails({ model, form, setForm, page }) {
     ${file === null ? renderDirectory(model, path, page) : renderFile(path, file, form, setForm, page)}
     ${
       isPath(path) &&
-      html`<${History} key=${`${welcome?.cluster}${path}`} path=${path} go=${page.go}
+      html`<${History} key=${`${welcome?.cluster}${path}`} path=${path} go=${page.go} welcome=${welcome}
       revision=${Math.max(model.seen, now?.revision ?? 0)} hasForeignLease=${file?.hasForeignLease} />`
     }
   `;

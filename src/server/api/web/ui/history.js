@@ -91,7 +91,7 @@ class Change extends Component {
 
 /**
  * The changes at or below a path, latest first. Use the path as its key.
- * Props: `path`, the node's `revision`, `hasForeignLease` and `go`.
+ * Props: `path`, the stream's `welcome`, the node's `revision`, `hasForeignLease` and `go`.
  */
 export class History extends Component {
   /** @type {{ page: HistoryPage | null, error: string }} */
@@ -108,7 +108,10 @@ export class History extends Component {
     void this.load('latest');
   }
 
-  componentDidUpdate() {
+  /** @param {{ welcome: unknown }} previous */
+  componentDidUpdate(previous) {
+    // The stream reconnects when the user's permissions change.
+    if (previous.welcome !== this.props.welcome) return void this.load('latest');
     const { page } = this.state;
     const isBehind = page === null || this.props.revision > page.to;
     const isDue = this.request === null && performance.now() >= this.notBeforeMs;

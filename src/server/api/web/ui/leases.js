@@ -1,7 +1,7 @@
 // The pages for all leases, and for the files of one.
 /** @import { LeaseRow, ReportName } from '../reports/types.ts' */
 /** @import { PageContext, ReportOf } from './report-parts.js' */
-import { callApi, RequestError } from './api.js';
+import { callApi } from './api.js';
 import { confirmAction } from './confirm.js';
 import { formatEtcdKey } from './etcd-keys.js';
 import { formatCount, formatDuration, formatNumber } from './format.js';
@@ -41,10 +41,9 @@ const renderFiles = ({ files, paths }, render) => html`
     ${files > paths.length && html`<li class="dim">${paths.length === 0 ? formatCount(files, 'file') : `and ${formatNumber(files - paths.length)} more`}</li>`}
   </ul>`;
 
-/** @param {PageContext} context @param {LeaseRow} lease */
-function revoke({ model }, lease) {
+/** @param {LeaseRow} lease */
+function revoke(lease) {
   const { id, files, kind, owner } = lease;
-  const cluster = model.welcome?.cluster;
   return confirmAction({
     title: `Revoke lease ${id}?`,
     body: html`
@@ -55,19 +54,15 @@ function revoke({ model }, lease) {
     action: 'Revoke',
     isDestructive: true,
     run: async () => {
-      // Lease ids are unique only within one history of a cluster.
-      if (model.welcome?.cluster !== cluster)
-        throw new RequestError('conflict', 'The cluster was restored or replaced in the meantime');
       await callApi('DELETE', `/v1/leases/${id}`);
       return `Revoked lease ${id}.`;
     },
   });
 }
 
-/** @param {PageContext} context @param {LeaseRow} lease */
-const renderRevoke = (context, lease) =>
-  canWriteAnything() &&
-  renderAction('Revoke', `Revoke lease ${lease.id}`, () => revoke(context, lease));
+/** @param {LeaseRow} lease */
+const renderRevoke = (lease) =>
+  canWriteAnything() && renderAction('Revoke', `Revoke lease ${lease.id}`, () => revoke(lease));
 
 /** @param {PageContext} context @param {ReportOf<'leases'> | null} report */
 export const renderLeases = (context, report) => [
@@ -94,7 +89,7 @@ export const renderLeases = (context, report) => [
       canWriteAnything() && {
         title: 'actions',
         style: 'actions',
-        cell: (row) => renderRevoke(context, row),
+        cell: renderRevoke,
       },
     ],
   }),
@@ -106,7 +101,7 @@ export function renderLease(context, report) {
   const title = renderItemTitle(
     ['leases', 'Leases'],
     context.query.subject,
-    lease && renderRevoke(context, lease),
+    lease && renderRevoke(lease),
   );
   if (lease === null)
     return [title, html`<p class="blank">This lease has ended, or you may not see it.</p>`];

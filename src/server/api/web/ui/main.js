@@ -88,6 +88,7 @@ function onConnected() {
 function onMessage(received) {
   model.take(received, performance.now());
   openReport.take(received, performance.now());
+  if (received.kind === 'welcome') session.cluster = received.cluster;
   if (received.kind === 'welcome' && page.resumed !== null) page.resumed.to = received.revision;
   if (received.kind === 'file' && received.path === linkedPath) {
     // The link points to a file, so there is no directory to open.

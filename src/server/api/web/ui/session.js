@@ -3,8 +3,15 @@
 import { getSecret, send, setSecret } from './api.js';
 import { isControlPath, matchesGlob } from './paths.js';
 
-/** @type {{ facts: SessionFacts, needsSecret: boolean }} */
-export const session = { facts: { isEditable: false, name: '', write: [] }, needsSecret: false };
+/**
+ * `cluster` identifies the cluster and its epoch, and is empty until the node has reported them.
+ * @type {{ facts: SessionFacts, needsSecret: boolean, cluster: string }}
+ */
+export const session = {
+  facts: { isEditable: false, name: '', write: [] },
+  needsSecret: false,
+  cluster: '',
+};
 
 /** Returns true if editing is enabled and the user's access is unrestricted. */
 export const isOperator = () => session.facts.isEditable && session.facts.write === null;
