@@ -113,3 +113,16 @@ describe.concurrent.each(releases)('a cluster of $version', ({ version, behaviou
     expect(reopened.output).toMatch(/format version \d+, .*run the release that wrote it/);
   }, 300_000);
 });
+
+it('a replica that is upgraded before the members deletes a subtree', { timeout: 120_000 }, async ({
+  expect,
+  onTestFinished,
+}) => {
+  const sandbox = new Sandbox();
+  onTestFinished(() => sandbox.remove());
+  const [member, replica] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  sandbox.start('0.2.0', `doozerd -l ${member} -w false -data member`);
+  await (await sandbox.client(member)).set('/dir/file', '');
+  sandbox.start('current', `doozerd -replica -a ${member} -l ${replica} -w false -data replica`);
+  expect(await (await sandbox.client(replica)).deleteTree('/dir')).toBe(1);
+});

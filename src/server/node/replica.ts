@@ -22,7 +22,7 @@ import type { Clock } from '../../io/interfaces/index.ts';
 import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
 import { Node } from './node.ts';
 import type { NodeDeps, NodeOptions } from './options.ts';
-import { diverged, outcomeError, overloaded } from './refusals.ts';
+import { checkVersion, diverged, outcomeError, overloaded } from './refusals.ts';
 import { CommitTracker } from './state-age.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 
@@ -100,6 +100,9 @@ export class Replica extends Node {
     by: Author | null = null,
   ): void {
     if (!this.serves()) return waiter.failed(diverged());
+    // The source may run a release that cannot decode the command.
+    const unsupported = checkVersion(command, this.view().behaviourVersion);
+    if (unsupported !== null) return waiter.failed(unsupported);
     if (this.#relayed >= this.memory.pendingRequests) {
       return waiter.failed(overloaded('proposals', this.memory.pendingRequests));
     }
