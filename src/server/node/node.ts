@@ -295,8 +295,14 @@ export class Node {
    */
   async changeMembership(change: MembershipChange, ifMembershipAt: Position | null): Promise<void> {
     if (change.kind === 'add' && this.leads()) {
+      const { behaviourVersion } = this.view();
       const snapshot = this.#components.snapshotWriter.prepareForNewMember();
       if (snapshot !== null) await snapshot;
+      // The caller has checked the new member's release against the earlier version.
+      if (this.view().behaviourVersion !== behaviourVersion) {
+        const message = `Cannot add "${change.id}": the cluster's behaviour version has just changed; retry`;
+        throw new ClusterError('ERR_MEMBERSHIP_REFUSED', message);
+      }
     }
     if (!this.serves()) throw diverged();
     const time = this.#components.clusterTime();

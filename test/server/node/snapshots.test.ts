@@ -1,6 +1,7 @@
 // A follower that needs compacted entries receives a snapshot. Small logs make that happen quickly.
 import { expect, test } from 'vitest';
 import { limits, type NodeId, revision } from '../../../src/base/index.ts';
+import { newestVersion } from '../../../src/core/tree/index.ts';
 import { Cluster, globOf, idOf } from '../../support/cluster.ts';
 
 const smallLogs = {
@@ -173,4 +174,20 @@ test('a new member receives a fresh snapshot instead of a long log', async () =>
     .flatMap((message) => (message.kind === 'appendRequest' ? message.entries : []));
   expect(entries.length).toBeLessThan(10);
   expect(cluster.body('C', '/k/0')).toBe(body);
+});
+
+test('a new member is refused if the upgrade is finished while it waits for the snapshot', async () => {
+  const node = { snapshotEveryBytes: 100_000, logKeptBytes: 500 };
+  const cluster = await Cluster.of('A', { controller: null, node });
+  await fill(cluster, 100);
+  cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
+  const outcome = cluster
+    .node('A')
+    .changeMembership({ kind: 'add', id: idOf('C'), address: 'C:8046' }, null)
+    .catch((error: unknown) => error);
+  await cluster.run(3000);
+  expect(await outcome).toMatchObject({
+    code: 'ERR_MEMBERSHIP_REFUSED',
+    message: expect.stringContaining('behaviour version'),
+  });
 });
