@@ -123,6 +123,8 @@ export class QueueEntry implements Lock {
   #firstBlocker: Blocker | null | undefined;
   /** False once the file may have been moved off its lease, or is no longer watched. */
   #endsWithLease: boolean;
+  /** The deletion of a file that was found to be off its lease after the release had started. */
+  #lateDeletion: Promise<void> | undefined;
   #isReleased = false;
   /** The release that is under way or has succeeded. */
   #releasing: Promise<void> | null = null;
@@ -149,7 +151,7 @@ export class QueueEntry implements Lock {
   /**
    * Joins the end of a queue, with one write if the cluster supports that.
    *
-   * Otherwise the signal cancels the grant but not the creation of the file, which has its own timeout. An
+   * With separate writes, the signal cancels the grant but not the creation of the file, which has its own timeout. An
    * abandoned write could leave a file that blocks the queue.
    */
   static async join(
@@ -274,7 +276,10 @@ export class QueueEntry implements Lock {
     offAbort(this.lease.lost, this.#onLeaseLost);
     forgetEntry(this.lease, this.path);
     // The watch continues until the file is gone, in case a concurrent write moves it off the lease.
-    if (this.#endsWithLease) return this.lease.release();
+    if (this.#endsWithLease) {
+      await this.lease.release();
+      return this.#lateDeletion;
+    }
     const deleted = this.#deleteFile();
     if (!this.#ownsLease) return deleted;
     const [file, lease] = await Promise.allSettled([deleted, this.lease.release()]);
@@ -292,7 +297,9 @@ export class QueueEntry implements Lock {
   #onDetached(): void {
     if (!this.#endsWithLease) return;
     this.#endsWithLease = false;
-    if (this.#isReleased) this.#deleteFile().catch(() => undefined);
+    if (!this.#isReleased) return;
+    this.#lateDeletion = this.#deleteFile();
+    this.#lateDeletion.catch(() => undefined);
   }
 
   /**

@@ -91,6 +91,15 @@ describe('a lock', () => {
     },
   );
 
+  it('is not reported as released before a file that was just moved off its lease is deleted', async () => {
+    const client = await connect();
+    const { path, release } = await client.lock('/l');
+    await world.settle();
+    world.fates('transact', 'noLeader');
+    void client.set(path, 'no lease');
+    expect(await world.outcomeAfter(3000, release().then(entries))).toEqual([]);
+  });
+
   it.each([
     ['without sessions', { sessionLengthMs: null }, 4],
     ['if its lease is longer than a session', { sessionLengthMs: 5000 }, 4],
