@@ -50,7 +50,7 @@ const isInControl = (path: string): boolean => `${path}/`.startsWith(`${controlD
 
 /**
  * One deletion of the file at a path, or of the files below it. Files that are written after the
- * first step are kept, so the result is that of an atomic deletion at that step.
+ * first step are kept.
  */
 export class TreeDeletion {
   /** The files known to be deleted. After an error with an unknown effect, there may be more. */
