@@ -1,7 +1,7 @@
 import { errorMessage, isDiskFull, type LogIndex, limits, noIndex } from '../../base/index.ts';
 import type { Entry, SnapshotMeta } from '../../core/raft/index.ts';
 import { encodeSnapshot, stateUsage, type TreeState } from '../../core/tree/index.ts';
-import type { Clock, SnapshotSink, SnapshotStore } from '../../io/interfaces/index.ts';
+import type { Clock, SnapshotSink, SnapshotStore, Timer } from '../../io/interfaces/index.ts';
 import { encodedEntryLength } from '../../protocol/index.ts';
 import type { Applier } from './applier.ts';
 import type { CommonDeps } from './common.ts';
@@ -40,11 +40,10 @@ const marksPerSnapshot = 256;
  */
 const pinnedSnapshotsMax = 4;
 
-/**
- * A snapshot is written immediately if the tree has shrunk to half its size and by at least this
- * many bytes.
- */
+/** A snapshot is written if the tree has shrunk to half its size and by at least this many bytes. */
 const shrunkBytesMin = 2 * 1024 * 1024;
+/** Lets a large deletion finish first, so that the snapshot does not save the files that it is about to delete. */
+const shrunkDelayMs = 2000;
 
 /**
  * Attempts per snapshot on a full disk: the initial one, one after deleting old log segments, and
@@ -81,6 +80,7 @@ export class SnapshotWriter {
   #rewriteAtMs = 0;
   /** The largest size of the tree since the latest snapshot was started. */
   #peakUsage = 0;
+  #shrunkTimer: Timer | null = null;
   #isCancelled = false;
   /** True if a reader or a peer is waiting for the snapshot that is being written. */
   #isAwaited = false;
@@ -136,15 +136,23 @@ export class SnapshotWriter {
   /** Call after entries were applied. */
   applied(): void {
     this.#peakUsage = Math.max(this.#peakUsage, stateUsage(this.#deps.applier.state));
+    this.#scheduleIfShrunk();
   }
 
-  /**
-   * A snapshot is due when the log has grown enough, or when the tree has shrunk: a restart, a new
-   * member and a replica would otherwise need memory for the deleted data.
-   */
+  /** A snapshot is due when the log has grown enough. */
   get due(): boolean {
     const hasGrown = this.coverableBytes >= this.#deps.options.snapshotEveryBytes;
-    return (hasGrown || this.#hasShrunk) && this.#mayWrite && !this.#isWaiting;
+    return hasGrown && this.#mayWrite && !this.#isWaiting;
+  }
+
+  /** Without a snapshot, a restart, a new member and a replica would need memory for the deleted data. */
+  #scheduleIfShrunk(): void {
+    if (this.#shrunkTimer !== null || this.#isStopped || !this.#hasShrunk) return;
+    this.#shrunkTimer = this.#deps.clock.after(shrunkDelayMs, () => {
+      this.#shrunkTimer = null;
+      if (this.#hasShrunk && this.#mayWrite && !this.#isWaiting) this.write();
+      this.#scheduleIfShrunk();
+    });
   }
 
   get #hasShrunk(): boolean {
@@ -186,9 +194,6 @@ export class SnapshotWriter {
         this.#running = null;
         this.#isCancelled = false;
         this.#isAwaited = false;
-        // Check again now: deletes may have shrunk the tree during the write, and no further entry
-        // may arrive to trigger a check.
-        if (this.#hasShrunk && this.due) this.write();
       });
   }
 
@@ -274,6 +279,7 @@ export class SnapshotWriter {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.#shrunkTimer?.cancel();
     await this.#running;
     await this.#savingDiverged;
   }
