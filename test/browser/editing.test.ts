@@ -176,6 +176,11 @@ describe.runIf(hasBrowser)('the console', () => {
     expect(await read('/bytes/binary')).toEqual(buffer);
     const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
     expect(readFileSync(await download.path())).toEqual(buffer);
+
+    await set('/bytes/binary', Buffer.alloc(1024 * 1024, 0xff));
+    await page.waitForSelector('text=the first 64');
+    await press(page, 'Delete');
+    await page.waitForSelector('dialog :text("too large to restore")');
   });
 
   test('keeps the text through live updates, navigation, a reload and a conflict', async () => {

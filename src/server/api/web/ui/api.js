@@ -127,12 +127,12 @@ export const callApi = (method, route, options = {}) =>
 /**
  * Applies one operation if the file is still at `revision`, and returns the new revision.
  * @param {{ operation: string, path: string } & Record<string, unknown>} operation
- * @param {number} revision 0 if the file must not exist, or -1 for no condition.
+ * @param {number} revision 0 if the file must not exist.
  * @returns {Promise<number>}
  */
 async function applyGuarded(operation, revision) {
   const { path } = operation;
-  const compares = revision < 0 ? [] : [{ compare: 'changed', path, revision }];
+  const compares = [{ compare: 'changed', path, revision }];
   const body = JSON.stringify({ compares, ifTrue: [operation] });
   const result = await callApi('POST', '/v1/transaction', { body });
   if (result.succeeded) return result.revision;

@@ -153,6 +153,16 @@ async function create(directory, { go }) {
   await proceed();
 }
 
+/** @param {string} path @param {Version & { bytes: Uint8Array }} version */
+function describeDeletion(path, { bytes, lease }) {
+  if (lease !== 0)
+    return `The file is attached to lease ${formatNumber(lease)}, so a running program may depend on it.`;
+  // The size of a guarded write includes the path twice.
+  return bytes.length + 2 * path.length > valueBytesMax
+    ? 'The file is too large to restore from this page. Download it first if you may need it again.'
+    : 'You can restore it for as long as the history has this deletion.';
+}
+
 /** @param {string} path */
 async function remove(path) {
   const version = await readExisting(path);
@@ -160,7 +170,7 @@ async function remove(path) {
     title: `Delete ${path}?`,
     body: html`
       <${Diff} before=${version.bytes} after=${null} />
-      <p>${version.lease === 0 ? 'You can restore it for as long as the history has this deletion.' : `The file is attached to lease ${formatNumber(version.lease)}, so a running program may depend on it.`}</p>`,
+      <p>${describeDeletion(path, version)}</p>`,
     action: 'Delete',
     isDestructive: true,
     run: async () => {
