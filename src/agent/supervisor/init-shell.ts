@@ -47,6 +47,10 @@ type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) =>
 export async function execInitShell(restartCommand: readonly string[]): Promise<boolean> {
   const isUnitMain = unitName() !== null && process.env['DOOZER_RUN_ALONE'] === undefined;
   if (process.pid !== 1 && !isUnitMain) return true;
+  // Node queues signals for the event loop. execve would discard them, and without execve the
+  // program would start first. Wait two loop iterations, so that at least one poll phase has run.
+  await nextTurn();
+  await nextTurn();
   const { execve } = process as { readonly execve?: Execve };
   if (execve === undefined) return process.pid !== 1;
   const env = {
@@ -54,10 +58,6 @@ export async function execInitShell(restartCommand: readonly string[]): Promise<
     DOOZER_RUN_AGAIN: toShellLine(restartCommand),
     DOOZER_RUN_ALONE: '1',
   };
-  // Node queues signals for the event loop, and execve would discard them. Wait two loop
-  // iterations, so that at least one poll phase has run.
-  await nextTurn();
-  await nextTurn();
   return execve('/bin/sh', ['sh', '-c', script, 'doozer run: process 1'], env);
 }
 
