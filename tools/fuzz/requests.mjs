@@ -18,7 +18,8 @@ function adapt(value, path, session) {
       rev: 'least' in value ? null : -1,
       least: null,
       guard: -1,
-      from: 1,
+      // A deletion continues from a path, not from a revision.
+      from: value.kind === 'deleteTree' ? value.from && `${path}/a` : 1,
     },
     ...{ session, seq: 8, ackedBelow: 2, lease: leaseId, leases: [leaseId], offset: 0 },
     ...{
