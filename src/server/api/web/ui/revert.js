@@ -71,7 +71,10 @@ export function restoreAll(deletions) {
       } catch (error) {
         if (error instanceof RequestError && error.outcome === 'conflict') continue;
         const progress = `Restored ${formatCount(restored, 'file')}, then stopped at ${path}`;
-        notify(`${progress}: ${describeFailure(error).replace('Nothing was', 'It was not')}`, 'bad');
+        notify(
+          `${progress}: ${describeFailure(error).replace('Nothing was', 'It was not')}`,
+          'bad',
+        );
         return null;
       }
     }
