@@ -161,9 +161,10 @@ it('masks header values in a command line, except for hosts and file names', () 
 
 it('doozer run uses commands as checks of a program without a port', async () => {
   const words = ['doozer', 'run', '--local', '--state', join(directory, 'state')];
-  const checks = ['--check', 'cmd:touch ready', '--alive', 'cmd:! rm hung', '--start', '1ms'];
+  const checks = ['--check', 'cmd:touch ready', '--alive', 'cmd:test ! -e hung', '--start', '1ms'];
   const schedule = ['--alive-interval', '50ms', '--alive-failures', '1', '--alive-timeout', '1m'];
-  const program = ['sh', '-c', 'echo >>starts; exec sleep 600'];
+  // The probe fails until the restart, because a failure during start-up or a stall does not count.
+  const program = ['sh', '-c', 'rm -f hung; echo >>starts; exec sleep 600'];
   const run = startProgram([...words, ...checks, ...schedule, 'job', '--', ...program], {
     cwd: directory,
   });

@@ -12,16 +12,16 @@ describe('a supervised program', () => {
   it('is restarted when it dies, and survives the death of its supervisor or watchdog', async () => {
     const run = createTestRun();
     const { exit, said } = run.start(['sh', '-c', 'echo here I am; exec sleep 1000']);
-    await until(() => run.pid() > 0 && run.now()?.keepers.length === 2, 'the program');
+    // Before the program prints and just after it dies, the pid may be that of its wrapper shell.
+    const starts = () => said.output.match(/here I am/g)?.length;
+    await until(() => starts() === 1 && run.now()?.keepers.length === 2, 'the program');
     const first = run.pid();
     process.kill(first, 'SIGKILL');
-    await until(() => ![0, first].includes(run.pid()), 'a restart');
+    await until(() => starts() === 2 && ![0, first].includes(run.pid()), 'a restart');
     expect(run.now()?.record).toMatchObject({
       deaths: 1,
       lastDeath: { lines: ['here I am'], why: expect.stringContaining('SIGKILL') },
     });
-    // Until the program prints, only its wrapper shell may exist.
-    await until(() => said.output.match(/here I am/g)?.length === 2, 'its first output');
     const second = run.pid();
     for (const which of [0, 1, 0]) {
       const killed = run.now()?.keepers[which] ?? 0;

@@ -90,8 +90,8 @@ test("a node reports its backup's state, its errors, and that its cluster was re
 test('a maintenance process verifies the backup and stores a full copy', async () => {
   const { folder, backup } = await createStore('store');
   const found = (part) =>
-    readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) =>
-      name.includes(part),
+    readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(
+      (name) => name.includes(part) && !name.includes('.draft-'),
     );
   const node = await nodes.start('a', { backup, minVoters: 1 });
   const client = await nodes.client(node);

@@ -139,7 +139,7 @@ class Fixture {
     this.doozer.handle(asked('ACCESS', { value: 'app.one' }));
     const verdict = this.#server.authenticate('app.one', '');
     if (verdict.kind !== 'right') throw new Error('the secret was rejected');
-    const { node } = verdict.rights;
+    const { node, scope } = verdict.rights;
     const frames = (frame: Uint8Array) => {
       const messages: { kind?: string }[] = [JSON.parse(decodeUtf8(frame))].flat();
       // Cluster-wide totals are not confidential.
@@ -157,7 +157,7 @@ class Fixture {
       saveSeconds: null,
     });
     live.start();
-    this.page = live.open(web, node);
+    this.page = live.open(web, { node, scope, connections: () => [] });
     this.#observe({ kind: 'hello', from: null, cluster: null });
     for (const list of ['d/', 'd/a', 'g/**']) this.#observe({ kind: 'open', list, pages: 1 });
     new LegacyEventStream({
