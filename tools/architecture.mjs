@@ -22,7 +22,7 @@ export const modules = {
   'core/raft':              { kind: 'pure',   may: ['base'], npm: [] },
   'core/tree':              { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
   'core/watch':             { kind: 'pure',   may: ['base', 'core/paths', 'core/tree'], npm: [] },
-  protocol:                 { kind: 'pure',   may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree'], npm: ['@bufbuild/protobuf'] },
+  protocol:                 { kind: 'pure',   may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree'], npm: ['msgpackr', '@bufbuild/protobuf'] },
   'protocol/http2':         { kind: 'pure',   may: ['base'], npm: [] },
   'io/interfaces':          { kind: 'types',  may: ['base', 'core/health', 'core/raft', 'protocol'], npm: [] },
   'io/async':               { kind: 'ported', may: ['io/interfaces'], npm: [] },

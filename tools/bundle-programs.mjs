@@ -6,7 +6,7 @@ import { build } from 'esbuild';
 import { top } from './files.mjs';
 
 /** The packages that most starts need, which are included so that the cache covers them. */
-const includedPackages = ['ws', 'pino', 'prom-client'];
+const includedPackages = ['ws', 'msgpackr', 'pino', 'prom-client'];
 /** Included packages require these at once, but doozer rarely or never uses what needs them. */
 const deferredForPackages = ['https', 'tls', 'zlib', 'querystring', 'worker_threads', 'v8'];
 /** Native addons that ws uses if they are installed. */
@@ -49,6 +49,8 @@ const bundleProgram = (name, define) =>
     entryPoints: [entryPoint(`${name}-program`)],
     metafile: true,
     external: optionalAddons,
+    // Leave out msgpackr's native addon, which only decodes.
+    alias: { msgpackr: join(top, 'node_modules', 'msgpackr', 'index.js') },
     // A cached script cannot use `import()`, so esbuild turns it into `require`.
     supported: { 'dynamic-import': false },
     banner: {

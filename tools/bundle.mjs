@@ -2,7 +2,7 @@
 // time, and adds the programs. The library has two forms, and each environment loads only one of them:
 //
 // - ES modules, which Node uses for both `import` and `require`.
-// - CommonJS with ws included, for jest, bundlers and Bun. jest cannot load ES modules by
+// - CommonJS with ws and msgpackr included, for jest, bundlers and Bun. jest cannot load ES modules by
 //   default, ws cannot run in an ES module bundle, and Bun and jsdom replace ws with their own version.
 import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -13,7 +13,7 @@ import { top } from './files.mjs';
 
 /** Files of src/server/embed that `startNode` starts as a thread or a process. */
 const startedByName = ['node-worker', 'node-copier'];
-const includedPackages = ['ws'];
+const includedPackages = ['ws', 'msgpackr'];
 
 const compiled = (file) => join(top, 'dist', 'src', file);
 const lib = join(top, 'dist', 'lib');
@@ -72,7 +72,8 @@ function bundleClient() {
   return build({
     ...commonJs('doozer'),
     banner: { js: `/*!\n${notices.join('\n')}*/` },
-    // Leave out the optional native addons of ws.
+    // Leave out the optional native addons of both packages.
+    alias: { msgpackr: join(top, 'node_modules', 'msgpackr', 'index.js') },
     define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
     minifySyntax: true,
     inject: [join(top, 'tools', 'bundle-globals.mjs')],

@@ -2,7 +2,7 @@
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 declare const TextDecoder: new (label?: string) => { decode(bytes: Uint8Array): string };
 
-/** Available only in Node. */
+/** Available only in Node. msgpackr relies on the same method. */
 declare const Buffer:
   | { prototype: { latin1Slice?: (this: Uint8Array, from: number, end: number) => string } }
   | undefined;

@@ -44,8 +44,17 @@ afterAll(async () => {
   project.remove();
 });
 
-/** The packages that the client may load: WebSockets and their optional addon. */
-const clientPackages = ['bufferutil', 'node-gyp-build', 'ws'];
+/** The packages that the client may load: WebSockets, MessagePack and their optional addons. */
+const clientPackages = [
+  '@msgpackr-extract',
+  'bufferutil',
+  'detect-libc',
+  'msgpackr',
+  'msgpackr-extract',
+  'node-gyp-build',
+  'node-gyp-build-optional-packages',
+  'ws',
+];
 
 describe('the package, installed into an empty project', () => {
   it('starts a node, writes with the library and reads with the CLI', async () => {

@@ -15,7 +15,7 @@ import {
   createTableHelpers,
 } from '../table.ts';
 import { Unpacker } from './msgpack.ts';
-import { Packer } from './packer.ts';
+import type { Packer } from './packer.ts';
 
 /** Encodes and decodes one value as msgpack. */
 export type MsgpackCodec<T> = AnyPart<T, Packer, Unpacker>;
@@ -108,18 +108,6 @@ export const list = <T>(
       return values;
     }, lengthMax),
 });
-
-const packer = new Packer();
-
-/**
- * Encodes a message for protocol `version`. The caller owns the returned bytes. `write` must not
- * call `pack`.
- */
-export function pack(version: number, write: (to: Packer) => void): Uint8Array {
-  packer.version = version;
-  write(packer.begin());
-  return packer.end();
-}
 
 /** @throws ERR_BAD_FRAME unless `bytes` contains exactly one value that `read` accepts. */
 export function unpack<T>(bytes: Uint8Array, what: string, read: (from: Unpacker) => T): T {

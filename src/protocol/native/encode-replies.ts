@@ -1,7 +1,7 @@
-import { pack } from './codecs.ts';
 import { encodeFanOut } from './fan-out.ts';
 import { nativeProtocol } from './hello.ts';
 import { eventsKindNumber, type NativeReply, replyList } from './replies.ts';
+import { packReplies } from './reply-writer.ts';
 import { sizeHint } from './sizes.ts';
 
 /**
@@ -14,7 +14,7 @@ export const encodeReplies = (
 ): Uint8Array =>
   replies.length > 0 && replies.every(hasSingleEvent)
     ? encodeFanOut(eventsKindNumber, replies, version)
-    : pack(version, (to) => {
+    : packReplies(version, (to) => {
         to.reserve(replies.reduce((sum, reply) => sum + sizeHint(reply), 0));
         replyList.write(to, replies);
       });

@@ -1,7 +1,7 @@
 // Encodes an event once for many watches. Encoding it for each watch would
 // dominate the cost of delivery.
 import { must } from '../../base/index.ts';
-import { pack } from './codecs.ts';
+import { packReplies } from './reply-writer.ts';
 import type { NativeEvent } from './types.ts';
 import { event as eventPart } from './values.ts';
 
@@ -20,7 +20,7 @@ const encodedEvents = new WeakMap<
 function encodeEvent(event: NativeEvent, version: number): Uint8Array {
   const cached = encodedEvents.get(event);
   if (cached?.version === version) return cached.bytes;
-  const bytes = pack(version, (to) => eventPart.write(to, event));
+  const bytes = packReplies(version, (to) => eventPart.write(to, event));
   encodedEvents.set(event, { version, bytes });
   return bytes;
 }
@@ -34,7 +34,7 @@ export function encodeFanOut(
   const events = replies.map(({ events: [event] }) =>
     encodeEvent(must(event, 'each reply must have an event'), version),
   );
-  return pack(version, (to) => {
+  return packReplies(version, (to) => {
     to.list(replies.length);
     replies.forEach(({ tag, progress }, i) => {
       to.list(4);

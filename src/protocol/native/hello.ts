@@ -7,13 +7,13 @@ import {
   type MsgpackCodec,
   nodeId,
   orNull,
-  pack,
   sinceVersion,
   text,
   unpack,
   whole,
 } from './codecs.ts';
 import type { Unpacker } from './msgpack.ts';
+import { pack } from './packer.ts';
 import { memberAddress } from './values.ts';
 
 /**

@@ -1,135 +1,98 @@
-import { assert, isBytes, utf8 } from '../../base/index.ts';
-import { OutputBuffer } from '../output-buffer.ts';
+// Encodes requests and hellos with msgpackr. Replies have a faster writer, `ReplyWriter`.
+import { Packr } from 'msgpackr';
+import { assert, isBytes } from '../../base/index.ts';
 
-/** A longer string is encoded faster by native code than by a loop. */
-const loopedLengthMax = 128;
-/** Space for the fields that follow a binary value, so that they do not move a large one again. */
-const trailingBytes = 256;
+/** Receives the values of one message in order. */
+export type Packer = {
+  /** The negotiated protocol version. */
+  readonly version: number;
+  null(): void;
+  flag(value: boolean): void;
+  number(value: number): void;
+  text(value: string): void;
+  binary(value: Uint8Array): void;
+  /** Writes the kind or magic string that starts a record. */
+  first(item: number | string): void;
+  /** Starts a list. The next `length` values become its items. */
+  list(length: number): void;
+};
 
-const float = new DataView(new ArrayBuffer(8));
-const floatBytes = new Uint8Array(float.buffer);
+type MsgpackValue = null | boolean | number | string | Uint8Array | MsgpackValue[];
+
+/** `outer` is the enclosing list. */
+type OpenList = { readonly items: MsgpackValue[]; filled: number; readonly outer: OpenList | null };
+
+// Plain msgpack, without msgpackr's record extension.
+const packr = new Packr({ useRecords: false });
 
 /**
- * Writes msgpack messages, with each value in its shortest form. It checks types at run time,
- * because JavaScript callers can pass anything and a node closes the connection on a message that
- * it cannot decode.
+ * Builds one message. It checks types at run time, because JavaScript callers can pass anything and
+ * a node closes the connection on a message that it cannot decode.
  */
-export class Packer extends OutputBuffer {
-  /** The negotiated protocol version. */
-  version = 0;
+class ValuePacker implements Packer {
+  readonly version: number;
+  #value: MsgpackValue = null;
+  /** The list that was last written to. */
+  #open: OpenList | null = null;
 
-  /** Makes room for `length` more bytes, so that a large message is not copied as it grows. */
-  reserve(length: number): void {
-    this.at = this.skip(length);
+  constructor(version: number) {
+    this.version = version;
+  }
+
+  /** Returns the encoded message. The caller owns the bytes. */
+  end(): Uint8Array {
+    const packed = packr.pack(this.#value);
+    return new Uint8Array(packed.buffer, packed.byteOffset, packed.length);
   }
 
   null(): void {
-    this.put(0xc0);
+    this.#add(null);
   }
 
   flag(value: boolean): void {
     assert(typeof value === 'boolean', 'expected a boolean');
-    this.put(value ? 0xc3 : 0xc2);
+    this.#add(value);
   }
 
-  /** Numbers that do not fit into 32 bits are written as floats. */
   number(value: number): void {
     assert(typeof value === 'number', 'expected a number');
-    if (value >>> 0 === value) {
-      if (value < 0x80) this.put(value);
-      else this.#unsigned(0xcc, value);
-    } else if (value >> 0 === value) {
-      if (value >= -0x20) this.put(value);
-      else if (value >= -0x80) this.#int8(0xd0, value);
-      else if (value >= -0x8000) this.#int16(0xd1, value);
-      else this.#int32(0xd2, value);
-    } else {
-      float.setFloat64(0, value);
-      this.put(0xcb);
-      this.raw(floatBytes);
-    }
+    this.#add(value);
   }
 
   text(value: string): void {
     assert(typeof value === 'string', 'expected a string');
-    if (value.length <= loopedLengthMax && this.#ascii(value)) return;
-    const bytes = utf8(value);
-    this.#textHeader(bytes.length);
-    this.raw(bytes);
+    this.#add(value);
   }
 
   binary(value: Uint8Array): void {
     assert(isBytes(value), 'expected a Uint8Array');
-    const { length } = value;
-    this.reserve(length + trailingBytes);
-    this.#unsigned(0xc4, length);
-    this.raw(value);
+    // msgpackr would encode an array of another realm as a list of numbers.
+    const { buffer, byteOffset, length } = value;
+    this.#add(value instanceof Uint8Array ? value : new Uint8Array(buffer, byteOffset, length));
   }
 
-  /** Writes the kind or magic string that starts a record. */
   first(item: number | string): void {
-    if (typeof item === 'string') this.text(item);
-    else this.number(item);
+    this.#add(item);
   }
 
-  /** Starts a list. The next `length` values become its items. */
   list(length: number): void {
-    if (length < 0x10) this.put(0x90 + length);
-    else if (length < 0x10000) this.#int16(0xdc, length);
-    else this.#int32(0xdd, length);
+    const items = new Array<MsgpackValue>(length);
+    this.#add(items);
+    this.#open = { items, filled: 0, outer: this.#open };
   }
 
-  /** Returns false, and writes nothing, unless the string is ASCII. */
-  #ascii(value: string): boolean {
-    const { length } = value;
-    this.reserve(2 + length);
-    const { at: from, bytes } = this;
-    this.#textHeader(length);
-    const { at } = this;
-    let union = 0;
-    for (let i = 0; i < length; i++) {
-      const code = value.charCodeAt(i);
-      union |= code;
-      bytes[at + i] = code;
-    }
-    this.at = union < 0x80 ? at + length : from;
-    return union < 0x80;
+  #add(value: MsgpackValue): void {
+    let open = this.#open;
+    while (open !== null && open.filled === open.items.length) open = open.outer;
+    this.#open = open;
+    if (open === null) this.#value = value;
+    else open.items[open.filled++] = value;
   }
+}
 
-  #textHeader(length: number): void {
-    if (length < 0x20) this.put(0xa0 + length);
-    else this.#unsigned(0xd9, length);
-  }
-
-  /** `type` is that of the 8-bit form. The types of the 16-bit and 32-bit forms follow it. */
-  #unsigned(type: number, value: number): void {
-    if (value < 0x100) this.#int8(type, value);
-    else if (value < 0x10000) this.#int16(type + 1, value);
-    else this.#int32(type + 2, value);
-  }
-
-  #int8(type: number, value: number): void {
-    const at = this.skip(2);
-    const { bytes } = this;
-    bytes[at] = type;
-    bytes[at + 1] = value;
-  }
-
-  #int16(type: number, value: number): void {
-    const at = this.skip(3);
-    const { bytes } = this;
-    bytes[at] = type;
-    bytes[at + 1] = value >> 8;
-    bytes[at + 2] = value;
-  }
-
-  #int32(type: number, value: number): void {
-    const at = this.skip(5);
-    const { bytes } = this;
-    bytes[at] = type;
-    bytes[at + 1] = value >> 24;
-    bytes[at + 2] = value >> 16;
-    bytes[at + 3] = value >> 8;
-    bytes[at + 4] = value;
-  }
+/** Encodes a message for protocol `version`. The caller owns the returned bytes. */
+export function pack(version: number, write: (to: Packer) => void): Uint8Array {
+  const packer = new ValuePacker(version);
+  write(packer);
+  return packer.end();
 }

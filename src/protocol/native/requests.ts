@@ -12,7 +12,6 @@ import {
   nodeId,
   oneOf,
   orNull,
-  pack,
   sessionId,
   signed,
   type TrailingMsgpackCodec,
@@ -23,6 +22,7 @@ import {
   withDefault,
 } from './codecs.ts';
 import { nativeProtocol, resumablePagesVersion } from './hello.ts';
+import { pack } from './packer.ts';
 import { change, compare, level, lineage, operation, position } from './values.ts';
 
 /**

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { pack } from '../../src/protocol/native/codecs.ts';
 import { decodeReplies, encodeReplies } from '../../src/protocol/native/index.ts';
+import { packReplies } from '../../src/protocol/native/reply-writer.ts';
 import { packed } from './support.ts';
 
 function write(to, value): void {
@@ -24,7 +24,7 @@ test('writes the same bytes as msgpackr at the boundaries of every width', () =>
     ...[0.5, 2 ** 53 - 1],
   ];
   // Encode all first, to show that a message does not overwrite an earlier one.
-  const messages = values.map((value) => pack(1, (to) => write(to, value)));
+  const messages = values.map((value) => packReplies(1, (to) => write(to, value)));
   expect(values.filter((value, i) => !isSame(messages[i], packed(value)))).toEqual([]);
 });
 

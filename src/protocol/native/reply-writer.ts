@@ -1,0 +1,141 @@
+import { assert, isBytes, utf8 } from '../../base/index.ts';
+import { OutputBuffer } from '../output-buffer.ts';
+import type { Packer } from './packer.ts';
+
+/** A longer string is encoded faster by native code than by a loop. */
+const loopedLengthMax = 128;
+/** Space for the fields that follow a binary value, so that they do not move a large one again. */
+const trailingBytes = 256;
+
+const float = new DataView(new ArrayBuffer(8));
+const floatBytes = new Uint8Array(float.buffer);
+
+/**
+ * Writes the same bytes as msgpackr, directly into the output. Building arrays for msgpackr makes a
+ * page of files 2.5 times as expensive to encode.
+ */
+class ReplyWriter extends OutputBuffer implements Packer {
+  version = 0;
+
+  /** Makes room for `length` more bytes, so that a large message is not copied as it grows. */
+  reserve(length: number): void {
+    this.at = this.skip(length);
+  }
+
+  null(): void {
+    this.put(0xc0);
+  }
+
+  flag(value: boolean): void {
+    assert(typeof value === 'boolean', 'expected a boolean');
+    this.put(value ? 0xc3 : 0xc2);
+  }
+
+  /** Numbers that do not fit into 32 bits are written as floats. */
+  number(value: number): void {
+    assert(typeof value === 'number', 'expected a number');
+    if (value >>> 0 === value) {
+      if (value < 0x80) this.put(value);
+      else this.#unsigned(0xcc, value);
+    } else if (value >> 0 === value) {
+      if (value >= -0x20) this.put(value);
+      else if (value >= -0x80) this.#int8(0xd0, value);
+      else if (value >= -0x8000) this.#int16(0xd1, value);
+      else this.#int32(0xd2, value);
+    } else {
+      float.setFloat64(0, value);
+      this.put(0xcb);
+      this.raw(floatBytes);
+    }
+  }
+
+  text(value: string): void {
+    assert(typeof value === 'string', 'expected a string');
+    if (value.length <= loopedLengthMax && this.#ascii(value)) return;
+    const bytes = utf8(value);
+    this.#textHeader(bytes.length);
+    this.raw(bytes);
+  }
+
+  binary(value: Uint8Array): void {
+    assert(isBytes(value), 'expected a Uint8Array');
+    const { length } = value;
+    this.reserve(length + trailingBytes);
+    this.#unsigned(0xc4, length);
+    this.raw(value);
+  }
+
+  first(item: number | string): void {
+    if (typeof item === 'string') this.text(item);
+    else this.number(item);
+  }
+
+  list(length: number): void {
+    if (length < 0x10) this.put(0x90 + length);
+    else if (length < 0x10000) this.#int16(0xdc, length);
+    else this.#int32(0xdd, length);
+  }
+
+  /** Returns false, and writes nothing, unless the string is ASCII. */
+  #ascii(value: string): boolean {
+    const { length } = value;
+    this.reserve(2 + length);
+    const { at: from, bytes } = this;
+    this.#textHeader(length);
+    const { at } = this;
+    let union = 0;
+    for (let i = 0; i < length; i++) {
+      const code = value.charCodeAt(i);
+      union |= code;
+      bytes[at + i] = code;
+    }
+    this.at = union < 0x80 ? at + length : from;
+    return union < 0x80;
+  }
+
+  #textHeader(length: number): void {
+    if (length < 0x20) this.put(0xa0 + length);
+    else this.#unsigned(0xd9, length);
+  }
+
+  /** `type` is that of the 8-bit form. The types of the 16-bit and 32-bit forms follow it. */
+  #unsigned(type: number, value: number): void {
+    if (value < 0x100) this.#int8(type, value);
+    else if (value < 0x10000) this.#int16(type + 1, value);
+    else this.#int32(type + 2, value);
+  }
+
+  #int8(type: number, value: number): void {
+    const at = this.skip(2);
+    const { bytes } = this;
+    bytes[at] = type;
+    bytes[at + 1] = value;
+  }
+
+  #int16(type: number, value: number): void {
+    const at = this.skip(3);
+    const { bytes } = this;
+    bytes[at] = type;
+    bytes[at + 1] = value >> 8;
+    bytes[at + 2] = value;
+  }
+
+  #int32(type: number, value: number): void {
+    const at = this.skip(5);
+    const { bytes } = this;
+    bytes[at] = type;
+    bytes[at + 1] = value >> 24;
+    bytes[at + 2] = value >> 16;
+    bytes[at + 3] = value >> 8;
+    bytes[at + 4] = value;
+  }
+}
+
+const writer = new ReplyWriter();
+
+/** Like `pack`, for replies. `write` must not call this function. */
+export function packReplies(version: number, write: (to: ReplyWriter) => void): Uint8Array {
+  writer.version = version;
+  write(writer.begin());
+  return writer.end();
+}
