@@ -21,8 +21,8 @@ export class SnapshotReaders {
   }
 
   /**
-   * Opens the latest snapshot; the caller must close it. If there is none, writes one first and
-   * waits while `isWaiting` returns true.
+   * Opens the latest snapshot; the caller must close it. If there is none, or the tree has since
+   * shrunk, writes one first and waits while `isWaiting` returns true.
    *
    * @throws ERR_OVERLOADED if too many snapshots are open; ERR_TIMEOUT if none could be written in
    * time.
@@ -58,7 +58,8 @@ export class SnapshotReaders {
     for (;;) {
       let cause: unknown;
       try {
-        const source = await snapshotStore.newest();
+        // A replica reloads when the data has shrunk, and the old snapshot would not fit.
+        const source = snapshotWriter.replaceIfShrunk() ? null : await snapshotStore.newest();
         if (source !== null) return source;
         snapshotWriter.writeFresh();
       } catch (error) {

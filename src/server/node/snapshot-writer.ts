@@ -81,6 +81,8 @@ export class SnapshotWriter {
   /** The largest size of the tree since the latest snapshot was started. */
   #peakUsage = 0;
   #shrunkTimer: Timer | null = null;
+  /** True if the tree had shrunk when the latest snapshot was started. */
+  #startedAfterShrinking = false;
   #isCancelled = false;
   /** True if a reader or a peer is waiting for the snapshot that is being written. */
   #isAwaited = false;
@@ -150,9 +152,18 @@ export class SnapshotWriter {
     if (this.#shrunkTimer !== null || this.#isStopped || !this.#hasShrunk) return;
     this.#shrunkTimer = this.#deps.clock.after(shrunkDelayMs, () => {
       this.#shrunkTimer = null;
-      if (this.#hasShrunk && this.#mayWrite && !this.#isWaiting) this.write();
+      this.replaceIfShrunk();
       this.#scheduleIfShrunk();
     });
+  }
+
+  /**
+   * Starts a snapshot if the tree has shrunk. Returns true while the stored snapshot is much larger
+   * than the tree and is being replaced.
+   */
+  replaceIfShrunk(): boolean {
+    if (this.#hasShrunk && this.#mayWrite && !this.#isWaiting) this.write();
+    return this.busy && (this.#startedAfterShrinking || this.#hasShrunk);
   }
 
   get #hasShrunk(): boolean {
@@ -187,6 +198,7 @@ export class SnapshotWriter {
     if (this.busy || (meta.index <= this.#index && this.#repairIndex === noIndex)) return;
     this.#index = meta.index;
     this.#startedAtMs = this.#deps.clock.now();
+    this.#startedAfterShrinking = this.#hasShrunk;
     this.#peakUsage = stateUsage(applier.state);
     this.#running = this.#write(applier.state, meta, this.#repairIndex)
       .catch(owner.failed)
