@@ -30,6 +30,13 @@ export function onReadRequest(raft: RaftState, from: NodeId, m: MessageOf<'readR
     queueReply(raft, from, { kind: 'readReply', term: raft.term, n: m.n, index: null });
     return;
   }
+  if (isConfirmedByRequest(raft, from)) {
+    // No heartbeat precedes the reply, so the follower may not know the index as committed.
+    const progress = raft.role.progress.get(from);
+    if (progress !== undefined && progress.commitSent < raft.commitIndex) progress.nudge = true;
+    replyToReader(raft, { kind: 'remote', from, n: m.n }, raft.commitIndex);
+    return;
+  }
   // A reply to a follower's latest request also covers its earlier ones, so keep one item per
   // follower. This bounds the queue while the leader waits for the first commit of its term.
   const { joining } = raft.reads;
@@ -37,6 +44,16 @@ export function onReadRequest(raft: RaftState, from: NodeId, m: MessageOf<'readR
   const before = joining[known];
   if (before?.kind !== 'remote') joining.push({ kind: 'remote', from, n: m.n });
   else if (before.n < m.n) joining[known] = { kind: 'remote', from, n: m.n };
+}
+
+/**
+ * A request in the leader's term shows that its sender had not voted in a later term when its reads
+ * arrived, just as an acknowledgement of a round would. If the sender and the leader are a quorum,
+ * as they are among three voters, no later leader can have been elected by then.
+ */
+function isConfirmedByRequest(raft: RaftState, from: NodeId): boolean {
+  const { membership } = effectiveMembership(raft);
+  return isEstablishedLeader(raft) && hasQuorum(membership, (id) => id === raft.id || id === from);
 }
 
 /**

@@ -391,7 +391,10 @@ export type Progress = {
   active: boolean;
   /** The highest commit index sent to the follower. */
   commitSent: LogIndex;
-  /** An append may have been lost, so check `next - 1` even if there are no new entries to send. */
+  /**
+   * Send an append even if there are no new entries, because one may have been lost or the follower
+   * waits for the commit index.
+   */
   nudge: boolean;
   /** The latest read round that the follower has acknowledged to this leader. */
   roundAcked: number;

@@ -878,6 +878,63 @@ describe('thesis 6.4 reads', () => {
     expect(answered.map(({ ref }) => ref)).toEqual(asked);
   });
 
+  test('a read request from one of three voters is answered without a round', () => {
+    const leader = new Core();
+    leader.establish(2, 3);
+    leader.receive(3, { kind: 'readRequest', term: term(1), n: 7 });
+    expect(allSent(leader.iterate())).toEqual([
+      { to: '3', message: { kind: 'readReply', term: 1, n: 7, index: 1 } },
+    ]);
+  });
+
+  test('such a reply comes with the commit index while later entries are uncommitted', () => {
+    const leader = new Core();
+    leader.establish(2, 3);
+    for (const command of ['x', 'y']) {
+      leader.propose(command);
+      leader.iterate();
+    }
+    leader.receive(2, appendReply(1, 2));
+    leader.iterate();
+    leader.receive(3, { kind: 'readRequest', term: term(1), n: 7 });
+    expect(allSent(leader.iterate())).toMatchObject([
+      { to: '3', message: { kind: 'appendRequest', commit: 2, entries: [] } },
+      { to: '3', message: { kind: 'readReply', index: 2 } },
+    ]);
+  });
+
+  test.each([
+    ['a learner', { learners: [4] }, 4],
+    ['a node that is not a member', {}, 4],
+    ['one of four voters', { voters: [1, 2, 3, 4] }, 3],
+    ['one of five voters', { voters: [1, 2, 3, 4, 5] }, 3],
+  ])('a read request from %s waits for a round', (_who, setup, from) => {
+    const leader = new Core(setup);
+    leader.establish(2, 3);
+    leader.receive(from, { kind: 'readRequest', term: term(1), n: 7 });
+    expect(ofKind(allSent(leader.iterate()), 'readReply')).toEqual([]);
+    for (const voter of [2, 3]) leader.receive(voter, heartbeatReply(1, 1));
+    expect(ofKind(allSent(leader.iterate()), 'readReply')).toMatchObject([{ n: 7, index: 1 }]);
+  });
+
+  test('a read request waits for a round if its sender is missing from the new voters', () => {
+    const leader = new Core({ learners: [4] });
+    leader.establish(2, 3, 4);
+    leader.change({ kind: 'replace', out: id(3), in: id(4), keep: true });
+    leader.iterate();
+    expect(isJoint(leader.view.membership)).toBe(true);
+    for (const from of [2, 3, 4])
+      leader.receive(from, { kind: 'readRequest', term: term(1), n: 7 });
+    expect(ofKind(allSent(leader.iterate()), 'readReply')).toMatchObject([{ to: '2', index: 1 }]);
+  });
+
+  test.each([0, 2])('a read request from term %i is rejected by the leader of term 1', (other) => {
+    const leader = new Core();
+    leader.establish(2, 3);
+    leader.receive(3, { kind: 'readRequest', term: term(other), n: 7 });
+    expect(ofKind(allSent(leader.iterate()), 'readReply')).toMatchObject([{ n: 7, index: null }]);
+  });
+
   test('a follower sends one request per iteration, and a reply covers all earlier requests', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
@@ -943,7 +1000,7 @@ describe('thesis 6.4 reads', () => {
   });
 
   test('leader and follower both fail pending reads when leadership changes', () => {
-    const leader = new Core();
+    const leader = new Core({ voters: [1, 2, 3, 4, 5] });
     leader.establish(2, 3);
     leader.step({ kind: 'read', ref: 1 });
     leader.iterate();

@@ -398,6 +398,20 @@ export const raft = [
     ],
   },
   {
+    id: 'read-request-is-quorum',
+    bug: "a leader takes any follower's read request as confirmation by a quorum",
+    source: 'Raft 8',
+    file: 'src/core/raft/reads.js',
+    edits: [['hasQuorum(membership, (id) => id === raft.id || id === from)', 'true']],
+  },
+  {
+    id: 'read-request-before-own-commit',
+    bug: "a leader answers a follower's read request before committing an entry in its own term",
+    source: 'etcd#7331',
+    file: 'src/core/raft/reads.js',
+    edits: [['return isEstablishedLeader(raft) && hasQuorum(', 'return hasQuorum(']],
+  },
+  {
     id: 'read-acks-any-round',
     bug: 'an acknowledgement of an earlier read round counts for a later one',
     source: 'etcd#20418',
