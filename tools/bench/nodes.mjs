@@ -7,6 +7,8 @@ import { start } from './processes.mjs';
 
 const ownDoozerd = fileURLToPath(new URL('../../bin/doozerd.js', import.meta.url));
 const startMs = 120_000;
+/** Node parses all its CA certificates at every start if this variable names a file. */
+export const nodeEnv = { NODE_EXTRA_CA_CERTS: '' };
 
 export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -45,7 +47,10 @@ export function startNode(plan) {
   const { folder, address, data, args = [], doozerd = ownDoozerd, nodeArgs = [], env = {} } = plan;
   const words = [...nodeArgs, doozerd, '-l', address, '-w', 'false', '-data', data, ...args];
   const log = join(folder, `${address.replace(':', '-')}.log`);
-  const node = start(process.execPath, words, { cwd: folder, env, log, ipc: true });
+  const node = start(process.execPath, words, {
+    ...{ cwd: folder, log, ipc: true },
+    env: { ...nodeEnv, ...env },
+  });
   return {
     ...node,
     address,

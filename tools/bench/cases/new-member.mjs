@@ -1,10 +1,10 @@
 // Adds a fourth, non-voting member to a cluster with many files, and measures the CPU time of all
-// four processes until the new one serves the last file.
+// four processes until the new one has all the files.
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { benchPath, writeFiles } from '../files.mjs';
 import { readCpuMs } from '../kernel.mjs';
-import { connectTo, freeAddress, isListening, startNode, until } from '../nodes.mjs';
+import { connectTo, freeAddress, isListening, pause, startNode, until } from '../nodes.mjs';
 import { createScratchDirectory, remove, start } from '../processes.mjs';
 import { getLaunchOptions, startCluster } from '../systems/start.mjs';
 import { valueBytes } from './traffic.mjs';
@@ -17,6 +17,8 @@ const files = 100_000;
  */
 const transactionsMin = 6000;
 const etcdArgs = ['--snapshot-count', '500'];
+/** Time for the compilation and garbage collection that the writes have triggered. */
+const settleMs = 2000;
 const polling = { everyMs: 20 };
 
 export const newMemberCase = {
@@ -27,32 +29,38 @@ export const newMemberCase = {
     { key: 'cpuMs', unit: 'ms', target: { than: 'etcd', most: 1 } },
     ...['sendersMs', 'receiverMs', 'tookMs'].map((key) => ({ key, unit: 'ms' })),
   ],
-  open: async (stage) => {
-    const count = Math.max(transactionsMin, Math.ceil(files * stage.options.filesPart));
-    const isEtcd = stage.contender.system === 'etcd';
-    const batch = isEtcd ? Math.min(128, Math.floor(count / transactionsMin)) : 1;
-    const cluster = await startCluster(stage, { etcdArgs });
-    await writeFiles(stage, cluster, { count, size: valueBytes, batch });
-    return { round: (n) => measure(stage, cluster, count, n), close: cluster.end };
-  },
+  open: async (stage) => ({ round: () => runRound(stage), close: async () => {} }),
 };
 
-async function measure(stage, cluster, count, round) {
+/** Each round has its own cluster, because a leader would reuse the snapshot of the last round. */
+async function runRound(stage) {
+  const count = Math.max(transactionsMin, Math.ceil(files * stage.options.filesPart));
+  const isEtcd = stage.contender.system === 'etcd';
+  const batch = isEtcd ? Math.min(128, Math.floor(count / transactionsMin)) : 1;
+  const cluster = await startCluster(stage, { etcdArgs });
+  try {
+    await writeFiles(stage, cluster, { count, size: valueBytes, batch });
+    await pause(settleMs);
+    return await measure(stage, cluster, count);
+  } finally {
+    await cluster.end();
+  }
+}
+
+async function measure(stage, cluster, count) {
   const folder = createScratchDirectory();
   const prepare = cluster.system === 'etcd' ? prepareEtcdMember : prepareDoozerMember;
-  const member = await prepare(stage, cluster, folder, round);
+  const member = await prepare(stage, cluster, folder);
   const [beforeMs, beganMs] = [readCpuMs(cluster.pids()), performance.now()];
   const running = member.start();
   try {
     await until('the new member does not listen', () => isListening(member.address), polling);
-    await member.waitFor(benchPath(count - 1));
+    await member.waitFor(count);
     const sendersMs = readCpuMs(cluster.pids()) - beforeMs;
     const receiverMs = readCpuMs([running.pid]);
     const tookMs = performance.now() - beganMs;
     const found = await member.countFiles();
     if (found !== count) throw new Error(`the new member has ${found} files instead of ${count}`);
-    await running.kill();
-    await member.remove();
     return { cpuMs: sendersMs + receiverMs, sendersMs, receiverMs, tookMs };
   } finally {
     await running.kill();
@@ -60,9 +68,7 @@ async function measure(stage, cluster, count, round) {
   }
 }
 
-async function prepareDoozerMember({ contender }, cluster, folder, round) {
-  // A leader reuses the snapshot that it wrote for the previous member, which would flatter doozer.
-  await moveLeadership(cluster, round % cluster.addresses.length);
+async function prepareDoozerMember({ contender }, cluster, folder) {
   const address = await freeAddress();
   const plan = { folder, address, data: join(folder, 'data'), args: ['-a', cluster.addresses[0]] };
   const revision = await withClient(cluster.addresses[0], (client) => client.revision());
@@ -70,24 +76,10 @@ async function prepareDoozerMember({ contender }, cluster, folder, round) {
   return {
     address,
     start: () => startNode({ ...plan, ...getLaunchOptions(contender) }),
-    waitFor: (path) => withClient(address, (client) => client.get(path, options)),
+    waitFor: (count) => withClient(address, (client) => client.get(benchPath(count - 1), options)),
     countFiles: () =>
       withClient(address, async (client) => (await client.stat('/bench', options)).count),
-    remove: () =>
-      withClient(cluster.addresses[0], async (client) => {
-        const { membership, membershipAt } = await client.members();
-        const [id] = [...membership.addresses].find((member) => member[1] === address);
-        await client.changeMembership({ kind: 'remove', id }, membershipAt);
-      }),
   };
-}
-
-async function moveLeadership(cluster, index) {
-  const leader = await cluster.leader();
-  if (leader === index) return;
-  const id = await withClient(cluster.addresses[index], (client) => client.self());
-  await withClient(cluster.addresses[leader], (client) => client.transferLeadership(id));
-  await until('the leader does not change', async () => (await cluster.leader()) === index);
 }
 
 async function withClient(address, use) {
@@ -101,6 +93,7 @@ async function withClient(address, use) {
 
 async function prepareEtcdMember({ options }, cluster, folder) {
   const [address, peer] = [await freeAddress(), `http://${await freeAddress()}`];
+  const metrics = `http://${await freeAddress()}`;
   const data = join(folder, 'data');
   let added = null;
   // etcd rejects a new member until the others have been connected for five seconds.
@@ -116,16 +109,18 @@ async function prepareEtcdMember({ options }, cluster, folder) {
     ...['--advertise-client-urls', `http://${address}`],
     ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
     ...['--initial-cluster', /ETCD_INITIAL_CLUSTER="(.*)"/.exec(added)[1]],
-    ...['--initial-cluster-state', 'existing'],
+    ...['--initial-cluster-state', 'existing', '--listen-metrics-urls', metrics],
   ];
   return {
     address,
     start: () => start(options.etcd, args, { log: join(folder, 'new.log') }),
-    waitFor: (path) =>
+    // The member often serves no request for seven more seconds, until it has retried publishing
+    // its address. That idle time must not count against etcd.
+    waitFor: (count) =>
       until(
         'the new member does not catch up',
-        async () => (await countKeys(address, path, `${path}\0`).catch(() => 0)) === 1,
-        polling,
+        async () => (await readKeysMetric(metrics).catch(() => 0)) >= count,
+        { everyMs: 200 },
       ),
     countFiles: () => {
       const snapshots = join(data, 'member', 'snap');
@@ -133,8 +128,12 @@ async function prepareEtcdMember({ options }, cluster, folder) {
         throw new Error('the new member did not receive a snapshot');
       return countKeys(address, '/bench/', '/bench0');
     },
-    remove: () => cluster.etcdctl('member', 'remove', /Member +(\w+) added/.exec(added)[1]),
   };
+}
+
+async function readKeysMetric(url) {
+  const text = await (await fetch(`${url}/metrics`)).text();
+  return Number(/^etcd_debugging_mvcc_keys_total (\S+)/m.exec(text)?.[1] ?? 0);
 }
 
 /** Counts the keys of a range in the member's own state. */

@@ -3,7 +3,7 @@
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { readThreadSeconds } from '../kernel.mjs';
-import { connectTo, freeAddress, isListening, until } from '../nodes.mjs';
+import { connectTo, freeAddress, isListening, nodeEnv, until } from '../nodes.mjs';
 import { runForOutput, start } from '../processes.mjs';
 import { median } from '../statistics.mjs';
 
@@ -11,8 +11,6 @@ const key = '/config/colour';
 const value = 'blue';
 const getsPerRound = 5;
 const startsPerRound = 3;
-/** Node parses all its CA certificates at every start if this variable names a file. */
-const nodeEnv = { NODE_EXTRA_CA_CERTS: '' };
 
 const cliGetCase = {
   name: 'cli-get',
