@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { assert, ClusterError, limits, type NodeId } from '../../base/index.ts';
+import { assert, ClusterError, concatBytes, limits, type NodeId } from '../../base/index.ts';
 import type { Position, SnapshotMeta } from '../../core/raft/index.ts';
 import type {
   Disk,
@@ -290,7 +290,7 @@ function createSnapshotSource(
   const read = async (position: number, length: number): Promise<Uint8Array> => {
     assert(position >= 0 && length >= 0, 'the position and length of a read must not be negative');
     const end = Math.min(position + length, layout.bodyBytes);
-    const out = new Uint8Array(Math.max(0, end - position));
+    const parts: Uint8Array[] = [];
     for (let at = position; at < end; ) {
       const number = Math.floor(at / layout.chunkBytes);
       if (cached.number !== number) {
@@ -298,10 +298,10 @@ function createSnapshotSource(
       }
       const from = at - number * layout.chunkBytes;
       const part = cached.bytes.subarray(from, from + end - at);
-      out.set(part, at - position);
+      parts.push(part);
       at += part.length;
     }
-    return out;
+    return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
   };
   return { meta: layout.meta, bytes: layout.bodyBytes, read, close: () => file.close() };
 }
