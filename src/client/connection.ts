@@ -131,7 +131,7 @@ export class Connection {
   forget(tag: number): void {
     const hadCapacity = this.hasCapacity;
     const pending = this.#removeRequest(tag);
-    if (pending !== null && !pending.prompt) this.notify({ kind: 'cancel', tag });
+    if (pending !== null && !pending.prompt) this.notify({ kind: 'cancel', tag, isQuiet: true });
     // Deferred, because the signal that cancelled this request may also cancel the queued ones.
     if (!hadCapacity && this.hasCapacity) this.#clock.soon(() => this.#handlers?.onCapacity());
   }

@@ -294,8 +294,10 @@ export class FakeSession {
         if (watch !== undefined) watch.credits += request.more;
         return null;
       }
-      case 'cancel':
-        return this.#watches.delete(tag) ? errorReply({ tag, code: 'ERR_CANCELLED' }) : null;
+      case 'cancel': {
+        const isReported = this.#watches.delete(tag) && !request.isQuiet;
+        return isReported ? errorReply({ tag, code: 'ERR_CANCELLED' }) : null;
+      }
       case 'keepAlive': {
         const lengthOf = (id: LeaseId) => cluster.state.leases.get(leaseKey(id))?.lengthMs ?? 0;
         const leftMs = request.leases.map((id) => cluster.leftMs(lengthOf(id)));

@@ -38,6 +38,8 @@ export const nativeProtocol = { newest: 11, oldest: 4 } as const;
 
 /** The first version with `after` and empty pages. */
 export const resumablePagesVersion = 11;
+/** The first version in which `cancel` can suppress the error of the cancelled request. */
+export const quietCancelVersion = 11;
 
 /** The first field of both hellos, so that other protocols are not mistaken for this one. */
 const magic = 'doozer';

@@ -21,7 +21,7 @@ import {
   whole,
   withDefault,
 } from './codecs.ts';
-import { nativeProtocol, resumablePagesVersion } from './hello.ts';
+import { nativeProtocol, quietCancelVersion, resumablePagesVersion } from './hello.ts';
 import { pack } from './packer.ts';
 import { change, compare, level, lineage, operation, position } from './values.ts';
 
@@ -45,6 +45,12 @@ const tag = whole;
 const after: TrailingMsgpackCodec<string | null> = {
   ...withDefault(null, orNull(text)),
   isOmitted: (value, { version }) => (value ?? null) === null || version < resumablePagesVersion,
+};
+
+/** Spares both ends a message if the client no longer waits for the cancelled request. */
+const isQuiet: TrailingMsgpackCodec<boolean> = {
+  ...withDefault(false, flag),
+  isOmitted: (value, { version }) => !value || version < quietCancelVersion,
 };
 
 /**
@@ -110,10 +116,10 @@ const requests = {
    */
   credit: kind(12, { tag, more: whole }),
   /**
-   * Cancels the wait or watch `tag`, which then fails with ERR_CANCELLED. It has no reply, and is
-   * ignored if that request has ended.
+   * Cancels the wait or watch `tag`, which then fails with ERR_CANCELLED unless `isQuiet` is set.
+   * It has no reply, and is ignored if that request has ended.
    */
-  cancel: kind(13, { tag }),
+  cancel: kind(13, { tag, isQuiet }),
   status: kind(14, { tag }),
   members: kind(15, { tag }),
   /**

@@ -187,7 +187,7 @@ export class HttpSession {
 
   /** Cancels a wait or a watch. */
   cancel(tag: number): void {
-    this.#native.handle({ kind: 'cancel', tag });
+    this.#native.handle({ kind: 'cancel', tag, isQuiet: false });
   }
 
   /** Resumes watches after the socket has drained. */

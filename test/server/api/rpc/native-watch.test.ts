@@ -159,6 +159,18 @@ test('cancels a watch, a wait and a waiting read, and frees their tags', () => {
   );
 });
 
+test('a quiet cancel ends a watch, a wait and a waiting read without a response', () => {
+  const conversation = new NativeConversation();
+  conversation.ask(watch(1, '/a', 1, 9));
+  conversation.ask(request('wait', { tag: 2, glob: '/a', rev: 1 }));
+  conversation.ask(request('get', { tag: 3, path: '/a', rev: 1 }));
+  for (const tag of [1, 2, 3]) conversation.session.handle({ kind: 'cancel', tag, isQuiet: true });
+  conversation.node.set('/a', 'x');
+  expect(conversation.takeReplies()).toEqual([]);
+  expect(conversation.node.watches.size + conversation.node.futures.size).toBe(0);
+  expect(conversation.session.client.waits).toBe(0);
+});
+
 test('rejects a tag that another wait uses, without affecting that wait', () => {
   const conversation = new NativeConversation();
   conversation.ask(request('wait', { glob: '/a', rev: 1 }));

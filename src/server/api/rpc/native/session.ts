@@ -347,10 +347,11 @@ export class NativeSession implements Responder<NativeRequest> {
     return true;
   }
 
-  #cancel({ tag }: OfKind<'cancel'>): void {
+  #cancel({ tag, isQuiet }: OfKind<'cancel'>): void {
     const isRead = this.#reads.cancel((request) => request.tag === tag).length > 0;
     if (!isRead && !this.#waits.has(tag)) return;
     this.abandon(tag);
+    if (isQuiet) return;
     const error = new ClusterError('ERR_CANCELLED', 'The wait was cancelled by the client');
     // Waits and reads change nothing, so the effect is known.
     this.#respond({ ...errorReply(this.client.node, tag, error), effect: 'none' });
