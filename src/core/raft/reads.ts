@@ -3,7 +3,7 @@
 import type { NodeId } from '../../base/index.ts';
 import { completeRead, failPendingReads, queueReply, queueRequest } from './output.ts';
 import { hasQuorum } from './quorum.ts';
-import type { Leader } from './replication.ts';
+import type { Leader, ReplySender } from './replication.ts';
 import { acceptReply } from './replication.ts';
 import type { RaftState, ReadWaiter } from './state.ts';
 import { effectiveMembership, isEstablishedLeader, isSoleVoter } from './state.ts';
@@ -25,15 +25,20 @@ export function onRead(raft: RaftState, ref: number): void {
 
 // --- the leader ---------------------------------------------------------------------------------
 
-export function onReadRequest(raft: RaftState, from: NodeId, m: MessageOf<'readRequest'>): void {
+export function onReadRequest(
+  raft: RaftState,
+  sender: ReplySender,
+  m: MessageOf<'readRequest'>,
+): void {
+  const { from } = sender;
   if (raft.role.kind !== 'leader' || m.term !== raft.term) {
     queueReply(raft, from, { kind: 'readReply', term: raft.term, n: m.n, index: null });
     return;
   }
-  if (isConfirmedByRequest(raft, from)) {
-    // No heartbeat precedes the reply, so the follower may not know the index as committed.
-    const progress = raft.role.progress.get(from);
-    if (progress !== undefined && progress.commitSent < raft.commitIndex) progress.nudge = true;
+  const progress = raft.role.progress.get(from);
+  if (progress !== undefined && isConfirmedByRequest(raft, sender, progress)) {
+    // No heartbeat precedes the reply, so the follower may not know that the index is committed.
+    if (progress.commitSent < raft.commitIndex) progress.nudge = true;
     replyToReader(raft, { kind: 'remote', from, n: m.n }, raft.commitIndex);
     return;
   }
@@ -47,11 +52,19 @@ export function onReadRequest(raft: RaftState, from: NodeId, m: MessageOf<'readR
 }
 
 /**
+ * Returns true if a read request confirms leadership without a round.
+ *
  * A request in the leader's term shows that its sender had not voted in a later term when its reads
  * arrived, just as an acknowledgement of a round would. If the sender and the leader are a quorum,
  * as they are among three voters, no later leader can have been elected by then.
  */
-function isConfirmedByRequest(raft: RaftState, from: NodeId): boolean {
+function isConfirmedByRequest(
+  raft: RaftState,
+  { from, boot }: ReplySender,
+  progress: Progress,
+): boolean {
+  // A node that runs on an old copy of its data may have forgotten a vote.
+  if (boot < progress.boot) return false;
   const { membership } = effectiveMembership(raft);
   return isEstablishedLeader(raft) && hasQuorum(membership, (id) => id === raft.id || id === from);
 }
@@ -81,7 +94,7 @@ export function startReadRound(raft: RaftState, leader: Leader): boolean {
 
 export function onRoundAcknowledged(
   raft: RaftState,
-  sender: { readonly from: NodeId; readonly boot: Progress['boot'] },
+  sender: ReplySender,
   m: MessageOf<'heartbeatReply'>,
 ): void {
   if (raft.role.kind !== 'leader') return;

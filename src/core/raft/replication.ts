@@ -35,7 +35,7 @@ import type { Entry, EntryPayload, Message, Position, Progress, Role } from './t
 
 export type Leader = Extract<Role, { kind: 'leader' }>;
 type MessageOf<K extends Message['kind']> = Extract<Message, { kind: K }>;
-type ReplySender = { readonly from: NodeId; readonly boot: Progress['boot'] };
+export type ReplySender = { readonly from: NodeId; readonly boot: Progress['boot'] };
 
 // --- the local log ---
 

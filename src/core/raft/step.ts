@@ -308,7 +308,7 @@ function handleMessage(raft: RaftState, { from, boot, message }: InputOf<'messag
     case 'preVoteReply':
       return onPreVoteReply(raft, from, message);
     case 'readRequest':
-      return onReadRequest(raft, from, message);
+      return onReadRequest(raft, { from, boot }, message);
     case 'readReply':
       return onReadReply(raft, message);
     case 'lookFor':

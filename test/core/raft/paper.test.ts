@@ -887,7 +887,7 @@ describe('thesis 6.4 reads', () => {
     ]);
   });
 
-  test('such a reply comes with the commit index while later entries are uncommitted', () => {
+  test('an immediate read reply follows the commit index even if later entries are uncommitted', () => {
     const leader = new Core();
     leader.establish(2, 3);
     for (const command of ['x', 'y']) {
@@ -917,7 +917,7 @@ describe('thesis 6.4 reads', () => {
     expect(ofKind(allSent(leader.iterate()), 'readReply')).toMatchObject([{ n: 7, index: 1 }]);
   });
 
-  test('a read request waits for a round if its sender is missing from the new voters', () => {
+  test('in a joint membership, only a read request from a voter of both sets skips the round', () => {
     const leader = new Core({ learners: [4] });
     leader.establish(2, 3, 4);
     leader.change({ kind: 'replace', out: id(3), in: id(4), keep: true });
@@ -926,6 +926,17 @@ describe('thesis 6.4 reads', () => {
     for (const from of [2, 3, 4])
       leader.receive(from, { kind: 'readRequest', term: term(1), n: 7 });
     expect(ofKind(allSent(leader.iterate()), 'readReply')).toMatchObject([{ to: '2', index: 1 }]);
+  });
+
+  test('a read request from an older boot of a voter waits for a round', () => {
+    const leader = new Core();
+    leader.establish(2, 3);
+    leader.receive(3, heartbeatReply(1, 0), 5);
+    leader.iterate();
+    leader.receive(3, { kind: 'readRequest', term: term(1), n: 7 }, 4);
+    expect(ofKind(allSent(leader.iterate()), 'readReply')).toEqual([]);
+    leader.receive(2, heartbeatReply(1, 1));
+    expect(ofKind(allSent(leader.iterate()), 'readReply')).toMatchObject([{ to: '3', index: 1 }]);
   });
 
   test.each([0, 2])('a read request from term %i is rejected by the leader of term 1', (other) => {
