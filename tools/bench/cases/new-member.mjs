@@ -118,21 +118,23 @@ async function prepareEtcdMember({ options }, cluster, folder) {
     // its address. That idle time must not count against etcd.
     waitFor: (count) =>
       until(
-        'the new member does not catch up',
-        async () => (await readKeysMetric(metrics).catch(() => 0)) >= count,
-        { everyMs: 200 },
+        'the new member does not catch up from a snapshot',
+        async () => hasSnapshot(data) && (await readKeysMetric(metrics).catch(() => 0)) >= count,
+        { everyMs: 100 },
       ),
-    countFiles: () => {
-      const snapshots = join(data, 'member', 'snap');
-      if (!existsSync(snapshots) || !readdirSync(snapshots).some((name) => name.endsWith('.snap')))
-        throw new Error('the new member did not receive a snapshot');
-      return countKeys(address, '/bench/', '/bench0');
-    },
+    countFiles: () => countKeys(address, '/bench/', '/bench0'),
   };
 }
 
+function hasSnapshot(data) {
+  const snapshots = join(data, 'member', 'snap');
+  return existsSync(snapshots) && readdirSync(snapshots).some((name) => name.endsWith('.snap'));
+}
+
+/** Costs etcd about 6 ms, so call it rarely. */
 async function readKeysMetric(url) {
-  const text = await (await fetch(`${url}/metrics`)).text();
+  const headers = { 'accept-encoding': 'identity' };
+  const text = await (await fetch(`${url}/metrics`, { headers })).text();
   return Number(/^etcd_debugging_mvcc_keys_total (\S+)/m.exec(text)?.[1] ?? 0);
 }
 
