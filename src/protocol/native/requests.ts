@@ -47,7 +47,7 @@ const after: TrailingMsgpackCodec<string | null> = {
   isOmitted: (value, { version }) => (value ?? null) === null || version < resumablePagesVersion,
 };
 
-/** Spares both ends a message if the client no longer waits for the cancelled request. */
+/** If true, the node sends no ERR_CANCELLED for the cancelled request. */
 const isQuiet: TrailingMsgpackCodec<boolean> = {
   ...withDefault(false, flag),
   isOmitted: (value, { version }) => !value || version < quietCancelVersion,
