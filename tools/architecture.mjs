@@ -26,6 +26,7 @@ export const modules = {
   'protocol/http2':         { kind: 'pure',   may: ['base'], npm: [] },
   'io/interfaces':          { kind: 'types',  may: ['base', 'core/health', 'core/raft', 'protocol'], npm: [] },
   'io/async':               { kind: 'ported', may: ['io/interfaces'], npm: [] },
+  'io/directories':         { kind: 'system', may: [], npm: [] },
   'io/system':              { kind: 'system', may: ['base', 'core/health', 'io/interfaces'], npm: ['pino'] },
   'io/tls':                 { kind: 'system', may: ['base', 'core/health', 'io/interfaces'], npm: [] },
   'io/catalog':             { kind: 'system', may: ['base', 'core/catalog', 'io/interfaces'], npm: [] },
@@ -50,10 +51,10 @@ export const modules = {
   'server/daemon':          { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'io/system', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/wal', 'server/peer/websocket', 'server/backup', 'server/api/http', 'server/api/listeners', 'server/api/etcd/listener', 'server/lifecycle'], npm: [] },
   'server/embed':           { kind: 'system', may: ['base', 'io/interfaces', 'io/system', 'client', 'client/discovery', 'client/connect', 'server/daemon'], npm: [] },
   'agent/registration':     { kind: 'system', may: ['base', 'core/services', 'io/async', 'io/system', 'io/tls', 'client', 'client/discovery', 'client/connect'], npm: [] },
-  'agent/supervisor':       { kind: 'system', may: ['base', 'io/interfaces', 'io/async'], npm: [] },
+  'agent/supervisor':       { kind: 'system', may: ['base', 'io/interfaces', 'io/async', 'io/directories'], npm: [] },
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
-  'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
-  cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['commander', 'dotenv', 'jsonc-parser', 'yaml', 'pino'] },
+  'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
+  cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'io/directories', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['commander', 'dotenv', 'jsonc-parser', 'yaml', 'pino'] },
   sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'protocol/http2', 'io/interfaces', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle'], npm: [] },
 };
 

@@ -1,7 +1,8 @@
-import { mkdir, open, readdir, readFile, rename, stat, unlink } from 'node:fs/promises';
+import { open, readdir, readFile, rename, stat, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorMessage, limits } from '../../base/index.ts';
 import { onAbort, pause } from '../../io/async/index.ts';
+import { createDirectories } from '../../io/directories/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
 import { systemErrorCode } from '../../io/system/index.ts';
 import type { GatewayTable } from './table.ts';
@@ -102,8 +103,13 @@ const temporarySuffix = '.new';
  */
 async function replaceFile(path: string, text: string): Promise<void> {
   const temporary = `${path}.${process.pid}${temporarySuffix}`;
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  const file = await open(temporary, 'w', 0o600);
+  const create = () => open(temporary, 'w', 0o600);
+  // Creating directories is synchronous, so do it only after the disk has responded.
+  const file = await create().catch((error: unknown) => {
+    if (systemErrorCode(error) !== 'ENOENT') throw error;
+    createDirectories(dirname(path), 0o700);
+    return create();
+  });
   try {
     await file.writeFile(text);
     // Without the sync, a power failure could leave the renamed file empty.

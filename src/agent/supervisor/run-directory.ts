@@ -4,7 +4,6 @@ import {
   closeSync,
   constants,
   fstatSync,
-  mkdirSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -15,6 +14,7 @@ import {
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { errorCodeOf } from '../../base/index.ts';
+import { createDirectories } from '../../io/directories/index.ts';
 
 /**
  * Returns this user's directory for persistent, machine-local state.
@@ -56,7 +56,7 @@ export class RunDirectory {
 
   /** Creates the directory and its files. @throws if the disk is full or permission is denied. */
   make(): void {
-    mkdirSync(this.path, { recursive: true, mode: 0o700 });
+    createDirectories(this.path, 0o700);
     closeSync(openSync(join(this.path, 'output'), 'a', 0o600));
     for (const file of files) this.#preallocate(file);
   }

@@ -1,5 +1,6 @@
-import { lstatSync, mkdirSync, realpathSync, type Stats } from 'node:fs';
+import { lstatSync, realpathSync, type Stats } from 'node:fs';
 import { dirname } from 'node:path';
+import { createDirectories } from '../../io/directories/index.ts';
 
 const writableByOthers = 0o022;
 const sticky = 0o1000;
@@ -28,8 +29,7 @@ export function createPrivateDirectory(path: string, createsParent: boolean): vo
   if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) return;
   if (createsParent) createPrivateDirectory(dirname(path), false);
   resolveTrustedPath(dirname(path));
-  // `recursive` tolerates a concurrent start.
-  mkdirSync(path, { mode: 0o700, recursive: true });
+  createDirectories(path, 0o700);
 }
 
 /** Resolves symbolic links, and verifies that no other user controls a part of either path. */

@@ -74,6 +74,14 @@ test('other V8 flags get their own file, and "off" writes none', async () => {
   expect(listWrites()).toHaveLength(2);
 });
 
+test.runIf(process.platform === 'linux')('exits if the cache cannot be created', async () => {
+  const env = { DOOZER_CODE_CACHE: '/proc/doozer' };
+  expect(await setUp().launch('console.log("ran")', [], env)).toEqual({
+    stdout: 'ran\n',
+    stderr: '',
+  });
+});
+
 test('a stack trace has the file and line, with and without cached code', async () => {
   const { scratch, launch } = setUp();
   for (const _ of ['compiled', 'cached']) {

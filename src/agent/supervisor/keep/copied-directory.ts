@@ -1,5 +1,5 @@
-import { mkdirSync } from 'node:fs';
 import { ClusterError } from '../../../base/index.ts';
+import { createDirectories } from '../../../io/directories/index.ts';
 import type { Answers } from './choices.ts';
 import { readLatestState } from './holders.ts';
 import { readIdentity } from './identity.ts';
@@ -45,7 +45,7 @@ export class CopiedDirectory implements KeptData {
     answers: Answers,
   ): Promise<string> {
     const { root, store } = this.#location;
-    mkdirSync(root, { recursive: true });
+    createDirectories(root);
     if (listContents(root).length > 0 && !isCopy(root)) {
       throw badArgument(`"${root}" is not empty: --from needs a dedicated directory`);
     }

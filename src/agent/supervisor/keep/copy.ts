@@ -1,15 +1,7 @@
-import {
-  closeSync,
-  constants,
-  copyFileSync,
-  mkdirSync,
-  openSync,
-  readSync,
-  rmSync,
-  writeSync,
-} from 'node:fs';
+import { closeSync, constants, copyFileSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { limits } from '../../../base/index.ts';
+import { createDirectories } from '../../../io/directories/index.ts';
 import type { ProcessInfo } from '../processes.ts';
 import { whilePaused } from './pause.ts';
 import { joinRawPath, metadataDirectory, type ScannedFile, walkFiles } from './scan.ts';
@@ -35,7 +27,7 @@ export function copyWhilePaused(
 ): DirectorySnapshot | null {
   const directory = copiesDirectory(root);
   rmSync(directory, { recursive: true, force: true });
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  createDirectories(directory, 0o700);
   return whilePaused(processes, (endMs) => {
     const found: ScannedFile[] = [];
     for (const file of walkFiles(root, excluded)) {

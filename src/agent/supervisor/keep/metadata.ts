@@ -3,7 +3,6 @@ import {
   closeSync,
   existsSync,
   fsyncSync,
-  mkdirSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -16,6 +15,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { errorCodeOf } from '../../../base/index.ts';
+import { createDirectories } from '../../../io/directories/index.ts';
 import { hasProc } from '../processes.ts';
 import { applyPermissions, makeWritable, type PathPermissions } from './permissions.ts';
 import {
@@ -113,10 +113,10 @@ export async function writeMetadataAsync(
 export function createMetadataDirectory(root: string): void {
   const path = join(root, metadataDirectory);
   if (existsSync(path)) return;
-  mkdirSync(root, { recursive: true });
+  createDirectories(root);
   const before = { path: '', ...readPermissions(root) };
   makeWritable(root);
-  mkdirSync(path, { recursive: true, mode: 0o700 });
+  createDirectories(path, 0o700);
   if (readPermissions(root).mode !== before.mode) applyPermissions(root, [before]);
 }
 
@@ -175,7 +175,7 @@ export function findMountPoint(root: string): string | null {
 }
 
 export function moveAll(from: string, to: string): void {
-  mkdirSync(to, { recursive: true, mode: 0o700 });
+  createDirectories(to, 0o700);
   for (const directory of [from, to]) makeWritable(directory);
   for (const name of listContents(from)) {
     const source = joinRawPath(from, name);
@@ -207,7 +207,7 @@ export function removeContents(root: string): void {
 
 export function recreateEmpty(directory: string): string {
   removeTree(directory);
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  createDirectories(directory, 0o700);
   return directory;
 }
 
