@@ -24,7 +24,9 @@ export function copyBuild(scratch, folder, name) {
   const stand = join(scratch, `stand-${name}`);
   mkdirSync(stand);
   // The first release has no lib directory; its programs load src.
-  for (const part of ['src', 'lib'].filter((name) => existsSync(join(dist, name)))) {
+  for (const part of ['src', 'lib', 'package.json'].filter((name) =>
+    existsSync(join(dist, name)),
+  )) {
     cpSync(join(dist, part), join(stand, 'dist', part), { recursive: true });
   }
   cpSync(join(home, 'bin'), join(stand, 'bin'), { recursive: true });

@@ -49,11 +49,15 @@ function listing(query) {
   const names = [...objects.keys()]
     .filter((name) => name.startsWith(prefix) && name > after)
     .sort();
+  const delimiter = query.get('delimiter');
   const contents = names.map((name) => {
+    const end = delimiter ? name.indexOf(delimiter, prefix.length) : -1;
+    if (end !== -1)
+      return `<CommonPrefixes><Prefix>${name.slice(0, end + 1)}</Prefix></CommonPrefixes>`;
     const { at, body } = objects.get(name);
     return `<Contents><Key>${name}</Key><LastModified>${at}</LastModified><Size>${body.length}</Size></Contents>`;
   });
-  return `<?xml version="1.0"?><ListBucketResult><IsTruncated>false</IsTruncated>${contents.join('')}</ListBucketResult>`;
+  return `<?xml version="1.0"?><ListBucketResult><IsTruncated>false</IsTruncated>${[...new Set(contents)].join('')}</ListBucketResult>`;
 }
 
 function respond(response, status, body) {
