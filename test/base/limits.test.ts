@@ -78,7 +78,8 @@ describe('limits', () => {
     });
 
     test('work slices are much shorter than a heartbeat interval', () => {
-      expect(limits.applySliceMs + limits.snapshotSliceMs).toBeLessThan(heartbeatMs / 4);
+      for (const sliceMs of [limits.applySliceMs, limits.smallBatchSliceMs])
+        expect(sliceMs + limits.snapshotSliceMs).toBeLessThan(heartbeatMs / 4);
     });
   });
 });

@@ -156,4 +156,10 @@ export const clusterLimits = {
   silenceMinMs: 1000,
   /** Time spent applying entries before yielding to the event loop. */
   applySliceMs: 4,
+  /**
+   * The longer slice for a batch of at most `smallBatchEntriesMax` entries. Each slice ends with one
+   * write to every connection that watches, which can cost more than applying the whole batch.
+   */
+  smallBatchSliceMs: 20,
+  smallBatchEntriesMax: 64,
 } as const;

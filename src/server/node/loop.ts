@@ -252,7 +252,8 @@ export class Loop {
     // writes.
     if (!this.#repliesFirst) outbox.flush();
     if (applier.pendingCount === 0) return true;
-    const endMs = clock.now() + limits.applySliceMs;
+    const isSmall = applier.pendingCount <= limits.smallBatchEntriesMax;
+    const endMs = clock.now() + (isSmall ? limits.smallBatchSliceMs : limits.applySliceMs);
     const isDone = applier.run(() => clock.now() >= endMs);
     this.#progressed();
     return isDone;
