@@ -1,4 +1,7 @@
 // Links with little bandwidth: as a fault during a run, and as a liveness check after it.
+import { decodeUtf8 } from '../../base/index.ts';
+import { joinPath, slotsDirectory } from '../../core/paths/index.ts';
+import { children, fileAt } from '../../core/tree/index.ts';
 import type { SimCluster } from '../cluster.ts';
 import type { Machine } from '../machine.ts';
 import { calmSettings } from '../net/network.ts';
@@ -43,7 +46,8 @@ export async function checkSlowLink(cluster: SimCluster, core: readonly Machine[
   const leader = cluster.leader();
   const followers = leader?.node?.status().raft.progress.filter(({ caughtUp }) => caughtUp) ?? [];
   const slow = core.find(({ id }) => followers.some((follower) => follower.id === id));
-  if (leader === null || slow === undefined) return;
+  // A leader without a slot is about to transfer leadership, which would look like an election.
+  if (leader === null || slow === undefined || !hasSlot(leader)) return;
   world.say(() => `-- the links of ${slow.name} are slow`);
   cluster.hadNetworkFault = true;
   cluster.happened.slowLinkChecks++;
@@ -64,4 +68,13 @@ export async function checkSlowLink(cluster: SimCluster, core: readonly Machine[
   if (leader.node?.status().raft.term !== term) {
     throw new Violation('stability', `the slow links of ${slow.name} caused an election`);
   }
+}
+
+function hasSlot({ id, node }: Machine): boolean {
+  const view = node?.view();
+  if (view === undefined) return false;
+  return [...children(view, slotsDirectory)].some((name) => {
+    const slot = fileAt(view, joinPath(slotsDirectory, name));
+    return slot !== null && decodeUtf8(slot.body) === id;
+  });
 }
