@@ -14,7 +14,9 @@ test('an unreplicated promotion of a node that is down does not block the next e
   const promoted = node?.changeMembership({ kind: 'promote', id: script.id('D') }, null);
   promoted?.catch(() => {});
   await script.until(() => node?.status().raft.membership.outgoing !== null);
-  await script.until(() => script.leader !== name && script.haveCaughtUp());
+  await script.until(() => script.leader !== null && script.leader !== name);
+  // The next leader must have a durable entry of its own term.
+  await script.until(() => script.cluster.leader()?.node?.status().raft.established === true);
   const next = script.leader ?? expect.unreachable();
   script.stop('A', 'B', 'C', 'D');
   script.heal();
