@@ -143,7 +143,8 @@ describe('a write in a session', () => {
   it('gets a new number after a rejection that the session cached', async () => {
     const world = new World(2);
     const { state } = world.cluster;
-    world.cluster.state = { ...state, limits: { ...state.limits, leasesMax: 1 } };
+    const limits = { ...state.limits, leasesMax: 1 };
+    world.cluster.state = { ...state, behaviourVersion: 4, limits };
     const client = world.client();
     const lease = outcomeOf(client.grant(1000));
     await world.clock.advance(500);

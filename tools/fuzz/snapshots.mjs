@@ -17,16 +17,22 @@ for (let version = 1; version <= newestVersion; version++) {
 const seeds = states.map(snapshotOf);
 
 /** Returns a state as plain objects and arrays, which can be mutated. */
-const describe = ({ directories: _, filesDigest: __, leasesDigest: ___, ...state }) => ({
+const describe = ({
+  directories: _,
+  filesDigest: __,
+  leasesDigest: ___,
+  leaseCounts: ____,
+  ...state
+}) => ({
   ...state,
   files: [...state.files.entries()].map(
     ([path, { body, by, changed, created, lease, wallSeconds }]) => {
       return { path, body, by, changed, created, lease, wallSeconds };
     },
   ),
-  leases: [...state.leases.entries()].map(([, { id, lengthMs, owner, session }]) => {
+  leases: [...state.leases.entries()].map(([, { files: _, session, ...lease }]) => {
     const replies = [...(session?.replies ?? [])].map(({ seq, reply }) => ({ seq, reply }));
-    return { id, lengthMs, owner, session: session && { ...session, replies } };
+    return { ...lease, session: session && { ...session, replies } };
   }),
 });
 const descriptions = states.map(describe);

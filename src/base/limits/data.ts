@@ -126,7 +126,10 @@ export const dataLimits = {
   deleteTreeIdleStepsMax: 1000,
   /** The permits of a client's semaphore. Each acquisition reads that many entries. */
   semaphorePermitsMax: 1000,
-  /** Leases and sessions per cluster, combined. At the limit, no new one is granted. */
+  /**
+   * Leases per cluster, and separately sessions. At the limit, only locks and clients that hold few
+   * get new ones, from a reserve (see `hasLeaseCapacity`).
+   */
   leasesMax: 100_000,
   /** Files per lease, which are all deleted by one entry. Further ones are rejected. */
   leaseFilesMax: 1024,

@@ -19,6 +19,12 @@ import { compactToLimit } from './etcd/state.ts';
 import type { EtcdOutcome } from './etcd/types.ts';
 import { badMutation, checkSizes, type Refusal } from './guards.ts';
 import { weighLeasedFile } from './lease.ts';
+import {
+  hasLeaseCapacity,
+  type LeaseHolder,
+  type LeasePool,
+  leasePoolFor,
+} from './lease-counts.ts';
 import { applyMembership } from './members.ts';
 import { canHoldFile } from './namespace.ts';
 import { applyWrite, isRefusal, noSuchLease } from './operations.ts';
@@ -38,6 +44,7 @@ import {
   type Event,
   enqueueVersion,
   etcdVersion,
+  leaseReserveVersion,
   newestVersion,
   type Reply,
   sessionsVersion,
@@ -213,6 +220,7 @@ function finish(
     membershipInForce: settings.membershipInForce,
     leases: draft.leases,
     leasesDigest: draft.leasesDigest,
+    leaseCounts: draft.leaseCounts,
     fileBytes: draft.fileBytes,
     leaseBytes: draft.leaseBytes,
     etcd: draft.finishEtcd(),
@@ -261,10 +269,9 @@ function applyCommand(
     case 'takeKeys':
       return takeKeys(draft, state, command);
     case 'grant':
-      return grant(draft, state, change, command, envelope.by?.name ?? '');
+      return grant(draft, state, change, command, toHolder(state, envelope));
     case 'enqueue': {
-      const plain = { kind: 'grant', lengthMs: command.lengthMs, window: 0 } as const;
-      const reply = grant(draft, state, change, plain, envelope.by?.name ?? '');
+      const reply = grant(draft, state, change, command, toHolder(state, envelope));
       return reply.kind === 'granted'
         ? createQueueEntry(draft, state, command, reply.lease)
         : reply;
@@ -277,8 +284,8 @@ function applyCommand(
       return applied(draft);
     }
     case 'etcd': {
-      const owner = envelope.by?.name ?? '';
-      const outcome = applyEtcdAction(draft, state, command.action, change.index, owner);
+      const holder = toHolder(state, envelope);
+      const outcome = applyEtcdAction(draft, state, command.action, change.index, holder);
       if (typeof outcome !== 'string') return etcdReply(draft, outcome);
       return etcdReply(state, { kind: 'rejected', reason: outcome });
     }
@@ -321,14 +328,27 @@ const refuseWithoutNote = ({ revision }: TreeState, code: ErrorCode, detail: str
   revision,
 });
 
+const toHolder = ({ behaviourVersion }: TreeState, { by }: CommandEnvelope): LeaseHolder => ({
+  owner: by?.name ?? '',
+  address: behaviourVersion < leaseReserveVersion ? '' : (by?.address ?? ''),
+});
+
+function describeFullPool({ behaviourVersion, limits }: TreeState, pool: LeasePool): string {
+  return behaviourVersion < leaseReserveVersion
+    ? `The cluster has ${limits.leasesMax} leases, the most it keeps`
+    : `The cluster has reached its limit of ${limits.leasesMax} ${pool}; \`doozer lease list\` shows which client holds them`;
+}
+
 function grant(
   draft: Draft,
   state: TreeState,
   { index }: Change,
-  { lengthMs, window }: Extract<Command, { kind: 'grant' }>,
-  owner: string,
+  command: Extract<Command, { kind: 'grant' | 'enqueue' }>,
+  holder: LeaseHolder,
 ): Reply {
-  const { leasesMax, leaseLengthMsMin, leaseLengthMsMax, sessionWindowMax } = state.limits;
+  const { lengthMs } = command;
+  const window = command.kind === 'grant' ? command.window : 0;
+  const { leaseLengthMsMin, leaseLengthMsMax, sessionWindowMax } = state.limits;
   if (!(lengthMs >= leaseLengthMsMin && lengthMs <= leaseLengthMsMax)) {
     const bounds = `from ${leaseLengthMsMin} to ${leaseLengthMsMax} ms`;
     return refuseWithoutNote(state, 'ERR_BAD_ARGUMENT', `A lease lasts ${bounds}, not ${lengthMs}`);
@@ -337,18 +357,16 @@ function grant(
     const reason = `A session has at most ${sessionWindowMax} requests in its window, not ${window}`;
     return refuseWithoutNote(state, 'ERR_BAD_ARGUMENT', reason);
   }
-  if (draft.leases.size >= leasesMax) {
-    return refuseWithoutNote(
-      state,
-      'ERR_OVERLOADED',
-      `The cluster has ${leasesMax} leases, the most it keeps`,
-    );
+  const pool = leasePoolFor(window);
+  if (!hasLeaseCapacity(state, holder, command.kind === 'enqueue' ? 'lock' : pool)) {
+    return refuseWithoutNote(state, 'ERR_OVERLOADED', describeFullPool(state, pool));
   }
   const id = leaseId(index);
   const session =
     window === 0 ? null : { window, ackedBelow: 1, replies: SavedReplies.of(), replyBytes: 0 };
   const files = PathMap.empty(weighLeasedFile);
-  draft.grant({ id, lengthMs, deadline: null, owner, files, session });
+  const { owner, address } = holder;
+  draft.grant({ id, lengthMs, deadline: null, owner, address, files, session });
   return { kind: 'granted', revision: draft.revision, lease: id };
 }
 

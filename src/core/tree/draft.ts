@@ -20,6 +20,7 @@ import {
   withoutLease,
 } from './etcd/state.ts';
 import { isSingleFileLease, type Lease, leaseDigest, leaseKey, mayUseLease } from './lease.ts';
+import type { LeaseCounts } from './lease-counts.ts';
 import type { PathMap } from './path-map.ts';
 import type { SavedReply } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
@@ -35,6 +36,7 @@ import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
 export class Draft {
   fileBytes: number;
   leaseBytes: number;
+  leaseCounts: LeaseCounts;
   etcd: EtcdState | null;
   readonly #etcdBefore: EtcdState | null;
   #etcdRetained: number | undefined;
@@ -62,6 +64,7 @@ export class Draft {
     const { files, directories, revision, filesDigest, leases, leasesDigest } = state;
     this.fileBytes = state.fileBytes;
     this.leaseBytes = state.leaseBytes;
+    this.leaseCounts = state.leaseCounts;
     this.etcd = state.etcd;
     this.#etcdBefore = state.etcd;
     this.#authorship = authorship;
@@ -213,12 +216,13 @@ export class Draft {
   grant(lease: Lease): void {
     this.#leases = this.#leases.with(leaseKey(lease.id), lease);
     this.leaseBytes += leaseUsage(lease);
+    this.leaseCounts = this.leaseCounts.with(lease);
     this.#changedLeases().addDigest(leaseDigest(lease));
   }
 
   setDeadline(old: Lease, deadline: ClusterTime): void {
-    const { id, lengthMs, owner, files, session } = old;
-    const lease = { id, lengthMs, deadline, owner, files, session };
+    const { id, lengthMs, owner, address, files, session } = old;
+    const lease = { id, lengthMs, deadline, owner, address, files, session };
     const sum = this.#changedLeases();
     sum.subtractDigest(leaseDigest(old));
     sum.addDigest(leaseDigest(lease));
@@ -241,6 +245,7 @@ export class Draft {
     for (const { digest } of lease.session?.replies ?? []) sum.subtractDigest(digest);
     this.#leases = this.#leases.without(leaseKey(id));
     this.leaseBytes -= leaseUsage(lease);
+    this.leaseCounts = this.leaseCounts.without(lease);
   }
 
   /**

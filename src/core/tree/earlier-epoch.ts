@@ -5,6 +5,7 @@ import { addDigests, zeroDigest } from './digest.ts';
 import { Draft } from './draft.ts';
 import { advanceKeySpaces, holdKeySpaces, type KeySpaceState } from './keys.ts';
 import { leaseDigest } from './lease.ts';
+import { LeaseCounts } from './lease-counts.ts';
 import type { TreeState, View } from './state.ts';
 import { leaseUsage } from './usage.ts';
 
@@ -18,14 +19,16 @@ export function withoutSessions(state: TreeState): TreeState {
   let { leases } = state;
   let leasesDigest = zeroDigest;
   let leaseBytes = 0;
+  let leaseCounts = new LeaseCounts();
   for (const [key, lease] of state.leases.entries()) {
     const isPlain = lease.session === null && lease.deadline === null;
     const plain = isPlain ? lease : { ...lease, deadline: null, session: null };
     if (plain !== lease) leases = leases.with(key, plain);
     leasesDigest = addDigests(leasesDigest, leaseDigest(plain));
     leaseBytes += leaseUsage(plain);
+    leaseCounts = leaseCounts.with(plain);
   }
-  return { ...state, leases, leasesDigest, leaseBytes };
+  return { ...state, leases, leasesDigest, leaseBytes, leaseCounts };
 }
 
 /**

@@ -51,6 +51,8 @@ export {
 } from './keys.ts';
 export type { Lease, Session } from './lease.ts';
 export { isSingleFileLease, leaseKey, mayUseLease } from './lease.ts';
+export type { LeasePool } from './lease-counts.ts';
+export { countTowardsLimit, leasePoolFor } from './lease-counts.ts';
 export { decodeReply, encodeReply } from './replies.ts';
 export type { ChildAt, ListingSource, Scan } from './scans.ts';
 export {
@@ -105,6 +107,7 @@ export {
   enqueueVersion,
   etcdVersion,
   laterLimits,
+  leaseReserveVersion,
   newestVersion,
   sessionsVersion,
 } from './types.ts';

@@ -4,6 +4,7 @@ import { DigestSum, sameDigest, zeroDigest } from './digest.ts';
 import { directoryAt, newEntries } from './directories.ts';
 import { checkEtcd } from './etcd/invariants.ts';
 import { createSavedReply, leaseDigest, leaseKey } from './lease.ts';
+import { LeaseCounts, leasePoolFor } from './lease-counts.ts';
 import { listSlots } from './slots.ts';
 import type { TreeState } from './state.ts';
 import { fileUsage, leaseUsage } from './usage.ts';
@@ -18,6 +19,7 @@ export function checkTree(state: TreeState): void {
   checkSlots(state);
   checkLeases(state);
   checkUsage(state);
+  checkLeaseCounts(state);
   if (state.etcd !== null) checkEtcd(state, state.etcd);
   assert(
     (state.lastEvent?.revision ?? 0) === state.revision,
@@ -87,6 +89,17 @@ function checkUsage({ files, leases, fileBytes, leaseBytes }: TreeState): void {
   sum = 0;
   for (const [, lease] of leases.entries()) sum += leaseUsage(lease);
   assert(sum === leaseBytes, 'leaseBytes must equal the sum over all leases');
+}
+
+function checkLeaseCounts({ leases, leaseCounts }: TreeState): void {
+  const message = 'leaseCounts must match the leases';
+  let counts = new LeaseCounts();
+  for (const [, lease] of leases.entries()) counts = counts.with(lease);
+  assert(counts.leases === leaseCounts.leases && counts.sessions === leaseCounts.sessions, message);
+  for (const [, lease] of leases.entries()) {
+    const pool = leasePoolFor(lease.session?.window ?? 0);
+    assert(counts.heldBy(pool, lease) === leaseCounts.heldBy(pool, lease), message);
+  }
 }
 
 function checkDirectories({ files, directories }: TreeState): void {

@@ -21,6 +21,8 @@ export type Lease = {
   readonly deadline: ClusterTime | null;
   /** The name of the client that opened the lease. Always empty before `authorsVersion`. */
   readonly owner: string;
+  /** That client's address without the port. Empty if it is unknown, or the lease predates `leaseReserveVersion`. */
+  readonly address: string;
   /** T4: exactly the files whose `lease` field is this lease's id. */
   readonly files: PathMap<true>;
   /** `null` for a plain lease. */
@@ -81,7 +83,7 @@ const scratch = new ByteWriter();
  * Returns the digest of a lease without its replies and files (file digests include the lease id).
  * The result is a shared object that the next call overwrites.
  */
-export function leaseDigest({ id, lengthMs, deadline, owner, session }: Lease): Digest {
+export function leaseDigest({ id, lengthMs, deadline, owner, address, session }: Lease): Digest {
   scratch.clear();
   scratch.number(id);
   scratch.number(lengthMs);
@@ -89,6 +91,7 @@ export function leaseDigest({ id, lengthMs, deadline, owner, session }: Lease): 
   scratch.number(session?.ackedBelow ?? 0);
   if (owner !== '' || deadline !== null) scratch.text(owner);
   if (deadline !== null) scratch.number(deadline);
+  if (address !== '') scratch.text(address);
   return scratch.withBuffer(mixBytes);
 }
 

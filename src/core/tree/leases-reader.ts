@@ -11,12 +11,13 @@ import {
   weighLease,
   weighLeasedFile,
 } from './lease.ts';
+import { LeaseCounts } from './lease-counts.ts';
 import { PathMap } from './path-map.ts';
 import { PathMapBuilder } from './path-map-builder.ts';
 import { readReply } from './replies.ts';
 import { SavedReplies, type SavedReply } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
-import { authorsVersion, deadlinesVersion } from './types.ts';
+import { authorsVersion, deadlinesVersion, leaseReserveVersion } from './types.ts';
 import { leaseUsage, overheadBytes } from './usage.ts';
 
 type DecodedLease = { readonly lease: Lease; files: PathMapBuilder<true> | null };
@@ -27,6 +28,7 @@ export class LeasesReader {
   readonly #sum = new DigestSum(zeroDigest);
   #last: Path | null = null;
   #bytes = 0;
+  #counts = new LeaseCounts();
 
   /** The sum of `leaseUsage` so far. */
   get bytes(): number {
@@ -48,14 +50,16 @@ export class LeasesReader {
     const owner = behaviourVersion >= authorsVersion ? reader.text() : '';
     const stored = behaviourVersion >= deadlinesVersion ? reader.number() : 0;
     const deadline = stored === 0 ? null : clusterTime(stored - 1);
+    const address = behaviourVersion >= leaseReserveVersion ? reader.text() : '';
     const window = reader.number();
     const session = window === 0 ? null : readSession(reader, id, window);
     const files = PathMap.empty(weighLeasedFile);
-    const lease: Lease = { id, lengthMs, deadline, owner, files, session };
+    const lease: Lease = { id, lengthMs, deadline, owner, address, files, session };
     this.#sum.addDigest(leaseDigest(lease));
     for (const { digest } of session?.replies ?? []) this.#sum.addDigest(digest);
     this.#decoded.set(id, { lease, files: null });
     this.#bytes += leaseUsage(lease);
+    this.#counts = this.#counts.with(lease);
   }
 
   /**
@@ -71,7 +75,7 @@ export class LeasesReader {
     return true;
   }
 
-  finish(): Pick<TreeState, 'leases' | 'leasesDigest' | 'leaseBytes'> {
+  finish(): Pick<TreeState, 'leases' | 'leasesDigest' | 'leaseBytes' | 'leaseCounts'> {
     const leases = new PathMapBuilder<Lease>();
     for (const { lease, files } of this.#decoded.values()) {
       leases.add(
@@ -83,6 +87,7 @@ export class LeasesReader {
       leases: leases.finish(weighLease),
       leasesDigest: this.#sum.sum,
       leaseBytes: this.#bytes,
+      leaseCounts: this.#counts,
     };
   }
 }

@@ -57,11 +57,11 @@ export function saveReply(
     seq >= ackedBelow && replies.length <= window,
     'S1: saved replies must be within the window',
   );
-  const { deadline, files, lengthMs, owner } = lease;
+  const { deadline, files, lengthMs, owner, address } = lease;
   const next = { window, ackedBelow, replies, replyBytes };
   // Fields are listed explicitly because spreading took a tenth of the time of a write.
   draft.updateSession(
-    { id: lease.id, lengthMs, deadline, owner, files, session: next },
+    { id: lease.id, lengthMs, deadline, owner, address, files, session: next },
     evicted,
     added,
   );

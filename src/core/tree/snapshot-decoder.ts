@@ -58,6 +58,7 @@ type SnapshotHeader = {
     | 'leasesDigest'
     | 'fileBytes'
     | 'leaseBytes'
+    | 'leaseCounts'
     | 'etcd'
   >;
   readonly lastEvent: (Authorship & Pick<Event, 'kind' | 'path'>) | null;

@@ -12,6 +12,7 @@ import {
   deadlinesVersion,
   type Event,
   laterLimits,
+  leaseReserveVersion,
   sessionsVersion,
 } from './types.ts';
 
@@ -42,11 +43,15 @@ import {
  * first byte. It adds one field after a lease's owner: 0, or the deadline plus 1. If the etcd API
  * is enabled, the header continues with the etcd fields, and the records of the etcd index follow the
  * files (`etcd/snapshot.ts`).
+ *
+ * Format 3 is used from behaviour version 5. It adds a lease's address after its deadline.
  */
-export const newestSnapshotFormat = 2;
+export const newestSnapshotFormat = 3;
 
-export const snapshotFormatFor = (behaviourVersion: number): number =>
-  behaviourVersion < deadlinesVersion ? 1 : 2;
+export function snapshotFormatFor(behaviourVersion: number): number {
+  if (behaviourVersion >= leaseReserveVersion) return 3;
+  return behaviourVersion >= deadlinesVersion ? 2 : 1;
+}
 
 /** Event kinds, indexed by their code in a snapshot. 0 means that there is no event yet. */
 export const eventKinds: readonly (Event['kind'] | null)[] = [null, 'set', 'delete', 'nop'];
@@ -105,7 +110,7 @@ function writePreviousValue(writer: ByteWriter, lastEvent: Event | null): void {
 
 function writeLease(
   writer: ByteWriter,
-  { id, lengthMs, deadline, owner, session }: Lease,
+  { id, lengthMs, deadline, owner, address, session }: Lease,
   behaviourVersion: number,
 ): void {
   const from = writer.begin();
@@ -113,6 +118,7 @@ function writeLease(
   writer.number(lengthMs);
   if (behaviourVersion >= authorsVersion) writer.text(owner);
   if (behaviourVersion >= deadlinesVersion) writer.number(deadline === null ? 0 : deadline + 1);
+  if (behaviourVersion >= leaseReserveVersion) writer.text(address);
   writer.number(session?.window ?? 0);
   if (session !== null) {
     writer.number(session.ackedBelow);

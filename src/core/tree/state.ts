@@ -17,6 +17,7 @@ import { zeroDigest } from './digest.ts';
 import { Directories } from './directories.ts';
 import type { EtcdState } from './etcd/state.ts';
 import { type Lease, weighLease } from './lease.ts';
+import { LeaseCounts } from './lease-counts.ts';
 import { PathMap } from './path-map.ts';
 import { bodyLength } from './stored.ts';
 import type { Digest, Event, File, TreeLimits } from './types.ts';
@@ -59,6 +60,7 @@ export type TreeState = {
   readonly leases: PathMap<Lease>;
   /** The sum of the digests of all leases and their saved replies. */
   readonly leasesDigest: Digest;
+  readonly leaseCounts: LeaseCounts;
   /** The sums of `fileUsage` and `leaseUsage`. */
   readonly fileBytes: number;
   readonly leaseBytes: number;
@@ -134,6 +136,7 @@ export function emptyTree(): TreeState {
     membershipInForce: emptyMembership,
     leases: PathMap.empty(weighLease),
     leasesDigest: zeroDigest,
+    leaseCounts: new LeaseCounts(),
     fileBytes: 0,
     leaseBytes: 0,
     etcd: null,

@@ -208,8 +208,10 @@ export const etcdVersion = 4;
 export const deleteTreeVersion = 4;
 /** The behaviour version that added the `enqueue` command. */
 export const enqueueVersion = 4;
+/** The behaviour version that added the addresses of leases, the limit of sessions, and the reserves beyond both limits. */
+export const leaseReserveVersion = 5;
 /** The highest behaviour version that this release supports. */
-export const newestVersion = 4;
+export const newestVersion = 5;
 
 /**
  * The limits that `apply` enforces. They are replicated state, so they never depend on a node's

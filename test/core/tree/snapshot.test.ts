@@ -252,7 +252,7 @@ describe.each([1, 2, 3])('a corrupt snapshot of behaviour version %d', (version)
   });
 
   const table: readonly [name: string, at: number, byte: number, message: RegExp][] = [
-    ['an unknown format', 0, 3, /unknown format 3 at byte 0/],
+    ['an unknown format', 0, 4, /unknown format 4 at byte 0/],
     ['an invalid record length', 4, 0xff, /record too long at byte 1/],
     ['a digest mismatch', whole.length - 1, 0, /digest mismatch/],
   ];

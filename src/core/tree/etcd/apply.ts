@@ -2,6 +2,7 @@
 import { type LogIndex, unreachable } from '../../../base/index.ts';
 import { etcdDirectory } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
+import type { LeaseHolder } from '../lease-counts.ts';
 import type { TreeState } from '../state.ts';
 import { beginImport, importedRevisionMax, importKeys } from './import.ts';
 import { grantLease, revokeLease } from './leases.ts';
@@ -14,14 +15,14 @@ const done: EtcdOutcome = { kind: 'done' };
 /**
  * After a rejection the draft may contain partial changes and must be discarded.
  *
- * @param owner  the name of the command's author.
+ * @param holder  the command's author.
  */
 export function applyEtcdAction(
   draft: Draft,
   state: TreeState,
   action: EtcdAction,
   index: LogIndex,
-  owner: string,
+  holder: LeaseHolder,
 ): EtcdOutcome | EtcdReason {
   const { etcd } = state;
   if (action.kind === 'enable') return enable(draft, action.historyBytesMax);
@@ -37,9 +38,12 @@ export function applyEtcdAction(
     case 'compact':
       return compact(draft, etcd, action.revision);
     case 'grant':
-      return grantLease(draft, state, etcd, action, index, owner);
+      return grantLease(draft, state, etcd, action, index, holder);
     case 'importLease':
-      return grantLease(draft, state, etcd, action, index, importedLeaseOwner);
+      return grantLease(draft, state, etcd, action, index, {
+        owner: importedLeaseOwner,
+        address: '',
+      });
     case 'revoke':
       return revokeLease(draft, etcd, action.id);
     case 'importBegin':

@@ -2,6 +2,7 @@
 import { type LogIndex, leaseId, limits } from '../../../base/index.ts';
 import type { Draft } from '../draft.ts';
 import { weighLeasedFile } from '../lease.ts';
+import { hasLeaseCapacity, type LeaseHolder } from '../lease-counts.ts';
 import { PathMap } from '../path-map.ts';
 import type { TreeState } from '../state.ts';
 import { type EtcdState, findEtcdLease, withLease } from './state.ts';
@@ -29,17 +30,18 @@ export function grantLease(
   etcd: EtcdState,
   request: { readonly id: bigint; readonly ttlSeconds: number },
   index: LogIndex,
-  owner: string,
+  holder: LeaseHolder,
 ): EtcdOutcome | EtcdReason {
   if (request.ttlSeconds > limits.etcdLeaseSecondsMax) return 'leaseTtlTooLarge';
   const id = request.id === 0n ? generateId(etcd, index) : request.id;
   if (findEtcdLease(etcd, id) !== undefined) return 'leaseExists';
-  if (draft.leases.size >= state.limits.leasesMax) return 'tooManyLeases';
+  if (!hasLeaseCapacity(state, holder, 'leases')) return 'tooManyLeases';
   const ttlSeconds = Math.max(request.ttlSeconds, limits.etcdLeaseSecondsMin);
   const lease = leaseId(index);
   const files = PathMap.empty(weighLeasedFile);
   const lengthMs = ttlSeconds * 1000;
-  draft.grant({ id: lease, lengthMs, deadline: null, owner, files, session: null });
+  const { owner, address } = holder;
+  draft.grant({ id: lease, lengthMs, deadline: null, owner, address, files, session: null });
   draft.etcd = withLease(etcd, id, lease);
   return { kind: 'granted', id, lease, ttlSeconds };
 }

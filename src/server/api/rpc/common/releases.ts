@@ -1,13 +1,18 @@
-import { authorsVersion, deadlinesVersion } from '../../../../core/tree/index.ts';
+import {
+  authorsVersion,
+  deadlinesVersion,
+  leaseReserveVersion,
+} from '../../../../core/tree/index.ts';
 
 /**
  * Returns true if a node with this native protocol version supports `behaviourVersion`. Native
- * protocol 7 was released with behaviour version 3, and 11 with 4.
+ * protocol 7 was released with behaviour version 3, 11 with 4, and 12 with 5.
  */
 export function supportsBehaviourVersion(
   protocolVersion: number,
   behaviourVersion: number,
 ): boolean {
+  if (behaviourVersion >= leaseReserveVersion) return protocolVersion >= 12;
   if (behaviourVersion >= deadlinesVersion) return protocolVersion >= 11;
   return behaviourVersion < authorsVersion || protocolVersion >= 7;
 }
