@@ -2,10 +2,15 @@ import { join } from 'node:path';
 import { newestVersion } from '../../src/core/tree/index.ts';
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
-import { type Scratch, top } from '../support/processes.ts';
+import { freePorts, type Scratch, top } from '../support/processes.ts';
+import { findProgram } from '../support/programs.ts';
 import { installRelease, type Release, releasedLibrary, releases } from '../support/released.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
+import { EtcdLoad } from './etcd-load.ts';
+
+/** The first behaviour version with the etcd API. */
+const etcdVersion = 4;
 
 export async function drill(
   scratch: Scratch,
@@ -26,16 +31,24 @@ async function upgradeFrom(
   argv: readonly string[],
 ): Promise<void> {
   const released = installRelease(top, join(scratch.folder, release.version), release);
+  const etcdctl =
+    release.behaviourVersion >= etcdVersion ? findProgram('etcdctl', "Debian's etcd-client") : null;
+  const endpoints = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   await runChecked(scratch, reporter, argv, {
     name: 'upgrade',
     voters: 3,
-    prepare: ({ releaseAt }) => {
-      for (const nodeIndex of [0, 1, 2]) releaseAt.set(nodeIndex, released);
+    prepare: ({ releaseAt, argsAt }) => {
+      for (const [nodeIndex, endpoint] of endpoints.entries()) {
+        releaseAt.set(nodeIndex, released);
+        if (etcdctl !== null) argsAt.set(nodeIndex, ['--etcd', endpoint]);
+      }
     },
     faults: async (campaign) => {
       const program = await startProgram(released, campaign.addresses);
+      const etcd = etcdctl === null ? null : await EtcdLoad.start(scratch, etcdctl, endpoints);
       await rollingUpgrade(campaign, released);
       await finish(campaign, release);
+      if (etcd !== null) reporter.result(await etcd.finish());
       const count = await program.stop();
       reporter.result(`${count} requests of the released library, none failed`);
       expectNoFailures(campaign);

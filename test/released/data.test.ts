@@ -4,12 +4,13 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { createServer, get } from 'node:http';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { releases } from '../../firedrills/support/released.ts';
 import { connect } from '../../src/client/connect/index.ts';
+import { EtcdReader } from './etcd-data.ts';
 import { eventually, Sandbox } from './support.ts';
 
 let sandbox;
@@ -17,10 +18,21 @@ afterEach(() => sandbox.remove());
 
 const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex');
 
-/** Starts a current node and returns a client of it. */
-function open(cluster, port, folder, flags = '') {
-  const line = `doozerd -c ${cluster} -l 127.0.0.1:${port} -w false -data ${folder} ${flags}`;
-  sandbox.start('current', line.trim());
+const storesEtcdData = (version) => !['0.1.0', '0.2.0'].includes(version);
+
+/** The address of the etcd API of each node, by the node's port. */
+const etcdAddresses = new Map();
+const openEtcd = (port, ...credentials) =>
+  EtcdReader.open(sandbox, etcdAddresses.get(port), ...credentials);
+
+/** Starts a current node and returns a client of it. With `hasEtcd`, it serves the etcd API. */
+async function open(cluster, port, folder, { flags = '', hasEtcd = false } = {}) {
+  let line = `doozerd -c ${cluster} -l 127.0.0.1:${port} -w false -data ${folder}${flags}`;
+  if (hasEtcd) {
+    etcdAddresses.set(port, `127.0.0.1:${(await freePorts(1))[0]}`);
+    line += ` --etcd ${etcdAddresses.get(port)}`;
+  }
+  sandbox.start('current', line);
   return sandbox.client(`127.0.0.1:${port}`);
 }
 
@@ -43,15 +55,33 @@ async function expectFiles(client, name, isCompared = isStable) {
   expect((await describeFiles(client)).filter(isCompared)).toEqual(expected);
 }
 
+/** Resumes each stored lock of the cluster at `port`, and verifies that its waiter comes next. */
+async function expectHeldLocks(client, port) {
+  const held = sandbox.lines('held-locks.jsonl').map((line) => JSON.parse(line));
+  const own = held.filter(({ cluster }) => cluster === port);
+  expect(own).not.toEqual([]);
+  for (const { path, token, lease } of own) {
+    const lock = await client.resumeLock({ path, token, lease: lease.id });
+    const [holder, waiter] = await client.list(dirname(path)).toArray();
+    expect([lock.token, holder]).toEqual([token, basename(path)]);
+    await lock.release();
+    expect(await client.list(dirname(path)).toArray()).toEqual([waiter]);
+    expect(await client.tryLock(dirname(path))).toBeNull();
+  }
+}
+
 describe.each(releases)('data directories of $version', ({ version }) => {
   beforeEach(() => {
     sandbox = new Sandbox().unpack(version);
   });
   const recordsWriters = version !== '0.1.0';
+  const hasEtcd = storesEtcdData(version);
 
   it('three nodes have every file at its revision, and finish the upgrade', async () => {
     const ports = [29146, 29147, 29148];
-    const clients = await Promise.all(ports.map((port) => open('released', port, port)));
+    const clients = await Promise.all(
+      ports.map((port) => open('released', port, port, { hasEtcd })),
+    );
     const expected = sandbox
       .lines('expected-find.jsonl')
       .map((line) => JSON.parse(line))
@@ -67,6 +97,11 @@ describe.each(releases)('data directories of $version', ({ version }) => {
       if (recordsWriters) await expectFiles(client, 'released');
     }
 
+    const expectEtcdData = async () => {
+      for (const port of hasEtcd ? ports : []) await (await openEtcd(port)).expectAll('released');
+    };
+    await expectEtcdData();
+
     const [client, other] = clients;
     const by = { name: '', address: '127.0.0.1', time: expect.any(Number) };
     await client.set('/before', 'x');
@@ -76,6 +111,8 @@ describe.each(releases)('data directories of $version', ({ version }) => {
     await client.set('/after', 'x');
     expect(await other.get('/after')).toMatchObject({ by });
     expect(await client.health()).toMatchObject({ upgradeWaits: false });
+    await expectEtcdData();
+    if (hasEtcd) await expectHeldLocks(client, ports[0]);
   });
 
   it('a single node loads its snapshot and the log after it', async () => {
@@ -92,16 +129,48 @@ describe.each(releases)('data directories of $version', ({ version }) => {
   });
 });
 
-describe('the formats that 0.2.0 added', () => {
+describe.each(releases.slice(1))('the other formats of $version', ({ version }) => {
+  const hasEtcd = storesEtcdData(version);
   const secret = 'released-operator';
   const key = '-backup-key store-encrypted.key';
   const doozer = (line) =>
     sandbox.run('current', `doozer -a doozer:?ca=127.0.0.1:15150&sk=${secret} ${line}`);
 
   beforeEach(() => {
-    sandbox = new Sandbox().unpack('0.2.0');
+    sandbox = new Sandbox().unpack(version);
     sandbox.env = { DOOZER_RWSECRET: secret };
   });
+
+  /** Starts `full` or its replica, from the stored configuration file if the release has one. */
+  function startStored(configFile, flags, port) {
+    // The files name the secret, and a variable would override them.
+    const env = hasEtcd ? { DOOZER_RWSECRET: undefined } : {};
+    const own = `-c full -l 127.0.0.1:${port} -w false ${flags}`;
+    sandbox.start('current', `doozerd ${hasEtcd ? `--config ${configFile}` : own}`, env);
+    etcdAddresses.set(port, `127.0.0.1:${port + 100}`);
+  }
+
+  function openFull() {
+    startStored('full.yaml', '-data full', 15150);
+    return sandbox.client('127.0.0.1:15150');
+  }
+
+  async function expectFullEtcdData(client) {
+    await (await openEtcd(15150)).expectAll('full');
+    expect((await doozer('-json etcd history-limit')).out).toBe(
+      sandbox.read('expected-full-etcd-limit.json'),
+    );
+    const [[name, own], [otherName, otherSecret]] = sandbox
+      .lines('etcd-secrets.txt')
+      .map((line) => line.split(' '));
+    const owner = await openEtcd(15150, own, name);
+    const { kvs } = await owner.call('kv/range', { key: btoa('/own/leased') });
+    const lease = { ID: kvs[0].lease };
+    const other = await openEtcd(15150, otherSecret, otherName);
+    await expect(other.call('lease/revoke', lease)).rejects.toThrow('lease not found');
+    await owner.call('lease/revoke', lease);
+    expect(await client.get('/etcd/own/leased=')).toBeNull();
+  }
 
   async function expectHigherKeys(client, name) {
     const given = sandbox.lines(`given-keys-${name}.txt`).map((line) => line.split(' '));
@@ -114,8 +183,12 @@ describe('the formats that 0.2.0 added', () => {
   }
 
   it('a node keeps its keys, secrets, leases, locks, services and routes', async () => {
-    const client = await open('full', 15150, 'full');
+    const client = await openFull();
     await expectFiles(client, 'full');
+    if (hasEtcd) {
+      await expectFullEtcdData(client);
+      await expectHeldLocks(client, 15150);
+    }
     expect((await doozer('-json keys')).out).toBe(sandbox.read('expected-full-keys.txt'));
     expect((await doozer('-json route')).out).toBe(sandbox.read('expected-full-routes.txt'));
     await expectHigherKeys(client, 'full');
@@ -137,18 +210,16 @@ describe('the formats that 0.2.0 added', () => {
 
   it('a replica serves reads from its stored state, and then follows the cluster', async () => {
     const address = '127.0.0.1:15151';
-    sandbox.start(
-      'current',
-      `doozerd -replica -c full -a 127.0.0.1:15150 -l ${address} -w false -data replica`,
-    );
+    startStored('replica.json', '-replica -a 127.0.0.1:15150 -data replica', 15151);
     await eventually(async () => {
       const own = await connect({ addresses: [address], onlyThese: true, secret });
       const file = await own.get('/config/key-1', { local: true }).finally(() => own.close());
       expect(file.text()).toBe('value 1');
     });
-    const client = await open('full', 15150, 'full');
+    const client = await openFull();
     const replica = await sandbox.client(address);
     await expectFiles(replica, 'full');
+    if (hasEtcd) await (await openEtcd(15151)).expectAll('full');
     await client.set('/new', 'x');
     expect((await replica.get('/new')).text()).toBe('x');
   });
@@ -164,18 +235,24 @@ describe('the formats that 0.2.0 added', () => {
     const request = async (host, path) => {
       const options = { host: '127.0.0.1', port: 15152, path, headers: { host }, agent: false };
       const [response] = await once(get(options), 'response');
-      return [response.statusCode, await text(response)];
+      const isSticky = 'set-cookie' in response.headers;
+      return [response.statusCode, response.headers.location ?? (await text(response)), isSticky];
     };
     for (const line of sandbox.lines('expected-full-routes.txt')) {
-      const { host, path, service } = JSON.parse(line);
-      await eventually(async () => expect(await request(host, path)).toEqual([200, path]));
-      expect(await request(`${service}.localhost`, '/')).toEqual([200, '/']);
+      const { host, path, service, https, strip, sticky = false } = JSON.parse(line);
+      const expected = https
+        ? [308, `https://${host}${path}`, false]
+        : [200, strip ? '/' : path, sticky];
+      const name = host.replace('*', 'any');
+      await eventually(async () => expect(await request(name, path)).toEqual(expected));
+      expect(await request(`${service}.localhost`, '/')).toEqual([200, '/', false]);
     }
   });
 
   it('a node whose cluster has started a second epoch has its files and keys', async () => {
-    const client = await open('full', 15154, 'successor');
+    const client = await open('full', 15154, 'successor', { hasEtcd });
     await expectFiles(client, 'successor');
+    if (hasEtcd) await (await openEtcd(15154)).expectAll('successor');
     await expectHigherKeys(client, 'successor');
   });
 
@@ -190,8 +267,12 @@ describe('the formats that 0.2.0 added', () => {
     expect(code, err).toBe(0);
     // A restore starts a new epoch and rewrites the key spaces.
     const isCompared = (path) => isStable(path) && !/^\/ctl\/(keys\/|epoch )/.test(path);
-    const client = await open('full', port, 'restored');
+    const client = await open('full', port, 'restored', { hasEtcd });
     await expectFiles(client, expected, isCompared);
+    if (hasEtcd) {
+      const [revision, stored] = await (await openEtcd(port)).expectKeys(expected);
+      expect(revision).toBeGreaterThan(stored);
+    }
     const spaces = sandbox.lines('expected-full-keys.txt').map((line) => JSON.parse(line).space);
     expect(await client.list('/ctl/keys').toArray()).toEqual(['HELD', ...spaces]);
   });
@@ -207,8 +288,8 @@ describe('the formats that 0.2.0 added', () => {
     expect([await read(` -at ${early}`), await read('')]).toEqual(['early', 'late']);
   });
 
-  it('a node continues to write to an encrypted backup that 0.2.0 created', async () => {
-    const client = await open('full', 15150, 'full', `-backup store-encrypted ${key}`);
+  it('a node continues to write to the encrypted backup', async () => {
+    const client = await open('full', 15150, 'full', { flags: ` -backup store-encrypted ${key}` });
     await client.set('/new', 'continued');
     await eventually(async () => {
       const { out } = await sandbox.run('current', `doozer backup get ${key} store-encrypted /new`);
@@ -226,17 +307,44 @@ describe('the formats that 0.2.0 added', () => {
       const program = 'console.log("program started"); setInterval(() => {}, 1000)';
       const run = sandbox.start('current', [...line, process.execPath, '-e', program]);
       await eventually(() => expect(run.output).toMatch(/^program started/m));
-      const found = readdirSync(sandbox.path('kept'), { recursive: true }).flatMap((name) => {
+      const expected = sandbox.lines(`expected-${store}.txt`);
+      const root = expected.some((entry) => entry.endsWith(' . ')) ? [''] : [];
+      const names = [...root, ...readdirSync(sandbox.path('kept'), { recursive: true })];
+      const found = names.flatMap((name) => {
         if (name.startsWith('.doozer')) return [];
         const path = join(sandbox.path('kept'), name);
         const stat = lstatSync(path);
-        const entry = `${(stat.mode & 0o777).toString(8)} ./${name}`;
+        const entry = `${(stat.mode & 0o777).toString(8)} .${name && `/${name}`}`;
         if (stat.isDirectory()) return [`d ${entry} `];
         if (stat.isSymbolicLink()) return [`l ${entry} ${readlinkSync(path)}`];
         const time = Math.floor(stat.mtimeMs / 1000);
         return [`f ${entry} `, `${time} ${sha256(readFileSync(path))}  ./${name}`];
       });
-      expect(found.sort()).toEqual(sandbox.lines(`expected-${store}.txt`).sort());
+      expect(found.sort()).toEqual(expected.sort());
     },
   );
+});
+
+describe('the etcd formats of 0.3.0', () => {
+  beforeEach(() => {
+    sandbox = new Sandbox().unpack('0.3.0');
+  });
+
+  it.each([
+    ['upgraded', 'lone', 29149],
+    ['imported', 'imported', 15158],
+  ])('the node `%s` has its files and etcd data', async (name, cluster, port) => {
+    await expectFiles(await open(cluster, port, name, { hasEtcd: true }), name);
+    await (await openEtcd(port)).expectAll(name);
+  });
+
+  it('an exported snapshot is imported with its keys and leases', async () => {
+    const [port] = await freePorts(1);
+    await open('new', port, 'none', { hasEtcd: true });
+    const etcd = await openEtcd(port);
+    const line = `doozer -a 127.0.0.1:${port} etcd import etcd-snapshot.db`;
+    expect(await sandbox.run('current', line)).toMatchObject({ code: 0 });
+    const [revision, stored] = await etcd.expectKeys('full');
+    expect(revision).toBe(stored + 1_000_000_000);
+  });
 });

@@ -80,12 +80,34 @@ const commandsOf020 = [
   ['del -recursive -yes /a', 0, ''],
   ['-json del -recursive -yes /route', 0, '{"path":"/route","deleted":N,"changed":[]}\n'],
 ];
+const listed = `{"path":"/v/b","kind":"file","revision":N,"size":N,"created":N,"lease":N,${writer}}`;
+const commandsOf030 = [
+  ['put /v/a one', 0, 'N\n'],
+  ['mv /v/a /v/b', 0, ''],
+  ['cat /v/b', 0, 'one'],
+  ['ls /v --json', 0, `${listed}\n`],
+  ['import /v/in --format json', 0, 'added /v/in/x/y\n', '{"x":{"y":"z"}}'],
+  ['export /v --format env', 0, 'b=one\nin__x__y=z\n'],
+  ['lock --try job -- echo held', 0, 'held\n'],
+  ['--json lease grant 60', 0, '{"lease":N,"lengthMs":N}\n'],
+  ['route --strip --sticky *.example/api api', 0, '*.example/api  api --sticky --strip\n'],
+  ['rm -rf /v', 0, ''],
+  ['cat /v/b', 1, 'doozer: /v/b: no such file or directory\n'],
+];
+const commands = {
+  '0.1.0': [...commonCommands, ...commandsOf010],
+  '0.2.0': [...commonCommands, ...commandsOf020],
+  '0.3.0': commandsOf030,
+};
 
 /** Fields of `doozer -json status` that scripts may read. */
 const statusFields =
   'cluster verdict why leader term commitIndex revision changePending emptySlots';
 const memberFields =
   'node address part slot state reason version lag silentMs diskFreeBytes dataBytes uptimeMs logLevel alarms';
+const statusFieldsOf030 =
+  'writes sinceCommitMs failureTolerance problems upgradeWaits replicas memory oldSecrets';
+const memberFieldsOf030 = 'behindMs syncMs clockAheadMs';
 
 describe.each(
   versions.flatMap((version) => [
@@ -109,8 +131,7 @@ describe.each(
   });
 
   it(`prints what the commands of ${version} printed`, async () => {
-    const commands = [...commonCommands, ...(version === '0.1.0' ? commandsOf010 : commandsOf020)];
-    for (const [line, status, expected, input] of commands) {
+    for (const [line, status, expected, input] of commands[version]) {
       const { code, err, out } = await doozer(line, input);
       // Human-readable notes on standard error may be reworded.
       expect([line, code, (code === 0 ? out : err).replace(/\d+/g, 'N')]).toEqual([
@@ -120,8 +141,14 @@ describe.each(
       ]);
     }
     const { members, ...cluster } = JSON.parse((await doozer('-json status')).out);
-    expect(Object.keys(cluster)).toEqual(expect.arrayContaining(statusFields.split(' ')));
-    expect(Object.keys(members[0])).toEqual(expect.arrayContaining(memberFields.split(' ')));
+    const expectFields = (object, fields) =>
+      expect(Object.keys(object)).toEqual(expect.arrayContaining(fields.split(' ')));
+    expectFields(cluster, statusFields);
+    expectFields(members[0], memberFields);
+    if (version === '0.3.0') {
+      expectFields(cluster, statusFieldsOf030);
+      expectFields(members[0], memberFieldsOf030);
+    }
   });
 
   if (node === '0.1.0') {

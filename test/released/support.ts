@@ -63,9 +63,9 @@ export class Sandbox {
     return this.node(this.#args(version, line), input);
   }
 
-  /** Starts a command line of `doozer` or `doozerd`. */
-  start(version, line) {
-    const child = spawn(process.execPath, this.#args(version, line), this.#options());
+  /** Starts a command line of `doozer` or `doozerd`, with the additional variables `env`. */
+  start(version, line, env = {}) {
+    const child = spawn(process.execPath, this.#args(version, line), this.#options(env));
     const exited = once(child, 'exit');
     const started = {
       output: '',
@@ -110,7 +110,7 @@ export class Sandbox {
     return [join(this.install(version), 'bin', `${program}.js`), ...args];
   }
 
-  #options() {
-    return { cwd: this.folder, env: { ...process.env, ...this.env } };
+  #options(env = {}) {
+    return { cwd: this.folder, env: { ...process.env, ...this.env, ...env } };
   }
 }
