@@ -84,8 +84,8 @@ export function expectHealthy(node: Doozerd): void {
   const log = readFileSync(node.logFile, 'utf8');
   const trace = log
     .split('\n')
-    // A drill that opens too many connections raises this alarm on purpose.
-    .filter((line) => !line.includes('"alarm":"connections-full"'))
+    // A drill that opens too many connections or watches raises these alarms on purpose.
+    .filter((line) => !/"alarm":"(connections|watches)-(low|full)"/.test(line))
     .find((line) => /^\s+at |"stack"|Assertion|"level":"error"/.test(line));
   expect(trace === undefined, `the log of ${node.address} contains no stack trace: ${trace}`);
 }

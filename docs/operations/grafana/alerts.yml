@@ -41,8 +41,23 @@ groups:
           {
             summary: "{{ $labels.instance }} is the leader but cannot complete writes. Next: doozer status",
           }
+      - alert: DoozerLimitNear
+        expr: doozer_alarm{job="doozer",alarm=~".+-low"} == 1
+        labels: { severity: warning }
+        annotations:
+          {
+            summary: "{{ $labels.instance }} is close to a limit ({{ $labels.alarm }}). Next: doozer status",
+          }
+      - alert: DoozerLimitReached
+        expr: doozer_alarm{job="doozer",alarm=~"(leases|sessions|key-spaces|members|slots|instances|watches|connections)-full"} == 1
+        labels: { severity: critical }
+        annotations:
+          {
+            summary: "{{ $labels.instance }} has reached a limit ({{ $labels.alarm }}). Next: doozer status",
+          }
       - alert: DoozerAlarm
-        expr: doozer_alarm{job="doozer",alarm!~"no-leader|no-commit"} == 1
+        expr: |
+          doozer_alarm{job="doozer",alarm!~"no-leader|no-commit|.+-low|(leases|sessions|key-spaces|members|slots|instances|watches|connections)-full"} == 1
         labels: { severity: warning }
         annotations:
           {

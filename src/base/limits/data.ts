@@ -15,8 +15,8 @@ export const dataLimits = {
    * with little memory.
    */
   watchersMax: 1_000_000,
-  /** The share of the memory quota at which the alarm `memory-low` is raised, in percent. */
-  quotaAlarmPercent: 80,
+  /** The share of the memory quota, or of another limit that can fill up, at which an alarm is raised. */
+  capacityAlarmPercent: 80,
   /** The range of `--quota`. */
   quotaBytesMin: mib,
   quotaBytesMax: 1024 * 1024 * mib,

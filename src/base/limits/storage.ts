@@ -38,6 +38,8 @@ export const storageLimits = {
    */
   diskLowBytes: 4 * mib,
   diskClearBytes: 12 * mib,
+  /** The alarm `disk-low` is raised below this much free space, which is two log segments. */
+  diskAlarmBytes: 128 * mib,
   /** How often free disk space is checked. */
   diskCheckMs: 1000,
   /**

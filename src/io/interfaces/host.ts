@@ -2,6 +2,8 @@ import type { LogLevel } from '../../base/index.ts';
 import type { Alarms } from '../../core/health/index.ts';
 import type { BackupHealth } from '../../protocol/native/index.ts';
 
+type Usage = { readonly used: number; readonly max: number };
+
 /**
  * Status and operator controls of the process and machine that a node runs in. Shared by all node
  * instances of a process.
@@ -11,6 +13,8 @@ export type Host = {
   readonly uptimeMs: () => number;
   /** Returns disk usage as of a few seconds ago. Unknown values are `null`. */
   readonly disk: () => { readonly freeBytes: number | null; readonly dataBytes: number | null };
+  /** Returns how much of the node's limits its clients use, or `null` before it accepts clients. */
+  readonly load?: () => { readonly connections: Usage; readonly watches: Usage } | null;
   /** Returns the mean duration of recent log syncs, or `null` if nothing has been saved. */
   readonly syncMs: () => number | null;
   /**

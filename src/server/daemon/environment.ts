@@ -75,6 +75,13 @@ export function createSystemEnvironment(
         peers: (...upgrade) => transport?.handleUpgrade(...upgrade) ?? null,
       });
       listener = main;
+      host.load = () => ({
+        connections: {
+          used: main.connections + (etcd?.counts().connections ?? 0),
+          max: limiter.clientsMax,
+        },
+        watches: { used: server.waiting.waits, max: memory.watches },
+      });
       const address = listen.etcd;
       if (address === undefined) return main;
       let isStopped = false;

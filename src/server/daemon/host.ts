@@ -23,6 +23,8 @@ export class ProcessHost implements Host {
   readonly saves: SaveTimes;
   /** From the copier's latest report. */
   backupHealth: BackupHealth | null = null;
+  /** Replaced by each node instance when it creates its listeners. */
+  load: NonNullable<Host['load']> = () => null;
   readonly #deps: HostDeps;
   readonly #startedAtMs: number;
   #disk: { readonly freeBytes: number | null; readonly dataBytes: number | null };

@@ -62,6 +62,43 @@ tests:
         eval_time: 20m
         exp_samples: [{ labels: '{cluster="one"}', value: 1 }]
 
+  - name: every limit is almost reached, and then relieved
+    interval: 1m
+    input_series:
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="memory-low"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="disk-low"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="leases-low"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="sessions-low"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="key-spaces-low"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="members-low"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="slots-low"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="instances-low"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="routes-low"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="watches-low"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="connections-low"}', values: 1x5 stale }
+    promql_expr_test:
+      - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples: [{ labels: '{alertname="DoozerLimitNear",severity="warning"}', value: 11 }]
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 7m, exp_samples: [] }
+
+  - name: every limit is reached, and then relieved
+    interval: 1m
+    input_series:
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="leases-full"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="sessions-full"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="key-spaces-full"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="members-full"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="slots-full"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="instances-full"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="watches-full"}', values: 1x5 stale }
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="connections-full"}', values: 1x5 stale }
+    promql_expr_test:
+      - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples: [{ labels: '{alertname="DoozerLimitReached",severity="critical"}', value: 8 }]
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 7m, exp_samples: [] }
+
   - name: all nodes have been down since before the first scrape
     interval: 15s
     input_series:

@@ -2,7 +2,9 @@ import { anyIndex, formatByteSize, limits } from '../../../../base/index.ts';
 import { type Alarm, clusterAlarmNames } from '../../../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
+import { capacityAlarmNames, checkCapacities, fullPercent } from './capacity-alarms.ts';
 import { evaluateClusterHealth, getPeerError } from './health.ts';
+import { ServiceFileCounter } from './service-file-counter.ts';
 
 const memoryAlarmNames = ['memory-full', 'memory-low', 'memory-too-small'] as const;
 
@@ -16,6 +18,7 @@ type AlarmCondition = Alarm & { readonly waitMaxMs: number };
 export const nodeAlarmNames = [
   ...clusterAlarmNames,
   ...memoryAlarmNames,
+  ...capacityAlarmNames,
   'condemned',
   'disk-full',
   'disk-slow',
@@ -54,6 +57,7 @@ export type AlarmMonitorDeps = {
 export class AlarmMonitor {
   readonly #deps: AlarmMonitorDeps;
   readonly #since = new Map<string, number>();
+  readonly #serviceFiles = new ServiceFileCounter();
   #timer: Timer | null = null;
   #stopped = false;
 
@@ -73,9 +77,14 @@ export class AlarmMonitor {
     const { node, clock, host } = this.#deps;
     const nowMs = clock.now();
     const status = node.status();
+    const state = node.view();
+    const limitAlarms = [
+      ...memoryAlarms(status),
+      ...checkCapacities(state, host, this.#serviceFiles.step(state)),
+    ];
     const conditions = [
       ...checkDigests(status),
-      ...memoryAlarms(status).map((alarm): AlarmCondition => ({ ...alarm, waitMaxMs: 0 })),
+      ...limitAlarms.map((alarm): AlarmCondition => ({ ...alarm, waitMaxMs: 0 })),
       ...checkKeyBackup(status),
       ...checkLocalNode(status, host),
       ...(evaluateClusterHealth(node, host)?.alarms ?? []).map(
@@ -237,12 +246,6 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
   ];
 }
 
-/**
- * The share of the quota from which memory counts as full. It is below 100 so that the alarm does
- * not flap when usage varies slightly as sessions open and close.
- */
-const fullPercent = 99;
-
 /** Returns true if the data has reached the quota, so that writes that add data are rejected. */
 export const isMemoryFull = (memory: NonNullable<NodeStatus['memory']>): boolean =>
   100 * memory.usedBytes >= fullPercent * memory.quotaBytes;
@@ -265,9 +268,9 @@ function memoryAlarms({ isSnapshotTooLarge, members, memory, replica }: NodeStat
   }
   if (memory === null) return [];
   const percent = (100 * memory.usedBytes) / memory.quotaBytes;
-  if (percent < limits.quotaAlarmPercent) return [];
+  if (percent < limits.capacityAlarmPercent) return [];
   const size = formatByteSize(memory.quotaBytes);
-  const over = `the data uses over ${limits.quotaAlarmPercent} % of`;
+  const over = `the data uses over ${limits.capacityAlarmPercent} % of`;
   if (replica !== null) {
     return percent >= 100
       ? tooSmall(
@@ -282,7 +285,7 @@ function memoryAlarms({ isSnapshotTooLarge, members, memory, replica }: NodeStat
   const address = members.addresses.get(memory.limitedBy) ?? memory.limitedBy;
   const quota = `the memory quota of ${size}, set by the node at ${address}`;
   const next =
-    'delete files: `doozer del -recursive PATH`; or restart each node with more memory or a larger --quota (docs/operations/memory.md)';
+    'find what uses the memory: `doozer du /`; delete files: `doozer del -recursive PATH`; or restart each node with more memory or a larger --quota (docs/operations/memory.md)';
   return isMemoryFull(memory)
     ? alarm('memory-full', `the data has reached ${quota}: writes that add data are rejected`, next)
     : alarm('memory-low', `${over} ${quota}`, next);

@@ -1,0 +1,197 @@
+// Alarms for the limits that a cluster or a node can fill: NAME-low near the limit, and NAME-full at it.
+import { formatByteSize, limits, listMembers } from '../../../../base/index.ts';
+import type { Alarm } from '../../../../core/health/index.ts';
+import { keysDirectory, slotsDirectory } from '../../../../core/paths/index.ts';
+import { routesDirectory, servicesDirectory } from '../../../../core/services/index.ts';
+import {
+  countTowardsLimit,
+  leaseReserveVersion,
+  type TreeState,
+} from '../../../../core/tree/index.ts';
+import type { Host } from '../../../../io/interfaces/index.ts';
+
+export const capacityAlarmNames = [
+  'leases-low',
+  'leases-full',
+  'sessions-low',
+  'sessions-full',
+  'key-spaces-low',
+  'key-spaces-full',
+  'members-low',
+  'members-full',
+  'slots-low',
+  'slots-full',
+  'instances-low',
+  'instances-full',
+  'routes-low',
+  'watches-low',
+  'watches-full',
+  'connections-low',
+  'disk-low',
+] as const;
+
+type CapacityAlarmName = (typeof capacityAlarmNames)[number];
+
+type Capacity = {
+  readonly low: CapacityAlarmName;
+  /** Absent if another component reports that the limit is reached. */
+  readonly full?: CapacityAlarmName;
+  readonly used: number;
+  readonly max: number;
+  readonly scope: 'the cluster' | 'this node';
+  readonly items: string;
+  /** What happens at the limit. */
+  readonly effect: string;
+  readonly next: string;
+};
+
+/** The share from which a limit counts as reached. It is below 100, so that the alarm does not flap as usage varies. */
+export const fullPercent = 99;
+
+/** The `cause` omits the current usage, because every change of that text is logged. */
+function toAlarms({ low, full, used, max, scope, items, effect, next }: Capacity): Alarm[] {
+  if (100 * used < limits.capacityAlarmPercent * max) return [];
+  const limit = `its limit of ${max} ${items}`;
+  if (full !== undefined && 100 * used >= fullPercent * max) {
+    return [{ name: full, cause: `${scope} has reached ${limit}: ${effect}`, next }];
+  }
+  const cause = `${scope} uses over ${limits.capacityAlarmPercent} % of ${limit}, at which ${effect}`;
+  return [{ name: low, cause, next }];
+}
+
+const findLeak =
+  'find the client that holds them: `doozer lease list --summary`; stop it, then end them with the command that the summary prints';
+
+function listLeaseCapacities(state: TreeState): Capacity[] {
+  const common = { scope: 'the cluster', max: state.limits.leasesMax, next: findLeak } as const;
+  const used = countTowardsLimit(state, 'leases');
+  const leases = { ...common, low: 'leases-low', full: 'leases-full', used } as const;
+  if (state.behaviourVersion < leaseReserveVersion) {
+    const next = `${findLeak}; sessions get their own limit once the upgrade is finished`;
+    const effect = 'new clients can neither write nor lock';
+    return [{ ...leases, items: 'leases and sessions', effect, next }];
+  }
+  return [
+    { ...leases, items: 'leases', effect: 'only locks and clients with few leases get new ones' },
+    {
+      ...common,
+      low: 'sessions-low',
+      full: 'sessions-full',
+      used: countTowardsLimit(state, 'sessions'),
+      items: 'sessions',
+      effect: 'clients with many sessions cannot open another one to write',
+    },
+  ];
+}
+
+function listTreeCapacities(state: TreeState, serviceFiles: number): Capacity[] {
+  const { directories, membership } = state;
+  const scope = 'the cluster';
+  // Without services, /route may be an ordinary directory.
+  const routes = directories.has(servicesDirectory) ? (directories.get(routesDirectory) ?? 0) : 0;
+  return [
+    {
+      low: 'key-spaces-low',
+      full: 'key-spaces-full',
+      used: directories.get(keysDirectory) ?? 0,
+      max: limits.keySpacesMax,
+      scope,
+      items: 'key spaces',
+      effect: 'new key spaces are rejected',
+      next: 'key spaces cannot be deleted, so find the program that creates them and make it reuse one: `doozer ls -l /ctl/keys`',
+    },
+    {
+      low: 'members-low',
+      full: 'members-full',
+      used: listMembers(membership).length,
+      max: limits.membersMax,
+      scope,
+      items: 'members',
+      effect: 'no node can join',
+      next: 'remove spares: `doozer kick NODE`; a node that only serves clients can run with --replica',
+    },
+    {
+      low: 'slots-low',
+      full: 'slots-full',
+      used: directories.get(slotsDirectory) ?? 0,
+      max: limits.slotsMax,
+      scope,
+      items: 'voter slots',
+      effect: 'further slots disable all changes through /ctl/cal',
+      next: 'list the slots: `doozer ls -l /ctl/cal`; delete the empty ones: `doozer del /ctl/cal/SLOT -1`',
+    },
+    {
+      low: 'instances-low',
+      full: 'instances-full',
+      used: serviceFiles,
+      max: limits.serviceFilesMax,
+      scope,
+      items: 'service instances',
+      effect: 'gateways and clients ignore further ones',
+      next: 'find the service with the most files, and delete those that are unused: `doozer du /service`',
+    },
+    {
+      low: 'routes-low',
+      // Beyond the limit, `doozer status` reports the ignored hosts itself.
+      used: routes > limits.routeHostsMax ? 0 : routes,
+      max: limits.routeHostsMax,
+      scope,
+      items: 'hosts with routes',
+      effect: 'gateways ignore further ones',
+      next: 'delete the routes of unused hosts: `doozer ls -l /route`',
+    },
+  ];
+}
+
+function listNodeCapacities(host: Host): Capacity[] {
+  const load = host.load?.() ?? null;
+  if (load === null) return [];
+  const scope = 'this node';
+  const watches: Capacity = {
+    low: 'watches-low',
+    full: 'watches-full',
+    ...load.watches,
+    scope,
+    items: 'watches',
+    effect: 'new watches are rejected',
+    next: 'find the client with the most WAITS: `doozer clients`; stop it if it leaks watches, or give this node more memory, or spread the clients over more nodes',
+  };
+  const connections: Capacity = {
+    low: 'connections-low',
+    ...load.connections,
+    scope,
+    items: 'connections',
+    effect: 'new connections are rejected',
+    next: 'list the connections with `doozer clients`; stop programs that leak connections, or raise the limit (docs/operations/first-cluster.md, "Connections")',
+  };
+  return isActive(host, 'connections-full') ? [watches] : [watches, connections];
+}
+
+const isActive = ({ alarms }: Host, name: string): boolean =>
+  alarms.active.some((alarm) => alarm.name === name);
+
+function checkDiskSpace(host: Host): Alarm[] {
+  const { freeBytes, dataBytes } = host.disk();
+  if (freeBytes === null || dataBytes === null || isActive(host, 'disk-full')) return [];
+  const isLow =
+    freeBytes < limits.diskAlarmBytes ||
+    100 * dataBytes >= limits.capacityAlarmPercent * (dataBytes + freeBytes);
+  if (!isLow) return [];
+  return [
+    {
+      name: 'disk-low',
+      cause: `less than ${formatByteSize(limits.diskAlarmBytes)} is free, or the data directory uses over ${limits.capacityAlarmPercent} % of the space available to it`,
+      next: 'free up space on the disk of the data directory, or find files to delete: `doozer du /`',
+    },
+  ];
+}
+
+/** @param serviceFiles  the number of files in the directories of /service. */
+export const checkCapacities = (state: TreeState, host: Host, serviceFiles: number): Alarm[] => [
+  ...[
+    ...listLeaseCapacities(state),
+    ...listTreeCapacities(state, serviceFiles),
+    ...listNodeCapacities(host),
+  ].flatMap(toAlarms),
+  ...checkDiskSpace(host),
+];
