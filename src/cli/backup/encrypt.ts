@@ -13,8 +13,11 @@ export const encrypt: BackupAction = {
     const { encryptObject, unencryptedObjects } = await import('../../server/backup/index.ts');
     const { keptObjectBytesMax } = await import('../../agent/supervisor/index.ts');
     const isConfirmed = isFlagOn(context.flags, 'yes');
+    const prefixes = await dataPrefixes(backupStore);
+    const { requireStoreOwner } = await import('../../io/object-store/index.ts');
+    for (const prefix of isConfirmed ? prefixes : []) await requireStoreOwner(store, prefix);
     let remaining = 0;
-    for await (const name of unencryptedObjects(store, await dataPrefixes(backupStore))) {
+    for await (const name of unencryptedObjects(store, prefixes)) {
       const outcome = isConfirmed
         ? await encryptObject(store, name, key, keptObjectBytesMax)
         : 'unencrypted';

@@ -1,6 +1,6 @@
 // `doozer backup init` and `list`: initialise a backup store and list its contents.
 
-import { formatByteSize } from '../../base/index.ts';
+import { formatByteSize, lineForShell } from '../../base/index.ts';
 import type { BackupStore, StoredCluster, StoredEpoch } from '../../server/backup/index.ts';
 import { formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output.ts';
@@ -12,7 +12,9 @@ export const init: BackupAction = {
     const backupStore = await openBackupStoreAt(url, context);
     const { store } = backupStore;
     const { clustersWithData, initStore } = await import('../../server/backup/index.ts');
-    const { supportsExclusiveClaims, verifyStore } = await import('../../io/object-store/index.ts');
+    const { isWritableOnlyByRoot, supportsExclusiveClaims, verifyStore } = await import(
+      '../../io/object-store/index.ts'
+    );
     // Read first, because an unreachable store gives a clearer error on a read than on a
     // conditional write.
     await store.read('doozer-backup');
@@ -30,6 +32,11 @@ export const init: BackupAction = {
       marker.holdsClaims
         ? 'a cluster that loses all machines is restored automatically'
         : 'this store does not support conditional writes: after losing all machines, run doozerd restore',
+      ...((await isWritableOnlyByRoot(store))
+        ? [
+            `only root can write to it: unless the nodes run as root, run ${lineForShell(['chown', '-R', 'USER:', store.name])}`,
+          ]
+        : []),
     ];
     const text = lines.map((line) => `${line}\n`).join('');
     await context.print(text, { store: store.name, ...marker, clusterIds });

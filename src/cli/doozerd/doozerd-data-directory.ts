@@ -102,7 +102,7 @@ async function startNewEpoch(
   const command = lineForShell(['doozerd', 'new-epoch', '--yes', ...repeated, directory]);
   const isRefused = others.some(({ answers }) => answers !== null);
   const last = isSure
-    ? `this node is now the only voter; start it as before, and the others with empty data directories and --join`
+    ? `this node is now the only voter; start it as before, and the others with empty data directories and --seed or --join`
     : `no epoch was started; ${isRefused ? 'stop the members that respond, then ' : ''}run "${command}" to start it, which cannot be undone`;
   await terminal.write(`${formatLines([...planLines(plan, others), ['', last]])}`);
 }

@@ -125,7 +125,7 @@ function formatRestoreReport(folder: string, done: RestoreSummary, replaces: boo
       : `becomes   an independent cluster, ${clusterId}, from revision ${revisionAfter} on`,
     ...describeHeldSpaces(done.heldSpaces).map((text) => `keys      ${text}`),
     replaces
-      ? `next      start this node as before with ${data}, and the others with empty data directories and --join`
+      ? `next      start this node as before with ${data}, and the others with empty data directories and --seed or --join`
       : `next      ${start} --listen 127.0.0.1:PORT`,
   ];
   return lines.map((line) => `${line}\n`).join('');

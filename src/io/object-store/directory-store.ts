@@ -13,6 +13,7 @@ import {
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { assert, ClusterError, compareText, limits, sameBytes } from '../../base/index.ts';
+import { inheritOwner } from '../directories/index.ts';
 import type { ObjectStore, StoredObject } from '../interfaces/index.ts';
 import { getFileErrorCode, toDirectoryError } from './directory-error.ts';
 import { isObjectName } from './names.ts';
@@ -202,10 +203,13 @@ export class DirectoryStore implements ObjectStore {
   ): Promise<void> {
     const path = this.#resolve(name);
     const directory = dirname(path);
+    // Only markers are in the root. They hold no secret, and nodes must be able to read one that an
+    // operator with a strict umask wrote.
+    const mode = directory === this.#root ? 0o644 : null;
     for (let tries = 1; ; tries++) {
       const tempPath = join(directory, tempPrefix + randomUUID());
       try {
-        await writeDurably(tempPath, bytes);
+        await writeDurably(tempPath, bytes, mode);
         await put(tempPath, path);
         break;
       } catch (error) {
@@ -228,6 +232,7 @@ export class DirectoryStore implements ObjectStore {
       path = join(path, part);
       try {
         await mkdir(path);
+        await inheritOwner(path);
       } catch (error) {
         if (getFileErrorCode(error) !== 'EEXIST') throw error;
       }
@@ -332,9 +337,11 @@ async function readAll(
   });
 }
 
-async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
+async function writeDurably(path: string, bytes: Uint8Array, mode: number | null): Promise<void> {
   const file = await open(path, 'wx');
   await withFile(file, async () => {
+    await inheritOwner(path);
+    if (mode !== null) await file.chmod(mode).catch(() => {});
     await file.writeFile(bytes);
     await file.sync();
   });

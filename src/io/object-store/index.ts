@@ -7,4 +7,5 @@
 // messages never contain secrets.
 export { supportsExclusiveClaims } from './claims.ts';
 export { openStore } from './open.ts';
+export { isWritableOnlyByRoot, requireStoreOwner } from './owner.ts';
 export { verifyStore } from './verify.ts';

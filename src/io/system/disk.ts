@@ -2,6 +2,7 @@ import { access, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { assert, ClusterError } from '../../base/index.ts';
+import { inheritOwner } from '../directories/index.ts';
 import type { Disk } from '../interfaces/index.ts';
 import { diskFailed, systemErrorCode } from './failure.ts';
 import { openFile } from './file.ts';
@@ -123,6 +124,7 @@ async function createDirectoryDurably(path: string): Promise<void> {
 async function makeDirectory(path: string): Promise<void> {
   try {
     await mkdir(path);
+    await inheritOwner(path);
   } catch (error) {
     // Another caller may be creating the same path concurrently.
     if (systemErrorCode(error) !== 'EEXIST') throw error;

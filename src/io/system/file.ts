@@ -15,6 +15,7 @@ import {
   writevSync,
 } from 'node:fs';
 import { assert } from '../../base/index.ts';
+import { inheritOwner } from '../directories/index.ts';
 import type { DiskFile } from '../interfaces/index.ts';
 import { diskFailed, systemErrorCode } from './failure.ts';
 import { InlineSyncPolicy } from './inline-sync-policy.ts';
@@ -64,6 +65,7 @@ export async function openFile(
     if (how !== 'create' && systemErrorCode(error) === 'ENOENT') return null;
     throw diskFailed(how === 'create' ? 'create' : 'open', path, error);
   }
+  if (how === 'create') await inheritOwner(path);
   const file = new SystemFile(fd, path, assertWritable);
   await file.measure();
   return file;

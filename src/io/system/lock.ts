@@ -17,6 +17,7 @@ import { createServer, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterError, limits } from '../../base/index.ts';
+import { inheritOwner } from '../directories/index.ts';
 import type { DiskLock } from '../interfaces/index.ts';
 import { diskFailed, systemErrorCode } from './failure.ts';
 import {
@@ -272,6 +273,7 @@ async function writeLockFile(path: string, mine: string, replaces: boolean): Pro
   const tempPath = `${path}.${process.pid}.${randomToken()}`;
   try {
     await writeFile(tempPath, mine, { flag: 'wx' });
+    await inheritOwner(tempPath);
     if (replaces) await rename(tempPath, path);
     else await link(tempPath, path);
     return true;

@@ -1,11 +1,13 @@
 // Offline operations on a data directory.
 import { existsSync } from 'node:fs';
-import { readdir, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { stat } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { ClusterError, diagnoseSecret } from '../../base/index.ts';
+import { describeOtherOwner, findOtherOwner } from '../../io/directories/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
-import { openDisk } from '../../io/system/index.ts';
+import { openDisk, systemErrorCode } from '../../io/system/index.ts';
 import { checkDataDir, type DataDirReport } from '../wal/index.ts';
+import { explainMistakenDirectory } from './mistaken-directory.ts';
 
 /**
  * Reads and checks the whole directory without modifying it. Holds the lock if the disk is
@@ -54,27 +56,42 @@ const withReadCounter = (disk: Disk, onRead: (bytes: number) => void): Disk => (
 
 /** Opens a directory that must already exist. `openDisk` alone would create it. */
 export async function openExistingDirectory(directory: string): Promise<Disk> {
-  const path = resolve(directory);
-  const stats = await stat(path).catch(() => null);
-  if (stats === null) throw badDirectoryError(directory, 'it does not exist');
-  return openDisk(path);
+  if (!(await exists(directory))) throw badDirectoryError(directory, 'it does not exist');
+  return openDisk(directory);
 }
 
 /**
- * Rejects the parent of other nodes' data directories. A node started there by mistake would
- * bootstrap a second cluster.
+ * Verifies that the node will own what a command writes to the directory, which may be missing.
  *
- * @throws ERR_BAD_ARGUMENT listing those directories.
+ * @throws ERR_BAD_ARGUMENT naming the user that must run the command.
  */
-export async function rejectParentDirectory(directory: string): Promise<void> {
-  const names = await readdir(directory).catch((): string[] => []);
-  if (names.includes('node')) return;
-  const nodes = names.filter((name) =>
-    ['node', 'state'].every((file) => existsSync(join(directory, name, file))),
-  );
-  if (nodes.length === 0) return;
-  const reason = `it contains the data directories ${nodes.join(', ')}: choose one of them, or an empty directory`;
-  throw badDirectoryError(directory, reason);
+export async function requireDirectoryOwner(directory: string): Promise<void> {
+  const uid = (await exists(directory)) ? await findOtherOwner(directory) : null;
+  if (uid !== null) throw badDirectoryError(directory, describeOtherOwner(resolve(directory), uid));
+}
+
+/** @throws ERR_BAD_ARGUMENT if this user may not enter a directory on the path. */
+async function exists(directory: string): Promise<boolean> {
+  try {
+    await stat(directory);
+    return true;
+  } catch (error) {
+    if (systemErrorCode(error) !== 'EACCES') return false;
+    // With DynamicUser, systemd hides the state directory even from the service's own user.
+    const reason = `this user cannot reach it; run the command as root, which creates files for the directory's owner`;
+    throw badDirectoryError(directory, reason);
+  }
+}
+
+/**
+ * Rejects a directory whose data a new node would ignore, such as etcd's or the parent of other
+ * nodes' directories.
+ *
+ * @throws ERR_BAD_ARGUMENT with the remedy.
+ */
+export async function rejectMistakenDirectory(directory: string): Promise<void> {
+  const reason = await explainMistakenDirectory(directory);
+  if (reason !== null) throw badDirectoryError(directory, reason);
 }
 
 /**

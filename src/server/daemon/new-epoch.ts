@@ -4,6 +4,7 @@ import { ClusterError, errorMessage, type Lineage } from '../../base/index.ts';
 import { type ConnectOptions, connect } from '../../client/connect/index.ts';
 import type { Position } from '../../core/raft/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
+import { requireStoreOwner } from '../../io/object-store/index.ts';
 import {
   bareHost,
   hostOf,
@@ -25,7 +26,7 @@ import {
 } from '../backup/index.ts';
 import { type EpochPlan, type KnownEpochs, startEpoch } from '../lifecycle/index.ts';
 import { openBackupStore } from './backup-store.ts';
-import { openExistingDirectory } from './data-directory.ts';
+import { openExistingDirectory, requireDirectoryOwner } from './data-directory.ts';
 
 /**
  * The result of probing another member's address. `answers` is `null` if nothing there could belong
@@ -60,6 +61,7 @@ export async function newEpoch(
   directory: string,
   request: NewEpochRequest,
 ): Promise<{ readonly plan: EpochPlan; readonly others: readonly MemberProbe[] }> {
+  await requireDirectoryOwner(directory);
   const disk = await openExistingDirectory(directory);
   const logger = pinoLogger('error', {});
   let others: readonly MemberProbe[] = [];
@@ -95,6 +97,7 @@ async function readKnownEpochs(
   last: Position,
 ): Promise<KnownEpochs> {
   await checkStore(backupStore);
+  await requireStoreOwner(backupStore.store, from.clusterId);
   const all = await listClusters(backupStore);
   const cluster = all.find(({ clusterId }) => clusterId === from.clusterId);
   const { place } = await readStoredEnd(backupStore, from);

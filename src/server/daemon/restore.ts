@@ -11,7 +11,7 @@ import {
 } from '../../base/index.ts';
 import { heldSpaces, type TreeState } from '../../core/tree/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
-import { supportsExclusiveClaims } from '../../io/object-store/index.ts';
+import { requireStoreOwner, supportsExclusiveClaims } from '../../io/object-store/index.ts';
 import { openDisk, pinoLogger, systemClock, systemRandom } from '../../io/system/index.ts';
 import {
   type BackupStore,
@@ -24,7 +24,7 @@ import {
 } from '../backup/index.ts';
 import { nextEpoch, restoreDataDirectory } from '../lifecycle/index.ts';
 import { readBackupState, type StateRequest } from './backup-store.ts';
-import { explainSuspiciousName } from './data-directory.ts';
+import { explainSuspiciousName, requireDirectoryOwner } from './data-directory.ts';
 import { probeMember } from './new-epoch.ts';
 
 export type RestoreRequest = StateRequest & {
@@ -81,6 +81,7 @@ export async function restoreInto(
       const lineage = { clusterId: clusterId(id), epoch: 1, epochId: '' };
       return { restored, state: nextEpoch(restored.state, { ...next, lineage, keys: null }) };
     }
+    await requireStoreOwner(backupStore.store, cluster.clusterId);
     // The nodes of the new epoch need the store's marker object, which may have expired.
     if (!(await hasMarker(backupStore)))
       await initStore(backupStore, await supportsExclusiveClaims(backupStore.store));
@@ -97,6 +98,7 @@ export async function restoreInto(
     const message = `Cannot restore into "${directory}": ${nameProblem}; correct the name, or create the directory first`;
     throw new ClusterError('ERR_BAD_ARGUMENT', message);
   }
+  await requireDirectoryOwner(directory);
   try {
     const disk = await openDisk(directory);
     const deps = { disk, random, logger: pinoLogger('error', {}) };

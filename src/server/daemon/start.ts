@@ -38,7 +38,7 @@ import {
 } from './address.ts';
 import { openBackupStore } from './backup-store.ts';
 import { CopierProcess, type CopierReportMessage } from './copier-process.ts';
-import { explainSuspiciousName, rejectParentDirectory } from './data-directory.ts';
+import { explainSuspiciousName, rejectMistakenDirectory } from './data-directory.ts';
 import { createSystemEnvironment, type SystemEnvironment } from './environment.ts';
 import { ProcessHost } from './host.ts';
 import type { Daemon, DaemonOptions, DaemonTls } from './options.ts';
@@ -76,7 +76,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
         { data: dataDirectory, oddity },
         'creating a new data directory with an unusual name',
       );
-    await rejectParentDirectory(dataDirectory);
+    await rejectMistakenDirectory(dataDirectory);
   }
   const { etcd, web } = options;
   const webAddresses = web === null || web === 'default' ? [] : [web];

@@ -1,0 +1,26 @@
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describeOtherOwner, findOtherOwner } from '../directories/index.ts';
+import type { ObjectStore } from '../interfaces/index.ts';
+import { DirectoryStore } from './directory-store.ts';
+import { storeRefused } from './store-errors.ts';
+
+/**
+ * Verifies that the nodes will own what a command writes below `prefix` in a directory store.
+ *
+ * @throws ERR_STORE_REFUSED naming the user that must run the command.
+ */
+export async function requireStoreOwner(store: ObjectStore, prefix: string): Promise<void> {
+  if (!(store instanceof DirectoryStore)) return;
+  const directory = join(store.name, prefix);
+  const uid = await findOtherOwner(directory);
+  if (uid !== null)
+    throw storeRefused(`Cannot write to the backup: ${describeOtherOwner(directory, uid)}`);
+}
+
+/** Returns true if this is a directory store in which only root can create objects. */
+export async function isWritableOnlyByRoot(store: ObjectStore): Promise<boolean> {
+  if (!(store instanceof DirectoryStore) || process.platform === 'win32') return false;
+  const { uid, gid, mode } = await stat(store.name);
+  return uid === 0 && (mode & (gid === 0 ? 0o002 : 0o022)) === 0;
+}

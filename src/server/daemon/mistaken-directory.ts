@@ -1,0 +1,89 @@
+// Recognises directories whose data an operator expects a node to serve, but in which it would
+// start empty and pass every probe.
+import { readdir } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { lineForShell } from '../../base/index.ts';
+import { systemErrorCode } from '../../io/system/index.ts';
+
+const list = (directory: string): Promise<string[]> => readdir(directory).catch(() => []);
+
+/** A node that is rejoining has moved its identity file aside. */
+const isNodeFile = (name: string): boolean => name === 'node' || name === 'rejoin';
+
+const chooseEmpty = 'choose an empty directory';
+
+/**
+ * Explains why a new node must not start in `directory`, or returns `null`. A directory that a node
+ * has already used is always accepted.
+ */
+export async function explainMistakenDirectory(directory: string): Promise<string | null> {
+  const names = await list(directory);
+  if (names.some(isNodeFile)) return null;
+  const own = await explainEtcd(directory, names);
+  if (own !== null) return own;
+
+  const nodes: string[] = [];
+  let inside: string | null = null;
+  for (const name of names) {
+    const path = join(directory, name);
+    const children = await list(path);
+    if (children.includes('node') && children.includes('state')) nodes.push(name);
+    // Debian's package uses /var/lib/etcd/default, and etcd's own default is NAME.etcd.
+    inside ??= await explainEtcd(path, children);
+  }
+  if (nodes.length > 0)
+    return `it contains the data directories ${nodes.join(', ')}: choose one of them, or an empty directory`;
+  return inside ?? (await explainOtherData(directory, names));
+}
+
+async function explainEtcd(directory: string, names: readonly string[]): Promise<string | null> {
+  if (names.includes('member') && (await isEtcdMember(join(directory, 'member'))))
+    return describeMigration(join(directory, 'member/snap/db'));
+  if (names.includes('snap') && (await list(join(directory, 'snap'))).includes('db'))
+    return describeMigration(join(directory, 'snap/db'));
+  if (names.includes('db') && resolve(directory).endsWith(join('member', 'snap')))
+    return describeMigration(join(directory, 'db'));
+  // The WAL may be on a disk of its own, and does not record where the database is.
+  if (names.some((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/.test(name))) {
+    const snap = join(dirname(resolve(directory)), 'snap');
+    const isBeside = (await list(snap)).includes('db');
+    return describeMigration(isBeside ? join(snap, 'db') : 'ETCD_DATA_DIR/member/snap/db');
+  }
+  return null;
+}
+
+/** etcd makes `member` private, so a node that runs as another user sees only its name. */
+const isEtcdMember = (directory: string): Promise<boolean> =>
+  readdir(directory).then(
+    (names) => names.includes('snap') || names.includes('wal'),
+    (error: unknown) => systemErrorCode(error) === 'EACCES',
+  );
+
+function describeMigration(database: string): string {
+  const offline = lineForShell(['doozer', 'etcd', 'import', '--skip-hash-check', database]);
+  return [
+    'it contains the data of etcd, which must be imported.',
+    'Stop the clients of etcd, run "etcdctl snapshot save etcd.db" against etcd, and stop it.',
+    'Start doozerd with --etcd and an empty --data-dir, set DOOZER_URI to its address, and run "doozer etcd import etcd.db" before any client starts.',
+    `If etcd can no longer run, use "${offline}", which may lack the last writes`,
+  ].join(' ');
+}
+
+async function explainOtherData(
+  directory: string,
+  names: readonly string[],
+): Promise<string | null> {
+  const has = async (name: string, pattern: RegExp): Promise<boolean> =>
+    names.includes(name) && (await list(join(directory, name))).some((file) => pattern.test(file));
+  if (names.includes('doozer-backup')) {
+    const restore = lineForShell(['doozerd', 'restore', 'DIR', '--from', directory]);
+    return `it is a backup store; pass it as --backup, or run "${restore} --cluster NAME"`;
+  }
+  if (names.some((name) => /^(\d{8,16}\.seg|\d{16}-\d{16}\.snap)$/.test(name)))
+    return `it is part of a node's data directory; choose "${dirname(resolve(directory))}"`;
+  if (await has('raft', /^(raft\.db|wal)$/))
+    return `it contains the data of Consul or a similar server, which doozerd cannot read; ${chooseEmpty}`;
+  if (await has('version-2', /^(log|snapshot)\./))
+    return `it contains the data of ZooKeeper, which doozerd cannot read; ${chooseEmpty}`;
+  return null;
+}
