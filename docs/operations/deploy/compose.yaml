@@ -6,7 +6,7 @@
 name: doozer
 
 x-node: &node
-  image: doozer:0.3.0
+  image: doozer:0.4.0
   pull_policy: never
   restart: unless-stopped
   # On SIGTERM, a node transfers leadership and completes accepted requests within 9 seconds.
@@ -20,6 +20,7 @@ x-node: &node
 x-environment: &environment
   DOOZERD_CLUSTER: prod
   DOOZERD_SEED: doozer-1,doozer-2,doozer-3
+  DOOZERD_MIN_VOTERS: "3"
   DOOZERD_BACKUP: /backup
   DOOZERD_SECRET: ${CLUSTER_SECRET:?set CLUSTER_SECRET to the secret of the cluster}
   # For "docker compose exec doozer-1 doozer ...".
@@ -55,7 +56,7 @@ services:
 
   # Not part of "up", so that a missing backup volume is never mistaken for an empty backup.
   init-backup:
-    image: doozer:0.3.0
+    image: doozer:0.4.0
     pull_policy: never
     profiles: [setup]
     entrypoint: [doozer, backup, init, /backup]

@@ -8,6 +8,7 @@ metadata:
 data:
   doozerd.yaml: |
     cluster: prod
+    min-voters: 3
     backup-key: /run/secrets/doozer/backup-key
     backup-keep: 7d,30d
 ---
@@ -89,7 +90,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: doozerd
-          image: registry.example/doozer:0.3.0
+          image: registry.example/doozer:0.4.0
           args: [--config, /etc/doozer/doozerd.yaml]
           envFrom:
             # DOOZERD_BACKUP, and the AWS_ variables for the store.
