@@ -53,6 +53,7 @@ const excludedFromAll: ReadonlySet<string> = new Set([
   'registry-down',
   'replicas',
   'sizes',
+  'systemd',
 ]);
 /** Drills mostly wait, so `all` runs this many concurrently. */
 const concurrency = 2;
