@@ -11,7 +11,7 @@ import { remove, withoutSession } from './write.ts';
 /** Handles DELETE, which deletes a whole subtree if `recursive` is set. */
 export async function removeFileOrTree(exchange: Exchange, path: string): Promise<void> {
   const { parameters, session } = exchange;
-  if (parameters.flag('recursive')) return removeTree(exchange, path.replace(/(?<=[^/])\/$/, ''));
+  if (parameters.flag('recursive')) return removeTree(exchange, path);
   const refusal = session.client.getWriteRefusal(path);
   if (refusal !== null) throw new Problem(refusal.code, refusal.message);
   if (parameters.text('guard') === null) return remove(exchange, path);
@@ -30,6 +30,11 @@ async function removeTree(exchange: Exchange, path: string): Promise<void> {
   if (path === '/' && guard === null) {
     const detail = 'Deleting the whole tree needs "guard"; pass the current revision';
     throw new Problem('ERR_BAD_ARGUMENT', detail);
+  }
+  if (/[^/]\/$/.test(path)) {
+    const detail =
+      'The path ends in an empty name; to delete the whole directory, omit the last slash';
+    throw new Problem('ERR_BAD_PATH', detail);
   }
   let deletion: TreeDeletion | undefined;
   try {

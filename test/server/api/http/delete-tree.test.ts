@@ -21,7 +21,7 @@ describe.each([3, 4])('under behaviour version %i', (version) => {
   test('deletes a directory, a file or nothing', async () => {
     const { left, node, remove } = await open(version, [...many, '/ab', '/b']);
     const expected = { path: '/a', revision: 2202, deleted: 1100, kept: 0 };
-    expect((await remove('/a/?recursive')).json).toEqual(expected);
+    expect((await remove('/a?recursive')).json).toEqual(expected);
     expect((await remove('/a?recursive')).json).toEqual({ ...expected, deleted: 0 });
     expect((await remove('/b?recursive')).json).toMatchObject({ deleted: 1 });
     expect(left()).toEqual(['/ab']);
@@ -54,6 +54,9 @@ test.each([
   ['/a?guard=5', {}],
   ['/a?recursive&guard=x', {}],
   ['/a?recursive', { 'if-match': '"1"' }],
+  ['/a/?recursive', {}],
+  ['/a%2F?recursive', {}],
+  ['/a/?recursive&guard=9999', {}],
   ['/?recursive', {}],
   ['?recursive', {}],
   ['//?recursive', {}],
