@@ -20,7 +20,8 @@ export default defineConfig({
     globalSetup: ['test/support/build.ts'],
     setupFiles: ['test/support/seed.ts'],
     // Test files share their worker's modules, which cuts 40 small files from 4.7 s to 0.5 s. This
-    // is safe because src/ has no module-level state. Tests must undo any changes to their process.
+    // is safe because src/ has no module-level state except the library's warnings. Tests must undo
+    // any changes to their process.
     isolate: false,
     pool: 'forks',
     // One extra worker, because tests with real nodes spend much of their time waiting.

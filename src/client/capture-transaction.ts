@@ -1,11 +1,19 @@
 // Validates the arguments of `transact`, and copies them so that the caller may reuse its arrays and buffers.
-import { isBytes, isRecord, limits, noLease, truncateForMessage } from '../base/index.ts';
+import {
+  intendedOption,
+  isBytes,
+  isRecord,
+  limits,
+  noLease,
+  truncateForMessage,
+} from '../base/index.ts';
 import { transactionBytes } from '../protocol/native/index.ts';
 import { frameOverheadBytes, tooLarge } from './arguments.ts';
 import { asksForExpiry, callRules, isCondition, useCompare } from './option-rules.ts';
 import { captureOptions, type OptionRules } from './options.ts';
 import type { Branches, Compare, Operation, Transaction } from './transaction.ts';
 import type { CallOptions } from './types.ts';
+import { warn } from './warnings.ts';
 
 type Part = Compare | Operation;
 
@@ -66,13 +74,15 @@ export function captureTransaction(
  */
 const optionRulesFor = (parts: readonly Part[]): OptionRules<keyof CallOptions> => ({
   ...callRules,
-  unsupported: (name, value) => {
+  rejected: (name, value) => {
     if (Array.isArray(value)) {
       return ignoredParts(value, parts).some(isCompare)
         ? 'pass it in the first argument'
         : undefined;
     }
-    if (isCondition(name, value) && !parts.includes(value as Part)) return useCompare;
+    return isCondition(name, value) && !parts.includes(value as Part) ? useCompare : undefined;
+  },
+  ignored: (name) => {
     const lacksLease = (part: Part): boolean =>
       (part.kind === 'set' || part.kind === 'create') && part.lease === noLease;
     return asksForExpiry(name) && parts.some(lacksLease)
@@ -85,8 +95,8 @@ const ignoredParts = (values: readonly unknown[], parts: readonly unknown[]): un
   values.filter((part) => !parts.includes(part));
 
 /**
- * Throws if the transaction has an unknown property that holds compares or operations, or an option
- * that belongs in the second argument.
+ * Throws if an unknown property of the transaction holds its compares or one of its branches. Warns
+ * about an option that belongs in the second argument.
  */
 function checkNothingIsIgnored(
   transaction: Transaction,
@@ -95,13 +105,20 @@ function checkNothingIsIgnored(
 ): void {
   for (const [name, value] of Object.entries(transaction) as [string, unknown][]) {
     if (!value || lists.some((list) => list === name)) continue;
-    const ignored = ignoredParts(Array.isArray(value) ? value : [value], parts);
+    const values = Array.isArray(value) ? value : [value];
+    const ignored = ignoredParts(values, parts);
     let advice: string | undefined;
     if (ignored.some(isCompare)) advice = 'did you mean "compares"?';
     else if (transaction.ifTrue === undefined && ignored.some(isOperation)) {
       advice = 'did you mean "ifTrue"?';
+    } else if (
+      transaction.ifFalse === undefined &&
+      values.some(isOperation) &&
+      intendedOption(name, lists) === 'ifFalse'
+    ) {
+      advice = 'did you mean "ifFalse"?';
     } else if ((name === 'signal' || name === 'timeoutMs') && options[name] === undefined) {
-      advice = 'pass it in the second argument';
+      warn(`A transaction has no "${name}", so it is ignored; pass it in the second argument`);
     } else if (name === 'ifRevision' || name === 'ifAbsent') advice = useCompare;
     if (advice !== undefined)
       throw new TypeError(`A transaction has no "${truncateForMessage(name)}"; ${advice}`);

@@ -10,7 +10,7 @@ import { KeySpaces } from './key-spaces.ts';
 import type { KeyOf, Keys, KeysOptions } from './keys.ts';
 import type { Lease } from './lease.ts';
 import { Namespace } from './namespace.ts';
-import { callRules, closeRules, instanceRules, serviceRules } from './option-rules.ts';
+import { callRules, closeRules, drainRules, instanceRules, serviceRules } from './option-rules.ts';
 import { captureOptions, checkOptionNames } from './options.ts';
 import { PathPrefix } from './path-prefix.ts';
 import {
@@ -27,12 +27,14 @@ import type {
   ClientDeps,
   ClientOptions,
   CloseOptions,
+  DrainOptions,
   Health,
   Joiner,
   LeaseReport,
   Members,
   WaitOptions,
 } from './types.ts';
+import { warn } from './warnings.ts';
 import { withTimeout } from './with-timeout.ts';
 
 /** The timeout for each of the two requests that remove a registration when the client closes. */
@@ -238,9 +240,21 @@ export class Client extends Namespace {
   }
 
   /**
+   * Prepares the client for `close`. Stops every `lead` for good, and waits until no request,
+   * `update`, `deleteTree`, function under `withLock` or task of `lead` is in progress. Watches and
+   * waits for locks are not awaited. Returns `false` if the timeout passed first.
+   */
+  async drain(options: DrainOptions = {}): Promise<boolean> {
+    const { timeoutMs = this.#requests.timeoutMs } = captureOptions(options, drainRules);
+    checkDuration(timeoutMs, 'timeoutMs');
+    this.#components.draining.abort();
+    return this.#requests.pending.drain(timeoutMs);
+  }
+
+  /**
    * Closes the client. Pending requests fail with ERR_STOPPED, the session and the leases that the
    * client keeps alive are revoked, and the connection is closed. Waits at most half a second for
-   * the revocations; otherwise the leases expire on their own. With `drain`, pending requests may
+   * the revocations; otherwise the leases expire on their own. With `drain`, pending work may
    * finish first. The call is idempotent.
    */
   close(options: CloseOptions): Promise<void>;
@@ -248,9 +262,7 @@ export class Client extends Namespace {
   close(options?: CloseOptions): Promise<void> {
     const { drain, timeoutMs = this.#requests.timeoutMs } = captureCloseOptions(options);
     if (drain === true && this.#closing === null) {
-      this.#draining ??= this.#requests.pending
-        .drain(checkDuration(timeoutMs, 'timeoutMs'))
-        .then(() => this.close());
+      this.#draining ??= this.#drainAndClose(checkDuration(timeoutMs, 'timeoutMs'));
       return this.#draining;
     }
     this.#closing ??= this.#close();
@@ -259,6 +271,15 @@ export class Client extends Namespace {
 
   /** Supports `await using`, which calls `close`. */
   [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #drainAndClose(timeoutMs: number): Promise<void> {
+    if (!(await this.drain({ timeoutMs })) && this.#closing === null) {
+      warn(
+        `The client was closed with work still in progress after draining for ${timeoutMs} ms; raise "timeoutMs", or check the result of drain() before you call close()`,
+      );
+    }
     return this.close();
   }
 

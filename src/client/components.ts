@@ -4,6 +4,7 @@ import { Cleanups } from './cleanups.ts';
 import { ConnectionManager } from './connection-manager.ts';
 import { Enqueuer } from './enqueuer.ts';
 import { ConnectionEvents } from './events.ts';
+import { HeldLocks } from './held-locks.ts';
 import { KeepAlives } from './keep-alives.ts';
 import { Leases } from './leases.ts';
 import { Requests } from './requests.ts';
@@ -16,7 +17,10 @@ const connectTimeoutMs = 1500;
 
 export type ClientComponents = {
   readonly cleanups: Cleanups;
+  /** Aborted by `drain`, to stop every `lead`. */
+  readonly draining: AbortController;
   readonly enqueuer: Enqueuer;
+  readonly heldLocks: HeldLocks;
   readonly leases: Leases;
   /** Reports the first likely programming mistake, and ignores later ones. */
   readonly warnOnce: (text: string) => void;
@@ -68,5 +72,16 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     warn?.(text);
     warn = undefined;
   };
-  return { cleanups, enqueuer, keepAlives, leases, listeners, requests, sessions, warnOnce };
+  return {
+    cleanups,
+    draining: new AbortController(),
+    enqueuer,
+    heldLocks: new HeldLocks(deps.lockContext),
+    keepAlives,
+    leases,
+    listeners,
+    requests,
+    sessions,
+    warnOnce,
+  };
 }

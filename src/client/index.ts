@@ -14,6 +14,7 @@ export { Client } from './client.ts';
 export type { CampaignOptions, Leader, Leadership } from './election.ts';
 export type { ClientEvents, ClientListener } from './events.ts';
 export type { FileChange, FollowedFile, FollowedFiles } from './follow.ts';
+export type { HeldLock } from './held-locks.ts';
 export type { KeyOf, Keys, KeysOptions } from './keys.ts';
 export type { LeaderTask, LeadOptions } from './lead.ts';
 export type { Lease, LeaseOptions } from './lease.ts';
@@ -51,6 +52,7 @@ export type {
   Created,
   DeleteTreeOptions,
   Diagnostics,
+  DrainOptions,
   EntriesOptions,
   EventOptions,
   FileStat,
@@ -69,4 +71,5 @@ export type {
   WatchOptions,
 } from './types.ts';
 export type { Updater } from './update.ts';
+export { setWarningHandler } from './warnings.ts';
 export type { DeleteOptions, SetOptions } from './write-arguments.ts';

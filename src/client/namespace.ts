@@ -108,6 +108,7 @@ export class Namespace {
     this.#queues = {
       joins: new JoinLimiter(),
       cleanups,
+      clock: requests.deps.clock,
       floor: () => this.floor,
       enqueue: (start, options) =>
         enqueuer.enqueue(`Cannot create ${start}`, prefix.add(start), options),
@@ -297,11 +298,14 @@ export class Namespace {
    * deleted in several steps, and files that are written meanwhile are kept. Files below `/ctl` are
    * never deleted. `timeoutMs` applies to each request.
    *
-   * @throws The errors of `walk` and `transact`, with an unknown effect if some files were deleted.
+   * @throws ERR_BAD_PATH for a path that an empty variable may have produced: one that ends in a
+   * slash, `/` in a namespace whose prefix does, and the whole tree without a `guard`. The errors of
+   * `walk` and `transact`, with an unknown effect if some files were deleted.
    */
   async deleteTree(path: string, options: DeleteTreeOptions = {}): Promise<number> {
     const captured = captureOptions(options, deleteTreeRules);
     checkString(path, 'path');
+    if (path === '/') this.#prefix.checkDeletable(captured.guard !== undefined);
     const absolute = this.#prefix.addToDirectory(path);
     return this.#requests.pending.track(() => deleteTree(this.#requests, absolute, captured));
   }
@@ -433,10 +437,11 @@ export class Namespace {
    * that it has lost the lock; see `Lock`.
    *
    * @throws ERR_CANCELLED if the signal is aborted; ERR_LOCK_LOST if the cluster was unreachable
-   * for the length of the lease, or the waiter's file was deleted; the errors of `grant` and
-   * `create`.
+   * for the length of the lease, or the waiter's file was deleted; ERR_BAD_ARGUMENT inside
+   * `withLock` on the same path, because locks are not reentrant; the errors of `grant` and `create`.
    */
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {
+    this.#checkNotHeld(path);
     return this.#acquire('the lock', path, options, (given) =>
       acquireLock(this.#queues, path, given),
     );
@@ -455,7 +460,15 @@ export class Namespace {
   ): Promise<T> {
     checkFunction(work, 'work');
     const lock = await this.lock(path, options);
-    return this.#requests.pending.track(() => runWithLock(lock, work));
+    const held = { path: this.#prefix.addToDirectory(path || '/'), lock };
+    return this.#requests.pending.track(() =>
+      this.#components.heldLocks.run(held, () => runWithLock(lock, work)),
+    );
+  }
+
+  #checkNotHeld(path: string): void {
+    checkString(path, 'path');
+    this.#components.heldLocks.checkNotHeld(this.#prefix.addToDirectory(path || '/'));
   }
 
   /**
@@ -560,6 +573,7 @@ export class Namespace {
     const captured = captureOptions(options, campaignRules);
     const action = `Cannot campaign at ${checkString(path, 'path')}`;
     const bytes = copyBody(value);
+    this.#checkNotHeld(path);
     return this.#within(action, captured, (bounds) =>
       campaign(this.#queues, path, bytes, { ...captured, ...bounds }),
     );
@@ -568,9 +582,10 @@ export class Namespace {
   /**
    * Campaigns at `path`, and calls `task` each time this client is elected. When the leadership is
    * lost, it aborts the task's signal, waits for the task, and campaigns again, however long an
-   * outage lasts. Resigns and resolves when the signal is aborted or the client is closed.
+   * outage lasts. Resigns and resolves when the signal is aborted, or the client is drained or closed.
    *
-   * @throws The errors of `campaign` and `task`, except those that an outage causes.
+   * @throws The errors of `campaign` and `task`, except those that an outage or the abort causes.
+   * An error of a task that has lost the leadership goes to `onRetry` instead.
    */
   async lead(
     path: string,
@@ -583,8 +598,11 @@ export class Namespace {
     const bytes = copyBody(value);
     checkFunction(task, 'task');
     if (onRetry !== undefined) checkFunction(onRetry, 'onRetry option');
-    const next = () => this.campaign(path, bytes, campaignOptions);
-    return lead(this.#requests.deps, next, task, captured);
+    const next = (signal: AbortSignal) =>
+      this.campaign(path, bytes, { ...campaignOptions, signal });
+    const { deps, pending } = this.#requests;
+    const draining = this.#components.draining.signal;
+    return lead({ ...deps, draining, pending }, next, task, captured);
   }
 
   /** Returns the leader of the election at `path`, or `null` if there is none. */

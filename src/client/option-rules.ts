@@ -28,8 +28,8 @@ export const useCompare = `use ${compareAdvice}`;
 export const otherConditions = (name: string, value: unknown): string | undefined =>
   isCondition(name, value) ? `use "guard", or ${compareAdvice}` : undefined;
 
-export const counterAdvice = (name: string, value: unknown): string | undefined =>
-  asksForExpiry(name) ? 'a counter cannot be given a lease' : otherConditions(name, value);
+export const counterAdvice = (name: string): string | undefined =>
+  asksForExpiry(name) ? 'a counter cannot be given a lease' : undefined;
 
 /**
  * Returns advice for an unsupported option of `createNumbered`. `ifAbsent` is tolerated, because a
@@ -55,7 +55,7 @@ export const readRules = {
 export const listRules = {
   ...readRules,
   names: ['after', 'limit', ...readRules.names],
-  unsupported: (name) =>
+  ignored: (name) =>
     name === 'offset' ? 'use "after" with the last item of the previous page' : undefined,
 } as const satisfies OptionRules;
 
@@ -70,12 +70,13 @@ export const writeRules = {
 
 export const createRules = {
   names: ['lease', ...callOptionNames],
-  unsupported: creationAdvice,
+  rejected: creationAdvice,
 } as const satisfies OptionRules;
 
 export const countRules = {
   names: ['guard', ...callOptionNames],
-  unsupported: counterAdvice,
+  rejected: otherConditions,
+  ignored: counterAdvice,
 } as const satisfies OptionRules;
 
 export const grantRules = { names: ['keep', ...callOptionNames] } as const satisfies OptionRules;
@@ -98,6 +99,8 @@ export const deleteTreeRules = {
   names: ['guard', 'onProgress', ...callOptionNames],
   isStrict: true,
 } as const satisfies OptionRules;
+
+export const drainRules = { names: ['timeoutMs'] } as const satisfies OptionRules;
 
 export const closeRules = { names: ['drain', 'timeoutMs'] } as const satisfies OptionRules;
 

@@ -1,5 +1,6 @@
 // Validates and copies the options of a call. docs/guides/client.md, "Arguments and options", states the rule.
 import { intendedOption, isAbortSignal, optionHint, truncateForMessage } from '../base/index.ts';
+import { warn } from './warnings.ts';
 
 /** The options of one kind of method. */
 export type OptionRules<Name extends string = string> = {
@@ -10,8 +11,10 @@ export type OptionRules<Name extends string = string> = {
   readonly waitsForever?: true;
   /** Common property names that only resemble an option. */
   readonly unrelated?: readonly string[];
-  /** Returns advice if the method cannot do what the property `name` asks for. */
-  readonly unsupported?: (name: string, value: unknown) => string | undefined;
+  /** Returns advice if the property is a condition that the method cannot apply. It is rejected. */
+  readonly rejected?: (name: string, value: unknown) => string | undefined;
+  /** Returns advice if the property asks for anything else that the method cannot do. It causes a warning. */
+  readonly ignored?: (name: string, value: unknown) => string | undefined;
 };
 
 /** Fails to compile if `Options` gains an option that the rules do not name, which would be dropped. */
@@ -29,9 +32,18 @@ const flags: ReadonlySet<string> = new Set([
 ]);
 
 /**
+ * The conditions, credentials and TLS settings. A mistake in one of these is rejected. Any other
+ * mistake only causes a warning, because programs that contain it have always run.
+ */
+const protectedOptions: ReadonlySet<string> = new Set([
+  ...['ifAbsent', 'ifRevision', 'guard', 'compares', 'clusterName', 'lineage'],
+  ...['secret', 'tls', 'caFile', 'certFile', 'keyFile'],
+]);
+
+/**
  * Returns a copy of the known options in `given`, so that the caller may change or reuse the object afterwards.
  *
- * @throws TypeError if `given` is not an options object, or has a property that must not be ignored.
+ * @throws TypeError if a condition, a credential or TLS would be dropped.
  */
 export function captureOptions<Options extends object, Name extends string>(
   given: Options | undefined,
@@ -39,7 +51,8 @@ export function captureOptions<Options extends object, Name extends string>(
 ): Options {
   const captured: Record<string, unknown> = {};
   if (given === undefined || isStrayArgument(given, rules)) return captured as Options;
-  checkIsOptions(given, rules.names);
+  checkIsOptions(given, rules);
+  if (typeof given !== 'object') return captured as Options;
   for (const name of rules.names) {
     const value = (given as Properties)[name];
     if (value === undefined) continue;
@@ -50,33 +63,44 @@ export function captureOptions<Options extends object, Name extends string>(
   return captured as Options;
 }
 
-/** Throws a `TypeError` for an unknown property of `given` that could change the outcome if it were ignored. */
+/**
+ * Warns about each unknown property of `given` that was probably meant as an option.
+ *
+ * @throws TypeError if a condition, a credential or TLS would be dropped.
+ */
 export function checkOptionNames(given: object, rules: OptionRules): void {
   const { names } = rules;
   for (const name of Object.keys(given)) {
     if (names.includes(name)) continue;
-    const advice = rules.isStrict
-      ? optionHint(name, names)
-      : adviceFor(name, given as Properties, rules);
-    if (advice !== undefined)
-      throw new TypeError(`There is no option "${truncateForMessage(name)}"; ${advice}`);
+    const mistake = rules.isStrict
+      ? { advice: optionHint(name, names), isFatal: true }
+      : findMistake(name, given as Properties, rules);
+    if (mistake === null) continue;
+    const problem = `There is no option "${truncateForMessage(name)}"`;
+    if (mistake.isFatal) throw new TypeError(`${problem}; ${mistake.advice}`);
+    warn(`${problem}, so it is ignored; ${mistake.advice}`);
   }
 }
 
-/** Returns `undefined` if the property `name` is harmless. */
-function adviceFor(
+/** Returns `null` if the property `name` is harmless. */
+function findMistake(
   name: string,
   given: Properties,
-  { names, unrelated, unsupported }: OptionRules,
-): string | undefined {
-  if (unrelated?.includes(name) || isFieldOfResult(name, given)) return undefined;
+  { ignored, names, rejected, unrelated }: OptionRules,
+): { readonly advice: string; readonly isFatal: boolean } | null {
+  if (unrelated?.includes(name) || isFieldOfResult(name, given)) return null;
   const value = given[name];
-  if (value === undefined || value === null) return undefined;
+  if (value === undefined || value === null) return null;
   const intended = intendedOption(name, names);
   // `false` asks for the default, except where the default is to keep a lease alive or to wait.
-  if (value === false && intended !== 'keep' && name !== 'wait') return undefined;
-  if (intended === null) return unsupported?.(name, value);
-  return given[intended] === undefined ? `did you mean "${intended}"?` : undefined;
+  if (value === false && intended !== 'keep' && name !== 'wait') return null;
+  if (intended !== null) {
+    if (given[intended] !== undefined) return null;
+    return { advice: `did you mean "${intended}"?`, isFatal: protectedOptions.has(intended) };
+  }
+  const rejection = rejected?.(name, value);
+  const advice = rejection ?? ignored?.(name, value);
+  return advice === undefined ? null : { advice, isFatal: rejection !== undefined };
 }
 
 /** The `revision` of a file, an event or another result describes it, and is not a request for that revision. */
@@ -102,17 +126,20 @@ function isStrayArgument(given: unknown, rules: OptionRules): boolean {
   return !bareOptions[typeof given]?.some((name) => rules.names.includes(name));
 }
 
-function checkIsOptions(given: unknown, names: readonly string[]): void {
+/** Reports a value that was passed in place of the options. */
+function checkIsOptions(given: unknown, { isStrict, names }: OptionRules): void {
   if (typeof given !== 'object' || Array.isArray(given)) {
     const actual = Array.isArray(given) ? 'an array' : `a ${typeof given}`;
-    throw new TypeError(`Expected an object such as { ${names.join(', ')} }, not ${actual}`);
-  }
-  const { leftMs } = given as Properties;
-  if (isAbortSignal(given) && !('signal' in (given as object))) {
-    throw new TypeError('Expected options, not an AbortSignal; did you mean { signal }?');
-  }
-  if (typeof leftMs === 'function' && names.includes('lease')) {
-    throw new TypeError('Expected options, not a lease; did you mean { lease }?');
+    const message = `Expected an object such as { ${names.join(', ')} }, not ${actual}`;
+    const mayBeCondition = names.includes(typeof given === 'number' ? 'guard' : 'compares');
+    if (isStrict || mayBeCondition) throw new TypeError(message);
+    warn(`${message}, which is ignored`);
+  } else if (isAbortSignal(given) && !('signal' in (given as object))) {
+    warn('Expected options, not an AbortSignal, which is ignored; did you mean { signal }?');
+  } else if (typeof (given as Properties)['leftMs'] === 'function' && names.includes('lease')) {
+    const message = 'Expected options, not a lease';
+    if (isStrict) throw new TypeError(`${message}; did you mean { lease }?`);
+    warn(`${message}, which is ignored; did you mean { lease }?`);
   }
 }
 
@@ -124,14 +151,14 @@ function checkSignal(value: unknown): void {
   throw new TypeError(`The signal must be an AbortSignal, not ${actual}`);
 }
 
-/**
- * Converts an option to a boolean, accepting only unambiguous values. A string such as "false" is
- * rejected, because it is truthy.
- */
+/** Converts an option to a boolean, and reports an ambiguous value such as the truthy string "false". */
 function toFlag(name: string, value: unknown): boolean | null {
   if (value === null) return null;
   if (!value) return false;
   if (value === true || value === 1 || value === 'true' || value === '1') return true;
   const actual = typeof value === 'string' ? `"${truncateForMessage(value)}"` : `a ${typeof value}`;
-  throw new TypeError(`The option "${name}" must be true or false, not ${actual}`);
+  const message = `The option "${name}" must be true or false, not ${actual}`;
+  if (protectedOptions.has(name)) throw new TypeError(message);
+  warn(`${message}; it is taken as true`);
+  return true;
 }

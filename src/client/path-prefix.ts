@@ -6,16 +6,33 @@ import type { Branches } from './transaction.ts';
 export class PathPrefix {
   /** The namespace's directory, or the empty string for the whole tree. */
   readonly #text: string;
+  /** The prefix was given with a trailing slash, as `/tenants/${id}` is for an empty id. */
+  readonly #endsInEmptyName: boolean;
 
-  constructor(text = '') {
+  constructor(text = '', endsInEmptyName = false) {
     this.#text = text;
+    this.#endsInEmptyName = endsInEmptyName;
   }
 
   /** Returns the prefix of a nested namespace. A trailing slash is optional. */
   below(directory: string): PathPrefix {
     const path = directory.replace(/(?<=.)\/$/, '');
     if (parsePath(path) === null) throw badPath(directory, pathSyntaxHint);
-    return path === '/' ? this : new PathPrefix(this.#text + path);
+    return new PathPrefix(path === '/' ? this.#text : this.#text + path, directory.endsWith('/'));
+  }
+
+  /** @throws ERR_BAD_PATH if an empty variable may have made this the directory to delete. */
+  checkDeletable(hasGuard: boolean): void {
+    const directory = truncateForMessage(this.#text);
+    if (directory === '' && !hasGuard) {
+      const message =
+        'Cannot delete "/": to delete the whole tree, pass a guard, such as { guard: -1 }';
+      throw new ClusterError('ERR_BAD_PATH', message);
+    }
+    if (directory !== '' && this.#endsInEmptyName) {
+      const message = `Cannot delete the namespace "${directory}/": it ends in an empty name; to delete all of "${directory}", omit the last slash`;
+      throw new ClusterError('ERR_BAD_PATH', message);
+    }
   }
 
   /** Prefixes a path or glob. A relative one is rejected, because it would name a sibling of the namespace. */

@@ -4,7 +4,7 @@ import type { Clock } from '../io/interfaces/index.ts';
 export class PendingWork {
   readonly #clock: Clock;
   #count = 0;
-  #onIdle: (() => void) | null = null;
+  readonly #onIdle = new Set<() => void>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -19,7 +19,7 @@ export class PendingWork {
   }
 
   end(): void {
-    if (--this.#count === 0) this.#onIdle?.();
+    if (--this.#count === 0) for (const check of this.#onIdle) check();
   }
 
   async track<T>(work: () => Promise<T>): Promise<T> {
@@ -31,18 +31,22 @@ export class PendingWork {
     }
   }
 
-  /** Resolves when no work is in progress, or after `timeoutMs`. Call it at most once. */
-  drain(timeoutMs: number): Promise<void> {
+  /** Resolves with true when no work is in progress, or with false after `timeoutMs`. */
+  drain(timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
-      const timer = this.#clock.after(timeoutMs, resolve);
+      const finish = (): void => {
+        timer.cancel();
+        this.#onIdle.delete(check);
+        resolve(this.isIdle);
+      };
+      const timer = this.#clock.after(timeoutMs, finish);
       // Check a loop iteration later, because the caller of a finished request may send its next one.
-      this.#onIdle = () =>
+      const check = (): void =>
         this.#clock.soon(() => {
-          if (this.#count > 0) return;
-          timer.cancel();
-          resolve();
+          if (this.isIdle) finish();
         });
-      this.#onIdle();
+      this.#onIdle.add(check);
+      check();
     });
   }
 }

@@ -1,6 +1,7 @@
 import { ClusterError } from '../base/index.ts';
 import { sequencePath } from '../core/paths/index.ts';
-import { offAbort, onAbort } from '../io/async/index.ts';
+import { forwardAbort, offAbort, onAbort } from '../io/async/index.ts';
+import type { Clock } from '../io/interfaces/index.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { Event } from './bodies.ts';
 import type { Enqueued, EnqueueOptions } from './enqueuer.ts';
@@ -14,6 +15,7 @@ import type { CallOptions, Created, Reading, WatchOptions } from './types.ts';
 
 /** The client methods that a queue uses. */
 export type QueueClient = EntryClient & {
+  readonly clock: Clock;
   readonly joins: JoinLimiter;
   enqueue(prefix: string, options: EnqueueOptions): Promise<Enqueued | null>;
   grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
@@ -90,6 +92,8 @@ export type Blocker = {
   readonly glob: string;
   readonly at: number;
   readonly isRelevant: (event: Event) => boolean;
+  /** Set if it can also end without such an event: the time after which to check again. */
+  readonly recheckMs?: number;
 };
 
 /** Returns `null` if the entry need not wait, and `missing` if its file no longer exists. */
@@ -243,8 +247,7 @@ export class QueueEntry implements Lock {
         this.#throwIfLostOrCancelled(signal);
         if (blocker === null) return;
         if (blocker === undefined) continue;
-        const options = { from: blocker.at + 1, signal: ended.signal };
-        await waitForEvent(this.#client, blocker.glob, options, blocker.isRelevant);
+        await waitForBlocker(this.#client, blocker, ended.signal);
       }
     } finally {
       for (const cause of causes) offAbort(cause, end);
@@ -408,6 +411,24 @@ export const untilDeleted = ({ path, at }: SeenEntry): Blocker => ({
   at,
   isRelevant: isDeletion,
 });
+
+async function waitForBlocker(
+  client: QueueClient,
+  { at, glob, isRelevant, recheckMs }: Blocker,
+  signal: AbortSignal,
+): Promise<unknown> {
+  const from = at + 1;
+  if (recheckMs === undefined) return waitForEvent(client, glob, { from, signal }, isRelevant);
+  const recheck = new AbortController();
+  forwardAbort(recheck, signal);
+  const timer = client.clock.after(recheckMs, () => recheck.abort());
+  try {
+    return await waitForEvent(client, glob, { from, signal: recheck.signal }, isRelevant);
+  } finally {
+    timer.cancel();
+    recheck.abort();
+  }
+}
 
 /**
  * Returns the next event that `isRelevant` accepts, or `null` if the start revision was compacted or

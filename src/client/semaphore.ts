@@ -1,13 +1,20 @@
-// A semaphore is a queue whose first `permits` entries are the holders. Only the first waiter watches
-// the holders. Every other waiter watches its predecessor, which rewrites its own file once it holds
-// a permit. A release therefore wakes two waiters, however long the queue is.
+// A semaphore is a queue whose first `permits` entries are the holders. A waiter near the head knows
+// the entries before it, and counts their deletions. Every other waiter watches its predecessor, which
+// rewrites its own file once it holds a permit, so the cost of a release does not grow with the queue.
+// That chain breaks if the predecessor uses another number of permits, so those waiters also poll.
 import { limits } from '../base/index.ts';
 import { checkInteger } from './arguments.ts';
+import type { Event } from './bodies.ts';
 import { type LockOptions, releaseOnError } from './lock.ts';
 import { type Blocker, isDeletion, type Lock, type QueueClient, QueueEntry } from './queue.ts';
 import { childPath, findPredecessor, isEntry, type QueueFile } from './queue-search.ts';
 import { put } from './transaction.ts';
 import type { CallOptions } from './types.ts';
+
+/** The number of waiters that can count deletions. Each of them receives every release. */
+const countingWaitersMax = 32;
+const recheckMsMin = 2000;
+const recheckMsMax = 60_000;
 
 export function checkPermits(permits: number): void {
   const max = limits.semaphorePermitsMax;
@@ -24,23 +31,31 @@ export async function acquirePermit(
 ): Promise<Lock> {
   const entry = await QueueEntry.join(client, directory, options, options.signal);
   const glob = childPath(directory, '*');
+  const headLength = permits + countingWaitersMax;
   let hasSuccessor = false;
+  let recheckMs = recheckMsMin / 2;
 
   async function findBlocker(bounds: CallOptions): Promise<Blocker | null | 'missing'> {
     for (;;) {
-      const { at, files } = await readEntries(client, glob, permits + 1, bounds);
+      const { at, files } = await readEntries(client, glob, headLength, bounds);
       const position = files.findIndex(({ path }) => path >= entry.path);
-      if (position === permits) return { glob, at, isRelevant: isDeletion };
+      if (position >= permits) {
+        const earlier = new Set(files.slice(0, position).map(({ path }) => path));
+        const isRelevant = (event: Event): boolean =>
+          isDeletion(event) && earlier.delete(event.path) && earlier.size < permits;
+        return { glob, at, isRelevant };
+      }
       if (position >= 0) {
         hasSuccessor = position < files.length - 1;
         return files[position]?.created === entry.token ? null : 'missing';
       }
-      const firstWaiter = files[permits];
-      if (firstWaiter === undefined) return 'missing';
+      const lastOfHead = files[headLength - 1];
+      if (lastOfHead === undefined) return 'missing';
       const predecessor = await findPredecessor(client, entry.path, bounds);
-      // Otherwise all waiters before this one have left since the first read.
-      if (predecessor !== null && predecessor.path >= firstWaiter.path)
-        return { glob: predecessor.path, at, isRelevant: () => true };
+      // This entry has moved into the head since the first read.
+      if (predecessor === null || predecessor.path < lastOfHead.path) continue;
+      recheckMs = Math.min(recheckMs * 2, recheckMsMax);
+      return { glob: predecessor.path, at, isRelevant: () => true, recheckMs };
     }
   }
 

@@ -129,18 +129,22 @@ type WriteTerms = {
 
 const putRules = {
   names: ['guard', 'ifAbsent', 'lease'],
-  unsupported: otherConditions,
+  rejected: otherConditions,
 } as const satisfies OptionRules;
 const delRules = {
   names: ['guard'],
-  unsupported: (name, value) =>
-    name === 'recursive' ? 'del() deletes one file' : otherConditions(name, value),
+  rejected: otherConditions,
+  ignored: (name) => (name === 'recursive' ? 'del() deletes one file' : undefined),
 } as const satisfies OptionRules;
 const createRules = {
   names: ['lease'],
-  unsupported: creationAdvice,
+  rejected: creationAdvice,
 } as const satisfies OptionRules;
-const countRules = { names: ['guard'], unsupported: counterAdvice } as const satisfies OptionRules;
+const countRules = {
+  names: ['guard'],
+  rejected: otherConditions,
+  ignored: counterAdvice,
+} as const satisfies OptionRules;
 
 const leaseIdForWrite = (path: string, lease: Lease | number | undefined): LeaseId =>
   toLiveLeaseId(`Cannot write ${checkString(path, 'path')}`, lease);

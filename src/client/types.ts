@@ -9,6 +9,7 @@ import type {
   WrittenBy,
 } from '../protocol/native/index.ts';
 import type { FileContent } from './bodies.ts';
+import type { LockContext } from './held-locks.ts';
 
 /** The dependencies of a client: network, clock and randomness. */
 export type ClientDeps = {
@@ -22,6 +23,8 @@ export type ClientDeps = {
   /** Reports a likely programming mistake that is not an error. */
   readonly warn?: (text: string) => void;
   readonly diagnostics?: Diagnostics;
+  /** Without it, a nested `withLock` is not detected. */
+  readonly lockContext?: LockContext;
 };
 
 /** Observes the requests and connections of a client. Its functions must not throw. */
@@ -118,12 +121,15 @@ export type ListOptions = ReadOptions & {
   readonly limit?: number | undefined;
 };
 
+/** The options of `Client.drain`. */
+export type DrainOptions = {
+  /** The longest time to wait. Defaults to the client's `requestTimeoutMs`. */
+  readonly timeoutMs?: number;
+};
+
 /** The options of `Client.close`. */
 export type CloseOptions = {
-  /**
-   * Waits until no request, `update`, `deleteTree` or function under `withLock` is in progress.
-   * Watches and waits for locks are not awaited. Defaults to `false`.
-   */
+  /** Calls `Client.drain` first, and emits a warning if that times out. Defaults to `false`. */
   readonly drain?: boolean;
   /** The longest time to drain. Defaults to the client's `requestTimeoutMs`. */
   readonly timeoutMs?: number;
@@ -176,7 +182,8 @@ export type DeleteTreeOptions = CallOptions & {
   /**
    * If any file was written after this revision, the call deletes nothing and fails with
    * ERR_REV_MISMATCH. It also fails if it finds such a file while deleting, after it has deleted
-   * the others. Defaults to -1, which is unconditional.
+   * the others. Defaults to -1, which is unconditional. Deleting the whole tree needs an explicit
+   * guard.
    */
   readonly guard?: number;
   /** Called after each step, with the number of files deleted so far. */

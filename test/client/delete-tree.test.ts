@@ -29,7 +29,7 @@ describe.each([
     expect(progress).toEqual([perStep, count]);
     expect(await client.deleteTree('/a')).toBe(0);
     expect(await client.deleteTree('/b')).toBe(1);
-    expect(await client.deleteTree('/')).toBe(2);
+    expect(await client.deleteTree('/', { guard: -1 })).toBe(2);
     expect(cluster.paths('/')).toEqual(['/ctl/name']);
     for (const path of ['/ctl', '/ctl/name', '/*', ''])
       await expect(client.deleteTree(path)).rejects.toMatchObject({ code: 'ERR_BAD_PATH' });

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeName, encodeName } from '../../src/client/connect/index.ts';
 import { parsePath } from '../../src/core/paths/index.ts';
+import { collectWarnings } from './warnings.ts';
 import { begin, outcomeOf } from './world.ts';
 
 describe('update', () => {
@@ -124,22 +125,58 @@ describe('close with drain', () => {
     expect(watching.of()).toMatchObject({ code: 'ERR_STOPPED' });
   });
 
-  it('closes after its timeout', async () => {
+  it('stops a task of lead, and keeps the leadership until the task has finished', async () => {
     const { client, world } = begin();
+    const gate = new AbortController();
+    const task = async (signal) => {
+      await once(signal, 'abort');
+      await once(gate.signal, 'abort');
+      await client.set('/saved', 'x');
+    };
+    const leading = outcomeOf(client.lead('/e', 'old', task));
+    await world.settle();
+    const candidate = outcomeOf(client.lead('/e', 'second', task));
+    const next = outcomeOf(world.client().campaign('/e', 'new'));
+    await world.settle();
+    const closed = outcomeOf(client.close({ drain: true }));
+    await world.settle();
+    expect([closed.of(), next.of(), candidate.of()]).toEqual(['pending', 'pending', undefined]);
+    gate.abort();
+    await world.settle();
+    expect([closed.of(), leading.of()]).toEqual([undefined, undefined]);
+    expect(next.of()).toMatchObject({ isLost: false });
+    expect(world.cluster.textAt('/saved')).toBe('x');
+  });
+
+  it('closes after its timeout, with a warning', async () => {
+    const { client, world } = begin();
+    const warnings = collectWarnings();
     world.fates('get', 'mute');
     const reading = outcomeOf(client.get('/a'));
     expect(
       await world.outcomeAfter(150, client.close({ drain: true, timeoutMs: 100 })),
     ).toBeUndefined();
     expect(reading.of()).toMatchObject({ code: 'ERR_STOPPED' });
+    expect(warnings).toEqual([expect.stringContaining('still in progress')]);
   });
 
-  it('rejects a misspelt option, but ignores the argument of a callback', async () => {
+  it('ignores the argument of a callback', async () => {
     const { client } = begin();
-    expect(() => client.close({ drian: true })).toThrow('did you mean "drain"');
     await client.close({ timeout: 5, status: 200 });
     await expect(client.get('/a')).rejects.toMatchObject({ code: 'ERR_STOPPED' });
   });
+});
+
+it('drain reports whether the work finished in time', async () => {
+  const { client, world } = begin();
+  const gate = new AbortController();
+  void client.withLock('/l', () => once(gate.signal, 'abort'));
+  await world.settle();
+  const patient = outcomeOf(client.drain());
+  expect(await world.outcomeAfter(150, client.drain({ timeoutMs: 100 }))).toBe(false);
+  gate.abort();
+  await world.settle();
+  expect(patient.of()).toBe(true);
 });
 
 describe('an error', () => {

@@ -1,6 +1,7 @@
-// Options that would be dropped are rejected before anything is sent. Harmless properties are ignored.
-import { describe, expect, it } from 'vitest';
+// A condition that would be dropped is rejected before anything is sent. Other mistakes cause a warning.
+import { beforeEach, describe, expect, it } from 'vitest';
 import { count, create, del, put, when } from '../../src/client/index.ts';
+import { collectWarnings } from './warnings.ts';
 import { begin, settle } from './world.ts';
 
 const { signal } = new AbortController();
@@ -8,7 +9,12 @@ const ifTrue = [put('/a', 'x')];
 const compares = [when.exists('/none')];
 const address = '10.0.0.5:80';
 
-describe('an option mistake that could change the outcome', () => {
+let warnings = [];
+beforeEach(() => {
+  warnings = collectWarnings();
+});
+
+describe('an option mistake that would drop a condition', () => {
   it.each([
     [(c) => c.transact({ compare: compares, ifTrue }), 'did you mean "compares"?'],
     [(c) => c.transact({ checks: compares, ifTrue }), 'did you mean "compares"?'],
@@ -16,23 +22,38 @@ describe('an option mistake that could change the outcome', () => {
     [(c) => c.transact({ success: ifTrue }), 'did you mean "ifTrue"?'],
     [(c) => c.transact({ writes: ifTrue }), 'did you mean "ifTrue"?'],
     [(c) => c.transact({ ifTrue, else: ifTrue }), 'did you mean "ifFalse"?'],
-    [(c) => c.transact({ ifTrue, signal }), 'pass it in the second argument'],
     [(c) => c.transact({ ifTrue }, { compares }), 'pass it in the first argument'],
     [(c) => c.transact({ ifTrue }, { guard: compares[0] }), 'use a compare'],
-    [(c) => c.transact({ ifTrue }, { ttl: 1 }), 'pass it to put()'],
     [(c) => c.transact({ compares: compares[0], ifTrue }), '"compares" must be an array'],
     [(c) => c.transact(ifTrue), 'not an array'],
     [(c) => c.transact(ifTrue[0]), 'Expected a transaction'],
     [(c) => c.set('/a', '', { revision: 1 }), 'did you mean "ifRevision"?'],
     [(c) => c.set('/a', '', { ifAbsent: 'yes' }), '"ifAbsent" must be true or false'],
     [(c) => c.set('/a', '', -1, { ifAbsent: true }), 'the guard -1 is the condition'],
-    [(c) => c.set('/a', '', -1, { ttl: 5 }), 'did you mean "lease"?'],
-    [(c) => c.set('/a', '', signal), 'did you mean { signal }?'],
     [(c) => c.delete('/a', -1, { ifRevision: 1 }), 'the guard -1 is the condition'],
-    [(c) => c.create('/a/', '', { leaseId: 1 }), 'did you mean "lease"?'],
-    [(c) => c.create('/a/', '', { id: 1, leftMs: () => 1 }), 'did you mean { lease }?'],
     [(c) => c.count('/a', 1, { gaurd: 0 }), 'did you mean "guard"?'],
     [(c) => c.count('/a', 1, { ifRevision: 1 }), 'use "guard"'],
+    [(c) => c.resumeLock({ path: '/a/1', token: '1', lease: 1 }), 'token must be a safe integer'],
+    [() => put('/a', '', { ifNotExists: true }), 'did you mean "ifAbsent"?'],
+    [() => put('/a', '', { ifAbsent: true, guard: 5 }), 'only one of'],
+    [() => del('/a', { rev: 1 }), 'did you mean "guard"?'],
+    [() => count('/a', 1, { ifAbsent: true }), 'use "guard"'],
+  ])('is rejected: %s', async (call, message) => {
+    const { client, node } = begin();
+    await expect(async () => call(client)).rejects.toThrow(message);
+    await settle();
+    expect(node.requests).toEqual([]);
+  });
+});
+
+describe('any other option mistake', () => {
+  it.each([
+    [(c) => c.transact({ ifTrue, signal }), 'pass it in the second argument'],
+    [(c) => c.transact({ ifTrue }, { ttl: 1 }), 'pass it to put()'],
+    [(c) => c.set('/a', '', -1, { ttl: 5 }), 'did you mean "lease"?'],
+    [(c) => c.set('/a', '', signal), 'did you mean { signal }?'],
+    [(c) => c.create('/q/', '', { leaseId: 1 }), 'did you mean "lease"?'],
+    [(c) => c.create('/q/', '', { id: 1, leftMs: () => 1 }), 'did you mean { lease }?'],
     [(c) => c.count('/a', 1, { ttl: 1 }), 'cannot be given a lease'],
     [(c) => c.get('/a', { rev: 1 }), 'did you mean "revision"?'],
     [(c) => c.get('/a', 1), 'not a number'],
@@ -42,25 +63,30 @@ describe('an option mistake that could change the outcome', () => {
     [(c) => c.watch('/a', { form: 1 }), 'did you mean "from"?'],
     [(c) => c.watch('/a', { revision: 1 }), 'did you mean "from"?'],
     [(c) => c.grant(1000, { keepAlive: false }), 'did you mean "keep"?'],
-    [(c) => c.lock('/a', { timeout: 1 }), 'did you mean "timeoutMs"?'],
-    [(c) => c.lock('/a', { wait: false }), 'did you mean "timeoutMs"?'],
-    [(c) => c.campaign('/a', '', { ttl: 5 }), 'did you mean "lengthMs"?'],
-    [(c) => c.resumeLock({ path: '/a/1', token: '1', lease: 1 }), 'token must be a safe integer'],
+    [(c) => c.lock('/l', { timeout: 1 }), 'did you mean "timeoutMs"?'],
+    [(c) => c.lock('/l', { wait: false }), 'did you mean "timeoutMs"?'],
+    [(c) => c.campaign('/l', '', { ttl: 5 }), 'did you mean "lengthMs"?'],
     [(c) => c.service('a', { tags: ['blue'] }), 'did you mean "tag"?'],
     [(c) => c.register('a', { address, tag: 'blue' }), 'did you mean "tags"?'],
     [(c) => c.service('a', 'blue'), 'not a string'],
     [(c) => c.wait('/a', 1, 5000), 'not a number'],
-    [(c) => c.admin.disconnect('10.0.0.5', { prot: 80 }), 'did you mean "port"?'],
-    [() => put('/a', '', { ifNotExists: true }), 'did you mean "ifAbsent"?'],
-    [() => put('/a', '', { ifAbsent: true, guard: 5 }), 'only one of'],
-    [() => del('/a', { rev: 1 }), 'did you mean "guard"?'],
     [() => create('/a/', '', { Lease: 1 }), 'did you mean "lease"?'],
-    [() => count('/a', 1, { ifAbsent: true }), 'use "guard"'],
-  ])('is rejected: %s', async (call, message) => {
-    const { client, node } = begin();
-    await expect(async () => call(client)).rejects.toThrow(message);
-    await settle();
-    expect(node.requests).toEqual([]);
+    [(c) => c.get('/a', { abortSignal: signal }), 'did you mean "signal"?'],
+    [(c) => c.close({ drian: true }), 'did you mean "drain"?'],
+  ])('causes one warning: %s', async (call, message) => {
+    for (const { client, world } of [begin(), begin()]) {
+      world.cluster.set('/a', '1');
+      await call(client);
+    }
+    expect(warnings).toEqual([expect.stringContaining(message)]);
+  });
+
+  it('has no effect', async () => {
+    const { client } = begin();
+    const rev = await client.set('/a', 'old');
+    await client.set('/a', 'new');
+    expect((await client.get('/a', { rev })).text()).toBe('new');
+    expect((await client.lock('/l', { ttl: 5000 })).lease.lengthMs).toBe(10_000);
   });
 });
 
@@ -82,6 +108,7 @@ describe('a harmless extra argument or property', () => {
       service: 'a',
     });
     expect(await client.get('/a', false)).not.toBeNull();
+    expect(warnings).toEqual([]);
   });
 
   it('is ignored by a method that has no such option', async () => {

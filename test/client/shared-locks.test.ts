@@ -1,6 +1,8 @@
 // Semaphores, read-write locks, `withLock` and `lead`.
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import { createPrng } from '../../src/base/index.ts';
+import { ClusterError, createPrng } from '../../src/base/index.ts';
 import { begin, outcomeOf, World } from './world.ts';
 
 /**
@@ -52,6 +54,39 @@ describe('a semaphore', () => {
     expect(world.of('walk').length - before).toBeLessThan(10);
   });
 
+  it.each([
+    { before: 3, entries: 3, after: 2, waitMs: 0 },
+    { before: 1, entries: 5, after: 3, waitMs: 0 },
+    { before: 40, entries: 40, after: 2, waitMs: 2000 },
+  ])('wakes a waiter after a change from $before to $after permits', async (given) => {
+    const { client, world } = begin();
+    for (let i = 0; i < given.entries; i++) outcomeOf(client.semaphore('/s', given.before));
+    await world.settle();
+    const earlier = world.cluster.paths('/s');
+    const waiter = outcomeOf(client.semaphore('/s', given.after));
+    await world.settle();
+    while (earlier.length > given.after) world.cluster.delete(earlier.shift());
+    await world.settle();
+    expect(waiter.of()).toBe('pending');
+    world.cluster.delete(earlier.shift());
+    await world.clock.advance(given.waitMs);
+    await world.settle();
+    expect(waiter.of()).toMatchObject({ isLost: false });
+  });
+
+  it('serves a long queue in order without polling', async () => {
+    const { client, world } = begin();
+    const order = [];
+    const use = async (_, i) => {
+      const permit = await client.semaphore('/s', 2);
+      order.push(i);
+      await permit.release();
+    };
+    await Promise.all(Array.from({ length: 80 }, use));
+    expect(order.filter((entry, position) => entry > position + 1)).toEqual([]);
+    expect([order.length, world.cluster.paths('/s')]).toEqual([80, []]);
+  });
+
   it('rejects an invalid number of permits', async () => {
     for (const permits of [0, 1001, 1.5, undefined])
       await expect(begin().client.semaphore('/s', permits)).rejects.toThrow('number of permits');
@@ -78,6 +113,26 @@ describe('withLock', () => {
     );
     expect(await client.withLock('/l', (lock) => lock.release().then(() => 7))).toBe(7);
     expect(world.cluster.paths('/l')).toEqual([]);
+  });
+
+  it('fails at once if it is nested on the same path', async () => {
+    const { client, world } = begin(1, {}, 1, { lockContext: new AsyncLocalStorage() });
+    for (const inner of [
+      () => client.withLock('/app/l', () => {}),
+      () => client.withLock('/other', () => client.namespace('/app').lock('/l')),
+      () => client.campaign('/app/l', ''),
+    ]) {
+      await expect(client.withLock('/app/l', inner)).rejects.toThrow('locks are not reentrant');
+    }
+    expect(world.cluster.paths('/')).toEqual([]);
+  });
+
+  it('queues concurrent callers, and a caller whose outer lock has been released', async () => {
+    const { client } = begin(1, {}, 1, { lockContext: new AsyncLocalStorage() });
+    const count = () => client.withLock('/l', () => client.count('/n', 1));
+    await Promise.all([count(), count()]);
+    const last = await client.withLock('/l', (lock) => lock.release().then(count));
+    expect(last.value).toBe(3);
   });
 
   it('fails if the lock was lost before the function finished', async () => {
@@ -131,6 +186,55 @@ describe('lead', () => {
     await client.close();
     await world.clock.runUntil(() => leading.of() !== 'pending', 5000);
     expect([leading.of(), retries]).toEqual([undefined, []]);
+  });
+
+  /** Starts a task that throws the result of `fail` once its signal is aborted. */
+  async function leadThenFail(fail) {
+    const { client, world } = begin();
+    const stop = new AbortController();
+    const retries = [];
+    const task = async (signal) => {
+      await once(signal, 'abort');
+      throw fail(signal);
+    };
+    const options = { signal: stop.signal, onRetry: (error) => retries.push(error) };
+    const leading = outcomeOf(client.lead('/e', 'me', task, options));
+    await world.settle();
+    return { client, leading, retries, stop, world };
+  }
+
+  it.each([new Error('disk full'), new ClusterError('ERR_OUTCOME_UNKNOWN', 'last write')])(
+    'rejects with the error of a task that is stopping: %s',
+    async (error) => {
+      const { leading, stop, world } = await leadThenFail(() => error);
+      stop.abort();
+      await world.settle();
+      expect([leading.of(), world.cluster.paths('/e')]).toEqual([error, []]);
+    },
+  );
+
+  it.each([
+    (signal) => signal.reason,
+    (signal) => new Error('wrapped', { cause: signal.reason }),
+    () => new DOMException('aborted', 'AbortError'),
+    () => new ClusterError('ERR_CANCELLED', 'cancelled'),
+  ])('resolves if the task only reports the abort: %s', async (fail) => {
+    const { leading, stop, world } = await leadThenFail(fail);
+    stop.abort('enough');
+    await world.settle();
+    expect(leading.of()).toBeUndefined();
+  });
+
+  it('passes the error of a task that lost the leadership to onRetry', async () => {
+    const cause = new Error('disk full');
+    const { client, leading, retries, world } = await leadThenFail(() => cause);
+    world.cluster.delete(world.cluster.paths('/e')[0]);
+    await world.clock.runUntil(() => world.cluster.paths('/e').length === 1, 5000);
+    expect(retries).toMatchObject([{ code: 'ERR_LOCK_LOST', cause }]);
+    await world.settle();
+    await client.close();
+    await world.clock.runUntil(() => leading.of() !== 'pending', 5000);
+    expect(leading.of()).toBe(cause);
   });
 
   it('rejects if the task uses another client that is closed', async () => {

@@ -80,7 +80,7 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
     client.changeMembership({ kind: 'remove', id: someNode }, null, bounds),
 };
 /** Members that do not take a signal. */
-const membersWithoutSignal = ['constructor', 'floor', 'close', 'on', 'off', 'namespace'];
+const membersWithoutSignal = ['constructor', 'floor', 'drain', 'close', 'on', 'off', 'namespace'];
 
 /** Writes that are sent with a request number. */
 const numbered = [
@@ -147,7 +147,6 @@ describe('a signal', () => {
     it.each([
       [{ signal: new AbortController(), timeoutMs: 50 }, 'not an AbortController'],
       [{ signal: new EventTarget() }, 'must be an AbortSignal'],
-      [{ abortSignal: new AbortController().signal }, 'did you mean "signal"?'],
     ])('is validated before anything starts: %#', async (options, message) => {
       const world = new World();
       await expect(async () => begin(world.client(), options)).rejects.toThrow(message);

@@ -1,24 +1,33 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { ClusterError, createPrng } from '../../base/index.ts';
 import type { TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 import { clientTls } from '../../io/tls/index.ts';
 import { locate, NotAnnouncedError, parseAddress, parseUri } from '../discovery/index.ts';
-import { Client, type ClientOptions, checkDuration } from '../index.ts';
+import {
+  Client,
+  type ClientOptions,
+  checkDuration,
+  type HeldLock,
+  setWarningHandler,
+} from '../index.ts';
 import { processClock } from './clock.ts';
 import { channelDiagnostics } from './diagnostics.ts';
 import { webSocketDial } from './dial.ts';
 import {
   type ConnectOptions,
-  captureConnectOptions,
   captureTlsFiles,
   checkedTlsTexts,
-  checkSecondArgument,
+  mergeArguments,
 } from './options.ts';
 import { clearInterval, setInterval } from './timers.ts';
 
 /** The default time that `connect` spends looking for a node. */
 const openTimeoutMs = 5000;
+
+const emitWarning = (text: string): void => process.emitWarning(text, 'DoozerWarning');
+setWarningHandler(emitWarning);
 
 /** The resolved client options and TLS settings. */
 type ResolvedOptions = {
@@ -39,14 +48,15 @@ type ResolvedOptions = {
  * await client.set('/motd', 'hello');
  * await client.close();
  */
+export function connect(uri: string, options?: Omit<ConnectOptions, 'uri'>): Promise<Client>;
+// This overload is last, so that it is the one that `uris.map(connect)` and `Parameters` use.
 export function connect(where: string | ConnectOptions): Promise<Client>;
 export async function connect(where: string | ConnectOptions, extra?: unknown): Promise<Client> {
-  checkSecondArgument(extra);
   const given = typeof where === 'string' ? { uri: where } : where;
   if (typeof given !== 'object' || given === null) {
     throw new TypeError(`connect() takes a URI or options, not ${String(given)}`);
   }
-  const options = captureConnectOptions(given);
+  const options = mergeArguments(given, extra);
   const { openTimeoutMs: timeoutMs = openTimeoutMs, signal } = options;
   const endMs = performance.now() + checkDuration(timeoutMs, 'openTimeoutMs');
   const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));
@@ -185,7 +195,8 @@ function openClient(options: ClientOptions, tls: ResolvedOptions['tls']): Client
     diagnostics: channelDiagnostics,
     prng: createPrng(randomBytes(4).readUInt32LE()),
     closed: () => clearInterval(keepProcessAlive),
-    warn: (text: string) => process.emitWarning(text, 'DoozerWarning'),
+    warn: emitWarning,
+    lockContext: new AsyncLocalStorage<readonly HeldLock[]>(),
   };
   const client = new Client(deps, { client: getProgramName(process.argv), ...options });
   const keepProcessAlive = setInterval(() => undefined, 2 ** 30);

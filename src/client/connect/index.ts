@@ -61,6 +61,7 @@ export type {
   Decision as TransactionResult,
   DeleteOptions,
   DeleteTreeOptions,
+  DrainOptions,
   EntriesOptions,
   Event,
   EventOptions,

@@ -49,7 +49,7 @@ const names = [
 const fileRules = { names: ['caFile', 'certFile', 'keyFile'] } as const satisfies OptionRules;
 
 /** Validates and copies the options of `connect`. @throws TypeError. */
-export function captureConnectOptions(given: ConnectOptions): ConnectOptions {
+function captureConnectOptions(given: ConnectOptions): ConnectOptions {
   const { addresses, uri } = given;
   // Objects with application settings often have a `url` or an `address`. These are reported as
   // mistakes only if neither `uri` nor `addresses` is given.
@@ -63,15 +63,18 @@ export function captureConnectOptions(given: ConnectOptions): ConnectOptions {
   return { ...options, ...(options.lineage && { lineage: { ...options.lineage } }) };
 }
 
-/** Rejects `connect(uri, options)`, which would drop the options. `uris.map(connect)` passes a harmless index. */
-export function checkSecondArgument(extra: unknown): void {
-  if (typeof extra !== 'object' || extra === null) return;
-  const options = Object.entries(captureConnectOptions(extra));
-  const [name] = options.find(([, value]) => value !== false && value !== null) ?? [];
-  if (name === undefined) return;
-  throw new TypeError(
-    `connect() takes one argument, so "${name}" would be ignored; use connect({ uri, ${name} })`,
-  );
+/**
+ * Returns the options of `connect(uri, options)`. `uris.map(connect)` passes an index as the second
+ * argument, which is ignored.
+ */
+export function mergeArguments(first: ConnectOptions, second: unknown): ConnectOptions {
+  const options = captureConnectOptions(first);
+  if (typeof second !== 'object' || second === null) return options;
+  // In a settings object, `false` and `null` stand for the default.
+  const isSet = ([name, value]: [string, unknown]): boolean =>
+    value !== false && (value !== null || name === 'sessionLengthMs');
+  const more = Object.fromEntries(Object.entries(second).filter(isSet));
+  return captureConnectOptions({ ...more, ...options });
 }
 
 /**

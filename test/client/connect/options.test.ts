@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { connect, parseUri } from '../../../src/client/connect/index.ts';
 import { FakeCluster } from '../fake-cluster.ts';
@@ -11,9 +12,7 @@ describe('the options of connect()', () => {
     [{ caFile: 'ca.pem' }, 'did you mean "tls"?'],
     [{ tls: { ca: 'PEM' } }, 'did you mean "caFile"?'],
     [{ clustername: 'prod' }, 'did you mean "clusterName"?'],
-    [{ requestTimeout: 5 }, 'did you mean "requestTimeoutMs"?'],
-    [{ onlyThese: 'false' }, '"onlyThese" must be true or false'],
-    [{ addresses: undefined, url: 'doozer:?ca=127.0.0.1:1' }, 'did you mean "uri"?'],
+    [{ Secret: 'x' }, 'did you mean "secret"?'],
     [{ tls: () => ({ caFile: 'ca.pem' }), openTimeoutMs: 200 }, 'return the PEM text as "ca"'],
   ])('are rejected without connecting: %j', async (options, message) => {
     const { address, node } = await serve(new FakeCluster());
@@ -22,8 +21,8 @@ describe('the options of connect()', () => {
   });
 
   it.each([
-    [{ tls: true }, 'use connect({ uri, tls })'],
-    [{ secret: 'x' }, 'use connect({ uri, secret })'],
+    [{ tls: true }, 'with TLS it must begin with "doozers:?"'],
+    [{ secrt: 'x' }, 'did you mean "secret"?'],
     [{ ssl: true }, 'did you mean "tls"?'],
   ])('are rejected as a second argument: %j', async (options, message) => {
     const { address, node } = await serve(new FakeCluster());
@@ -31,7 +30,24 @@ describe('the options of connect()', () => {
     expect(node.hellos).toBe(0);
   });
 
-  it.each([0, {}, { tls: false, port: 80 }])(
+  it('apply when they are the second argument', async () => {
+    const { address } = await serve(new FakeCluster());
+    await expect(connect(address, { clusterName: 'other' })).rejects.toMatchObject({
+      code: 'ERR_WRONG_CLUSTER',
+    });
+  });
+
+  it('cause a process warning if a timeout is misnamed', async () => {
+    const { address } = await serve(new FakeCluster());
+    const warned = once(process, 'warning');
+    await connected({ uri: address, timeout: 1 });
+    expect((await warned)[0]).toMatchObject({
+      name: 'DoozerWarning',
+      message: 'There is no option "timeout", so it is ignored; did you mean "requestTimeoutMs"?',
+    });
+  });
+
+  it.each([0, {}, { tls: false, port: 80, openTimeoutMs: null }])(
     'are unaffected by the harmless second argument %j',
     async (extra) => {
       const { address, node } = await serve(new FakeCluster());

@@ -50,7 +50,7 @@ export const writeScenarios = [
       );
       const watch = { kind: 'watch', glob: '/**', from: guard, credits: 1_000_000 };
       await raw.run(range(10, () => watch));
-      await probe.stall('treeWatchedMs', () => client.deleteTree('/'));
+      await probe.stall('treeWatchedMs', () => client.deleteTree('/', { guard: -1 }));
       raw.close();
       const writer = await probe.connectRaw();
       const deleteAll = async (figure, pathOf) => {
