@@ -80,6 +80,7 @@ export type {
 export { defaultTreeLimits, emptyTree } from './state.ts';
 export type { CompactEvent } from './stored.ts';
 export { bodyLength, compactEvent, eventBodyBytes, expandEvent, wasLeased } from './stored.ts';
+export { scanUsage } from './subtree-usage.ts';
 export { checkKeysRequest } from './take-keys.ts';
 export type {
   Author,

@@ -77,7 +77,9 @@ export type View = {
   readonly files: VisibleFiles;
   readonly directories: VisibleDirectories;
   /** Leases have no history, so a view of a past revision contains the current leases. */
-  readonly leases: Pick<PathMap<VisibleLease>, 'get'>;
+  readonly leases: Pick<PathMap<VisibleLease>, 'get' | 'scan'>;
+  /** Absent in a view of a past revision. */
+  readonly etcd?: Pick<EtcdState, 'leasesByTreeId'> | null | undefined;
 };
 
 export type VisibleFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {

@@ -67,7 +67,10 @@ export class History {
     const { lastEvent, revision } = state;
     this.#events = new PastEvents(revision);
     this.#events.push(lastEvent);
-    this.#views = new PastViews(state, { get: (key) => this.current.leases.get(key) });
+    this.#views = new PastViews(state, {
+      get: (key) => this.current.leases.get(key),
+      scan: (from, isAfter) => this.current.leases.scan(from, isAfter),
+    });
     this.#pins = new Pins(this.#options.bytesMax / 2);
     this.#oldest = revision;
     this.#bytes = viewBytes + this.#events.sizeAt(revision);

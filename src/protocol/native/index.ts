@@ -24,6 +24,7 @@ export type {
   BackupHealth,
   ClockPair,
   ConnectionReport,
+  LeaseEntry,
   LogDigest,
   LogPosition,
   MemberChange,
@@ -42,6 +43,7 @@ export type {
   OldSecretUser,
   ReplicaHealth,
   ReplicaReader,
+  UsageEntry,
   WrittenBy,
 } from './types.ts';
 export { relations } from './types.ts';

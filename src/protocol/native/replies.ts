@@ -26,12 +26,14 @@ import {
   event,
   file,
   health,
+  leaseEntry,
   level,
   lineage,
   membership,
   position,
   report,
   result,
+  usageEntry,
 } from './values.ts';
 
 /**
@@ -228,6 +230,13 @@ const kinds = {
    * if there is none and `null` if it is unknown.
    */
   enqueued: kind(28, { tag, revision, lease: leaseId, previous: orNull(whole) }),
+  /** Reply to `leaseList`. `next` is `null` on the last page. */
+  leaseList: kind(29, { tag, leases: list(leaseEntry), next: orNull(leaseId) }),
+  /**
+   * Reply to `usage`. The usage of a path is the sum of the entries at and below it, on all pages.
+   * `next` is `null` on the last page.
+   */
+  usage: kind(30, { tag, entries: list(usageEntry), next: orNull(text) }),
 };
 
 export type NativeReply = OneOf<typeof kinds>;

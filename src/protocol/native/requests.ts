@@ -230,6 +230,13 @@ const requests = {
   }),
   /** Grants a lease and creates a file on it, like `grant` followed by `create`. */
   enqueue: kind(39, { tag, prefix: text, body: bytes, lengthMs: whole, ...inSession }),
+  /** Returns a page of the leases and sessions. `after` is the `next` of the previous page. */
+  leaseList: kind(40, { tag, after: orNull(leaseId) }),
+  /**
+   * Returns a page of the memory usage at and below `path`, down to `depth` levels. `after` is the
+   * `next` of the previous page.
+   */
+  usage: kind(41, { tag, path: text, depth: whole, after: orNull(text) }),
 };
 
 /**

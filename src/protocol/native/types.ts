@@ -178,6 +178,33 @@ export type NodeReport = {
   readonly revision: Revision;
 };
 
+/** A lease or session in a listing. */
+export type LeaseEntry = {
+  readonly id: number;
+  readonly kind: 'lease' | 'session' | 'etcd';
+  /** The name under which the client that requested it authenticated. Empty if it has none. */
+  readonly owner: string;
+  /** That client's IP address. Empty if the cluster did not record it. */
+  readonly address: string;
+  readonly lengthMs: number;
+  /** The number of attached files that the caller may read, and the path of the first. */
+  readonly files: number;
+  readonly firstPath: string | null;
+  /** The id in the etcd API, in hexadecimal, or `null` unless the kind is `etcd`. */
+  readonly etcdId: string | null;
+};
+
+/** The memory that a file or a directory uses. */
+export type UsageEntry = {
+  readonly path: string;
+  readonly isDirectory: boolean;
+  readonly files: number;
+  /** The total size of the files' values. */
+  readonly valueBytes: number;
+  /** The bytes that count towards the memory quota: values, paths and overhead. */
+  readonly bytes: number;
+};
+
 /** A client connection, as reported by its node. */
 export type ConnectionReport = {
   /** The client's numeric address, without the port. */

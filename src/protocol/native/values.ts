@@ -38,6 +38,7 @@ import type {
   BackupHealth,
   ClockPair,
   ConnectionReport,
+  LeaseEntry,
   LogDigest,
   LogPosition,
   MemberChange,
@@ -51,6 +52,7 @@ import type {
   NodeHealth,
   NodeReport,
   OldSecret,
+  UsageEntry,
   WrittenBy,
 } from './types.ts';
 
@@ -258,6 +260,25 @@ export const connection: MsgpackCodec<ConnectionReport> = record({
   requests: whole,
   waits: whole,
   unsentBytes: whole,
+});
+
+export const leaseEntry: MsgpackCodec<LeaseEntry> = record({
+  id: whole,
+  kind: enumOf(['lease', 'session', 'etcd']),
+  owner: text,
+  address: text,
+  lengthMs: whole,
+  files: whole,
+  firstPath: orNull(text),
+  etcdId: orNull(text),
+});
+
+export const usageEntry: MsgpackCodec<UsageEntry> = record({
+  path: text,
+  isDirectory: flag,
+  files: whole,
+  valueBytes: whole,
+  bytes: whole,
 });
 
 const memberHealth: MsgpackCodec<MemberHealth> = record({

@@ -207,6 +207,8 @@ function randomRequest(rng: Prng, tag: number, newest: number, index: number): A
     () => request('wait', { tag, glob, rev: newest - rng.below(9) }),
     () => request('watch', { tag, glob, from: newest - rng.below(9), previous: true }),
     () => request('lease', { tag, lease }),
+    () => request('leaseList', { tag, after: null }),
+    () => request('usage', { tag, path: at, depth: rng.below(3), after: null }),
     () => request('keepAlive', { tag, leases: [lease, 2 as LeaseId], renew: rng.below(2) === 0 }),
     () => request('set', { tag, path: at, body, ...guard, ...inSession, ...tied }),
     () => request('delete', { tag, path: at, ...guard, ...inSession }),

@@ -34,8 +34,13 @@ export class ScopedViews {
       this.#cache.set(view.files, cached);
     }
     const { files, directories } = cached;
-    const leases = { get: (key: Path) => this.#lease(view.leases.get(key)) };
-    return { revision: view.revision, files, directories, leases };
+    const leases = {
+      get: (key: Path) => this.#lease(view.leases.get(key)),
+      // Like a scan of the files, it also yields keys that `get` hides.
+      scan: (from: Path, isAfter: boolean) => view.leases.scan(from, isAfter),
+    };
+    const etcd = view.etcd && { leasesByTreeId: view.etcd.leasesByTreeId };
+    return { revision: view.revision, files, directories, leases, etcd };
   }
 
   /** Returns the lease with only its readable files, or `undefined` if it is not visible. */

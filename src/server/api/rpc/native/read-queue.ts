@@ -27,6 +27,8 @@ export class NativeReadQueue {
   readonly #respond: (reply: NativeReply) => void;
   readonly #queue: ReadQueue<NativeRequest, NativeReply | ClusterError>;
 
+  readonly #latest = (): View => this.#session.client.node.view();
+
   constructor(
     session: Responder<NativeRequest>,
     { clock, cursors, version }: Deps,
@@ -37,7 +39,6 @@ export class NativeReadQueue {
     this.#respond = answer;
     const { client } = session;
     const acceptsEmptyPages = version >= resumablePagesVersion;
-    const entriesMax = client.limits.pageEntriesMax;
     this.#queue = new ReadQueue<NativeRequest, NativeReply | ClusterError>({
       answerer: session,
       cursors,
@@ -51,8 +52,9 @@ export class NativeReadQueue {
         scan: (request, context) =>
           scanNativeRead(request, {
             ageMs: this.#ageFrom(request),
+            latest: this.#latest,
             acceptsEmptyPages,
-            entriesMax,
+            bounds: client.limits,
             ...context,
           }),
         pageOf: getNativePage,

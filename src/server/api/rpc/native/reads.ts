@@ -34,8 +34,10 @@ import {
 } from '../../../../core/tree/index.ts';
 import type { NativeFile, NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { Scope } from '../auth/scope.ts';
+import type { ServerLimits } from '../common/client-connection.ts';
 import type { ListingPage, ReadContext } from '../common/read-queue.ts';
 import { writtenBy } from './answers.ts';
+import { scanLeasePage, scanUsagePage } from './inventory.ts';
 
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
 type Outcome = NativeReply | ClusterError;
@@ -43,7 +45,9 @@ type Outcome = NativeReply | ClusterError;
 export type NativeReadContext = ReadContext & {
   /** Returns how old the view may be, for a read that accepts a stale one. */
   readonly ageMs: () => number | null;
-  readonly entriesMax: number;
+  /** Returns the latest state, which may be newer than `view`. */
+  readonly latest: () => View;
+  readonly bounds: ServerLimits;
   /** Older clients treat an empty page as the end of the listing. */
   readonly acceptsEmptyPages: boolean;
 };
@@ -62,6 +66,7 @@ export function checkReadable(scope: Scope | null, request: NativeRequest): Clus
     case 'get':
     case 'stat':
     case 'list':
+    case 'usage':
       return scope?.checkVisible('place', request.path) ?? null;
     case 'walk':
     case 'wait':
@@ -90,6 +95,10 @@ export function* scanNativeRead(request: NativeRequest, read: NativeReadContext)
         : 1;
       return reply;
     }
+    case 'leaseList':
+      return yield* scanLeasePage(request, read);
+    case 'usage':
+      return yield* scanUsagePage(request, read);
     default:
       throw new AssertionError(`only reads are served from a view, not ${request.kind}`);
   }
@@ -216,10 +225,10 @@ function* readPage<T>(
   source: ListingSource<T>,
   { offset, limit }: OfKind<'list' | 'walk'>,
   after: Path | null,
-  { acceptsEmptyPages, cursors, entriesMax, isLate }: NativeReadContext,
+  { acceptsEmptyPages, bounds, cursors, isLate }: NativeReadContext,
   sizeOf: (item: T) => number,
 ): Scan<{ readonly items: T[]; readonly more: boolean }> {
-  const itemsMax = Math.min(limit, entriesMax);
+  const itemsMax = Math.min(limit, bounds.pageEntriesMax);
   const items: T[] = [];
   let bytes = 0;
   const take = (item: T): boolean => {

@@ -147,6 +147,8 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'walk':
         return this.#walk(request);
       case 'lease':
+      case 'leaseList':
+      case 'usage':
         if (this.#authorize(request, 'read')) readAt(this, request, null);
         return;
       case 'set':

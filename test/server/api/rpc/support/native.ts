@@ -63,6 +63,10 @@ export function describe(reply: NativeReply): string {
       return `${tag} leases ${reply.leftMs.join(',')}`;
     case 'leaseFiles':
       return `${tag} leaseFiles @${reply.at} ${reply.lengthMs} ms ${reply.paths.join(',')}${reply.more ? ' more' : ''}`;
+    case 'leaseList':
+      return `${tag} leaseList ${JSON.stringify(reply.leases)} next=${reply.next}`;
+    case 'usage':
+      return `${tag} usage ${JSON.stringify(reply.entries)} next=${reply.next}`;
     case 'entries':
       return `${tag} ${reply.outcome} ${reply.entries.length} through ${reply.committed.index}`;
     case 'relayed':
