@@ -53,7 +53,8 @@ describe('cluster status', () => {
         replica(4, 'n3:1'),
       ),
     );
-    expect(found.verdict).toBe('healthy');
+    expect(found.verdict).toBe('degraded');
+    expect(found.why).toEqual(['the replica at n4:1 is not ready (no leader)']);
     expect(found.problems).toMatchObject([{ ...alarm, at: 'n4:1' }]);
     expect(found.members).toHaveLength(3);
     expect(

@@ -1,4 +1,5 @@
 import { formatByteSize } from '../../base/index.ts';
+import { findObstacles, firstObstacle } from '../../core/health/index.ts';
 import {
   type ClusterStatus,
   type ClusterVerdict,
@@ -123,9 +124,13 @@ const formatReplicas = (replicas: readonly ReplicaStatus[]): string =>
     : `\n${formatTable([['REPLICA', 'READS FROM', 'BEHIND', 'LAG', 'VERSION'], ...replicas.map(replicaRow)])}`;
 
 /** Returns true if the cluster commits and only its memory quota rejects writes. */
-function isOnlyFull({ problems }: ClusterStatus): boolean {
-  const has = (wanted: string): boolean => problems.some(({ name }) => name === wanted);
-  return has('memory-full') && !['no-leader', 'no-commit', 'disk-full', 'superseded'].some(has);
+function isOnlyFull({ members, problems }: ClusterStatus): boolean {
+  const obstacles = findObstacles(members.find(({ part }) => part === 'leader')?.alarms ?? []);
+  return (
+    firstObstacle(obstacles, 'space')?.name === 'memory-full' &&
+    firstObstacle(obstacles, 'requests') === null &&
+    !problems.some(({ name }) => name === 'no-commit')
+  );
 }
 
 function formatWrites(status: ClusterStatus): string {

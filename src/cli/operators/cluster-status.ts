@@ -6,6 +6,9 @@ import {
   type ClusterView,
   clusterAlarmNames,
   evaluateCluster,
+  findObstacles,
+  firstObstacle,
+  formatObstacle,
   formatRestartAdvice,
   votersNamedBy,
 } from '../../core/health/index.ts';
@@ -22,7 +25,7 @@ export type MemberStatus = {
   readonly address: string;
   readonly part: 'leader' | 'voter' | 'spare' | 'parked';
   readonly slot: string | null;
-  /** `joining`, `ready`, `draining`, `removed`, `stopped`, or `no answer`. */
+  /** `ready`, the reason that the member's `/readyz` gives, or `no answer`. */
   readonly state: string;
   /** The reason why the member did not respond, or `null` if it did. */
   readonly reason: string | null;
@@ -117,12 +120,7 @@ export function summariseCluster({ best, answers }: Survey): ClusterStatus {
     ...alarms.map((alarm): StatusProblem => ({ ...alarm, at: null })),
     ...unresponsiveMemberProblems(members, reported),
     ...catchingUpProblems(hasLeader, members, reported),
-    ...members.flatMap((one) =>
-      alarmProblems(
-        one.address,
-        one.alarms.filter((alarm) => !isClusterAlarm(alarm)),
-      ),
-    ),
+    ...members.flatMap((one) => alarmProblems(one.address, listOwnAlarms(one, hasLeader))),
     ...unresponsiveReplicaProblems(replicas),
     ...replicas.flatMap((one) => alarmProblems(one.address, one.alarms)),
     ...clockSkewProblems(members),
@@ -131,6 +129,7 @@ export function summariseCluster({ best, answers }: Survey): ClusterStatus {
     ...(others.length === 0 ? [] : ['there are two clusters with this name']),
     ...summaryReasons(hasLeader, members, best.emptySlots, alarms),
     ...catchingUpProblems(hasLeader, members, reported).map(({ cause }) => cause),
+    ...replicas.flatMap(explainUnreadyReplica),
   ];
   return {
     cluster: best.clusterName,
@@ -190,7 +189,7 @@ function memberStatus(
     address: member.address,
     part: best.role === 'leader' && member.id === best.nodeId ? 'leader' : member.part,
     slot: member.slot,
-    state: own?.life ?? 'no answer',
+    state: own === null ? 'no answer' : getState(own),
     reason: answer.kind === 'none' ? answer.reason : null,
     version: own?.version ?? null,
     lag: index === null ? null : Math.max(0, commitIndex - index),
@@ -204,6 +203,11 @@ function memberStatus(
     logLevel: own?.logLevel ?? null,
     alarms: own?.alarms ?? [],
   };
+}
+
+function getState({ life, alarms }: Health): string {
+  const obstacle = firstObstacle(findObstacles(alarms), 'ready');
+  return life !== 'ready' || obstacle === null ? life : formatObstacle(obstacle);
 }
 
 /** Returns the member's response, unless a different node now responds at its address. */
@@ -226,8 +230,13 @@ function clockAheadMs(one: NodeResponse, other: NodeResponse | undefined): numbe
   return Math.round(differenceMs - Math.sign(differenceMs) * withinMs);
 }
 
-const isClusterAlarm = ({ name }: Alarm): boolean =>
-  clusterAlarmNames.some((judged) => judged === name);
+/** Returns a member's alarms, without those that the evaluation of the cluster already explains. */
+function listOwnAlarms({ alarms }: MemberStatus, hasLeader: boolean): readonly Alarm[] {
+  const explained: readonly string[] = hasLeader
+    ? clusterAlarmNames.filter((name) => name !== 'no-leader')
+    : clusterAlarmNames;
+  return alarms.filter(({ name }) => !explained.includes(name));
+}
 
 /**
  * Returns true if a new node with an empty data directory responds at the member's address, so a
@@ -325,6 +334,12 @@ const unresponsiveReplicaProblems = (
       at: null,
     }));
 
+function explainUnreadyReplica({ address, alarms }: ReplicaStatus): string[] {
+  const obstacle = firstObstacle(findObstacles(alarms), 'ready');
+  if (obstacle === null) return [];
+  return [`the replica at ${address} is not ready (${formatObstacle(obstacle)})`];
+}
+
 const alarmProblems = (address: string, alarms: readonly Alarm[]): readonly StatusProblem[] =>
   alarms.map((alarm) => ({ ...alarm, forMs: null, at: address }));
 
@@ -343,6 +358,9 @@ const clockSkewProblems = (members: readonly MemberStatus[]): readonly StatusPro
 /** Alarms that the summary describes in its own words. */
 const summarisedAlarms: readonly string[] = ['no-leader', 'voter-silent', 'slot-empty'];
 
+/** The states that no alarm accompanies. */
+const lifecycleStates: readonly string[] = ['joining', 'draining', 'removed', 'stopped'];
+
 function summaryReasons(
   hasLeader: boolean,
   members: readonly MemberStatus[],
@@ -357,9 +375,11 @@ function summaryReasons(
       part === 'voter' &&
       (silentMs ?? 0) >= limits.memberUnresponsiveMs,
   );
-  const other = members.filter(({ reason, state }) => reason === null && state !== 'ready');
+  const other = members.filter(
+    ({ reason, state }) => reason === null && lifecycleStates.includes(state),
+  );
   const own = members
-    .map(({ node, alarms }) => ({ node, names: alarms.filter((alarm) => !isClusterAlarm(alarm)) }))
+    .map((one) => ({ node: one.node, names: listOwnAlarms(one, hasLeader) }))
     .filter(({ names }) => names.length > 0);
   return [
     ...(hasLeader ? [] : ['no responding node is the leader']),

@@ -1,5 +1,6 @@
 import { limits, lineForShell, majority } from '../../base/index.ts';
 import type { Alarm } from './alarms.ts';
+import { findObstacles, firstObstacle } from './node-evaluation.ts';
 
 /**
  * A member as seen by the leader or, if there is no leader, by a client that queried every node.
@@ -79,17 +80,18 @@ export function evaluateCluster(view: ClusterView): ClusterEvaluation {
   const needed = majority(voters.length);
   const healthy = voters.filter((voter) => isResponsive(voter) && !isBehind(voter));
   const commits = view.leaderAddress !== null && (view.uncommittedMs ?? 0) < limits.uncommittedMs;
-  const has = (missingVoters: string): boolean =>
-    view.alarms.some(({ name }) => name === missingVoters);
-  const writes = commits && !has('disk-full') && !has('memory-full');
   if (!commits) {
-    return { writes, failureTolerance: 0, alarms: [createBlockedAlarm(view, voters, needed)] };
+    const alarms = [createBlockedAlarm(view, voters, needed)];
+    return { writes: false, failureTolerance: 0, alarms };
   }
+  const obstacles = findObstacles(view.alarms);
+  const isServing = firstObstacle(obstacles, 'requests') === null;
+  const isDiskFull = obstacles.some(({ name }) => name === 'disk-full');
   return {
-    writes,
+    writes: isServing && firstObstacle(obstacles, 'space') === null,
     // A cluster that has reached its memory quota can still commit, so its failure tolerance is
     // unchanged.
-    failureTolerance: has('disk-full') ? 0 : Math.max(0, healthy.length - needed),
+    failureTolerance: isServing && !isDiskFull ? Math.max(0, healthy.length - needed) : 0,
     alarms: [
       ...checkUnresponsiveVoters(view, voters),
       ...checkLaggingVoters(voters),

@@ -1,6 +1,7 @@
-// Alarms and the evaluation of cluster health. `Alarms` tracks the alarms of one node, and
-// `evaluateCluster` derives write availability and failure tolerance from a view of the members.
-// Both are pure, so `doozer status`, the metrics and the web view always agree.
+// Alarms and the evaluation of health. `Alarms` tracks the alarms of one node, `evaluateNode` decides
+// whether a node can serve, and `evaluateCluster` derives write availability and failure tolerance
+// from a view of the members. All are pure, so the probes, `doozer status`, the metrics and the web
+// view always agree.
 export type { Alarm, AlarmListener } from './alarms.ts';
 export { Alarms } from './alarms.ts';
 export type {
@@ -15,3 +16,11 @@ export {
   formatRestartAdvice,
   votersNamedBy,
 } from './cluster-evaluation.ts';
+export type { Need, Obstacle } from './node-evaluation.ts';
+export {
+  evaluateNode,
+  findObstacles,
+  firstObstacle,
+  formatObstacle,
+  obstacleNames,
+} from './node-evaluation.ts';

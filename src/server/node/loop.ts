@@ -51,11 +51,18 @@ export class Loop {
   #readRetryAtMs = 0;
   /** If true, messages to peers are sent at the end of the step, after the replies to clients. */
   #repliesFirst = false;
+  /** When the log write in progress started, on a clock that excludes stalls of this process. */
+  #saveStartMs: number | null = null;
 
   constructor(components: Components, notifications: Notifications) {
     this.#components = components;
     this.#notifications = notifications;
     this.#appliedIndex = components.applier.applied.index;
+  }
+
+  /** How long the loop has been waiting for the current log write, or 0 if there is none. */
+  get diskWaitMs(): number {
+    return this.#saveStartMs === null ? 0 : this.#awakeMs() - this.#saveStartMs;
   }
 
   /** Dispatches the messages in a peer's frame. Most are queued for the next iteration. */
@@ -131,6 +138,11 @@ export class Loop {
     if (this.#isIterating) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
   }
 
+  #awakeMs(): number {
+    const { clock, liveness } = this.#components;
+    return liveness.awakeMs(clock.now());
+  }
+
   #mustWait(entries: readonly Entry[]): boolean {
     return (
       this.#components.snapshotWriter.isLogFull && isLargeBatch(entries.map(encodedEntryLength))
@@ -176,7 +188,9 @@ export class Loop {
         saving.catch(() => {});
         // A small batch is already written at this point. Apply entries while the disk syncs.
         this.#apply();
+        this.#saveStartMs = this.#awakeMs();
         await saving;
+        this.#saveStartMs = null;
         // Report the save to the core before any input that arrived meanwhile. If a truncation came
         // in between, the report would confirm entries that the truncation replaced (the ABA
         // problem of etcd's asynchronous appends).

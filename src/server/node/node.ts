@@ -221,7 +221,8 @@ export class Node {
   ageMs(): number | null {
     const { core, age, applier, leadingTerm } = this.#components;
     const { leader, term } = core;
-    if (leader === null) return null;
+    // The successor takes writes that this cluster never sees. Replicas learn of it through the age.
+    if (leader === null || this.#superseded !== null) return null;
     const nowMs = this.#components.clock.now();
     const { applied } = applier;
     if (leader !== this.id) return age.followerAgeMs(term, applied, nowMs);
@@ -400,7 +401,11 @@ export class Node {
 
   status(): NodeStatus {
     return createNodeStatus(
-      this.#shutdownPhase ?? (this.#notifications.isReady ? 'ready' : 'joining'),
+      {
+        life: this.#shutdownPhase ?? (this.#notifications.isReady ? 'ready' : 'joining'),
+        diskWaitMs: this.#loop.diskWaitMs,
+        isSuperseded: this.#superseded !== null,
+      },
       this.#components,
     );
   }

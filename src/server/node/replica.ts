@@ -167,7 +167,11 @@ export class Replica extends Node {
       memory: Number.isFinite(quotaBytes) ? memory : null,
       life: status.life === 'joining' && lineage !== null ? 'ready' : status.life,
       raft: { ...raft, leader: source?.leader ?? null },
-      replica: { source: source?.address ?? null, via: source?.via ?? [] },
+      replica: {
+        source: source?.address ?? null,
+        via: source?.via ?? [],
+        clusterMemory: status.memory,
+      },
     };
   }
 

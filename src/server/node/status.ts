@@ -1,9 +1,12 @@
 import { logIndex } from '../../base/index.ts';
 import type { Components } from './components.ts';
-import type { NodePhase, NodeStatus } from './types.ts';
+import type { NodeStatus } from './types.ts';
 
 /** Builds the node's status. Call between loop iterations. */
-export function createNodeStatus(phase: NodePhase, components: Components): NodeStatus {
+export function createNodeStatus(
+  own: Pick<NodeStatus, 'life' | 'diskWaitMs' | 'isSuperseded'>,
+  components: Components,
+): NodeStatus {
   const { clock, core, applier, liveness, lag, digests, starts } = components;
   const { id, options } = components;
   const nowMs = clock.now();
@@ -16,7 +19,7 @@ export function createNodeStatus(phase: NodePhase, components: Components): Node
   return {
     id,
     boot: components.boot,
-    life: phase,
+    life: own.life,
     clusterName: options.clusterName,
     lineage: state.lineage,
     raft,
@@ -38,6 +41,8 @@ export function createNodeStatus(phase: NodePhase, components: Components): Node
     sinceChangeMs: liveness.sinceChangeMs(nowMs),
     digests: { diverged: components.quarantine.divergence, outvoted, dispute },
     diskFull: components.diskSpace.isFull,
+    diskWaitMs: own.diskWaitMs,
+    isSuperseded: own.isSuperseded,
     memory: components.quota.status(),
     hasBackup: components.backup.hasBackup,
     keysAtRisk: components.backup.hasBackup ? components.keyGuard.atRisk : null,

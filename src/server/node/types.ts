@@ -96,6 +96,10 @@ export type NodeStatus = {
   readonly digests: DigestComparison;
   /** True if the disk is full. The node then rejects writes that add data while it is leader. */
   readonly diskFull: boolean;
+  /** How long the current log write has taken, or 0 if there is none. */
+  readonly diskWaitMs: number;
+  /** True if another cluster was restored from this one's backup, and has replaced it. */
+  readonly isSuperseded: boolean;
   /** `null` if no quota applies. */
   readonly memory: MemoryStatus | null;
   /**
@@ -140,4 +144,6 @@ export type ReplicaStatus = {
   readonly source: string | null;
   /** The replicas that relay the log, starting with the source. Empty if the source is a member. */
   readonly via: readonly NodeId[];
+  /** The quota that applies to the writes that the replica forwards, or `null` if there is none. */
+  readonly clusterMemory: MemoryStatus | null;
 };

@@ -10,6 +10,7 @@ import {
 import { Client, type ClientOptions } from '../../../src/client/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
 import { leaseKey } from '../../../src/core/tree/index.ts';
+import { listObstacles } from '../../../src/server/api/rpc/common/obstacles.ts';
 import { Feed, type FeedChunk } from '../../../src/server/node/feed.ts';
 import type { Machine } from '../../../src/sim/machine.ts';
 import { dialFrom } from '../../../src/sim/net/dial.ts';
@@ -80,6 +81,25 @@ describe('a replica', () => {
     const asked = scripted.done(client.get('/w/0', { timeoutMs: 30_000 }));
     const code = expect.stringMatching(/^ERR_(NO_LEADER|TIMEOUT)$/);
     await expect(asked).rejects.toMatchObject({ code });
+  });
+
+  test('cannot serve while its cluster is superseded, even through another replica', async () => {
+    const { scripted, replica } = await withReplica();
+    const chained = createReplica(scripted.cluster, 'Y');
+    chained.start(['x:1']);
+    const report = (names: string[]) => () =>
+      [replica, chained].every(
+        ({ node }) => node && `${listObstacles(node, null).map(({ name }) => name)}` === `${names}`,
+      );
+    const supersede = (reason: string | null) => {
+      for (const name of 'ABC') scripted.machine(name).node?.superseded(reason);
+    };
+    await scripted.until(report([]));
+    supersede('restored elsewhere');
+    await scripted.until(report(['behind']));
+    supersede(null);
+    await scripted.until(report([]));
+    expect(chained.node?.status().replica?.via).toHaveLength(1);
   });
 
   test('quickly finds the one live address among many, even after all have failed', async () => {

@@ -1,17 +1,17 @@
 import { decodeText, isVoter, type NodeId } from '../../../base/index.ts';
+import { firstObstacle, formatObstacle } from '../../../core/health/index.ts';
 import { nodeFile } from '../../../core/paths/index.ts';
 import { treeUsage } from '../../../core/tree/index.ts';
 import {
   type AlarmMember,
   type EtcdError,
-  etcdErrors,
   grpcCodes,
   type Member,
   methods,
   type StatusResponse,
 } from '../../../protocol/etcd/index.ts';
-import type { NodeHandle, NodeStatus } from '../../node/index.ts';
-import { isMemoryFull } from '../rpc/index.ts';
+import type { NodeHandle } from '../../node/index.ts';
+import { getClusterMemory } from '../rpc/index.ts';
 import type { ServiceContext } from './context.ts';
 import { type Service, unary } from './handler.ts';
 import { toEtcdId } from './ids.ts';
@@ -43,7 +43,7 @@ export const clusterService: Service = (context) => [
   unary(methods.alarm, (call, { action, alarm }) => {
     if (action === 'ACTIVATE') return call.fail(alarmActivationError);
     // An alarm lasts as long as its cause, so DEACTIVATE reports that it cleared none.
-    const alarms = action === 'GET' && alarm !== 'CORRUPT' ? listAlarms(context.node.status()) : [];
+    const alarms = action === 'GET' && alarm !== 'CORRUPT' ? listAlarms(context) : [];
     call.respond({ header: context.header(), alarms });
   }),
   unary(methods.defragment, (call) => call.respond({ header: context.header() })),
@@ -72,19 +72,29 @@ function listEtcdMembers(node: NodeHandle): Member[] {
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
-function listAlarms({ id, diskFull, memory }: NodeStatus): AlarmMember[] {
-  const full = new Set<NodeId>(diskFull ? [id] : []);
-  if (memory !== null && isMemoryFull(memory)) full.add(memory.limitedBy);
-  return [...full].map((member) => ({ memberId: toEtcdId(member), alarm: 'NOSPACE' }));
+function listAlarms(context: ServiceContext): AlarmMember[] {
+  const status = context.node.status();
+  const limitedBy = getClusterMemory(status)?.limitedBy ?? status.id;
+  const full = context
+    .obstacles()
+    .filter(({ blocks }) => blocks === 'new-data')
+    .map(({ name }) => (name === 'memory-full' ? limitedBy : status.id));
+  return [...new Set(full)].map((member) => ({ memberId: toEtcdId(member), alarm: 'NOSPACE' }));
+}
+
+function listErrors(context: ServiceContext): string[] {
+  const obstacle = firstObstacle(context.obstacles(), 'etcdReady');
+  const alarms = listAlarms(context).map(
+    ({ memberId, alarm }) => `memberID:${memberId} alarm:${alarm} `,
+  );
+  // For `no-leader`, this is etcd's own text.
+  return obstacle === null ? alarms : [`etcdserver: ${formatObstacle(obstacle)}`, ...alarms];
 }
 
 function getStatus(context: ServiceContext): StatusResponse {
   const status = context.node.status();
   const { leader, term } = status.raft;
   const usedBytes = treeUsage(context.node.view());
-  const alarms = listAlarms(status).map(
-    ({ memberId, alarm }) => `memberID:${memberId} alarm:${alarm} `,
-  );
   return {
     header: context.header(),
     version: etcdApiVersion,
@@ -96,7 +106,7 @@ function getStatus(context: ServiceContext): StatusResponse {
     raftIndex: status.newestCommit,
     raftTerm: term,
     raftAppliedIndex: status.appliedIndex,
-    errors: leader === null ? [etcdErrors.noLeader.message, ...alarms] : alarms,
+    errors: listErrors(context),
     isLearner: !isVoter(status.members, status.id),
   };
 }

@@ -1,4 +1,5 @@
 import { type Lineage, limits, must } from '../../../base/index.ts';
+import type { Obstacle } from '../../../core/health/index.ts';
 import type { EtcdState } from '../../../core/tree/index.ts';
 import type { Clock, Logger, Random } from '../../../io/interfaces/index.ts';
 import type { EtcdError, ResponseHeader } from '../../../protocol/etcd/index.ts';
@@ -66,6 +67,11 @@ export class ServiceContext {
     const { name, address } = client.author;
     const fields = { client: name, from: address, method: handler.method.name, limit };
     this.logger.info(fields, 'etcd request exceeds a limit');
+  }
+
+  /** Returns the reasons why this node cannot serve, including those of the etcd port. */
+  obstacles(): readonly Obstacle[] {
+    return this.server.obstacles(!this.startup.isOpen || this.node.view().etcd === null);
   }
 
   /** Returns the error with which this node rejects all calls at the moment, or `null`. */

@@ -1,42 +1,44 @@
 import { limits } from '../../../base/index.ts';
-import type { Clock, Timer } from '../../../io/interfaces/index.ts';
-import type { Cancel, NodeHandle } from '../../node/index.ts';
+import { firstObstacle } from '../../../core/health/index.ts';
+import type { Timer } from '../../../io/interfaces/index.ts';
+import type { Cancel } from '../../node/index.ts';
+import type { ServiceContext } from './context.ts';
 
 const pollMs = 250;
 
-/** Tracks whether the node has a leader, for calls with the header `hasleader`. */
+/**
+ * Serves calls with the header `hasleader`. Their clients want to leave a node that does not follow
+ * the cluster, whatever the reason, so knowing a leader's id is not enough.
+ */
 export class LeaderMonitor {
-  readonly #node: NodeHandle;
-  readonly #clock: Clock;
+  readonly #context: ServiceContext;
   readonly #listeners = new Set<() => void>();
   #timer: Timer | null = null;
   /** Counting polls instead of time keeps a stall of this process from closing streams. */
-  #leaderlessPolls = 0;
+  #failedPolls = 0;
 
-  constructor(node: NodeHandle, clock: Clock) {
-    this.#node = node;
-    this.#clock = clock;
+  constructor(context: ServiceContext) {
+    this.#context = context;
   }
 
+  /** Returns true if a request that needs the cluster can succeed. */
   hasLeader(): boolean {
-    // `ageMs` is much cheaper than `status`, and settles the usual case.
-    const ageMs = this.#node.ageMs();
-    return (ageMs !== null && ageMs < pollMs) || this.#node.status().raft.leader !== null;
+    return firstObstacle(this.#context.obstacles(), 'requests') === null;
   }
 
-  /** True if the node has been seen without a leader for `limits.etcdLeaderlessMs`, until now. */
+  /** True if the node has not followed the cluster for `limits.etcdLeaderlessMs`, until now. */
   isLost(): boolean {
-    return this.#leaderlessPolls * pollMs > limits.etcdLeaderlessMs && !this.hasLeader();
+    return this.#failedPolls * pollMs > limits.etcdLeaderlessMs && !this.#isFollowing();
   }
 
-  /** Calls `listener` when the node has had no leader for `limits.etcdLeaderlessMs`. */
+  /** Calls `listener` when `isLost` becomes true. */
   onLost(listener: () => void): Cancel {
     this.#listeners.add(listener);
-    this.#timer ??= this.#clock.after(pollMs, this.#poll);
+    this.#timer ??= this.#context.clock.after(pollMs, this.#poll);
     return () => {
       this.#listeners.delete(listener);
-      // Without a leader, polling continues so that `isLost` stays current.
-      if (this.#listeners.size === 0 && this.#leaderlessPolls === 0) this.stop();
+      // After a failed poll, polling continues so that `isLost` stays current.
+      if (this.#listeners.size === 0 && this.#failedPolls === 0) this.stop();
     };
   }
 
@@ -45,10 +47,14 @@ export class LeaderMonitor {
     this.#timer = null;
   }
 
+  #isFollowing(): boolean {
+    return firstObstacle(this.#context.obstacles(), 'changes') === null;
+  }
+
   readonly #poll = (): void => {
-    this.#timer = this.#clock.after(pollMs, this.#poll);
-    this.#leaderlessPolls = this.hasLeader() ? 0 : this.#leaderlessPolls + 1;
-    if (this.#listeners.size === 0 && this.#leaderlessPolls === 0) this.stop();
+    this.#timer = this.#context.clock.after(pollMs, this.#poll);
+    this.#failedPolls = this.#isFollowing() ? 0 : this.#failedPolls + 1;
+    if (this.#listeners.size === 0 && this.#failedPolls === 0) this.stop();
     if (!this.isLost()) return;
     for (const listener of [...this.#listeners]) listener();
   };

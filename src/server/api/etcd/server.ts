@@ -1,3 +1,4 @@
+import type { Obstacle } from '../../../core/health/index.ts';
 import type { Method } from '../../../protocol/etcd/index.ts';
 import type { Cancel } from '../../node/index.ts';
 import type { Server } from '../rpc/index.ts';
@@ -26,7 +27,7 @@ export class EtcdServer {
     );
     this.#connectionDeps = {
       context,
-      leader: new LeaderMonitor(context.node, context.clock),
+      leader: new LeaderMonitor(context),
       dispatch: ({ method }) => {
         this.requests.set(method, (this.requests.get(method) ?? 0) + 1);
         return handlers.get(method);
@@ -48,9 +49,8 @@ export class EtcdServer {
     return connection;
   }
 
-  /** Returns why this node rejects all calls at the moment, or `null` if it serves them. */
-  unavailableReason(): string | null {
-    return this.#connectionDeps.context.checkAvailable()?.message ?? null;
+  obstacles(): readonly Obstacle[] {
+    return this.#connectionDeps.context.obstacles();
   }
 
   /** Ends all calls and releases the node. */

@@ -83,6 +83,7 @@ export class WebListener {
       clock,
       errors,
       health: () => server.health(),
+      obstacles: () => server.obstacles(),
       address: deps.nodeAddress,
       version: server.version,
       saveSeconds: deps.saveSeconds ?? null,

@@ -7,9 +7,10 @@
 // one request or connection, never the node.
 export type { AuthResult, Secrets } from './auth/authenticator.ts';
 export type { ClientPermissions } from './auth/permissions.ts';
-export { AlarmMonitor, isMemoryFull } from './common/alarm-monitor.ts';
+export { AlarmMonitor } from './common/alarm-monitor.ts';
 export type { Abandonable, ClientConnection, ServerLimits } from './common/client-connection.ts';
 export { readSlots } from './common/health.ts';
+export { getClusterMemory } from './common/obstacles.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';
 export { PartialFrame, PartialFrameBudget } from './common/partial-frames.ts';
 export { submit } from './common/pending-requests.ts';

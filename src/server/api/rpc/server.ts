@@ -6,7 +6,12 @@ import {
   plainAddress,
   utf8,
 } from '../../../base/index.ts';
-import type { ClusterEvaluation } from '../../../core/health/index.ts';
+import {
+  type ClusterEvaluation,
+  firstObstacle,
+  formatObstacle,
+  type Obstacle,
+} from '../../../core/health/index.ts';
 import { compileGlob, type Glob } from '../../../core/paths/index.ts';
 import { CursorCache } from '../../../core/tree/index.ts';
 import type { Clock, Host, Logger, Random } from '../../../io/interfaces/index.ts';
@@ -29,6 +34,7 @@ import {
 } from './common/client-connection.ts';
 import type { Replicas } from './common/feed-readers.ts';
 import { evaluateClusterHealth, getNodeHealth } from './common/health.ts';
+import { listObstacles } from './common/obstacles.ts';
 import type { ClientPort } from './common/open-connections.ts';
 import { RequestCounts } from './common/request-counts.ts';
 import { LegacySession, type LegacySink } from './legacy/session.ts';
@@ -161,24 +167,19 @@ export class Server {
     return this.#authenticator.anonymous;
   }
 
+  /** Returns the reasons why this node cannot serve. See `evaluateNode`. */
+  obstacles(isEtcdStarting = false): readonly Obstacle[] {
+    return listObstacles(this.#deps.node, this.host, isEtcdStarting);
+  }
+
   ready(): boolean {
     return this.notReadyReason() === null;
   }
 
-  /**
-   * Returns a short reason why clients should not be routed to this node, or `null` if it is ready.
-   * A node that has no leader or lags behind cannot confirm that its state is current, and a
-   * diverged node cannot serve any data.
-   */
+  /** Returns a short reason why clients should not be routed to this node, or `null` if it is ready. */
   notReadyReason(): string | null {
-    const { node } = this.#deps;
-    const { life, raft } = node.status();
-    if (life !== 'ready') return life;
-    if (!node.serves()) return 'condemned';
-    if (raft.leader === null) return 'no leader';
-    const ageMs = node.ageMs();
-    if (ageMs === null) return 'catching up';
-    return ageMs >= limits.memberUnresponsiveMs ? 'behind' : null;
+    const obstacle = firstObstacle(this.obstacles(), 'ready');
+    return obstacle && formatObstacle(obstacle);
   }
 
   /**

@@ -1,5 +1,5 @@
 import { decodeUtf8, isVoter, listMembers, type NodeId } from '../../../base/index.ts';
-import { evaluateCluster } from '../../../core/health/index.ts';
+import { evaluateCluster, type Obstacle } from '../../../core/health/index.ts';
 import { nodeFile } from '../../../core/paths/index.ts';
 import { fileAt, type View } from '../../../core/tree/index.ts';
 import type { MemberHealth, NodeHealth } from '../../../protocol/native/index.ts';
@@ -18,7 +18,11 @@ const memberTextCharactersMax = 100;
 
 const rounded = (ms: number | null): number | null => (ms === null ? null : Math.round(ms));
 
-export function toLiveStatus(node: NodeHandle, status: NodeStatus): LiveStatus {
+export function toLiveStatus(
+  node: NodeHandle,
+  status: NodeStatus,
+  obstacles: readonly Obstacle[],
+): LiveStatus {
   const { raft } = status;
   const { voters } = raft.membership;
   const silentMs = new Map(status.peers.map((peer) => [peer.id, peer.silentMs]));
@@ -35,6 +39,7 @@ export function toLiveStatus(node: NodeHandle, status: NodeStatus): LiveStatus {
     life: status.life,
     leader: raft.leader,
     serves,
+    obstacle: obstacles[0] ?? null,
     ageMs: rounded(node.ageMs()),
     heard: responsiveVoters.length,
     voters: voters.length,
@@ -46,6 +51,7 @@ export const isUrgentChange = (a: LiveStatus, b: LiveStatus): boolean =>
   a.leader !== b.leader ||
   a.role !== b.role ||
   a.life !== b.life ||
+  a.obstacle?.name !== b.obstacle?.name ||
   a.serves !== b.serves ||
   a.term !== b.term;
 
@@ -126,6 +132,9 @@ function getLagRevisions(view: View, { id }: MemberHealth): number | null {
   return Number.isSafeInteger(applied) ? Math.max(0, file.changed - 1 - applied) : null;
 }
 
+/** Every election passes through these states, and the timeline already records elections. */
+const electionAlarms: readonly string[] = ['no-leader', 'catching-up'];
+
 export function toClusterScene(status: NodeStatus, health: NodeHealth): ClusterObservation {
   const { members: membership, raft } = status;
   const members = listMembers(membership).map((id) => {
@@ -139,7 +148,7 @@ export function toClusterScene(status: NodeStatus, health: NodeHealth): ClusterO
     term: raft.term,
     members: new Map(members),
     slots,
-    alarms: health.alarms.map(({ name }) => name),
+    alarms: health.alarms.map(({ name }) => name).filter((name) => !electionAlarms.includes(name)),
   };
 }
 

@@ -4,6 +4,7 @@ import {
   limits,
   listMembers,
 } from '../../../base/index.ts';
+import type { Obstacle } from '../../../core/health/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
 import type { NodeHealth } from '../../../protocol/native/index.ts';
 import type { ClientNode, NodeHandle, NodeStatus, Scheduler } from '../../node/index.ts';
@@ -28,6 +29,7 @@ export type LiveViewDeps = {
   readonly errors: InternalErrors;
   readonly scheduler: Scheduler;
   readonly health: () => NodeHealth;
+  readonly obstacles: () => readonly Obstacle[];
   readonly address: () => string;
   readonly version: string;
   /** The time taken to make a log batch durable, or `null` if it is not measured. */
@@ -168,7 +170,7 @@ export class LiveView {
       revision,
       clockMs: health().clockMs,
     });
-    viewer.send(toLiveStatus(node, status));
+    viewer.send(toLiveStatus(node, status, this.#deps.obstacles()));
   }
 
   #serve(
@@ -243,7 +245,7 @@ export class LiveView {
     // Check before sending more, or a slow reader's buffer would always appear full.
     for (const viewer of this.#viewers) viewer.checkStalled(startMs);
     const status = node.status();
-    this.#sendStatus(toLiveStatus(node, status), startMs);
+    this.#sendStatus(toLiveStatus(node, status, this.#deps.obstacles()), startMs);
     // A state that has diverged from the majority's is never shown.
     if (node.serves()) {
       this.#deps.errors.guard(

@@ -1,5 +1,6 @@
 // The JSON messages between a page and its node.
 import { isRecord, limits } from '../../../base/index.ts';
+import type { Obstacle } from '../../../core/health/index.ts';
 import { compileGlob, type Glob, type Path, parsePath } from '../../../core/paths/index.ts';
 import type { BackupFacts } from './backup-facts.ts';
 import {
@@ -98,6 +99,8 @@ export type LiveStatus = {
    * tree.
    */
   readonly serves: boolean;
+  /** The main reason why this node cannot serve, or `null`. */
+  readonly obstacle: Obstacle | null;
   /** See `NodeHandle.ageMs`. */
   readonly ageMs: number | null;
   /** The number of voters that this node heard from recently, including itself. */

@@ -11,7 +11,7 @@ test('rejects calls with code 14 until the API is enabled, and during an import'
   node.found(4);
   const fake = new FakeEtcd({}, node);
   expect(fake.call('put', { key }).code).toBe(14);
-  expect(fake.etcd.unavailableReason()).toContain('not enabled');
+  expect(fake.call('put', { key }).status).toContain('not enabled');
   node.apply({ kind: 'etcd', action: { kind: 'enable', historyBytesMax: 2 ** 20 } });
   expect(fake.call('range', { key }).status).toBe('ok');
   node.holdsReads = true;
@@ -82,9 +82,9 @@ test('with hasleader, rejects calls at once and ends streams after 3 s without a
   expect(fake.call('range', { key, serializable: true }, options).status).toBe('no leader');
   expect(fake.call('range', { key, serializable: true }).status).toBe('ok');
   clock.pass(limits.etcdLeaderlessMs - 500);
-  node.leader = otherId;
+  Object.assign(node, { leader: otherId, age: 0 });
   clock.pass(500);
-  node.leader = null;
+  Object.assign(node, { leader: null, age: null });
   clock.pass(limits.etcdLeaderlessMs - 500);
   expect(strict.status).toBe('open');
   clock.pass(1000);
@@ -99,7 +99,7 @@ test('with hasleader, admits a stream during an election, but not after 3 s with
   expect(resumed.status).toBe('open');
   fake.clock.pass(limits.etcdLeaderlessMs + 1000);
   expect([resumed.status, open().status]).toEqual(['no leader', 'no leader']);
-  fake.node.leader = otherId;
+  Object.assign(fake.node, { leader: otherId, age: 0 });
   fake.clock.pass(1000);
   expect(fake.clock.timers).toBe(0);
   expect(open().status).toBe('open');

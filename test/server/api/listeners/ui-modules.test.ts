@@ -136,7 +136,7 @@ test('the banner shows the most important warning', async () => {
   const { selectBanner } = await importUiModule('warnings');
   const now = {
     serves: true,
-    life: 'ready',
+    obstacle: null,
     leader: 'A',
     role: 'follower',
     ageMs: 100,
@@ -162,16 +162,18 @@ test('the banner shows the most important warning', async () => {
     'No connection to this node.',
   );
   expect(ofNow({ serves: false, leader: null })).toBe('The state of this node is condemned.');
-  expect(ofNow({ life: 'removed', leader: null })).toBe('This node is removed.');
-  expect(ofNow({ leader: null, ageMs: null })).toBe('No leader.');
-  expect(ofNow({ leader: null, ageMs: null, heard: 1 })).toBe(
+  const blocked = (name: string, blocks: string, facts = {}) =>
+    ofNow({ obstacle: { name, blocks, cause: 'c' }, ...facts });
+  expect(blocked('draining', 'new-clients')).toBe('This node is not ready: draining.');
+  expect(blocked('memory-full', 'new-data')).toBe('This node rejects some requests: memory full.');
+  expect(blocked('no-leader', 'cluster')).toBe('No leader.');
+  expect(blocked('no-leader', 'cluster', { heard: 1 })).toBe(
     'No leader: this node is partitioned, or a majority is down.',
   );
   expect(ofNow({ ageMs: 1600 })).toMatch(/^This node cannot reach the leader/);
   expect(ofNow({ ageMs: 1600, role: 'leader' })).toMatch(
     /^This node is the leader but cannot reach a majority/,
   );
-  expect(ofNow({ ageMs: null })).toBe('This node is catching up with its leader.');
   expect(title({ wanted: 20 })).toBe('This node is behind the data on this page.');
   expect(title({ refused: 'Too many' })).toBe('Too many');
   expect(title({ replaced: true })).toBe('A different cluster is now at this address.');

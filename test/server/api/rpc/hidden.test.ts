@@ -152,6 +152,7 @@ class Fixture {
       node: this.node,
       clock: this.clock,
       health: () => this.#server.health(),
+      obstacles: () => this.#server.obstacles(),
       address: () => '',
       version: 'test',
       saveSeconds: null,

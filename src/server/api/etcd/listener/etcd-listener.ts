@@ -23,7 +23,7 @@ import { GrpcAdapter } from '../grpc/index.ts';
 import { type EtcdConnection, EtcdServer } from '../index.ts';
 import { JsonConnection } from './json-connection.ts';
 import { JsonGateway } from './json-gateway.ts';
-import { createProbes } from './probes.ts';
+import { createProbes, explainUnready } from './probes.ts';
 import { SocketWire } from './socket-wire.ts';
 
 export type EtcdListenerDeps = {
@@ -72,13 +72,12 @@ export class EtcdListener {
     const { browsers, clock, limiter, logger, metrics, server, tls, unsent } = deps;
     const { errors } = server;
     this.#etcd = new EtcdServer({ server, unsent, closeSlowest: () => this.#closeSlowest() });
-    const unready = () => server.notReadyReason() ?? this.#etcd.unavailableReason();
-    const probes = createProbes(unready);
+    const probes = createProbes(() => this.#etcd.obstacles());
     const gateway = new JsonGateway({ server, browsers, admit: this.#admitJson });
     const http = createHttpServer({
       errors,
       upgrades: new Map(),
-      unready,
+      unready: () => explainUnready(this.#etcd.obstacles()),
       metrics,
       admit: (request, response, then) => authenticateRequest(deps, request, response, then),
       api: (path) => (path.startsWith('/v3') ? gateway.onRequest : probes.get(path)),

@@ -19,6 +19,7 @@ import {
 } from '../../../../protocol/native/index.ts';
 import type { NodeHandle, NodeStatus, PeerStatus } from '../../../node/index.ts';
 import type { Replicas } from './feed-readers.ts';
+import { listObstacles } from './obstacles.ts';
 
 /**
  * Builds the response to a `health` request. Without a host, the process-level fields are empty or
@@ -43,7 +44,7 @@ export function getNodeHealth(
     serves: node.serves(),
     members: getMembersHealth(status, slots.holders),
     emptySlots: slots.empty,
-    alarms: (host?.alarms.active ?? []).map(truncateAlarm),
+    alarms: listAlarms(node, host, status).map(truncateAlarm),
     diskFreeBytes: disk.freeBytes,
     dataBytes: disk.dataBytes,
     uncommittedMs: roundMs(status.commits?.waitingMs),
@@ -68,6 +69,21 @@ export function getNodeHealth(
       historyBytesMax: etcd.historyBytesMax,
     },
   };
+}
+
+/**
+ * Returns the host's alarms, and an alarm for each obstacle that they and `life` do not report.
+ * `doozer status` and clients of all releases then see what the probes see.
+ */
+function listAlarms(node: NodeHandle, host: Host | null, { life, raft }: NodeStatus): Alarm[] {
+  // The monitor clears this alarm up to a second after an election.
+  const raised = (host?.alarms.active ?? []).filter(
+    ({ name }) => name !== 'no-leader' || raft.leader === null,
+  );
+  const obstacles = listObstacles(node, host).filter(
+    ({ name }) => name !== life && !raised.some((alarm) => alarm.name === name),
+  );
+  return [...raised, ...obstacles];
 }
 
 /** Evaluates the cluster's health. Returns `null` if this node is not the leader. */

@@ -50,8 +50,7 @@ export function selectBanner({
   }
   if (now === null) return null;
   return (
-    lifecycleBanner(now) ??
-    leaderBanner(now) ??
+    obstacleBanner(now) ??
     (wanted > 0
       ? {
           tone: 'warn',
@@ -64,8 +63,13 @@ export function selectBanner({
   );
 }
 
-/** @param {LiveStatus} now @returns {Banner | null} */
-function lifecycleBanner({ serves, life }) {
+/** @param {LiveStatus} now */
+const formatReachability = ({ heard, voters }) =>
+  `This node can reach ${heard} of ${formatCount(voters, 'voter')}, including itself.`;
+
+/** Describes why the node cannot serve. @param {LiveStatus} now @returns {Banner | null} */
+function obstacleBanner(now) {
+  const { obstacle, serves } = now;
   if (!serves) {
     return {
       tone: 'bad',
@@ -74,40 +78,38 @@ function lifecycleBanner({ serves, life }) {
         'It differs from the state of the majority. This page is no longer updated; use another node.',
     };
   }
-  if (life === 'ready') return null;
-  const detail =
-    {
-      joining: 'Its data may be stale until it has joined the cluster.',
-      draining: 'It is shutting down.',
-      removed: 'It is no longer a member of the cluster, so this page is not updated.',
-    }[life] ?? 'It has stopped.';
-  return { tone: 'warn', title: `This node is ${life}.`, detail };
+  if (obstacle === null) return silenceBanner(now);
+  const { name, blocks, cause } = obstacle;
+  if (name === 'no-leader') return noLeaderBanner(now);
+  const isServing = blocks === 'new-data' || blocks === 'etcd';
+  /** @type {Banner} */
+  const banner = {
+    tone: blocks === 'all' || blocks === 'cluster' ? 'bad' : 'warn',
+    title: `This node ${isServing ? 'rejects some requests' : 'is not ready'}: ${name.replaceAll('-', ' ')}.`,
+    detail: `${cause.charAt(0).toUpperCase()}${cause.slice(1)}.`,
+  };
+  return (isServing ? silenceBanner(now) : null) ?? banner;
 }
 
-/** @param {LiveStatus} now @returns {Banner | null} */
-function leaderBanner({ leader, role, ageMs, heard, voters }) {
-  const reachability = `This node can reach ${heard} of ${formatCount(voters, 'voter')}, including itself.`;
-  if (leader === null) {
-    return heard * 2 > voters
-      ? {
-          tone: 'bad',
-          title: 'No leader.',
-          detail: `${reachability} Writes resume after the next election.`,
-        }
-      : {
-          tone: 'bad',
-          title: 'No leader: this node is partitioned, or a majority is down.',
-          detail: `${reachability} Its data may be stale, and it cannot accept writes.`,
-        };
-  }
-  if (ageMs === null) {
-    return {
-      tone: 'warn',
-      title: 'This node is catching up with its leader.',
-      detail: 'The age of its data is unknown.',
-    };
-  }
-  if (ageMs < quietMs) return null;
+/** @param {LiveStatus} now @returns {Banner} */
+function noLeaderBanner(now) {
+  return now.heard * 2 > now.voters
+    ? {
+        tone: 'bad',
+        title: 'No leader.',
+        detail: `${formatReachability(now)} Writes resume after the next election.`,
+      }
+    : {
+        tone: 'bad',
+        title: 'No leader: this node is partitioned, or a majority is down.',
+        detail: `${formatReachability(now)} Its data may be stale, and it cannot accept writes.`,
+      };
+}
+
+/** Warns of stale data before the node counts as behind. @param {LiveStatus} now @returns {Banner | null} */
+function silenceBanner(now) {
+  const { role, ageMs } = now;
+  if (ageMs === null || ageMs < quietMs) return null;
   const who =
     role === 'leader'
       ? 'This node is the leader but cannot reach a majority'
@@ -115,7 +117,7 @@ function leaderBanner({ leader, role, ageMs, heard, voters }) {
   return {
     tone: 'bad',
     title: `${who}: it is partitioned, or other nodes are down.`,
-    detail: `No contact for ${formatDuration(ageMs)}. ${reachability}`,
+    detail: `No contact for ${formatDuration(ageMs)}. ${formatReachability(now)}`,
   };
 }
 

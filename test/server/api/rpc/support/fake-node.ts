@@ -304,6 +304,8 @@ export class FakeNode implements NodeHandle {
       leadingForMs: this.isLeading ? 1000 : null,
       sinceChangeMs: 1000,
       diskFull: false,
+      diskWaitMs: 0,
+      isSuperseded: false,
       waitsFor: null,
       isOlderCopy: false,
       replica: null,

@@ -1,5 +1,6 @@
 import { decodeUtf8 } from '../../../../../src/base/index.ts';
 import { getNodeHealth } from '../../../../../src/server/api/rpc/common/health.ts';
+import { listObstacles } from '../../../../../src/server/api/rpc/common/obstacles.ts';
 import type { WebMessage } from '../../../../../src/server/api/web/index.ts';
 import { LiveView, type WebSink, type WebStream } from '../../../../../src/server/api/web/index.ts';
 import type { ViewerAccess } from '../../../../../src/server/api/web/reports/context.ts';
@@ -73,6 +74,7 @@ export class LiveViewFixture {
       node: this.node,
       clock: this.clock,
       health: () => getNodeHealth(this.node, null),
+      obstacles: () => listObstacles(this.node, null),
       address: () => '127.0.0.1:8046',
       version: 'test',
       saveSeconds: null,

@@ -1,0 +1,185 @@
+import { limits } from '../../base/index.ts';
+import type { Alarm } from './alarms.ts';
+
+/** The input to the evaluation of one node, which may be a member or a replica. */
+export type NodeFacts = {
+  readonly life: 'joining' | 'ready' | 'draining' | 'stopped';
+  readonly isDiverged: boolean;
+  readonly isSuperseded: boolean;
+  readonly hasLeader: boolean;
+  /** How stale the node's state may be, or `null` if the node cannot tell. */
+  readonly ageMs: number | null;
+  /** How long the current log write has taken, or 0 if there is none. */
+  readonly diskWaitMs: number;
+  readonly isCertificateExpired: boolean;
+  readonly isImporting: boolean;
+  /** True if the etcd port does not admit calls yet. */
+  readonly isEtcdStarting: boolean;
+  readonly isDiskFull: boolean;
+  readonly isQuotaFull: boolean;
+};
+
+/**
+ * The part of a node's service that an obstacle takes away:
+ *
+ * - `all`: every request.
+ * - `cluster`: requests that need the cluster. The node can still serve its own past state.
+ * - `freshness`: as `cluster`, but normally so brief that requests wait instead of failing.
+ * - `new-clients`: new connections. Existing ones are still served.
+ * - `etcd`: every call of the etcd API.
+ * - `new-data`: writes that add data. The node stays ready, so that deletes can reach it.
+ */
+export type Blocked = 'all' | 'cluster' | 'freshness' | 'new-clients' | 'etcd' | 'new-data';
+
+/** A reason why a node cannot serve. Where an alarm reports the same state, the names are equal. */
+export type Obstacle = Alarm & { readonly blocks: Blocked };
+
+type Condition = Obstacle & { readonly holds: (facts: NodeFacts) => boolean };
+
+const checkLog = "check the node's log: `journalctl -u doozerd -n 20`";
+const staleSeconds = limits.memberUnresponsiveMs / 1000;
+
+/** Causes come before their symptoms, because probes report only the first condition that holds. */
+const conditions: readonly Condition[] = [
+  {
+    name: 'stopped',
+    blocks: 'all',
+    holds: ({ life }) => life === 'stopped',
+    cause: 'this node has stopped',
+    next: checkLog,
+  },
+  {
+    name: 'draining',
+    blocks: 'new-clients',
+    holds: ({ life }) => life === 'draining',
+    cause: 'this node is shutting down',
+    next: 'use another node',
+  },
+  {
+    name: 'joining',
+    blocks: 'cluster',
+    holds: ({ life }) => life === 'joining',
+    cause: 'this node has not joined the cluster yet, so its data may be stale',
+    next: `wait; if this persists, ${checkLog}`,
+  },
+  {
+    name: 'condemned',
+    blocks: 'all',
+    holds: ({ isDiverged }) => isDiverged,
+    cause: "this node's state differs from the majority's, or is an outdated copy",
+    next: `wait while the node replaces its state; if this persists, ${checkLog}`,
+  },
+  {
+    name: 'superseded',
+    blocks: 'cluster',
+    holds: ({ isSuperseded }) => isSuperseded,
+    cause: 'this cluster accepts no writes: another cluster was restored from its backup',
+    next: 'stop these nodes, unless this is the cluster that you want to keep',
+  },
+  {
+    name: 'certificate-expired',
+    blocks: 'new-clients',
+    holds: ({ isCertificateExpired }) => isCertificateExpired,
+    cause: "this node's certificate, or a CA certificate that it depends on, has expired",
+    next: "replace the file that the node's log names",
+  },
+  {
+    name: 'disk-stalled',
+    blocks: 'cluster',
+    holds: ({ diskWaitMs }) => diskWaitMs >= limits.memberUnresponsiveMs,
+    cause: `a write to this node's log has not completed within ${staleSeconds} s`,
+    next: 'check the disk of the data directory: `dmesg | tail`',
+  },
+  {
+    name: 'no-leader',
+    blocks: 'cluster',
+    holds: ({ hasLeader }) => !hasLeader,
+    cause: 'this node knows no leader',
+    next: 'wait for the election; if this persists, check that the node can reach the voters',
+  },
+  {
+    name: 'catching-up',
+    blocks: 'freshness',
+    holds: ({ ageMs, hasLeader, isSuperseded }) => ageMs === null && hasLeader && !isSuperseded,
+    cause: 'this node has not caught up with the leader',
+    next: `wait; if this persists, ${checkLog}`,
+  },
+  {
+    name: 'behind',
+    blocks: 'cluster',
+    holds: ({ ageMs }) => ageMs !== null && ageMs >= limits.memberUnresponsiveMs,
+    cause: `the cluster has not confirmed this node's state as current for ${staleSeconds} s`,
+    next: "check the node's disk and network; for a replica, also check its source",
+  },
+  {
+    name: 'etcd-importing',
+    blocks: 'etcd',
+    holds: ({ isImporting }) => isImporting,
+    cause: 'the etcd API rejects all calls while an import is in progress',
+    next: 'wait; if the import was interrupted, repeat it: `doozer etcd import FILE`',
+  },
+  {
+    name: 'etcd-starting',
+    blocks: 'etcd',
+    holds: ({ isEtcdStarting }) => isEtcdStarting,
+    cause: 'this node is still catching up, or the etcd API is not enabled yet',
+    next: `wait; if this persists, ${checkLog}`,
+  },
+  {
+    name: 'disk-full',
+    blocks: 'new-data',
+    holds: ({ isDiskFull }) => isDiskFull,
+    cause: "this node's disk is full",
+    next: 'free up space on the disk of the data directory',
+  },
+  {
+    name: 'memory-full',
+    blocks: 'new-data',
+    holds: ({ isQuotaFull }) => isQuotaFull,
+    cause: 'the data has reached the memory quota: writes that add data are rejected',
+    next: 'delete files, or raise the quota (docs/operations/memory.md)',
+  },
+];
+
+/**
+ * Returns the reasons why a node cannot serve, root cause first. The probes, the metrics,
+ * `doozer status`, the web view and the streams that require a leader all use this result.
+ */
+export const evaluateNode = (facts: NodeFacts): readonly Obstacle[] =>
+  conditions.filter(({ holds }) => holds(facts)).map(({ holds: _, ...obstacle }) => obstacle);
+
+/** Recovers the result of `evaluateNode` from the alarms in a node's health report. */
+export const findObstacles = (alarms: readonly Alarm[]): readonly Obstacle[] =>
+  conditions.flatMap(({ name, blocks }) =>
+    alarms.filter((alarm) => alarm.name === name).map((alarm) => ({ ...alarm, blocks })),
+  );
+
+/** The names of all obstacles, in the order of `evaluateNode`. */
+export const obstacleNames: readonly string[] = conditions.map(({ name }) => name);
+
+/** The questions that callers ask about a node, each with the obstacles that make the answer no. */
+const needs = {
+  /** May clients be routed to the node? */
+  ready: ['all', 'cluster', 'freshness', 'new-clients'],
+  /** May etcd clients be routed to the node? */
+  etcdReady: ['all', 'cluster', 'freshness', 'new-clients', 'etcd'],
+  /** Can the node serve etcd reads from its own state? */
+  etcdLocalReads: ['all', 'etcd'],
+  /** Can a request that needs the cluster succeed? */
+  requests: ['all', 'cluster'],
+  /** Does the node see the cluster's changes as they happen? */
+  changes: ['all', 'cluster', 'freshness'],
+  /** Is there space for new data? */
+  space: ['new-data'],
+} as const satisfies Record<string, readonly Blocked[]>;
+
+export type Need = keyof typeof needs;
+
+/** Returns the first obstacle that stands in the way of `need`, or `null`. */
+export function firstObstacle(obstacles: readonly Obstacle[], need: Need): Obstacle | null {
+  const blocking: readonly Blocked[] = needs[need];
+  return obstacles.find(({ blocks }) => blocking.includes(blocks)) ?? null;
+}
+
+/** Returns the words with which probes and `doozer status` name an obstacle, such as `no leader`. */
+export const formatObstacle = ({ name }: Obstacle): string => name.replaceAll('-', ' ');

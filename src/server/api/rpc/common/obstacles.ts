@@ -1,0 +1,32 @@
+import { evaluateNode, type Obstacle } from '../../../../core/health/index.ts';
+import type { Host } from '../../../../io/interfaces/index.ts';
+import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
+import { isMemoryFull } from './alarm-monitor.ts';
+
+/** Returns the memory quota that limits the writes of this node's clients. */
+export const getClusterMemory = ({ memory, replica }: NodeStatus): NodeStatus['memory'] =>
+  replica === null ? memory : replica.clusterMemory;
+
+/** Collects the facts about a node and returns the reasons why it cannot serve. */
+export function listObstacles(
+  node: NodeHandle,
+  host: Host | null,
+  isEtcdStarting = false,
+): readonly Obstacle[] {
+  const status = node.status();
+  const memory = getClusterMemory(status);
+  const alarms = host?.alarms.active ?? [];
+  return evaluateNode({
+    life: status.life,
+    isDiverged: !node.serves(),
+    isSuperseded: status.isSuperseded,
+    hasLeader: status.raft.leader !== null,
+    ageMs: node.ageMs(),
+    diskWaitMs: status.diskWaitMs,
+    isCertificateExpired: alarms.some(({ name }) => name === 'certificate-expired'),
+    isImporting: (node.view().etcd?.importId ?? 0) !== 0,
+    isEtcdStarting,
+    isDiskFull: status.diskFull,
+    isQuotaFull: memory !== null && isMemoryFull(memory),
+  });
+}

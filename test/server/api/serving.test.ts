@@ -1,0 +1,156 @@
+// Puts a node into every state in which it cannot serve, and checks everything that reports on it.
+import { expect, test, vi } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { summariseCluster } from '../../../src/cli/operators/cluster-status.ts';
+import { obstacleNames } from '../../../src/core/health/index.ts';
+import { type Command, newestVersion } from '../../../src/core/tree/index.ts';
+import type { Node, NodeStatus } from '../../../src/server/node/index.ts';
+import { Cluster } from '../../support/cluster.ts';
+import { ProbedNode } from './probed-node.ts';
+
+/** What the probes report for each kind of obstacle. `fails` stands for 503 with the state's name. */
+const outcomes = {
+  nothing: { ready: 'ok', etcd: 'ok', local: 'ok', unary: 'ok', stream: 'open' },
+  all: { ready: 'fails', etcd: 'fails', local: 'fails', unary: 'rejected', stream: 'ended' },
+  cluster: { ready: 'fails', etcd: 'fails', local: 'ok', unary: 'rejected', stream: 'ended' },
+  freshness: { ready: 'fails', etcd: 'fails', local: 'ok', unary: 'ok', stream: 'ended' },
+  'new-clients': { ready: 'fails', etcd: 'fails', local: 'ok', unary: 'ok', stream: 'open' },
+  etcd: { ready: 'ok', etcd: 'fails', local: 'fails', unary: 'rejected', stream: 'open' },
+  'new-data': { ready: 'ok', etcd: 'ok', local: 'ok', unary: 'ok', stream: 'open' },
+} as const;
+
+type Fixture = { readonly cluster: Cluster; readonly node: Node; readonly probed: ProbedNode };
+
+type State = {
+  /** The obstacle, or `null` for a node that serves. */
+  readonly name: string | null;
+  readonly blocks: keyof typeof outcomes;
+  /** The voters. The first is the leader, and the last is probed. Defaults to `ABC`. */
+  readonly voters?: string;
+  /** The verdict of `doozer status`. Defaults to `degraded`. */
+  readonly verdict?: string;
+  /** True if only the etcd port knows of the state. */
+  readonly isEtcdOnly?: boolean;
+  readonly enter: (fixture: Fixture) => unknown;
+};
+
+function overrideStatus(node: Node, changes: Partial<NodeStatus>): void {
+  const status = node.status.bind(node);
+  vi.spyOn(node, 'status').mockImplementation(() => ({ ...status(), ...changes }));
+}
+
+async function commit(cluster: Cluster, command: Command): Promise<void> {
+  const outcome = cluster.propose('A', command);
+  await cluster.until(() => outcome.value !== null, `${command.kind} is applied`);
+  await cluster.converge();
+}
+
+const hangDisk =
+  (letter: string) =>
+  async ({ cluster }: Fixture) => {
+    cluster.store(letter).isStuck = true;
+    cluster.set('A', '/a', 'x');
+    await cluster.run(limits.memberUnresponsiveMs + 100);
+  };
+
+const supersede = ({ node }: Fixture) => node.superseded('restored elsewhere');
+
+// biome-ignore format: the table is easier to read with one state per row.
+const states: readonly State[] = [
+  { name: null, blocks: 'nothing', verdict: 'healthy', enter: () => {} },
+  { name: 'stopped', blocks: 'all', enter: ({ cluster }) => cluster.kill('C') },
+  { name: 'draining', blocks: 'new-clients', enter: ({ node }) => node.drain() },
+  { name: 'joining', blocks: 'cluster', enter: ({ node }) => overrideStatus(node, { life: 'joining' }) },
+  { name: 'condemned', blocks: 'all', enter: ({ node }) => vi.spyOn(node, 'serves').mockReturnValue(false) },
+  { name: 'superseded', blocks: 'cluster', enter: supersede },
+  { name: 'superseded', blocks: 'cluster', voters: 'A', verdict: 'unhealthy', enter: supersede },
+  { name: 'certificate-expired', blocks: 'new-clients',
+    enter: ({ probed }) => probed.host.alarms.raise({ name: 'certificate-expired', cause: 'c', next: 'n' }) },
+  { name: 'disk-stalled', blocks: 'cluster', enter: hangDisk('C') },
+  { name: 'disk-stalled', blocks: 'cluster', voters: 'A', verdict: 'unhealthy', enter: hangDisk('A') },
+  { name: 'no-leader', blocks: 'cluster', enter: ({ cluster }) => { cluster.isolate('C'); return cluster.run(3000); } },
+  { name: 'catching-up', blocks: 'freshness', enter: ({ node }) => vi.spyOn(node, 'ageMs').mockReturnValue(null) },
+  { name: 'behind', blocks: 'cluster', enter: ({ node }) => vi.spyOn(node, 'ageMs').mockReturnValue(limits.memberUnresponsiveMs) },
+  { name: 'etcd-importing', blocks: 'etcd', enter: ({ cluster }) => commit(cluster, { kind: 'etcd', action: { kind: 'importBegin' } }) },
+  { name: 'etcd-starting', blocks: 'etcd', verdict: 'healthy', isEtcdOnly: true,
+    enter: ({ cluster, node }) => { cluster.fail.add('C'); vi.spyOn(node, 'view').mockReturnValue({ ...node.view(), etcd: null }); } },
+  { name: 'disk-full', blocks: 'new-data', enter: ({ node }) => overrideStatus(node, { diskFull: true }) },
+  { name: 'memory-full', blocks: 'new-data', voters: 'A', verdict: 'unhealthy',
+    enter: ({ node }) => overrideStatus(node, { memory: { usedBytes: 9, quotaBytes: 9, limitedBy: node.id } }) },
+];
+
+test('the table covers every obstacle', () => {
+  expect([...new Set(states.flatMap(({ name }) => name ?? []))]).toEqual(obstacleNames);
+});
+
+test.each(states.map((state) => ({ voters: 'ABC', verdict: 'degraded', ...state })))(
+  'all reports agree on the state $name among the voters $voters',
+  async ({ name, blocks, voters, verdict, isEtcdOnly, enter }) => {
+    const cluster = await Cluster.of(voters, { controller: { silenceMs: 60_000 } });
+    await commit(cluster, { kind: 'raiseVersion', behaviourVersion: newestVersion });
+    await commit(cluster, { kind: 'etcd', action: { kind: 'enable', historyBytesMax: 2 ** 30 } });
+    await cluster.run(200);
+    const nodes = [...voters].map(
+      (it) => new ProbedNode(cluster.node(it), cluster.clock, `${it}:8046`),
+    );
+    const probed = nodes.at(-1) as ProbedNode;
+    const client = await probed.listen();
+    client.headers.hasleader = 'true';
+    const watch = client.stream('watch').send({ createRequest: { key: 'k' } });
+    let stream = 'open';
+    void watch.ended.then((error) => {
+      stream = error?.message === 'etcdserver: no leader' ? 'ended' : `${error?.message}`;
+    });
+    await vi.waitFor(async () => {
+      await cluster.run(limits.tickMs);
+      expect(watch.responses).toMatchObject([{ created: true }]);
+    });
+
+    await enter({ cluster, node: probed.node, probed });
+    await cluster.run(limits.etcdLeaderlessMs + 500);
+
+    const words = name?.replaceAll('-', ' ');
+    const outcome = outcomes[blocks];
+    const toProbe = (result: string) => (result === 'fails' ? `503 ${words}` : result);
+    const unlessFull = (result: string) => (blocks === 'new-data' ? '503 ALARM NOSPACE' : result);
+    const healths = nodes.map((each) => each.health());
+    const answers = new Map(
+      healths.map((health) => [health.address, { kind: 'health', health, clock: null } as const]),
+    );
+    const status = summariseCluster({ best: healths[0], answers, strangers: [] });
+    // The response also shows that the client has received the end of the stream.
+    const unary = await client.call('status').then(
+      () => 'ok',
+      () => 'rejected',
+    );
+    expect({
+      livez: [await probed.probe('main', '/livez'), await probed.probe('etcd', '/livez')],
+      readyz: await probed.probe('main', '/readyz'),
+      metric: await probed.metric('doozer_ready'),
+      etcdReadyz: await probed.probe('etcd', '/readyz'),
+      etcdLocalReadyz: await probed.probe('etcd', '/readyz?exclude=linearizable_read'),
+      etcdHealth: await probed.probe('etcd', '/health'),
+      etcdHealthWithoutSpace: await probed.probe('etcd', '/health?exclude=CORRUPT&exclude=NOSPACE'),
+      etcdLocalHealth: await probed.probe('etcd', '/health?serializable=true'),
+      unary,
+      stream,
+      verdict: status.verdict,
+      state: status.members.at(-1)?.state,
+      web: probed.webStatus().obstacle?.name ?? null,
+    }).toEqual({
+      livez: ['ok', 'ok'],
+      readyz: toProbe(outcome.ready),
+      metric: outcome.ready === 'ok' ? 1 : 0,
+      etcdReadyz: toProbe(outcome.etcd),
+      etcdLocalReadyz: toProbe(outcome.local),
+      etcdHealth: unlessFull(toProbe(outcome.etcd)),
+      etcdHealthWithoutSpace: toProbe(outcome.etcd),
+      etcdLocalHealth: unlessFull(toProbe(outcome.local)),
+      unary: outcome.unary,
+      stream: outcome.stream,
+      verdict,
+      state: outcome.ready === 'ok' ? 'ready' : words,
+      web: isEtcdOnly ? null : name,
+    });
+  },
+);
