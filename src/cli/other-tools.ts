@@ -9,9 +9,9 @@ const equivalents: Readonly<Record<string, string>> = {
   'endpoint status': 'status',
   health: 'status',
   'kv delete': 'rm --force',
-  'kv export': 'export',
+  'kv export': 'export --format consul --prefix',
   'kv get': 'cat',
-  'kv import': 'import /',
+  'kv import': 'import',
   'kv put': 'put',
   'member list': 'members',
   'member promote': 'promote',
@@ -82,6 +82,15 @@ export const adviseOnCommand = ([name = '', action = '']: readonly string[]): st
 
 export const adviseOnOption = (name: string): string | null => lookUp(optionAdvice, name);
 
+/** Turns the -prefix of `kv import` into the directory argument of `import`. */
+function toImportArguments(words: readonly string[]): string[] {
+  const at = words.findIndex((word) => /^--?prefix(?:=|$)/.test(word));
+  if (at < 0) return ['/', ...words];
+  const inline = /=(.*)/s.exec(words[at] ?? '')?.[1];
+  const directory = inline ?? words[at + 1] ?? '';
+  return [directory, ...words.toSpliced(at, inline === undefined ? 2 : 1)];
+}
+
 /** Parses `words`, after replacing another tool's command with ours. */
 export function translateCommandLine(
   words: readonly string[],
@@ -97,7 +106,11 @@ export function translateCommandLine(
   if (later.some((word) => /^--?recurse(?:=true)?$/.test(word))) {
     ours = { 'kv get': 'get', 'kv delete': 'del' }[foreign] ?? ours;
   }
-  const translated = parse([...words.slice(0, -rest.length), ...ours.split(' '), ...later]);
+  // Consul has no --format, so with it the command is our own export.
+  if (foreign === 'kv export' && words.some((word) => /^--?format(?:=|$)/.test(word)))
+    ours = 'export';
+  const own = foreign === 'kv import' ? toImportArguments(later) : later;
+  const translated = parse([...words.slice(0, -rest.length), ...ours.split(' '), ...own]);
   const { flags } = translated;
   if (!foreign.startsWith('kv ') || flags.kind === 'bad') return translated;
   // Consul's keys have no leading slash, and a missing prefix selects all keys.

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import { fstatSync, writeSync } from 'node:fs';
-import { isatty } from 'node:tty';
+import { closeSync, fstatSync, openSync, writeSync } from 'node:fs';
+import { isatty, ReadStream } from 'node:tty';
 import { ClusterError, errorMessage } from '../base/index.ts';
 import { type Child, startChild } from './child.ts';
 import { CliError, status } from './cli-error.ts';
@@ -39,6 +39,11 @@ export type Terminal = {
    * Prints `question` and reads one line from the user. Absent if the session is not interactive.
    */
   readonly ask?: ((question: string) => Promise<string>) | undefined;
+  /**
+   * Returns a function like `ask` for a command whose standard input is data, or `undefined` if the
+   * process has no terminal.
+   */
+  readonly findTtyPrompt?: () => Terminal['ask'];
   /** Writes a line to standard error. */
   readonly printError: (line: string) => void;
   /** Aborted when the user presses Ctrl-C, unless `takeSignals` is active. */
@@ -103,6 +108,7 @@ export function processTerminal({ interrupted, take }: Signals): Terminal {
         }
       : undefined,
     ask: isStderrTty && isatty(0) ? prompt : undefined,
+    findTtyPrompt: () => (isStderrTty && hasControllingTty() ? promptOnTty : undefined),
     interrupted,
     takeSignals: take,
     start: (words, env, needsTerminal) =>
@@ -126,6 +132,23 @@ async function prompt(question: string): Promise<string> {
   } finally {
     process.stdin.unref();
   }
+  return '';
+}
+
+const controllingTty = '/dev/tty';
+
+function hasControllingTty(): boolean {
+  try {
+    closeSync(openSync(controllingTty, 'r'));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+async function promptOnTty(question: string): Promise<string> {
+  writeSync(2, question);
+  for await (const line of new ReadStream(openSync(controllingTty, 'r'))) return String(line);
   return '';
 }
 

@@ -42,7 +42,7 @@ describe('doozer del --recursive', () => {
     const yes = {
       status: 0,
       output: '',
-      errors: 'doozer: 20 files deleted; "doozer history /d" shows how to restore them\n',
+      errors: `doozer: to undo this, run: doozer history --json --at 21 '/d/**' | doozer backup put\ndoozer: 20 files deleted\n`,
     };
     expect(await run(['/d/'], answer('y\n'))).toEqual(yes);
     expect(questions).toEqual(new Array(2).fill('Delete 20 files at /d? [y/N] '));
@@ -56,9 +56,7 @@ describe('doozer del --recursive', () => {
     fill(300);
     const refused = await run(['/d']);
     expect(refused).toMatchObject({ status: 2, output: '' });
-    expect(refused.errors).toMatch(
-      /^Error: 300 files at \/d would be deleted, in 3 steps, .*; add --yes/,
-    );
+    expect(refused.errors).toMatch(/^Error: .*300 files at \/d, in 3 steps.*; add --yes/);
     expect((await run(['-yes', '-json', '/d'])).output).toBe(
       '{"path":"/d","deleted":300,"changed":[]}\n',
     );
@@ -76,9 +74,7 @@ describe('doozer del --recursive', () => {
       return 'yes';
     });
     expect(left).toMatchObject({ status: 1 });
-    expect(left.errors).toMatch(
-      /4 files deleted; .*\n.*because of a concurrent write: \/d\/3\/3\n/,
-    );
+    expect(left.errors).toMatch(/4 files deleted\n.*because of a concurrent write: \/d\/3\/3\n/);
     expect(cluster.textAt('/d/3/3')).toBe('new');
     const added = await run(['/d'], () => {
       cluster.set('/d/later');

@@ -80,7 +80,7 @@ it('deletes a directory only with -r, and never takes a glob or "//" for a path'
   expect(await run('rm -r /')).toMatchObject(failure(2, '--yes'));
   for (const path of ['/rm/*', '//', '/ctl'])
     expect(await run(`rm -rf ${path}`)).toMatchObject({ status: 2 });
-  expect(await run('rm -r /rm/0 /rm/1/ /rm/2')).toMatchObject({ status: 0 });
+  expect(await run('rm -r /rm/0 /rm/1 /rm/2')).toMatchObject({ status: 0 });
   expect(await run('rm -f /none')).toMatchObject({ status: 0, errors: '' });
   expect(await read('/rm')).toEqual({ x: '' });
 });

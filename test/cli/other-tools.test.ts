@@ -40,10 +40,24 @@ it("accepts Consul's commands, whose keys have no leading slash", async () => {
   );
   await output('kv delete redis/config/connections');
   expect(await output('kv get -recurse redis/')).toBe('/redis/cpu\n128\n');
-  expect(JSON.parse(await output('kv export redis/'))).toEqual({ cpu: '128' });
+  expect(JSON.parse(await output('kv export redis/ --format json'))).toEqual({ cpu: '128' });
   expect(await run('kv delete -recurse')).toMatchObject({ status: 127 });
   await output('kv delete -recurse redis/');
   expect(await read('/redis')).toEqual({});
+});
+
+it('restores a Consul export to the same keys, or below -prefix', async () => {
+  await output('kv put app/db/host one');
+  await output('kv put apple two');
+  const exported = await output('kv export app/');
+  expect(JSON.parse(exported)).toEqual([{ key: 'app/db/host', flags: 0, value: 'b25l' }]);
+  expect(JSON.parse(await output('kv export app'))).toHaveLength(2);
+  await output('kv put app/db/host changed');
+  await output('kv import -', exported);
+  expect([await read('/app'), await read('/db')]).toEqual([{ 'db/host': 'one' }, {}]);
+  await run(['kv', 'import', '-prefix=copy', exported]);
+  expect(await read('/copy')).toEqual({ 'app/db/host': 'one' });
+  expect(await run('kv export typo/')).toMatchObject({ status: 1, output: '' });
 });
 
 it.each([

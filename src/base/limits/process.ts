@@ -41,6 +41,8 @@ export const processLimits = {
   importBytesMax: 64 * mib,
   importYamlBytesMax: 16 * mib,
   importKeysMax: 1_000_000,
+  /** The invalid keys that the error of `doozer import` lists. Further ones are only counted. */
+  importReportedKeysMax: 200,
   /** The value that `doozer watch` passes in its command's environment. A larger one is omitted. */
   watchVariableBytesMax: 64 * kib,
 } as const;

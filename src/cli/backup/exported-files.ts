@@ -1,7 +1,7 @@
 // Parses the input of `doozer backup put`: one JSON object per line.
 import { decodeTextFile } from '../../base/index.ts';
 import { decodeBase64, encodeText, InputError, lineError } from '../formats/format.ts';
-import { findProperty, parseJsonTree } from '../formats/json.ts';
+import { findProperty, parseJsonTree } from '../formats/json-tree.ts';
 
 /** A file as printed by `backup get --json`. */
 export type ExportedFile = {

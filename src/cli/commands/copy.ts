@@ -3,9 +3,11 @@ import { limits } from '../../base/index.ts';
 import type { Client, FileContent } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { rethrowWithUnknownEffect } from '../errors.ts';
+import { DeletionGuard } from '../files/deletion-guard.ts';
 import {
   directoryPrefix,
   findObstacles,
+  formatFileCount,
   listFiles,
   obstacleError,
   rejectClusterPath,
@@ -13,6 +15,7 @@ import {
   walkPrefixResuming,
 } from '../files/listing.ts';
 import { applySteps, type Step } from '../files/steps.ts';
+import { type BulkChange, withUndo } from '../files/undo.ts';
 import type { Flag } from '../flag-table.ts';
 import { isFlagOn } from '../go-flags.ts';
 import { missingPathLine, parsePathArgument } from '../path-argument.ts';
@@ -32,7 +35,8 @@ const targetFlags: readonly Flag[] = [
   },
 ];
 
-const targetHelp = `If <target> is a directory or ends with a slash, the source keeps its name inside it. Existing files are replaced.`;
+const targetHelp = `If <target> is a directory or ends with a slash, the source keeps its name inside it. Existing files are replaced,
+and for a directory the command that restores them is printed.`;
 const resultHelp = `Exit status 1 if <source> does not exist, or if another client changes an affected file meanwhile. With --json, prints
 {"source": PATH, "target": PATH, "files": COUNT, "atomic": BOOLEAN}.`;
 
@@ -49,7 +53,8 @@ export const cp: Subcommand = {
     ...targetFlags,
   ],
   summary: 'copy a file or directory',
-  help: `Copies <source>, as of one revision, to <target>. The copies have no lease.
+  help: `Copies <source>, as of one revision, to <target>. The copies have no lease, so --recursive omits the files that have
+one: the copy of a lock would never be released.
 ${targetHelp}
 
 Up to ${limits.transactionOperationsMax} files with 1 MiB in total are copied atomically. More are copied in several steps, after a warning.
@@ -65,9 +70,13 @@ ${resultHelp}`,
 export const mv: Subcommand = {
   name: 'mv',
   args: ['source', 'target'],
-  flags: targetFlags,
+  flags: [
+    ...targetFlags,
+    { name: 'yes', value: null, text: 'accept a source with a trailing slash without asking' },
+  ],
   summary: 'move or rename a file or directory',
-  help: `Moves <source> to <target>. A file keeps its lease.
+  help: `Moves <source> to <target>. A file keeps its lease. In a script, a <source> with a trailing slash needs --yes, because it
+may come from an empty variable.
 ${targetHelp}
 
 Up to ${Math.floor(limits.transactionOperationsMax / 3)} files with 1 MiB in total are moved atomically. More are moved in several steps, after a warning. A file is
@@ -89,6 +98,8 @@ async function transfer(
   const source = parsePathArgument(from);
   const given = parsePathArgument(to);
   if (isMove) rejectClusterPath(source);
+  // The root is rejected later, because every target is inside it.
+  const guard = isMove && source !== '/' ? new DeletionGuard(context, from) : null;
   const client = await context.connect();
   const top = await client.stat(source);
   if (top === null) throw new CliError(missingPathLine(source), status.not);
@@ -108,23 +119,43 @@ async function transfer(
     isDirectory
       ? `${directoryPrefix(target)}${path.slice(directoryPrefix(source).length)}`
       : target;
-  const replaced = await checkTarget(context, source, target, rename);
+  const omitsLeased = isDirectory && !isMove;
+  const { existing, wanted } = await checkTarget(context, source, target, { omitsLeased, rename });
+  await guard?.confirm(`Move ${formatFileCount(wanted.length)} from ${source} to ${target}`, false);
+  const change: BulkChange =
+    isMove && existing.size === 0
+      ? { moved: { source, target } }
+      : {
+          ...(isMove && { deletedGlob: `${directoryPrefix(source)}**` }),
+          overwritten: wanted.filter((path) => existing.has(path)),
+          added: wanted.filter((path) => !existing.has(path)),
+        };
+  let leased = 0;
 
   async function* steps(): AsyncGenerator<Step> {
     for await (const [path, { body, lease, revision }] of readSource(client, source, {
       isDirectory,
       isMove,
     })) {
-      const write = { path: rename(path), body, revision: replaced.get(rename(path)) ?? 0 };
+      if (omitsLeased && lease !== 0) {
+        leased++;
+        continue;
+      }
+      const write = { path: rename(path), body, revision: existing.get(rename(path)) ?? 0 };
       rejectClusterPath(write.path);
       yield isMove ? { write: { ...write, lease }, remove: { path, revision } } : { write };
     }
   }
-  const { atomic, count } = await applySteps(context, steps(), {
-    name: isMove ? 'the move' : 'the copy',
-    resume: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}`,
-  });
-  if (count === 0) throw new CliError(missingPathLine(source), status.not);
+  const { atomic, count } = await withUndo(context, isDirectory ? change : {}, () =>
+    applySteps(context, steps(), {
+      name: isMove ? 'the move' : 'the copy',
+      resume: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}`,
+    }),
+  );
+  if (count + leased === 0) throw new CliError(missingPathLine(source), status.not);
+  if (leased > 0) note(`doozer: warning: omitted ${formatFileCount(leased)} with a lease`);
+  if (top.kind === 'file' && top.lease !== 0 && !isMove)
+    note(`doozer: warning: ${source} has a lease, but its copy has none and will not expire`);
   await context.print('', { source, target, files: count, atomic });
   if (!isMove || !isDirectory) return status.done;
   if ((await client.stat(source).catch(rethrowWithUnknownEffect)) === null) return status.done;
@@ -136,14 +167,17 @@ async function transfer(
 
 /**
  * Finds the reasons for which a transfer would fail halfway, before anything is written. Returns
- * the revisions of the files that are at the target now.
+ * the paths to write, and the revisions of the files that are at the target now.
  */
 async function checkTarget(
   { connect, flags, terminal }: CommandContext,
   source: string,
   target: string,
-  rename: (path: string) => string,
-): Promise<ReadonlyMap<string, number>> {
+  {
+    omitsLeased,
+    rename,
+  }: { readonly omitsLeased: boolean; readonly rename: (path: string) => string },
+): Promise<{ readonly wanted: readonly string[]; readonly existing: ReadonlyMap<string, number> }> {
   if (directoryPrefix(target).startsWith(directoryPrefix(source))) {
     throw new CliError(
       `Error: the target ${target} is ${target === source ? 'the same as' : 'inside'} the source ${source}`,
@@ -151,7 +185,9 @@ async function checkTarget(
   }
   const client = await connect();
   const wanted = new Set(
-    (await listFiles(terminal, client, source)).map(({ path }) => rename(path)),
+    (await listFiles(terminal, client, source))
+      .filter(({ lease }) => !(omitsLeased && lease))
+      .map(({ path }) => rename(path)),
   );
   const existing = new Map(
     (await listFiles(terminal, client, target)).map(({ path, revision }) => [path, revision]),
@@ -172,7 +208,7 @@ async function checkTarget(
   }
   const [obstacle] = findObstacles(new Set(existing.keys()), wanted);
   if (obstacle !== undefined) throw obstacleError(obstacle, 'delete it or choose another target');
-  return existing;
+  return { wanted: [...wanted], existing };
 }
 
 async function* readSource(

@@ -1,51 +1,118 @@
 import { limits } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
-import { directoryPrefix, formatFileCount, walkPrefix } from '../files/listing.ts';
-import { loadFormat, parseFormatName } from '../formats/document.ts';
+import { directoryPrefix, formatFileCount, isClusterPath, walkPrefix } from '../files/listing.ts';
+import { parseFormatName, printers } from '../formats/document.ts';
 import type { Entry } from '../formats/format.ts';
-import { lastGiven } from '../go-flags.ts';
-import { missingPathLine, parsePathArgument } from '../path-argument.ts';
+import { isFlagOn, lastGiven } from '../go-flags.ts';
+import { missingPathLine, parsePathArgument, parsePrefixArgument } from '../path-argument.ts';
+import { atFlag, prefixFlag } from '../shared-flags.ts';
 import type { Subcommand } from '../subcommand.ts';
+import { readPastFiles } from './history-at.ts';
 
 export const exportTree: Subcommand = {
   name: 'export',
   args: ['path'],
-  flags: [{ name: 'format', value: 'format', text: 'json, yaml or env', byDefault: 'json' }],
+  flags: [
+    { name: 'format', value: 'format', text: 'json, yaml, env or consul', byDefault: 'json' },
+    atFlag,
+    {
+      ...prefixFlag,
+      text: 'with --format consul, export every file whose path starts with <path>',
+    },
+  ],
   summary: 'print a directory as JSON, YAML or .env',
   help: `Prints the files below the directory <path>, as of one revision, in a form that "doozer import" reads back byte for byte.
 Directories become nested objects or, in a .env file, name parts that are joined with "__". Every value is a string.
+The consul format is that of "consul kv export". It has whole paths, so import it into "/". --at reads the files from
+the history, as "doozer history --at" does.
 
 A binary value is written as {"$base64": TEXT} in JSON, with the tag !!binary in YAML, and as base64 followed by
-"# doozer:base64" in a .env file. That form is also used for text that a .env file cannot quote safely.
+"# doozer:base64" in a .env file. A warning names the values in a .env file that a shell or dotenv would misread.
 
 Files with a lease, such as locks, are omitted, because importing them would make them permanent. An export of / omits
-/ctl. Exit status 1 if <path> does not exist. After any other failure the output is incomplete, and the status is 2.`,
+/ctl. Exit status 1 if <path> does not exist. After any other failure the output is incomplete, and the status is 2.
+"doozer import" rejects such output, because the first and last lines of YAML and .env are markers.`,
   examples: ['doozer export /config >config.json', 'doozer export /config/web --format env >.env'],
   run: async ({ connect, flags, note, terminal }, [given = '']) => {
-    const path = parsePathArgument(given);
-    const name = parseFormatName(lastGiven(flags, 'format') ?? 'json');
+    const name = parseFormatName(lastGiven(flags, 'format') ?? 'json', printers);
+    const isPrefix = isFlagOn(flags, 'prefix');
+    if (isPrefix && name !== 'consul')
+      throw new CliError('doozer: --prefix needs --format consul', status.usage);
+    const path = isPrefix ? parsePrefixArgument(given) : parsePathArgument(given);
+    const at = lastGiven(flags, 'at');
     const client = await connect();
-    const revision = await client.revision();
-    const top = await client.stat(path, { revision });
-    if (top === null) throw new CliError(missingPathLine(path), status.not);
-    if (top.kind === 'file')
-      throw new CliError(`Error: ${path} is a file; export its directory, or use "doozer cat"`);
-    const prefix = directoryPrefix(path);
+    const files = await (at === null
+      ? selectCurrentFiles(client, path, isPrefix)
+      : selectPastFiles(client, path, isPrefix, at));
+    if (files === null) throw new CliError(missingPathLine(path), status.not);
+    const nameStart = name === 'consul' ? 1 : directoryPrefix(path).length;
     let leased = 0;
-    async function* entries(): AsyncGenerator<Entry> {
-      for await (const file of walkPrefix(client, prefix, { revision })) {
-        if (file.lease === 0) yield { name: file.path.slice(prefix.length), body: file.body };
+    async function* entries(all: Files): AsyncGenerator<Entry> {
+      for await (const file of all) {
+        if (file.path === path && name !== 'consul')
+          throw new CliError(`Error: ${path} is a file; export its directory, or use "doozer cat"`);
+        if (file.lease === 0) yield { name: file.path.slice(nameStart), body: file.body };
         else leased++;
       }
     }
-    const bytes = await writeBuffered(terminal, (await loadFormat(name)).print(entries()));
-    if (leased > 0) note(`doozer: warning: omitted ${formatFileCount(leased)} with a lease`);
+    const print = await printers[name]();
+    const warn = (warning: string): void => note(`doozer: warning: ${warning}`);
+    const bytes = await writeBuffered(terminal, print(entries(files), warn));
+    if (leased > 0) warn(`omitted ${formatFileCount(leased)} with a lease`);
     const bytesMax = name === 'yaml' ? limits.importYamlBytesMax : limits.importBytesMax;
     if (bytes > bytesMax) {
-      note(
-        `doozer: warning: "doozer import" reads at most ${bytesMax} bytes; export the subdirectories one at a time`,
+      warn(
+        `"doozer import" reads at most ${bytesMax} bytes; export the subdirectories one at a time`,
       );
     }
   },
 };
+
+type ExportedFile = { readonly path: string; readonly body: Uint8Array; readonly lease: number };
+
+/** Files in walk order. */
+type Files = AsyncIterable<ExportedFile> | Iterable<ExportedFile>;
+
+/** Returns the files at and below `path`, or `null` if there are none. */
+async function selectCurrentFiles(
+  client: Client,
+  path: string,
+  isPrefix: boolean,
+): Promise<Files | null> {
+  const revision = await client.revision();
+  if (isPrefix) {
+    const rest = walkPrefix(client, path, { revision });
+    const first = await rest.next();
+    if (first.done === true) return null;
+    return (async function* () {
+      yield first.value;
+      yield* rest;
+    })();
+  }
+  const top = await client.stat(path, { revision });
+  if (top === null) return null;
+  return top.kind === 'file'
+    ? client.walk(path, { revision })
+    : walkPrefix(client, directoryPrefix(path), { revision });
+}
+
+/** Like `selectCurrentFiles`, for a revision or time in the history. */
+async function selectPastFiles(
+  client: Client,
+  path: string,
+  isPrefix: boolean,
+  at: string,
+): Promise<Files | null> {
+  const prefix = isPrefix ? path : directoryPrefix(path);
+  const { files } = await readPastFiles(client, `${prefix}**`, at);
+  const found =
+    files.length > 0 || isPrefix ? files : (await readPastFiles(client, path, at)).files;
+  const selected = found
+    .filter(([one]) => isClusterPath(prefix) || !isClusterPath(one))
+    // In walk order, a slash sorts before every other character.
+    .map(([one, file]) => ({ ...file, path: one, order: one.replaceAll('/', '\0') }))
+    .sort((a, b) => (a.order < b.order ? -1 : 1));
+  return selected.length > 0 ? selected : null;
+}

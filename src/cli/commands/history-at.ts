@@ -21,10 +21,22 @@ export async function printPastFiles(
   when: string,
 ): Promise<number> {
   const { isJson, note, terminal } = context;
-  const client = await context.connect();
+  const { files, revision } = await readPastFiles(await context.connect(), path, when);
+  const isGlob = /[*?]/.test(path);
+  for (const [at, { body, lease }] of files) {
+    if (isJson) await terminal.write(jsonLine({ path: at, lease, ...bytesField('body', body) }));
+    else await terminal.write(isGlob ? `${at}\n` : body);
+  }
+  if (files.length > 0) return status.done;
+  note(`doozer: ${path} did not exist at revision ${revision}`);
+  return status.not;
+}
+
+/** Returns the files that matched `glob` at a revision or time, sorted by path, and that revision. */
+export async function readPastFiles(client: Client, glob: string, when: string) {
   // Fetch the first page now to pin the revision, which a busy cluster could otherwise compact
   // before the listing starts.
-  const listing = client.walk(path);
+  const listing = client.walk(glob);
   const first = await listing.next();
   const to = listing.at ?? 0;
   async function* current(): AsyncGenerator<WalkedFile> {
@@ -41,15 +53,7 @@ export async function printPastFiles(
       `Cannot read revision ${revision}: changes before revision ${known.from} have been compacted`,
     );
   }
-  const files = await reconstructFiles(client, path, revision, known, current());
-  const isGlob = /[*?]/.test(path);
-  for (const [at, { body, lease }] of files) {
-    if (isJson) await terminal.write(jsonLine({ path: at, lease, ...bytesField('body', body) }));
-    else await terminal.write(isGlob ? `${at}\n` : body);
-  }
-  if (files.length > 0) return status.done;
-  note(`doozer: ${path} did not exist at revision ${revision}`);
-  return status.not;
+  return { revision, files: await reconstructFiles(client, glob, revision, known, current()) };
 }
 
 function parseAtTime(text: string): number {

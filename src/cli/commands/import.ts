@@ -1,21 +1,30 @@
 import { limits } from '../../base/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
+import { DeletionGuard } from '../files/deletion-guard.ts';
+import { type Change, describeChange, planImport } from '../files/import-plan.ts';
 import { readLocalFile } from '../files/input.ts';
-import {
-  directoryPrefix,
-  findObstacles,
-  obstacleError,
-  rejectClusterPath,
-  walkPrefixResuming,
-} from '../files/listing.ts';
+import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
 import { applySteps, isAtomic, notAtomicReason, type Step } from '../files/steps.ts';
-import { formatOfFile, parseFormatName, readDocument } from '../formats/document.ts';
+import { withUndo } from '../files/undo.ts';
+import type { Contents } from '../formats/collector.ts';
+import {
+  type Document,
+  formatOfFile,
+  parseFormatName,
+  parsers,
+  readDocument,
+} from '../formats/document.ts';
+import { isErrorResponse } from '../formats/error-response.ts';
 import { quoteText, toText } from '../formats/format.ts';
 import { isFlagOn, lastGiven } from '../go-flags.ts';
 import { bytesField, jsonLine } from '../output.ts';
 import { parsePathArgument } from '../path-argument.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
+import type { Terminal } from '../terminal.ts';
+
+/** After this many lines of output, the undo command has probably scrolled out of sight. */
+const screenLines = 20;
 
 export const importTree: Subcommand = {
   name: 'import',
@@ -24,7 +33,17 @@ export const importTree: Subcommand = {
     {
       name: 'format',
       value: 'format',
-      text: "json, yaml or env (default: by the file's name, or else its first line)",
+      text: "json, yaml, env or properties (default: by the file's name, or else its first line)",
+    },
+    {
+      name: 'document',
+      value: 'number',
+      text: 'import this document of a YAML or properties file that has several, counting from 1',
+    },
+    {
+      name: 'escape-keys',
+      value: null,
+      text: 'store each key as one name, with =XX for "/", "=" and the bytes that a name cannot contain',
     },
     { name: 'dry-run', value: null, text: 'print the changes as a diff, and write nothing' },
     {
@@ -32,14 +51,25 @@ export const importTree: Subcommand = {
       value: null,
       text: 'delete the files below <path> that are not in the input, unless they have a lease',
     },
+    {
+      name: 'yes',
+      value: null,
+      text: 'do not ask for confirmation, and accept a suspicious path or input',
+    },
   ],
-  summary: 'write the keys of a JSON, YAML or .env file to a directory',
+  summary: 'write the keys of a JSON, YAML, .env or properties file to a directory',
   help: `Reads the local <file>, or standard input, and writes each of its values to a file below the directory <path>. Objects
-become directories, and so do lists, with the names 0, 1 and so on. In a .env file, DB__HOST stands for DB/HOST.
+become directories, and so do lists, with the names 0, 1 and so on. A list replaces the previous list. In a .env file,
+DB__HOST stands for DB/HOST. The output of "consul kv export" and "etcdctl get -w json" is recognised.
 Values stay text as they are written: 007, 1e3, no and null are not reinterpreted. See "doozer help export" for binary values.
 
 The whole input is checked first, and an error names the line. Only files that differ are written. Up to ${limits.transactionOperationsMax} changes with
-1 MiB in total are atomic. More are written in several steps, after a warning.
+1 MiB in total are atomic. More are written in several steps, after a warning. An import that deletes or overwrites
+files prints the command that undoes it.
+
+An incomplete export is rejected. On a terminal, --prune asks before it deletes most of the directory. In a script, it
+needs --yes for "/" and for a path with a trailing slash. It always needs --yes for an input that looks like a failure,
+such as [] or "404: Not Found". To delete everything, import {}.
 
 Prints "added", "changed" or "deleted" and the path for each change. With --json, each line is {"path": PATH,
 "change": WORD}, and --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64". Exit status 1 if
@@ -59,101 +89,103 @@ another client writes an affected file meanwhile.`,
     }
     const path = parsePathArgument(given);
     rejectClusterPath(path);
-    const wanted = await readInput(context, file, path);
-    const changes = await planChanges(context, path, wanted);
+    const [isDryRun, prunes] = [isFlagOn(flags, 'dry-run'), isFlagOn(flags, 'prune')];
+    const ask = file === '-' ? terminal.findTtyPrompt?.() : undefined;
+    const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { ask }) : null;
+    const contents = await readInput(context, file, path);
+    const changes = await planImport(await context.connect(), path, contents, { isDryRun, prunes });
     const steps = changes.map(toStep);
-    const count = (word: string) => changes.filter((change) => describe(change) === word).length;
-    const unchanged = wanted.size - count('added') - count('changed');
-    const summary = `${count('added')} added, ${count('changed')} changed, ${count('deleted')} deleted, ${unchanged} unchanged`;
-    if (isFlagOn(flags, 'dry-run')) {
+    const pathsOf = (word: string): string[] =>
+      changes.filter((change) => describeChange(change) === word).map((change) => change.path);
+    const [added, overwritten, deleted] = [
+      pathsOf('added'),
+      pathsOf('changed'),
+      pathsOf('deleted'),
+    ];
+    const kept = contents.files.size - added.length;
+    const summary = `${added.length} added, ${overwritten.length} changed, ${deleted.length} deleted, ${kept - overwritten.length} unchanged`;
+    const suspicion = findSuspicion(contents, path, kept === 0 && deleted.length > 0);
+    if (suspicion !== null) {
+      const lost = overwritten.length + deleted.length;
+      if (lost > 0 && !isDryRun && !isFlagOn(flags, 'yes')) {
+        throw new CliError(
+          `Error: the input ${suspicion}; nothing was written. To delete or overwrite ${formatFileCount(lost)} anyway, add --yes`,
+        );
+      }
+      note(`doozer: warning: the input ${suspicion}`);
+    }
+    if (isDryRun) {
       await writeBuffered(terminal, formatDiff(changes, isJson));
       if (!(await isAtomic(steps))) note(`doozer: warning: the import ${notAtomicReason}`);
       note(`doozer: dry run, so nothing was written: ${summary}`);
       return;
     }
-    await applySteps(context, steps, { name: 'the import', resume: 'run it again' });
-    await writeBuffered(
-      terminal,
-      changes.map((change) =>
-        isJson
-          ? jsonLine({ path: change.path, change: describe(change) })
-          : `${describe(change)} ${change.path}\n`,
-      ),
-    );
+    if (deleted.length > 0) {
+      const question = `Delete ${deleted.length} of ${formatFileCount(deleted.length + kept)} at ${path}`;
+      await guard?.confirm(question, deleted.length > kept);
+    }
+    await withUndo(context, { added, deleted, overwritten }, async (repeatUndo) => {
+      await applySteps(context, steps, { name: 'the import', resume: 'run it again' });
+      await writeBuffered(terminal, formatChanges(changes, isJson));
+      if (terminal.isOutputTty && changes.length > screenLines) repeatUndo();
+    });
     note(`doozer: imported: ${summary}`);
   },
 };
 
-async function readInput(
-  { flags, terminal }: CommandContext,
-  file: string,
-  path: string,
-): Promise<Map<string, Uint8Array>> {
+async function readInput(context: CommandContext, file: string, path: string): Promise<Contents> {
+  const { flags, note, terminal } = context;
   const name = lastGiven(flags, 'format');
-  const format = name === null ? formatOfFile(file) : parseFormatName(name);
-  const source = file === '-' ? 'standard input' : file.replace(/^@/, '');
-  const bytes = await (file === '-'
-    ? terminal.readInput(limits.importBytesMax)
-    : readLocalFile(source, limits.importBytesMax));
-  const files = await readDocument({ source, bytes, format }, directoryPrefix(path));
-  for (const one of files.keys()) rejectClusterPath(one);
-  return files;
+  const given = name === null ? null : parseFormatName(name, parsers);
+  const options = {
+    prefix: directoryPrefix(path),
+    documentNumber: parseDocumentNumber(lastGiven(flags, 'document')),
+    escapesKeys: isFlagOn(flags, 'escape-keys'),
+  };
+  const { bytes, format, source } = await readSource(terminal, file);
+  const contents = await readDocument({ source, bytes, format: given ?? format }, options);
+  for (const one of contents.files.keys()) rejectClusterPath(one);
+  for (const warning of contents.warnings) note(`doozer: warning: ${warning}`);
+  return contents;
 }
 
-type Change = {
-  readonly path: string;
-  /** `null` for a deletion. */
-  readonly body: Uint8Array | null;
-  /** The revision of the existing file, or 0. */
-  readonly revision: number;
-  /** The existing body, which is retained only for a dry run. */
-  readonly previous: Uint8Array | null;
-};
+async function readSource(terminal: Terminal, file: string): Promise<Document> {
+  const bytesMax = limits.importBytesMax;
+  if (file === '-')
+    return { source: 'standard input', bytes: await terminal.readInput(bytesMax), format: null };
+  // "consul kv import" also takes the data itself as its argument.
+  if (/^\s*\[\s*(?:\{\s*"|\]\s*$)/.test(file))
+    return { source: 'the argument', bytes: Buffer.from(file), format: 'json' };
+  const source = file.replace(/^@/, '');
+  return { source, bytes: await readLocalFile(source, bytesMax), format: formatOfFile(file) };
+}
 
-const describe = ({ body, revision }: Change): string =>
-  body === null ? 'deleted' : revision === 0 ? 'added' : 'changed';
+function parseDocumentNumber(text: string | null): number | null {
+  if (text === null) return null;
+  if (/^[1-9][0-9]*$/.test(text)) return Number(text);
+  throw new CliError(
+    `doozer: invalid value "${text}" for --document: expected a number from 1`,
+    status.usage,
+  );
+}
+
+/** A key such as "message" is suspicious only if the input `replacesAll` files of the directory. */
+function findSuspicion(contents: Contents, path: string, replacesAll: boolean): string | null {
+  if (contents.suspicion !== null || !replacesAll) return contents.suspicion;
+  const names = Array.from(contents.files.keys(), (one) => one.slice(directoryPrefix(path).length));
+  return isErrorResponse(names)
+    ? `looks like an error message, and has none of the keys in ${path}`
+    : null;
+}
 
 const toStep = ({ body, path, revision }: Change): Step =>
   body === null ? { remove: { path, revision } } : { write: { path, body, revision } };
 
-/** Compares the input with the cluster, and returns the changes in the order in which to apply them. */
-async function planChanges(
-  { connect, flags }: CommandContext,
-  directory: string,
-  wanted: ReadonlyMap<string, Uint8Array>,
-): Promise<Change[]> {
-  const client = await connect();
-  if ((await client.stat(directory))?.kind === 'file')
-    throw obstacleError(directory, 'delete it or import elsewhere');
-  const [isDryRun, prunes] = [isFlagOn(flags, 'dry-run'), isFlagOn(flags, 'prune')];
-  const writes = new Map<string, Change>();
-  for (const [path, body] of wanted) writes.set(path, { path, body, revision: 0, previous: null });
-  const others = new Set<string>();
-  const deletions = new Map<string, Change>();
-  for await (const { body: stored, lease, path, revision } of walkPrefixResuming(
-    client,
-    directoryPrefix(directory),
-  )) {
-    const body = wanted.get(path) ?? null;
-    const change = { path, body, revision, previous: isDryRun ? stored : null };
-    if (body === null) {
-      others.add(path);
-      if (prunes && lease === 0) deletions.set(path, change);
-    } else if (lease === 0 && Buffer.compare(body, stored) === 0) writes.delete(path);
-    else writes.set(path, change);
+function* formatChanges(changes: readonly Change[], isJson: boolean): Generator<string> {
+  for (const change of changes) {
+    const [path, word] = [change.path, describeChange(change)];
+    yield isJson ? jsonLine({ path, change: word }) : `${word} ${path}\n`;
   }
-  const obstacles = findObstacles(others, new Set(writes.keys()));
-  for (const path of obstacles) {
-    if (!deletions.has(path))
-      throw obstacleError(
-        path,
-        prunes ? 'it has a lease, so delete it first' : 'delete it, or add --prune',
-      );
-  }
-  // Other deletions come last, so that an import that stops halfway has removed as little as possible.
-  const deleted = (isFirst: boolean) =>
-    [...deletions.values()].filter(({ path }) => obstacles.has(path) === isFirst);
-  return [...deleted(true), ...writes.values(), ...deleted(false)];
 }
 
 function* formatDiff(changes: readonly Change[], isJson: boolean): Generator<string> {
@@ -164,7 +196,7 @@ function* formatDiff(changes: readonly Change[], isJson: boolean): Generator<str
         ...(previous && bytesField('previous', previous)),
         ...(body && bytesField('body', body)),
       };
-      yield jsonLine({ path, change: describe(change), ...bodies });
+      yield jsonLine({ path, change: describeChange(change), ...bodies });
       continue;
     }
     if (previous !== null) yield `- ${path} ${formatBody(previous)}\n`;

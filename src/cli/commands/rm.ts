@@ -2,6 +2,7 @@ import { limits } from '../../base/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { rethrowWithUnknownEffect } from '../errors.ts';
 import { deleteFiles, deleteWithoutListing } from '../files/delete-tree.ts';
+import { DeletionGuard } from '../files/deletion-guard.ts';
 import { listFiles, rejectClusterPath } from '../files/listing.ts';
 import { isFlagOn } from '../go-flags.ts';
 import { getNumberFlag, numberValidator } from '../numbers.ts';
@@ -22,9 +23,14 @@ export const rm: Subcommand = {
     },
     {
       name: 'force',
-      aliases: ['f', 'yes'],
+      aliases: ['f'],
       value: null,
       text: 'ignore missing paths, and never ask for confirmation',
+    },
+    {
+      name: 'yes',
+      value: null,
+      text: 'like --force, and also accept a directory with a trailing slash',
     },
     {
       name: 'if-revision',
@@ -36,7 +42,8 @@ export const rm: Subcommand = {
   summary: 'delete files or directories',
   help: `Deletes each <path> in turn. Exit status 1 if one does not exist, unless --force is given.
 
-A directory needs --recursive, which asks for confirmation on a terminal. In a script, only "/" needs --force. Up to
+A directory needs --recursive, which asks for confirmation on a terminal and prints the command that undoes the deletion.
+In a script, "/" needs --force, and a trailing slash needs --yes, because either may come from an empty variable. Up to
 ${limits.transactionOperationsMax} files of a directory are deleted atomically, and more in several steps. Files that are written during the deletion
 are kept and listed on standard error, and the exit status is 1. --recursive never deletes files in /ctl.
 
@@ -50,18 +57,21 @@ With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for e
       throw new CliError('doozer: --if-revision takes one file, and no --recursive', status.usage);
     }
     if (isRecursive) for (const path of paths) rejectClusterPath(path);
+    const guards = isRecursive ? given.map((text) => new DeletionGuard(context, text)) : [];
+    const isForced = context.isForced || isFlagOn(context.flags, 'yes');
     let worst: number = status.done;
     let hasDeleted = false;
-    for (const path of paths) {
-      const removal = isRecursive
-        ? removeTree(context, path)
+    for (const [index, path] of paths.entries()) {
+      const guard = guards[index];
+      const removal = guard
+        ? removeTree(context, path, guard)
         : removeFile(context, path, ifRevision);
       const result: number | null = await (hasDeleted
         ? removal.catch(rethrowWithUnknownEffect)
         : removal);
       hasDeleted ||= result !== null;
-      if (result === null && !context.isForced) context.note(missingPathLine(path));
-      worst = Math.max(worst, result ?? (context.isForced ? status.done : status.not));
+      if (result === null && !isForced) context.note(missingPathLine(path));
+      worst = Math.max(worst, result ?? (isForced ? status.done : status.not));
     }
     return worst;
   },
@@ -86,9 +96,12 @@ async function removeFile(
   return status.done;
 }
 
-async function removeTree(context: CommandContext, path: string): Promise<number | null> {
-  const isConfirmed = context.isForced || (context.terminal.ask === undefined && path !== '/');
-  if (isConfirmed) return deleteWithoutListing(context, path);
+async function removeTree(
+  context: CommandContext,
+  path: string,
+  guard: DeletionGuard,
+): Promise<number | null> {
+  if (!guard.hasQuestion) return deleteWithoutListing(context, path);
   const listed = await listFiles(context.terminal, await context.connect(), path);
-  return listed.length === 0 ? null : deleteFiles(context, listed, { path, isConfirmed });
+  return listed.length === 0 ? null : deleteFiles(context, listed, guard, { path });
 }

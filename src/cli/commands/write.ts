@@ -108,7 +108,7 @@ newer. Up to ${limits.transactionOperationsMax} files are deleted atomically, an
 are kept and listed on standard error, and the exit status is 1.
 
 --prefix deletes every file whose path starts with <path>, so /app also selects /apple. It asks for confirmation on a
-terminal. In a script, only the prefix "/" needs --yes.
+terminal. In a script, only the prefix "/" needs --yes. Both options print the command that undoes the deletion.
 
 With --json, --recursive and --prefix print {"path": PATH, "deleted": COUNT, "changed": [PATH...]}.`,
   run: async (context, [path = '', rev = null]) => {

@@ -3,10 +3,10 @@ import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { CliError, status } from '../cli-error.ts';
 import { rethrowWithUnknownEffect } from '../errors.ts';
-import { isFlagOn } from '../go-flags.ts';
-import { checkPathArgument, parsePrefixArgument } from '../path-argument.ts';
+import { parsePathArgument, parsePrefixArgument } from '../path-argument.ts';
 import { withProgress } from '../progress.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { DeletionGuard } from './deletion-guard.ts';
 import {
   collectFiles,
   directoryPrefix,
@@ -17,6 +17,7 @@ import {
   walkPrefix,
   walkPrefixResuming,
 } from './listing.ts';
+import { withUndo } from './undo.ts';
 
 /** The maximum number of concurrently changed files that the error message lists. */
 const reportedPathsMax = 10;
@@ -27,9 +28,10 @@ export async function deleteTree(
   given: string,
   guard: number,
 ): Promise<number> {
-  const path = checkPathArgument(given).replace(/(?<=.)\/+$/, '');
+  const path = parsePathArgument(given);
   rejectClusterPath(path);
-  if (isFlagOn(context.flags, 'yes')) {
+  const deletionGuard = new DeletionGuard(context, given, { needsConfirmation: true });
+  if (deletionGuard.isConfirmed) {
     return (await deleteWithoutListing(context, path, guard)) ?? reportNoFiles(context, path);
   }
   const listed = await listFiles(context.terminal, await context.connect(), path);
@@ -40,7 +42,7 @@ export async function deleteTree(
       status.mismatch,
     );
   }
-  return deleteFiles(context, listed, { path, isConfirmed: false });
+  return deleteFiles(context, listed, deletionGuard, { path });
 }
 
 /**
@@ -51,6 +53,18 @@ export async function deleteWithoutListing(
   context: CommandContext,
   path: string,
   guard = -1,
+): Promise<number | null> {
+  const client = await context.connect();
+  const top = await client.stat(path);
+  if (top === null) return null;
+  const glob = top.kind === 'file' ? path : `${directoryPrefix(path)}**`;
+  return withUndo(context, { deletedGlob: glob }, () => deleteOnServer(context, path, guard));
+}
+
+async function deleteOnServer(
+  context: CommandContext,
+  path: string,
+  guard: number,
 ): Promise<number | null> {
   const client = await context.connect();
   const startedAt = await client.revision();
@@ -107,33 +121,34 @@ function reportNoFiles({ note }: CommandContext, shown: string): number {
 
 /** Runs `del --prefix`. */
 export async function deletePrefix(context: CommandContext, given: string): Promise<number> {
-  const { flags, terminal } = context;
   const prefix = parsePrefixArgument(given);
   rejectClusterPath(prefix);
-  const listed = await collectFiles(terminal, walkPrefixResuming(await context.connect(), prefix));
-  const isConfirmed = isFlagOn(flags, 'yes') || (terminal.ask === undefined && prefix !== '/');
-  return deleteFiles(context, listed, { path: prefix, isConfirmed, isPrefix: true });
+  const guard = new DeletionGuard(context, given, { isPrefix: true });
+  const client = await context.connect();
+  const listed = await collectFiles(context.terminal, walkPrefixResuming(client, prefix));
+  return deleteFiles(context, listed, guard, { path: prefix, isPrefix: true });
 }
 
-type Deletion = {
-  /** The path or prefix that selected the files. */
-  readonly path: string;
-  readonly isPrefix?: boolean;
-  /** If false, the user is asked first. */
-  readonly isConfirmed: boolean;
-};
+/** The path or prefix that selected the files. */
+type Selection = { readonly path: string; readonly isPrefix?: boolean };
 
 /** Deletes the files, each only if it is unchanged since it was listed. */
 export async function deleteFiles(
   context: CommandContext,
   listed: readonly ListedFile[],
-  { isConfirmed, isPrefix = false, path }: Deletion,
+  guard: DeletionGuard,
+  { isPrefix = false, path }: Selection,
 ): Promise<number> {
   const shown = isPrefix ? `${path}**` : path;
   if (listed.length === 0) return reportNoFiles(context, shown);
-  if (!isConfirmed) await confirm(context, shown, listed.length);
+  const steps = Math.ceil(listed.length / limits.transactionOperationsMax);
+  const how = steps === 1 ? '' : `, in ${steps} steps`;
+  await guard.confirm(`Delete ${formatFileCount(listed.length)} at ${shown}${how}`, true);
   const client = await context.connect();
-  const changed = await deleteAll(context, client, listed);
+  const glob = isPrefix || listed[0]?.path === path ? shown : `${directoryPrefix(path)}**`;
+  const changed = await withUndo(context, { deletedGlob: glob }, () =>
+    deleteAll(context, client, listed),
+  );
   const deleted = listed.length - changed.length;
   const parent = isPrefix ? path.slice(0, path.lastIndexOf('/')) || '/' : path;
   const isEmpty = async (): Promise<boolean> =>
@@ -158,9 +173,7 @@ async function report(
   isEmpty: () => Promise<boolean>,
 ): Promise<number> {
   await print('', { path, deleted, changed });
-  note(
-    `doozer: ${formatFileCount(deleted)} deleted; "doozer history ${parent}" shows how to restore them`,
-  );
+  note(`doozer: ${formatFileCount(deleted)} deleted`);
   const more =
     changed.length > reportedPathsMax ? ` and ${changed.length - reportedPathsMax} more` : '';
   if (changed.length > 0) {
@@ -174,19 +187,6 @@ async function report(
     `doozer: files were written below ${parent} during the deletion; "doozer find ${parent}" lists them`,
   );
   return status.mismatch;
-}
-
-/** @throws CliError if the user declines, or if there is no terminal. */
-async function confirm({ terminal }: CommandContext, path: string, count: number): Promise<void> {
-  const parts = Math.ceil(count / limits.transactionOperationsMax);
-  const how = parts === 1 ? '' : `, in ${parts} steps`;
-  if (terminal.ask === undefined) {
-    throw new CliError(
-      `Error: ${formatFileCount(count)} at ${path} would be deleted${how}, and there is no terminal to confirm this; add --yes`,
-    );
-  }
-  const answer = await terminal.ask(`Delete ${formatFileCount(count)} at ${path}${how}? [y/N] `);
-  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('doozer: nothing was deleted');
 }
 
 /**

@@ -5,7 +5,11 @@ import { CliError } from '../cli-error.ts';
 import { withProgress } from '../progress.ts';
 import type { Terminal } from '../terminal.ts';
 
-export type ListedFile = { readonly path: string; readonly revision: number };
+export type ListedFile = {
+  readonly path: string;
+  readonly revision: number;
+  readonly lease?: number;
+};
 
 /**
  * How many times in a row a listing may fail because its revision was compacted before it returned
@@ -66,15 +70,15 @@ export async function* walkPrefixResuming(
   }
 }
 
-/** Collects only the paths and revisions, so that the values can be garbage-collected. */
+/** Collects the files without their values, so that those can be garbage-collected. */
 export const collectFiles = (
   terminal: Terminal,
   files: AsyncIterable<ListedFile>,
 ): Promise<ListedFile[]> =>
   withProgress(terminal, async (show) => {
     const listed: ListedFile[] = [];
-    for await (const { path, revision } of files) {
-      listed.push({ path, revision });
+    for await (const { lease = 0, path, revision } of files) {
+      listed.push({ path, revision, lease });
       show(() => `${listed.length} files found`);
       if (listed.length <= limits.recursiveDeleteFilesMax) continue;
       throw new CliError(

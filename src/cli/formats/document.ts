@@ -1,38 +1,53 @@
 // Selects the format of a document, and reads the files in it.
 import { basename } from 'node:path';
 import { decodeTextFile, limits } from '../../base/index.ts';
-import { parsePath, valueBytesMaxAt } from '../../core/paths/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { findFileAbove } from '../files/listing.ts';
-import { type Format, InputError, lineError, quoteKey } from './format.ts';
+import { Collector, type Contents, type ReadOptions } from './collector.ts';
+import { isIncompleteExport } from './export-markers.ts';
+import { InputError, lineError, type Printer } from './format.ts';
 
-/** Each format is loaded on demand, together with its parser. */
-const loaders = {
-  json: () => import('./json.ts'),
-  yaml: () => import('./yaml.ts'),
-  env: () => import('./env.ts'),
-};
+/** @throws InputError */
+type Parser = (text: string, collector: Collector) => void;
 
-export type FormatName = keyof typeof loaders;
+/** Each format is loaded on demand, together with its library. */
+export const parsers = {
+  json: async () => (await import('./json.ts')).parseJson,
+  yaml: async () => (await import('./yaml.ts')).parseYaml,
+  env: async () => (await import('./env.ts')).parseEnv,
+  properties: async () => (await import('./properties.ts')).parseProperties,
+  consul: async () => (await import('./json.ts')).parseJson,
+} satisfies Record<string, () => Promise<Parser>>;
 
-export const loadFormat = async (name: FormatName): Promise<Format> =>
-  (await loaders[name]()).format;
+export const printers = {
+  json: async () => (await import('./json.ts')).printJson,
+  yaml: async () => (await import('./yaml.ts')).printYaml,
+  env: async () => (await import('./env.ts')).printEnv,
+  consul: async () => (await import('./consul.ts')).printConsulExport,
+} satisfies Record<string, () => Promise<Printer>>;
 
-const formatsByName: ReadonlyMap<string, FormatName> = new Map([
+export type FormatName = keyof typeof parsers;
+
+const formatsByExtension: ReadonlyMap<string, FormatName> = new Map([
   ['json', 'json'],
   ['jsonc', 'json'],
   ['yaml', 'yaml'],
   ['yml', 'yaml'],
   ['env', 'env'],
   ['dotenv', 'env'],
+  ['properties', 'properties'],
 ]);
 
-/** Parses the value of --format. @throws CliError */
-export function parseFormatName(text: string): FormatName {
-  const name = formatsByName.get(text.toLowerCase().replace(/^\./, ''));
+/** Parses the value of --format, which must name one of `formats`. @throws CliError */
+export function parseFormatName<Name extends FormatName>(
+  text: string,
+  formats: Readonly<Record<Name, unknown>>,
+): Name {
+  const given = text.toLowerCase().replace(/^\./, '');
+  const names = Object.keys(formats) as Name[];
+  const name = names.find((known) => known === (formatsByExtension.get(given) ?? given));
   if (name !== undefined) return name;
   throw new CliError(
-    `doozer: invalid value "${text}" for --format: expected json, yaml or env`,
+    `doozer: invalid value "${text}" for --format: expected one of ${names.join(', ')}`,
     status.usage,
   );
 }
@@ -40,7 +55,7 @@ export function parseFormatName(text: string): FormatName {
 /** Returns the format that the last known extension names, as in `.env.local` or `web.json.txt`. */
 export function formatOfFile(file: string): FormatName | null {
   const extensions = basename(file).toLowerCase().split('.').slice(1);
-  return extensions.map((extension) => formatsByName.get(extension)).findLast(Boolean) ?? null;
+  return extensions.map((extension) => formatsByExtension.get(extension)).findLast(Boolean) ?? null;
 }
 
 /** Recognises a format by the first line that is neither blank nor a comment. */
@@ -49,6 +64,9 @@ function detectFormat(line: string): FormatName {
   return /^(?:export\s+)?[\w.-]+\s*=/.test(line) ? 'env' : 'yaml';
 }
 
+/** Matches a line with a dotted name whose unquoted value Java and dotenv read differently. */
+const propertiesLine = /^[ \t]*[\w-]+\.[\w.-]*[ \t]*=(?![ \t]*["'`]).*(?:\\|#(?! doozer:base64))/m;
+
 export type Document = {
   /** The file name, or "standard input". */
   readonly source: string;
@@ -56,15 +74,11 @@ export type Document = {
   readonly format: FormatName | null;
 };
 
-/**
- * Returns the document's files by path, each of which starts with `prefix`.
- *
- * @throws CliError with the line and the cause of the first mistake.
- */
+/** @throws CliError with the line and the cause of the first mistake, or with all invalid keys. */
 export async function readDocument(
-  { bytes, format, source }: Document,
-  prefix: string,
-): Promise<Map<string, Uint8Array>> {
+  { bytes, format: given, source }: Document,
+  options: ReadOptions,
+): Promise<Contents> {
   const decoded = decodeTextFile(bytes);
   if (decoded.kind === 'invalid') throw lineError(source, decoded.line, decoded.reason);
   const { text } = decoded;
@@ -74,55 +88,39 @@ export async function readDocument(
   if (firstLine.startsWith('```')) {
     throw lineError(source, 1, 'the text is in a Markdown code block; remove the lines with ```');
   }
-  const lineAt = (offset: number): number => text.slice(0, offset).split('\n').length;
-  const files = new Map<string, Uint8Array>();
-  const offsets = new Map<string, number>();
-  const { parse } = await loadFormat(format ?? detectFormat(firstLine));
-  let bytesLeft: number = limits.importBytesMax;
+  const format = given ?? detectFormat(firstLine);
+  if (format !== 'json' && isIncompleteExport(text)) {
+    throw new CliError(
+      `Error: ${source} is an incomplete export, because its end marker is missing; nothing was written. Export again or, if you shortened it on purpose, remove its first line`,
+    );
+  }
+  const collector = new Collector(text, options);
   try {
-    parse(text, ({ body, name }, offset) => {
-      const path = `${prefix}${name}`;
-      const earlier = offsets.get(path);
-      bytesLeft -= body.length + name.length;
-      const reason =
-        earlier === undefined
-          ? checkFile(path, name, body)
-          : `${quoteKey(name)} is already set on line ${lineAt(earlier)}`;
-      if (reason !== null) throw new InputError(offset, reason);
-      if (files.size >= limits.importKeysMax || bytesLeft < 0) {
-        throw new InputError(
-          offset,
-          `the document expands to more than ${limits.importKeysMax} keys or ${limits.importBytesMax} bytes`,
-        );
-      }
-      files.set(path, body);
-      offsets.set(path, offset);
-    });
+    (await parsers[format]())(text, collector);
+    if (collector.invalidKeys.size > 0) throw invalidKeysError(source, collector);
+    collector.finish();
   } catch (error) {
     throw error instanceof InputError
-      ? lineError(source, lineAt(error.offset), error.message)
+      ? lineError(source, collector.lineAt(error.offset), error.message)
       : error;
   }
-  for (const [path, offset] of offsets) {
-    const above = findFileAbove(path, offsets);
-    if (above === null) continue;
-    const reason = `${above} cannot be a directory, because line ${lineAt(offsets.get(above) ?? 0)} gives it a value`;
-    throw lineError(source, lineAt(offset), reason);
+  const ambiguous = given === null && format === 'env' ? text.search(propertiesLine) : -1;
+  if (ambiguous >= 0) {
+    collector.warnings.push(
+      `${source} was read as .env, and line ${collector.lineAt(ambiguous)} has another value in a Java properties file; choose with --format properties or --format env`,
+    );
   }
-  return files;
+  return collector;
 }
 
-/** Returns the reason for which the cluster would reject a file, or `null`. */
-function checkFile(path: string, name: string, body: Uint8Array): string | null {
-  if (parsePath(path) === null) {
-    const stray = Array.from(name).find((char) => char !== '/' && parsePath(`/${char}`) === null);
-    const code = stray?.codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0');
-    const cause =
-      stray === undefined ? 'has an empty part' : `contains ${quoteKey(stray)} (U+${code})`;
-    return `the key ${quoteKey(name)} ${cause}; a name consists of ASCII letters, digits and ". - _ : @ + = ~ ,"`;
-  }
-  if (path.length > limits.pathBytesMax)
-    return `the path would have more than ${limits.pathBytesMax} bytes`;
-  if (body.length <= valueBytesMaxAt(path)) return null;
-  return `the value of ${quoteKey(name)} has ${body.length} bytes, and the limit is ${valueBytesMaxAt(path)}`;
+function invalidKeysError(source: string, collector: Collector): CliError {
+  const { size } = collector.invalidKeys;
+  const lines = [...collector.invalidKeys]
+    .sort(([a], [b]) => a - b)
+    .slice(0, limits.importReportedKeysMax)
+    .map(([offset, reason]) => `\n  line ${collector.lineAt(offset)}: ${reason}`);
+  const more = size > lines.length ? `\n  and ${size - lines.length} more` : '';
+  return new CliError(
+    `Error: ${source} has ${size === 1 ? 'an invalid key' : `${size} invalid keys`}; nothing was written. A name consists of ASCII letters, digits and ". - _ : @ + = ~ ,"; --escape-keys writes other characters as =XX${lines.join('')}${more}`,
+  );
 }

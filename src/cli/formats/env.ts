@@ -1,22 +1,21 @@
 // The `.env` format. dotenv decodes each value, but it skips the lines that it cannot parse, so this
 // file finds the assignments and reports everything else.
 import { parse as parseDotenv } from 'dotenv';
+import { quoteForShell } from '../../base/index.ts';
 import { CliError } from '../cli-error.ts';
 import { typographicQuotes } from '../quoted.ts';
+import type { Collector } from './collector.ts';
 import { toRelativePath, toVariableName } from './env-names.ts';
+import { anyMarker, envMarkers } from './export-markers.ts';
 import {
-  type AddEntry,
   decodeBase64,
   type Entry,
   encodeBase64,
   encodeText,
-  type Format,
   fragileCharacter,
   InputError,
   toText,
 } from './format.ts';
-
-export const format: Format = { parse, print };
 
 /** The comment after a binary value. A prefix such as "base64:" occurs in real values. */
 const base64Comment = '# doozer:base64';
@@ -26,7 +25,7 @@ function endOfLine(text: string, from: number): number {
   return end < 0 ? text.length : end;
 }
 
-function parse(text: string, add: AddEntry): void {
+export function parseEnv(text: string, collector: Collector): void {
   for (let start = 0, end = 0; start < text.length; start = end + 1) {
     end = endOfLine(text, start);
     const line = text.slice(start, end);
@@ -38,14 +37,38 @@ function parse(text: string, add: AddEntry): void {
         : 'expected NAME=VALUE; put a value of several lines in quotes';
       throw new InputError(start, cause);
     }
+    const name = collector.toName(toRelativePath(variable), start);
     const valueAt = start + head.length;
+    const spliced = readSplicedValue(text, valueAt);
+    if (spliced !== null) {
+      end = spliced.end;
+      collector.add({ name, body: encodeText(spliced.value, start) }, start);
+      continue;
+    }
     if (/^["'`]/.test(text.charAt(valueAt))) end = endOfQuotedValue(text, valueAt);
     else checkUnquotedValue(line.slice(head.length - 1), start);
     const source = text.slice(valueAt, end).trimEnd();
     const { V: value = '' } = parseDotenv(`V=${source}`);
     const decode = source.endsWith(base64Comment) ? decodeBase64 : encodeText;
-    add({ name: toRelativePath(variable), body: decode(value, start) }, start);
+    collector.add({ name, body: decode(value, start) }, start);
   }
+}
+
+/**
+ * Reads a value in which a shell's `'\''` stands for an apostrophe, and returns it with the end of its
+ * last line. Returns `null` for any other value.
+ */
+function readSplicedValue(text: string, open: number): { value: string; end: number } | null {
+  if (text[open] !== "'") return null;
+  const splice = "'\\''";
+  const first = text.indexOf("'", open + 1);
+  let close = first;
+  while (close >= 0 && text.startsWith(splice, close))
+    close = text.indexOf("'", close + splice.length);
+  if (close === first || close < 0) return null;
+  const end = endOfLine(text, close);
+  if (!/^(?:\s*$|\s+#)/.test(text.slice(close + 1, end))) return null;
+  return { value: text.slice(open + 1, close).replaceAll(splice, "'"), end };
 }
 
 /** Returns the end of the line on which the quote at `open` is closed. */
@@ -77,18 +100,48 @@ function checkUnquotedValue(text: string, offset: number): void {
   }
 }
 
-/** Uses only the quoting that dotenv and a shell read alike, so that sourcing the file runs nothing. */
-function formatValue(body: Uint8Array): string {
+const caveats = {
+  base64:
+    'these values are written in base64, which only "doozer import" decodes; use --format json or yaml for other programs',
+  shellOnly:
+    'these values are quoted for a shell and "doozer import", and dotenv libraries may misread them',
+  name: 'a shell cannot read these names',
+};
+
+type Caveat = keyof typeof caveats;
+
+/** The number of names that a warning lists. */
+const reportedNamesMax = 10;
+
+/**
+ * Prefers the quoting that dotenv and a shell read alike. Where there is none, it follows the shell,
+ * so that sourcing the file runs nothing.
+ */
+function formatValue(body: Uint8Array): readonly [text: string, caveat: Caveat | null] {
   const text = toText(body);
-  if (text !== null && !fragileCharacter.test(text)) {
-    if (/^[\w.,:/@+=-]*$/.test(text)) return text;
-    if (!/'|\\$/.test(text)) return `'${text}'`;
-    if (!/["$`\\]/.test(text)) return `"${text}"`;
+  if (text !== null && !fragileCharacter.test(text) && !anyMarker.test(text)) {
+    // zsh replaces an unquoted "=name" with the path of that program.
+    if (/^[\w.,:/@+=-]*$/.test(text) && !/(?:^|:)=/.test(text)) return [text, null];
+    if (!/'|\\$/.test(text)) return [`'${text}'`, null];
+    if (!/["$`\\]/.test(text)) return [`"${text}"`, null];
+    // dotenv may end such a value after its first line, and take a later one for another variable.
+    if (!/\n[^\S\n]*(?:export\s+)?[\w.-]+(?:\s*=|:\s)/.test(text))
+      return [quoteForShell(text), 'shellOnly'];
   }
-  return `${encodeBase64(body)} ${base64Comment}`;
+  return [`${encodeBase64(body)} ${base64Comment}`, 'base64'];
 }
 
-async function* print(entries: AsyncIterable<Entry>): AsyncGenerator<string> {
+export async function* printEnv(
+  entries: AsyncIterable<Entry>,
+  warn: (warning: string) => void,
+): AsyncGenerator<string> {
+  const affected = new Map<Caveat, { count: number; readonly names: string[] }>();
+  const record = (caveat: Caveat, variable: string): void => {
+    const found = affected.get(caveat) ?? { count: 0, names: [] };
+    if (++found.count <= reportedNamesMax) found.names.push(variable);
+    affected.set(caveat, found);
+  };
+  yield `${envMarkers.start}\n`;
   for await (const { body, name } of entries) {
     const variable = toVariableName(name);
     if (variable === null) {
@@ -96,6 +149,14 @@ async function* print(entries: AsyncIterable<Entry>): AsyncGenerator<string> {
         `Error: the name "${name}" cannot be written in a .env file; use --format json or yaml`,
       );
     }
-    yield `${variable}=${formatValue(body)}\n`;
+    const [value, caveat] = formatValue(body);
+    if (caveat !== null) record(caveat, variable);
+    if (!/^[A-Za-z_]\w*$/.test(variable)) record('name', variable);
+    yield `${variable}=${value}\n`;
+  }
+  yield `${envMarkers.end}\n`;
+  for (const [caveat, { count, names }] of affected) {
+    const more = count > names.length ? ` and ${count - names.length} more` : '';
+    warn(`${caveats[caveat]}: ${names.join(', ')}${more}`);
   }
 }

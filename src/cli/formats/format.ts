@@ -1,20 +1,16 @@
 // What the formats of `import` and `export` have in common.
-import { limits, truncateForMessage, utf8 } from '../../base/index.ts';
+import { truncateForMessage, utf8 } from '../../base/index.ts';
 import { CliError } from '../cli-error.ts';
 import { exactText } from '../output.ts';
 
 /** A file in a document. `name` is its path relative to the directory, such as `db/host`. */
 export type Entry = { readonly name: string; readonly body: Uint8Array };
 
-/** Receives the files that a parser finds. `offset` is the position of the key in the text. */
-export type AddEntry = (entry: Entry, offset: number) => void;
-
-export type Format = {
-  /** @throws InputError */
-  readonly parse: (text: string, add: AddEntry) => void;
-  /** Formats files that arrive in walk order, without holding them in memory. */
-  readonly print: (entries: AsyncIterable<Entry>) => AsyncIterable<string>;
-};
+/** Formats files that arrive in walk order, without holding them in memory. */
+export type Printer = (
+  entries: AsyncIterable<Entry>,
+  warn: (warning: string) => void,
+) => AsyncIterable<string>;
 
 /** A mistake in a document, at an offset in its text. */
 export class InputError extends Error {
@@ -71,15 +67,6 @@ export const quoteText = (text: string): string =>
     new RegExp(fragileCharacter, 'gu'),
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
-
-/** Appends a key to a name. The key may itself be a path, such as `db/host` or `/db/host`. */
-export function joinName(parent: string, key: string, offset: number): string {
-  const own = key.replace(/^\//, '');
-  if (own === '') throw new InputError(offset, 'a key is empty');
-  const name = parent === '' ? own : `${parent}/${own}`;
-  if (name.length < limits.pathBytesMax) return name;
-  throw new InputError(offset, `the path would have more than ${limits.pathBytesMax} bytes`);
-}
 
 /** An entry's position in a nested document, relative to the previous entry. */
 export type Nesting = {

@@ -1,27 +1,33 @@
-import { type Alias, isAlias, isMap, isScalar, isSeq, type Node, parseDocument, visit } from 'yaml';
-import { limits } from '../../base/index.ts';
 import {
-  type AddEntry,
+  type Alias,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  type Node,
+  parseAllDocuments,
+  visit,
+} from 'yaml';
+import { limits } from '../../base/index.ts';
+import type { Collector } from './collector.ts';
+import { anyMarker, yamlMarkers } from './export-markers.ts';
+import {
   base64Key,
   decodeBase64,
   type Entry,
   encodeBase64,
   encodeText,
-  type Format,
   fragileCharacter,
   InputError,
   indent,
-  joinName,
   nest,
   quoteText,
   toText,
   withDepthCheck,
 } from './format.ts';
 
-export const format: Format = {
-  parse: (text, add) => withDepthCheck(() => parse(text, add)),
-  print,
-};
+export const parseYaml = (text: string, collector: Collector): void =>
+  withDepthCheck(() => parse(text, collector));
 
 const standardTag = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|timestamp|binary|map|seq)$/;
 /** YAML allows a key of at most 1,024 characters, with its quotes, before a colon. */
@@ -32,12 +38,14 @@ const offsetOf = (node: Node): number => node.range?.[0] ?? 0;
 const causes: Readonly<Record<string, string>> = {
   MULTILINE_IMPLICIT_KEY: 'expected "name: value", with a space after the colon',
   RESOURCE_EXHAUSTION: 'the document is nested too deeply',
-  MULTIPLE_DOCS: 'there is a second document; import one at a time',
   BLOCK_AS_IMPLICIT_KEY:
     'check the indentation of the next line, and put a value that contains ": " in quotes',
 };
 
-function parse(text: string, add: AddEntry): void {
+/** Returns true for the contents of a document that has only `---` and comments. */
+const isBlank = (node: Node): boolean => isScalar(node) && node.range?.[0] === node.range?.[1];
+
+function parse(text: string, collector: Collector): void {
   if (text.length > limits.importYamlBytesMax) {
     throw new InputError(
       0,
@@ -52,9 +60,11 @@ function parse(text: string, add: AddEntry): void {
     uniqueKeys: false,
     prettyErrors: false,
   } as const;
-  const { contents, errors } = parseDocument(text, options);
-  const [error] = errors;
-  const noBreakSpace = error !== undefined || !isMap(contents) ? text.search(/:\u00a0/) : -1;
+  const documents = parseAllDocuments(text, options);
+  const [error] = documents.flatMap(({ errors }) => errors);
+  const roots = documents.flatMap(({ contents: root }) => (root && !isBlank(root) ? [root] : []));
+  const contents = error === undefined ? collector.selectDocument(roots, offsetOf) : undefined;
+  const noBreakSpace = isMap(contents) ? -1 : text.search(/:\u00a0/);
   if (noBreakSpace >= 0) {
     throw new InputError(
       noBreakSpace,
@@ -71,18 +81,22 @@ function parse(text: string, add: AddEntry): void {
   }
   const reader = new MappingReader(contents);
   const addNode = (node: Node | null, name: string, offset: number): void => {
-    if (node === null) return add({ name, body: new Uint8Array(0) }, offset);
+    if (node === null) return collector.add({ name, body: new Uint8Array(0) }, offset);
     if (isScalar(node)) {
       const decode = node.tag?.endsWith(':binary') ? decodeBase64 : encodeText;
-      return add({ name, body: decode(String(node.value), offset) }, offset);
+      return collector.add({ name, body: decode(String(node.value), offset) }, offset);
     }
+    if (isSeq(node)) collector.addList(name);
     const children = reader.children(node);
     const [only] = children;
     if (children.length === 1 && only?.key === base64Key && isScalar(only.value) && name !== '') {
-      return add({ name, body: decodeBase64(String(only.value.value), only.offset) }, offset);
+      return collector.add(
+        { name, body: decodeBase64(String(only.value.value), only.offset) },
+        offset,
+      );
     }
     for (const child of children)
-      addNode(child.value, joinName(name, child.key, child.offset), child.offset);
+      addNode(child.value, collector.joinKey(name, child.key, child.offset), child.offset);
   };
   addNode(contents, '', 0);
 }
@@ -173,6 +187,7 @@ const formatScalar = (text: string): string =>
 function formatValue(body: Uint8Array, depth: number): string {
   const text = toText(body);
   if (text === null) return `!!binary ${encodeBase64(body)}`;
+  if (anyMarker.test(text)) return quoteText(text).replaceAll('#', '\\u0023');
   // Blank lines at either end, and trailing spaces, are easily lost in a block.
   const isBlock =
     text.includes('\n') && !fragileCharacter.test(text) && !/^\s|[^\S\n](?:\n|$)|\n\n$/.test(text);
@@ -186,13 +201,14 @@ function formatKey(name: string, depth: number): string {
   return name.length > implicitKeyLengthMax ? `${margin}? ${key}\n${margin}:` : `${margin}${key}:`;
 }
 
-async function* print(entries: AsyncIterable<Entry>): AsyncGenerator<string> {
+export async function* printYaml(entries: AsyncIterable<Entry>): AsyncGenerator<string> {
   let isEmpty = true;
   for await (const { body, depth, key, opened } of nest(entries)) {
+    if (isEmpty) yield `${yamlMarkers.start}\n`;
     let level = depth;
     for (const name of opened) yield `${formatKey(name, level++)}\n`;
     yield `${formatKey(key, level)} ${formatValue(body, level)}\n`;
     isEmpty = false;
   }
-  if (isEmpty) yield '{}\n';
+  yield isEmpty ? '{}\n' : `${yamlMarkers.end}\n`;
 }

@@ -5,6 +5,8 @@ import { load } from '../load.mjs';
 import { encodeText, textGenerator } from '../mutate.mjs';
 
 const { parseExportedFiles } = await load('cli/backup/exported-files');
+const { Collector } = await load('cli/formats/collector');
+const { parsers: formats } = await load('cli/formats/document');
 const { InputError } = await load('cli/formats/format');
 
 const tokens = [...'{}[]"\'`\\:,#=&*!|>-? \t\n', '$base64', '!!binary ', '<<: ', '__', '\\u'];
@@ -12,20 +14,23 @@ const samples = {
   json: [
     '{"a": {"b": [1e3, null, "\\u00e9"]}, "c": {"$base64": "AP8="}}',
     '[{"key": "a/b", "flags": 0, "value": "AP8="}]',
+    '{"header": {"revision": 2, "raft_term": 2}, "kvs": [{"key": "L2E=", "value": "AP8=", "lease": 0}]}',
   ],
   yaml: ['a: &a\n  b: [007, no]\nc:\n  <<: *a\n  d: !!binary AP8=\n  e: |\n    text\n'],
-  env: ['export A=1 # note\nB__C="x\\n\ny"\nD=AP8= # doozer:base64\n'],
+  env: ['export A=1 # note\nB__C="x\\n\ny"\nD=AP8= # doozer:base64\n', "A='it'\\''s'\n"],
+  properties: ['a.b = 1 # text\n! note\nc:\\u00e9\\\n  d\n#---\n'],
 };
 
 async function documentParser([name, documents]) {
-  const { format } = await load(`cli/formats/${name}`);
+  const parse = await formats[name]();
   return {
     name: `import-${name}`,
     generate: textGenerator(documents, tokens),
     run(text) {
       try {
         // The yaml package is linear, but can exceed the time budget per byte.
-        format.parse(name === 'yaml' ? text.slice(0, 4096) : text, () => undefined);
+        const input = name === 'yaml' ? text.slice(0, 4096) : text;
+        parse(input, new Collector(input, { prefix: '/' }));
         return true;
       } catch (error) {
         if (error instanceof InputError) return false;

@@ -1,0 +1,77 @@
+// The checks that every command makes before it deletes many files. In a script, a path such as
+// "/$APP" or "/tenants/$NAME" selects far too much if the variable is empty.
+import { lineForShell } from '../../base/index.ts';
+import { CliError } from '../cli-error.ts';
+import { isFlagOn } from '../go-flags.ts';
+import type { CommandContext } from '../subcommand.ts';
+import type { Terminal } from '../terminal.ts';
+
+type GuardOptions = {
+  /** A prefix normally ends with a slash, because `/app` also selects `/apple`. */
+  readonly isPrefix?: boolean;
+  /** Replaces `terminal.ask`. */
+  readonly ask?: Terminal['ask'];
+  /** True if a script must pass --yes for any path. */
+  readonly needsConfirmation?: boolean;
+};
+
+export class DeletionGuard {
+  readonly #ask: Terminal['ask'];
+  /** True if the deletion must not run without confirmation. */
+  readonly #isRisky: boolean;
+  /** True if --yes or --force has answered all questions. */
+  readonly isConfirmed: boolean;
+
+  /**
+   * `given` is the path as it was typed.
+   *
+   * @throws CliError for the root or a path that ends in an empty name, unless the user has
+   * confirmed it or can be asked.
+   */
+  constructor(
+    { flags, terminal }: CommandContext,
+    given: string,
+    { ask = terminal.ask, isPrefix = false, needsConfirmation = false }: GuardOptions = {},
+  ) {
+    const isRoot = given === '/';
+    const endsInEmptyName = !isRoot && given.endsWith(isPrefix ? '//' : '/');
+    const isForced = isFlagOn(flags, 'force');
+    // Scripts pass -f out of habit, so it does not show that a trailing slash is intended.
+    this.isConfirmed = isFlagOn(flags, 'yes') || (isForced && !endsInEmptyName);
+    this.#ask = isForced ? undefined : ask;
+    this.#isRisky = isRoot || endsInEmptyName || needsConfirmation;
+    if (given.endsWith('//') || (endsInEmptyName && !this.isConfirmed && !this.#ask)) {
+      const intended = lineForShell([given.replace(/\/+$/, isPrefix ? '/' : '')]);
+      throw new CliError(
+        `Error: "${given}" ends in an empty name, as when a variable is not set; nothing was changed. If you mean all of it, write ${intended}`,
+      );
+    }
+    if (isRoot && !this.isConfirmed && !this.#ask) {
+      throw new CliError(
+        'Error: "/" selects every file of the cluster, including the etcd keys, as when a variable is not set; nothing was changed. If you mean that, add --yes',
+      );
+    }
+  }
+
+  /** True if `confirm` asks or fails for the deletion of a whole directory. */
+  get hasQuestion(): boolean {
+    return !this.isConfirmed && (this.#isRisky || this.#ask !== undefined);
+  }
+
+  /**
+   * Asks whether to go ahead, if the path is risky or `isMost` says that most of a directory would be
+   * lost. `action` is an imperative, such as "Delete 3 files at /a".
+   *
+   * @throws CliError if the user declines, or if confirmation is required and there is no terminal.
+   */
+  async confirm(action: string, isMost: boolean): Promise<void> {
+    if (!this.hasQuestion || !(isMost || this.#isRisky)) return;
+    if (this.#ask === undefined) {
+      throw new CliError(
+        `Error: there is no terminal to confirm "${action}"; nothing was deleted; add --yes`,
+      );
+    }
+    const answer = await this.#ask(`${action}? [y/N] `);
+    if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('doozer: nothing was deleted');
+  }
+}

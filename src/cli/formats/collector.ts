@@ -1,0 +1,161 @@
+// Receives everything that a parser finds in a document, and turns its keys into paths.
+import { limits, utf8 } from '../../base/index.ts';
+import { parsePath, valueBytesMaxAt } from '../../core/paths/index.ts';
+import { findFileAbove } from '../files/listing.ts';
+import { type Entry, InputError, quoteKey } from './format.ts';
+
+export type ReadOptions = {
+  /** The text with which every path starts, such as `/config/`. */
+  readonly prefix: string;
+  /** Selects one of several documents, counting from 1. */
+  readonly documentNumber?: number | null;
+  readonly escapesKeys?: boolean;
+};
+
+/** The result of reading a document. */
+export type Contents = {
+  /** The bodies by path. */
+  readonly files: ReadonlyMap<string, Uint8Array>;
+  /** The paths of the lists, including empty ones. */
+  readonly lists: ReadonlySet<string>;
+  readonly warnings: readonly string[];
+  /** Why the input looks like the result of a mistake, or `null`. Completes "the input ...". */
+  readonly suspicion: string | null;
+};
+
+const isName = (text: string): boolean => text !== '' && parsePath(`/${text}`) !== null;
+
+/** Writes each byte that a name cannot contain as `=XX`, as the paths of etcd keys do. */
+const escapeName = (key: string): string =>
+  key.replace(/[^\w.:@+~,-]+/g, (run) =>
+    Buffer.from(utf8(run)).toString('hex').toUpperCase().replace(/../g, '=$&'),
+  ) || '=';
+
+function describeInvalidKey(key: string): string {
+  if (key === '') return 'a key is empty';
+  const stray = Array.from(key).find((char) => char !== '/' && !isName(char));
+  if (stray === undefined) return `the key ${quoteKey(key)} has an empty part`;
+  const code = stray.codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0');
+  return `the key ${quoteKey(key)} contains ${quoteKey(stray)} (U+${code})`;
+}
+
+/** Every method that takes an offset in the text throws an InputError for a mistake there. */
+export class Collector implements Contents {
+  readonly files = new Map<string, Uint8Array>();
+  readonly lists = new Set<string>();
+  readonly warnings: string[] = [];
+  suspicion: string | null = null;
+  /** The reason for each key that is not a valid name, by offset, so that all are reported at once. */
+  readonly invalidKeys = new Map<number, string>();
+  readonly prefix: string;
+  readonly #options: ReadOptions;
+  readonly #text: string;
+  readonly #offsets = new Map<string, number>();
+  #lineStarts: readonly number[] | null = null;
+  #bytesLeft: number = limits.importBytesMax;
+  #hasSelected = false;
+
+  constructor(text: string, options: ReadOptions) {
+    this.#text = text;
+    this.#options = options;
+    this.prefix = options.prefix;
+  }
+
+  /** Returns the offset at which a line starts. Lines count from 1. */
+  offsetOfLine(line: number): number {
+    return this.#findLineStarts()[line - 1] ?? this.#text.length;
+  }
+
+  lineAt(offset: number): number {
+    return this.#findLineStarts().findLastIndex((start) => start <= offset) + 1;
+  }
+
+  #findLineStarts(): readonly number[] {
+    this.#lineStarts ??= [0, ...Array.from(this.#text.matchAll(/\n/g), ({ index }) => index + 1)];
+    return this.#lineStarts;
+  }
+
+  /**
+   * Appends a key to a name. The key may be a path, such as `db/host` or `/db/host`, unless keys are
+   * escaped: each is then one name, so that `/api` and `/api/**` can both have a value.
+   */
+  joinKey(parent: string, key: string, offset: number): string {
+    const own = this.#options.escapesKeys ? escapeName(key) : this.toName(key, offset);
+    const name = parent === '' ? own : `${parent}/${own}`;
+    if (name.length < limits.pathBytesMax) return name;
+    throw new InputError(offset, `the path would have more than ${limits.pathBytesMax} bytes`);
+  }
+
+  /** Converts a key whose slashes separate directories, as in Consul and etcd. */
+  toName(key: string, offset: number): string {
+    const relative = key.replace(/^\//, '');
+    if (!this.#options.escapesKeys) {
+      if (isName(relative)) return relative;
+      this.invalidKeys.set(offset, describeInvalidKey(key));
+    }
+    return relative.split('/').map(escapeName).join('/');
+  }
+
+  add({ body, name }: Entry, offset: number): void {
+    const path = `${this.prefix}${name}`;
+    const reason = this.#checkFile(path, name, body);
+    if (reason !== null) throw new InputError(offset, reason);
+    this.#bytesLeft -= body.length + name.length;
+    if (this.files.size >= limits.importKeysMax || this.#bytesLeft < 0) {
+      throw new InputError(
+        offset,
+        `the document expands to more than ${limits.importKeysMax} keys or ${limits.importBytesMax} bytes`,
+      );
+    }
+    this.files.set(path, body);
+    this.#offsets.set(path, offset);
+  }
+
+  /** Returns the reason for which a file cannot be written, or `null`. */
+  #checkFile(path: string, name: string, body: Uint8Array): string | null {
+    const earlier = this.#offsets.get(path);
+    if (earlier !== undefined)
+      return `${quoteKey(name)} is already set on line ${this.lineAt(earlier)}`;
+    if (path.length > limits.pathBytesMax)
+      return `the path would have more than ${limits.pathBytesMax} bytes`;
+    if (body.length <= valueBytesMaxAt(path)) return null;
+    return `the value of ${quoteKey(name)} has ${body.length} bytes, and the limit is ${valueBytesMaxAt(path)}`;
+  }
+
+  addList(name: string): void {
+    this.lists.add(`${this.prefix}${name}`);
+  }
+
+  /** Returns the only document, or the one that the user chose. The caller omits empty ones. */
+  selectDocument<T>(documents: readonly T[], offsetOf: (document: T) => number): T | undefined {
+    this.#hasSelected = true;
+    const { documentNumber = null } = this.#options;
+    const [first, second] = documents;
+    if (documentNumber === null) {
+      if (second === undefined) return first;
+      throw new InputError(
+        offsetOf(second),
+        `there is a second document; choose one of the ${documents.length} with --document NUMBER`,
+      );
+    }
+    if (documentNumber <= documents.length) return documents[documentNumber - 1];
+    throw new InputError(
+      0,
+      `there is no document ${documentNumber}, because the input has only ${documents.length}`,
+    );
+  }
+
+  /** Runs the checks that need the whole document. @throws InputError */
+  finish(): void {
+    if (!this.#hasSelected) this.selectDocument([0], (offset) => offset);
+    for (const [path, offset] of this.#offsets) {
+      const above = findFileAbove(path, this.#offsets);
+      if (above === null) continue;
+      const line = this.lineAt(this.#offsets.get(above) ?? 0);
+      throw new InputError(
+        offset,
+        `${above} cannot be a directory, because line ${line} gives it a value`,
+      );
+    }
+  }
+}

@@ -1,0 +1,53 @@
+// The output of `etcdctl get -w json`, which has base64 keys and values and omits empty fields.
+import type { Node } from 'jsonc-parser';
+import { etcdDirectory, etcdKeyToPath } from '../../core/paths/index.ts';
+import { formatFileCount } from '../files/listing.ts';
+import type { Collector } from './collector.ts';
+import { decodeBase64, InputError, toText } from './format.ts';
+import { findProperty } from './json-tree.ts';
+
+/** An export of files with the same names does not match, because its values are strings. */
+export function isEtcdctlOutput(root: Node): boolean {
+  const header = findProperty(root, 'header');
+  return (
+    header !== undefined &&
+    ['revision', 'raft_term'].every((name) => findProperty(header, name)?.type === 'number')
+  );
+}
+
+export function readEtcdctlOutput(root: Node, collector: Collector): void {
+  const items = findProperty(root, 'kvs')?.children ?? [];
+  let leased = 0;
+  for (const item of items) {
+    const [key, value, lease] = ['key', 'value', 'lease'].map((name) => findProperty(item, name));
+    if (key?.type !== 'string' || key.value === '' || (value && value.type !== 'string'))
+      throw new InputError(
+        item.offset,
+        'expected a "key" and a "value" in base64, as etcdctl prints',
+      );
+    if (lease !== undefined && lease.value !== 0) {
+      leased++;
+      continue;
+    }
+    const body = decodeBase64(value?.value ?? '', item.offset);
+    collector.add({ name: toName(key, collector), body }, item.offset);
+  }
+  if (leased > 0) collector.warnings.push(`omitted ${formatFileCount(leased)} with a lease`);
+  if (items.length === 0)
+    collector.suspicion = 'has no keys, as etcdctl prints for a mistyped prefix';
+  else if (findProperty(root, 'more')?.value === true)
+    collector.suspicion = 'has only some of the keys, as etcdctl prints with --limit';
+  else if (!items.some((item) => findProperty(item, 'value')))
+    collector.suspicion = 'has no values, as etcdctl prints with --keys-only';
+}
+
+/** An import into /etcd writes the files that etcd clients see under the same keys. */
+function toName({ offset, value }: Node, collector: Collector): string {
+  const { prefix } = collector;
+  const bytes = decodeBase64(value, offset);
+  if (prefix === `${etcdDirectory}/`)
+    return etcdKeyToPath(Buffer.from(bytes).toString('latin1')).slice(prefix.length);
+  const key = toText(bytes);
+  if (key !== null) return collector.toName(key, offset);
+  throw new InputError(offset, `a key is binary, so it can only be imported into ${etcdDirectory}`);
+}

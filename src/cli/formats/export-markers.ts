@@ -1,0 +1,32 @@
+// A YAML or .env export that is cut off is still a valid document, so these exports start and end
+// with a marker. The start marker comes before any data and is not a document on its own, so no
+// part of an export can pass for a hand-written file. JSON needs none, because it ends with a bracket.
+
+type Markers = { readonly start: string; readonly end: string };
+
+export const yamlMarkers: Markers = {
+  start: '# doozer export: start',
+  end: '# doozer export: end',
+};
+
+/**
+ * These are patterns of blanks, because a comment would break the scripts that split an export into
+ * words, as `eval $(doozer export ...)` and `xargs` do.
+ */
+export const envMarkers: Markers = { start: ' \t\t \t   \t \t\t ', end: ' \t \t\t\t  \t\t \t ' };
+
+const allMarkers = [yamlMarkers, envMarkers];
+
+/** A marker may start in the middle of a line, if another export follows one that was cut off. */
+const countMarkers = (text: string, marker: string): number =>
+  text.match(new RegExp(marker, 'gi'))?.length ?? 0;
+
+/** Returns true if the text contains the start of an export without its end. */
+export const isIncompleteExport = (text: string): boolean =>
+  allMarkers.some(({ end, start }) => countMarkers(text, start) > countMarkers(text, end));
+
+/** Matches the markers in a value, which an export must encode. */
+export const anyMarker = new RegExp(
+  allMarkers.flatMap(({ end, start }) => [start, end]).join('|'),
+  'i',
+);
