@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -194,6 +194,99 @@ describe('the configuration file', () => {
   });
 });
 
+describe('a value that is not meant literally', () => {
+  const variable = (name: string) => `\${${name}}`;
+  /** Creates the data directory of a node that has run before. */
+  function usedDirectory(name: string): string {
+    mkdirSync(join(directory, name), { recursive: true });
+    file(join(name, 'node'), '');
+    return join(directory, name);
+  }
+
+  it.each([
+    [`secret: ${variable('HUSH')}`, /"secret" .* contains a variable.*use --secret-file/],
+    [`secret: ${variable('HUSH:-x')}`, 'contains a variable'],
+    ['secret: $HUSH', 'contains a variable'],
+    ["secret: '{{ HUSH }}'", 'contains a variable'],
+    ['secret: false', 'is not a switch'],
+    [`backup: s3://${variable('BUCKET')}/a`, 'contains a variable'],
+    ['backup: $HOME/backup', 'contains a variable'],
+    ['backup: true', 'is not a switch'],
+    ['join: false', 'is not a switch'],
+  ])('stops a new node, and causes a warning on an existing one: %s', async (line, message) => {
+    const refused = await withYaml(`data-dir: new\n${line}`);
+    const warned = await withYaml(`data-dir: ${usedDirectory('used')}\n${line}`);
+    expect([refused.status, warned.status]).toEqual([2, 0]);
+    for (const { errors } of [refused, warned]) {
+      expect(errors).toMatch(message);
+      expect(errors).not.toContain('HUSH');
+    }
+  });
+
+  it('remains the secret and the data directory of an existing node', async () => {
+    for (const name of ['~/old', variable('DATA'), 'false']) {
+      const text = `data-dir: ${name}\nsecret: ${variable('A')}`;
+      const dataDirectory = usedDirectory(name);
+      const { errors, options } = await withYaml(text);
+      expect(options).toMatchObject({ dataDirectory, secrets: { rw: variable('A') } });
+      expect(errors).toContain('warning: "data-dir"');
+      rmSync(dataDirectory, { recursive: true });
+    }
+  });
+
+  it('is not used as a new data directory', async () => {
+    for (const name of [variable('DATA'), 'false', '~ada/data']) {
+      const config = ['--config', file('c.yaml', `data-dir: ${name}\nbackup: b`)];
+      for (const words of [config, ['restore', ...config]]) {
+        expect(await run(words)).toMatchObject({
+          status: 2,
+          errors: expect.stringContaining('"data-dir"'),
+        });
+      }
+    }
+  });
+
+  it('is accepted from the file of a secret, and if it only resembles a variable', async () => {
+    for (const text of [`secret-file: ${file('v', variable('A'))}`, 'secret: $2a$10$AB'])
+      expect(await withYaml(text)).toMatchObject({ status: 0, errors: '' });
+  });
+
+  it('is the home directory if it is a leading ~', async () => {
+    const env = { HOME: directory };
+    file('home-secret', 'a');
+    for (const result of [
+      await withYaml('data-dir: ~/d\nsecret-file: ~/home-secret', env),
+      await run(['--data-dir=~/d'], { ...env, DOOZERD_SECRET_FILE: '~/home-secret' }),
+    ]) {
+      const options = { dataDirectory: join(directory, 'd'), secrets: { rw: 'a' } };
+      expect(result).toMatchObject({ errors: '', options });
+    }
+  });
+
+  it('turns off the backup and the etcd API', async () => {
+    expect(await withYaml('backup: false\nbackup-key: k\netcd: Off')).toEqual(await run([]));
+    expect(await withYaml('backup: b', { DOOZERD_BACKUP: 'no' })).toEqual(await run([]));
+  });
+
+  it.each(['DOOZER_SECRET', 'DOOZER_RW_SECRET', 'DOOZER_RWSECRET_FILE', 'doozerd_secret'])(
+    'includes %s if the node would be open',
+    async (name) => {
+      const errors = expect.stringContaining(`unknown variable ${name}, and no secret is set`);
+      expect(await run([], { [name]: 'a' })).toMatchObject({ status: 2, errors });
+      const existing = ['--data-dir', usedDirectory('used')];
+      expect(await run(existing, { [name]: 'a' })).toMatchObject({ status: 0, errors });
+      expect(await run([], { [name]: 'a', DOOZERD_SECRET: 'a' })).toMatchObject({ errors: '' });
+    },
+  );
+});
+
+it('warns if a repeated flag drops a value', async () => {
+  expect(await run('--etcd :1 --etcd :2 -c a --cluster a -a x -a y'.split(' '))).toMatchObject({
+    status: 0,
+    errors: 'doozerd: warning: --etcd takes one value, so only the last, ":2", applies\n',
+  });
+});
+
 describe('secrets', () => {
   it('are read from a file that a Windows shell wrote', async () => {
     const path = file('s', Buffer.from('\ufeffa b \r\n', 'utf16le'));
@@ -221,6 +314,13 @@ describe('unknown variables', () => {
         'doozerd: warning: ignoring the unknown variable DOOZERD_DATADIR; did you mean DOOZERD_DATA_DIR?\n' +
         'doozerd: warning: ignoring the unknown variable DOOZERD_OPTS\n',
     });
+  });
+
+  it('include the name of an option with the prefix of the client', async () => {
+    const env = { DOOZER_DATA_DIR: '/d', DOOZER_URI: 'a', DOOZER_TLSCA: 'b' };
+    expect((await run([], env)).errors).toBe(
+      'doozerd: warning: ignoring the unknown variable DOOZER_DATA_DIR; did you mean DOOZERD_DATA_DIR?\n',
+    );
   });
 
   it('are rejected if a misspelt secret would leave the node open', async () => {

@@ -9,6 +9,7 @@ import type { Terminal } from '../terminal.ts';
 import { tlsVariables } from '../variables.ts';
 import { formatHelp } from './help.ts';
 import { loadSettings } from './load-settings.ts';
+import { checkDataDirectory } from './mistakes.ts';
 import { configFlag, helpFlag, settingSpecs } from './names.ts';
 import { type Settings, settingValue } from './setting.ts';
 
@@ -65,6 +66,7 @@ export async function parseCommand(
   const configured = settingValue(settings, 'data-dir');
   const directory = argument ?? (configured === 'none' ? null : configured);
   if (!directory) throw commandUsageError(spec, 'a directory is required');
+  if (argument === undefined) checkDataDirectory(settings);
   return { directory, flags, settings };
 }
 

@@ -1,18 +1,13 @@
 // Collects the settings of `doozerd` from its flags, its variables and its configuration file.
 import { createReadStream } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { decodeTextFile, formatByteSize, limits } from '../../base/index.ts';
 import { allGiven, lastGiven, type ParsedFlags } from '../go-flags.ts';
 import type { Terminal } from '../terminal.ts';
 import { readEnvVariable } from '../variables.ts';
-import {
-  nearestSetting,
-  type SettingSpec,
-  settingSpecs,
-  variableName,
-  variablePrefix,
-} from './names.ts';
+import { nearestSetting, settingSpecs, variableName, variablePrefix } from './names.ts';
+import { resolveSetting } from './resolve-setting.ts';
 import { badUsage, describeSetting, rejected, type Setting, type Settings } from './setting.ts';
 
 type Environment = Terminal['env'];
@@ -44,16 +39,25 @@ export async function loadSettings(
     file === undefined ? new Map<string, Setting>() : await fromFile(file),
   ];
   const settings = new Map<string, Setting>();
-  for (const { name, secret } of [...settingSpecs, { name: 'fill', secret: undefined }]) {
-    if (only !== undefined && !only.includes(name)) continue;
+  let isBackupOff = false;
+  for (const spec of [...settingSpecs, { name: 'fill', value: 'time', secret: undefined }]) {
+    const { name, secret } = spec;
+    // `readSecret` reads the file of a secret.
+    if (only?.includes(name) === false || name.endsWith('-file')) continue;
     for (const source of sources) {
-      const setting = secret === undefined ? source.get(name) : await readSecret(source, name);
-      if (setting === undefined) continue;
-      settings.set(name, setting);
+      const given =
+        secret === undefined ? source.get(name) : await readSecret(source, name, terminal);
+      if (given === undefined) continue;
+      const setting = resolveSetting(spec, given, terminal);
+      if (setting !== null) settings.set(name, setting);
+      else if (name === 'backup') isBackupOff = true;
       break;
     }
   }
+  if (isBackupOff) settings.delete('backup-key');
+  reportRepeatedFlags(flags, terminal);
   reportUnknownVariables(terminal, only === undefined && !settings.has('secret'));
+  if (only === undefined) reportClientPrefix(settings, terminal);
   return settings;
 }
 
@@ -64,6 +68,22 @@ function fromFlags(flags: Pick<ParsedFlags, 'given'>): Settings {
       { source: 'flag', name: `--${name}`, values: allGiven(flags, name) },
     ]),
   );
+}
+
+/** Only warns, because a script may override its own defaults by repeating a flag. */
+function reportRepeatedFlags(
+  flags: Pick<ParsedFlags, 'given'>,
+  { printError }: Pick<Terminal, 'printError'>,
+): void {
+  for (const name of [
+    'config',
+    ...settingSpecs.filter(({ isList }) => !isList).map((spec) => spec.name),
+  ]) {
+    const values = allGiven(flags, name);
+    if (new Set(values).size < 2) continue;
+    const last = name === 'boot-uri' ? '' : `, "${values.at(-1)}",`;
+    printError(`doozerd: warning: --${name} takes one value, so only the last${last} applies`);
+  }
 }
 
 function fromVariables(env: Environment, source: 'variable' | 'old-variable'): Settings {
@@ -98,6 +118,23 @@ function reportUnknownVariables(
   }
 }
 
+/** Warns about a variable such as DOOZER_DATA_DIR, whose prefix lacks the last letter. */
+function reportClientPrefix(
+  settings: Settings,
+  { env, printError }: Pick<Terminal, 'env' | 'printError'>,
+): void {
+  for (const name of ['config', ...settingSpecs.map((spec) => spec.name)]) {
+    const variable = variableName(name).replace(variablePrefix, 'DOOZER_');
+    const option = name.replace(/-file$/, '');
+    // `reportMistakes` handles the secret, and DOOZER_BOOT_URI is valid.
+    if (!env[variable] || settings.has(option) || option === 'secret' || name === 'boot-uri')
+      continue;
+    printError(
+      `doozerd: warning: ignoring the unknown variable ${variable}; did you mean ${variableName(name)}?`,
+    );
+  }
+}
+
 async function fromFile(file: string): Promise<Settings> {
   const text = await readText(file, 'the configuration file');
   // Imported lazily, because the parsers would slow down every start.
@@ -122,28 +159,24 @@ async function fromFile(file: string): Promise<Settings> {
       const expected = spec.isList === true ? 'a value or a list of values' : 'a single value';
       throw fail(line, `"${key}" must be ${expected}`);
     }
-    const values = [value].flat().map((item) => resolvePath(spec, item, dirname(file)));
-    settings.set(key, { source: 'file', name: key, place: `${file}, line ${line}`, values });
+    const place = `${file}, line ${line}`;
+    const values = [value].flat();
+    settings.set(key, { source: 'file', name: key, place, directory: dirname(file), values });
   }
   return settings;
 }
 
-/** Resolves a path against the file's directory, so that the working directory does not matter. */
-function resolvePath({ value: kind }: SettingSpec, text: string, directory: string): string {
-  const isPath =
-    kind === 'file' ||
-    (kind === 'dir' && text !== 'none') ||
-    (kind === 'store' && !/^[a-z][a-z0-9+.-]+:/i.test(text));
-  return isPath ? resolve(directory, text) : text;
-}
-
-async function readSecret(source: Settings, name: string): Promise<Setting | undefined> {
+async function readSecret(
+  source: Settings,
+  name: string,
+  terminal: Pick<Terminal, 'env' | 'printError'>,
+): Promise<Setting | undefined> {
   const [direct, file] = [source.get(name), source.get(`${name}-file`)];
   if (file === undefined) return direct;
   const label = describeSetting(file);
   if (direct !== undefined)
     throw rejected(`${describeSetting(direct)} cannot be combined with ${label}: remove one`);
-  const path = file.values.at(-1) ?? '';
+  const path = resolveSetting({ name, value: 'file' }, file, terminal)?.values.at(-1) ?? '';
   const secret = (await readText(path, `the file of ${label}`)).trim();
   if (secret !== '' && !secret.includes('\n')) return { ...file, values: [secret] };
   const problem = secret === '' ? 'is empty' : 'has several lines';

@@ -16,6 +16,7 @@ import { releaseVersion } from '../version.ts';
 import { dataDirectoryCommands, runDataDirectoryCommand } from './doozerd-data-directory.ts';
 import { doozerdUsage } from './help.ts';
 import { loadSettings } from './load-settings.ts';
+import { reportMistakes } from './mistakes.ts';
 import { doozerdFlagTable, settingSpecs, variableName } from './names.ts';
 import { daemonOptions } from './options.ts';
 import { formatSettings } from './print-config.ts';
@@ -81,6 +82,7 @@ export async function doozerd(
     }
     const settings = await loadSettings(flags, terminal);
     const options = daemonOptions(settings, releaseVersion());
+    reportMistakes(settings, options.dataDirectory, terminal);
     if (isFlagOn(flags, 'print-config')) await terminal.write(formatSettings(settings, options));
     else await run(options);
     return 0;

@@ -67,6 +67,12 @@ export const settingSpecs: readonly SettingSpec[] = optionEntries.flatMap(
   },
 );
 
+/** Returns true if `text`, as the value of this setting, is a path. */
+export const isPathSetting = ({ value: kind }: Pick<SettingSpec, 'value'>, text: string): boolean =>
+  kind === 'file' ||
+  (kind === 'dir' && text !== 'none') ||
+  (kind === 'store' && !/^[a-z][a-z0-9+.-]+:/i.test(text));
+
 export const variablePrefix = 'DOOZERD_';
 
 export const variableName = (name: string): string =>

@@ -4,11 +4,15 @@ import { CliError } from '../cli-error.ts';
 export type Setting = {
   /** All the items of a list. Otherwise the last value applies. */
   readonly values: readonly string[];
+  /** The value as it was written, if `values` contains the path that it stands for. */
+  readonly written?: readonly string[];
   readonly source: 'flag' | 'variable' | 'old-variable' | 'file';
   /** The flag, variable or key. */
   readonly name: string;
   /** The file and line of a key. */
   readonly place?: string;
+  /** The directory of that file. */
+  readonly directory?: string;
 };
 
 /** The settings that were given, by the long names of their flags. */

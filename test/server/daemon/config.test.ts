@@ -23,7 +23,10 @@ async function fromCommandLine(line: string) {
   const words = pairs
     .filter(([name]) => !name.startsWith('DOOZER_'))
     .map((pair) => `-${pair.join('=')}`);
-  const settings = await loadSettings(parseGnuFlags(words, doozerdFlagTable, 'leading'), { env });
+  const settings = await loadSettings(parseGnuFlags(words, doozerdFlagTable, 'leading'), {
+    env,
+    printError: () => {},
+  });
   const { version: _version, ...config } = daemonOptions(settings, '1');
   return withoutProgram(config);
 }

@@ -1,0 +1,86 @@
+// Finds settings that are valid but almost certainly not what the operator meant. A new node refuses
+// them. A node that already has data only warns, because its cluster may depend on the literal value.
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Terminal } from '../terminal.ts';
+import {
+  isPathSetting,
+  nearestSetting,
+  type SettingSpec,
+  settingSpecs,
+  variableName,
+} from './names.ts';
+import { badUsage, describeSetting, type Setting, type Settings, settingValue } from './setting.ts';
+
+/** `${NAME}`, `$NAME`, `$(NAME)`, `%NAME%` and `{{ name }}`, as shells and templates write them. */
+const placeholder =
+  /\$\{\w+([:?-][^}]*)?\}|\$\([A-Z]\w*\)|\{\{.*\}\}|(?<![^/])(\$[A-Z][A-Z0-9_]+|%[A-Z][A-Z_]+%)(?![^/\\])/;
+
+/** The options for which "true" or "false" is a meaningful value, besides the switches. */
+const takesBoolean = ['web', 'cluster'];
+
+/** @throws CliError for the first mistake, unless `dataDirectory` belongs to a node already. */
+export function reportMistakes(
+  settings: Settings,
+  dataDirectory: string | null,
+  { env, printError }: Pick<Terminal, 'env' | 'printError'>,
+): void {
+  const mistakes = [
+    ...settingSpecs.map((spec) => findLiteral(spec, settings.get(spec.name))),
+    settings.has('secret') ? null : findMisnamedSecret(env),
+  ];
+  for (const mistake of mistakes) {
+    if (mistake === null) continue;
+    if (dataDirectory === null || !existsSync(join(dataDirectory, 'node'))) throw badUsage(mistake);
+    printError(`doozerd: warning: ${mistake}`);
+  }
+}
+
+/** Keeps a command such as `restore` from creating a directory whose name is a mistake. */
+export function checkDataDirectory(settings: Settings): void {
+  const mistake = findLiteral({ name: 'data-dir', value: 'dir' }, settings.get('data-dir'));
+  if (mistake !== null && !existsSync(settingValue(settings, 'data-dir') ?? ''))
+    throw badUsage(mistake);
+}
+
+/** The message never quotes a value, which may be a secret. */
+function findLiteral(spec: Omit<SettingSpec, 'text'>, setting: Setting | undefined): string | null {
+  const isSwitch = spec.value === null && spec.secret === undefined;
+  if (setting === undefined || isSwitch) return null;
+  // A secret that was read from a file is exempt, so that any text can be a secret.
+  if (/[-_]file$/i.test(setting.name)) return null;
+  const label = describeSetting(setting);
+  const written = setting.written ?? (spec.isList ? setting.values : setting.values.slice(-1));
+  // An existing file or backup is evidently what the operator meant.
+  const isPath = isPathSetting(spec, setting.values.at(-1) ?? '');
+  if (isPath && spec.name !== 'data-dir' && existsSync(setting.values.at(-1) ?? '')) return null;
+  if (written.some((text) => placeholder.test(text))) {
+    const remedy = spec.secret
+      ? `use --${spec.name}-file or set ${variableName(spec.name)} to the value`
+      : 'write the value itself';
+    return `${label} contains a variable, which doozerd does not expand, so the value is that literal text; ${remedy}`;
+  }
+  if (written.some((text) => /^(true|false)$/i.test(text)) && !takesBoolean.includes(spec.name)) {
+    if (spec.secret && setting.source !== 'file') return null;
+    const remedy =
+      spec.name === 'data-dir' ? 'give a directory, or "none"' : 'give a value, or remove it';
+    return `${label} is not a switch, so the value is that literal word; ${remedy}`;
+  }
+  return null;
+}
+
+/** Finds a variable such as DOOZER_SECRET, which mixes the two valid names. */
+function findMisnamedSecret(env: Terminal['env']): string | null {
+  for (const [name, value] of Object.entries(env)) {
+    const [, rest] = /^(?:DOOZERD?_)(.+)/i.exec(name) ?? [];
+    const near =
+      value && rest !== undefined
+        ? nearestSetting(rest.replace(/^rw_?(?=secret_?file)/i, ''))
+        : null;
+    if (near !== 'secret' && near !== 'secret-file') continue;
+    // Such a variable is valid, but counts as unset.
+    if (name === variableName(near) || name === 'DOOZER_RWSECRET') continue;
+    return `unknown variable ${name}, and no secret is set, so everyone can write; did you mean ${variableName(near)}?`;
+  }
+  return null;
+}
