@@ -44,6 +44,11 @@ export const route: Subcommand = {
     { name: 'sticky', value: null, text: 'send each client to the same instance, using a cookie' },
     { name: 'https', value: null, text: 'redirect plain HTTP requests to HTTPS' },
     { name: 'strip', value: null, text: 'remove the path prefix before forwarding a request' },
+    {
+      name: 'close',
+      value: null,
+      text: 'never reuse a connection to an instance; for servers that may leave a request body unread',
+    },
     { name: 'remove', value: null, text: 'remove the route' },
   ],
   summary: 'route requests for a host and path to a service',
@@ -60,7 +65,7 @@ Setting a route replaces its tag and options. Changes apply immediately to new r
 NAME.localhost and NAME.service.doozer reach the service NAME without a route.
 
 Without arguments, lists all routes. With --json, each line is {"host", "path", "service", "tag"}, and has
-"sticky", "https" or "strip" if that option is set.`,
+"sticky", "https", "strip" or "close" if that option is set.`,
   run: async (context, [hostAndPath, service]) => {
     if (hostAndPath === undefined) return print(context);
     const { host, prefix } = parseHostAndPath(hostAndPath);

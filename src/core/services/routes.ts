@@ -20,10 +20,12 @@ export type Route = {
   readonly https?: true;
   /** The route's own prefix, if it is removed from the path. */
   readonly strip?: string;
+  /** Each request gets its own connection to the instance. */
+  readonly close?: true;
 };
 
-/** The options of a route, which are booleans in its file. Release 0.2.0 ignores them. */
-export const routeOptions = ['sticky', 'https', 'strip'] as const;
+/** The options of a route, which are booleans in its file. A release ignores those that it does not know. */
+export const routeOptions = ['sticky', 'https', 'strip', 'close'] as const;
 type RouteOption = (typeof routeOptions)[number];
 
 export const createRoute = (
@@ -36,6 +38,7 @@ export const createRoute = (
   ...(isOn('sticky') && { sticky: true }),
   ...(isOn('https') && { https: true }),
   ...(isOn('strip') && { strip: prefix }),
+  ...(isOn('close') && { close: true }),
 });
 
 export const enabledRouteOptions = (route: Route): RouteOption[] =>

@@ -29,6 +29,7 @@ export type ExchangeDeps = {
   readonly upgrade: Upgrade | null;
   /** `null` unless the route is sticky. */
   readonly session: StickySession | null;
+  readonly reusesConnections: boolean;
 };
 
 /** Idempotent methods (RFC 9110, 9.2.2). */
@@ -141,7 +142,7 @@ export class Exchange implements ConnectionUser {
 
   #connectionNeed(): ConnectionNeed {
     if (this.#deps.upgrade !== null) return 'upgrade';
-    if (this.#isRetry || this.#needsNewConnection) return 'new';
+    if (this.#isRetry || this.#needsNewConnection || !this.#deps.reusesConnections) return 'new';
     return this.#isRetryable && this.#deps.head.body !== 'chunked' ? 'any' : 'recent';
   }
 
@@ -169,7 +170,7 @@ export class Exchange implements ConnectionUser {
   }
 
   onConnect(): void {
-    const { head, origin, request, upgrade } = this.#deps;
+    const { head, origin, request, reusesConnections, upgrade } = this.#deps;
     const [body, connection, instance] = [this.#body, this.#connection, this.#instance];
     if (connection === null || instance === null) return;
     clearTimeout(this.#timer);
@@ -179,10 +180,16 @@ export class Exchange implements ConnectionUser {
     const { method = '' } = request;
     // HTTP/1.0 clients may omit Host, but instances require it.
     const authority = head.authority || instance.endpoint.address;
-    const text = formatRequestHead(request, head, authority, origin, upgrade?.protocol ?? null);
+    const text = formatRequestHead(request, head, authority, origin, {
+      upgrade: upgrade?.protocol ?? null,
+      keepAlive: reusesConnections,
+    });
     // Faulty servers send a body in response to HEAD, which would arrive as the next response.
     const mayReuse =
-      upgrade === null && method !== 'HEAD' && (body === null || !bodyIgnoringMethods.has(method));
+      reusesConnections &&
+      upgrade === null &&
+      method !== 'HEAD' &&
+      (body === null || !bodyIgnoringMethods.has(method));
     this.#sent = 'head';
     if (body !== null) connection.socket.cork();
     connection.startRequest(text, method === 'HEAD', mayReuse);

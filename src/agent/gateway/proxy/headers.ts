@@ -56,7 +56,7 @@ export function formatRequestHead(
   head: RequestHead,
   authority: string,
   origin: RequestOrigin,
-  upgrade: string | null,
+  { keepAlive, upgrade }: { readonly keepAlive: boolean; readonly upgrade: string | null },
 ): string {
   const { headers, method = '', rawHeaders } = request;
   const { body, maxForwards } = head;
@@ -74,7 +74,7 @@ export function formatRequestHead(
   if (headers['te'] !== undefined && /\btrailers\b/i.test(String(headers['te']))) {
     out += 'TE: trailers\r\n';
   }
-  if (upgrade === null) out += 'Connection: keep-alive\r\n';
+  if (upgrade === null) out += `Connection: ${keepAlive ? 'keep-alive' : 'close'}\r\n`;
   else out += `Connection: Upgrade\r\nUpgrade: ${upgrade}\r\n`;
   if (body === 'chunked') {
     if (headers.trailer !== undefined) out += `Trailer: ${headers.trailer}\r\n`;

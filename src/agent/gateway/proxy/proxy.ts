@@ -261,6 +261,7 @@ export class HttpProxy {
       origin,
       request,
       response,
+      reusesConnections: route.close !== true,
       service,
       session: route.sticky
         ? this.#cookies.session(service, request.headers.cookie, isHttps)

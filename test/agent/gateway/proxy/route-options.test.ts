@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { httpsRedirect } from '../../../../src/agent/gateway/proxy/route-options.ts';
 import { formatRoutes, parseRoutes } from '../../../../src/core/services/index.ts';
 import { createTable } from '../support/tables.ts';
-import { instance, sendRequest, startProxy } from './support/proxied.ts';
+import { instance, rawInstance, sendRequest, startProxy } from './support/proxied.ts';
 
 async function withEcho(routes, deps = {}) {
   const { directory, port } = await startProxy(deps);
@@ -79,6 +79,25 @@ it('pins a client to one instance on every gateway, until that instance fails', 
   expect(await first(cookie)).toEqual(other);
 });
 
+it('gives each request of a route with "close" its own connection', async () => {
+  const { directory, port } = await startProxy({ times: { recentMs: 600_000 } });
+  let count = 0;
+  // This instance ignores "Connection: close", so only the gateway prevents the reuse.
+  const own = await rawInstance((socket) => {
+    const id = ++count;
+    socket.on('data', (chunk) => {
+      const body = `${id} ${/^Connection: (.*)/m.exec(String(chunk))?.[1]}`;
+      socket.write(`HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+    });
+  });
+  directory.serve('web', [own]);
+  directory.routes('shop.example', { '/': 'web', '/own': { service: 'web', close: true } });
+  const seen = [];
+  for (const path of ['/', '/', '/own', '/own', '/'])
+    seen.push((await sendRequest(port, 'shop.example', { method: 'POST', path })).body);
+  expect(seen).toEqual(['1 keep-alive', '1 keep-alive', '2 close', '3 close', '4 keep-alive']);
+});
+
 it('prefers an exact host, then an implicit name, then the longest wildcard', () => {
   const names = ['a.example', '+.example', '+.b.example', '+.localhost', '-'];
   const { table } = createTable(
@@ -92,7 +111,7 @@ it('prefers an exact host, then an implicit name, then the longest wildcard', ()
 
 it('stores options as booleans beside the service', () => {
   const text =
-    '{"/":"web","/a":{"service":"api","tag":"t","sticky":true,"https":true,"strip":true}}';
+    '{"/":"web","/a":{"service":"api","tag":"t","sticky":true,"https":true,"strip":true,"close":true}}';
   expect(formatRoutes(parseRoutes(Buffer.from(text)))).toBe(text);
   expect(parseRoutes(Buffer.from(text.replace('true', '"yes"')))).toBe(
     '"sticky" of "/a" must be true or false',
