@@ -1,4 +1,5 @@
 import { ClusterError, trimBlanks, truncateForMessage } from '../base/index.ts';
+import type { Client } from '../client/index.ts';
 import { parsePath, pathSyntaxHint } from '../core/paths/index.ts';
 import type { CommandContext } from './subcommand.ts';
 
@@ -46,6 +47,24 @@ export function warnIfInvalidPath(context: Pick<CommandContext, 'note'>, text: s
   if (parsePath(text) !== null) return;
   const hint = invalidPathHint(text);
   context.note(`doozer: ${JSON.stringify(truncateForMessage(text))} cannot match a file; ${hint}`);
+}
+
+/** Warns that a watch of `text` sees nothing if it is a directory, because only files change. */
+export async function warnIfDirectory(
+  { note }: Pick<CommandContext, 'note'>,
+  client: Pick<Client, 'stat'>,
+  text: string,
+  signal: AbortSignal,
+): Promise<void> {
+  // A nop is reported at the root.
+  if (text === '/' || parsePath(text) === null) return;
+  // The watch itself reports an outage or a missing permission.
+  const found = await client.stat(text, { local: true, signal }).catch(() => null);
+  if (found?.kind !== 'directory') return;
+  const directory = truncateForMessage(text);
+  note(
+    `doozer: "${directory}" is a directory, and only files change; did you mean '${directory}/**'?`,
+  );
 }
 
 /** Validates a path argument, and removes its trailing slashes. @throws ERR_BAD_PATH with the cause. */

@@ -6,24 +6,31 @@ import { toText } from './formats/format.ts';
 import type { TerminatingSignal } from './signals.ts';
 import type { CommandContext } from './subcommand.ts';
 
+type Change = Pick<Event, 'body' | 'kind' | 'path' | 'revision'>;
+
+/** The run of `--initial`, which has no file. */
+type InitialRun = { readonly kind: 'initial'; readonly revision: number };
+
 /**
- * Runs `program` for one change, and waits until it exits. Resolves with `null` to continue
- * watching, or with an exit status if a signal arrived meanwhile.
+ * Runs `program` once, and waits until it exits. Resolves with `null` to continue watching, or with
+ * an exit status if a signal arrived meanwhile.
  */
 export async function runForChange(
   { bootUri, note, terminal, uri }: CommandContext,
   program: readonly string[],
-  { body, kind, path, revision }: Event,
+  cause: Change | InitialRun,
 ): Promise<number | null> {
-  const value = kind === 'set' && body.length <= limits.watchVariableBytesMax ? toText(body) : null;
+  const { kind, revision } = cause;
+  const path = cause.kind === 'initial' ? undefined : cause.path;
+  const hasValue = cause.kind === 'set' && cause.body.length <= limits.watchVariableBytesMax;
   const env = {
     DOOZER_URI: uri,
     ...(bootUri !== '' && { DOOZER_BOOT_URI: bootUri }),
-    DOOZER_WATCH_PATH: path,
-    DOOZER_WATCH_EVENT: kind === 'set' ? 'set' : 'del',
-    DOOZER_WATCH_REVISION: String(revision),
     // `undefined` also removes a value that was inherited from an outer watch.
-    DOOZER_WATCH_VALUE: value ?? undefined,
+    DOOZER_WATCH_PATH: path,
+    DOOZER_WATCH_EVENT: kind === 'delete' ? 'del' : kind,
+    DOOZER_WATCH_REVISION: String(revision),
+    DOOZER_WATCH_VALUE: (hasValue ? toText(cause.body) : null) ?? undefined,
   };
   const received: TerminatingSignal[] = [];
   let child: Child | null = null;
@@ -42,7 +49,7 @@ export async function runForChange(
     if (received[0] !== undefined) return statusOfSignal(received[0]);
     if (exit !== 0)
       note(
-        `doozer: warning: ${program[0]} exited with status ${exit} for ${path} at revision ${revision}`,
+        `doozer: warning: ${program[0]} exited with status ${exit} for ${path ?? 'the initial run'} at revision ${revision}`,
       );
     return null;
   } finally {

@@ -1,6 +1,6 @@
 import { CliError } from '../cli-error.ts';
 import { durationText, signalAfter } from '../durations.ts';
-import { warnIfRelative } from '../path-argument.ts';
+import { warnIfDirectory, warnIfRelative } from '../path-argument.ts';
 import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
 import { formatRecord, globAndRecordHelp, recordJson } from '../records.ts';
 import { revisionFlag, timeoutFlag } from '../shared-flags.ts';
@@ -29,6 +29,7 @@ ${globAndRecordHelp}`,
       const client = await connect(signal);
       const from = revision ?? (await client.rev({ signal }));
       isWatched = true;
+      await warnIfDirectory({ note }, client, glob, signal);
       const wait = () => client.wait(glob, from, { signal });
       const event = await withReachabilityReports({ client, note }, wait);
       await print(formatRecord(event), recordJson(event));

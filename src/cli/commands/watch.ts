@@ -1,20 +1,33 @@
-import { ClusterError } from '../../base/index.ts';
-import { oldestRevision } from '../../client/index.ts';
+import { ClusterError, parseDuration, truncateForMessage } from '../../base/index.ts';
+import { type Client, type Event, oldestRevision } from '../../client/index.ts';
+import { parsePath } from '../../core/paths/index.ts';
 import { CliError, status } from '../cli-error.ts';
-import { isFlagOn } from '../go-flags.ts';
-import { parsePrefixArgument, warnIfRelative } from '../path-argument.ts';
+import { isFlagOn, lastGiven } from '../go-flags.ts';
+import { parsePrefixArgument, warnIfDirectory, warnIfRelative } from '../path-argument.ts';
 import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
 import { formatRecord, globAndRecordHelp, recordJson } from '../records.ts';
 import { prefixFlag, revisionFlag } from '../shared-flags.ts';
-import type { Subcommand } from '../subcommand.ts';
+import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { burstDelaysMax, lastOfEachBurst } from '../watch-bursts.ts';
 import { runForChange } from '../watch-program.ts';
+
+const debounceMsMax = 3_600_000;
 
 export const watch: Subcommand = {
   name: 'watch',
   args: ['glob', '[program...]'],
   hasProgram: true,
   usage: '<glob> [-- <program> [args]]',
-  flags: [revisionFlag, prefixFlag],
+  flags: [
+    revisionFlag,
+    prefixFlag,
+    { name: 'initial', value: null, text: 'also run the program once at the start' },
+    {
+      name: 'debounce',
+      value: 'duration',
+      text: 'run the program once per burst of changes, when none has followed for this time',
+    },
+  ],
   summary: 'print changes as they happen, or run a program for each',
   help: `Prints a record for every change to a file that matches <glob>, from the current revision until it is interrupted.
 If the connected node fails, the command continues on another one without missing or repeating a record.
@@ -26,15 +39,23 @@ revision printed and the oldest one available. Read the current state again, and
 
 With a program, runs it once for each later change instead of printing a record: one at a time, in order, and also after
 a run has failed. A signal is passed to the running program and ends the watch, and a second signal kills the program.
-Its environment contains:
+The path of a directory then stands for all files below it.
+
+With --debounce, the program runs only for the last change of a burst. While changes continue, it runs after every ${burstDelaysMax}
+times the duration. Changes during a run, including that of --initial, cause a later run.
+
+The program's environment contains:
   DOOZER_WATCH_PATH      the path of the file
-  DOOZER_WATCH_EVENT     set or del
+  DOOZER_WATCH_EVENT     set or del, or initial for the run of --initial, which has no file
   DOOZER_WATCH_REVISION  the revision of the change
   DOOZER_WATCH_VALUE     the new body, if it is text of at most 64 KiB
   DOOZER_URI             the cluster
 
 ${globAndRecordHelp}`,
-  examples: ["doozer watch '/config/**'", "doozer watch '/config/nginx/**' -- nginx -s reload"],
+  examples: [
+    "doozer watch '/config/**'",
+    'doozer watch /config/nginx --initial --debounce 1s -- nginx -s reload',
+  ],
   run: async (context, [given = '', separator, ...program]) => {
     const { connect, flags, note, print, revision, terminal } = context;
     if (separator !== undefined && (separator !== '--' || program.length === 0)) {
@@ -42,21 +63,37 @@ ${globAndRecordHelp}`,
         'doozer: watch takes one glob, in quotes; to run a program, use: doozer watch GLOB -- PROGRAM';
       throw new CliError(line, status.usage);
     }
+    const hasProgram = program.length > 0;
+    const { debounceMs, isInitial } = parseProgramFlags(flags, hasProgram);
     const isPrefix = isFlagOn(flags, 'prefix');
     const glob = isPrefix ? `${parsePrefixArgument(given)}**` : given;
     warnIfRelative({ note }, glob);
     const client = await connect();
+    const signal = terminal.interrupted;
     // The change at the current revision has already happened. Only the plain form repeats it.
-    const from = revision ?? (await client.rev()) + (isPrefix || program.length > 0 ? 1 : 0);
+    const from = revision ?? (await client.rev()) + (isPrefix || hasProgram ? 1 : 0);
+    if (!hasProgram) await warnIfDirectory(context, client, glob, signal);
     let last: number | null = null;
     try {
       return await withReachabilityReports({ client, note }, async () => {
-        for await (const event of client.watch(glob, { from, signal: terminal.interrupted })) {
-          if (program.length === 0) await print(formatRecord(event), recordJson(event));
-          else if (event.kind !== 'nop') {
-            const exit = await runForChange(context, program, event);
-            if (exit !== null) return exit;
+        if (!hasProgram) {
+          for await (const event of client.watch(glob, { from, signal })) {
+            await print(formatRecord(event), recordJson(event));
+            last = event.revision;
           }
+          return status.interrupted;
+        }
+        if (isInitial) {
+          const initial = { kind: 'initial', revision: Math.max(0, from - 1) } as const;
+          const exit = await runForChange(context, program, initial);
+          if (exit !== null) return exit;
+        }
+        const changes = watchFiles(client, glob, { from, signal });
+        for await (const event of debounceMs === null
+          ? changes
+          : lastOfEachBurst(changes, debounceMs)) {
+          const exit = await runForChange(context, program, event);
+          if (exit !== null) return exit;
           last = event.revision;
         }
         return status.interrupted;
@@ -71,3 +108,37 @@ ${globAndRecordHelp}`,
     }
   },
 };
+
+function parseProgramFlags(
+  flags: CommandContext['flags'],
+  hasProgram: boolean,
+): { readonly debounceMs: number | null; readonly isInitial: boolean } {
+  const isInitial = isFlagOn(flags, 'initial');
+  const text = lastGiven(flags, 'debounce');
+  if (!hasProgram && (isInitial || text !== null)) {
+    const line = `doozer: --${isInitial ? 'initial' : 'debounce'} needs a program: doozer watch GLOB -- PROGRAM`;
+    throw new CliError(line, status.usage);
+  }
+  if (text === null) return { debounceMs: null, isInitial };
+  const debounceMs = parseDuration(text) ?? 0;
+  if (debounceMs >= 1 && debounceMs <= debounceMsMax) return { debounceMs, isInitial };
+  const line = `doozer: invalid --debounce "${truncateForMessage(text)}": expected a duration from 1ms to 1h, such as 500ms`;
+  throw new CliError(line, status.usage);
+}
+
+/**
+ * Yields the changes to the files that `glob` matches. A plain path also matches the files below it,
+ * whether or not that directory exists yet.
+ */
+async function* watchFiles(
+  client: Client,
+  glob: string,
+  options: { readonly from: number; readonly signal: AbortSignal },
+): AsyncGenerator<Event> {
+  const isPath = parsePath(glob.replace(/(?<=[^/])\/$/, '')) !== null;
+  const directory = glob.replace(/\/?$/, '/');
+  for await (const event of client.watch(isPath ? `${glob}**` : glob, options)) {
+    const isSibling = isPath && event.path !== glob && !event.path.startsWith(directory);
+    if (event.kind !== 'nop' && !isSibling) yield event;
+  }
+}

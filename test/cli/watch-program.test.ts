@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest';
+import { until } from '../support/until.ts';
+import { useRealNode } from './real-node.ts';
+
+const { client, run, terminal } = useRealNode();
+
+/** Starts a watch with --initial. `finishRun` ends the given run and returns its environment. */
+function startWatch(line: string) {
+  const used = terminal();
+  const watching = run(`watch ${line} --initial -- reload`, used);
+  const started = async (index: number) => {
+    await until(() => used.children.length > index, `run ${index}`);
+    return used.children[index];
+  };
+  const stopDuring = async (index: number) => {
+    const child = await started(index);
+    used.receive('SIGTERM');
+    child.end(0);
+    expect((await watching).status).toBe(143);
+    return used.children.map(({ env }) => `${env.DOOZER_WATCH_EVENT} ${env.DOOZER_WATCH_PATH}`);
+  };
+  return { started, stopDuring };
+}
+
+it.each([
+  ['/new', '/new'],
+  ['/slash/', '/slash'],
+])('runs at the start, and for the files below the directory %s', async (given, directory) => {
+  const { started, stopDuring } = startWatch(given);
+  const initial = await started(0);
+  await client().set(`${directory}-sibling`, '');
+  await client().set(`${directory}/a/b`, '');
+  initial.end(0);
+  expect(await stopDuring(1)).toEqual(['initial undefined', `set ${directory}/a/b`]);
+});
+
+it('runs once for a burst, and again for a change during that run', async () => {
+  const { started, stopDuring } = startWatch('/burst/* --debounce 300ms');
+  const initial = await started(0);
+  for (let i = 1; i <= 40; i++) await client().set(`/burst/${i}`, '');
+  initial.end(0);
+  const second = await started(1);
+  await client().delete('/burst/1');
+  second.end(0);
+  expect(await stopDuring(2)).toEqual(['initial undefined', 'set /burst/40', 'del /burst/1']);
+});
+
+it.each([
+  ['watch /a --initial', '--initial needs a program'],
+  ['watch /a --debounce 1s', '--debounce needs a program'],
+  ['watch /a --debounce 5 -- reload', 'invalid --debounce "5"'],
+])('rejects "%s"', async (line, message) => {
+  expect((await run(line)).errors).toContain(message);
+});
+
+it('warns that a directory itself never changes', async () => {
+  await client().set('/dir/a', '');
+  expect((await run('wait /dir --timeout 1s')).errors).toContain("did you mean '/dir/**'?");
+});
