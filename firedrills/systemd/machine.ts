@@ -102,10 +102,11 @@ export class Machine {
   /** Runs a script as root. It stops at the first command that fails. */
   try(script: string): Promise<CommandResult> {
     if (this.#initPid === '') return Promise.resolve({ status: null, stdout: '', stderr: 'off' });
+    const nsenter = findProgram('nsenter', 'util-linux');
     const args = ['--all', '--target', this.#initPid, 'bash', '-ec', script];
     const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/root' };
     return new Promise((resolve) => {
-      const child = execFile('nsenter', args, { env, timeout: commandTimeoutMs }, (_, out, err) =>
+      const child = execFile(nsenter, args, { env, timeout: commandTimeoutMs }, (_, out, err) =>
         resolve({ status: child.exitCode, stdout: out, stderr: err }),
       );
       child.stdin?.end();
