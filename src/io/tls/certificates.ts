@@ -3,7 +3,12 @@ import { ClusterError, limits } from '../../base/index.ts';
 import type { Alarms } from '../../core/health/index.ts';
 import type { Clock, Logger, Timer, TlsFiles, TlsTexts } from '../interfaces/index.ts';
 import { readFilesSignature, readTlsFiles } from './files.ts';
-import { type CertificateRequirements, checkMaterial, type TlsMaterial } from './material.ts';
+import {
+  type CertificateRequirements,
+  checkMaterial,
+  type Expiry,
+  type TlsMaterial,
+} from './material.ts';
 import { serverOptions, toNodeTexts } from './options.ts';
 
 export type CertificatesDeps = {
@@ -13,6 +18,8 @@ export type CertificatesDeps = {
    * unknown.
    */
   readonly address: string | null;
+  /** True if clients must present a certificate, which any CA in the file may have signed. */
+  readonly clientsCertified?: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Receives alarms about expiring or rejected certificates. */
@@ -24,6 +31,8 @@ export type CertificatesDeps = {
 };
 
 const expiryAlarm = 'certificate-ends';
+/** A node is not ready while this alarm is active. */
+const expiredAlarm = 'certificate-expired';
 const rejectedAlarm = 'certificate-not-taken';
 const dayMs = 86_400_000;
 
@@ -144,6 +153,7 @@ export class Certificates {
     }
     this.#deps.alarms.clear(rejectedAlarm);
     this.#logCertificate('certificate replaced');
+    this.#checkExpiry();
     for (const then of this.#listeners) then();
   }
 
@@ -158,24 +168,36 @@ export class Certificates {
   }
 
   #logCertificate(message: string): void {
-    const { leaf, endsAtMs } = this.#material;
-    const endsAt = endsAtMs === null ? null : new Date(endsAtMs).toISOString();
+    const { leaf, expiry } = this.#material;
+    const endsAt = expiry === null ? null : new Date(expiry.atMs).toISOString();
     const { certFile, caFile = null } = this.#deps.files;
     const fields = { certFile, caFile, serial: leaf?.serialNumber ?? null, endsAt };
     this.#deps.logger.info(fields, message);
   }
 
   #checkExpiry(): void {
-    const { alarms, files } = this.#deps;
-    const { endsAtMs } = this.#material;
-    const leftMs = (endsAtMs ?? Number.POSITIVE_INFINITY) - this.#wallMs();
-    if (endsAtMs === null || leftMs > limits.tlsExpiryDays * dayMs)
-      return alarms.clear(expiryAlarm);
-    const verb = leftMs > 0 ? 'expires' : 'expired';
-    alarms.raise({
-      name: expiryAlarm,
-      cause: `the certificate in ${files.certFile} ${verb} at ${new Date(endsAtMs).toISOString()}`,
-      next: 'replace the certificate; this node reloads it automatically, or at its next start if its unit has LoadCredential=',
-    });
+    const { alarms, clientsCertified = false } = this.#deps;
+    const { authorityExpiry, expiry } = this.#material;
+    const nowMs = this.#wallMs();
+    const isNear = (each: Expiry | null): each is Expiry =>
+      each !== null && each.atMs - nowMs <= limits.tlsExpiryDays * dayMs;
+    const near = [expiry, clientsCertified ? authorityExpiry : null].find(isNear);
+    if (near === undefined) alarms.clear(expiryAlarm);
+    else alarms.raise({ name: expiryAlarm, ...describeExpiry(near, nowMs) });
+    if (expiry === null || expiry.atMs > nowMs) return alarms.clear(expiredAlarm);
+    const { cause, next } = describeExpiry(expiry, nowMs);
+    alarms.raise({ name: expiredAlarm, cause: `new connections fail: ${cause}`, next });
   }
+}
+
+function describeExpiry({ atMs, authority, path }: Expiry, nowMs: number) {
+  const which = authority === null ? 'the certificate' : `the CA certificate "${authority}"`;
+  const remedy =
+    authority === null
+      ? 'replace the certificate'
+      : 'replace the CA certificate on all nodes and clients, or remove it if it has signed nothing in use';
+  return {
+    cause: `${which} in ${path} ${atMs > nowMs ? 'expires' : 'expired'} at ${new Date(atMs).toISOString()}`,
+    next: `${remedy}; this node reloads it automatically, or at its next start if its unit has LoadCredential=`,
+  };
 }

@@ -2,6 +2,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { errorMessage } from '../../base/index.ts';
+import { findTrustPath, getExpiryMs, withoutRenewed } from './chain.ts';
 import { type TextFile, type TlsFileContents, tlsFileError } from './files.ts';
 
 /** PEM strings that have been validated individually and against each other. */
@@ -12,10 +13,20 @@ export type TlsMaterial = {
   /** The certificate to present, or `null` if there is none. */
   readonly leaf: X509Certificate | null;
   /**
-   * The earliest expiry in the presented chain, in Unix milliseconds, or `null` without a
-   * certificate.
+   * The first certificate to expire among those that `leaf` depends on, including its CAs, or
+   * `null` without a certificate.
    */
-  readonly endsAtMs: number | null;
+  readonly expiry: Expiry | null;
+  /** The first to expire of all CAs, which may have signed the certificates of clients. */
+  readonly authorityExpiry: Expiry | null;
+};
+
+export type Expiry = {
+  /** In Unix milliseconds. */
+  readonly atMs: number;
+  readonly path: string;
+  /** The subject of a CA certificate, or `null` for the leaf. */
+  readonly authority: string | null;
 };
 
 /** Requirements that a certificate must meet in addition to being valid. */
@@ -35,8 +46,6 @@ export const usage = {
   client: '1.3.6.1.5.5.7.3.2',
 } as const;
 
-const chainLengthMax = 8;
-
 /**
  * Validates the contents of the TLS files. Each error names the file, the problem and the remedy.
  *
@@ -49,12 +58,22 @@ export function checkMaterial(
 ): TlsMaterial {
   const { ca, cert, key } = texts;
   const authorities = ca === null ? [] : parseCertificates(ca);
+  const authorityExpiries = ca === null ? [] : listExpiries(ca, withoutRenewed(authorities));
+  const authorityExpiry = findEarliest(authorityExpiries);
+  if (authorityExpiries.every(({ atMs }) => atMs <= nowMs)) rejectIfExpired(authorityExpiry, nowMs);
   const unpaired = cert === null ? key : key === null ? cert : null;
   if (unpaired !== null) {
     throw tlsFileError(unpaired.path, 'a certificate and its key must be given together');
   }
   if (cert === null || key === null) {
-    return { ca: ca?.text ?? null, cert: null, key: null, leaf: null, endsAtMs: null };
+    return {
+      ca: ca?.text ?? null,
+      cert: null,
+      key: null,
+      leaf: null,
+      expiry: null,
+      authorityExpiry,
+    };
   }
   const chain = parseCertificates(cert);
   const leaf = chain[0];
@@ -63,12 +82,15 @@ export function checkMaterial(
     const reason = `it is not the key of the certificate in "${cert.path}"; use a matching certificate and key`;
     throw tlsFileError(key.path, reason);
   }
-  const ends = chain.map((each) => Date.parse(each.validTo));
-  const endsAtMs = Math.min(...ends);
-  if (endsAtMs <= nowMs) {
-    const at = new Date(endsAtMs).toISOString();
-    throw tlsFileError(cert.path, `a certificate in it expired at ${at}; replace it`);
-  }
+  // A client's CA file verifies the nodes, and need not contain the CA of its own certificate.
+  const trustPath = requirements.mutual ? findTrustPath(leaf, chain, authorities) : null;
+  const trusted = (trustPath ?? []).filter((each) => authorities.includes(each));
+  const expiry = findEarliest([
+    { atMs: getExpiryMs(leaf), path: cert.path, authority: null },
+    ...listExpiries(cert, chain.slice(1)),
+    ...(ca === null ? [] : listExpiries(ca, trusted)),
+  ]);
+  rejectIfExpired(expiry, nowMs);
   if (Date.parse(leaf.validFrom) > nowMs) {
     const from = new Date(leaf.validFrom).toISOString();
     throw tlsFileError(
@@ -77,13 +99,26 @@ export function checkMaterial(
     );
   }
   if (requirements.address !== null) checkName(cert, leaf, requirements.address);
-  if (requirements.mutual && ca !== null) checkMutual(cert, chain, ca, authorities);
+  if (requirements.mutual && ca !== null) checkMutual(cert, leaf, ca, trustPath !== null);
   try {
     createSecureContext({ cert: cert.text, key: key.text, ...(ca !== null && { ca: ca.text }) });
   } catch (error) {
     throw tlsFileError(cert.path, `OpenSSL reports: ${errorMessage(error)}`, error);
   }
-  return { ca: ca?.text ?? null, cert: cert.text, key: key.text, leaf, endsAtMs };
+  return { ca: ca?.text ?? null, cert: cert.text, key: key.text, leaf, expiry, authorityExpiry };
+}
+
+const listExpiries = ({ path }: TextFile, authorities: readonly X509Certificate[]): Expiry[] =>
+  authorities.map((each) => ({ atMs: getExpiryMs(each), path, authority: oneLine(each.subject) }));
+
+const findEarliest = (expiries: readonly Expiry[]): Expiry | null =>
+  expiries.toSorted((a, b) => a.atMs - b.atMs)[0] ?? null;
+
+function rejectIfExpired(expiry: Expiry | null, nowMs: number): void {
+  if (expiry === null || expiry.atMs > nowMs) return;
+  const { atMs, authority, path } = expiry;
+  const which = authority === null ? 'a certificate' : `the CA certificate "${authority}"`;
+  throw tlsFileError(path, `${which} in it expired at ${new Date(atMs).toISOString()}; replace it`);
 }
 
 const begin = '-----BEGIN CERTIFICATE-----';
@@ -155,20 +190,13 @@ function checkName({ path }: TextFile, leaf: X509Certificate, address: string): 
   throw tlsFileError(path, `${reason}: it needs the alternative name ${kind}`);
 }
 
-function checkMutual(
-  cert: TextFile,
-  chain: readonly X509Certificate[],
-  ca: TextFile,
-  authorities: readonly X509Certificate[],
-): void {
-  const [leaf] = chain;
-  if (leaf === undefined) return;
+function checkMutual(cert: TextFile, leaf: X509Certificate, ca: TextFile, isSigned: boolean): void {
   for (const [name, usageOid] of Object.entries(usage)) {
     if (allowsUsage(leaf, usageOid)) continue;
     const reason = `its certificate does not allow ${name} authentication, and a node acts as both server and client`;
     throw tlsFileError(cert.path, `${reason}: it needs extendedKeyUsage=serverAuth,clientAuth`);
   }
-  if (isSigned(leaf, chain, authorities)) return;
+  if (isSigned) return;
   const explanation = `no CA in "${ca.path}" has signed its certificate (issuer ${oneLine(leaf.issuer)})`;
   throw tlsFileError(
     cert.path,
@@ -176,24 +204,5 @@ function checkMutual(
   );
 }
 
-function isSigned(
-  leaf: X509Certificate,
-  chain: readonly X509Certificate[],
-  authorities: readonly X509Certificate[],
-): boolean {
-  let current = leaf;
-  for (let i = 0; i < chainLengthMax; i++) {
-    const { fingerprint256 } = current;
-    if (authorities.some((each) => each.fingerprint256 === fingerprint256)) return true;
-    if (authorities.some((each) => hasSigned(each, current))) return true;
-    const next = chain.find((each) => each !== current && hasSigned(each, current));
-    if (next === undefined) return false;
-    current = next;
-  }
-  return false;
-}
-
-const hasSigned = (signer: X509Certificate, signed: X509Certificate): boolean =>
-  signed.checkIssued(signer) && signed.verify(signer.publicKey);
-
-const oneLine = (name: string): string => name.replaceAll('\n', ', ');
+/** Node returns `undefined` for an empty name. */
+const oneLine = (name = ''): string => name.replaceAll('\n', ', ');

@@ -5,7 +5,8 @@ export const certificateReason = (code: string): string => certificateReasons[co
 
 const untrustedReason = 'not signed by a trusted CA';
 const certificateReasons: Readonly<Record<string, string>> = {
-  CERT_HAS_EXPIRED: 'expired',
+  // OpenSSL gives this code for any certificate in the chain, and Node does not say which.
+  CERT_HAS_EXPIRED: 'signed by an expired CA, or has itself expired: check the dates of both',
   CERT_NOT_YET_VALID: 'not valid yet',
   DEPTH_ZERO_SELF_SIGNED_CERT: untrustedReason,
   SELF_SIGNED_CERT_IN_CHAIN: untrustedReason,

@@ -22,12 +22,12 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-function open() {
+function open(clientsCertified = false) {
   const clock = new FakeClock();
   const log: string[] = [];
   const alarms = new Alarms(({ name, cause }, state) => log.push(`${state} ${name}: ${cause}`));
   const parts = { files: files(), address: '127.0.0.1:1', clock, logger: lineLogger(log), alarms };
-  const certificates = new Certificates({ ...parts, today: () => today });
+  const certificates = new Certificates({ ...parts, clientsCertified, today: () => today });
   const changes = { count: 0 };
   certificates.onChange(() => {
     changes.count += 1;
@@ -109,16 +109,59 @@ it('raises an alarm while the certificate is within thirty days of expiry', () =
   expect(standing()).toEqual([]);
   today = Date.parse('2125-12-20');
   for (let i = 0; i < 10; i++) poll(clock);
-  const raised = () => log.filter((line) => line.startsWith('raised'));
+  const raised = () => log.filter((line) => line.startsWith('raised certificate-ends'));
   expect(raised()).toEqual([
     `raised certificate-ends: the certificate in ${at('cert')} expires at 2126-01-01T00:00:00.000Z`,
   ]);
   today = Date.parse('2126-01-02');
   poll(clock);
   expect(raised().at(-1)).toContain('expired at 2126-01-01');
+  expect(standing()).toEqual(['certificate-ends', 'certificate-expired']);
   today = Date.parse('2125-11-01');
   poll(clock);
   expect(standing()).toEqual([]);
+});
+
+function install(certs: string[], authorities: string[]): void {
+  writeFileSync(at('cert'), certs.map(pem).join(''));
+  installPem(`${certs[0]}-key`, at('key'));
+  writeFileSync(at('ca'), authorities.map(pem).join(''));
+}
+
+it.each([
+  [['short-node'], ['ca', 'short-ca'], 'short-ca', 'ca', 2100],
+  [['short-chained'], ['short-ca', 'short-between'], 'short-between', 'ca', 2090],
+  [['short-chained', 'short-between'], ['short-ca'], 'short-between', 'cert', 2090],
+  [['short-chained'], ['renewed-ca', 'short-between'], 'short-between', 'ca', 2090],
+])('with %j signed by %j, names the CA that expires', (certs, authorities, name, file, year) => {
+  install(certs, authorities);
+  const { clock, log, standing } = open();
+  expect(standing()).toEqual([]);
+  today = Date.parse(`${year - 1}-12-20`);
+  poll(clock);
+  const which = `the CA certificate "CN=doozer test ${name}" in`;
+  expect(log.at(-1)).toContain(`raised certificate-ends: ${which} ${at(file)} expires at ${year}`);
+  today = Date.parse(`${year}-01-02`);
+  poll(clock);
+  expect(log.at(-1)).toContain(`certificate-expired: new connections fail: ${which} ${at(file)}`);
+  expect(open).toThrow(`Cannot use "${at(file)}" for TLS: ${which} it expired at ${year}`);
+});
+
+it('clears the alarms once the CA is renewed, even if the file still has the expired one', () => {
+  install(['short-node'], ['short-ca']);
+  const { clock, standing } = open(true);
+  today = Date.parse('2100-01-02');
+  poll(clock);
+  expect(standing()).toEqual(['certificate-ends', 'certificate-expired']);
+  install(['short-node'], ['short-ca', 'renewed-ca']);
+  poll(clock);
+  expect(standing()).toEqual([]);
+});
+
+it('warns of a CA that did not sign its own certificate only if clients need certificates', () => {
+  install(['node'], ['short-ca', 'ca']);
+  today = Date.parse('2100-01-02');
+  expect([open(false).standing(), open(true).standing()]).toEqual([[], ['certificate-ends']]);
 });
 
 it('leaves no timer after stop', () => {

@@ -60,4 +60,11 @@ sign alone alone $far "$here"
 sign wildcard wildcard $far 'subjectAltName=DNS:*.shop.example'
 sign exact exact $far 'subjectAltName=DNS:www.shop.example'
 
-rm -f ca-key.pem ca2-key.pem between.pem between-key.pem
+# CAs that expire before the certificates that they sign.
+sign short-ca short-ca 21000101000000Z "$authority"
+sign short-between short-ca 20900101000000Z "$authority"
+sign short-node short-ca $far "$both" "$here"
+sign short-chained short-between $far "$both" "$here"
+openssl x509 -in short-ca.pem -key short-ca-key.pem -days 36500 -out renewed-ca.pem
+
+rm -f ca-key.pem ca2-key.pem between.pem between-key.pem short-ca-key.pem short-between-key.pem
